@@ -9,8 +9,8 @@
  * @module
  */
 
-import { toBinary } from "@bufbuild/protobuf";
 import { CodedError } from "../base/errors.ts";
+import { draftOf, newMetadata } from "../cosi/typed.ts";
 import type { MapNode, YamlNode, YamlText } from "../lang/yaml/node.ts";
 import { parseYaml } from "../lang/yaml/parse.ts";
 import { resolveScalar } from "../lang/yaml/resolve.ts";
@@ -77,18 +77,11 @@ function readMetadata(place: Place, node: YamlNode | undefined): Metadata {
     throw refuse(place, unknown.value, problem);
   }
   const type = readText(place, node, "type");
+  const namespace = find(node, "namespace") === undefined
+    ? CATALOGUE.find((declared) => declared.type === type)?.namespace ?? "default"
+    : readText(place, node, "namespace");
   return {
-    namespace: find(node, "namespace") === undefined
-      ? CATALOGUE.find((declared) => declared.type === type)?.namespace ?? "default"
-      : readText(place, node, "namespace"),
-    type,
-    id: readText(place, node, "id"),
-    version: 0,
-    owner: "",
-    phase: "running",
-    created: undefined,
-    updated: undefined,
-    finalizers: [],
+    ...newMetadata({ namespace, type }, readText(place, node, "id")),
     labels: readPairs(place, node, "labels"),
     annotations: readPairs(place, node, "annotations"),
   };
@@ -111,7 +104,7 @@ function readDocument(place: Place, root: YamlNode): ResourceDraft {
   }
   try {
     const spec = readYamlSpec(declared.schema, find(root, "spec"), place.text);
-    return { metadata, protoSpec: toBinary(declared.schema, spec), yamlSpec: "" };
+    return draftOf(declared, metadata, { spec });
   } catch (cause) {
     throw new CodedError("invalidArgument", `Cannot read ${place.name}`, { cause });
   }

@@ -2,12 +2,10 @@
 
 /** Machines as the command line names them. @module */
 
-import { fromBinary } from "@bufbuild/protobuf";
-import { CodedError, codeOf } from "../base/errors.ts";
+import { CodedError } from "../base/errors.ts";
 import { parseMachineId } from "../base/ids.ts";
-import { refOf, type ResourceType } from "../cosi/resource.ts";
-import type { RawResource } from "../cosi/state/raw_resource.ts";
 import type { State } from "../cosi/state/state.ts";
+import { findResources } from "../cosi/typed.ts";
 import { MachineStatus } from "../resources/machine/machine_status.ts";
 import { usageError } from "./usage.ts";
 
@@ -16,10 +14,9 @@ export async function resolveMachine(state: State, word: string): Promise<string
   const name = word.trim();
   const id = parseMachineId(name);
   if (id !== undefined) return id;
-  const named = (await state.list(MachineStatus)).filter(({ protoSpec }) => {
-    const { network } = fromBinary(MachineStatus.schema, protoSpec);
-    return isNameOf(name, network?.hostname ?? "", network?.domainname ?? "");
-  });
+  const named = (await findResources(state, MachineStatus)).filter(({ spec: { network } }) =>
+    isNameOf(name, network?.hostname ?? "", network?.domainname ?? "")
+  );
   const [first, second] = named;
   if (first === undefined) {
     throw new CodedError("notFound", `Cannot find machine "${name}": no machine has this name`);
@@ -27,20 +24,6 @@ export async function resolveMachine(state: State, word: string): Promise<string
   if (second === undefined) return first.metadata.id;
   const ids = named.map(({ metadata }) => `  ${metadata.id}`).join("\n");
   throw usageError(`${named.length} machines are called "${name}"; name one by its UUID:\n${ids}`);
-}
-
-/** The resource of a machine, or `undefined` when there is none. */
-export async function findResource(
-  state: State,
-  type: ResourceType,
-  id: string,
-): Promise<RawResource | undefined> {
-  try {
-    return await state.get(refOf(type, id));
-  } catch (error) {
-    if (codeOf(error) === "notFound") return undefined;
-    throw error;
-  }
 }
 
 function isNameOf(word: string, hostname: string, domain: string): boolean {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { createResource, findResource } from "../cosi/typed.ts";
 import { parseDuration } from "../lang/duration.ts";
 import { CodedError } from "../base/errors.ts";
 import { refOf } from "../cosi/resource.ts";
@@ -8,7 +8,7 @@ import type { State } from "../cosi/state/state.ts";
 import { Link } from "../resources/link/link.ts";
 import { MachineReadmission } from "../resources/link/machine_readmission.ts";
 import { type ConnectOptions, withState } from "./ctl_connect.ts";
-import { findResource, resolveMachine } from "./ctl_machine_name.ts";
+import { resolveMachine } from "./ctl_machine_name.ts";
 import { usageError } from "./usage.ts";
 
 /** Options of the command. */
@@ -31,22 +31,8 @@ export async function runMachineReadmit(word: string, parsed: object): Promise<v
     if (await findResource(state, MachineReadmission, id) !== undefined) {
       await state.teardownAndDestroy(ref);
     }
-    const spec = create(MachineReadmission.schema, { validFor: { seconds: BigInt(seconds) } });
-    await state.create({
-      metadata: {
-        ...ref,
-        version: 0,
-        owner: "",
-        phase: "running",
-        created: undefined,
-        updated: undefined,
-        finalizers: [],
-        labels: {},
-        annotations: {},
-      },
-      protoSpec: toBinary(MachineReadmission.schema, spec),
-      yamlSpec: "",
-    });
+    const spec = { validFor: { seconds: BigInt(seconds) } };
+    await createResource(state, MachineReadmission, id, { spec });
     console.log(`within ${options.for} the next machine with UUID ${id} is let in, once`);
     if (isConnected) console.log("one is connected: as long as it answers, no other is let in");
   });
@@ -55,7 +41,7 @@ export async function runMachineReadmit(word: string, parsed: object): Promise<v
 /** Whether the machine is connected; throws for one without a place. */
 async function findConnected(state: State, id: string): Promise<boolean> {
   const link = await findResource(state, Link, id);
-  if (link !== undefined) return fromBinary(Link.schema, link.protoSpec).connected;
+  if (link !== undefined) return link.spec.connected;
   throw new CodedError(
     "notFound",
     `Cannot readmit machine "${id}": it has no place here, and joins by its join token alone`,

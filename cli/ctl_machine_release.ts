@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { create, toBinary } from "@bufbuild/protobuf";
 import { CodedError } from "../base/errors.ts";
-import { refOf } from "../cosi/resource.ts";
 import type { State } from "../cosi/state/state.ts";
+import { createResource, findResource } from "../cosi/typed.ts";
 import { ClusterMachine } from "../resources/cluster/cluster_machine.ts";
 import { NodeForceDestroyRequest } from "../resources/cluster/node_force_destroy_request.ts";
 import { LABEL_CLUSTER } from "../resources/labels.ts";
 import { type ConnectOptions, withState } from "./ctl_connect.ts";
-import { findResource, resolveMachine } from "./ctl_machine_name.ts";
+import { resolveMachine } from "./ctl_machine_name.ts";
 
 /** Ends the wait for a machine that leaves its cluster. */
 export async function runMachineRelease(word: string, options: object): Promise<void> {
@@ -16,7 +15,7 @@ export async function runMachineRelease(word: string, options: object): Promise<
     const id = await resolveMachine(state, word);
     const cluster = await findLeft(state, id);
     if (await findResource(state, NodeForceDestroyRequest, id) === undefined) {
-      await force(state, id);
+      await createResource(state, NodeForceDestroyRequest, id, { spec: {} });
     }
     console.log(`cluster "${cluster}" does not wait for machine ${id} any more`);
     console.log("if it comes back, it still has its configuration: wipe its disk by hand");
@@ -36,23 +35,4 @@ async function findLeft(state: State, id: string): Promise<string> {
     `Cannot release machine "${id}": it is to stay in cluster "${cluster}"; take it out first with ` +
       `"batuta ctl delete machinesetnode ${id}" or in the cluster's template`,
   );
-}
-
-async function force(state: State, id: string): Promise<void> {
-  const { schema } = NodeForceDestroyRequest;
-  await state.create({
-    metadata: {
-      ...refOf(NodeForceDestroyRequest, id),
-      version: 0,
-      owner: "",
-      phase: "running",
-      created: undefined,
-      updated: undefined,
-      finalizers: [],
-      labels: {},
-      annotations: {},
-    },
-    protoSpec: toBinary(schema, create(schema)),
-    yamlSpec: "",
-  });
 }

@@ -2,13 +2,14 @@
 
 import { CodedError } from "../base/errors.ts";
 import type { State } from "../cosi/state/state.ts";
+import { findResource } from "../cosi/typed.ts";
 import { ClusterMachine } from "../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../resources/cluster/machine_set_node.ts";
 import { LABEL_CLUSTER } from "../resources/labels.ts";
 import { Link } from "../resources/link/link.ts";
 import { type ConnectOptions, withState } from "./ctl_connect.ts";
 import { removeOne } from "./ctl_delete.ts";
-import { findResource, resolveMachine } from "./ctl_machine_name.ts";
+import { resolveMachine } from "./ctl_machine_name.ts";
 import { untilInterrupted } from "./ctl_signal.ts";
 
 /** Forgets a machine: its Link, its node token and all that is known of it. */

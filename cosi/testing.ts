@@ -6,19 +6,19 @@
  * @module
  */
 
-import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import type { Logger } from "../base/log.ts";
 import { formatError } from "../base/errors.ts";
 import type { Controller } from "./controller.ts";
 import { type Metadata, refOf, type Resource, type ResourceType, type SpecOf } from "./resource.ts";
 import { type Runtime, type RuntimeOptions, startRuntime } from "./engine/runtime.ts";
-import { decoded, findRaw } from "./engine/state_reader.ts";
 import type { ItemWait } from "./engine/waits.ts";
 import { openState, type StateCore } from "./state/core.ts";
 import type { RawResource } from "./state/raw_resource.ts";
 import type { State } from "./state/state.ts";
 import { openMemoryStore } from "./store/memory.ts";
 import { poll, untilChanged } from "./testing_until.ts";
+import { decoded, draftOf, findResource, findResources, newMetadata } from "./typed.ts";
 
 /** A plain object for the spec of a type; fields that are left out get their defaults. */
 export type SpecInit<T extends ResourceType> = MessageInitShape<T["schema"]>;
@@ -145,8 +145,7 @@ class EngineHarness implements Harness {
   ): Promise<void> {
     const state = await this.state();
     const metadata = { ...newMetadata(type, id), ...init };
-    const protoSpec = toBinary(type.schema, create(type.schema, spec));
-    await state.create({ metadata, protoSpec, yamlSpec: "" }, { owner: metadata.owner });
+    await state.create(draftOf(type, metadata, { spec }), { owner: metadata.owner });
   }
 
   async update<T extends ResourceType>(
@@ -162,11 +161,8 @@ class EngineHarness implements Harness {
       const spec = typeof change === "function" ? change(decoded(type, stored)) : change;
       const { version, owner } = stored.metadata;
       try {
-        await state.update({
-          metadata: { ...stored.metadata, ...init, version },
-          protoSpec: toBinary(type.schema, create(type.schema, spec)),
-          yamlSpec: "",
-        }, { owner });
+        const metadata = { ...stored.metadata, ...init, version };
+        await state.update(draftOf(type, metadata, { spec }), { owner });
         return;
       } catch (error) {
         if (attempt === 20) throw error;
@@ -187,13 +183,11 @@ class EngineHarness implements Harness {
   }
 
   async find<T extends ResourceType>(type: T, id: string): Promise<Resource<T> | undefined> {
-    const raw = await findRaw(await this.state(), refOf(type, id));
-    return raw === undefined ? undefined : decoded(type, raw);
+    return await findResource(await this.state(), type, id);
   }
 
   async list<T extends ResourceType>(type: T): Promise<readonly Resource<T>[]> {
-    const all = await (await this.state()).list(type);
-    return all.map((raw) => decoded(type, raw));
+    return await findResources(await this.state(), type);
   }
 
   async eventually<T extends ResourceType>(
@@ -284,18 +278,4 @@ class EngineHarness implements Harness {
     const what = `"${type.type}" "${id}" is not as expected: ${formatError(failure)}`;
     return new Error(`${what}${lines.join("")}`, { cause: failure });
   }
-}
-
-function newMetadata(type: ResourceType, id: string): Metadata {
-  return {
-    ...refOf(type, id),
-    version: 0,
-    owner: "",
-    phase: "running",
-    created: undefined,
-    updated: undefined,
-    finalizers: [],
-    labels: {},
-    annotations: {},
-  };
 }

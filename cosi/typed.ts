@@ -1,24 +1,119 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The state by declared types, as the parts of the server beside the controllers read it.
+ * The state by declared types, for the engine, the server and the command line alike.
+ *
+ * `peekResource` and `listResources` answer at once and need the state of this process; everything
+ * else works over gRPC too.
  *
  * @module
  */
 
-import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
-import type { Metadata, Ref, Resource, ResourceType } from "./resource.ts";
+import { create, equals, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
+import { systemClock } from "../base/clock.ts";
+import { codeOf } from "../base/errors.ts";
+import {
+  type Kind,
+  type Metadata,
+  type Ref,
+  refOf,
+  type Resource,
+  type ResourceType,
+} from "./resource.ts";
 import type { StateCore } from "./state/core.ts";
+import type { LabelTerm } from "./state/label_query.ts";
 import type { RawResource } from "./state/raw_resource.ts";
-import type { Selection } from "./state/state.ts";
-
-/** Names a resource of a declared type. */
-export function refOf(type: ResourceType, id: string): Ref {
-  return { namespace: type.namespace, type: type.type, id };
-}
+import { sameRecord } from "./state/same_record.ts";
+import { createStamp } from "./state/stamp.ts";
+import type { ResourceDraft, Selection, State } from "./state/state.ts";
+import { tombstoneMetadata } from "./state/tombstone.ts";
 
 /** The state at this moment, to read. */
 export type StateView = Pick<StateCore, "peek" | "snapshot">;
+
+/** What a writer decides of a resource. */
+export interface Content<T extends ResourceType> {
+  readonly spec: MessageInitShape<T["schema"]>;
+  readonly labels?: Readonly<Record<string, string>>;
+  readonly annotations?: Readonly<Record<string, string>>;
+}
+
+const now = createStamp(systemClock);
+
+/** The metadata of a resource that is yet to be created. */
+export function newMetadata({ namespace, type }: Kind, id: string): Metadata {
+  return tombstoneMetadata(namespace, type, id);
+}
+
+/** Encodes content for a write; labels and annotations that it leaves out are the metadata's. */
+export function draftOf<T extends ResourceType>(
+  { schema }: T,
+  metadata: Metadata,
+  { spec, labels = metadata.labels, annotations = metadata.annotations }: Content<T>,
+): ResourceDraft {
+  const protoSpec = toBinary(schema, create(schema, spec));
+  return { metadata: { ...metadata, labels, annotations }, protoSpec, yamlSpec: "" };
+}
+
+/** A stored resource as its type. */
+export function decoded<T extends ResourceType>(type: T, raw: RawResource): Resource<T> {
+  return { metadata: raw.metadata, spec: raw.decode<T["schema"]>(type.schema) };
+}
+
+/** Whether writing the content would change nothing. */
+export function hasContent<T extends ResourceType>(
+  { schema }: T,
+  stored: RawResource,
+  { spec, labels, annotations }: Required<Content<T>>,
+): boolean {
+  return sameRecord(stored.metadata.labels, labels) &&
+    sameRecord(stored.metadata.annotations, annotations) &&
+    equals(schema, stored.decode(schema), create(schema, spec));
+}
+
+/** Selects what has all of these labels and meets the further terms; everything without any. */
+export function selectionOf(
+  labels: Readonly<Record<string, string>>,
+  further: readonly LabelTerm[] = [],
+): Selection {
+  const terms = Object.entries(labels)
+    .map(([key, value]): LabelTerm => ({ key, op: "equal", values: [value], invert: false }))
+    .concat(further);
+  return terms.length === 0 ? {} : { labelQueries: [{ terms }] };
+}
+
+/** Reads a resource of any type; the state of this process tells absence without an error. */
+export async function findRaw(
+  state: State & Partial<StateView>,
+  ref: Ref,
+): Promise<RawResource | undefined> {
+  if (state.peek !== undefined) return state.peek(ref);
+  try {
+    return await state.get(ref);
+  } catch (error) {
+    if (codeOf(error) === "notFound") return undefined;
+    throw error;
+  }
+}
+
+/** The resource, `undefined` when it is not there. */
+export async function findResource<T extends ResourceType>(
+  state: State,
+  type: T,
+  id: string,
+): Promise<Resource<T> | undefined> {
+  const raw = await findRaw(state, refOf(type, id));
+  return raw && decoded(type, raw);
+}
+
+/** The selected resources of a type, sorted by ID. */
+export async function findResources<T extends ResourceType>(
+  state: State,
+  type: T,
+  selection: Selection = {},
+): Promise<Resource<T>[]> {
+  return (await state.list(type, selection)).map((raw) => decoded(type, raw));
+}
 
 /** The resource at this moment, `undefined` when it is not there. */
 export function peekResource<T extends ResourceType>(
@@ -30,79 +125,81 @@ export function peekResource<T extends ResourceType>(
   return raw && decoded(type, raw);
 }
 
-/** Selects what has all of these labels with these values; everything when there are none. */
-export function selectionOf(labels: Readonly<Record<string, string>>): Selection {
-  const terms = Object.entries(labels).map(([key, value]) => ({
-    key,
-    op: "equal" as const,
-    values: [value],
-    invert: false,
-  }));
-  return terms.length === 0 ? {} : { labelQueries: [{ terms }] };
-}
-
 /** The resources of a type at this moment whose labels have these values, sorted by ID. */
 export function listResources<T extends ResourceType>(
   state: StateView,
   type: T,
   labels: Readonly<Record<string, string>> = {},
 ): readonly Resource<T>[] {
-  return state.snapshot({ namespace: type.namespace, type: type.type }, selectionOf(labels))
-    .map((raw) => decoded(type, raw));
-}
-
-/** What replaces the content of a resource; what is left out stays. */
-export interface Replacement<T extends ResourceType> {
-  readonly spec: MessageInitShape<T["schema"]>;
-  readonly labels?: Readonly<Record<string, string>>;
-  readonly annotations?: Readonly<Record<string, string>>;
+  return state.snapshot(type, selectionOf(labels)).map((raw) => decoded(type, raw));
 }
 
 /**
- * Creates a resource that has no owner.
+ * Creates a resource, by default without an owner.
  *
  * @throws CodedError `alreadyExists` when someone else was faster.
  */
 export async function createResource<T extends ResourceType>(
-  state: StateCore,
+  state: State,
   type: T,
   id: string,
-  { spec, labels = {}, annotations = {} }: Replacement<T>,
+  content: Content<T>,
+  owner = "",
 ): Promise<void> {
-  const metadata: Metadata = {
-    ...refOf(type, id),
-    version: 0,
-    owner: "",
-    phase: "running",
-    created: undefined,
-    updated: undefined,
-    finalizers: [],
-    labels,
-    annotations,
-  };
-  const protoSpec = toBinary(type.schema, create(type.schema, spec));
-  await state.create({ metadata, protoSpec, yamlSpec: "" });
+  await state.create(draftOf(type, newMetadata(type, id), content), { owner });
 }
 
 /**
- * Replaces the content of a resource as it was read.
+ * Replaces the content of a resource as it was read; what is left out stays.
  *
  * @throws CodedError `conflict` when it was written since: the decision behind the change is void.
  */
 export async function replaceResource<T extends ResourceType>(
-  state: StateCore,
+  state: State,
   type: T,
   { metadata }: Resource<T>,
-  { spec, labels = metadata.labels, annotations = metadata.annotations }: Replacement<T>,
+  content: Content<T>,
 ): Promise<void> {
-  const protoSpec = toBinary(type.schema, create(type.schema, spec));
-  const { owner } = metadata;
-  await state.update({ metadata: { ...metadata, labels, annotations }, protoSpec, yamlSpec: "" }, {
-    owner,
-  });
+  await state.update(draftOf(type, metadata, content), { owner: metadata.owner });
 }
 
-/** A stored resource as its type. */
-export function decoded<T extends ResourceType>(type: T, raw: RawResource): Resource<T> {
-  return { metadata: raw.metadata, spec: raw.decode<T["schema"]>(type.schema) };
+/**
+ * Creates a resource, or replaces spec, labels and annotations of the stored one where they differ.
+ *
+ * @param owner The writer that the resource has or gets; none by default.
+ * @throws CodedError `conflict` while a resource that is being removed still has finalizers.
+ */
+export async function putResource<T extends ResourceType>(
+  state: State,
+  type: T,
+  { id, spec, labels = {}, annotations = {} }: Content<T> & { readonly id: string },
+  owner = "",
+): Promise<void> {
+  const content = { spec, labels, annotations };
+  const stored = await findRaw(state, refOf(type, id));
+  if (stored?.metadata.phase === "running") {
+    if (hasContent(type, stored, content)) return;
+    await state.update(draftOf(type, stored.metadata, content), { owner });
+    return;
+  }
+  // Its removal was begun earlier; the resource is wanted again and starts afresh.
+  if (stored !== undefined) await state.destroy(stored.metadata, { owner: stored.metadata.owner });
+  // The state keeps what a creator says of the last update, and clients show it.
+  const metadata = { ...newMetadata(type, id), updated: now() };
+  await state.create(draftOf(type, metadata, content), { owner });
+}
+
+/** Removes a resource if it is there; with finalizers left it is only marked. */
+export async function removeResource(
+  state: State,
+  type: ResourceType,
+  id: string,
+  owner = "",
+): Promise<void> {
+  const ref = refOf(type, id);
+  try {
+    if (await state.teardown(ref, { owner })) await state.destroy(ref, { owner });
+  } catch (error) {
+    if (codeOf(error) !== "notFound") throw error;
+  }
 }

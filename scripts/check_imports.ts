@@ -78,6 +78,7 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
       "lang/",
       "rpc/",
       "cosi/resource.ts",
+      "cosi/typed.ts",
       "cosi/state/",
       "cosi/remote/",
       "resources/",

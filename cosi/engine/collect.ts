@@ -14,12 +14,12 @@ import type { Plan } from "../plan.ts";
 import type { Reader } from "../reader.ts";
 import type { ResourceType } from "../resource.ts";
 import type { State } from "../state/state.ts";
+import { selectionOf } from "../typed.ts";
 import type { CollectingController } from "./declaration.ts";
 import { BrokenInvariant } from "./failures.ts";
 import { blockedBy, type ItemResult } from "./item.ts";
 import type { Outputs } from "./outputs.ts";
 import type { Pacer } from "./pacer.ts";
-import { labelEquals } from "./state_reader.ts";
 import { idsOf, type Work } from "./work.ts";
 
 /** What {@linkcode collectInto} needs. */
@@ -45,7 +45,7 @@ export function collectInto(options: CollectOptions): Work {
     reconcile: (id, signal) => reconcile(options, observations, id, signal),
     allIds: () => Promise.resolve(observations.values.keys()),
     labelledIds: async (label, value) =>
-      idsOf(await state.list(type, { labelQueries: [{ terms: [labelEquals(label, value)] }] })),
+      idsOf(await state.list(type, selectionOf({ [label]: value }))),
     run: (signal, wake) => observe(options, observations, signal, wake),
   };
 }

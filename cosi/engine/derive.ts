@@ -6,8 +6,8 @@
  * @module
  */
 
+import { selectionOf } from "../typed.ts";
 import { Item, type ItemOptions } from "./item.ts";
-import { labelEquals } from "./state_reader.ts";
 import { itemOf } from "./triggers.ts";
 import { idsOf, type Work } from "./work.ts";
 
@@ -27,6 +27,6 @@ export function deriveFrom(options: ItemOptions): Work {
       return ids;
     },
     labelledIds: async (label, value) =>
-      idsOf(await state.list(primary, { labelQueries: [{ terms: [labelEquals(label, value)] }] })),
+      idsOf(await state.list(primary, selectionOf({ [label]: value }))),
   };
 }

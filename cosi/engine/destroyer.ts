@@ -13,8 +13,8 @@ import { codeOf } from "../../base/errors.ts";
 import { backoffMs } from "../../base/retry.ts";
 import type { ResourceType } from "../resource.ts";
 import type { RawResource } from "../state/raw_resource.ts";
+import { findRaw } from "../typed.ts";
 import type { RunShared } from "./controller_run.ts";
-import { findRaw } from "./state_reader.ts";
 import type { Subscription } from "./subscriptions.ts";
 import { WorkQueue } from "./work_queue.ts";
 

@@ -11,8 +11,8 @@ import type { Desired } from "../plan.ts";
 import { refOf, type ResourceType } from "../resource.ts";
 import type { RawResource } from "../state/raw_resource.ts";
 import type { State } from "../state/state.ts";
+import { findRaw, selectionOf } from "../typed.ts";
 import type { OutputDeclaration } from "./declaration.ts";
-import { findRaw, labelEquals } from "./state_reader.ts";
 import { requireOwned, type StateWriter } from "./state_writer.ts";
 
 /** What {@linkcode Outputs} needs. */
@@ -46,8 +46,7 @@ export class Outputs {
       const stored = await findRaw(state, refOf(type, itemId));
       return stored?.metadata.owner === name ? new Map([[itemId, stored]]) : new Map();
     }
-    const labelQueries = [{ terms: [labelEquals(primaryLabel, itemId)] }];
-    const all = await state.list(type, { labelQueries });
+    const all = await state.list(type, selectionOf({ [primaryLabel]: itemId }));
     return new Map(
       all.filter(({ metadata }) => metadata.owner === name).map((raw) => [raw.metadata.id, raw]),
     );

@@ -6,37 +6,11 @@
  * @module
  */
 
-import { codeOf } from "../../base/errors.ts";
-import type { ListOptions, Reader } from "../reader.ts";
-import type { Ref, Resource, ResourceType } from "../resource.ts";
-import type { LabelQuery, LabelTerm } from "../state/label_query.ts";
-import type { RawResource } from "../state/raw_resource.ts";
+import type { Reader } from "../reader.ts";
+import { refOf, type ResourceType } from "../resource.ts";
 import type { State } from "../state/state.ts";
+import { decoded, findResource, findResources, selectionOf } from "../typed.ts";
 import { BrokenInvariant } from "./failures.ts";
-
-/** A state in this process can answer without an error for what is absent. */
-type PeekingState = State & { readonly peek?: (ref: Ref) => RawResource | undefined };
-
-/** Reads one resource, or `undefined`. */
-export async function findRaw(state: PeekingState, ref: Ref): Promise<RawResource | undefined> {
-  if (state.peek !== undefined) return state.peek(ref);
-  try {
-    return await state.get(ref);
-  } catch (error) {
-    if (codeOf(error) === "notFound") return undefined;
-    throw error;
-  }
-}
-
-/** A stored resource with its spec decoded. */
-export function decoded<T extends ResourceType>(type: T, raw: RawResource): Resource<T> {
-  return { metadata: raw.metadata, spec: raw.decode(type.schema) as Resource<T>["spec"] };
-}
-
-/** The condition that a label has a value. */
-export function labelEquals(key: string, value: string): LabelTerm {
-  return { key, op: "equal", values: [value], invert: false };
-}
 
 /** What {@linkcode createReader} needs. */
 export interface ReaderOptions {
@@ -57,31 +31,18 @@ export function createReader(options: ReaderOptions): Reader<ResourceType> {
       `Cannot read "${type.type}": controller "${controller}" does not declare it as an input`,
     );
   };
-  const find = async <U extends ResourceType>(type: U, id: string) => {
-    check(type);
-    const raw = await findRaw(state, { namespace: type.namespace, type: type.type, id });
-    return raw === undefined ? undefined : decoded(type, raw);
-  };
   return {
-    find,
+    find: async (type, id) => {
+      check(type);
+      return await findResource(state, type, id);
+    },
     get: async (type, id) => {
       check(type);
-      return decoded(type, await state.get({ namespace: type.namespace, type: type.type, id }));
+      return decoded(type, await state.get(refOf(type, id)));
     },
-    list: async (type, list = {}) => {
+    list: async (type, { labels = {}, terms } = {}) => {
       check(type);
-      const raws = await state.list(type, selectionOf(list));
-      return raws.map((raw) => decoded(type, raw));
+      return await findResources(state, type, selectionOf(labels, terms));
     },
   };
-}
-
-function selectionOf({ labels = {}, terms = [] }: ListOptions): {
-  readonly labelQueries: readonly LabelQuery[];
-} {
-  const all = [
-    ...Object.entries(labels).map(([key, value]) => labelEquals(key, value)),
-    ...terms,
-  ];
-  return { labelQueries: all.length === 0 ? [] : [{ terms: all }] };
 }

@@ -6,15 +6,14 @@
  * @module
  */
 
-import { create, equals, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
+import { create } from "@bufbuild/protobuf";
 import { CodedError, codeOf } from "../../base/errors.ts";
 import type { Desired } from "../plan.ts";
-import type { Metadata, ResourceType } from "../resource.ts";
+import type { ResourceType } from "../resource.ts";
 import type { RawResource } from "../state/raw_resource.ts";
-import { sameRecord } from "../state/same_record.ts";
 import type { State } from "../state/state.ts";
+import { createResource, draftOf, findRaw, hasContent } from "../typed.ts";
 import { staleIfConflict, StaleRead } from "./failures.ts";
-import { findRaw } from "./state_reader.ts";
 
 /** How often a finalizer edit that lost a race is repeated before the whole item is. */
 const FINALIZER_ATTEMPTS = 10;
@@ -46,28 +45,15 @@ export class StateWriter {
     desired: Desired<ResourceType>,
     stored: RawResource | undefined,
   ): Promise<void> {
-    const { labels = {}, annotations = {} } = desired;
-    const spec = create(type.schema, desired.spec as MessageInitShape<typeof type.schema>);
+    const { spec, labels = {}, annotations = {} } = desired;
+    const content = { spec: create(type.schema, spec), labels, annotations };
+    const owner = this.#name;
     if (stored === undefined) {
-      const metadata = newMetadata(type, id, this.#name, labels, annotations);
-      const protoSpec = toBinary(type.schema, spec);
-      await this.#attempt(() =>
-        this.#state.create({ metadata, protoSpec, yamlSpec: "" }, { owner: this.#name })
-      );
-      return;
+      await this.#attempt(() => createResource(this.#state, type, id, content, owner));
+    } else if (!hasContent(type, stored, content)) {
+      const draft = draftOf(type, stored.metadata, content);
+      await this.#attempt(() => this.#state.update(draft, { owner, expectedPhase: "running" }));
     }
-    const { metadata } = stored;
-    if (
-      sameRecord(metadata.labels, labels) && sameRecord(metadata.annotations, annotations) &&
-      equals(type.schema, stored.decode(type.schema), spec)
-    ) return;
-    await this.#attempt(() =>
-      this.#state.update({
-        metadata: { ...metadata, labels, annotations },
-        protoSpec: toBinary(type.schema, spec),
-        yamlSpec: "",
-      }, { owner: this.#name, expectedPhase: "running" })
-    );
   }
 
   /** Marks an output for removal and removes it when nobody holds it; true when it is gone. */
@@ -157,26 +143,4 @@ export function requireOwned(stored: RawResource, name: string): void {
     "ownerConflict",
     `Cannot write "${type}" "${id}": it belongs to ${owner === "" ? "a user" : `"${owner}"`}`,
   );
-}
-
-function newMetadata(
-  type: ResourceType,
-  id: string,
-  owner: string,
-  labels: Readonly<Record<string, string>>,
-  annotations: Readonly<Record<string, string>>,
-): Metadata {
-  return {
-    namespace: type.namespace,
-    type: type.type,
-    id,
-    version: 0,
-    owner,
-    phase: "running",
-    created: undefined,
-    updated: undefined,
-    finalizers: [],
-    labels,
-    annotations,
-  };
 }

@@ -20,9 +20,9 @@ import type {
 import type { Controller } from "../controller.ts";
 import type { Desired } from "../plan.ts";
 import type { Kind, ResourceType } from "../resource.ts";
+import { findRaw } from "../typed.ts";
 import type { RunShared } from "./controller_run.ts";
 import { Outputs } from "./outputs.ts";
-import { findRaw } from "./state_reader.ts";
 import { StateWriter } from "./state_writer.ts";
 import type { Subscription } from "./subscriptions.ts";
 import type { ItemWait } from "./waits.ts";

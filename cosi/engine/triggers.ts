@@ -10,9 +10,9 @@ import { isSameBytes } from "../../base/bytes.ts";
 import type { RawResource } from "../state/raw_resource.ts";
 import { sameRecord } from "../state/same_record.ts";
 import type { StateEvent } from "../state/state.ts";
+import { decoded } from "../typed.ts";
 import type { OutputDeclaration } from "./declaration.ts";
 import type { Mapped } from "../inputs.ts";
-import { decoded } from "./state_reader.ts";
 
 /** What a change means: items by ID, or a question to the label index of the primaries. */
 export interface Wakes {

@@ -8,11 +8,11 @@
 
 import type { ResourceType } from "../../cosi/resource.ts";
 import type { State } from "../../cosi/state/state.ts";
+import { putResource } from "../../cosi/typed.ts";
 import { ResourceDefinitionSpec_Sensitivity as Sensitivity } from "../../proto/gen/cosi/meta_pb.ts";
 import { type NamespaceDeclaration, TALOS_MIRROR_NAMESPACE } from "../../resources/namespaces.ts";
 import { Namespace } from "../../resources/system/namespace.ts";
 import { ResourceDefinition } from "../../resources/system/resource_definition.ts";
-import { putResource } from "../seed/put_resource.ts";
 
 /** The owner of all definitions: clients know them by it. */
 const OWNER = "meta";

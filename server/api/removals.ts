@@ -10,16 +10,15 @@
  * @module
  */
 
-import type { Ref } from "../../cosi/resource.ts";
+import { type Ref, refOf } from "../../cosi/resource.ts";
 import type { Removal } from "../../cosi/remote/service.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { notFound } from "../../cosi/state/rules.ts";
-import { refOf } from "../../cosi/typed.ts";
+import { putResource } from "../../cosi/typed.ts";
 import { Link } from "../../resources/link/link.ts";
 import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
 import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { putResource } from "../seed/put_resource.ts";
 
 /** Types that clients may remove although they cannot write them. */
 export const REMOVABLE = [Link, Machine, NodeUniqueToken] as const;

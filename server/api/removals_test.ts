@@ -5,13 +5,12 @@ import { codeOf } from "../../base/errors.ts";
 import { refOf } from "../../cosi/resource.ts";
 import { openState } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { peekResource } from "../../cosi/typed.ts";
+import { peekResource, putResource } from "../../cosi/typed.ts";
 import { Link } from "../../resources/link/link.ts";
 import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
 import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
-import { putResource } from "../seed/put_resource.ts";
 import { createRemovals } from "./removals.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";

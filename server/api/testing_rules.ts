@@ -13,6 +13,7 @@ import type { Metadata, ResourceType } from "../../cosi/resource.ts";
 import { openState, type StateCore } from "../../cosi/state/core.ts";
 import type { ResourceDraft } from "../../cosi/state/state.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { putResource } from "../../cosi/typed.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
@@ -23,7 +24,6 @@ import { MachineClass } from "../../resources/machine/machine_class.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
 import { TalosVersion } from "../../resources/talos/talos_version.ts";
 import { createDecompressor } from "../compression/dictionary.ts";
-import { putResource } from "../seed/put_resource.ts";
 import { createContentChecks } from "./content_checks.ts";
 import { createPolicy } from "./policy.ts";
 

@@ -9,6 +9,7 @@ import { openState } from "../../cosi/state/core.ts";
 import { RawResource } from "../../cosi/state/raw_resource.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { fakeResource } from "../../cosi/testing.ts";
+import { putResource } from "../../cosi/typed.ts";
 import { TrialService } from "../../proto/gen/batuta/trial_pb.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -18,7 +19,6 @@ import { createChannel, createClient } from "../../rpc/client.ts";
 import { createRpcServer } from "../../rpc/server.ts";
 import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
 import { createDecompressor } from "../compression/dictionary.ts";
-import { putResource } from "../seed/put_resource.ts";
 import { createTrialService } from "./trial.ts";
 
 const VERSIONS = { talosVersion: "1.12.9", kubernetesVersion: "1.34.1" };

@@ -9,9 +9,9 @@
 import type { Clock } from "../../base/clock.ts";
 import { CodedError, codeOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { refOf, type Resource } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
-import { decoded, peekResource, refOf } from "../../cosi/typed.ts";
+import { decoded, peekResource } from "../../cosi/typed.ts";
 import { type RandomBytes, SERVER_ADDRESS } from "../../link/addresses.ts";
 import type { JoinPort, JoinReply, JoinRequest } from "../../link/provision.ts";
 import { PEER_DOWN_MS } from "../../link/wireguard/messages.ts";

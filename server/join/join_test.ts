@@ -6,6 +6,7 @@ import { codeOf } from "../../base/errors.ts";
 import { type MachineId } from "../../base/ids.ts";
 import { silentLogger } from "../../base/log.ts";
 import { Secret } from "../../base/redact.ts";
+import { refOf } from "../../cosi/resource.ts";
 import { openState, type StateCore } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { secureRandom } from "../../link/addresses.ts";
@@ -28,8 +29,13 @@ import type { Address } from "./address.ts";
 import { createJoinPort } from "./join.ts";
 import type { SeenNewcomer } from "./newcomers.ts";
 import { createJoinRefusals } from "./refusals.ts";
-import { putResource } from "../seed/put_resource.ts";
-import { createResource, decoded, peekResource, refOf, replaceResource } from "../../cosi/typed.ts";
+import {
+  createResource,
+  decoded,
+  peekResource,
+  putResource,
+  replaceResource,
+} from "../../cosi/typed.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001" as MachineId;
 const TOKEN = JSON.stringify({ Fingerprint: "f", Token: "node-token" });

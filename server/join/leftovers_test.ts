@@ -4,13 +4,12 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { silentLogger } from "../../base/log.ts";
 import { openState, type StateCore } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { listResources, peekResource } from "../../cosi/typed.ts";
+import { listResources, peekResource, putResource } from "../../cosi/typed.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { JoinRefusal } from "../../resources/link/join_refusal.ts";
 import { Link } from "../../resources/link/link.ts";
 import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
 import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
-import { putResource } from "../seed/put_resource.ts";
 import { isUseless, type LinkUse, removeOnce } from "./leftovers.ts";
 import { createJoinRefusals } from "./refusals.ts";
 

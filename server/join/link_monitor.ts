@@ -8,11 +8,12 @@
 
 import type { Clock } from "../../base/clock.ts";
 import { codeOf } from "../../base/errors.ts";
+import { refOf } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import type { PeerStats, PeerTable } from "../../link/peers.ts";
 import { PEER_DOWN_MS } from "../../link/wireguard/messages.ts";
 import { Link } from "../../resources/link/link.ts";
-import { peekResource, refOf, replaceResource } from "../../cosi/typed.ts";
+import { peekResource, replaceResource } from "../../cosi/typed.ts";
 
 /**
  * A peer of which nothing came for this long is down: machines send something every 25 s, and two in

@@ -6,8 +6,7 @@ import { openMemoryStore } from "../../cosi/store/memory.ts";
 import type { PeerStats } from "../../link/peers.ts";
 import { Link } from "../../resources/link/link.ts";
 import { createLinkMonitor } from "./link_monitor.ts";
-import { putResource } from "../seed/put_resource.ts";
-import { peekResource } from "../../cosi/typed.ts";
+import { peekResource, putResource } from "../../cosi/typed.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 const START_MS = 1_700_000_000_000;

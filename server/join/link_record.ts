@@ -4,7 +4,7 @@
 
 import type { Resource } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
-import { createResource, peekResource, replaceResource } from "../../cosi/typed.ts";
+import { createResource, peekResource, removeResource, replaceResource } from "../../cosi/typed.ts";
 import type { JoinRequest } from "../../link/provision.ts";
 import {
   ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN,
@@ -16,7 +16,6 @@ import {
 import { Link } from "../../resources/link/link.ts";
 import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
 import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
-import { removeResource } from "../seed/put_resource.ts";
 import type { Address } from "./address.ts";
 import type { Admission, TokenVerdict } from "./admission.ts";
 

@@ -12,8 +12,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { JoinRefusal } from "../../resources/link/join_refusal.ts";
-import { putResource, removeResource } from "../seed/put_resource.ts";
-import { listResources, peekResource } from "../../cosi/typed.ts";
+import { listResources, peekResource, putResource, removeResource } from "../../cosi/typed.ts";
 
 /** Records refusals. */
 export interface JoinRefusals {

@@ -4,6 +4,7 @@ import { strictEqual } from "node:assert/strict";
 import { Secret } from "../../base/redact.ts";
 import { openState, type StateCore } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { putResource } from "../../cosi/typed.ts";
 import { DefaultJoinToken } from "../../resources/link/default_join_token.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
 import { ProviderJoinConfig } from "../../resources/link/provider_join_config.ts";
@@ -13,7 +14,6 @@ import {
   MACHINE_REQUEST_KEY,
 } from "../../talos/config/join_token.ts";
 import { judgeToken } from "./tokens.ts";
-import { putResource } from "../seed/put_resource.ts";
 
 const NOW_MS = 1_800_000_000_000;
 const SIGNED = { [INFRA_PROVIDER_KEY]: "proxmox", [MACHINE_REQUEST_KEY]: "req-1" };

@@ -12,7 +12,7 @@
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { isSameBytes } from "../../base/bytes.ts";
 import { codeOf } from "../../base/errors.ts";
-import type { Metadata, Ref } from "../../cosi/resource.ts";
+import type { Ref } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { LinkStatusSpecSchema } from "../../proto/gen/talos/resource/network_pb.ts";
 import { VersionSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
@@ -23,7 +23,7 @@ import { TalosVersion } from "../../resources/mirror/version.ts";
 import { TALOS_MIRROR_NAMESPACE } from "../../resources/namespaces.ts";
 import type { TalosVersionAnswer } from "../../talos/api.ts";
 import type { MirroredKind, MirroredResource, MirrorEvent } from "../../talos/mirror.ts";
-import { selectionOf } from "../../cosi/typed.ts";
+import { newMetadata, selectionOf } from "../../cosi/typed.ts";
 
 /** Owns all copies. Stored: a rename is a migration. */
 const OWNER = "talos.Mirror";
@@ -96,17 +96,7 @@ async function putCopy(state: StateCore, machine: string, source: MirroredResour
   const stored = state.peek(ref);
   const { protoSpec, yamlSpec } = resource;
   if (stored === undefined) {
-    const metadata: Metadata = {
-      ...ref,
-      version: 0,
-      owner: OWNER,
-      phase: "running",
-      created: undefined,
-      updated: undefined,
-      finalizers: [],
-      labels: { [LABEL_MIRROR_MACHINE]: machine },
-      annotations: {},
-    };
+    const metadata = { ...newMetadata(ref, ref.id), labels: { [LABEL_MIRROR_MACHINE]: machine } };
     await state.create({ metadata, protoSpec, yamlSpec }, { owner: OWNER });
     return;
   }

@@ -19,8 +19,7 @@ import { ANNOTATION_LAST_FAILURE, LABEL_MACHINE_ADDRESS } from "../../resources/
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
 import { knownTokens } from "../join/known_tokens.ts";
-import { putResource } from "../seed/put_resource.ts";
-import { listResources, peekResource } from "../../cosi/typed.ts";
+import { listResources, peekResource, putResource } from "../../cosi/typed.ts";
 
 /** Keeps what machines report, beside the state. */
 export interface ReportStore {

@@ -15,8 +15,7 @@ import { ANNOTATION_LAST_FAILURE, LABEL_MACHINE_ADDRESS } from "../../resources/
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
 import { createMachineReports } from "./reports.ts";
-import { putResource } from "../seed/put_resource.ts";
-import { peekResource } from "../../cosi/typed.ts";
+import { peekResource, putResource } from "../../cosi/typed.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 const ADDRESS = "fdae::2";

@@ -7,7 +7,7 @@
  */
 
 import { CodedError } from "../../base/errors.ts";
-import type { Kind } from "../../cosi/resource.ts";
+import { type Kind, refOf } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import type { RawResource } from "../../cosi/state/raw_resource.ts";
 import type { Selection } from "../../cosi/state/state.ts";
@@ -24,10 +24,9 @@ import { MachineRequestStatus } from "../../resources/provider/machine_request_s
 import { makeJoinConfig } from "../../talos/config/join_config.ts";
 import { formatMachineApiUrl } from "../config/address.ts";
 import type { Config } from "../config/parse_config.ts";
-import { findResource, putResource } from "./put_resource.ts";
 import { encodeToken } from "./tokens.ts";
 import { EVENTS_PORT, LOGS_PORT } from "../start/tunnel_ports.ts";
-import { peekResource, selectionOf } from "../../cosi/typed.ts";
+import { peekResource, putResource, selectionOf } from "../../cosi/typed.ts";
 
 function ofProvider(id: string): Selection {
   return selectionOf({ [LABEL_INFRA_PROVIDER_ID]: id });
@@ -111,7 +110,7 @@ async function removeProvider(state: StateCore, id: string): Promise<void> {
     InfraProvider,
   ];
   for (const type of single) {
-    const stored = await findResource(state, type, id);
+    const stored = state.peek(refOf(type, id));
     if (stored !== undefined) await removeForGood(state, stored);
   }
 }

@@ -24,12 +24,11 @@ import { makeJoinConfig } from "../../talos/config/join_config.ts";
 import { formatHostPort } from "../../lang/host_port.ts";
 import { formatMachineApiUrl } from "../config/address.ts";
 import type { Config } from "../config/parse_config.ts";
-import { putResource } from "./put_resource.ts";
 import { checkRemovedProviders, seedProviders } from "./providers.ts";
 import { encodeToken } from "./tokens.ts";
 import { seedTalosVersions } from "./versions.ts";
 import { EVENTS_PORT, LOGS_PORT } from "../start/tunnel_ports.ts";
-import { peekResource } from "../../cosi/typed.ts";
+import { peekResource, putResource } from "../../cosi/typed.ts";
 
 /** The resource that holds the identity, and others that there is one of. */
 const SIDEROLINK_ID = "siderolink-config";

@@ -5,6 +5,7 @@ import { deepStrictEqual, notStrictEqual, rejects, strictEqual } from "node:asse
 import { openState, type StateCore } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import type { ResourceType, SpecOf } from "../../cosi/resource.ts";
+import { findResource, putResource } from "../../cosi/typed.ts";
 import { secureRandom } from "../../link/addresses.ts";
 import { Config as ServerIdentity } from "../../resources/link/config.ts";
 import { ConnectionParam } from "../../resources/link/connection_param.ts";
@@ -17,7 +18,6 @@ import { FeaturesConfig } from "../../resources/system/features_config.ts";
 import { SysVersion } from "../../resources/system/sys_version.ts";
 import { TalosVersion } from "../../resources/talos/talos_version.ts";
 import { parseConfig } from "../config/parse_config.ts";
-import { findResource, putResource } from "./put_resource.ts";
 import { seedState, type ServerMaterial } from "./seed.ts";
 
 const BASE = `
@@ -44,8 +44,7 @@ async function specOf<T extends ResourceType>(
   type: T,
   id: string,
 ): Promise<SpecOf<T> | undefined> {
-  const stored = await findResource(state, type, id);
-  return stored?.decode(type.schema) as SpecOf<T> | undefined;
+  return (await findResource(state, type, id))?.spec;
 }
 
 /** The join token that new machines present by default. */

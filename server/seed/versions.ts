@@ -7,10 +7,10 @@
  */
 
 import type { State } from "../../cosi/state/state.ts";
+import { putResource, removeResource } from "../../cosi/typed.ts";
 import { ANNOTATION_TALOS_VERSION } from "../../resources/labels.ts";
 import { TalosVersion } from "../../resources/talos/talos_version.ts";
 import type { OfferedVersion } from "../config/parse_config.ts";
-import { putResource, removeResource } from "./put_resource.ts";
 
 /** Writes a resource for each offered version and removes those that are no longer offered. */
 export async function seedTalosVersions(

@@ -8,8 +8,8 @@
 
 import { codeOf } from "../../base/errors.ts";
 import type { TeardownPort } from "../../controllers/cluster/teardown_port.ts";
+import { refOf } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
-import { refOf } from "../../cosi/typed.ts";
 
 /** Marks resources of users for removal, on behalf of controllers. */
 export function createTeardownPort(state: StateCore): TeardownPort {

@@ -21,6 +21,7 @@ import { type Runtime, startRuntime } from "../../cosi/engine/runtime.ts";
 import { Extra, Source, Target } from "../../cosi/engine/testing_types.ts";
 import { openState, type StateCore } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { newMetadata } from "../../cosi/typed.ts";
 import { report, sized } from "./figures.ts";
 
 const ITEMS = sized(20_000, 5000);
@@ -72,19 +73,7 @@ async function put<T extends ResourceType>(
     await state.update({ metadata: stored.metadata, protoSpec, yamlSpec: "" });
     return;
   }
-  const metadata = {
-    namespace,
-    type,
-    id,
-    version: 0,
-    owner: "",
-    phase: "running" as const,
-    created: undefined,
-    updated: undefined,
-    finalizers: [],
-    labels: {},
-    annotations: {},
-  };
+  const metadata = newMetadata({ namespace, type }, id);
   await state.create({ metadata, protoSpec, yamlSpec: "" });
 }
 

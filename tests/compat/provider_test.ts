@@ -7,6 +7,7 @@ import { match, ok, strictEqual } from "node:assert/strict";
 import { silentLogger } from "../../base/log.ts";
 import { createRemoteState } from "../../cosi/remote/client.ts";
 import type { State } from "../../cosi/state/state.ts";
+import { putResource } from "../../cosi/typed.ts";
 import { ConfigPatchRequest } from "../../resources/provider/config_patch_request.ts";
 import { InfraProviderStatus } from "../../resources/provider/infra_provider_status.ts";
 import { MachineRequest } from "../../resources/provider/machine_request.ts";
@@ -14,7 +15,6 @@ import { MachineRequestStatus } from "../../resources/provider/machine_request_s
 import { createChannel } from "../../rpc/client.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
-import { putResource } from "../../server/seed/put_resource.ts";
 import { startServer } from "../../server/serve.ts";
 import { endChild } from "../child_process.ts";
 import { buildGo, hasProgram } from "./lab_server.ts";

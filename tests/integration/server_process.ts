@@ -6,8 +6,9 @@
  * @module
  */
 
-import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import { systemClock } from "../../base/clock.ts";
+import { draftOf, newMetadata } from "../../cosi/typed.ts";
 import { type ImageFactory, startImageFactory } from "../../lab/image_factory.ts";
 import type { Resource, ResourceType } from "../../cosi/resource.ts";
 import { createRemoteState } from "../../cosi/remote/client.ts";
@@ -298,21 +299,7 @@ export async function createResource<T extends ResourceType>(
   spec: MessageInitShape<T["schema"]>,
   labels: Readonly<Record<string, string>> = {},
 ): Promise<void> {
-  const metadata = {
-    namespace: type.namespace,
-    type: type.type,
-    id,
-    version: 0,
-    owner: "",
-    phase: "running",
-    created: undefined,
-    updated: undefined,
-    finalizers: [],
-    labels,
-    annotations: {},
-  } as const;
-  const protoSpec = toBinary(type.schema, create(type.schema, spec));
-  await state.create({ metadata, protoSpec, yamlSpec: "" });
+  await state.create(draftOf(type, newMetadata(type, id), { spec, labels }));
 }
 
 /** All resources of a type. */

@@ -10,7 +10,7 @@ import { CodedError } from "../../base/errors.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { createResource, peekResource, replaceResource } from "../../cosi/typed.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
-import type { Replacement } from "../../cosi/typed.ts";
+import type { Content } from "../../cosi/typed.ts";
 import type { EtcdCluster } from "../../lab/etcd_cluster.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import {
@@ -162,7 +162,7 @@ async function put<T extends ResourceType>(
   state: StateCore,
   type: T,
   id: string,
-  content: Replacement<T>,
+  content: Content<T>,
 ): Promise<void> {
   const present = peekResource(state, type, id);
   if (present === undefined) await createResource(state, type, id, content);

@@ -15,7 +15,7 @@ import { openState, type StateCore } from "../../cosi/state/core.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { faultyState } from "../../cosi/testing_faults.ts";
-import { listResources } from "../../cosi/typed.ts";
+import { listResources, putResource } from "../../cosi/typed.ts";
 import { clusterMachineStatusController } from "../../controllers/cluster/cluster_machine_status.ts";
 import {
   clusterMachineConfigStatusController,
@@ -29,7 +29,6 @@ import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { TalosMachineStatus } from "../../resources/mirror/machine_status.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
-import { putResource } from "../../server/seed/put_resource.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { Chance } from "./chance.ts";
 import { FleetMachine, type LifeStage } from "./fleet_machine.ts";

@@ -18,7 +18,7 @@ import { type Runtime, startRuntime } from "../../cosi/engine/runtime.ts";
 import type { ResourceType, SpecOf } from "../../cosi/resource.ts";
 import { openState, type StateCore } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { peekResource } from "../../cosi/typed.ts";
+import { type Content, peekResource, putResource } from "../../cosi/typed.ts";
 import { MachineStatusEvent_MachineStage as Stage } from "../../proto/gen/talos/machine_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
@@ -41,7 +41,6 @@ import { MachineStatusSnapshot } from "../../resources/machine/machine_status_sn
 import { TalosMachineStatus } from "../../resources/mirror/machine_status.ts";
 import { TalosService } from "../../resources/mirror/service.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
-import { putResource, type WantedResource } from "../../server/seed/put_resource.ts";
 import type { Chance } from "./chance.ts";
 import { VirtualClock } from "./virtual_clock.ts";
 
@@ -185,7 +184,7 @@ export class StatusWorld {
     await this.#put(ClusterMachine, { id, spec: {}, labels });
   }
 
-  #put<T extends ResourceType>(type: T, wanted: WantedResource<T>): Promise<void> {
+  #put<T extends ResourceType>(type: T, wanted: Content<T> & { id: string }): Promise<void> {
     return putResource(this.#state, type, wanted);
   }
 }

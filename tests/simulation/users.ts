@@ -8,8 +8,8 @@
 
 import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { formatError } from "../../base/errors.ts";
-import type { Metadata, ResourceType } from "../../cosi/resource.ts";
-import { findRaw } from "../../cosi/engine/state_reader.ts";
+import type { ResourceType } from "../../cosi/resource.ts";
+import { findRaw, newMetadata } from "../../cosi/typed.ts";
 import { Extra, GROUP, Group, OUTPUT_TYPES, Part, Source, Target } from "./controllers.ts";
 import type { World } from "./world.ts";
 
@@ -88,17 +88,7 @@ async function put<S extends DescMessage>(
   const stored = await findRaw(world.state, ref);
   world.note(`user puts ${type.type} ${id} ${JSON.stringify(init)} ${JSON.stringify(labels)}`);
   if (stored === undefined) {
-    const metadata: Metadata = {
-      ...ref,
-      version: 0,
-      owner: "",
-      phase: "running",
-      created: undefined,
-      updated: undefined,
-      finalizers: [],
-      annotations: {},
-      labels,
-    };
+    const metadata = { ...newMetadata(type, id), labels };
     await world.state.create({ metadata, protoSpec, yamlSpec: "" });
     return;
   }

@@ -10,6 +10,7 @@ import { silentLogger } from "../../base/log.ts";
 import { openState, type StateCore } from "../../cosi/state/core.ts";
 import { createStateService } from "../../cosi/remote/service.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { putResource } from "../../cosi/typed.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { NAMESPACES } from "../../resources/namespaces.ts";
@@ -23,7 +24,6 @@ import { createPolicy } from "../../server/api/policy.ts";
 import { createYamlSpecOf } from "../../server/api/yaml.ts";
 import { createTrialService } from "../../server/api/trial.ts";
 import { createDecompressor } from "../../server/compression/dictionary.ts";
-import { putResource } from "../../server/seed/put_resource.ts";
 
 const MAIN = fileURLToPath(new URL("../../main.ts", import.meta.url));
 const PERMISSIONS = ["--allow-net", "--allow-read", "--allow-env", "--no-prompt"];
