@@ -21,24 +21,28 @@ const Link = defineResource({
   type: "Links.test",
   namespace: "default",
   schema: SiderolinkSpecSchema,
+  writer: "controller",
   access: "readOnly",
 });
 const Machine = defineResource({
   type: "Machines.test",
   namespace: "default",
   schema: MachineSpecSchema,
+  writer: "controller",
   access: "readOnly",
 });
 const LinkStatus = defineResource({
   type: "LinkStatuses.test",
   namespace: "ephemeral",
   schema: LinkStatusSpecSchema,
+  writer: "controller",
   access: "readOnly",
 });
 const Counter = defineResource({
   type: "MachineStatusLinks.test",
   namespace: "default",
   schema: MachineStatusLinkSpecSchema,
+  writer: "controller",
   access: "readOnly",
 });
 
@@ -96,6 +100,7 @@ Deno.test("defineController() refuses at compile time what is not declared", () 
     type: "Twins.test",
     namespace: "default",
     schema: Counter.schema,
+    writer: "controller",
     access: "readOnly",
   });
   defineController({

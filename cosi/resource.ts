@@ -61,6 +61,13 @@ export type Access<S extends DescMessage> = "hidden" | "readOnly" | {
   readonly validate: Validator<S>;
 };
 
+/**
+ * Who makes the resources of a type: the controller that has it as its output, clients over the API,
+ * both of them (each its own resources), another part of the program, which is named by its file, or
+ * nobody yet.
+ */
+export type Writer = "controller" | "clients" | "clientsAndController" | `${string}.ts` | "nobody";
+
 /** How a type shows itself to clients: the content of its ResourceDefinition. */
 export interface TypeDisplay {
   /** Singular name as shown to people, for example `Link`. */
@@ -81,6 +88,7 @@ export interface ResourceType<S extends DescMessage = DescMessage, N extends str
   /** The namespace in which the type lives. */
   readonly namespace: string;
   readonly schema: S;
+  readonly writer: Writer;
   readonly access: Access<S>;
   readonly display: TypeDisplay;
   /** Whether its resources survive a restart; those of `ephemeral` types live in memory only. */
@@ -92,6 +100,7 @@ export interface ResourceDeclaration<S extends DescMessage, N extends string> {
   readonly type: N;
   readonly namespace: string;
   readonly schema: S;
+  readonly writer: Writer;
   readonly access: Access<NoInfer<S>>;
   readonly display?: Partial<TypeDisplay>;
   readonly ephemeral?: boolean;

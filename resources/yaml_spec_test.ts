@@ -3,11 +3,11 @@
 import { create, type DescMessage, fromBinary, type Message } from "@bufbuild/protobuf";
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { zstdDecompressSync } from "node:zlib";
-import { CATALOGUE } from "./catalogue.ts";
-import { ClusterStatusMetric } from "./cluster/cluster_status_metric.ts";
-import { NodeText, SPEC_LAYOUT, writeYaml, type YamlValue } from "../lang/yaml/write.ts";
 import { compareKeys } from "../lang/yaml/key_order.ts";
+import { NodeText, SPEC_LAYOUT, writeYaml, type YamlValue } from "../lang/yaml/write.ts";
 import { nodeStyle, writeFloat } from "../lang/yaml/write_scalar.ts";
+import { ClusterStatusMetricsSpecSchema } from "../proto/gen/omni/specs_pb.ts";
+import { CATALOGUE } from "./catalogue.ts";
 import { encodeYamlSpec } from "./yaml_spec.ts";
 
 const WIRE = new URL("../../shared/facts/wire/", import.meta.url);
@@ -103,9 +103,9 @@ Deno.test({
 });
 
 Deno.test("encodeYamlSpec() writes numbers as keys without quotes, by value", () => {
-  const spec = create(ClusterStatusMetric.schema, { phases: { "10": 1, "-2": 3, "9": 4 } });
+  const spec = create(ClusterStatusMetricsSpecSchema, { phases: { "10": 1, "-2": 3, "9": 4 } });
   strictEqual(
-    encodeYamlSpec(ClusterStatusMetric.schema, spec),
+    encodeYamlSpec(ClusterStatusMetricsSpecSchema, spec),
     "notreadycount: 0\nphases:\n    -2: 3\n    9: 4\n    10: 1\n",
   );
 });

@@ -3,10 +3,9 @@
 /**
  * Checks the catalogues of resource types and of controllers against each other.
  *
- * Names are unique, every input and output is a catalogued type, a type has one writer, and every
- * type has one: a controller, clients over the API, or the server itself. What nothing writes yet
- * stands in {@linkcode UNWRITTEN}, and leaves it when something does. What the server writes is read
- * off its calls of `putResource` and `createResource`.
+ * Names are unique, every input and output is a catalogued type, and the writer that a type declares
+ * agrees with the outputs of the controllers and with its access. A file that is named as a writer or
+ * a reader imports the type, by the module graph that Deno resolves.
  *
  * Whatever clients may write has an effect: beside its type each field names the controller that
  * reads it, or the reason for which it is refused. A reader has the type among its inputs.
@@ -14,19 +13,16 @@
  * @module
  */
 
-import { dirname, join } from "node:path";
-import { pathToFileURL } from "node:url";
 import type { DescMessage } from "@bufbuild/protobuf";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import type { ResourceType } from "../cosi/resource.ts";
 import { type WritableAccess, writableAccess } from "../resources/access.ts";
 import { CATALOGUE } from "../resources/catalogue.ts";
 import { type AnyFates, isAnswer } from "../resources/fates.ts";
-import { TALOS_MIRROR_NAMESPACE } from "../resources/namespaces.ts";
-import { Controller } from "../resources/system/controller.ts";
-import { ControllerWait } from "../resources/system/controller_wait.ts";
+import { readEdges } from "./check_imports.ts";
 import { declareControllers } from "./declared_controllers.ts";
-import { type Finding, isTest, listFiles, reportFindings, ROOT } from "./tree.ts";
-import { UNWRITTEN } from "./unwritten_types.ts";
+import { type Finding, reportFindings, ROOT } from "./tree.ts";
 
 /** What this check needs to know of a controller. */
 export interface ControllerOutline {
@@ -40,17 +36,12 @@ export interface ControllerOutline {
 export interface Catalogues {
   readonly types: readonly ResourceType[];
   readonly controllers: readonly ControllerOutline[];
-  /** Types that the server writes at start or at admission. */
-  readonly served: ReadonlySet<string>;
-  /** What the files import that types name as their readers, by path. */
+  /** What the files import that types name as their writers and readers, by path. */
   readonly imported: ReadonlyMap<string, ReadonlySet<unknown>>;
-  /** Types of the contract that nothing writes yet. */
-  readonly unwritten: ReadonlySet<string>;
 }
 
 const TYPES_FILE = "resources/catalogue.ts";
 const CONTROLLERS_FILE = "controllers/catalogue.ts";
-const LIST_FILE = "scripts/unwritten_types.ts";
 
 /** Finds every value that occurs more than once. */
 function repeated(values: readonly string[]): string[] {
@@ -90,33 +81,36 @@ export function findUnknownTypes({ types, controllers }: Catalogues): Finding[] 
   return findings;
 }
 
-/** Finds types with two writers, without any, and entries of the lists that are not true. */
-export function findWriterFaults(
-  { types, controllers, served, unwritten }: Catalogues,
-): Finding[] {
-  const writers = new Map<string, string[]>();
-  for (const { name, output } of controllers) {
-    writers.set(output.type.type, [...writers.get(output.type.type) ?? [], name]);
+/** Finds types whose writer is not the one that they declare. */
+export function findWriterFaults(catalogues: Catalogues): Finding[] {
+  return catalogues.types.flatMap((type) =>
+    objectionsToWriter(type, catalogues).map((objection) => ({
+      file: TYPES_FILE,
+      message: `"${type.type}" has the writer "${type.writer}", but ${objection}`,
+    }))
+  );
+}
+
+function objectionsToWriter(type: ResourceType, { controllers, imported }: Catalogues): string[] {
+  const { writer, access } = type;
+  const isShared = writer === "clientsAndController";
+  const objections: string[] = [];
+  const names = controllers.filter(({ output }) => output.type === type).map(({ name }) => name);
+  if (names.length !== (isShared || writer === "controller" ? 1 : 0)) {
+    objections.push(`it is the output of ${names.join(" and ") || "no controller"}`);
   }
-  const findings: Finding[] = [];
-  const report = (file: string, message: string): void => void findings.push({ file, message });
-  for (const [type, names] of writers) {
-    if (names.length > 1) {
-      report(CONTROLLERS_FILE, `"${type}" has several writers: ${names.join(", ")}`);
-    }
+  const isWritable = writableAccess(access)?.effect !== undefined;
+  if (isWritable !== (isShared || writer === "clients")) {
+    objections.push(`its access is ${isWritable ? "" : "not "}writable()`);
   }
-  for (const { type, access } of types) {
-    const written = writers.has(type) || served.has(type) || typeof access === "object";
-    if (!written && !unwritten.has(type)) report(TYPES_FILE, `nothing writes "${type}"`);
-    if (written && unwritten.has(type)) {
-      report(LIST_FILE, `"${type}" is written: remove it from UNWRITTEN`);
-    }
+  if (isFile(writer) && !imported.get(writer)?.has(type)) {
+    objections.push("no such file imports it");
   }
-  const known = new Set(types.map(({ type }) => type));
-  for (const type of unwritten) {
-    if (!known.has(type)) report(LIST_FILE, `"${type}" is listed but not declared`);
-  }
-  return findings;
+  return objections;
+}
+
+function isFile(name: string): boolean {
+  return name.endsWith(".ts");
 }
 
 /** Finds fields that clients may write and whose reader does not read them. */
@@ -171,53 +165,19 @@ export function checkCatalogues(catalogues: Catalogues): Finding[] {
   ];
 }
 
-/** Finds the local names of imported resource modules that a source passes to `putResource` or `createResource`. */
-export function findPutTypes(
-  source: string,
-): { readonly module: string; readonly exported: string }[] {
-  const found: { readonly module: string; readonly exported: string }[] = [];
-  const imports = /^import \{([^}]*)\} from "([^"]*\/resources\/[^"]+)";/gm;
-  for (const [, names, module] of source.matchAll(imports)) {
-    for (const name of names?.split(",") ?? []) {
-      const [exported, local = exported] = name.trim().split(" as ");
-      if (exported === undefined || module === undefined) continue;
-      const put = new RegExp(`\\b(?:create|put)Resource\\(\\s*[\\w.]+,\\s*${local},`);
-      if (put.test(source)) found.push({ module, exported });
-    }
-  }
-  return found;
-}
-
-/** Loads the types that the server writes itself. */
-async function readServedTypes(): Promise<ResourceType[]> {
-  const types = CATALOGUE.filter(({ namespace }) => namespace === TALOS_MIRROR_NAMESPACE);
-  // The engine shows itself in these.
-  types.push(Controller, ControllerWait);
-  for (const file of listFiles().filter((file) => /^server\/.*\.ts$/.test(file) && !isTest(file))) {
-    for (const { module, exported } of findPutTypes(await Deno.readTextFile(join(ROOT, file)))) {
-      const loaded = await import(pathToFileURL(join(ROOT, dirname(file), module)).href);
-      types.push(loaded[exported]);
-    }
-  }
-  return types;
-}
-
-/** Loads what the files import that types name as their readers. */
-async function readImported(): Promise<Map<string, Set<unknown>>> {
-  const accesses = CATALOGUE.map((type) => [type, writableAccess(type.access)] as const);
-  const files = accesses.flatMap(([type, access]) =>
-    access === undefined ? [] : readersOf(type, access).map(([, reader]) => reader)
-  ).filter((reader) => reader.endsWith(".ts"));
-  const imported = new Map<string, Set<unknown>>();
-  for (const file of new Set(files)) {
-    const source = await Deno.readTextFile(join(ROOT, file));
-    const modules = source.matchAll(/ from "(\.[^"]*\/resources\/[^"]+)";/g);
-    const loaded = await Promise.all(
-      [...modules].map(([, path = ""]) =>
-        import(pathToFileURL(join(ROOT, dirname(file), path)).href)
-      ),
-    );
-    imported.set(file, new Set(loaded.flatMap((module) => Object.values(module))));
+/** Loads the types that the files import which these types name as their writers and readers. */
+async function readImported(types: readonly ResourceType[]): Promise<Map<string, Set<unknown>>> {
+  const files = types.flatMap((type) => {
+    const access = writableAccess(type.access);
+    const readers = access === undefined ? [] : readersOf(type, access);
+    return [type.writer, ...readers.map(([, reader]) => reader)];
+  }).filter(isFile);
+  const imported = new Map(files.map((file) => [file, new Set<unknown>()]));
+  for (const { from, to, kind } of await readEdges([...imported.keys()], ROOT)) {
+    // The list of all types proves nothing about one of them.
+    if (kind !== "value" || !to.startsWith("resources/") || to === TYPES_FILE) continue;
+    const module = await import(pathToFileURL(join(ROOT, to)).href);
+    for (const exported of Object.values(module).flat()) imported.get(from)?.add(exported);
   }
   return imported;
 }
@@ -226,9 +186,7 @@ if (import.meta.main) {
   const findings = checkCatalogues({
     types: CATALOGUE,
     controllers: declareControllers(),
-    served: new Set((await readServedTypes()).map(({ type }) => type)),
-    imported: await readImported(),
-    unwritten: new Set(UNWRITTEN),
+    imported: await readImported(CATALOGUE),
   });
   Deno.exit(reportFindings("check_catalogue", findings));
 }

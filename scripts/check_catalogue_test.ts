@@ -1,22 +1,18 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual } from "node:assert/strict";
 import { AnySchema, EmptySchema } from "@bufbuild/protobuf/wkt";
+import { deepStrictEqual } from "node:assert/strict";
 import { defineResource, type ResourceType } from "../cosi/resource.ts";
 import { writable } from "../resources/access.ts";
 import { readBy, relayedTo } from "../resources/fates.ts";
-import {
-  type Catalogues,
-  checkCatalogues,
-  type ControllerOutline,
-  findPutTypes,
-} from "./check_catalogue.ts";
+import { type Catalogues, checkCatalogues, type ControllerOutline } from "./check_catalogue.ts";
 
 function type(name: string, options: { written?: boolean; aliases?: string[] } = {}): ResourceType {
   return defineResource({
     type: `${name}.example.org`,
     namespace: "default",
     schema: EmptySchema,
+    writer: options.written === true ? "clients" : "controller",
     access: options.written === true
       ? writable(EmptySchema, relayedTo("a program of theirs"))
       : "readOnly",
@@ -26,6 +22,7 @@ function type(name: string, options: { written?: boolean; aliases?: string[] } =
 
 const INPUT = type("Inputs", { written: true });
 const OUTPUT = type("Outputs");
+const SEEDED: ResourceType = { ...type("Seeds"), writer: "server/seed.ts" };
 
 function controller(name: string, output: ResourceType, input = INPUT): ControllerOutline {
   return { name, primary: input, mapped: [], output: { type: output } };
@@ -36,17 +33,16 @@ function messagesOf(change: Partial<Catalogues>): string[] {
   return checkCatalogues({
     types: [INPUT, OUTPUT],
     controllers: [controller("a.Controller", OUTPUT)],
-    served: new Set(),
     imported: new Map(),
-    unwritten: new Set(),
     ...change,
   }).map(({ message }) => message);
 }
 
 Deno.test("checkCatalogues() accepts types with one writer each", () => {
   deepStrictEqual(messagesOf({}), []);
-  deepStrictEqual(messagesOf({ controllers: [], served: new Set([OUTPUT.type]) }), []);
-  deepStrictEqual(messagesOf({ controllers: [], unwritten: new Set([OUTPUT.type]) }), []);
+  const types = [INPUT, SEEDED, { ...type("Laters"), writer: "nobody" } as const];
+  const imported = new Map([[SEEDED.writer, new Set([SEEDED])]]);
+  deepStrictEqual(messagesOf({ types, controllers: [], imported }), []);
 });
 
 Deno.test("checkCatalogues() refuses a type that is declared twice", () => {
@@ -67,7 +63,7 @@ Deno.test("checkCatalogues() refuses two controllers of one name, and two writer
   const twice = [controller("a.Controller", OUTPUT), controller("a.Controller", OUTPUT)];
   deepStrictEqual(messagesOf({ controllers: twice }), [
     '"a.Controller" names two controllers',
-    '"Outputs.example.org" has several writers: a.Controller, a.Controller',
+    '"Outputs.example.org" has the writer "controller", but it is the output of a.Controller and a.Controller',
   ]);
 });
 
@@ -83,20 +79,30 @@ Deno.test("checkCatalogues() refuses inputs and outputs that are not catalogued"
   ]);
 });
 
-Deno.test("checkCatalogues() refuses a type that nothing writes", () => {
-  deepStrictEqual(messagesOf({ controllers: [] }), ['nothing writes "Outputs.example.org"']);
-});
-
-Deno.test("checkCatalogues() refuses lists that are not true", () => {
-  deepStrictEqual(messagesOf({ unwritten: new Set([OUTPUT.type, "Gone.example.org"]) }), [
-    '"Outputs.example.org" is written: remove it from UNWRITTEN',
-    '"Gone.example.org" is listed but not declared',
-  ]);
+Deno.test("checkCatalogues() refuses a writer that is not true", () => {
+  const cases: readonly [type: ResourceType, isOutput: boolean, objection: string][] = [
+    [OUTPUT, false, "it is the output of no controller"],
+    [{ ...OUTPUT, writer: "nobody" }, true, "it is the output of a.C"],
+    [INPUT, true, "it is the output of a.C"],
+    [{ ...INPUT, writer: "clientsAndController" }, false, "it is the output of no controller"],
+    [{ ...INPUT, writer: "nobody" }, false, "its access is writable()"],
+    [{ ...OUTPUT, writer: "clients" }, false, "its access is not writable()"],
+    [SEEDED, false, "no such file imports it"],
+  ];
+  for (const [one, isOutput, objection] of cases) {
+    const controllers = isOutput ? [controller("a.C", one, one)] : [];
+    deepStrictEqual(messagesOf({ types: [one], controllers }), [
+      `"${one.type}" has the writer "${one.writer}", but ${objection}`,
+    ]);
+  }
 });
 
 Deno.test("checkCatalogues() refuses what clients may write without effect", () => {
-  const withFields = (access: ResourceType["access"]): ResourceType =>
-    defineResource({ type: "Inputs.example.org", namespace: "default", schema: AnySchema, access });
+  const withFields = (access: ResourceType["access"]): ResourceType => ({
+    ...INPUT,
+    schema: AnySchema,
+    access,
+  });
   const one = withFields(writable(AnySchema, {
     reader: readBy("a.Controller"),
     fields: { typeUrl: readBy("a.Controller"), value: readBy("b.Controller") },
@@ -108,23 +114,9 @@ Deno.test("checkCatalogues() refuses what clients may write without effect", () 
   const silent = withFields({ validate: () => {} });
   deepStrictEqual(
     messagesOf({ types: [silent, OUTPUT], controllers: [controller("a.C", OUTPUT, silent)] }),
-    ['"Inputs.example.org" does not say what becomes of what clients write'],
+    [
+      '"Inputs.example.org" has the writer "clients", but its access is not writable()',
+      '"Inputs.example.org" does not say what becomes of what clients write',
+    ],
   );
-});
-
-Deno.test("findPutTypes() finds what a source writes", () => {
-  const source = [
-    'import { Config as Identity } from "../resources/link/config.ts";',
-    'import { Link } from "../resources/link/link.ts";',
-    'import { Machine } from "../resources/machine/machine.ts";',
-    "await putResource(state, Identity, { id });",
-    "await createResource(",
-    "  options.state,",
-    "  Link,",
-    "await findResource(state, Machine, id);",
-  ].join("\n");
-  deepStrictEqual(findPutTypes(source), [
-    { module: "../resources/link/config.ts", exported: "Config" },
-    { module: "../resources/link/link.ts", exported: "Link" },
-  ]);
 });

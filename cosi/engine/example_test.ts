@@ -18,18 +18,21 @@ const Link = defineResource({
   type: "Links.test",
   namespace: "default",
   schema: SiderolinkSpecSchema,
+  writer: "controller",
   access: "readOnly",
 });
 const Machine = defineResource({
   type: "Machines.test",
   namespace: "default",
   schema: MachineSpecSchema,
+  writer: "controller",
   access: "readOnly",
 });
 const LinkStatus = defineResource({
   type: "LinkStatuses.test",
   namespace: "ephemeral",
   schema: LinkStatusSpecSchema,
+  writer: "controller",
   access: "readOnly",
 });
 

@@ -19,6 +19,7 @@ export const Source = defineResource({
   type: "Sources.test",
   namespace: "default",
   schema: MachineSpecSchema,
+  writer: "controller",
   access: "readOnly",
 });
 
@@ -27,6 +28,7 @@ export const Extra = defineResource({
   type: "Extras.test",
   namespace: "default",
   schema: SiderolinkSpecSchema,
+  writer: "controller",
   access: "readOnly",
 });
 
@@ -35,6 +37,7 @@ export const Target = defineResource({
   type: "Targets.test",
   namespace: "default",
   schema: LinkStatusSpecSchema,
+  writer: "controller",
   access: "readOnly",
 });
 
@@ -43,6 +46,7 @@ export const Derived = defineResource({
   type: "Deriveds.test",
   namespace: "default",
   schema: SysVersionSpecSchema,
+  writer: "controller",
   access: "readOnly",
 });
 

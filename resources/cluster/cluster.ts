@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `Cluster`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
@@ -13,6 +11,7 @@ export const Cluster = defineResource({
   type: "Clusters.omni.sidero.dev",
   namespace: "default",
   schema: ClusterSpecSchema,
+  writer: "clients",
   access: writable(ClusterSpecSchema, {
     reader: readBy("cluster.ClusterStatusController"),
     fields: {

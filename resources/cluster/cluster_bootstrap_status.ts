@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `ClusterBootstrapStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterBootstrapStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,6 +8,7 @@ export const ClusterBootstrapStatus = defineResource({
   type: "ClusterBootstrapStatuses.omni.sidero.dev",
   namespace: "default",
   schema: ClusterBootstrapStatusSpecSchema,
+  writer: "controller",
   access: "readOnly",
   display: {
     displayType: "ClusterBootstrapStatus",

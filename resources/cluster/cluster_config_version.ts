@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `ClusterConfigVersion`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterConfigVersionSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -12,5 +10,6 @@ export const ClusterConfigVersion = defineResource({
   type: "ClusterConfigVersions.omni.sidero.dev",
   namespace: "default",
   schema: ClusterConfigVersionSpecSchema,
+  writer: "controller",
   access: "readOnly",
 });

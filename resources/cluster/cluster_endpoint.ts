@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `ClusterEndpoint`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterEndpointSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,6 +8,7 @@ export const ClusterEndpoint = defineResource({
   type: "ClusterEndpoints.omni.sidero.dev",
   namespace: "default",
   schema: ClusterEndpointSpecSchema,
+  writer: "controller",
   access: "readOnly",
   display: {
     printColumns: [{ name: "Endpoints", jsonPath: "{.managementaddresses}" }],

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `ClusterMachine`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterMachineSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,5 +8,6 @@ export const ClusterMachine = defineResource({
   type: "ClusterMachines.omni.sidero.dev",
   namespace: "default",
   schema: ClusterMachineSpecSchema,
+  writer: "controller",
   access: "readOnly",
 });

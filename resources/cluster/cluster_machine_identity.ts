@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `ClusterMachineIdentity`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterMachineIdentitySpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -12,6 +10,7 @@ export const ClusterMachineIdentity = defineResource({
   type: "ClusterMachineIdentities.omni.sidero.dev",
   namespace: "default",
   schema: ClusterMachineIdentitySpecSchema,
+  writer: "controller",
   access: "readOnly",
   display: {
     displayType: "ClusterMachineIdentity",

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `ClusterMachineStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterMachineStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,6 +8,7 @@ export const ClusterMachineStatus = defineResource({
   type: "ClusterMachineStatuses.omni.sidero.dev",
   namespace: "default",
   schema: ClusterMachineStatusSpecSchema,
+  writer: "controller",
   access: "readOnly",
   display: {
     displayType: "ClusterMachineStatus",

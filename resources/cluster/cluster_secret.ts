@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `ClusterSecret`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterSecretsSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,5 +8,6 @@ export const ClusterSecret = defineResource({
   type: "ClusterSecrets.omni.sidero.dev",
   namespace: "default",
   schema: ClusterSecretsSpecSchema,
+  writer: "controller",
   access: "hidden",
 });

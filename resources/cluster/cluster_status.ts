@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `ClusterStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,6 +8,7 @@ export const ClusterStatus = defineResource({
   type: "ClusterStatuses.omni.sidero.dev",
   namespace: "default",
   schema: ClusterStatusSpecSchema,
+  writer: "controller",
   access: "readOnly",
   display: {
     displayType: "ClusterStatus",

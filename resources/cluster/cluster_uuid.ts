@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `ClusterUUID`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterUUIDSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,6 +8,7 @@ export const ClusterUUID = defineResource({
   type: "ClusterUUIDs.omni.sidero.dev",
   namespace: "default",
   schema: ClusterUUIDSchema,
+  writer: "controller",
   access: "readOnly",
   display: {
     printColumns: [{ name: "UUID", jsonPath: "{.uuid}" }],

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `ControlPlaneStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ControlPlaneStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,6 +8,7 @@ export const ControlPlaneStatus = defineResource({
   type: "ControlPlaneStatuses.omni.sidero.dev",
   namespace: "default",
   schema: ControlPlaneStatusSpecSchema,
+  writer: "controller",
   access: "readOnly",
   display: {
     displayType: "ControlPlaneStatus",

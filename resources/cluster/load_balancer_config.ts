@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `LoadBalancerConfig`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { LoadBalancerConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,5 +8,6 @@ export const LoadBalancerConfig = defineResource({
   type: "LoadBalancerConfigs.omni.sidero.dev",
   namespace: "default",
   schema: LoadBalancerConfigSpecSchema,
+  writer: "controller",
   access: "readOnly",
 });

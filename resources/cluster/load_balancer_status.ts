@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `LoadBalancerStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { LoadBalancerStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -12,6 +10,7 @@ export const LoadBalancerStatus = defineResource({
   type: "LoadBalancerStatuses.omni.sidero.dev",
   namespace: "default",
   schema: LoadBalancerStatusSpecSchema,
+  writer: "controller",
   access: "readOnly",
   display: {
     displayType: "LoadBalancerStatus",

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `MachineSet`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineSetSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
@@ -15,6 +13,7 @@ export const MachineSet = defineResource({
   type: "MachineSets.omni.sidero.dev",
   namespace: "default",
   schema: MachineSetSpecSchema,
+  writer: "clients",
   access: writable(MachineSetSpecSchema, {
     reader: readBy("cluster.MachineSetStatusController"),
     fields: {

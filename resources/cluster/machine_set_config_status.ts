@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `MachineSetConfigStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineSetConfigStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,6 +8,7 @@ export const MachineSetConfigStatus = defineResource({
   type: "MachineSetConfigStatuses.omni.sidero.dev",
   namespace: "default",
   schema: MachineSetConfigStatusSpecSchema,
+  writer: "controller",
   access: "readOnly",
   display: {
     displayType: "MachineSetConfigStatus",

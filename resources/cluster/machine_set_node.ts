@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `MachineSetNode`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineSetNodeSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
@@ -13,6 +11,7 @@ export const MachineSetNode = defineResource({
   type: "MachineSetNodes.omni.sidero.dev",
   namespace: "default",
   schema: MachineSetNodeSpecSchema,
+  writer: "clientsAndController",
   access: writable(MachineSetNodeSpecSchema, {
     reader: readBy("cluster.ClusterMachineController"),
     fields: {},

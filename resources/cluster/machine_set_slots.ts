@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `MachineSetSlots`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineSetSlotsSpecSchema } from "../../proto/gen/batuta/rollout_pb.ts";
 
@@ -13,5 +11,6 @@ export const MachineSetSlots = defineResource({
   type: "MachineSetSlots.batuta.altlinux.org",
   namespace: "default",
   schema: MachineSetSlotsSpecSchema,
+  writer: "controller",
   access: "readOnly",
 });

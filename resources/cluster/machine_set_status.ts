@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `MachineSetStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineSetStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,6 +8,7 @@ export const MachineSetStatus = defineResource({
   type: "MachineSetStatuses.omni.sidero.dev",
   namespace: "default",
   schema: MachineSetStatusSpecSchema,
+  writer: "controller",
   access: "readOnly",
   display: {
     displayType: "MachineSetStatus",

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `NodeForceDestroyRequest`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { NodeForceDestroyRequestSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
@@ -13,6 +11,7 @@ export const NodeForceDestroyRequest = defineResource({
   type: "NodeForceDestroyRequests.omni.sidero.dev",
   namespace: "default",
   schema: NodeForceDestroyRequestSpecSchema,
+  writer: "clients",
   access: writable(NodeForceDestroyRequestSpecSchema, {
     reader: readBy("config.ClusterMachineConfigStatusController"),
     fields: {},

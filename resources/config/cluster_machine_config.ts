@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `ClusterMachineConfig`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterMachineConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,5 +8,6 @@ export const ClusterMachineConfig = defineResource({
   type: "ClusterMachineConfigs.omni.sidero.dev",
   namespace: "default",
   schema: ClusterMachineConfigSpecSchema,
+  writer: "controller",
   access: "hidden",
 });

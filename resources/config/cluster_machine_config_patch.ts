@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `ClusterMachineConfigPatch`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterMachineConfigPatchesSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,6 +8,7 @@ export const ClusterMachineConfigPatch = defineResource({
   type: "ClusterMachineConfigPatches.omni.sidero.dev",
   namespace: "default",
   schema: ClusterMachineConfigPatchesSpecSchema,
+  writer: "controller",
   access: "readOnly",
   display: {
     displayType: "ClusterMachineConfigPatch",

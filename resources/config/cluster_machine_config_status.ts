@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `ClusterMachineConfigStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterMachineConfigStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,6 +8,7 @@ export const ClusterMachineConfigStatus = defineResource({
   type: "ClusterMachineConfigStatuses.omni.sidero.dev",
   namespace: "default",
   schema: ClusterMachineConfigStatusSpecSchema,
+  writer: "controller",
   access: "readOnly",
   display: {
     displayType: "ClusterMachineConfigStatus",

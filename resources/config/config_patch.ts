@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `ConfigPatch`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ConfigPatchSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
@@ -13,6 +11,7 @@ export const ConfigPatch = defineResource({
   type: "ConfigPatches.omni.sidero.dev",
   namespace: "default",
   schema: ConfigPatchSpecSchema,
+  writer: "clientsAndController",
   access: writable(ConfigPatchSpecSchema, {
     reader: readBy("config.ClusterMachineConfigPatchesController"),
     fields: {

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `MachineConfigGenOption`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineConfigGenOptionsSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -12,5 +10,6 @@ export const MachineConfigGenOption = defineResource({
   type: "MachineConfigGenOptions.omni.sidero.dev",
   namespace: "default",
   schema: MachineConfigGenOptionsSpecSchema,
+  writer: "controller",
   access: "readOnly",
 });

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `MachinePendingUpdate`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { MachinePendingUpdatesSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,5 +8,6 @@ export const MachinePendingUpdate = defineResource({
   type: "MachinePendingUpdates.omni.sidero.dev",
   namespace: "default",
   schema: MachinePendingUpdatesSpecSchema,
+  writer: "controller",
   access: "readOnly",
 });

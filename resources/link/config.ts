@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `Config`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { SiderolinkConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,6 +8,7 @@ export const Config = defineResource({
   type: "Configs.omni.sidero.dev",
   namespace: "default",
   schema: SiderolinkConfigSpecSchema,
+  writer: "server/seed/seed.ts",
   access: "hidden",
   display: {
     sensitive: true,

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `ConnectionParam`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ConnectionParamsSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,6 +8,7 @@ export const ConnectionParam = defineResource({
   type: "ConnectionParams.omni.sidero.dev",
   namespace: "default",
   schema: ConnectionParamsSpecSchema,
+  writer: "server/seed/seed.ts",
   access: "readOnly",
   display: {
     printColumns: [

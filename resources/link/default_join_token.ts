@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `DefaultJoinToken`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { DefaultJoinTokenSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,5 +8,6 @@ export const DefaultJoinToken = defineResource({
   type: "DefaultJoinTokens.omni.sidero.dev",
   namespace: "default",
   schema: DefaultJoinTokenSpecSchema,
+  writer: "server/seed/seed.ts",
   access: "hidden",
 });

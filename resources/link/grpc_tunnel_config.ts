@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `GRPCTunnelConfig`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { GRPCTunnelConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
@@ -13,6 +11,7 @@ export const GRPCTunnelConfig = defineResource({
   type: "GRPCTunnelConfigs.omni.sidero.dev",
   namespace: "default",
   schema: GRPCTunnelConfigSpecSchema,
+  writer: "clients",
   access: writable(GRPCTunnelConfigSpecSchema, {
     reader: readBy("config.MachineJoinConfigController"),
     fields: {

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `JoinRefusal`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { JoinRefusalSpecSchema } from "../../proto/gen/batuta/join_pb.ts";
 
@@ -13,6 +11,7 @@ export const JoinRefusal = defineResource({
   type: "JoinRefusals.batuta.altlinux.org",
   namespace: "ephemeral",
   schema: JoinRefusalSpecSchema,
+  writer: "server/join/refusals.ts",
   access: "readOnly",
   display: {
     printColumns: [

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `JoinToken`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { JoinTokenSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,5 +8,6 @@ export const JoinToken = defineResource({
   type: "JoinTokens.omni.sidero.dev",
   namespace: "default",
   schema: JoinTokenSpecSchema,
+  writer: "server/seed/seed.ts",
   access: "hidden",
 });

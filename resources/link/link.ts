@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `Link`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { SiderolinkSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,6 +8,7 @@ export const Link = defineResource({
   type: "Links.omni.sidero.dev",
   namespace: "default",
   schema: SiderolinkSpecSchema,
+  writer: "server/join/link_record.ts",
   access: "readOnly",
   display: {
     printColumns: [{ name: "Connected", jsonPath: "{.connected}" }, {

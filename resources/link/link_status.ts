@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `LinkStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { LinkStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,6 +8,7 @@ export const LinkStatus = defineResource({
   type: "LinkStatuses.omni.sidero.dev",
   namespace: "ephemeral",
   schema: LinkStatusSpecSchema,
+  writer: "controller",
   access: "readOnly",
   display: {
     displayType: "LinkStatus",

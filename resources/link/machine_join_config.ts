@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `MachineJoinConfig`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineJoinConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -12,5 +10,6 @@ export const MachineJoinConfig = defineResource({
   type: "MachineJoinConfigs.omni.sidero.dev",
   namespace: "default",
   schema: MachineJoinConfigSpecSchema,
+  writer: "controller",
   access: "hidden",
 });

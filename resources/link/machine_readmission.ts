@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `MachineReadmission`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineReadmissionSpecSchema } from "../../proto/gen/batuta/join_pb.ts";
 import { writable } from "../access.ts";
@@ -16,6 +14,7 @@ export const MachineReadmission = defineResource({
   type: "MachineReadmissions.batuta.altlinux.org",
   namespace: "default",
   schema: MachineReadmissionSpecSchema,
+  writer: "clients",
   access: writable(MachineReadmissionSpecSchema, {
     reader: readBy("server/join/place.ts"),
     fields: { validFor: readBy("server/join/place.ts") },

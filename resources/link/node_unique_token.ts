@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `NodeUniqueToken`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { NodeUniqueTokenSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -12,5 +10,6 @@ export const NodeUniqueToken = defineResource({
   type: "NodeUniqueTokens.omni.sidero.dev",
   namespace: "default",
   schema: NodeUniqueTokenSpecSchema,
+  writer: "controller",
   access: "hidden",
 });

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `NodeUniqueTokenStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { NodeUniqueTokenStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,6 +8,7 @@ export const NodeUniqueTokenStatus = defineResource({
   type: "NodeUniqueTokenStatuses.omni.sidero.dev",
   namespace: "default",
   schema: NodeUniqueTokenStatusSpecSchema,
+  writer: "controller",
   access: "readOnly",
   display: {
     displayType: "NodeUniqueTokenStatus",

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `ProviderJoinConfig`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ProviderJoinConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -12,5 +10,6 @@ export const ProviderJoinConfig = defineResource({
   type: "ProviderJoinConfigs.omni.sidero.dev",
   namespace: "infra-provider",
   schema: ProviderJoinConfigSpecSchema,
+  writer: "server/seed/providers.ts",
   access: "readOnly",
 });

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `SiderolinkAPIConfig`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { SiderolinkAPIConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,5 +8,6 @@ export const SiderolinkAPIConfig = defineResource({
   type: "SiderolinkAPIConfigs.omni.sidero.dev",
   namespace: "default",
   schema: SiderolinkAPIConfigSpecSchema,
+  writer: "server/seed/seed.ts",
   access: "readOnly",
 });

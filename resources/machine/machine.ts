@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `Machine`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,6 +8,7 @@ export const Machine = defineResource({
   type: "Machines.omni.sidero.dev",
   namespace: "default",
   schema: MachineSpecSchema,
+  writer: "controller",
   access: "readOnly",
   display: {
     printColumns: [{ name: "Address", jsonPath: "{.managementaddress}" }, {

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `MachineClass`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineClassSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
@@ -13,6 +11,7 @@ export const MachineClass = defineResource({
   type: "MachineClasses.omni.sidero.dev",
   namespace: "default",
   schema: MachineClassSpecSchema,
+  writer: "clients",
   access: writable(MachineClassSpecSchema, {
     reader: readBy("cluster.MachineSetNodeController"),
     fields: {

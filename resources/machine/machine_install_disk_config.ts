@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `MachineInstallDiskConfig`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineInstallDiskConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
@@ -13,6 +11,7 @@ export const MachineInstallDiskConfig = defineResource({
   type: "MachineInstallDiskConfigs.omni.sidero.dev",
   namespace: "default",
   schema: MachineInstallDiskConfigSpecSchema,
+  writer: "clients",
   access: writable(MachineInstallDiskConfigSpecSchema, {
     reader: readBy("config.MachineInstallDiskStatusController"),
     fields: {

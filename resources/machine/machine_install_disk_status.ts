@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `MachineInstallDiskStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineInstallDiskStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,6 +8,7 @@ export const MachineInstallDiskStatus = defineResource({
   type: "MachineInstallDiskStatuses.omni.sidero.dev",
   namespace: "default",
   schema: MachineInstallDiskStatusSpecSchema,
+  writer: "controller",
   access: "readOnly",
   display: {
     displayType: "MachineInstallDiskStatus",

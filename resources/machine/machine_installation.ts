@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `MachineInstallation`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineInstallationSpecSchema } from "../../proto/gen/batuta/installation_pb.ts";
 
@@ -10,6 +8,7 @@ export const MachineInstallation = defineResource({
   type: "MachineInstallations.batuta.altlinux.org",
   namespace: "default",
   schema: MachineInstallationSpecSchema,
+  writer: "controller",
   access: "readOnly",
   display: {
     printColumns: [{ name: "System Disk", jsonPath: "{.systemdisk}" }, {

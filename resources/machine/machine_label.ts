@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `MachineLabel`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineLabelsSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
@@ -13,6 +11,7 @@ export const MachineLabel = defineResource({
   type: "MachineLabels.omni.sidero.dev",
   namespace: "default",
   schema: MachineLabelsSpecSchema,
+  writer: "clients",
   access: writable(MachineLabelsSpecSchema, {
     reader: readBy("machine.MachineStatusController"),
     fields: {},

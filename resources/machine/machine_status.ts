@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `MachineStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,6 +8,7 @@ export const MachineStatus = defineResource({
   type: "MachineStatuses.omni.sidero.dev",
   namespace: "default",
   schema: MachineStatusSpecSchema,
+  writer: "controller",
   access: "readOnly",
   display: {
     displayType: "MachineStatus",

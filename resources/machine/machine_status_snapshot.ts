@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `MachineStatusSnapshot`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineStatusSnapshotSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,5 +8,6 @@ export const MachineStatusSnapshot = defineResource({
   type: "MachineStatusSnapshots.omni.sidero.dev",
   namespace: "default",
   schema: MachineStatusSnapshotSpecSchema,
+  writer: "server/mirror/reports.ts",
   access: "readOnly",
 });

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `InstallationMediaConfig`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { InstallationMediaConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
@@ -12,6 +10,7 @@ export const InstallationMediaConfig = defineResource({
   type: "InstallationMediaConfigs.omni.sidero.dev",
   namespace: "default",
   schema: InstallationMediaConfigSpecSchema,
+  writer: "clients",
   access: writable(
     InstallationMediaConfigSpecSchema,
     relayedTo("the client that makes the medium"),

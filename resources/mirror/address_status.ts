@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `AddressStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { AddressStatusSpecSchema } from "../../proto/gen/talos/resource/network_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosAddressStatus = defineResource({
   type: "AddressStatuses.net.talos.dev",
   namespace: "talos-mirror",
   schema: AddressStatusSpecSchema,
+  writer: "server/mirror/copies.ts",
   access: "readOnly",
   display: {
     displayType: "AddressStatus",

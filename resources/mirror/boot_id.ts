@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `BootID`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { BootIDSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosBootID = defineResource({
   type: "BootIDs.runtime.talos.dev",
   namespace: "talos-mirror",
   schema: BootIDSpecSchema,
+  writer: "server/mirror/copies.ts",
   access: "readOnly",
   display: {
     printColumns: [{ name: "Boot ID", jsonPath: "{.bootID}" }],

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `Diagnostic`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { DiagnosticSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosDiagnostic = defineResource({
   type: "Diagnostics.runtime.talos.dev",
   namespace: "talos-mirror",
   schema: DiagnosticSpecSchema,
+  writer: "server/mirror/copies.ts",
   access: "readOnly",
   display: {
     printColumns: [{ name: "Message", jsonPath: "{.message}" }],

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `Disk`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { DiskSpecSchema } from "../../proto/gen/talos/resource/block_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosDisk = defineResource({
   type: "Disks.block.talos.dev",
   namespace: "talos-mirror",
   schema: DiskSpecSchema,
+  writer: "server/mirror/copies.ts",
   access: "readOnly",
   display: {
     printColumns: [

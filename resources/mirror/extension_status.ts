@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `ExtensionStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { LayerSchema } from "../../proto/gen/talos/resource/extensions_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosExtensionStatus = defineResource({
   type: "ExtensionStatuses.runtime.talos.dev",
   namespace: "talos-mirror",
   schema: LayerSchema,
+  writer: "server/mirror/copies.ts",
   access: "hidden",
   display: {
     displayType: "ExtensionStatus",

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `HostnameStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { HostnameStatusSpecSchema } from "../../proto/gen/talos/resource/network_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosHostnameStatus = defineResource({
   type: "HostnameStatuses.net.talos.dev",
   namespace: "talos-mirror",
   schema: HostnameStatusSpecSchema,
+  writer: "server/mirror/copies.ts",
   access: "readOnly",
   display: {
     displayType: "HostnameStatus",

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `Identity`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { IdentitySpecSchema } from "../../proto/gen/talos/resource/cluster_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosIdentity = defineResource({
   type: "Identities.cluster.talos.dev",
   namespace: "talos-mirror",
   schema: IdentitySpecSchema,
+  writer: "server/mirror/copies.ts",
   access: "readOnly",
   display: {
     displayType: "Identity",

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `ImageFactorySchematic`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ImageFactorySchematicSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosImageFactorySchematic = defineResource({
   type: "ImageFactorySchematics.runtime.talos.dev",
   namespace: "talos-mirror",
   schema: ImageFactorySchematicSpecSchema,
+  writer: "server/mirror/copies.ts",
   access: "readOnly",
   display: {
     printColumns: [{ name: "Schematic ID", jsonPath: "{.schematicId}" }, {

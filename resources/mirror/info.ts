@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `Info`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { InfoSpecSchema } from "../../proto/gen/talos/resource/cluster_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosInfo = defineResource({
   type: "Infos.cluster.talos.dev",
   namespace: "talos-mirror",
   schema: InfoSpecSchema,
+  writer: "server/mirror/copies.ts",
   access: "readOnly",
   display: {
     printColumns: [{ name: "Cluster ID", jsonPath: "{.clusterId}" }, {

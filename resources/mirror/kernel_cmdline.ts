@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `KernelCmdline`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { KernelCmdlineSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
 
@@ -12,6 +10,7 @@ export const TalosKernelCmdline = defineResource({
   type: "KernelCmdlines.runtime.talos.dev",
   namespace: "talos-mirror",
   schema: KernelCmdlineSpecSchema,
+  writer: "server/mirror/copies.ts",
   access: "hidden",
   display: {
     printColumns: [{ name: "Cmdline", jsonPath: "{.cmdline}" }],

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `LinkStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { LinkStatusSpecSchema } from "../../proto/gen/talos/resource/network_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosLinkStatus = defineResource({
   type: "LinkStatuses.net.talos.dev",
   namespace: "talos-mirror",
   schema: LinkStatusSpecSchema,
+  writer: "server/mirror/copies.ts",
   access: "readOnly",
   display: {
     displayType: "LinkStatus",

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `MachineStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineStatusSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosMachineStatus = defineResource({
   type: "MachineStatuses.runtime.talos.dev",
   namespace: "talos-mirror",
   schema: MachineStatusSpecSchema,
+  writer: "server/mirror/copies.ts",
   access: "readOnly",
   display: {
     displayType: "MachineStatus",

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `Member`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { MemberSpecSchema } from "../../proto/gen/talos/resource/cluster_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosMember = defineResource({
   type: "Members.cluster.talos.dev",
   namespace: "talos-mirror",
   schema: MemberSpecSchema,
+  writer: "server/mirror/copies.ts",
   access: "readOnly",
   display: {
     printColumns: [

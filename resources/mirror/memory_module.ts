@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `MemoryModule`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { MemoryModuleSpecSchema } from "../../proto/gen/talos/resource/hardware_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosMemoryModule = defineResource({
   type: "MemoryModules.hardware.talos.dev",
   namespace: "talos-mirror",
   schema: MemoryModuleSpecSchema,
+  writer: "server/mirror/copies.ts",
   access: "readOnly",
   display: {
     printColumns: [{ name: "Manufacturer", jsonPath: "{.manufacturer}" }, {

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `NodeAddress`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { NodeAddressSpecSchema } from "../../proto/gen/talos/resource/network_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosNodeAddress = defineResource({
   type: "NodeAddresses.net.talos.dev",
   namespace: "talos-mirror",
   schema: NodeAddressSpecSchema,
+  writer: "server/mirror/copies.ts",
   access: "readOnly",
   display: {
     displayType: "NodeAddress",

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `NodeStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { NodeStatusSpecSchema } from "../../proto/gen/talos/resource/k8s_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosNodeStatus = defineResource({
   type: "NodeStatuses.kubernetes.talos.dev",
   namespace: "talos-mirror",
   schema: NodeStatusSpecSchema,
+  writer: "server/mirror/copies.ts",
   access: "readOnly",
   display: {
     displayType: "NodeStatus",

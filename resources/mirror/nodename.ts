@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `Nodename`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { NodenameSpecSchema } from "../../proto/gen/talos/resource/k8s_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosNodename = defineResource({
   type: "Nodenames.kubernetes.talos.dev",
   namespace: "talos-mirror",
   schema: NodenameSpecSchema,
+  writer: "server/mirror/copies.ts",
   access: "readOnly",
   display: {
     printColumns: [{ name: "Nodename", jsonPath: "{.nodename}" }],

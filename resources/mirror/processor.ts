@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `Processor`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ProcessorSpecSchema } from "../../proto/gen/talos/resource/hardware_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosProcessor = defineResource({
   type: "Processors.hardware.talos.dev",
   namespace: "talos-mirror",
   schema: ProcessorSpecSchema,
+  writer: "server/mirror/copies.ts",
   access: "readOnly",
   display: {
     printColumns: [

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `ResolverStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ResolverStatusSpecSchema } from "../../proto/gen/talos/resource/network_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosResolverStatus = defineResource({
   type: "ResolverStatuses.net.talos.dev",
   namespace: "talos-mirror",
   schema: ResolverStatusSpecSchema,
+  writer: "server/mirror/copies.ts",
   access: "readOnly",
   display: {
     displayType: "ResolverStatus",

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `RouteStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { RouteStatusSpecSchema } from "../../proto/gen/talos/resource/network_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosRouteStatus = defineResource({
   type: "RouteStatuses.net.talos.dev",
   namespace: "talos-mirror",
   schema: RouteStatusSpecSchema,
+  writer: "server/mirror/copies.ts",
   access: "readOnly",
   display: {
     displayType: "RouteStatus",

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `SecurityState`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { SecurityStateSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
 
@@ -12,6 +10,7 @@ export const TalosSecurityState = defineResource({
   type: "SecurityStates.talos.dev",
   namespace: "talos-mirror",
   schema: SecurityStateSpecSchema,
+  writer: "server/mirror/copies.ts",
   access: "readOnly",
   display: {
     printColumns: [

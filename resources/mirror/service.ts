@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `Service`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ServiceSpecSchema } from "../../proto/gen/talos/resource/v1alpha1_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosService = defineResource({
   type: "Services.v1alpha1.talos.dev",
   namespace: "talos-mirror",
   schema: ServiceSpecSchema,
+  writer: "server/mirror/copies.ts",
   access: "readOnly",
   display: {
     printColumns: [{ name: "Running", jsonPath: "{.running}" }, {

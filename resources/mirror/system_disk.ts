@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `SystemDisk`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { SystemDiskSpecSchema } from "../../proto/gen/talos/resource/block_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosSystemDisk = defineResource({
   type: "SystemDisks.block.talos.dev",
   namespace: "talos-mirror",
   schema: SystemDiskSpecSchema,
+  writer: "server/mirror/copies.ts",
   access: "readOnly",
   display: {
     printColumns: [{ name: "Disk", jsonPath: "{.diskID}" }],

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Copies of the machines' type `Version`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { VersionSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosVersion = defineResource({
   type: "Versions.runtime.talos.dev",
   namespace: "talos-mirror",
   schema: VersionSpecSchema,
+  writer: "server/mirror/copies.ts",
   access: "readOnly",
   display: {
     printColumns: [{ name: "Name", jsonPath: "{.name}" }, {

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `ClusterMachineRequestStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterMachineRequestStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,6 +8,7 @@ export const ClusterMachineRequestStatus = defineResource({
   type: "ClusterMachineRequestStatuses.omni.sidero.dev",
   namespace: "default",
   schema: ClusterMachineRequestStatusSpecSchema,
+  writer: "controller",
   access: "readOnly",
   display: {
     displayType: "ClusterMachineRequestStatus",

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `ConfigPatchRequest`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ConfigPatchSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
@@ -13,6 +11,7 @@ export const ConfigPatchRequest = defineResource({
   type: "ConfigPatchRequests.omni.sidero.dev",
   namespace: "infra-provider",
   schema: ConfigPatchSpecSchema,
+  writer: "clients",
   access: writable(ConfigPatchSpecSchema, {
     reader: readBy("config.ConfigPatchRequestController"),
     fields: {

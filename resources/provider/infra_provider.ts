@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `InfraProvider`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { InfraProviderSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,5 +8,6 @@ export const InfraProvider = defineResource({
   type: "InfraProviders.omni.sidero.dev",
   namespace: "infra-provider",
   schema: InfraProviderSpecSchema,
+  writer: "server/seed/providers.ts",
   access: "readOnly",
 });

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `InfraProviderHealthStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { InfraProviderHealthStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
@@ -12,6 +10,7 @@ export const InfraProviderHealthStatus = defineResource({
   type: "InfraProviderHealthStatuses.omni.sidero.dev",
   namespace: "infra-provider-ephemeral",
   schema: InfraProviderHealthStatusSpecSchema,
+  writer: "clients",
   access: writable(InfraProviderHealthStatusSpecSchema, relayedTo("users")),
   display: {
     displayType: "InfraProviderHealthStatus",

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `InfraProviderStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { InfraProviderStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
@@ -12,6 +10,7 @@ export const InfraProviderStatus = defineResource({
   type: "InfraProviderStatuses.omni.sidero.dev",
   namespace: "infra-provider",
   schema: InfraProviderStatusSpecSchema,
+  writer: "clients",
   access: writable(InfraProviderStatusSpecSchema, relayedTo("users")),
   display: {
     displayType: "InfraProviderStatus",

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `MachineRequest`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineRequestSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
@@ -13,6 +11,7 @@ export const MachineRequest = defineResource({
   type: "MachineRequests.omni.sidero.dev",
   namespace: "infra-provider",
   schema: MachineRequestSpecSchema,
+  writer: "clients",
   access: writable(
     MachineRequestSpecSchema,
     relayedTo("the provider that makes the machine"),

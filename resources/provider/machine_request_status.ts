@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `MachineRequestStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineRequestStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
@@ -12,6 +10,7 @@ export const MachineRequestStatus = defineResource({
   type: "MachineRequestStatuses.omni.sidero.dev",
   namespace: "infra-provider",
   schema: MachineRequestStatusSpecSchema,
+  writer: "clients",
   access: writable(MachineRequestStatusSpecSchema, relayedTo("users")),
   display: {
     displayType: "MachineRequestStatus",

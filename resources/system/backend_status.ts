@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `BackendStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { BackendStatusSpecSchema } from "../../proto/gen/batuta/status_pb.ts";
 
@@ -10,6 +8,7 @@ export const BackendStatus = defineResource({
   type: "BackendStatuses.batuta.altlinux.org",
   namespace: "ephemeral",
   schema: BackendStatusSpecSchema,
+  writer: "controller",
   access: "readOnly",
   display: {
     displayType: "BackendStatus",

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `Controller`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ControllerSpecSchema } from "../../proto/gen/batuta/engine_pb.ts";
 
@@ -10,6 +8,7 @@ export const Controller = defineResource({
   type: "Controllers.batuta.altlinux.org",
   namespace: "ephemeral",
   schema: ControllerSpecSchema,
+  writer: "server/start/controllers.ts",
   access: "readOnly",
   display: {
     displayType: "Controller",

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `ControllerWait`. @module */
+/** Why items of controllers wait: what `batuta ctl explain` shows. @module */
 
 import { defineResource } from "../../cosi/resource.ts";
 import { ControllerWaitSpecSchema } from "../../proto/gen/batuta/engine_pb.ts";
@@ -19,6 +19,7 @@ export const ControllerWait = defineResource({
   type: "ControllerWaits.batuta.altlinux.org",
   namespace: "ephemeral",
   schema: ControllerWaitSpecSchema,
+  writer: "server/start/controllers.ts",
   access: "readOnly",
   display: {
     displayType: "ControllerWait",

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `FeaturesConfig`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { FeaturesConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,6 +8,7 @@ export const FeaturesConfig = defineResource({
   type: "FeaturesConfigs.omni.sidero.dev",
   namespace: "default",
   schema: FeaturesConfigSpecSchema,
+  writer: "server/seed/seed.ts",
   access: "readOnly",
   display: {
     printColumns: [{ name: "Workload Proxying", jsonPath: "{.enableworkloadproxying}" }],

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `Namespace`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { NamespaceSpecSchema } from "../../proto/gen/cosi/meta_pb.ts";
 
@@ -10,6 +8,7 @@ export const Namespace = defineResource({
   type: "Namespaces.meta.cosi.dev",
   namespace: "meta",
   schema: NamespaceSpecSchema,
+  writer: "server/api/definitions.ts",
   access: "readOnly",
   display: {
     aliases: ["ns"],

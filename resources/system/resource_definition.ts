@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `ResourceDefinition`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ResourceDefinitionSpecSchema } from "../../proto/gen/cosi/meta_pb.ts";
 
@@ -10,6 +8,7 @@ export const ResourceDefinition = defineResource({
   type: "ResourceDefinitions.meta.cosi.dev",
   namespace: "meta",
   schema: ResourceDefinitionSpecSchema,
+  writer: "server/api/definitions.ts",
   access: "readOnly",
   display: {
     aliases: ["api-resources"],

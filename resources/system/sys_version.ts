@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `SysVersion`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { SysVersionSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,6 +8,7 @@ export const SysVersion = defineResource({
   type: "SysVersions.system.sidero.dev",
   namespace: "ephemeral",
   schema: SysVersionSpecSchema,
+  writer: "server/seed/seed.ts",
   access: "readOnly",
   ephemeral: true,
 });

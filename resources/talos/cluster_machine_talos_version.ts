@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `ClusterMachineTalosVersion`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterMachineTalosVersionSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,5 +8,6 @@ export const ClusterMachineTalosVersion = defineResource({
   type: "ClusterMachineTalosVersions.omni.sidero.dev",
   namespace: "default",
   schema: ClusterMachineTalosVersionSpecSchema,
+  writer: "controller",
   access: "readOnly",
 });

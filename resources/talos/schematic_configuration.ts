@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `SchematicConfiguration`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { SchematicConfigurationSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,6 +8,7 @@ export const SchematicConfiguration = defineResource({
   type: "SchematicConfigurations.omni.sidero.dev",
   namespace: "default",
   schema: SchematicConfigurationSpecSchema,
+  writer: "controller",
   access: "readOnly",
   display: {
     printColumns: [{ name: "Schematic ID", jsonPath: "{.schematicid}" }, {

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `TalosConfig`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { TalosConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -10,5 +8,6 @@ export const TalosConfig = defineResource({
   type: "TalosConfigs.omni.sidero.dev",
   namespace: "default",
   schema: TalosConfigSpecSchema,
+  writer: "controller",
   access: "hidden",
 });

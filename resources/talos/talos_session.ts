@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `TalosSession`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { TalosSessionSpecSchema } from "../../proto/gen/batuta/talos_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosSession = defineResource({
   type: "TalosSessions.batuta.altlinux.org",
   namespace: "ephemeral",
   schema: TalosSessionSpecSchema,
+  writer: "controller",
   access: "readOnly",
   display: {
     printColumns: [

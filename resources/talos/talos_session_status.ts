@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `TalosSessionStatus`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { TalosSessionStatusSpecSchema } from "../../proto/gen/batuta/talos_pb.ts";
 
@@ -10,6 +8,7 @@ export const TalosSessionStatus = defineResource({
   type: "TalosSessionStatuses.batuta.altlinux.org",
   namespace: "ephemeral",
   schema: TalosSessionStatusSpecSchema,
+  writer: "controller",
   access: "readOnly",
   display: {
     displayType: "TalosSessionStatus",

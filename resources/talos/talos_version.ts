@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The type `TalosVersion`. @module */
-
 import { defineResource } from "../../cosi/resource.ts";
 import { TalosVersionSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 
@@ -12,6 +10,7 @@ export const TalosVersion = defineResource({
   type: "TalosVersions.omni.sidero.dev",
   namespace: "default",
   schema: TalosVersionSpecSchema,
+  writer: "server/seed/versions.ts",
   access: "readOnly",
   display: {
     printColumns: [{ name: "Kubernetes Versions", jsonPath: "{.compatiblekubernetesversions}" }],

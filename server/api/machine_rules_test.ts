@@ -4,20 +4,14 @@
 // refusal names.
 
 import { zstdCompressSync } from "node:zlib";
+import { CATALOGUE } from "../../resources/catalogue.ts";
 import { NodeForceDestroyRequest } from "../../resources/cluster/node_force_destroy_request.ts";
-import { AccessPolicy } from "../../resources/auth/access_policy.ts";
-import { EtcdManualBackup } from "../../resources/backup/etcd_manual_backup.ts";
-import { RotateTalosCA } from "../../resources/cluster/rotate_talos_ca.ts";
-import { KubernetesManifestGroup } from "../../resources/kubernetes/kubernetes_manifest_group.ts";
-import { GRPCTunnelConfig } from "../../resources/link/grpc_tunnel_config.ts";
-import { MachineLabel } from "../../resources/machine/machine_label.ts";
-import { MachineRequestSet } from "../../resources/provider/machine_request_set.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { GRPCTunnelConfig } from "../../resources/link/grpc_tunnel_config.ts";
 import { MachineClass } from "../../resources/machine/machine_class.ts";
 import { MachineInstallDiskConfig } from "../../resources/machine/machine_install_disk_config.ts";
+import { MachineLabel } from "../../resources/machine/machine_label.ts";
 import { MachineRequest } from "../../resources/provider/machine_request.ts";
-import { ExtensionsConfiguration } from "../../resources/talos/extensions_configuration.ts";
-import { KernelArg } from "../../resources/talos/kernel_arg.ts";
 import { type Case, CLUSTER, MACHINE, of, SET, testRules } from "./testing_rules.ts";
 
 function compressed(text: string): Uint8Array {
@@ -168,12 +162,8 @@ const CASES: readonly Case[] = [
   }),
   of({ type: GRPCTunnelConfig, id: MACHINE, spec: { enabled: true } }),
 
-  ...[AccessPolicy, EtcdManualBackup, KubernetesManifestGroup, MachineRequestSet, RotateTalosCA]
-    .map(
-      (type) => of({ type, id: "x", refused: ["the type"] }),
-    ),
-  of({ type: ExtensionsConfiguration, id: "e", refused: ["the type"] }),
-  of({ type: KernelArg, id: MACHINE, spec: { args: ["a=b"] }, refused: ["the type"] }),
+  ...CATALOGUE.filter(({ writer, access }) => writer === "nobody" && typeof access === "object")
+    .map((type) => of({ type, id: "x", refused: ["the type"] })),
 ];
 
 testRules(CASES);

@@ -22,12 +22,14 @@ import type { Chance } from "./chance.ts";
 import type { Device } from "./device.ts";
 
 const namespace = "default";
+const writer = "controller";
 const access = "readOnly";
 
 /** What users write; its address is a list of letters, or empty for nothing. */
 export const Source = defineResource({
   type: "Sources.sim",
   namespace,
+  writer,
   access,
   schema: MachineSpecSchema,
 });
@@ -35,6 +37,7 @@ export const Source = defineResource({
 export const Extra = defineResource({
   type: "Extras.sim",
   namespace,
+  writer,
   access,
   schema: SiderolinkSpecSchema,
 });
@@ -42,6 +45,7 @@ export const Extra = defineResource({
 export const Group = defineResource({
   type: "Groups.sim",
   namespace,
+  writer,
   access,
   schema: MachineSpecSchema,
 });
@@ -49,6 +53,7 @@ export const Group = defineResource({
 export const Target = defineResource({
   type: "Targets.sim",
   namespace,
+  writer,
   access,
   schema: LinkStatusSpecSchema,
 });
@@ -56,6 +61,7 @@ export const Target = defineResource({
 export const Part = defineResource({
   type: "Parts.sim",
   namespace,
+  writer,
   access,
   schema: LinkStatusSpecSchema,
 });
@@ -63,6 +69,7 @@ export const Part = defineResource({
 export const Derived = defineResource({
   type: "Deriveds.sim",
   namespace,
+  writer,
   access,
   schema: SysVersionSpecSchema,
 });
@@ -70,6 +77,7 @@ export const Derived = defineResource({
 export const Port = defineResource({
   type: "Ports.sim",
   namespace,
+  writer,
   access,
   schema: LinkStatusSpecSchema,
 });
@@ -77,6 +85,7 @@ export const Port = defineResource({
 export const Cheap = defineResource({
   type: "Cheaps.sim",
   namespace,
+  writer,
   access,
   schema: SysVersionSpecSchema,
 });
@@ -84,6 +93,7 @@ export const Cheap = defineResource({
 export const GroupStatus = defineResource({
   type: "GroupStatuses.sim",
   namespace,
+  writer,
   access,
   schema: SysVersionSpecSchema,
 });
@@ -91,6 +101,7 @@ export const GroupStatus = defineResource({
 export const Seen = defineResource({
   type: "Seens.sim",
   namespace,
+  writer,
   access,
   schema: SysVersionSpecSchema,
 });

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource, type ResourceType } from "../../cosi/resource.ts";
+import {
+  MachineConfigDiffSpecSchema,
+  MachineConfigExtractionStatusSpecSchema,
+  MaintenanceConfigStatusSpecSchema,
+  RedactedClusterMachineConfigSpecSchema,
+} from "../../proto/gen/omni/specs_pb.ts";
+
+/** Types about machines' configurations that clients may ask for and nobody writes yet. */
+export const UNWRITTEN_CONFIG: readonly ResourceType[] = [
+  // A past change of a machine's configuration, without secrets.
+  defineResource({
+    type: "MachineConfigDiffs.omni.sidero.dev",
+    namespace: "default",
+    schema: MachineConfigDiffSpecSchema,
+    writer: "nobody",
+    access: "readOnly",
+  }),
+  // Whether the configuration with which a machine arrived was kept as a patch.
+  defineResource({
+    type: "MachineConfigExtractionStatuses.omni.sidero.dev",
+    namespace: "default",
+    schema: MachineConfigExtractionStatusSpecSchema,
+    writer: "nobody",
+    access: "readOnly",
+    display: {
+      displayType: "MachineConfigExtractionStatus",
+      printColumns: [{ name: "Initialized", jsonPath: "{.initialized}" }, {
+        name: "Error",
+        jsonPath: "{.error}",
+      }],
+    },
+  }),
+  // The configuration given to a machine in maintenance; the ID is the machine's UUID.
+  defineResource({
+    type: "MaintenanceConfigStatuses.omni.sidero.dev",
+    namespace: "default",
+    schema: MaintenanceConfigStatusSpecSchema,
+    writer: "nobody",
+    access: "readOnly",
+    display: {
+      displayType: "MaintenanceConfigStatus",
+      printColumns: [{ name: "Public Key At Last Apply", jsonPath: "{.publickeyatlastapply}" }],
+    },
+  }),
+  // The complete configuration of a machine without secrets; the ID is the machine's UUID.
+  defineResource({
+    type: "RedactedClusterMachineConfigs.omni.sidero.dev",
+    namespace: "default",
+    schema: RedactedClusterMachineConfigSpecSchema,
+    writer: "nobody",
+    access: "readOnly",
+  }),
+];

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource, type ResourceType } from "../../cosi/resource.ts";
+import {
+  AdvertisedEndpointsSpecSchema,
+  CertRefreshTickSpecSchema,
+  DBVersionSpecSchema,
+  LabelsCompletionSpecSchema,
+  NotificationSpecSchema,
+  QuirksSpecSchema,
+  SupportSpecSchema,
+} from "../../proto/gen/omni/specs_pb.ts";
+
+/** Types about the server itself that clients may ask for and nobody writes yet. */
+export const UNWRITTEN_SYSTEM: readonly ResourceType[] = [
+  // Where clients reach the API; one resource.
+  defineResource({
+    type: "AdvertisedEndpoints.omni.sidero.dev",
+    namespace: "virtual",
+    schema: AdvertisedEndpointsSpecSchema,
+    writer: "nobody",
+    access: "readOnly",
+    display: {
+      printColumns: [{ name: "gRPC API URL", jsonPath: "{.grpcapiurl}" }],
+    },
+    ephemeral: true,
+  }),
+  // A sign to renew certificates.
+  defineResource({
+    type: "CertRefreshTicks.system.sidero.dev",
+    namespace: "ephemeral",
+    schema: CertRefreshTickSpecSchema,
+    writer: "nobody",
+    access: "readOnly",
+    ephemeral: true,
+  }),
+  // The level to which the stored resources were migrated; one resource.
+  defineResource({
+    type: "DBVersions.system.sidero.dev",
+    namespace: "default",
+    schema: DBVersionSpecSchema,
+    writer: "nobody",
+    access: "readOnly",
+  }),
+  // Labels that are in use, for completion.
+  defineResource({
+    type: "LabelsCompletions.omni.sidero.dev",
+    namespace: "virtual",
+    schema: LabelsCompletionSpecSchema,
+    writer: "nobody",
+    access: "readOnly",
+    ephemeral: true,
+  }),
+  // A message that a dashboard shows.
+  defineResource({
+    type: "Notifications.omni.sidero.dev",
+    namespace: "ephemeral",
+    schema: NotificationSpecSchema,
+    writer: "nobody",
+    access: "readOnly",
+    ephemeral: true,
+  }),
+  // What depends on a version; the ID is the version.
+  defineResource({
+    type: "Quirks.omni.sidero.dev",
+    namespace: "virtual",
+    schema: QuirksSpecSchema,
+    writer: "nobody",
+    access: "readOnly",
+    ephemeral: true,
+  }),
+  // Support that comes with this server; one resource.
+  defineResource({
+    type: "Supports.omni.sidero.dev",
+    namespace: "virtual",
+    schema: SupportSpecSchema,
+    writer: "nobody",
+    access: "readOnly",
+    display: {
+      printColumns: [{ name: "SupportEnabled", jsonPath: "{.supportenabled}" }],
+    },
+    ephemeral: true,
+  }),
+];
