@@ -44,21 +44,24 @@ export interface Metadata extends Ref {
   readonly annotations: Readonly<Record<string, string>>;
 }
 
-/** Checks a resource that a client writes; throws `invalidArgument` naming every violated field. */
-export type Validator<S extends DescMessage> = (change: {
+/** What a client wants to do to one resource. A removal carries what is stored. */
+export interface Change<S extends DescMessage = DescMessage> {
   readonly verb: "create" | "update" | "teardown" | "destroy";
   readonly metadata: Metadata;
   readonly spec: MessageShape<S>;
-  /** The stored resource before the change, absent for `create`. */
-  readonly stored?: { readonly metadata: Metadata; readonly spec: MessageShape<S> };
-}) => void;
+  /** The resource before the change, where there is one. */
+  readonly stored?: { readonly metadata: Metadata; readonly spec: MessageShape<S> } | undefined;
+}
+
+/** Notes that a field breaks a rule. A value is shown unless it is left out. */
+export type Refuse = (field: string, rule: string, value?: unknown) => void;
 
 /**
- * What clients may do with a type over the API: nothing at all, read it, or also write it when the
- * validator accepts the content.
+ * What clients may do with a type over the API: nothing at all, read it, or also write it unless
+ * `validate` refuses something of the change.
  */
 export type Access<S extends DescMessage> = "hidden" | "readOnly" | {
-  readonly validate: Validator<S>;
+  validate(change: Change<S>, refuse: Refuse): void;
 };
 
 /**

@@ -7,9 +7,9 @@
  */
 
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
-import type { Access, Validator } from "../cosi/resource.ts";
-import { type AnyFates, type Fates, type Reading, refusing, type Relay } from "./fates.ts";
-import { hasChanged, onWrite, type Rule, validatorOf } from "./rules.ts";
+import type { Access, Change, Refuse } from "../cosi/resource.ts";
+import { type AnyFates, type Fates, type Reading, refuseByFates, type Relay } from "./fates.ts";
+import { hasChanged, isWrite } from "./rules.ts";
 
 /** What acts on the resources of a type, and what becomes of each field. */
 export interface Effect<S extends DescMessage> {
@@ -20,24 +20,26 @@ export interface Effect<S extends DescMessage> {
 
 /** Access of a type that clients write. */
 export interface WritableAccess<S extends DescMessage> {
-  readonly validate: Validator<S>;
+  validate(change: Change<S>, refuse: Refuse): void;
   /** Absent where every write is refused. */
   readonly effect: Relay | { readonly reader: Reading; readonly fields: AnyFates } | undefined;
 }
 
 /**
- * Access of a type that clients write.
+ * Access of a type that clients write. Its further rules stand beside it and in `rulebook.ts`.
  *
  * @param effect What acts on it, or for whom outside this program all of it is.
- * @param rules Accept or refuse a change beyond what the fates of its fields refuse.
  */
 export function writable<S extends DescMessage>(
   schema: S,
   effect: Relay | Effect<S>,
-  ...rules: readonly Rule<S>[]
 ): WritableAccess<S> {
-  const refused = "fields" in effect ? [refusing(schema, effect.fields)] : [];
-  return { effect, validate: validatorOf(...refused, ...rules) };
+  return {
+    effect,
+    validate(change, refuse) {
+      if ("fields" in effect) refuseByFates(schema, effect.fields, change, refuse);
+    },
+  };
 }
 
 /**
@@ -49,11 +51,12 @@ export function writable<S extends DescMessage>(
 export function refusedType<S extends DescMessage>(reason: string): WritableAccess<S> {
   return {
     effect: undefined,
-    validate: validatorOf<S>(onWrite(({ metadata, spec, stored }, refuse) => {
+    validate({ verb, metadata, spec, stored }, refuse) {
+      if (!isWrite({ verb })) return;
       const isKept = stored !== undefined && !hasChanged(stored.spec, spec) &&
         !hasChanged(stored.metadata.labels, metadata.labels);
       if (!isKept) refuse("the type", reason);
-    })),
+    },
   };
 }
 

@@ -8,8 +8,8 @@
  */
 
 import type { DescField, DescMessage, Message } from "@bufbuild/protobuf";
-import type { Refuse, Rule } from "./rules.ts";
-import { hasChanged, onWrite } from "./rules.ts";
+import type { Change, Refuse } from "../cosi/resource.ts";
+import { hasChanged, isWrite } from "./rules.ts";
 
 /** Something acts on the field, and on all inside it. */
 export interface Reading {
@@ -85,13 +85,17 @@ export function isAnswer(fate: AnyFate): fate is Exclude<AnyFate, AnyFates> {
 }
 
 /**
- * The rule that refuses what the fates refuse. A value that is stored already is left alone: it was
+ * Refuses what the fates refuse. A value that is stored already is left alone: it was
  * accepted before, and whoever changes something else sends it along.
  */
-export function refusing<S extends DescMessage>(schema: S, fates: AnyFates): Rule<S> {
-  return onWrite(({ spec, stored }, refuse) =>
-    refuseFields("spec", schema, fates, spec, stored?.spec, refuse)
-  );
+export function refuseByFates(
+  schema: DescMessage,
+  fates: AnyFates,
+  change: Change,
+  refuse: Refuse,
+): void {
+  if (!isWrite(change)) return;
+  refuseFields("spec", schema, fates, change.spec, change.stored?.spec, refuse);
 }
 
 function refuseFields(

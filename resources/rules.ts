@@ -10,32 +10,65 @@
 import type { DescMessage } from "@bufbuild/protobuf";
 import { CodedError } from "../base/errors.ts";
 import { parseMachineId } from "../base/ids.ts";
-import type { Metadata, Validator } from "../cosi/resource.ts";
+import type { Change, Metadata, Refuse, Resource, ResourceType } from "../cosi/resource.ts";
 
-/** What a validator looks at. */
-export type Change<S extends DescMessage> = Parameters<Validator<S>>[0];
-
-/** Notes that a field breaks a rule. A value is shown unless it is left out. */
-export type Refuse = (field: string, rule: string, value?: unknown) => void;
+/** What rules may ask: the state at this moment, and the parts that understand users' texts. */
+export interface RuleContext {
+  find<T extends ResourceType>(type: T, id: string): Resource<T> | undefined;
+  /** The resources whose labels have these values. */
+  list<T extends ResourceType>(
+    type: T,
+    labels?: Readonly<Record<string, string>>,
+  ): readonly Resource<T>[];
+  /** Throws a `CodedError` that says why the bytes cannot be read. */
+  decompress(bytes: Uint8Array): Uint8Array;
+  /** What is wrong with a text of that kind; `undefined` when nothing is. */
+  readonly problemOf: Readonly<
+    Record<"patch" | "labelSelector" | "diskSelector", (text: string) => string | undefined>
+  >;
+}
 
 /** A rule of a type: it looks at a change and notes what is wrong. */
-export type Rule<S extends DescMessage> = (change: Change<S>, refuse: Refuse) => void;
+export type Rule<S extends DescMessage> = (
+  change: Change<S>,
+  refuse: Refuse,
+  context: RuleContext,
+) => void;
+
+/** The rules of one type. */
+export interface TypeRules<S extends DescMessage = DescMessage> {
+  readonly type: ResourceType<S>;
+  /** What the resource must look like by itself. */
+  readonly form: readonly Rule<S>[];
+  /**
+   * What must hold of the resources that it names and of the texts in it. Asked only when the form is
+   * right: a missing label is not also reported as a missing cluster.
+   */
+  readonly meaning?: readonly Rule<S>[];
+}
+
+/** Declares the rules of a type, for `rulebook.ts`. */
+export function defineRules<S extends DescMessage>(rules: TypeRules<S>): TypeRules {
+  // They are looked up by the type of a change, so they only ever get their own spec.
+  return rules as unknown as TypeRules;
+}
 
 /**
  * Runs rules and refuses the change when they noted anything.
  *
  * @throws CodedError `invalidArgument` with all that was noted.
  */
-export function applyRules<C extends { readonly verb: string; readonly metadata: Metadata }>(
-  change: C,
-  rules: readonly ((change: C, refuse: Refuse) => void)[],
+export function applyRules(
+  change: Change,
+  rules: readonly Rule<DescMessage>[],
+  context: RuleContext,
 ): void {
   const problems: string[] = [];
   const refuse: Refuse = (field, rule, value) => {
     const current = value === undefined ? "" : `: current value is ${JSON.stringify(value)}`;
     problems.push(`${field} ${rule}${current}`);
   };
-  for (const rule of rules) rule(change, refuse);
+  for (const rule of rules) rule(change, refuse, context);
   if (problems.length === 0) return;
   const { verb, metadata } = change;
   throw new CodedError(
@@ -45,22 +78,22 @@ export function applyRules<C extends { readonly verb: string; readonly metadata:
   );
 }
 
-/** Makes a validator of rules. */
-export function validatorOf<S extends DescMessage>(...rules: readonly Rule<S>[]): Validator<S> {
-  return (change) => applyRules(change, rules);
+/** Whether a change brings content, as opposed to a removal. */
+export function isWrite({ verb }: Pick<Change, "verb">): boolean {
+  return verb === "create" || verb === "update";
 }
 
-/** Limits a rule to changes that bring content, as opposed to removals. */
+/** Limits a rule to changes that bring content. */
 export function onWrite<S extends DescMessage>(rule: Rule<S>): Rule<S> {
-  return (change, refuse) => {
-    if (change.verb === "create" || change.verb === "update") rule(change, refuse);
+  return (change, refuse, context) => {
+    if (isWrite(change)) rule(change, refuse, context);
   };
 }
 
 /** Limits a rule to removals. */
 export function onRemoval<S extends DescMessage>(rule: Rule<S>): Rule<S> {
-  return (change, refuse) => {
-    if (change.verb === "teardown" || change.verb === "destroy") rule(change, refuse);
+  return (change, refuse, context) => {
+    if (!isWrite(change)) rule(change, refuse, context);
   };
 }
 

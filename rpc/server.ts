@@ -157,7 +157,8 @@ class Server implements RpcServer {
     if (turn !== undefined) await turn;
     if (protocol === undefined) return reader.release();
     if (protocol === "http1") {
-      return await serveHttp1(stream, reader, this.#options.http ?? {}, this.#limits);
+      const routes = this.#options.http ?? {};
+      return await serveHttp1(stream, reader, routes, this.#limits, connection.incoming);
     }
     const environment: CallEnvironment = {
       log: this.#options.log,
@@ -221,7 +222,7 @@ class Server implements RpcServer {
     const { known } = block;
     const isGrpc = known[Known.ContentType]?.startsWith("application/grpc") ?? false;
     if (!isGrpc || known[Known.Method] !== "POST") {
-      answerHttp2(this.#options.http ?? {}, stream, block, endStream);
+      answerHttp2(this.#options.http ?? {}, stream, block, endStream, environment);
       return;
     }
     const path = known[Known.Path] ?? "";

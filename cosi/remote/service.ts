@@ -8,6 +8,7 @@
  */
 
 import { CodedError, codeOf } from "../../base/errors.ts";
+import type { Caller } from "../../rpc/grpc/caller.ts";
 import {
   type CallContext,
   type MessageSink,
@@ -38,21 +39,15 @@ import type { Watcher } from "../state/watcher.ts";
 /** What a client wants to do. */
 export type AccessVerb = "get" | "list" | "watch" | "create" | "update" | "teardown" | "destroy";
 
-/** Who wants it. */
-export interface Peer {
-  readonly remoteAddress: string;
-  readonly remotePort: number;
+/** What it is wanted of: one resource, or all of a kind. */
+export interface AccessTarget extends Kind {
+  readonly id?: string | undefined;
 }
 
 /** Decides what clients may do. */
 export interface AccessPolicy {
   /** Throws the `CodedError` that the client gets when it may not. */
-  check(
-    verb: AccessVerb,
-    target: Kind & { readonly id?: string | undefined },
-    peer: Peer,
-    draft?: ResourceDraft,
-  ): void;
+  check(verb: AccessVerb, target: AccessTarget, caller: Caller, draft?: ResourceDraft): void;
   /** What a write has to wait for before it can be checked; nothing as a rule. */
   prepare?(draft: ResourceDraft): Promise<void> | undefined;
   /** What a read of a type has to wait for; nothing as a rule. */
@@ -85,7 +80,7 @@ export interface StateServiceOptions {
   /** Whether `yamlSpecOf` knows a type: text that comes with it is dropped. */
   readonly isDeclared?: (type: string) => boolean;
   readonly limits?: Partial<StateLimits>;
-  /** Takes removals over, before the policy is asked; those it does not know are ordinary ones. */
+  /** Takes removals over that the policy allows; those it does not know are ordinary ones. */
   readonly removalOf?: (ref: Ref) => Removal | undefined;
 }
 
@@ -274,33 +269,33 @@ class Handlers {
 
   async destroy(request: Uint8Array, context: CallContext): Promise<Uint8Array> {
     const ref = this.#readRef(request);
+    this.#policy?.check("destroy", ref, context);
     const removal = this.#removalOf?.(ref);
     if (removal !== undefined) {
       await removal.finish(context.signal);
       return EMPTY;
     }
-    this.#policy?.check("destroy", ref, context);
     await this.#state.destroy(ref, ref);
     return EMPTY;
   }
 
   async teardown(request: Uint8Array, context: CallContext): Promise<Uint8Array> {
     const ref = this.#readRef(request);
+    this.#policy?.check("teardown", ref, context);
     const removal = this.#removalOf?.(ref);
     if (removal !== undefined) return await removal.begin() ? READY_REPLY : EMPTY;
-    this.#policy?.check("teardown", ref, context);
     return await this.#state.teardown(ref, ref) ? READY_REPLY : EMPTY;
   }
 
   async teardownAndDestroy(request: Uint8Array, context: CallContext): Promise<Uint8Array> {
     const ref = this.#readRef(request);
+    this.#policy?.check("teardown", ref, context);
+    this.#policy?.check("destroy", ref, context);
     const removal = this.#removalOf?.(ref);
     if (removal !== undefined) {
       await removal.finish(context.signal);
       return EMPTY;
     }
-    this.#policy?.check("teardown", ref, context);
-    this.#policy?.check("destroy", ref, context);
     await this.#state.teardownAndDestroy(ref, { owner: ref.owner, signal: context.signal });
     return EMPTY;
   }

@@ -4,7 +4,6 @@ import { defineResource } from "../../cosi/resource.ts";
 import { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { fulfilled, readBy, refused } from "../fates.ts";
-import { clusterRules } from "./cluster_rules.ts";
 
 /** A Kubernetes cluster as its user wants it; the ID is the cluster's name. */
 export const Cluster = defineResource({
@@ -35,7 +34,7 @@ export const Cluster = defineResource({
         ({ enabled }) => !enabled,
       ),
     },
-  }, ...clusterRules),
+  }),
   display: {
     printColumns: [{ name: "Talos Version", jsonPath: "{.talosversion}" }, {
       name: "Kubernetes Version",

@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Rules of a Cluster that need nothing but the Cluster.
+ * Rules of a Cluster: its name, its versions, its lock.
  *
  * @module
  */
 
+import type { Change, Refuse } from "../../cosi/resource.ts";
 import { parseVersion } from "../../lang/version.ts";
 import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { ANNOTATION_CLUSTER_LOCKED } from "../labels.ts";
-import { type Change, hasChanged, onRemoval, onWrite, type Refuse, type Rule } from "../rules.ts";
+import { defineRules, hasChanged, onRemoval, onWrite, type Rule } from "../rules.ts";
+import { Cluster } from "./cluster.ts";
+import { checkVersionChoice } from "./version_rules.ts";
 
 type ClusterRule = Rule<typeof ClusterSpecSchema>;
 type ClusterChange = Change<typeof ClusterSpecSchema>;
@@ -48,9 +51,8 @@ const checkLockedRemoval: ClusterRule = ({ metadata }, refuse) => {
 };
 
 /** Rules of a Cluster. */
-export const clusterRules: readonly Rule<typeof ClusterSpecSchema>[] = [
-  checkName,
-  onWrite(checkVersions),
-  onWrite(checkLock),
-  onRemoval(checkLockedRemoval),
-];
+export const clusterRules = defineRules({
+  type: Cluster,
+  form: [checkName, onWrite(checkVersions), onWrite(checkLock), onRemoval(checkLockedRemoval)],
+  meaning: [onWrite(checkVersionChoice)],
+});

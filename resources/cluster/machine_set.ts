@@ -4,7 +4,6 @@ import { defineResource } from "../../cosi/resource.ts";
 import { MachineSetSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { fulfilled, readBy, refused } from "../fates.ts";
-import { machineSetRules } from "./machine_set_rules.ts";
 
 const NO_UPGRADES = "no version of a running machine is changed, and so never of too many at once";
 
@@ -28,5 +27,5 @@ export const MachineSet = defineResource({
       // An empty cluster in place of the backup is worse than none.
       bootstrapSpec: refused("is not supported yet: this server restores no backups"),
     },
-  }, ...machineSetRules),
+  }),
 });

@@ -4,7 +4,6 @@ import { defineResource } from "../../cosi/resource.ts";
 import { MachineSetNodeSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../fates.ts";
-import { machineSetNodeRules } from "./machine_set_rules.ts";
 
 /** Binds a machine to a machine set; the ID is the machine's UUID. */
 export const MachineSetNode = defineResource({
@@ -15,5 +14,5 @@ export const MachineSetNode = defineResource({
   access: writable(MachineSetNodeSpecSchema, {
     reader: readBy("cluster.ClusterMachineController"),
     fields: {},
-  }, ...machineSetNodeRules),
+  }),
 });

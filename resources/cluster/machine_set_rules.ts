@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Rules of a MachineSet and its nodes that need nothing but the resource.
+ * Rules of a MachineSet and its nodes.
  *
  * @module
  */
 
+import type { Metadata, Refuse } from "../../cosi/resource.ts";
 import type {
   MachineSetNodeSpecSchema,
   MachineSetSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
-import type { Metadata } from "../../cosi/resource.ts";
 import {
   ANNOTATION_MACHINE_LOCKED,
   LABEL_CLUSTER,
@@ -18,15 +18,19 @@ import {
   LABEL_MACHINE_SET,
   LABEL_WORKER_ROLE,
 } from "../labels.ts";
+import { MachineClass } from "../machine/machine_class.ts";
 import {
+  defineRules,
   fixedLabels,
   onRemoval,
   onWrite,
-  type Refuse,
   requireLabel,
   requireMachineId,
   type Rule,
 } from "../rules.ts";
+import { Cluster } from "./cluster.ts";
+import { MachineSet } from "./machine_set.ts";
+import { MachineSetNode } from "./machine_set_node.ts";
 
 type SetRule = Rule<typeof MachineSetSpecSchema>;
 type NodeRule = Rule<typeof MachineSetNodeSpecSchema>;
@@ -83,13 +87,51 @@ const checkStrategies: SetRule = ({ metadata, spec }, refuse) => {
   }
 };
 
+const checkCluster: SetRule = ({ verb, metadata }, refuse, context) => {
+  if (verb !== "create") return;
+  const name = metadata.labels[LABEL_CLUSTER] ?? "";
+  const cluster = context.find(Cluster, name);
+  const field = `metadata.labels["${LABEL_CLUSTER}"]`;
+  if (cluster === undefined) refuse(field, "must name a cluster that exists", name);
+  else if (cluster.metadata.phase === "tearingDown") {
+    refuse(field, "must not name a cluster that is being removed", name);
+  }
+};
+
+const checkOneControlPlane: SetRule = ({ metadata }, refuse, context) => {
+  if (!isControlPlane(metadata)) return;
+  const cluster = metadata.labels[LABEL_CLUSTER] ?? "";
+  const other = context.list(MachineSet, { [LABEL_CLUSTER]: cluster })
+    .find((set) => isControlPlane(set.metadata) && set.metadata.id !== metadata.id);
+  if (other !== undefined) {
+    refuse("metadata.labels", `must not name a second control plane beside ${other.metadata.id}`);
+  }
+};
+
+const checkClass: SetRule = ({ metadata, spec, stored }, refuse, context) => {
+  const allocation = spec.machineAllocation ?? spec.machineClass;
+  if (allocation !== undefined && context.find(MachineClass, allocation.name) === undefined) {
+    const rule = "must name a machine class that exists";
+    refuse("spec.machineAllocation.name", rule, allocation.name);
+  }
+  const before = stored?.spec.machineAllocation ?? stored?.spec.machineClass;
+  if (stored === undefined || (before === undefined) === (allocation === undefined)) return;
+  if (context.list(MachineSetNode, { [LABEL_MACHINE_SET]: metadata.id }).length === 0) return;
+  const rule = "must not change between a class and single machines while the set has machines";
+  refuse("spec.machineAllocation", rule);
+};
+
 /** Rules of a MachineSet. */
-export const machineSetRules: readonly Rule<typeof MachineSetSpecSchema>[] = [
-  onWrite(checkSetLabels),
-  onWrite(fixedLabels(LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE, LABEL_WORKER_ROLE)),
-  onWrite(checkAllocation),
-  onWrite(checkStrategies),
-];
+export const machineSetRules = defineRules({
+  type: MachineSet,
+  form: [
+    onWrite(checkSetLabels),
+    onWrite(fixedLabels(LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE, LABEL_WORKER_ROLE)),
+    onWrite(checkAllocation),
+    onWrite(checkStrategies),
+  ],
+  meaning: [checkCluster, onWrite(checkOneControlPlane), onWrite(checkClass)],
+});
 
 const checkNodeLabels: NodeRule = ({ metadata }, refuse) => {
   requireLabel(metadata, LABEL_CLUSTER, refuse);
@@ -114,13 +156,38 @@ const checkLockedRemoval: NodeRule = ({ metadata }, refuse) => {
   refuse("the machine", `is locked by the annotation ${ANNOTATION_MACHINE_LOCKED}`);
 };
 
+const checkSetOfNode: NodeRule = (change, refuse, context) => {
+  if (change.verb !== "create") return;
+  const { metadata } = change;
+  const name = metadata.labels[LABEL_MACHINE_SET] ?? "";
+  const set = context.find(MachineSet, name);
+  const field = `metadata.labels["${LABEL_MACHINE_SET}"]`;
+  if (set === undefined) return refuse(field, "must name a machine set that exists", name);
+  if (set.metadata.phase === "tearingDown") {
+    refuse(field, "must not name a machine set that is being removed", name);
+  }
+  if (set.metadata.labels[LABEL_CLUSTER] !== metadata.labels[LABEL_CLUSTER]) {
+    refuse(field, "must name a set of the same cluster", name);
+  }
+  if (isControlPlane(set.metadata) !== isControlPlane(metadata)) {
+    refuse("metadata.labels", `must name the same role as the set ${name}`);
+  }
+  const allocation = set.spec.machineAllocation ?? set.spec.machineClass;
+  if (allocation === undefined) return;
+  refuse(field, `must not name a set whose machines come from class ${allocation.name}`, name);
+};
+
 /** Rules of a MachineSetNode. */
-export const machineSetNodeRules: readonly Rule<typeof MachineSetNodeSpecSchema>[] = [
-  requireMachineId(),
-  onWrite(checkNodeLabels),
-  onWrite(
-    fixedLabels(LABEL_CLUSTER, LABEL_MACHINE_SET, LABEL_CONTROL_PLANE_ROLE, LABEL_WORKER_ROLE),
-  ),
-  onWrite(checkNodeLock),
-  onRemoval(checkLockedRemoval),
-];
+export const machineSetNodeRules = defineRules({
+  type: MachineSetNode,
+  form: [
+    requireMachineId(),
+    onWrite(checkNodeLabels),
+    onWrite(
+      fixedLabels(LABEL_CLUSTER, LABEL_MACHINE_SET, LABEL_CONTROL_PLANE_ROLE, LABEL_WORKER_ROLE),
+    ),
+    onWrite(checkNodeLock),
+    onRemoval(checkLockedRemoval),
+  ],
+  meaning: [checkSetOfNode],
+});

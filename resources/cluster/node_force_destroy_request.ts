@@ -4,7 +4,6 @@ import { defineResource } from "../../cosi/resource.ts";
 import { NodeForceDestroyRequestSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../fates.ts";
-import { nodeForceDestroyRequestRules } from "../machine/machine_rules.ts";
 
 /** Asks to give a machine up without waiting for it; the ID is the machine's UUID. */
 export const NodeForceDestroyRequest = defineResource({
@@ -15,5 +14,5 @@ export const NodeForceDestroyRequest = defineResource({
   access: writable(NodeForceDestroyRequestSpecSchema, {
     reader: readBy("config.ClusterMachineConfigStatusController"),
     fields: {},
-  }, ...nodeForceDestroyRequestRules),
+  }),
 });

@@ -4,7 +4,6 @@ import { defineResource } from "../../cosi/resource.ts";
 import { ConfigPatchSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../fates.ts";
-import { configPatchRules } from "./config_patch_rules.ts";
 
 /** A patch of the configuration of a machine, a set or a cluster. */
 export const ConfigPatch = defineResource({
@@ -18,7 +17,7 @@ export const ConfigPatch = defineResource({
       data: readBy("config.ClusterMachineConfigPatchesController"),
       compressedData: readBy("config.ClusterMachineConfigPatchesController"),
     },
-  }, ...configPatchRules),
+  }),
   display: {
     displayType: "ConfigPatch",
     sensitive: true,

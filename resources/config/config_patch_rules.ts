@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Rules of a ConfigPatch's labels; its content is checked where configurations are understood.
+ * Whom a patch is for and what it may say, whether a user or a provider writes it.
  *
  * @module
  */
 
-import type { ConfigPatchSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { isSameBytes } from "../../base/bytes.ts";
+import { CodedError } from "../../base/errors.ts";
+import type { Refuse } from "../../cosi/resource.ts";
+import type { ConfigPatchSpec, ConfigPatchSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CLUSTER_MACHINE,
@@ -15,7 +18,9 @@ import {
   LABEL_MACHINE_REQUEST,
   LABEL_MACHINE_SET,
 } from "../labels.ts";
-import { onWrite, requireLabel, type Rule } from "../rules.ts";
+import { ConfigPatchRequest } from "../provider/config_patch_request.ts";
+import { defineRules, onWrite, requireLabel, type Rule, type RuleContext } from "../rules.ts";
+import { ConfigPatch } from "./config_patch.ts";
 
 const checkScope: Rule<typeof ConfigPatchSpecSchema> = ({ metadata }, refuse) => {
   const has = (name: string): boolean => Object.hasOwn(metadata.labels, name);
@@ -29,15 +34,45 @@ const checkScope: Rule<typeof ConfigPatchSpecSchema> = ({ metadata }, refuse) =>
   }
 };
 
-/** Rules of the labels of a ConfigPatch. */
-export const configPatchRules: readonly Rule<typeof ConfigPatchSpecSchema>[] = [
-  onWrite(checkScope),
-];
+function textOf(spec: ConfigPatchSpec, refuse: Refuse, context: RuleContext): string | undefined {
+  if (spec.compressedData.length === 0) return spec.data;
+  try {
+    return new TextDecoder("utf-8", { fatal: true }).decode(
+      context.decompress(spec.compressedData),
+    );
+  } catch (error) {
+    const reason = error instanceof CodedError ? error.message : "it is no UTF-8 text";
+    refuse("spec.compressedData", `cannot be read: ${reason}`);
+    return undefined;
+  }
+}
 
-/** Rules of the labels of a ConfigPatchRequest. */
-export const configPatchRequestRules: readonly Rule<typeof ConfigPatchSpecSchema>[] = [
-  onWrite(({ metadata }, refuse) => {
+function isSameContent(one: ConfigPatchSpec, other: ConfigPatchSpec): boolean {
+  return one.data === other.data && isSameBytes(one.compressedData, other.compressedData);
+}
+
+const checkContent: Rule<typeof ConfigPatchSpecSchema> = ({ spec, stored }, refuse, context) => {
+  // What is stored was accepted before.
+  if (stored !== undefined && isSameContent(stored.spec, spec)) return;
+  const text = textOf(spec, refuse, context);
+  if (text === undefined) return;
+  const problem = context.problemOf.patch(text);
+  if (problem !== undefined) refuse("spec.data", problem);
+};
+
+/** Rules of a ConfigPatch. */
+export const configPatchRules = defineRules({
+  type: ConfigPatch,
+  form: [onWrite(checkScope)],
+  meaning: [onWrite(checkContent)],
+});
+
+/** Rules of a ConfigPatchRequest. */
+export const configPatchRequestRules = defineRules({
+  type: ConfigPatchRequest,
+  form: [onWrite(({ metadata }, refuse) => {
     requireLabel(metadata, LABEL_INFRA_PROVIDER_ID, refuse);
     requireLabel(metadata, LABEL_MACHINE_REQUEST, refuse);
-  }),
-];
+  })],
+  meaning: [onWrite(checkContent)],
+});

@@ -4,7 +4,6 @@ import { defineResource } from "../../cosi/resource.ts";
 import { GRPCTunnelConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../fates.ts";
-import { requireMachineId } from "../rules.ts";
 
 /** Whether a machine's tunnel goes over gRPC; the ID is the machine's UUID. */
 export const GRPCTunnelConfig = defineResource({
@@ -17,5 +16,5 @@ export const GRPCTunnelConfig = defineResource({
     fields: {
       enabled: readBy("config.MachineJoinConfigController"),
     },
-  }, requireMachineId()),
+  }),
 });

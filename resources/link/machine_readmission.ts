@@ -4,7 +4,6 @@ import { defineResource } from "../../cosi/resource.ts";
 import { MachineReadmissionSpecSchema } from "../../proto/gen/batuta/join_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../fates.ts";
-import { machineReadmissionRules } from "./machine_readmission_rules.ts";
 
 /**
  * Lets the next machine with a valid join token and this UUID, which is the ID, into its place without
@@ -18,5 +17,5 @@ export const MachineReadmission = defineResource({
   access: writable(MachineReadmissionSpecSchema, {
     reader: readBy("server/join/place.ts"),
     fields: { validFor: readBy("server/join/place.ts") },
-  }, ...machineReadmissionRules),
+  }),
 });

@@ -3,11 +3,9 @@
 /** For how long a place is opened. @module */
 
 import type { Metadata } from "../../cosi/resource.ts";
-import type {
-  MachineReadmissionSpec,
-  MachineReadmissionSpecSchema,
-} from "../../proto/gen/batuta/join_pb.ts";
-import { onWrite, type Rule } from "../rules.ts";
+import type { MachineReadmissionSpec } from "../../proto/gen/batuta/join_pb.ts";
+import { defineRules, onWrite } from "../rules.ts";
+import { MachineReadmission } from "./machine_readmission.ts";
 
 /** How long a readmission holds unless it says otherwise, in ms. */
 export const READMISSION_MS = 3_600_000;
@@ -26,11 +24,12 @@ export function readmissionEndMs(
   return Number(created?.seconds ?? 0n) * 1000 + holdsMs;
 }
 
-/** The rules of readmissions. */
-export const machineReadmissionRules: readonly Rule<typeof MachineReadmissionSpecSchema>[] = [
-  onWrite(({ spec: { validFor } }, refuse) => {
+/** Rules of a MachineReadmission. */
+export const machineReadmissionRules = defineRules({
+  type: MachineReadmission,
+  form: [onWrite(({ spec: { validFor } }, refuse) => {
     if (validFor === undefined) return;
     if (validFor.seconds >= 1n && validFor.seconds <= MAX_SECONDS) return;
     refuse("spec.validFor", "must be from a second to seven days", `${validFor.seconds}s`);
-  }),
-];
+  })],
+});

@@ -4,7 +4,6 @@ import { defineResource } from "../../cosi/resource.ts";
 import { MachineClassSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { readBy, refused } from "../fates.ts";
-import { machineClassRules } from "./machine_rules.ts";
 
 /** Selects machines by their labels. */
 export const MachineClass = defineResource({
@@ -20,7 +19,7 @@ export const MachineClass = defineResource({
         "is not supported yet: create a MachineRequest for each machine, and choose by labels",
       ),
     },
-  }, ...machineClassRules),
+  }),
   display: {
     displayType: "MachineClass",
   },

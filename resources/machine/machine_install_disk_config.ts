@@ -4,7 +4,6 @@ import { defineResource } from "../../cosi/resource.ts";
 import { MachineInstallDiskConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../fates.ts";
-import { machineInstallDiskConfigRules } from "./machine_rules.ts";
 
 /** The disk that the user wants the system on; the ID is the machine's UUID. */
 export const MachineInstallDiskConfig = defineResource({
@@ -18,7 +17,7 @@ export const MachineInstallDiskConfig = defineResource({
       disk: readBy("config.MachineInstallDiskStatusController"),
       diskSelector: readBy("config.MachineInstallDiskStatusController"),
     },
-  }, ...machineInstallDiskConfigRules),
+  }),
   display: {
     printColumns: [{ name: "Disk", jsonPath: "{.disk}" }, {
       name: "Disk Selector",

@@ -4,7 +4,6 @@ import { defineResource } from "../../cosi/resource.ts";
 import { MachineLabelsSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../fates.ts";
-import { machineLabelRules } from "./machine_rules.ts";
 
 /** Labels that the user gave to a machine; the ID is the machine's UUID. */
 export const MachineLabel = defineResource({
@@ -15,5 +14,5 @@ export const MachineLabel = defineResource({
   access: writable(MachineLabelsSpecSchema, {
     reader: readBy("machine.MachineStatusController"),
     fields: {},
-  }, ...machineLabelRules),
+  }),
 });

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Rules of what users say about machines that need nothing but the resource.
+ * Rules of what users say about machines.
  *
  * @module
  */
@@ -10,19 +10,39 @@ import type {
   MachineClassSpecSchema,
   MachineInstallDiskConfigSpecSchema,
   MachineLabelsSpecSchema,
-  NodeForceDestroyRequestSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
-import { onWrite, requireMachineId, type Rule } from "../rules.ts";
+import { MachineSet } from "../cluster/machine_set.ts";
+import { defineRules, onRemoval, onWrite, requireMachineId, type Rule } from "../rules.ts";
+import { MachineClass } from "./machine_class.ts";
+import { MachineInstallDiskConfig } from "./machine_install_disk_config.ts";
+import { MachineLabel } from "./machine_label.ts";
 
 const checkSelectors: Rule<typeof MachineClassSpecSchema> = ({ spec }, refuse) => {
   if (spec.autoProvision !== undefined || spec.matchLabels.length > 0) return;
   refuse("spec.matchLabels", "must hold at least one selector");
 };
 
-/** Rules of a MachineClass except for the words of its selectors. */
-export const machineClassRules: readonly Rule<typeof MachineClassSpecSchema>[] = [
-  onWrite(checkSelectors),
-];
+const checkSelectorTexts: Rule<typeof MachineClassSpecSchema> = ({ spec }, refuse, context) => {
+  for (const [index, selector] of spec.matchLabels.entries()) {
+    const problem = context.problemOf.labelSelector(selector);
+    if (problem !== undefined) refuse(`spec.matchLabels[${index}]`, `cannot be read: ${problem}`);
+  }
+};
+
+const checkUnused: Rule<typeof MachineClassSpecSchema> = (change, refuse, context) => {
+  const { id } = change.metadata;
+  const users = context.list(MachineSet)
+    .filter(({ spec }) => (spec.machineAllocation ?? spec.machineClass)?.name === id)
+    .map(({ metadata }) => metadata.id);
+  if (users.length > 0) refuse("the machine class", `is used by ${users.join(", ")}`);
+};
+
+/** Rules of a MachineClass. */
+export const machineClassRules = defineRules({
+  type: MachineClass,
+  form: [onWrite(checkSelectors)],
+  meaning: [onWrite(checkSelectorTexts), onRemoval(checkUnused)],
+});
 
 const checkDisk: Rule<typeof MachineInstallDiskConfigSpecSchema> = ({ spec }, refuse) => {
   const { disk, diskSelector } = spec;
@@ -33,15 +53,24 @@ const checkDisk: Rule<typeof MachineInstallDiskConfigSpecSchema> = ({ spec }, re
   }
 };
 
-/** Rules of a MachineInstallDiskConfig except for the expression of its selector. */
-export const machineInstallDiskConfigRules: readonly Rule<
-  typeof MachineInstallDiskConfigSpecSchema
->[] = [requireMachineId(), onWrite(checkDisk)];
+const checkDiskSelector: Rule<typeof MachineInstallDiskConfigSpecSchema> = (
+  { spec },
+  refuse,
+  context,
+) => {
+  if (spec.diskSelector === "") return;
+  const problem = context.problemOf.diskSelector(spec.diskSelector);
+  if (problem !== undefined) {
+    refuse("spec.diskSelector", `must be a CEL expression: ${problem}`, spec.diskSelector);
+  }
+};
 
-/** Rules of a NodeForceDestroyRequest. */
-export const nodeForceDestroyRequestRules: readonly Rule<
-  typeof NodeForceDestroyRequestSpecSchema
->[] = [requireMachineId()];
+/** Rules of a MachineInstallDiskConfig. */
+export const machineInstallDiskConfigRules = defineRules({
+  type: MachineInstallDiskConfig,
+  form: [requireMachineId(), onWrite(checkDisk)],
+  meaning: [onWrite(checkDiskSelector)],
+});
 
 /** Labels under this name are the server's own. */
 const SERVER_LABELS = "omni.sidero.dev/";
@@ -54,8 +83,8 @@ const checkLabels: Rule<typeof MachineLabelsSpecSchema> = ({ metadata, stored },
   }
 };
 
-/** Rules of the labels that a user gives to a machine. */
-export const machineLabelRules: readonly Rule<typeof MachineLabelsSpecSchema>[] = [
-  requireMachineId(),
-  onWrite(checkLabels),
-];
+/** Rules of a MachineLabel. */
+export const machineLabelRules = defineRules({
+  type: MachineLabel,
+  form: [requireMachineId(), onWrite(checkLabels)],
+});

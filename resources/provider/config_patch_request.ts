@@ -4,7 +4,6 @@ import { defineResource } from "../../cosi/resource.ts";
 import { ConfigPatchSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../fates.ts";
-import { configPatchRequestRules } from "../config/config_patch_rules.ts";
 
 /** A patch that a provider wants on a machine it made. */
 export const ConfigPatchRequest = defineResource({
@@ -18,7 +17,7 @@ export const ConfigPatchRequest = defineResource({
       data: readBy("config.ConfigPatchRequestController"),
       compressedData: readBy("config.ConfigPatchRequestController"),
     },
-  }, ...configPatchRequestRules),
+  }),
   display: {
     sensitive: true,
   },

@@ -4,7 +4,6 @@ import { defineResource } from "../../cosi/resource.ts";
 import { MachineRequestSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { relayedTo } from "../fates.ts";
-import { machineRequestRules } from "./machine_request_rules.ts";
 
 /** One machine wanted of a provider. */
 export const MachineRequest = defineResource({
@@ -15,7 +14,6 @@ export const MachineRequest = defineResource({
   access: writable(
     MachineRequestSpecSchema,
     relayedTo("the provider that makes the machine"),
-    ...machineRequestRules,
   ),
   display: {
     printColumns: [{ name: "Talos Version", jsonPath: "{.talosversion}" }],

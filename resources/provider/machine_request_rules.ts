@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Rules of a MachineRequest that need nothing but the request.
+ * What a request for a machine must say, and of whom it may ask.
  *
  * @module
  */
@@ -9,7 +9,16 @@
 import { parseVersion } from "../../lang/version.ts";
 import type { MachineRequestSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { LABEL_INFRA_PROVIDER_ID } from "../labels.ts";
-import { fixedLabels, hasChanged, onWrite, requireLabel, type Rule } from "../rules.ts";
+import {
+  defineRules,
+  fixedLabels,
+  hasChanged,
+  onWrite,
+  requireLabel,
+  type Rule,
+} from "../rules.ts";
+import { InfraProvider } from "./infra_provider.ts";
+import { MachineRequest } from "./machine_request.ts";
 
 type RequestRule = Rule<typeof MachineRequestSpecSchema>;
 
@@ -31,8 +40,17 @@ const checkContent: RequestRule = ({ metadata, spec, stored }, refuse) => {
   }
 };
 
+const checkProvider: RequestRule = ({ verb, metadata }, refuse, context) => {
+  if (verb !== "create") return;
+  const provider = metadata.labels[LABEL_INFRA_PROVIDER_ID] ?? "";
+  if (context.find(InfraProvider, provider) !== undefined) return;
+  const field = `metadata.labels["${LABEL_INFRA_PROVIDER_ID}"]`;
+  refuse(field, "must name a provider that the configuration declares", provider);
+};
+
 /** Rules of a MachineRequest. */
-export const machineRequestRules: readonly Rule<typeof MachineRequestSpecSchema>[] = [
-  onWrite(checkContent),
-  onWrite(fixedLabels(LABEL_INFRA_PROVIDER_ID)),
-];
+export const machineRequestRules = defineRules({
+  type: MachineRequest,
+  form: [onWrite(checkContent), onWrite(fixedLabels(LABEL_INFRA_PROVIDER_ID))],
+  meaning: [checkProvider],
+});

@@ -17,14 +17,11 @@ import {
   toBinary,
 } from "@bufbuild/protobuf";
 import { CodedError } from "../../base/errors.ts";
-import type { Metadata, MetadataValue } from "./metadata.ts";
+import type { Caller } from "./caller.ts";
+import type { MetadataValue } from "./metadata.ts";
 
 /** What a handler knows of its call and can say besides its messages. */
-export interface CallContext {
-  /** `/package.Service/Method` as requested. */
-  readonly path: string;
-  /** What the client sent along. */
-  readonly metadata: Metadata;
+export interface CallContext extends Caller {
   /** Aborts when the client goes away or the deadline passes. It is made when it is first read. */
   readonly signal: AbortSignal;
   /** Whether the client went away or the deadline passed. */
@@ -36,8 +33,6 @@ export interface CallContext {
   onCancel(callback: () => void): void;
   /** Time that the client gave the whole call, in milliseconds; `undefined` without a deadline. */
   readonly deadlineMs: number | undefined;
-  readonly remoteAddress: string;
-  readonly remotePort: number;
   /** Adds a header to the reply. Throws `TypeError` once headers are sent or when it cannot be sent. */
   setHeader(key: string, value: MetadataValue): void;
   /** Adds a trailer to the reply. */

@@ -6,6 +6,8 @@
  * @module
  */
 
+import type { Caller } from "../grpc/caller.ts";
+import { Metadata } from "../grpc/metadata.ts";
 import type { FrameReader } from "../http2/frame_reader.ts";
 import { Http2Code } from "../http2/frames.ts";
 import type { H2Stream } from "../http2/h2_stream.ts";
@@ -23,8 +25,15 @@ export interface HttpReply {
   readonly body: string | Uint8Array;
 }
 
+/** What a handler learns of a request. */
+export interface HttpRequest extends Caller {
+  readonly method: string;
+}
+
+type Remote = Pick<Caller, "remoteAddress" | "remotePort">;
+
 /** Answers GET and HEAD of one path. */
-export type HttpHandler = () => HttpReply | Promise<HttpReply>;
+export type HttpHandler = (request: HttpRequest) => HttpReply | Promise<HttpReply>;
 
 /** Handlers by path, for example `/healthz`. */
 export type HttpRoutes = Readonly<Record<string, HttpHandler>>;
@@ -39,6 +48,8 @@ const LF = 0x0a;
 const REASONS: Readonly<Record<number, string>> = {
   200: "OK",
   400: "Bad Request",
+  401: "Unauthorized",
+  403: "Forbidden",
   404: "Not Found",
   405: "Method Not Allowed",
   413: "Content Too Large",
@@ -49,17 +60,14 @@ const REASONS: Readonly<Record<number, string>> = {
 };
 
 /** The reply to a method and a path. A handler that throws answers 500 without a reason. */
-async function answerHttp(
-  routes: HttpRoutes,
-  method: string,
-  target: string,
-): Promise<EncodedReply> {
-  const path = target.split("?", 1)[0] ?? "";
+async function answerHttp(routes: HttpRoutes, request: HttpRequest): Promise<EncodedReply> {
+  const { method } = request;
+  const path = request.path.split("?", 1)[0] ?? "";
   const handler = Object.hasOwn(routes, path) ? routes[path] : undefined;
   if (handler === undefined) return plain(404);
   if (method !== "GET" && method !== "HEAD") return plain(405);
   try {
-    return encoded(await handler());
+    return encoded(await handler(request));
   } catch {
     // A probe learns that it failed; why is not for strangers.
     return plain(500);
@@ -84,14 +92,16 @@ export function answerHttp2(
   stream: H2Stream,
   block: HeaderBlock,
   endStream: boolean,
+  { remoteAddress, remotePort }: Remote,
 ): void {
   const method = block.known[Known.Method] ?? "";
   const path = block.known[Known.Path] ?? "";
+  const request = { method, path, metadata: new Metadata(block.fields), remoteAddress, remotePort };
   const startMs = performance.now();
   const reply = (): void => {
     const { session } = stream;
     const isPost = method === "POST" && !Object.hasOwn(routes, path);
-    const replying = isPost ? Promise.resolve(plain(415)) : answerHttp(routes, method, path);
+    const replying = isPost ? Promise.resolve(plain(415)) : answerHttp(routes, request);
     void replying.then((made) => session.protect(() => sendHttp2(stream, method, made)));
   };
   stream.events = {
@@ -130,6 +140,7 @@ export async function serveHttp1(
   reader: FrameReader,
   routes: HttpRoutes,
   limits: Limits,
+  remote: Remote,
 ): Promise<void> {
   let timer = coarseTimers.after(limits.prefaceTimeoutMs, () => stream.close());
   try {
@@ -140,7 +151,7 @@ export async function serveHttp1(
       // What does not even look like HTTP/1 gets no answer in it.
       if (head !== "too large" && !/ HTTP\/1\.[01]$/.test(head.split("\r\n", 1)[0] ?? "")) return;
       timer = coarseTimers.after(limits.writeStallMs, () => stream.close());
-      const keepAlive = await answerHead(stream, head, routes);
+      const keepAlive = await answerHead(stream, head, routes, remote);
       if (!keepAlive) return await lingerClose(stream, reader);
       const turn = lineTurn();
       if (turn !== undefined) await turn;
@@ -194,7 +205,12 @@ function endOfHead(bytes: Uint8Array, from: number): number {
   return -1;
 }
 
-async function answerHead(stream: ByteStream, head: string, routes: HttpRoutes): Promise<boolean> {
+async function answerHead(
+  stream: ByteStream,
+  head: string,
+  routes: HttpRoutes,
+  { remoteAddress, remotePort }: Remote,
+): Promise<boolean> {
   const lines = head.split("\r\n");
   const request = /^([A-Z]+) ([!-~]+) HTTP\/1\.([01])$/.exec(lines[0] ?? "");
   const headers = parseHeaders(lines.slice(1));
@@ -206,7 +222,9 @@ async function answerHead(stream: ByteStream, head: string, routes: HttpRoutes):
   else if (headers.has("transfer-encoding") || (headers.get("content-length") ?? "0") !== "0") {
     reply = plain(413);
   } else {
-    reply = await answerHttp(routes, request[1] ?? "", request[2] ?? "");
+    const [, method = "", path = ""] = request;
+    const metadata = new Metadata([...headers].flat());
+    reply = await answerHttp(routes, { method, path, metadata, remoteAddress, remotePort });
     keepAlive = request[3] === "1" && headers.get("connection")?.toLowerCase() !== "close";
   }
   const { body } = reply;

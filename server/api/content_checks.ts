@@ -6,23 +6,84 @@
  * @module
  */
 
-import type { Decompressor } from "../compression/dictionary.ts";
+import { fromBinary, type Message } from "@bufbuild/protobuf";
+import { CodedError, formatError } from "../../base/errors.ts";
+import type { AccessTarget } from "../../cosi/remote/service.ts";
+import type { Change, Ref, ResourceType } from "../../cosi/resource.ts";
+import { parseSelector } from "../../cosi/state/label_selector.ts";
+import type { ResourceDraft } from "../../cosi/state/state.ts";
 import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
-import type { ContentChange } from "./policy.ts";
-import { REFERENCE_CHECKS } from "./reference_rules.ts";
-import type { RuleContext } from "./typed_rule.ts";
+import { celProblem } from "../../lang/cel/check.ts";
+import { checkChange } from "../../resources/rulebook.ts";
+import type { RuleContext } from "../../resources/rules.ts";
+import { CEL_PLACES } from "../../talos/config/cel_places.ts";
+import { checkUserPatch } from "../../talos/config/forbidden.ts";
+import type { Decompressor } from "../compression/dictionary.ts";
 
-/** Creates the check of changes that the policy runs. */
+const PROBLEM_OF: RuleContext["problemOf"] = {
+  patch: (text) => refusalOf(() => checkUserPatch(text)),
+  labelSelector: (text) => refusalOf(() => parseSelector(text)),
+  diskSelector: (text) => celProblem(text, CEL_PLACES.disk),
+};
+
+function refusalOf(read: () => unknown): string | undefined {
+  try {
+    read();
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    return formatError(error);
+  }
+}
+
+/** Creates the check that throws `invalidArgument` for what breaks the rules of its type. */
 export function createContentChecks(
+  types: readonly ResourceType[],
   state: StateView,
-  decompressor: Pick<Decompressor, "decompress">,
-): (change: ContentChange) => void {
+  { decompress }: Pick<Decompressor, "decompress">,
+): (verb: Change["verb"], target: AccessTarget, draft?: ResourceDraft) => void {
+  const writable = new Map(
+    types.filter(({ access }) => typeof access === "object").map((type) => [type.type, type]),
+  );
   const context: RuleContext = {
-    decompress: decompressor.decompress,
-    reader: {
-      find: (type, id) => peekResource(state, type, id),
-      list: (type, labels) => listResources(state, type, labels),
-    },
+    find: (type, id) => peekResource(state, type, id),
+    list: (type, labels) => listResources(state, type, labels),
+    decompress,
+    problemOf: PROBLEM_OF,
   };
-  return (change) => REFERENCE_CHECKS.get(change.metadata.type)?.(change, context);
+  return (verb, target, draft) => {
+    const type = writable.get(target.type);
+    if (type === undefined) return;
+    const ref: Ref = { ...target, id: target.id ?? "" };
+    if (ref.namespace !== type.namespace) {
+      throw new CodedError(
+        "invalidArgument",
+        `Cannot ${verb} ${ref.type} "${ref.id}": its namespace must be "${type.namespace}", ` +
+          `current value is "${ref.namespace}"`,
+      );
+    }
+    const stored = context.find(type, ref.id);
+    const content = draft === undefined
+      ? stored
+      : { metadata: draft.metadata, spec: decodeDraft(verb, ref, type, draft) };
+    // Whoever removes what is not there gets the answer of the state.
+    if (content !== undefined) checkChange(type, { verb, ...content, stored }, context);
+  };
+}
+
+function decodeDraft(
+  verb: Change["verb"],
+  ref: Ref,
+  type: ResourceType,
+  { protoSpec }: ResourceDraft,
+): Message {
+  try {
+    return fromBinary(type.schema, protoSpec);
+  } catch (cause) {
+    throw new CodedError(
+      "invalidArgument",
+      `Cannot ${verb} ${ref.type} "${ref.id}": its spec is no ${type.schema.typeName}`,
+      { cause },
+    );
+  }
 }

@@ -20,6 +20,7 @@ import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { MachineSetStatus } from "../../resources/cluster/machine_set_status.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { isRead } from "./gate.ts";
 
 /** What clusters are made of. */
 const CAUSES = new Set<string>([Cluster, MachineSet, MachineSetNode, ConfigPatch].map(typeOf));
@@ -55,10 +56,9 @@ export function withFreshStatuses(
   };
   return {
     ...policy,
-    check: (verb, target, peer, draft) => {
-      policy.check(verb, target, peer, draft);
-      const isRead = verb === "get" || verb === "list" || verb === "watch";
-      if (!isRead && CAUSES.has(target.type)) writtenMs = clock.nowMs();
+    check: (verb, target, caller, draft) => {
+      policy.check(verb, target, caller, draft);
+      if (!isRead(verb) && CAUSES.has(target.type)) writtenMs = clock.nowMs();
     },
     settle: (type) =>
       STATUSES.has(type) && clock.nowMs() - writtenMs < CATCH_UP_MS ? catchUp() : undefined,

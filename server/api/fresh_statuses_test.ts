@@ -6,6 +6,7 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { withFreshStatuses } from "./fresh_statuses.ts";
+import { ANYBODY } from "./testing.ts";
 
 /** A policy over controllers that are busy until a time. */
 function startPolicy(busyUntilMs: number) {
@@ -23,7 +24,7 @@ function startPolicy(busyUntilMs: number) {
   return {
     time,
     call: (verb: AccessVerb, target: typeof Cluster | typeof ConfigPatch) =>
-      policy.check(verb, target, { remoteAddress: "", remotePort: 0 }),
+      policy.check(verb, target, ANYBODY),
     settle: () => policy.settle?.(ClusterStatus.type),
   };
 }

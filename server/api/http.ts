@@ -23,7 +23,8 @@ export interface HttpOptions {
   readonly readiness: () => Readiness;
 }
 
-function text(status: number, lines: readonly string[]): HttpReply {
+/** A reply of plain lines. */
+export function textReply(status: number, lines: readonly string[]): HttpReply {
   return { status, contentType: "text/plain; charset=utf-8", body: `${lines.join("\n")}\n` };
 }
 
@@ -31,11 +32,11 @@ function text(status: number, lines: readonly string[]): HttpReply {
 export function createHttpRoutes({ registry, readiness }: HttpOptions): HttpRoutes {
   return {
     // Answering at all is the sign of life: a server that cannot go on ends its process.
-    "/healthz": () => text(200, ["ok"]),
+    "/healthz": () => textReply(200, ["ok"]),
     "/readyz": () => {
       const { problems, notes } = readiness();
-      if (problems.length === 0) return text(200, ["ok", ...notes]);
-      return text(503, [...problems, ...notes]);
+      if (problems.length === 0) return textReply(200, ["ok", ...notes]);
+      return textReply(503, [...problems, ...notes]);
     },
     "/metrics": async () => ({
       status: 200,

@@ -5,10 +5,13 @@
 import { create } from "@bufbuild/protobuf";
 import { CodedError } from "../../base/errors.ts";
 import { parseMachineId } from "../../base/ids.ts";
+import { refOf } from "../../cosi/resource.ts";
 import type { LogLine } from "../../link/line_feeds.ts";
 import { redactLogLine } from "../../link/log_secrets.ts";
 import type { MachineStore } from "../../link/machine_store.ts";
 import { DataSchema } from "../../proto/gen/talos/common_pb.ts";
+import { Machine } from "../../resources/machine/machine.ts";
+import type { Gate } from "./gate.ts";
 import type { ManagementHandlers } from "./management.ts";
 
 const encoder = new TextEncoder();
@@ -20,11 +23,13 @@ const encoder = new TextEncoder();
  *   lines may have been stored before it was known to be secret.
  */
 export function logHandlers(
+  gate: Gate,
   store: Pick<MachineStore, "readLog">,
   secretsOf: (machineId: string) => readonly string[],
 ): ManagementHandlers {
   return {
-    machineLogs: async function* ({ machineId, follow, tailLines }, { signal }) {
+    machineLogs: async function* ({ machineId, follow, tailLines }, call) {
+      const { signal } = call;
       const machine = parseMachineId(machineId);
       if (machine === undefined) {
         throw new CodedError(
@@ -32,6 +37,8 @@ export function logHandlers(
           `Cannot read logs: machine_id must be a UUID: current value is "${machineId}"`,
         );
       }
+      // A log is for those who may see its machine.
+      gate.allow(call, "get", refOf(Machine, machine));
       // Clients leave the field at zero for everything.
       const tail = tailLines === 0 ? -1 : tailLines;
       for await (const line of store.readLog(machine, { tailLines: tail, follow, signal })) {

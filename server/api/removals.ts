@@ -10,8 +10,8 @@
  * @module
  */
 
-import { type Ref, refOf } from "../../cosi/resource.ts";
 import type { Removal } from "../../cosi/remote/service.ts";
+import { type Kind, type Ref, refOf } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { notFound } from "../../cosi/state/rules.ts";
 import { putResource } from "../../cosi/typed.ts";
@@ -23,12 +23,16 @@ import { Machine } from "../../resources/machine/machine.ts";
 /** Types that clients may remove although they cannot write them. */
 export const REMOVABLE = [Link, Machine, NodeUniqueToken] as const;
 
+/** Whether a kind is one of {@linkcode REMOVABLE}. */
+export function isRemovable({ namespace, type }: Kind): boolean {
+  return REMOVABLE.some((each) => each.type === type && each.namespace === namespace);
+}
+
 /** Finds what a removal is about; `undefined` for one that means just the resource. */
 export function createRemovals(state: StateCore): (ref: Ref) => Removal | undefined {
   return (ref) => {
-    const type = REMOVABLE.find((each) => each.type === ref.type);
-    if (type === undefined || ref.namespace !== type.namespace) return undefined;
-    return type === NodeUniqueToken ? tokenRemoval(state, ref) : linkRemoval(state, ref);
+    if (!isRemovable(ref)) return undefined;
+    return ref.type === NodeUniqueToken.type ? tokenRemoval(state, ref) : linkRemoval(state, ref);
   };
 }
 

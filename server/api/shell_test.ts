@@ -4,11 +4,12 @@ import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { Registry } from "prom-client";
 import { createLogger, silentLogger } from "../../base/log.ts";
 import { createChannel } from "../../rpc/client.ts";
-import { createRpcServer } from "../../rpc/server.ts";
 import { rawService } from "../../rpc/grpc/service.ts";
+import { createRpcServer } from "../../rpc/server.ts";
 import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
 import { createHttpRoutes } from "./http.ts";
 import { createCallObserver } from "./shell.ts";
+import { ANYBODY } from "./testing.ts";
 
 const ECHO = rawService("test.Echo", {
   Echo: { unary: (request) => request },
@@ -69,6 +70,6 @@ Deno.test("createHttpRoutes() answers 503 with the problems while the server is 
     registry: new Registry(),
     readiness: () => ({ problems: ["the store is broken"], notes: [] }),
   });
-  const reply = await routes["/readyz"]?.();
+  const reply = await routes["/readyz"]?.({ ...ANYBODY, method: "GET" });
   deepStrictEqual([reply?.status, reply?.body], [503, "the store is broken\n"]);
 });

@@ -9,7 +9,7 @@
 import { create, type Message, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { ok, strictEqual } from "node:assert/strict";
 import { CodedError } from "../../base/errors.ts";
-import type { Metadata, ResourceType } from "../../cosi/resource.ts";
+import type { Change, Metadata, ResourceType } from "../../cosi/resource.ts";
 import { openState, type StateCore } from "../../cosi/state/core.ts";
 import type { ResourceDraft } from "../../cosi/state/state.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
@@ -24,10 +24,10 @@ import { MachineClass } from "../../resources/machine/machine_class.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
 import { TalosVersion } from "../../resources/talos/talos_version.ts";
 import { createDecompressor } from "../compression/dictionary.ts";
-import { createContentChecks } from "./content_checks.ts";
+import { createGate } from "./gate.ts";
 import { createPolicy } from "./policy.ts";
+import { ANYBODY } from "./testing.ts";
 
-const PEER = { remoteAddress: "127.0.0.1", remotePort: 1 };
 export const MACHINE = "da201591-b193-433d-a24b-5f76d2aa46ca";
 export const CLUSTER = "omni.sidero.dev/cluster";
 export const SET = "omni.sidero.dev/machine-set";
@@ -47,7 +47,7 @@ export const LOCKED = { "omni.sidero.dev/cluster-locked": "" };
 /** What a client sends, and the fields that the refusal names; none when it is accepted. */
 export interface Case<T extends ResourceType = ResourceType> {
   readonly type: T;
-  readonly verb?: "create" | "update" | "teardown" | "destroy";
+  readonly verb?: Change["verb"];
   readonly id: string;
   readonly spec?: MessageInitShape<T["schema"]>;
   readonly labels?: Readonly<Record<string, string>>;
@@ -122,14 +122,15 @@ export function testRules(cases: readonly Case[]): void {
         await fill(state);
         const policy = createPolicy({
           types: CATALOGUE,
-          peek: (ref) => state.peek(ref),
-          checkReferences: createContentChecks(state, createDecompressor()),
+          gate: createGate(CATALOGUE),
+          state,
+          decompressor: createDecompressor(),
         });
         const draft = draftOf(one);
         let message = "";
         try {
           const isWrite = verb === "create" || verb === "update";
-          policy.check(verb, draft.metadata, PEER, isWrite ? draft : undefined);
+          policy.check(verb, draft.metadata, ANYBODY, isWrite ? draft : undefined);
         } catch (error) {
           ok(error instanceof CodedError && error.code === "invalidArgument", String(error));
           message = error.message;

@@ -12,8 +12,7 @@
 import { isSameBytes } from "../../base/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import { CodedError, formatError } from "../../base/errors.ts";
-import { type Kind, type Metadata, type Ref, type ResourceType } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import type { Kind, Metadata, Ref } from "../../cosi/resource.ts";
 import { RawResource } from "../../cosi/state/raw_resource.ts";
 import { decideCreate, decideUpdate } from "../../cosi/state/rules.ts";
 import { sameRecord } from "../../cosi/state/same_record.ts";
@@ -22,16 +21,10 @@ import type { ResourceDraft, Selection } from "../../cosi/state/state.ts";
 import type { StateView } from "../../cosi/typed.ts";
 import { TrialService } from "../../proto/gen/batuta/trial_pb.ts";
 import { type CallContext, implementService, type Service } from "../../rpc/grpc/service.ts";
-import type { Decompressor } from "../compression/dictionary.ts";
-import { createPreparation } from "./compressed_fields.ts";
-import { createContentChecks } from "./content_checks.ts";
-import { createPolicy } from "./policy.ts";
+import { createPolicy, type PolicyOptions } from "./policy.ts";
 
 /** Options of {@linkcode createTrialService}. */
-export interface TrialOptions {
-  readonly state: StateCore;
-  readonly types: readonly ResourceType[];
-  readonly decompressor: Decompressor;
+export interface TrialOptions extends PolicyOptions {
   readonly clock: Clock;
 }
 
@@ -57,20 +50,15 @@ export function createTrialService(options: TrialOptions): Service {
 type Outcome = "created" | "updated" | "unchanged";
 
 function createTrial(
-  { state, types, decompressor, clock }: TrialOptions,
+  { state, clock, ...options }: TrialOptions,
   context: CallContext,
 ): (draft: ResourceDraft) => Promise<Outcome> {
   const overlay = createOverlay(state);
-  const prepare = createPreparation(types, decompressor);
-  const policy = createPolicy({
-    types,
-    peek: overlay.peek,
-    checkReferences: createContentChecks(overlay, decompressor),
-  });
+  const policy = createPolicy({ ...options, state: overlay });
   const now = { seconds: BigInt(Math.floor(clock.nowMs() / 1000)), nanos: 0 };
   return async ({ metadata, protoSpec, yamlSpec }) => {
     const draft = { metadata, protoSpec, yamlSpec };
-    await prepare(draft);
+    await policy.prepare?.(draft);
     policy.check("get", metadata, context);
     const stored = overlay.peek(metadata);
     if (stored === undefined) {
@@ -98,7 +86,7 @@ interface Overlay extends StateView {
   put(resource: RawResource): void;
 }
 
-function createOverlay(state: StateCore): Overlay {
+function createOverlay(state: StateView): Overlay {
   const put = new Map<string, RawResource>();
   const keyOf = ({ namespace, type, id }: Ref): string => JSON.stringify([namespace, type, id]);
   const isOf = ({ namespace, type }: Kind, metadata: Metadata): boolean =>

@@ -19,6 +19,7 @@ import { createChannel, createClient } from "../../rpc/client.ts";
 import { createRpcServer } from "../../rpc/server.ts";
 import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
 import { createDecompressor } from "../compression/dictionary.ts";
+import { createGate } from "./gate.ts";
 import { createTrialService } from "./trial.ts";
 
 const VERSIONS = { talosVersion: "1.12.9", kubernetesVersion: "1.34.1" };
@@ -44,6 +45,7 @@ Deno.test("TrialService tells what writes would do by the rules of real ones, an
   });
   await putResource(state, Cluster, { id: "old", spec: VERSIONS });
   const trial = createTrialService({
+    gate: createGate(CATALOGUE),
     state,
     types: CATALOGUE,
     decompressor: createDecompressor(),

@@ -9,39 +9,37 @@
 import { systemClock } from "../../base/clock.ts";
 import { codeOf } from "../../base/errors.ts";
 import type { Runtime } from "../../cosi/engine/runtime.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
 import { createStateService } from "../../cosi/remote/service.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import { listResources } from "../../cosi/typed.ts";
+import { formatHostPort } from "../../lang/host_port.ts";
 import { secureRandom } from "../../link/addresses.ts";
 import { provisionService } from "../../link/provision.ts";
 import { wireguardOverGrpcService } from "../../link/wireguard_over_grpc.ts";
+import { CATALOGUE } from "../../resources/catalogue.ts";
 import { LABEL_VIRTUAL_ENDPOINT } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { listResources } from "../../cosi/typed.ts";
-import { CATALOGUE } from "../../resources/catalogue.ts";
 import type { Decompress } from "../../resources/yaml_spec.ts";
 import { createRpcServer } from "../../rpc/server.ts";
-import { createPreparation } from "../api/compressed_fields.ts";
-import { createContentChecks } from "../api/content_checks.ts";
 import { describeExposure } from "../api/exposure.ts";
 import { withFreshStatuses } from "../api/fresh_statuses.ts";
 import { createHttpRoutes } from "../api/http.ts";
-import { createManagementServices, schematicHandlers } from "../api/management.ts";
 import { logHandlers } from "../api/machine_logs.ts";
+import { createManagementServices, schematicHandlers } from "../api/management.ts";
 import { createPolicy } from "../api/policy.ts";
 import { createRemovals } from "../api/removals.ts";
 import { connectImageFactory } from "../api/schematics.ts";
 import { createTrialService } from "../api/trial.ts";
 import { createYamlSpecOf } from "../api/yaml.ts";
-import { type ApiPort, listenConfigured } from "./api_port.ts";
-import { formatHostPort } from "../../lang/host_port.ts";
-import { closeRpc, type Context, inBackground } from "./context.ts";
 import { createJoinPort } from "../join/join.ts";
 import { knownTokens } from "../join/known_tokens.ts";
 import { removeLeftovers } from "../join/leftovers.ts";
 import { createJoinRefusals } from "../join/refusals.ts";
+import type { ServerMaterial } from "../seed/seed.ts";
+import { type ApiPort, listenConfigured } from "./api_port.ts";
+import { closeRpc, type Context, inBackground } from "./context.ts";
 import type { MachineChannel } from "./machine_channel.ts";
 import { admissionMetrics } from "./metrics.ts";
-import type { ServerMaterial } from "../seed/seed.ts";
 
 /** Opens the provision port and returns its number. */
 export function openProvision(
@@ -99,13 +97,10 @@ export async function serveApi(
   { logs }: Pick<MachineChannel, "logs">,
   runtime: Pick<Runtime, "isIdle">,
 ): Promise<void> {
-  const { config, log, observer, decompressor, registry } = context;
-  const policy = createPolicy({
-    types: CATALOGUE,
-    peek: (ref) => state.peek(ref),
-    prepare: createPreparation(CATALOGUE, decompressor),
-    checkReferences: createContentChecks(state, decompressor),
-  });
+  const { config, log, decompressor, registry } = context;
+  const { gate } = apiPort;
+  const checks = { gate, types: CATALOGUE, state, decompressor };
+  const policy = createPolicy(checks);
   const declared = new Set(CATALOGUE.map(({ type }) => type));
   const service = createStateService(state, {
     policy: withFreshStatuses(policy, { isIdle: () => runtime.isIdle, clock: systemClock }),
@@ -115,13 +110,13 @@ export async function serveApi(
   });
   const factory = connectImageFactory({ baseUrl: config.factoryUrls.base });
   for (const reason of describeExposure(config, CATALOGUE)) log.warn("api is public", { reason });
-  const server = createRpcServer({
+  await apiPort.handTo({
     services: [
       service,
-      createTrialService({ state, types: CATALOGUE, decompressor, clock: systemClock }),
+      createTrialService({ ...checks, clock: systemClock }),
       ...createManagementServices({
         ...schematicHandlers(factory),
-        ...logHandlers(logs, (machine) => knownTokens(state, machine)),
+        ...logHandlers(gate, logs, (machine) => knownTokens(state, machine)),
       }),
     ],
     http: createHttpRoutes({
@@ -131,10 +126,7 @@ export async function serveApi(
         notes: decompressor.note === undefined ? [] : [decompressor.note],
       }),
     }),
-    log,
-    observer,
   });
-  await apiPort.handTo(server);
 }
 
 /** What cannot be read shows as empty: a reader of other resources must not fail for one. */

@@ -7,10 +7,11 @@ import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { ok } from "node:assert/strict";
 import { CodedError } from "../../base/errors.ts";
 import { silentLogger } from "../../base/log.ts";
-import { openState, type StateCore } from "../../cosi/state/core.ts";
 import { createStateService } from "../../cosi/remote/service.ts";
+import { openState, type StateCore } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { provisionService } from "../../link/provision.ts";
+import { usedBytes } from "../../link/testing_fuzz.ts";
 import {
   CreateRequestSchema,
   DestroyRequestSchema,
@@ -25,12 +26,11 @@ import { CreateSchematicFromRawRequestSchema } from "../../proto/gen/omni/manage
 import { ClusterSpecSchema, ConfigPatchSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { ProvisionRequestSchema } from "../../proto/gen/siderolink/link_pb.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
-import { usedBytes } from "../../link/testing_fuzz.ts";
 import { type Channel, createChannel } from "../../rpc/client.ts";
-import { createRpcServer } from "../../rpc/server.ts";
 import type { Service, ServiceMethod } from "../../rpc/grpc/service.ts";
+import { createRpcServer } from "../../rpc/server.ts";
 import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
-import { createContentChecks } from "../../server/api/content_checks.ts";
+import { createGate } from "../../server/api/gate.ts";
 import { createManagementServices, schematicHandlers } from "../../server/api/management.ts";
 import { createPolicy } from "../../server/api/policy.ts";
 import { createYamlSpecOf } from "../../server/api/yaml.ts";
@@ -256,8 +256,9 @@ function createServices(state: StateCore): readonly Service[] {
     createStateService(state, {
       policy: createPolicy({
         types: CATALOGUE,
-        peek: (ref) => state.peek(ref),
-        checkReferences: createContentChecks(state, createDecompressor()),
+        gate: createGate(CATALOGUE),
+        state,
+        decompressor: createDecompressor(),
       }),
       yamlSpecOf: createYamlSpecOf(CATALOGUE),
       isDeclared: (type) => declared.has(type),

@@ -7,8 +7,8 @@ import { fileURLToPath } from "node:url";
 import { readKey } from "openpgp";
 import { systemClock } from "../../base/clock.ts";
 import { silentLogger } from "../../base/log.ts";
-import { openState, type StateCore } from "../../cosi/state/core.ts";
 import { createStateService } from "../../cosi/remote/service.ts";
+import { openState, type StateCore } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { putResource } from "../../cosi/typed.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
@@ -18,11 +18,11 @@ import { InfraProvider } from "../../resources/provider/infra_provider.ts";
 import { TalosVersion } from "../../resources/talos/talos_version.ts";
 import { createRpcServer } from "../../rpc/server.ts";
 import { listenTcp } from "../../rpc/stream/tcp.ts";
-import { createContentChecks } from "../../server/api/content_checks.ts";
 import { publishDefinitions } from "../../server/api/definitions.ts";
+import { createGate } from "../../server/api/gate.ts";
 import { createPolicy } from "../../server/api/policy.ts";
-import { createYamlSpecOf } from "../../server/api/yaml.ts";
 import { createTrialService } from "../../server/api/trial.ts";
+import { createYamlSpecOf } from "../../server/api/yaml.ts";
 import { createDecompressor } from "../../server/compression/dictionary.ts";
 
 const MAIN = fileURLToPath(new URL("../../main.ts", import.meta.url));
@@ -72,13 +72,20 @@ async function withServer(body: (ctl: Ctl, state: StateCore) => Promise<void>): 
     spec: { version: "1.12.9", ...kubernetes },
   });
   const decompressor = createDecompressor();
-  const trial = createTrialService({ state, types: CATALOGUE, decompressor, clock: systemClock });
+  const trial = createTrialService({
+    gate: createGate(CATALOGUE),
+    state,
+    types: CATALOGUE,
+    decompressor,
+    clock: systemClock,
+  });
   const declared = new Set(CATALOGUE.map(({ type }) => type));
   const service = createStateService(state, {
     policy: createPolicy({
       types: CATALOGUE,
-      peek: (ref) => state.peek(ref),
-      checkReferences: createContentChecks(state, decompressor),
+      gate: createGate(CATALOGUE),
+      state,
+      decompressor,
     }),
     yamlSpecOf: createYamlSpecOf(CATALOGUE),
     isDeclared: (type) => declared.has(type),
@@ -209,7 +216,7 @@ Deno.test("batuta ctl tells a mistake (2) from a failure (1)", () =>
       ],
       ["apply -f -", 1, /spec\.kubernetesVersion does not run/, CLUSTER("1.20.0")],
       ["get configs", 1, /not available over the API/],
-      ["delete link a", 1, /not available over the API/],
+      ["delete linkstatus a", 1, /not available over the API/],
       ["get cluster one", 1, /does not exist|Cannot find/],
     ];
     for (const [args, code, message, input] of cases) {

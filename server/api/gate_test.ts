@@ -2,10 +2,11 @@
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { CodedError } from "../../base/errors.ts";
-import type { Ref, ResourceType } from "../../cosi/resource.ts";
 import type { AccessVerb } from "../../cosi/remote/service.ts";
+import type { Ref, ResourceType } from "../../cosi/resource.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
-import { createPolicy } from "./policy.ts";
+import { createGate } from "./gate.ts";
+import { ANYBODY } from "./testing.ts";
 
 const READS: readonly AccessVerb[] = ["get", "list", "watch"];
 const WRITES: readonly AccessVerb[] = ["create", "update", "teardown", "destroy"];
@@ -93,12 +94,18 @@ const READ_ONLY = [
   "SysVersions.system.sidero.dev",
 ];
 
-const PEER = { remoteAddress: "127.0.0.1", remotePort: 1 };
-const policy = createPolicy({ types: CATALOGUE, peek: () => undefined });
+/** What clients remove although they cannot write it. */
+const REMOVABLE = [
+  "Links.omni.sidero.dev",
+  "Machines.omni.sidero.dev",
+  "NodeUniqueTokens.omni.sidero.dev",
+];
+
+const gate = createGate(CATALOGUE);
 
 function isAllowed(verb: AccessVerb, ref: Ref): boolean {
   try {
-    policy.check(verb, ref, PEER);
+    gate.allow(ANYBODY, verb, ref);
     return true;
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
@@ -112,7 +119,7 @@ function refOf(type: ResourceType): Ref {
   return { namespace: type.namespace, type: type.type, id: "a" };
 }
 
-Deno.test("createPolicy() decides every verb of every type as the lists say", () => {
+Deno.test("createGate() decides every verb of every type as the lists say", () => {
   const hidden = CATALOGUE.filter(({ access }) => access === "hidden").map(({ type }) => type);
   deepStrictEqual(hidden.toSorted(), HIDDEN);
   const writable = CATALOGUE.filter(({ access }) => typeof access === "object")
@@ -124,22 +131,23 @@ Deno.test("createPolicy() decides every verb of every type as the lists say", ()
     const expectWrite = WRITABLE.includes(type.type);
     for (const verb of READS) strictEqual(isAllowed(verb, ref), expectRead, `${verb} ${ref.type}`);
     for (const verb of WRITES) {
-      strictEqual(isAllowed(verb, ref), expectWrite, `${verb} ${ref.type}`);
+      const isRemoval = REMOVABLE.includes(type.type) && ["teardown", "destroy"].includes(verb);
+      strictEqual(isAllowed(verb, ref), expectWrite || isRemoval, `${verb} ${ref.type}`);
     }
   }
 });
 
-Deno.test("createPolicy() lets the named read-only types be read", () => {
+Deno.test("createGate() lets the named read-only types be read", () => {
   const types = new Map(CATALOGUE.map((type) => [type.type, type]));
   for (const name of READ_ONLY) strictEqual(types.get(name)?.access, "readOnly", name);
 });
 
-Deno.test("createPolicy() leaves types that nobody declared to clients", () => {
+Deno.test("createGate() leaves types that nobody declared to clients", () => {
   const ref = { namespace: "infra-provider:x", type: "M.x.infraprovider.sidero.dev", id: "a" };
   for (const verb of [...READS, ...WRITES]) strictEqual(isAllowed(verb, ref), true, verb);
 });
 
-Deno.test("createPolicy() keeps clients from writing copies and definitions of any type", () => {
+Deno.test("createGate() keeps clients from writing copies and definitions of any type", () => {
   for (const namespace of ["talos-mirror", "talos-mirror-types", "meta"]) {
     const ref = { namespace, type: "Anything.example.org", id: "a" };
     for (const verb of READS) strictEqual(isAllowed(verb, ref), true, `${verb} ${namespace}`);
@@ -147,7 +155,7 @@ Deno.test("createPolicy() keeps clients from writing copies and definitions of a
   }
 });
 
-Deno.test("createPolicy() hides a type in every namespace", () => {
+Deno.test("createGate() hides a type in every namespace", () => {
   const ref = { namespace: "elsewhere", type: "KernelCmdlines.runtime.talos.dev", id: "a" };
   for (const verb of [...READS, ...WRITES]) strictEqual(isAllowed(verb, ref), false, verb);
 });

@@ -6,27 +6,25 @@
  * @module
  */
 
+import type { Change, Refuse, Resource } from "../../cosi/resource.ts";
 import { isOlderRelease, parseVersion } from "../../lang/version.ts";
-import type { Resource } from "../../cosi/resource.ts";
-import type { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ANNOTATION_TALOS_VERSION, LABEL_CLUSTER } from "../../resources/labels.ts";
-import type { Refuse } from "../../resources/rules.ts";
-import { TalosVersion } from "../../resources/talos/talos_version.ts";
-import type { ReferenceReader, TypedChange, TypedRule } from "./typed_rule.ts";
+import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { ANNOTATION_TALOS_VERSION, LABEL_CLUSTER } from "../labels.ts";
+import type { Rule, RuleContext } from "../rules.ts";
+import { TalosVersion } from "../talos/talos_version.ts";
+import { ClusterConfigVersion } from "./cluster_config_version.ts";
+import { ClusterMachine } from "./cluster_machine.ts";
 
-type ClusterChange = TypedChange<typeof Cluster>;
+type ClusterChange = Change<typeof ClusterSpecSchema>;
 
 /** Refuses versions that are not offered, do not fit each other, or would need an upgrade. */
-export const checkVersions: TypedRule<typeof Cluster> = (change, refuse, { reader }) => {
-  const { verb, metadata, spec, stored } = change;
-  if (verb !== "create" && verb !== "update") return;
+export const checkVersionChoice: Rule<typeof ClusterSpecSchema> = (change, refuse, context) => {
+  const { metadata, spec, stored } = change;
   const hasNewTalos = stored?.spec.talosVersion !== spec.talosVersion;
   const hasNewKubernetes = stored?.spec.kubernetesVersion !== spec.kubernetesVersion;
   // What is stored was accepted before.
   if (!hasNewTalos && !hasNewKubernetes) return;
-  const machines = reader.list(ClusterMachine, { [LABEL_CLUSTER]: metadata.id }).length;
+  const machines = context.list(ClusterMachine, { [LABEL_CLUSTER]: metadata.id }).length;
   if (stored !== undefined && machines > 0) {
     const { talosVersion, kubernetesVersion } = stored.spec;
     const rule = (before: string): string =>
@@ -37,7 +35,7 @@ export const checkVersions: TypedRule<typeof Cluster> = (change, refuse, { reade
     }
     return;
   }
-  checkOffer(change, refuse, reader);
+  checkOffer(change, refuse, context);
 };
 
 /**
@@ -50,11 +48,11 @@ function upgradeRule(before: string, machines: string): string {
     "with the new version";
 }
 
-function checkOffer(change: ClusterChange, refuse: Refuse, reader: ReferenceReader): void {
+function checkOffer(change: ClusterChange, refuse: Refuse, context: RuleContext): void {
   const { talosVersion, kubernetesVersion } = change.spec;
-  const offered = reader.find(TalosVersion, talosVersion);
+  const offered = context.find(TalosVersion, talosVersion);
   if (offered === undefined) {
-    const known = reader.list(TalosVersion).map(({ metadata }) => metadata.id).join(", ");
+    const known = context.list(TalosVersion).map(({ metadata }) => metadata.id).join(", ");
     refuse(
       "spec.talosVersion",
       known === ""
@@ -69,16 +67,16 @@ function checkOffer(change: ClusterChange, refuse: Refuse, reader: ReferenceRead
     const rule = `does not run on ${talosVersion}, which runs ${compatible.join(", ")}`;
     refuse("spec.kubernetesVersion", rule, kubernetesVersion);
   }
-  checkDowngrade(change, offered, refuse, reader);
+  checkDowngrade(change, offered, refuse, context);
 }
 
 function checkDowngrade(
   { metadata, spec }: ClusterChange,
   offered: Resource<typeof TalosVersion>,
   refuse: Refuse,
-  reader: ReferenceReader,
+  context: RuleContext,
 ): void {
-  const initial = reader.find(ClusterConfigVersion, metadata.id)?.spec.version.replace(/^v/, "");
+  const initial = context.find(ClusterConfigVersion, metadata.id)?.spec.version.replace(/^v/, "");
   const first = parseVersion(initial ?? "");
   const wanted = parseVersion(
     offered.metadata.annotations[ANNOTATION_TALOS_VERSION] ?? spec.talosVersion,

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The rules of all types that users write. They are listed here and not by their types, because rules
+ * name other types, and those may name the first in turn.
+ *
+ * @module
+ */
+
+import type { Change, ResourceType } from "../cosi/resource.ts";
+import { clusterRules } from "./cluster/cluster_rules.ts";
+import { machineSetNodeRules, machineSetRules } from "./cluster/machine_set_rules.ts";
+import { nodeForceDestroyRequestRules } from "./cluster/node_force_destroy_rules.ts";
+import { configPatchRequestRules, configPatchRules } from "./config/config_patch_rules.ts";
+import { grpcTunnelConfigRules } from "./link/grpc_tunnel_config_rules.ts";
+import { machineReadmissionRules } from "./link/machine_readmission_rules.ts";
+import {
+  machineClassRules,
+  machineInstallDiskConfigRules,
+  machineLabelRules,
+} from "./machine/machine_rules.ts";
+import { machineRequestRules } from "./provider/machine_request_rules.ts";
+import { applyRules, type RuleContext, type TypeRules } from "./rules.ts";
+
+const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
+  clusterRules,
+  machineSetRules,
+  machineSetNodeRules,
+  nodeForceDestroyRequestRules,
+  configPatchRules,
+  configPatchRequestRules,
+  grpcTunnelConfigRules,
+  machineReadmissionRules,
+  machineClassRules,
+  machineInstallDiskConfigRules,
+  machineLabelRules,
+  machineRequestRules,
+].map((rules) => [rules.type.type, rules]));
+
+/**
+ * Judges a change by the fates of its type's fields and by the rules of the type.
+ *
+ * @throws CodedError `invalidArgument` with all that is wrong with its form, or else with its meaning.
+ */
+export function checkChange(
+  { type, access }: ResourceType,
+  change: Change,
+  context: RuleContext,
+): void {
+  const { form = [], meaning = [] } = RULEBOOK.get(type) ?? {};
+  const fates = typeof access === "object" ? [access.validate] : [];
+  applyRules(change, [...fates, ...form], context);
+  applyRules(change, meaning, context);
+}

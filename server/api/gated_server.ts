@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { CodedError } from "../../base/errors.ts";
+import type { HttpHandler } from "../../rpc/http1/http1.ts";
+import { createRpcServer, type RpcServer, type RpcServerOptions } from "../../rpc/server.ts";
+import type { Gate } from "./gate.ts";
+import { textReply } from "./http.ts";
+
+/** Creates a server none of whose methods and pages is reached before the gate has admitted the caller. */
+export function createGatedServer(
+  gate: Gate,
+  options: Omit<RpcServerOptions, "interceptors">,
+): RpcServer {
+  const routes = Object.entries(options.http ?? {});
+  return createRpcServer({
+    ...options,
+    interceptors: [(call) => gate.admit(call)],
+    http: Object.fromEntries(routes.map(([path, handler]) => [path, behind(gate, handler)])),
+  });
+}
+
+function behind(gate: Gate, handler: HttpHandler): HttpHandler {
+  return async (request) => {
+    try {
+      await gate.admit(request);
+      return await handler(request);
+    } catch (error) {
+      if (!(error instanceof CodedError)) throw error;
+      if (error.code === "unauthenticated") return textReply(401, [error.message]);
+      if (error.code === "permissionDenied") return textReply(403, [error.message]);
+      throw error;
+    }
+  };
+}

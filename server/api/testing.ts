@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import type { Caller } from "../../rpc/grpc/caller.ts";
+import { Metadata } from "../../rpc/grpc/metadata.ts";
+
+/** A caller who says nothing of itself. */
+export const ANYBODY: Caller = {
+  path: "/",
+  metadata: new Metadata(),
+  remoteAddress: "127.0.0.1",
+  remotePort: 1,
+};
