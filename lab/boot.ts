@@ -22,7 +22,7 @@ import { parseKernelArgs, type ServerAddresses } from "./kernel_args.ts";
 import { createKernelLog, type KernelLog } from "./kernel_log.ts";
 import type { MachineConfig } from "./machine_config.ts";
 import type { MachineCore } from "./machine_core.ts";
-import { createResourceStore, type ResourceStore } from "./resource_store.ts";
+import { ResourceStore } from "./resource_store.ts";
 import { bootsWithImageArgs } from "./versions.ts";
 
 /** The stages of a machine, in the words of its resources. */
@@ -112,16 +112,17 @@ export function createBoot(core: MachineCore, signal: AbortSignal): Boot {
   const nowMs = (): number => core.clock.nowMs();
   const { installation } = core.disk;
   const kernelArgs = kernelArgsOf(core);
+  const version = installation?.version ?? core.mediaVersion;
   return {
     core,
     id: crypto.randomUUID(),
     startedMs: nowMs(),
-    version: installation?.version ?? core.mediaVersion,
+    version,
     schematic: installation?.schematic ?? core.mediaSchematic,
     kernelArgs,
     server: serverOf(kernelArgs),
     signal,
-    resources: createResourceStore(nowMs),
+    resources: new ResourceStore(version, core.clock),
     events: createEventQueue(createXids(nowMs)),
     kernelLog: createKernelLog(nowMs),
     services: new Map(),

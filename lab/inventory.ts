@@ -25,7 +25,6 @@ import {
 import type { DiskHardware } from "./hardware.ts";
 import { isRecentTalos } from "./versions.ts";
 import { publishSystemDisk } from "./volumes.ts";
-import { RESOURCE_DEFINITION, resourceDefinitions } from "./kinds.ts";
 import type { Boot } from "./boot.ts";
 import { META_UNIQUE_TOKEN, META_UUID_OVERRIDE, publishMeta } from "./status.ts";
 
@@ -38,7 +37,6 @@ export function publishInventory(boot: Boot): void {
   publishDisks(boot);
   publishSystem(boot);
   publishExtensions(boot);
-  boot.resources.adopt("meta", RESOURCE_DEFINITION, resourceDefinitions(boot.version));
   for (const key of new Set([META_UNIQUE_TOKEN, ...boot.meta.keys()])) publishMeta(boot, key);
 }
 

@@ -7,12 +7,13 @@
  */
 
 import { create, toBinary } from "@bufbuild/protobuf";
+import { RawResource } from "../cosi/state/raw_resource.ts";
+import { newMetadata } from "../cosi/typed.ts";
 import {
   type ResourceDefinitionSpec,
   ResourceDefinitionSpec_Sensitivity as Sensitivity,
   ResourceDefinitionSpecSchema,
 } from "../proto/gen/cosi/meta_pb.ts";
-import { MetadataSchema, type Resource, ResourceSchema } from "../proto/gen/cosi/resource_pb.ts";
 import { writeYaml } from "../lang/yaml/write.ts";
 import { isRecentTalos } from "./versions.ts";
 
@@ -180,7 +181,7 @@ export const MACHINE_NAMESPACES: ReadonlySet<string> = new Set([
 /** The type whose resources describe all types. */
 export const RESOURCE_DEFINITION = "ResourceDefinitions.meta.cosi.dev";
 
-const definitions = new Map<boolean, ReadonlyMap<string, Resource>>();
+const definitions = new Map<boolean, readonly RawResource[]>();
 
 /** The type of this name, when Talos of this version has it. */
 export function findMachineKind(type: string, version: string): MachineKind | undefined {
@@ -188,20 +189,18 @@ export function findMachineKind(type: string, version: string): MachineKind | un
   return kind !== undefined && (!kind.recent || isRecentTalos(version)) ? kind : undefined;
 }
 
-/** The descriptions of all types, by their IDs; made once and shared by all machines. */
-export function resourceDefinitions(version: string): ReadonlyMap<string, Resource> {
+/** The descriptions of all types; made once and shared by all machines. */
+export function resourceDefinitions(version: string): readonly RawResource[] {
   const isRecent = isRecentTalos(version);
   const known = definitions.get(isRecent);
   if (known !== undefined) return known;
-  const made = new Map(
-    [...MACHINE_KINDS.values()].filter(({ recent }) => isRecent || !recent)
-      .map((kind) => [kind.type.toLowerCase(), definitionOf(kind)]),
-  );
+  const made = [...MACHINE_KINDS.values()].filter(({ recent }) => isRecent || !recent)
+    .map(definitionOf);
   definitions.set(isRecent, made);
   return made;
 }
 
-function definitionOf({ type, namespace, sensitive }: MachineKind): Resource {
+function definitionOf({ type, namespace, sensitive }: MachineKind): RawResource {
   const plural = type.split(".")[0] ?? "";
   const displayType = singular(plural);
   const allAliases = [plural.toLowerCase(), displayType.toLowerCase()];
@@ -213,28 +212,18 @@ function definitionOf({ type, namespace, sensitive }: MachineKind): Resource {
     allAliases,
     sensitivity: sensitive ? Sensitivity.SENSITIVE : Sensitivity.NON_SENSITIVE,
   });
-  return create(ResourceSchema, {
-    metadata: create(MetadataSchema, {
-      namespace: "meta",
-      type: RESOURCE_DEFINITION,
-      id: type.toLowerCase(),
-      version: "1",
-      owner: "meta",
-      phase: "running",
-    }),
-    spec: {
-      protoSpec: toBinary(ResourceDefinitionSpecSchema, spec),
-      yamlSpec: writeYaml({
-        type,
-        displayType,
-        defaultNamespace: namespace,
-        aliases: spec.aliases,
-        allAliases,
-        printColumns: [],
-        ...(sensitive ? { sensitivity: "sensitive" } : {}),
-      }),
-    },
+  const yamlSpec = writeYaml({
+    type,
+    displayType,
+    defaultNamespace: namespace,
+    aliases: spec.aliases,
+    allAliases,
+    printColumns: [],
+    ...(sensitive ? { sensitivity: "sensitive" } : {}),
   });
+  const kind = { namespace: "meta", type: RESOURCE_DEFINITION };
+  const metadata = { ...newMetadata(kind, type.toLowerCase()), version: 1, owner: "meta" };
+  return new RawResource(metadata, toBinary(ResourceDefinitionSpecSchema, spec), yamlSpec);
 }
 
 function singular(plural: string): string {

@@ -215,8 +215,8 @@ export function memberSpec(boot: Boot): EncodedSpec {
 export function publishMembers({ resources }: Boot, { members }: ClusterWorld): void {
   const type = "Members.cluster.talos.dev";
   for (const [hostname, spec] of members) resources.putEncoded(type, hostname, spec);
-  for (const { metadata } of resources.list("cluster", type)) {
-    if (metadata !== undefined && !members.has(metadata.id)) resources.remove(type, metadata.id);
+  for (const { metadata } of resources.state.snapshot({ namespace: "cluster", type })) {
+    if (!members.has(metadata.id)) resources.remove(type, metadata.id);
   }
 }
 

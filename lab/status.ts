@@ -100,14 +100,13 @@ export function publishStatus(boot: Boot): void {
   const { resource, event } = STAGES[boot.stage];
   const status = { ready: unmet.length === 0, unmetConditions: unmet };
   const spec = create(MachineStatusSpecSchema, { stage: resource, status });
-  const before = boot.resources.position();
-  boot.resources.put(
+  const isChanged = boot.resources.put(
     "MachineStatuses.runtime.talos.dev",
     "machine",
     MachineStatusSpecSchema,
     spec,
   );
-  if (boot.resources.position() !== before) {
+  if (isChanged) {
     boot.events.push(
       MachineStatusEventSchema,
       create(MachineStatusEventSchema, { stage: event, status }),

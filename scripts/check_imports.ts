@@ -69,7 +69,7 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
     any: ["base/", "lang/", "cosi/", "resources/", "proto/gen/", "talos/config/"],
     type: ADAPTERS,
   }],
-  ["lab/", { any: ["base/", "lang/", "proto/gen/", "rpc/", "link/", "talos/"] }],
+  ["lab/", { any: ["base/", "lang/", "proto/gen/", "rpc/", "cosi/", "link/", "talos/"] }],
   ["server/", { any: ALL.filter((target) => target !== "cli/" && target !== "lab/") }],
   ["cli/", {
     // The lab carries its example cluster as text.

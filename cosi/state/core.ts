@@ -19,14 +19,7 @@ import { type Change, CommitQueue } from "./commit_queue.ts";
 import { type HistoryLimits, KindEvent } from "./history.ts";
 import type { KindTable } from "./kind_table.ts";
 import { RawResource } from "./raw_resource.ts";
-import {
-  decideCreate,
-  decideDestroy,
-  decideTeardown,
-  decideUpdate,
-  describeRef,
-  notFound,
-} from "./rules.ts";
+import { decideCreate, decideDestroy, decideTeardown, decideUpdate, notFound } from "./rules.ts";
 import { compileSelection } from "./selection.ts";
 import { inSlices } from "./slices.ts";
 import { createStamp } from "./stamp.ts";
@@ -42,6 +35,7 @@ import type {
   WriteOptions,
 } from "./state.ts";
 import { Tables } from "./tables.ts";
+import { untilFree } from "./until_free.ts";
 import { startPosition } from "./watch_start.ts";
 import { Watcher, type WatcherOptions } from "./watcher.ts";
 
@@ -115,6 +109,14 @@ export async function openState(options: StateOptions): Promise<StateCore> {
   }
 }
 
+/** Makes a state at once, for a store that has nothing to read; states may share the resources. */
+export function createState(options: StateOptions, resources: Iterable<RawResource>): StateCore {
+  const epoch: Epoch = { cookie: newCookie(), startRevision: 0 };
+  const core = new Core(options, { revision: 0, kinds: [] }, [epoch]);
+  for (const resource of resources) core.restore(resource);
+  return core;
+}
+
 class Core implements StateCore {
   readonly #store: Store;
   readonly #now: () => Instant;
@@ -124,7 +126,11 @@ class Core implements StateCore {
   #closed = false;
   readonly #tables: Tables;
 
-  constructor(options: StateOptions, image: StoreImage, epochs: readonly Epoch[]) {
+  constructor(
+    options: StateOptions,
+    image: Pick<StoreImage, "revision" | "kinds">,
+    epochs: readonly Epoch[],
+  ) {
     this.#store = options.store;
     this.#now = createStamp(options.clock ?? systemClock);
     const limits = { ...HISTORY, ...options.history };
@@ -278,7 +284,7 @@ class Core implements StateCore {
     ref: Ref,
     options: WriteOptions & { signal?: AbortSignal } = {},
   ): Promise<void> {
-    if (!await this.teardown(ref, options)) await this.#untilFree(ref, options.signal);
+    if (!await this.teardown(ref, options)) await untilFree(ref, this.openWatch(ref, options));
     try {
       await this.destroy(ref, options);
     } catch (error) {
@@ -286,19 +292,6 @@ class Core implements StateCore {
       if (codeOf(error) === "notFound") return;
       throw error;
     }
-  }
-
-  /** Waits until a resource has no finalizers or is gone. */
-  async #untilFree(ref: Ref, signal: AbortSignal | undefined): Promise<void> {
-    const watch = this.openWatch(ref, signal === undefined ? {} : { signal });
-    for await (const events of watch) {
-      for (const { type, resource, error } of events) {
-        if (type === "destroyed") return;
-        if (type === "errored") throw new CodedError("unavailable", error ?? "Watch failed");
-        if (resource.metadata.finalizers.length === 0) return;
-      }
-    }
-    throw new CodedError("cancelled", `Cannot wait for the finalizers of ${describeRef(ref)}`);
   }
 
   watch(ref: Ref, options: WatchOptions): Promise<AsyncIterable<readonly StateEvent[]>> {

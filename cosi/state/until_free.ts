@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The wait between the two phases of a removal. @module */
+
+import { CodedError } from "../../base/errors.ts";
+import type { Ref } from "../resource.ts";
+import { describeRef } from "./rules.ts";
+import type { StateEvent } from "./state.ts";
+
+/** Follows the watch of a resource until it has no finalizers or is gone. */
+export async function untilFree(
+  ref: Ref,
+  watch: AsyncIterable<readonly StateEvent[]>,
+): Promise<void> {
+  for await (const events of watch) {
+    for (const { type, resource, error } of events) {
+      if (type === "destroyed") return;
+      if (type === "errored") throw new CodedError("unavailable", error ?? "Watch failed");
+      if (resource.metadata.finalizers.length === 0) return;
+    }
+  }
+  throw new CodedError("cancelled", `Cannot wait for the finalizers of ${describeRef(ref)}`);
+}
