@@ -60,7 +60,7 @@ Deno.test("findMissingLicenses() knows the licence of each place", () => {
 
 Deno.test("findMisnamedTestSupport() wants one name for what helps tests", () => {
   const files = [
-    "cosi/testing_faults.ts",
+    "cosi/test_faults.ts",
     "cosi/testing_faults.ts",
     "cosi/testing.ts",
     "cosi/test_faults_test.ts",
@@ -68,7 +68,7 @@ Deno.test("findMisnamedTestSupport() wants one name for what helps tests", () =>
     "tests/compat/test_service.ts",
   ];
   deepStrictEqual(findMisnamedTestSupport(files), [
-    { file: "cosi/testing_faults.ts", message: 'helps tests: call it "cosi/testing_faults.ts"' },
+    { file: "cosi/test_faults.ts", message: 'helps tests: call it "cosi/testing_faults.ts"' },
   ]);
 });
 

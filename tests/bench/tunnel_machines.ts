@@ -46,7 +46,7 @@ export type MachinesRequest =
     readonly endpoint: string;
     readonly spreadMs: number;
   }
-  /** Waits until all have a handshake and an answered ping that are younger than this question. */
+  /** Waits until all have a handshake and an answered ping since `connect` or this question. */
   | { readonly kind: "await"; readonly limitMs: number };
 
 /** When the machines were back. */
@@ -70,6 +70,8 @@ const SERVER_KEY = addressKey(SERVER);
 const timers = new TimerQueue(steadyClock);
 const nowMs = (): number => steadyClock.nowMs();
 const machines: Machine[] = [];
+/** When they were told to come, until that is waited for: they may be there before the question. */
+let connectMs: number | undefined;
 
 function make(): Machine {
   const key = generateKey();
@@ -94,6 +96,7 @@ function make(): Machine {
 }
 
 function connect(publicKey: string, endpoint: string, spreadMs: number): void {
+  connectMs = nowMs();
   for (const [index, machine] of machines.entries()) {
     const peer = machine.core.addPeer(keyBytes(publicKey, "public key"), SERVER);
     if (peer === undefined) throw new Error("The server's key is a weak point");
@@ -115,7 +118,8 @@ function ping({ core, address }: Machine): void {
 }
 
 async function awaitAll(limitMs: number): Promise<Return> {
-  const sinceMs = nowMs();
+  const sinceMs = connectMs ?? nowMs();
+  connectMs = undefined;
   const waiting = new Map(machines.map((machine) => [machine, -Infinity]));
   const before = new Map(machines.map((machine) => [machine, machine.answers]));
   const times: number[] = [];
