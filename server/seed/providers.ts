@@ -25,7 +25,7 @@ import { makeJoinConfig } from "../../talos/config/join_config.ts";
 import { formatMachineApiUrl } from "../config/address.ts";
 import type { Config } from "../config/parse_config.ts";
 import { encodeToken } from "./tokens.ts";
-import { EVENTS_PORT, LOGS_PORT } from "../start/tunnel_ports.ts";
+import { EVENTS_PORT, LOGS_PORT } from "../config/tunnel_ports.ts";
 import { peekResource, putResource, selectionOf } from "../../cosi/typed.ts";
 
 function ofProvider(id: string): Selection {

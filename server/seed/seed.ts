@@ -27,7 +27,7 @@ import type { Config } from "../config/parse_config.ts";
 import { checkRemovedProviders, seedProviders } from "./providers.ts";
 import { encodeToken } from "./tokens.ts";
 import { seedTalosVersions } from "./versions.ts";
-import { EVENTS_PORT, LOGS_PORT } from "../start/tunnel_ports.ts";
+import { EVENTS_PORT, LOGS_PORT } from "../config/tunnel_ports.ts";
 import { peekResource, putResource } from "../../cosi/typed.ts";
 
 /** The resource that holds the identity, and others that there is one of. */

@@ -30,7 +30,7 @@ import { createTalosMirror, type TalosMirror } from "../mirror/mirror.ts";
 import { createLiveness } from "../join/liveness.ts";
 import { createNewcomers, type Newcomers } from "../join/newcomers.ts";
 import { serveTrustd } from "../join/trustd.ts";
-import { EVENTS_PORT, LOGS_PORT } from "./tunnel_ports.ts";
+import { EVENTS_PORT, LOGS_PORT } from "../config/tunnel_ports.ts";
 
 /** How the server reaches machines. */
 export interface MachineChannel {

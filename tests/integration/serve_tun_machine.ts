@@ -22,7 +22,7 @@ import { EventSinkService } from "../../proto/gen/siderolink/events_pb.ts";
 import { ProvisionService } from "../../proto/gen/siderolink/link_pb.ts";
 import { createChannel, createClient } from "../../rpc/client.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
-import { EVENTS_PORT, LOGS_PORT } from "../../server/start/tunnel_ports.ts";
+import { EVENTS_PORT, LOGS_PORT } from "../../server/config/tunnel_ports.ts";
 
 /** Far more than a handshake and a call take on a busy machine, in ms. */
 const TIMEOUT_MS = 60_000;

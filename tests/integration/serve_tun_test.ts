@@ -11,7 +11,7 @@ import assert from "node:assert/strict";
 import { SERVER_ADDRESS } from "../../link/addresses.ts";
 import { generateKey } from "../../link/keys.ts";
 import { compile } from "../../scripts/compile.ts";
-import { EVENTS_PORT } from "../../server/start/tunnel_ports.ts";
+import { EVENTS_PORT } from "../../server/config/tunnel_ports.ts";
 import { endChild } from "../child_process.ts";
 import { JOIN_TOKEN, within } from "./server_process.ts";
 import { isPossible, note, type Peer, withPeer, withServerNamespace } from "./wireguard_go.ts";
