@@ -10,41 +10,31 @@
  */
 
 import { Flood, FloodGuard } from "./flood_guard.ts";
-import {
-  ConnectionFault,
-  DEFAULT_FRAME_BYTES,
-  Flag,
-  Frame,
-  getUint32,
-  Http2Code,
-  MAX_WINDOW_BYTES,
-  protocolFault,
-  Setting,
-} from "./frames.ts";
+import { ConnectionFault, Flag, Frame, getUint32, Http2Code, protocolFault } from "./frames.ts";
 import { type FrameReader, MORE_TO_PARSE } from "./frame_reader.ts";
 import { HeaderBlocks } from "./header_blocks.ts";
 import { PingStrikes } from "./ping_strikes.ts";
-import type { Session } from "./session.ts";
+import type { ReceivingSession } from "./receiving_session.ts";
+import type { Settings } from "./settings.ts";
 
-/** The receiving half of a {@linkcode Session}. */
+/** The receiving half of a session. */
 export class FrameDispatch {
-  readonly #session: Session;
+  readonly #session: ReceivingSession;
   readonly #blocks: HeaderBlocks;
   /** Counts what costs the peer nothing. */
   readonly guard: FloodGuard;
   readonly #pingStrikes: PingStrikes | undefined;
-  /** What the peer may still send over all streams. */
-  recvWindow: number;
+  readonly #settings: Settings;
   #sawSettings = false;
   /** Highest stream that the peer opened with an earlier read. */
   #openedBefore = 0;
   readonly #startMs = performance.now();
   readonly #onFrame = this.#frame.bind(this);
 
-  constructor(session: Session) {
+  constructor(session: ReceivingSession, settings: Settings) {
     const { limits } = session;
     this.#session = session;
-    this.recvWindow = Math.max(limits.connectionWindowBytes, 65_535);
+    this.#settings = settings;
     this.guard = new FloodGuard([
       limits.maxResetsPer10s,
       limits.maxSettingsPer10s,
@@ -132,7 +122,7 @@ export class FrameDispatch {
       case Frame.RstStream:
         return this.#rstStream(id, buffer, start, end);
       case Frame.Settings:
-        return this.#settings(flags, id, buffer, start, end);
+        return this.#settingsFrame(flags, id, buffer, start, end);
       case Frame.PushPromise:
         throw protocolFault("A PUSH_PROMISE frame");
       case Frame.Ping:
@@ -152,14 +142,7 @@ export class FrameDispatch {
     const session = this.#session;
     const length = end - start;
     if (id === 0) throw protocolFault("DATA on stream 0");
-    if (length > this.recvWindow) {
-      throw new ConnectionFault(
-        Http2Code.FlowControlError,
-        "More data than the connection's window",
-      );
-    }
-    this.recvWindow -= length;
-    session.consume(length);
+    session.noteReceived(length);
     const stream = session.streams.get(id);
     if (stream === undefined) return this.#dataOnClosed(id);
     let from = start;
@@ -227,7 +210,7 @@ export class FrameDispatch {
     stream.events.onReset(getUint32(buffer, start));
   }
 
-  #settings(flags: number, id: number, buffer: Uint8Array, start: number, end: number): void {
+  #settingsFrame(flags: number, id: number, buffer: Uint8Array, start: number, end: number): void {
     const session = this.#session;
     if (id !== 0) throw protocolFault("SETTINGS on a stream");
     const isAck = (flags & Flag.Ack) !== 0;
@@ -235,49 +218,14 @@ export class FrameDispatch {
       throw new ConnectionFault(Http2Code.FrameSizeError, "A SETTINGS frame of a wrong length");
     }
     this.guard.count(Flood.Settings);
-    if (isAck) {
-      session.settingsAcked = true;
-      return;
-    }
+    if (isAck) return this.#settings.noteAcknowledged();
     // Ahead of the data that a larger window lets out, so that the peer knows what let it.
     session.writer.settingsAck();
     for (let at = start; at < end; at += 6) {
       const key = ((buffer[at] as number) << 8) | (buffer[at + 1] as number);
-      this.#setting(key, getUint32(buffer, at + 2));
+      this.#settings.take(key, getUint32(buffer, at + 2), session.streams);
     }
     session.events.onRoom?.();
-  }
-
-  #setting(key: number, value: number): void {
-    const session = this.#session;
-    switch (key) {
-      case Setting.HeaderTableSize:
-        return session.writer.setHeaderTableLimit(value);
-      case Setting.EnablePush:
-        if (value > 1) throw protocolFault(`ENABLE_PUSH of ${value}`);
-        return;
-      case Setting.MaxConcurrentStreams:
-        session.peerMaxStreams = value;
-        return;
-      case Setting.InitialWindowSize: {
-        if (value > MAX_WINDOW_BYTES) {
-          throw new ConnectionFault(Http2Code.FlowControlError, `A window of ${value}`);
-        }
-        const change = value - session.peerInitialWindow;
-        session.peerInitialWindow = value;
-        for (const stream of session.streams.values()) {
-          if (!stream.openWindow(change)) {
-            throw new ConnectionFault(Http2Code.FlowControlError, "A window beyond 2^31-1");
-          }
-        }
-        return;
-      }
-      case Setting.MaxFrameSize:
-        if (value < DEFAULT_FRAME_BYTES || value > 0xff_ffff) {
-          throw protocolFault(`MAX_FRAME_SIZE of ${value}`);
-        }
-        return;
-    }
   }
 
   #ping(flags: number, id: number, buffer: Uint8Array, start: number, end: number): void {
@@ -307,11 +255,7 @@ export class FrameDispatch {
     if (bytes < 1024) this.guard.count(Flood.SmallWindow);
     if (id === 0) {
       if (bytes === 0) throw protocolFault("A WINDOW_UPDATE of 0");
-      session.sendWindow += bytes;
-      if (session.sendWindow > MAX_WINDOW_BYTES) {
-        throw new ConnectionFault(Http2Code.FlowControlError, "A window beyond 2^31-1");
-      }
-      return session.pump();
+      return session.openWindow(bytes);
     }
     this.#requireOpened(id, "WINDOW_UPDATE");
     const stream = session.streams.get(id);

@@ -9,11 +9,29 @@
  * @module
  */
 
+import type { BufferAccount } from "./buffer_account.ts";
+import type { FrameWriter } from "./frame_writer.ts";
 import { DEFAULT_FRAME_BYTES, Http2Code, MAX_WINDOW_BYTES, putUint32 } from "./frames.ts";
 import type { HeaderBlock } from "./hpack_decoder.ts";
 import type { HeaderTemplate } from "./hpack_encoder.ts";
-import type { Session } from "./session.ts";
-import { SmallWindow } from "./small_window.ts";
+import type { Limits } from "./limits.ts";
+import type { Outbox } from "./outbox.ts";
+import { SmallWindow, type WindowSession } from "./small_window.ts";
+
+/** A session as its streams and their users see it; `session.ts` says what each member does. */
+export interface StreamSession extends WindowSession {
+  readonly isServer: boolean;
+  readonly limits: Limits;
+  readonly outbox: Outbox;
+  readonly writer: FrameWriter;
+  readonly account: BufferAccount;
+  readonly sendWindow: number;
+  readonly hasRoom: boolean;
+  readonly lastReadMs: number;
+  noteSent(stream: H2Stream, dataBytes: number): void;
+  lineUp(stream: H2Stream): void;
+  forget(stream: H2Stream, byReset: boolean): void;
+}
 
 /** What the user of a stream learns from it. Nothing here may throw. */
 export interface StreamEvents {
@@ -50,10 +68,10 @@ interface EndOfStream {
 
 const PREFIX_BYTES = 5;
 
-/** One stream of a {@linkcode Session}. */
+/** One stream of a session. */
 export class H2Stream {
   readonly id: number;
-  readonly #session: Session;
+  readonly #session: StreamSession;
   events: StreamEvents;
   sendWindow: number;
   recvWindow: number;
@@ -76,7 +94,7 @@ export class H2Stream {
   #ready: { promise: Promise<void>; resolve: () => void } | undefined;
 
   constructor(
-    session: Session,
+    session: StreamSession,
     id: number,
     sendWindow: number,
     recvWindow: number,
@@ -102,14 +120,14 @@ export class H2Stream {
   }
 
   /** The session that it belongs to. */
-  get session(): Session {
+  get session(): StreamSession {
     return this.#session;
   }
 
   /** Sends headers that do not end the stream; before any data. */
   sendHeaders(template: HeaderTemplate | undefined, fields?: readonly string[]): void {
     if (this.closed || this.localEnded) return;
-    this.#session.noteSent(this);
+    this.#session.noteSent(this, 0);
     this.#session.writer.headers(this.id, template, fields, false);
   }
 
@@ -120,7 +138,7 @@ export class H2Stream {
       this.#end = { template, fields };
       return;
     }
-    this.#session.noteSent(this);
+    this.#session.noteSent(this, 0);
     this.#session.writer.headers(this.id, template, fields, true);
     this.#endLocal();
   }
@@ -274,8 +292,7 @@ export class H2Stream {
     const total = size + (flag < 0 ? 0 : PREFIX_BYTES);
     session.writer.endData(at, end);
     this.sendWindow -= total;
-    session.sendWindow -= total;
-    session.noteSent(this);
+    session.noteSent(this, total);
     if (end) this.#endLocal();
   }
 
@@ -329,8 +346,7 @@ export class H2Stream {
     session.account.noteUnsent(-left);
     session.writer.endData(to + left, ends);
     this.sendWindow -= count;
-    session.sendWindow -= count;
-    session.noteSent(this);
+    session.noteSent(this, count);
   }
 }
 

@@ -11,7 +11,7 @@ import { Flood, type FloodGuard } from "./flood_guard.ts";
 import { ConnectionFault, Flag, getUint32, Http2Code, protocolFault } from "./frames.ts";
 import type { H2Stream } from "./h2_stream.ts";
 import { type HeaderBlock, HpackDecoder, Known } from "./hpack_decoder.ts";
-import type { Session } from "./session.ts";
+import type { ReceivingSession } from "./receiving_session.ts";
 
 /** A header block whose CONTINUATION frames are still to come. */
 interface OpenBlock {
@@ -23,16 +23,16 @@ interface OpenBlock {
   frames: number;
 }
 
-/** Handles HEADERS and CONTINUATION frames of a {@linkcode Session}. */
+/** Handles HEADERS and CONTINUATION frames of a session. */
 export class HeaderBlocks {
-  readonly #session: Session;
+  readonly #session: ReceivingSession;
   readonly #guard: FloodGuard;
   readonly #decoder: HpackDecoder;
   #open: OpenBlock | undefined;
   /** Highest stream that the peer opened. */
   lastPeerStreamId = 0;
 
-  constructor(session: Session, guard: FloodGuard) {
+  constructor(session: ReceivingSession, guard: FloodGuard) {
     const { headerTableBytes, maxHeaderListBytes } = session.limits;
     this.#session = session;
     this.#guard = guard;

@@ -6,19 +6,18 @@
  * @module
  */
 
-import type { H2Stream } from "./h2_stream.ts";
-import type { Session } from "./session.ts";
+import type { H2Stream, StreamSession } from "./h2_stream.ts";
 import { SmallWindow } from "./small_window.ts";
 
 /** The line of one connection. */
 export class SendLine {
-  readonly #session: Session;
+  readonly #session: StreamSession;
   #streams: H2Stream[] = [];
   /** Since when data has waited for the connection's window; 0 when none does. */
   #blockedSinceMs = 0;
   readonly #smallWindow: SmallWindow;
 
-  constructor(session: Session) {
+  constructor(session: StreamSession) {
     this.#session = session;
     this.#smallWindow = new SmallWindow(session, () => this.pump());
   }

@@ -13,37 +13,22 @@ import { BufferAccount, type BufferBudget } from "./buffer_account.ts";
 import { trimBuffers } from "../stream/buffers.ts";
 import { ClosedStreams } from "./closed_streams.ts";
 import { Flood } from "./flood_guard.ts";
-import { ConnectionFault, DEFAULT_WINDOW_BYTES, Http2Code, Setting } from "./frames.ts";
+import { ConnectionFault, DEFAULT_WINDOW_BYTES, Http2Code, MAX_WINDOW_BYTES } from "./frames.ts";
 import { FrameDispatch } from "./frame_dispatch.ts";
 import type { FrameReader } from "./frame_reader.ts";
 import { FrameWriter } from "./frame_writer.ts";
 import { H2Stream, type StreamEvents } from "./h2_stream.ts";
-import type { HeaderBlock } from "./hpack_decoder.ts";
 import type { HeaderTemplate } from "./hpack_encoder.ts";
 import type { Limits } from "./limits.ts";
 import { Outbox } from "./outbox.ts";
+import type { ReceivingSession, SessionEvents } from "./receiving_session.ts";
 import { SendLine } from "./send_line.ts";
+import { Settings } from "./settings.ts";
 import type { ByteStream } from "../stream/stream.ts";
 import type { Timer } from "../../base/timers.ts";
 import { coarseTimers, fineTimers } from "../stream/timers.ts";
 import { lineTurn, Streak } from "../stream/turns.ts";
 import { WindDown } from "./wind_down.ts";
-
-/** What the owner of a session learns from it. */
-export interface SessionEvents {
-  /** The peer opened a stream (server only). The block is only valid during the call. */
-  onStream?(stream: H2Stream, block: HeaderBlock, endStream: boolean): void;
-  /** The peer's settings arrived or changed, or a stream ended: there may be room for another. */
-  onRoom?(): void;
-  /** Asks a peer that has long been silent for a sign of life; `false` leaves that to a PING. */
-  onSilent?(): boolean;
-  /** The peer ends the connection; streams above `lastStreamId` were not processed. */
-  onGoaway?(lastStreamId: number, code: number, text: string): void;
-  /** Something of ours failed, which ends the connection. */
-  onFault?(error: unknown): void;
-  /** The connection is over; all streams have been told. */
-  onClosed?(error: unknown): void;
-}
 
 /** Options of {@linkcode Session}. */
 export interface SessionOptions {
@@ -60,7 +45,7 @@ const KEEPALIVE_PING = 0xba7;
 const DRAIN_PING = 0xd7a;
 
 /** One connection. {@linkcode Session.run} drives it until it is over. */
-export class Session {
+export class Session implements ReceivingSession {
   readonly isServer: boolean;
   readonly limits: Limits;
   readonly events: SessionEvents;
@@ -71,20 +56,16 @@ export class Session {
   readonly streams = new Map<number, H2Stream>();
   readonly #reader: FrameReader;
   readonly #dispatch: FrameDispatch;
-  /** What the peer still takes over all streams. */
-  sendWindow = DEFAULT_WINDOW_BYTES;
-  /** The peer's window for a new stream. */
-  peerInitialWindow = DEFAULT_WINDOW_BYTES;
-  /** How many streams of ours the peer allows. */
-  peerMaxStreams = Infinity;
-  /** Whether the peer has acknowledged our settings. */
-  settingsAcked = false;
+  readonly #settings: Settings;
+  #sendWindow = DEFAULT_WINDOW_BYTES;
+  /** What the peer may still send over all streams. */
+  #recvWindow: number;
   /** Whether the connection takes no more streams. */
   draining = false;
   closed = false;
   #recvOwed = 0;
   #nextStreamId = 1;
-  readonly #line = new SendLine(this);
+  readonly #line: SendLine = new SendLine(this);
   #roomWaiter: (() => void) | undefined;
   /** When bytes came last, in milliseconds of `performance.now()`. */
   lastReadMs = performance.now();
@@ -110,8 +91,10 @@ export class Session {
     });
     this.#windDown = new WindDown(options.stream, this.outbox);
     this.writer = new FrameWriter(this.outbox, options.limits.headerTableBytes);
-    this.#dispatch = new FrameDispatch(this);
-    this.#sendPreface();
+    this.#recvWindow = Math.max(options.limits.connectionWindowBytes, DEFAULT_WINDOW_BYTES);
+    this.#settings = new Settings(options.limits, this.writer);
+    this.#dispatch = new FrameDispatch(this, this.#settings);
+    this.#settings.sendPreface(this.isServer);
   }
 
   /** Reads and handles frames until the connection is over. Never rejects. */
@@ -175,7 +158,9 @@ export class Session {
     template: HeaderTemplate,
     fields: readonly string[] | undefined,
   ): H2Stream | undefined {
-    if (this.closed || this.draining || this.streams.size >= this.peerMaxStreams) return undefined;
+    if (this.closed || this.draining || this.streams.size >= this.#settings.peerMaxStreams) {
+      return undefined;
+    }
     if (this.#nextStreamId > 0x7fff_fff0) {
       this.drain();
       return undefined;
@@ -213,8 +198,9 @@ export class Session {
     else this.events.onRoom?.();
   }
 
-  /** Remembers that something went out on a stream, which excuses a peer's PING. */
-  noteSent(stream: H2Stream): void {
+  /** Something went out on a stream: its data takes of the window, and a peer's PING is excused. */
+  noteSent(stream: H2Stream, dataBytes: number): void {
+    this.#sendWindow -= dataBytes;
     stream.answered = true;
     this.#dispatch.forgivePings();
   }
@@ -225,8 +211,17 @@ export class Session {
     this.#line.pump();
   }
 
-  /** Sends what the windows allow. */
-  pump(): void {
+  /** What the peer still takes over all streams. */
+  get sendWindow(): number {
+    return this.#sendWindow;
+  }
+
+  /** The peer takes more: sends what the windows allow. Throws a {@linkcode ConnectionFault}. */
+  openWindow(bytes: number): void {
+    this.#sendWindow += bytes;
+    if (this.#sendWindow > MAX_WINDOW_BYTES) {
+      throw new ConnectionFault(Http2Code.FlowControlError, "A window beyond 2^31-1");
+    }
     this.#line.pump();
   }
 
@@ -235,12 +230,19 @@ export class Session {
     this.#streak.demote(performance.now());
   }
 
-  /** Gives received bytes back to the peer's connection window, in large steps. */
-  consume(bytes: number): void {
+  /** Counts data against the window, and gives it back in large steps. Throws beyond the window. */
+  noteReceived(bytes: number): void {
+    if (bytes > this.#recvWindow) {
+      throw new ConnectionFault(
+        Http2Code.FlowControlError,
+        "More data than the connection's window",
+      );
+    }
+    this.#recvWindow -= bytes;
     this.#recvOwed += bytes;
     if (this.#recvOwed * 2 < this.limits.connectionWindowBytes) return;
     this.writer.windowUpdate(0, this.#recvOwed);
-    this.#dispatch.recvWindow += this.#recvOwed;
+    this.#recvWindow += this.#recvOwed;
     this.#recvOwed = 0;
   }
 
@@ -297,10 +299,8 @@ export class Session {
   }
 
   #addStream(id: number, events: StreamEvents): H2Stream {
-    const window = this.settingsAcked
-      ? this.limits.streamWindowBytes
-      : Math.max(this.limits.streamWindowBytes, DEFAULT_WINDOW_BYTES);
-    const stream = new H2Stream(this, id, this.peerInitialWindow, window, events);
+    const { streamSendWindow, streamRecvWindow } = this.#settings;
+    const stream = new H2Stream(this, id, streamSendWindow, streamRecvWindow, events);
     this.streams.set(id, stream);
     return stream;
   }
@@ -316,28 +316,13 @@ export class Session {
   };
 
   readonly #onWritten = (): void => {
-    this.pump();
+    this.#line.pump();
     if (this.outbox.pendingBytes <= 2 * this.limits.writeHighWaterBytes) this.#roomWaiter?.();
   };
 
   async #room(): Promise<void> {
     await new Promise<void>((resolve) => this.#roomWaiter = resolve);
     this.#roomWaiter = undefined;
-  }
-
-  #sendPreface(): void {
-    const { limits } = this;
-    if (!this.isServer) this.writer.preface();
-    this.writer.settings([
-      [Setting.HeaderTableSize, limits.headerTableBytes],
-      [Setting.InitialWindowSize, limits.streamWindowBytes],
-      [Setting.MaxHeaderListSize, limits.maxHeaderListBytes],
-      this.isServer
-        ? [Setting.MaxConcurrentStreams, limits.maxConcurrentStreams]
-        : [Setting.EnablePush, 0],
-    ]);
-    const extra = limits.connectionWindowBytes - DEFAULT_WINDOW_BYTES;
-    if (extra > 0) this.writer.windowUpdate(0, extra);
   }
 
   #finishDrain(): void {

@@ -10,7 +10,6 @@
  * @module
  */
 
-import type { Session } from "./session.ts";
 import type { Timer } from "../../base/timers.ts";
 import { fineTimers } from "../stream/timers.ts";
 import { lineTurn } from "../stream/turns.ts";
@@ -21,15 +20,21 @@ const WORTHWHILE_BYTES = 256;
 // TCP has the same patience, of 0.1 to 1 s (RFC 1122 §4.2.3.4).
 const MOMENT_MS = 200;
 
+/** What the patience needs of its session. */
+export interface WindowSession {
+  noteSmallWindow(): void;
+  protect(work: () => void): void;
+}
+
 /** The patience with one window. */
 export class SmallWindow {
-  readonly #session: Session;
+  readonly #session: WindowSession;
   readonly #onMoment: () => void;
   #timer: Timer | undefined;
   #hasPassed = false;
 
   /** @param onMoment Called when what the window allows may be sent after all. */
-  constructor(session: Session, onMoment: () => void) {
+  constructor(session: WindowSession, onMoment: () => void) {
     this.#session = session;
     this.#onMoment = onMoment;
   }
