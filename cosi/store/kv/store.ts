@@ -11,7 +11,6 @@
  * @module
  */
 
-import { createHash } from "node:crypto";
 import { CodedError } from "../../../base/errors.ts";
 import type { Kind, Ref } from "../../resource.ts";
 import { RawResource } from "../../state/raw_resource.ts";
@@ -20,6 +19,7 @@ import { decodeEpochs, encodeEpochs } from "../epochs.ts";
 import { lockFile } from "../file_lock.ts";
 import { decodeNumber, encodeNumbers, kindKey, type KindNumbers } from "../numbers.ts";
 import type { Store, StoreBatch, StoreImage } from "../../state/store.ts";
+import { CHECK, EPOCHS, KINDS, recordKey, RESOURCES, REVISION } from "./layout.ts";
 
 /** Options of {@linkcode openKvStore}. */
 export interface KvOptions {
@@ -39,12 +39,6 @@ const RECORD_BYTES = 700_000;
 
 /** Resources of one piece while loading. */
 const PIECE = 200;
-
-const RESOURCES = ["batuta", "resource"];
-const KINDS = ["batuta", "kind"];
-const REVISION = ["batuta", "meta", "revision"];
-const EPOCHS = ["batuta", "meta", "epochs"];
-const CHECK = ["batuta", "meta", "key-check"];
 
 /** Opens the store. Throws `unavailable` when another process has its file. */
 export async function openKvStore({ path, keys }: KvOptions): Promise<Store> {
@@ -242,11 +236,6 @@ class KvStore implements Store {
     this.#lock?.close();
     return Promise.resolve();
   }
-}
-
-/** The key of a resource's parts without their number. */
-function recordKey({ namespace, type, id }: Ref): string[] {
-  return [...RESOURCES, namespace, type, createHash("sha256").update(id).digest("hex")];
 }
 
 function partsKey(key: Deno.KvKey): string {

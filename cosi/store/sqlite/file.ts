@@ -1,15 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The SQLite file of a state: its layout and every access to it. Synchronous: it runs in a worker.
- *
- * IDs are stored as salted hashes: they name machines and clusters, and an encrypted state should not
- * tell them. Namespaces and types are plain.
+ * Every access to the SQLite file of a state. Synchronous: it runs in a worker.
  *
  * @module
  */
 
-import { createHash } from "node:crypto";
 import { closeSync, fdatasyncSync } from "node:fs";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { CodedError } from "../../../base/errors.ts";
@@ -17,17 +13,8 @@ import { type Codec, KEY_CHECK } from "../codec.ts";
 import { decodeNumber, encodeNumbers, kindKey } from "../numbers.ts";
 import { realPathOf } from "../real_path.ts";
 import { CopyWatch } from "./copy_hold.ts";
-import {
-  createFile,
-  explainSqliteError,
-  FORMAT,
-  LOG_PAGES,
-  openDatabase,
-  openLog,
-} from "./open.ts";
-
-/** Bytes kept of a hash: enough that two IDs never share them, and few in the index. */
-const HASH_SIZE = 20;
+import { FORMAT, recordKey } from "./layout.ts";
+import { createFile, explainSqliteError, LOG_PAGES, openDatabase, openLog } from "./open.ts";
 
 /** A kind in the file. */
 export interface KindRow {
@@ -132,10 +119,6 @@ export class SqliteFile {
       );
     }
     return this.#meta("salt");
-  }
-
-  #hash(id: string): Uint8Array {
-    return createHash("sha256").update(id).update(this.#salt).digest().subarray(0, HASH_SIZE);
   }
 
   /** What is stored besides the resources. */
@@ -251,7 +234,7 @@ export class SqliteFile {
     changes.forEach((change, index) => {
       const record = records[index];
       const kind = this.#kind(change);
-      const id = this.#hash(change.id);
+      const id = recordKey(change.id, this.#salt);
       if (record === undefined) this.#remove.run(kind, id);
       else this.#put.run(kind, id, record);
       const delta = record === undefined ? -1 : change.exists ? 0 : 1;

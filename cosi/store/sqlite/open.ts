@@ -11,18 +11,7 @@ import { linkSync, openSync, renameSync, rmSync, statSync, writeFileSync } from 
 import { DatabaseSync } from "node:sqlite";
 import { CodedError, type ErrorCode } from "../../../base/errors.ts";
 import { type Codec, KEY_CHECK } from "../codec.ts";
-
-/** The layout of the schema; another number is refused. */
-export const FORMAT = 1;
-
-const SCHEMA = `
-  CREATE TABLE meta (name TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;
-  CREATE TABLE kinds (
-    kind INTEGER PRIMARY KEY, namespace TEXT NOT NULL, type TEXT NOT NULL,
-    revision INTEGER NOT NULL, count INTEGER NOT NULL, UNIQUE (namespace, type));
-  CREATE TABLE resources (
-    kind INTEGER NOT NULL, id BLOB NOT NULL, value BLOB NOT NULL, UNIQUE (kind, id));
-`;
+import { FORMAT, SCHEMA } from "./layout.ts";
 
 /**
  * Pages of the log after which a commit takes them over into the file. Pages that change again and

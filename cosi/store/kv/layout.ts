@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Where things are in Deno KV.
+ *
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+import type { Ref } from "../../resource.ts";
+
+/** Followed by namespace, type, the hash of the ID and the number of a record's part. */
+export const RESOURCES = ["batuta", "resource"];
+/** Followed by namespace and type; holds the kind's revision and count. */
+export const KINDS = ["batuta", "kind"];
+/** Written by each commit, so that its versionstamp shows another writer. */
+export const REVISION = ["batuta", "meta", "revision"];
+/** The epochs by which bookmarks are judged. */
+export const EPOCHS = ["batuta", "meta", "epochs"];
+/** A sealed record that tells a wrong key from damage. */
+export const CHECK = ["batuta", "meta", "key-check"];
+
+/** The key of a resource's parts without their number. */
+export function recordKey({ namespace, type, id }: Ref): string[] {
+  return [...RESOURCES, namespace, type, createHash("sha256").update(id).digest("hex")];
+}

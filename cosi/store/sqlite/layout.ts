@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Where things are in the SQLite file.
+ *
+ * IDs are stored as salted hashes: they name machines and clusters, and an encrypted state should not
+ * tell them. Namespaces and types are plain.
+ *
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+
+/** The layout of the schema; another number is refused. */
+export const FORMAT = 1;
+
+/** Makes the tables of a new file. */
+export const SCHEMA = `
+  CREATE TABLE meta (name TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;
+  CREATE TABLE kinds (
+    kind INTEGER PRIMARY KEY, namespace TEXT NOT NULL, type TEXT NOT NULL,
+    revision INTEGER NOT NULL, count INTEGER NOT NULL, UNIQUE (namespace, type));
+  CREATE TABLE resources (
+    kind INTEGER NOT NULL, id BLOB NOT NULL, value BLOB NOT NULL, UNIQUE (kind, id));
+`;
+
+/** Bytes kept of a hash: enough that two IDs never share them, and few in the index. */
+const HASH_SIZE = 20;
+
+/** What stands for a resource's ID in its row. */
+export function recordKey(id: string, salt: Uint8Array): Uint8Array {
+  return createHash("sha256").update(id).update(salt).digest().subarray(0, HASH_SIZE);
+}
