@@ -20,7 +20,7 @@ import type { ResourceType } from "../cosi/resource.ts";
 import { type WritableAccess, writableAccess } from "../resources/access.ts";
 import { CATALOGUE } from "../resources/catalogue.ts";
 import { type AnyFates, isAnswer } from "../resources/fates.ts";
-import { readEdges } from "./check_imports.ts";
+import { readEdges } from "./module_graph.ts";
 import { declareControllers } from "./declared_controllers.ts";
 import { type Finding, reportFindings, ROOT } from "./tree.ts";
 

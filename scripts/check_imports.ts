@@ -6,26 +6,15 @@
  * A module may import another when its folder has a row in {@linkcode RULES} that names the target,
  * or when both lie in the same folder. Type-only edges and dynamic imports are told apart, because
  * the table allows some edges in only one of these forms. Tests beside the code follow the row of
- * their folder, with the few additions of {@linkcode TEST_ADDITIONS}.
+ * their folder, with the few additions of {@linkcode TEST_ADDITIONS}. The order inside a folder is
+ * the matter of `check_imports_rooms.ts`.
  *
  * @module
  */
 
-import { relative } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { findCircles, findWrongRooms } from "./check_imports_rooms.ts";
+import { type Edge, readEdges } from "./module_graph.ts";
 import { type Finding, isGenerated, isTest, listFiles, reportFindings, ROOT } from "./tree.ts";
-
-/** How one module refers to another; a value edge needs the widest permission. */
-export type EdgeKind = "value" | "type" | "dynamic";
-
-/** One reference between two modules of the repository, or from one of them to a package. */
-export interface Edge {
-  readonly from: string;
-  /** Path relative to the repository, or `npm:name` or `node:name`. */
-  readonly to: string;
-  readonly kind: EdgeKind;
-  readonly line: number;
-}
 
 /** What a folder may import besides itself: path prefixes, or exact files. */
 interface Rule {
@@ -206,72 +195,17 @@ export function findBarrels(sources: ReadonlyMap<string, string>): Finding[] {
   return findings;
 }
 
-interface InfoReference {
-  readonly specifier?: string;
-  readonly span?: { readonly start: { readonly line: number } };
-}
-
-interface InfoDependency {
-  readonly specifier: string;
-  readonly code?: InfoReference;
-  readonly type?: InfoReference;
-  readonly isDynamic?: boolean;
-}
-
-interface InfoModule {
-  readonly specifier: string;
-  readonly dependencies?: readonly InfoDependency[];
-}
-
-/** Turns the output of `deno info --json` into edges; what lies outside of `root` is left out. */
-export function edgesOf(info: { readonly modules: readonly InfoModule[] }, root: string): Edge[] {
-  const edges: Edge[] = [];
-  const pathOf = (specifier: string): string =>
-    specifier.startsWith("file:") ? relative(root, fileURLToPath(specifier)) : specifier;
-  for (const module of info.modules) {
-    const from = pathOf(module.specifier);
-    if (from.startsWith("..") || from.includes(":")) continue;
-    // A module that is missing or does not parse is the type check's to report.
-    for (const dependency of module.dependencies ?? []) {
-      const reference = dependency.code ?? dependency.type;
-      if (reference?.specifier === undefined) continue;
-      edges.push({
-        from,
-        to: pathOf(reference.specifier),
-        kind: dependency.code === undefined ? "type" : dependency.isDynamic ? "dynamic" : "value",
-        line: (reference.span?.start.line ?? 0) + 1,
-      });
-    }
-  }
-  return edges;
-}
-
-/** Resolves the graph of all sources; nothing is fetched or run. */
-export async function readEdges(files: readonly string[], root: string): Promise<Edge[]> {
-  const entry = await Deno.makeTempFile({ suffix: ".ts" });
-  try {
-    const imports = files.map((file) => `import "${pathToFileURL(`${root}/${file}`).href}";`);
-    await Deno.writeTextFile(entry, imports.join("\n"));
-    const { code, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
-      args: ["info", "--json", `--config=${root}/deno.json`, entry],
-      cwd: root,
-    }).output();
-    const decoder = new TextDecoder();
-    if (code !== 0) throw new Error(`Cannot resolve the module graph: ${decoder.decode(stderr)}`);
-    return edgesOf(JSON.parse(decoder.decode(stdout)), root);
-  } finally {
-    await Deno.remove(entry);
-  }
-}
-
 /** Runs every check of this module over a repository. */
 export async function checkImports(root: string): Promise<Finding[]> {
   const files = listFiles(root).filter((file) => file.endsWith(".ts"));
   const sources = new Map(
     files.map((file) => [file, Deno.readTextFileSync(`${root}/${file}`)] as const),
   );
+  const edges = await readEdges(files, root);
   return [
-    ...findForbiddenEdges(await readEdges(files, root)),
+    ...findForbiddenEdges(edges),
+    ...findWrongRooms(edges),
+    ...findCircles(edges),
     ...findDeepFolders(files),
     ...findBarrels(sources),
   ];

@@ -1,14 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import {
-  checkImports,
-  type Edge,
-  type EdgeKind,
-  findBarrels,
-  findDeepFolders,
-  findForbiddenEdges,
-} from "./check_imports.ts";
+import { checkImports, findBarrels, findDeepFolders, findForbiddenEdges } from "./check_imports.ts";
+import { findCircles, findWrongRooms } from "./check_imports_rooms.ts";
+import type { Edge, EdgeKind } from "./module_graph.ts";
 
 function edge(from: string, to: string, kind: EdgeKind = "value"): Edge {
   return { from, to, kind, line: 1 };
@@ -79,6 +74,43 @@ Deno.test("findForbiddenEdges() refuses a controller that imports another one", 
   deepStrictEqual(findings.map(({ file }) => file), ["controllers/link/peer.ts"]);
 });
 
+Deno.test("findWrongRooms() accepts imports downwards, within a room and by tests", () => {
+  const findings = findWrongRooms([
+    edge("rpc/server.ts", "rpc/stream/tcp.ts"),
+    edge("rpc/http2/session.ts", "rpc/http2/frames.ts"),
+    edge("cosi/state/core.ts", "cosi/resource.ts"),
+    edge("cosi/store/kv/store.ts", "cosi/store/codec.ts"),
+    edge("rpc/stream/tls_test.ts", "rpc/server.ts"),
+    edge("cosi/testing.ts", "cosi/engine/runtime.ts"),
+  ]);
+  deepStrictEqual(findings, []);
+});
+
+const WRONG_ROOMS: readonly (readonly [Edge, RegExp])[] = [
+  [edge("rpc/http2/session.ts", "rpc/grpc/status.ts", "type"), /above "rpc\/http2\/"/],
+  [edge("cosi/state/core.ts", "cosi/controller.ts"), /above/],
+  [edge("server/api/http.ts", "server/serve.ts", "dynamic"), /above/],
+  [edge("cosi/store/kv/store.ts", "cosi/store/etcd/layout.ts"), /beside/],
+  [edge("rpc/loose.ts", "rpc/stream/tcp.ts"), /no room of "rpc\/"/],
+  [edge("cli/ctl.ts", "cosi/stray/thing.ts"), /no room of "cosi\/"/],
+];
+
+for (const [wrong, message] of WRONG_ROOMS) {
+  Deno.test(`findWrongRooms() refuses ${wrong.from} -> ${wrong.to}`, () => {
+    const findings = findWrongRooms([wrong]);
+    strictEqual(findings.length, 1);
+    match(findings[0]?.message ?? "", message);
+  });
+}
+
+Deno.test("findCircles() tells a circle from two ways to one file, and names its files", () => {
+  const edges = [edge("a", "b"), edge("a", "d"), edge("b", "c", "dynamic"), edge("c", "d")];
+  deepStrictEqual(findCircles(edges), []);
+  const findings = findCircles([...edges, edge("d", "b", "type")]);
+  strictEqual(findings.length, 1);
+  match(findings[0]?.message ?? "", /circle b -> c -> d -> b:/);
+});
+
 Deno.test("findDeepFolders() refuses a fourth folder", () => {
   const files = ["a/b/c/d.ts", "a/b/c/d/e.ts", "proto/gen/a/b/c_pb.ts", "a/b/c/d/e/f.txt"];
   deepStrictEqual(findDeepFolders(files).map(({ file }) => file), ["a/b/c/d/e.ts"]);
@@ -100,7 +132,7 @@ Deno.test("findBarrels() tells a barrel from a module with a re-export", () => {
 Deno.test("checkImports() finds violations seeded in a real tree", async () => {
   const root = await Deno.makeTempDir();
   try {
-    for (const folder of ["base", "link", "controllers/link"]) {
+    for (const folder of ["base", "link/net", "controllers/link"]) {
       await Deno.mkdir(`${root}/${folder}`, { recursive: true });
     }
     const write = (file: string, text: string) => Deno.writeTextFile(`${root}/${file}`, text);
@@ -118,10 +150,15 @@ Deno.test("checkImports() finds violations seeded in a real tree", async () => {
       "controllers/link/bad.ts",
       'import { peers } from "../../link/peers.ts";\nexport const p = peers;\n',
     );
+    await write("link/net/up.ts", 'import "../peers.ts";\n');
+    await write("base/a.ts", 'import type { B } from "./b.ts";\nexport type A = B[];\n');
+    await write("base/b.ts", 'import type { A } from "./a.ts";\nexport type B = A[];\n');
     const findings = await checkImports(root);
     deepStrictEqual(findings.map(({ file, line }) => [file, line]), [
       ["base/log.ts", 2],
       ["controllers/link/bad.ts", 1],
+      ["link/net/up.ts", 1],
+      ["base/b.ts", 1],
     ]);
   } finally {
     await Deno.remove(root, { recursive: true });

@@ -7,7 +7,7 @@
  */
 
 import { dirname, join, normalize } from "node:path";
-import { type Edge, readEdges } from "./check_imports.ts";
+import { type Edge, readEdges } from "./module_graph.ts";
 import {
   type Finding,
   isGenerated,
