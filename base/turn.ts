@@ -1,8 +1,19 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+/**
+ * Ways to leave the thread to others for a moment.
+ *
+ * @module
+ */
+
 import { setImmediate } from "node:timers";
 
 /** Lets everything else that is ready run first; a timer of 0 ms would wait for one at least. */
 export function loopTurn(): Promise<void> {
   return new Promise((resolve) => void setImmediate(resolve));
+}
+
+/** Leaves the thread to others for a millisecond or so: as many turns as they take in that time. */
+export function timerTurn(): Promise<void> {
+  return new Promise((resolve) => void setTimeout(resolve, 0));
 }

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { setImmediate } from "node:timers/promises";
+import { loopTurn } from "../base/turn.ts";
 import type { Clock } from "../base/clock.ts";
 import { CodedError } from "../base/errors.ts";
 import type { Secret } from "../base/redact.ts";
@@ -128,7 +128,7 @@ export function openMachineStore(options: MachineStoreOptions): MachineStore {
         if (count > 0) onRemoved("age", count);
         if (count < EXPIRE_RECORDS) return;
         // The thread serves everything else of the server too.
-        await setImmediate();
+        await loopTurn();
       }
     },
     close: () => {

@@ -19,7 +19,7 @@ import type { CollectingController } from "./declaration.ts";
 import { BrokenInvariant } from "./failures.ts";
 import { blockedBy, type ItemResult } from "./item.ts";
 import type { Outputs } from "./outputs.ts";
-import type { Pacer } from "./pacer.ts";
+import type { Slicer } from "../../base/slicer.ts";
 import { idsOf, type Work } from "./work.ts";
 
 /** What {@linkcode collectInto} needs. */
@@ -28,7 +28,7 @@ export interface CollectOptions {
   readonly state: State;
   readonly reader: Reader<ResourceType>;
   readonly outputs: Outputs;
-  readonly pacer: Pacer;
+  readonly slicer: Slicer;
   readonly clock: Clock;
   readonly random: () => number;
   readonly logger: Logger;
@@ -98,7 +98,7 @@ async function observe(
   signal: AbortSignal,
   wake: (id: string) => void,
 ): Promise<void> {
-  const { controller, pacer, clock, random, logger, onCrash } = options;
+  const { controller, slicer, clock, random, logger, onCrash } = options;
   for (let attempt = 1; !signal.aborted; attempt++) {
     try {
       observations.begin();
@@ -109,7 +109,7 @@ async function observe(
           for (const id of await ownIds(options)) if (!observations.values.has(id)) wake(id);
         }
         attempt = 1;
-        const pause = pacer.pause();
+        const pause = slicer.pause();
         if (pause !== undefined) await pause;
       }
       logger.debug("collector ended", { controller: controller.name, attempt });

@@ -19,7 +19,7 @@ import { fateOf } from "./failures.ts";
 import type { ItemResult } from "./item.ts";
 import type { EngineMetrics, ReconcileOutcome } from "./metrics.ts";
 import { Outputs } from "./outputs.ts";
-import type { Pacer } from "./pacer.ts";
+import type { Slicer } from "../../base/slicer.ts";
 import { createReader } from "./state_reader.ts";
 import { StateWriter } from "./state_writer.ts";
 import type { TimerQueue } from "../../base/timers.ts";
@@ -39,7 +39,7 @@ export interface RunShared {
   readonly metrics: EngineMetrics;
   readonly tracer: Tracer;
   readonly timers: TimerQueue;
-  readonly pacer: Pacer;
+  readonly slicer: Slicer;
   readonly waits: WaitRegistry;
   readonly backoff: BackoffBounds;
   readonly signal: AbortSignal;
@@ -77,8 +77,8 @@ export class ControllerRun {
     this.#controller = controller;
     this.#shared = shared;
     this.#work = createWork(controller, shared);
-    const { timers, pacer, onFatal } = shared;
-    const common = { timers, pacer, onFault: onFatal };
+    const { timers, slicer, onFatal } = shared;
+    const common = { timers, slicer, onFault: onFatal };
     this.#queue = new WorkQueue({
       ...common,
       concurrency: controller.concurrency,

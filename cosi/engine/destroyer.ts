@@ -35,7 +35,7 @@ export class Destroyer {
     this.#queue = new WorkQueue({
       concurrency: CONCURRENCY,
       timers: shared.timers,
-      pacer: shared.pacer,
+      slicer: shared.slicer,
       onFault: shared.onFatal,
       run: (key) => this.#work(key),
     });

@@ -16,12 +16,16 @@ import { requireCompatible } from "./dependencies.ts";
 import { Destroyer } from "./destroyer.ts";
 import { type KindSubscriber, watchKind } from "./kind_watch.ts";
 import { type EngineMetrics, noMetrics } from "./metrics.ts";
-import { Pacer } from "./pacer.ts";
+import { Slicer } from "../../base/slicer.ts";
 import { StatusPublisher, type StatusTypes } from "./status_publisher.ts";
 import type { Subscription } from "./subscriptions.ts";
 import { TimerQueue } from "../../base/timers.ts";
+import { timerTurn } from "../../base/turn.ts";
 import { noTracer, type Tracer } from "./tracing.ts";
 import { WaitRegistry } from "./waits.ts";
+
+/** More than half of what the main thread may spend at a stretch (20 ms) stays for others. */
+const SLICE_MS = 8;
 
 /** Options of {@linkcode startRuntime}. */
 export interface RuntimeOptions {
@@ -136,7 +140,7 @@ function createShared(
     metrics: options.metrics ?? noMetrics,
     tracer: options.tracer ?? noTracer,
     timers: new TimerQueue(clock),
-    pacer: new Pacer(options.sliceMs),
+    slicer: new Slicer({ sliceMs: options.sliceMs ?? SLICE_MS, between: timerTurn }),
     waits: new WaitRegistry(onWaitChanged),
     backoff: options.backoff ?? BACKOFF,
     signal,

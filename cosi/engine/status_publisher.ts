@@ -59,7 +59,7 @@ export class StatusPublisher {
     this.#types = types;
     this.#shared = shared;
     this.#controllers = controllers;
-    const { state, metrics, timers, pacer, onFatal } = shared;
+    const { state, metrics, timers, slicer, onFatal } = shared;
     const { name } = this;
     const onWrite = (): void => metrics.countWrite(name);
     const onRead = (): void => metrics.countRead(name);
@@ -74,7 +74,7 @@ export class StatusPublisher {
     this.#queue = new WorkQueue({
       concurrency: CONCURRENCY,
       timers,
-      pacer,
+      slicer,
       onFault: onFatal,
       run: (key) => this.#publish(key),
     });

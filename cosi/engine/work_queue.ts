@@ -6,14 +6,14 @@
  * @module
  */
 
-import type { Pacer } from "./pacer.ts";
+import type { Slicer } from "../../base/slicer.ts";
 import type { Timer, TimerQueue } from "../../base/timers.ts";
 
 /** What a {@linkcode WorkQueue} needs. */
 export interface WorkQueueOptions {
   readonly concurrency: number;
   readonly timers: TimerQueue;
-  readonly pacer: Pacer;
+  readonly slicer: Slicer;
   /** Works on a key; must not throw. A result asks to be called again after so many milliseconds. */
   readonly run: (key: string) => Promise<number | undefined>;
   /** Called with an error that `run` threw against its promise. */
@@ -105,7 +105,7 @@ export class WorkQueue {
   async #work(key: string): Promise<void> {
     let delayMs: number | undefined;
     try {
-      const pause = this.#options.pacer.pause();
+      const pause = this.#options.slicer.pause();
       if (pause !== undefined) await pause;
       delayMs = await this.#options.run(key);
     } catch (error) {

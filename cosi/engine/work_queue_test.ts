@@ -4,7 +4,7 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../base/clock.ts";
 import { TimerQueue } from "../../base/timers.ts";
 import { loopTurn } from "../../base/turn.ts";
-import { Pacer } from "./pacer.ts";
+import { Slicer } from "../../base/slicer.ts";
 import { WorkQueue } from "./work_queue.ts";
 
 /** A queue whose items wait until the test lets them go. */
@@ -16,7 +16,7 @@ function startQueue(concurrency = 1, delayMs?: number) {
   const queue = new WorkQueue({
     concurrency,
     timers,
-    pacer: new Pacer(),
+    slicer: new Slicer({ sliceMs: 8 }),
     onFault: (error) => void faults.push(error),
     run: async (key) => {
       begun.push(key);
@@ -31,7 +31,7 @@ function startQueue(concurrency = 1, delayMs?: number) {
     begun,
     faults,
     finishOne: async () => {
-      // On a busy machine the pacer makes work wait, so the next item may not have begun yet.
+      // On a busy machine the slicer makes work wait, so the next item may not have begun yet.
       while (gates.length === 0 && !queue.isIdle) await loopTurn();
       gates.shift()?.();
       await turn();

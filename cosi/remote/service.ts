@@ -29,9 +29,8 @@ import {
   type WatchRequest,
 } from "./requests.ts";
 import { checkDraft, checkNames, type NameLimits, withNameLimits } from "./request_limits.ts";
-import { ReadyQueue } from "./ready_queue.ts";
 import { notFound } from "../state/rules.ts";
-import { Slicer } from "../state/slices.ts";
+import { longLoops } from "../state/slices.ts";
 import type { ResourceDraft, StateEvent } from "../state/state.ts";
 import { streamWatch } from "./watch_stream.ts";
 import type { Watcher } from "../state/watcher.ts";
@@ -119,7 +118,6 @@ class Handlers {
   readonly #removalOf: ((ref: Ref) => Removal | undefined) | undefined;
   readonly #nameLimits: NameLimits;
   readonly #watchesPerConnection: number;
-  readonly #ready = new ReadyQueue();
   readonly #watches = new Map<string, number>();
   readonly #yaml = new ByteCache<RawResource>(YAML_CACHE_BYTES);
   readonly #events = new ByteCache<StateEvent>(EVENT_CACHE_BYTES);
@@ -198,15 +196,15 @@ class Handlers {
     this.#policy?.check("list", query, context);
     const settling = this.#policy?.settle?.(query.type);
     if (settling !== undefined) await settling;
-    const slicer = new Slicer();
     // Many lists that are asked for at once do not all begin in one turn.
-    const before = slicer.begin();
+    const before = longLoops.pause();
     if (before !== undefined) await before;
     const resources = await this.#state.list(query, query);
+    let steps = 0;
     for (const resource of resources) {
       const full = sink.send(this.#message(resource));
       if (full !== undefined) await full;
-      const pause = slicer.step();
+      const pause = longLoops.step(steps++);
       if (pause !== undefined) await pause;
       if (context.cancelled) return;
     }
@@ -318,7 +316,6 @@ class Handlers {
         aggregated: query.aggregated,
         encode: this.#encode,
         encodeParts: this.#encodeParts,
-        queue: this.#ready,
         accepts: query.apiVersion > 0 ? () => true : isKnownToOldClients,
       });
     } finally {

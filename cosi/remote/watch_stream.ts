@@ -11,8 +11,8 @@
  */
 
 import { CodedError } from "../../base/errors.ts";
-import type { ReadyQueue } from "./ready_queue.ts";
-import { Slicer } from "../state/slices.ts";
+import { Slicer } from "../../base/slicer.ts";
+import { longLoops } from "../state/slices.ts";
 import type { StateEvent } from "../state/state.ts";
 import type { Watcher } from "../state/watcher.ts";
 
@@ -34,8 +34,6 @@ export interface WatchStreamOptions {
   readonly aggregated: boolean;
   /** Whether an event may be sent at all. */
   readonly accepts: (event: StateEvent) => boolean;
-  /** Shares the thread among the streams that have something to send. */
-  readonly queue: ReadyQueue;
 }
 
 /** An aggregated message is cut before this size, which clients still accept. */
@@ -43,6 +41,9 @@ const MESSAGE_BYTES = 28 << 20;
 
 /** So many events are sent in one go; more of them, such as a bootstrap, in slices. */
 const FEW_EVENTS = 64;
+
+/** A change that a thousand watches see must not hold up everything else. */
+const readyStreams = new Slicer({ sliceMs: 4, atOnce: 16 });
 
 /** Settles when the watch ends; rejects with `resourceExhausted` after an overrun. */
 export function streamWatch(options: WatchStreamOptions): Promise<void> {
@@ -78,7 +79,7 @@ class WatchStream {
       return;
     }
     this.#isQueued = true;
-    this.#options.queue.add(this.#run);
+    readyStreams.soon(this.#run);
   }
 
   readonly #run = (): void => {
@@ -149,11 +150,11 @@ class WatchStream {
   async #sendMany(events: readonly StateEvent[]): Promise<void> {
     if (this.#options.aggregated) return await this.#sendTogether(events);
     const { sink, encodeParts } = this.#options;
-    const slicer = new Slicer();
+    let steps = 0;
     for (const event of events) {
       const parts: Uint8Array[] = [];
       const size = encodeParts(event, parts);
-      const pause = sink.sendParts(parts, size) ?? slicer.step();
+      const pause = sink.sendParts(parts, size) ?? longLoops.step(steps++);
       if (pause === undefined) continue;
       await pause;
       if (!this.#isUseful()) return;
@@ -162,7 +163,7 @@ class WatchStream {
 
   async #sendTogether(events: readonly StateEvent[]): Promise<void> {
     const { sink, encodeParts } = this.#options;
-    const slicer = new Slicer();
+    let steps = 0;
     let parts: Uint8Array[] = [];
     let size = 0;
     for (const event of events) {
@@ -176,7 +177,7 @@ class WatchStream {
         size = 0;
       }
       size += nextSize;
-      const pause = slicer.step();
+      const pause = longLoops.step(steps++);
       if (pause !== undefined) await pause;
     }
     if (parts.length > 0 && this.#isUseful()) await sink.sendParts(parts, size);

@@ -12,7 +12,7 @@
  * @module
  */
 
-import { loopTurn } from "../../base/turn.ts";
+import { Slicer } from "../../base/slicer.ts";
 
 // So long a connection is new: most that come only to make work do not last.
 const NEW_MS = 100;
@@ -33,74 +33,14 @@ const SHARED_FOR_MS = 5;
 // After so long without work a slice is over.
 const GAP_MS = 1;
 
-/** Those who wait for their part of a turn. */
-class Line {
-  #waiting: (() => void)[] = [];
-  #isRunning = false;
-  #sliceStartMs = 0;
-  #lastMs = 0;
-  #sharedUntilMs = 0;
-
-  /** Whether somebody waits. */
-  get isWaiting(): boolean {
-    return this.#waiting.length > 0;
-  }
-
-  /** Somebody has gone ahead. */
-  noteAhead(nowMs: number): void {
-    this.#sharedUntilMs = nowMs + SHARED_FOR_MS;
-  }
-
-  /**
-   * Whether there is work enough for this turn, so that more has to wait.
-   *
-   * @param sinceMs Since when who asks has been working already.
-   */
-  isFull(nowMs: number, sinceMs = nowMs): boolean {
-    if (this.#isRunning) return true;
-    if (nowMs - this.#lastMs > GAP_MS) this.#sliceStartMs = sinceMs;
-    this.#lastMs = nowMs;
-    return nowMs > this.#sliceEndMs;
-  }
-
-  /** Calls back when it is its turn. */
-  add(run: () => void): void {
-    this.#waiting.push(run);
-    if (!this.#isRunning) void this.#run();
-  }
-
-  get #sliceEndMs(): number {
-    const isShared = this.#sliceStartMs < this.#sharedUntilMs;
-    return this.#sliceStartMs + (isShared ? SHARED_SLICE_MS : SLICE_MS);
-  }
-
-  async #run(): Promise<void> {
-    this.#isRunning = true;
-    while (this.#waiting.length > 0) {
-      await loopTurn();
-      this.#sliceStartMs = performance.now();
-      const line = this.#waiting;
-      let done = 0;
-      do {
-        line[done++]?.();
-        // What was called back goes on before this does.
-        await undefined;
-      } while (done < line.length && performance.now() < this.#sliceEndMs);
-      this.#waiting = line.slice(done);
-    }
-    this.#lastMs = performance.now();
-    this.#isRunning = false;
-  }
-}
-
-const line = new Line();
+const line = new Slicer({ sliceMs: SLICE_MS, shortSliceMs: SHARED_SLICE_MS, renewal: GAP_MS });
 
 /**
  * To be called before work that is in no hurry: a promise to wait for, or `undefined` when it may go
  * on at once. It has to do so without waiting for anything, or all who ask meanwhile may go on too.
  */
 export function lineTurn(nowMs = performance.now()): Promise<void> | undefined {
-  return line.isFull(nowMs) ? new Promise((resolve) => line.add(resolve)) : undefined;
+  return line.hasLine || line.isSpent(nowMs) ? line.wait() : undefined;
 }
 
 /** One direction of a connection, whose work may go on without waiting for its peer, but not for ever. */
@@ -117,17 +57,17 @@ export class Streak {
     const hasWaited = nowMs - askedMs > CALL_MS + bytes / COPIED_BYTES_PER_MS;
     if (hasWaited) this.#startMs = nowMs;
     if (nowMs > this.#newUntilMs && nowMs - this.#startMs <= STREAK_MS) {
-      if (hasWaited) line.noteAhead(nowMs);
+      if (hasWaited) line.shorten(nowMs + SHARED_FOR_MS);
       return undefined;
     }
-    return line.isFull(nowMs, this.#sinceMs(nowMs)) ? this.#stand() : undefined;
+    return line.hasLine || line.isSpent(nowMs, this.#sinceMs(nowMs)) ? this.#stand() : undefined;
   }
 
   /** The same for work that has asked the peer for nothing. */
   turnAt(nowMs: number): Promise<void> | undefined {
-    const mayGoOn = nowMs > this.#newUntilMs && !line.isWaiting &&
-      nowMs - this.#startMs <= STREAK_MS;
-    return mayGoOn || !line.isFull(nowMs, this.#sinceMs(nowMs)) ? undefined : this.#stand();
+    if (line.hasLine) return this.#stand();
+    const mayGoOn = nowMs > this.#newUntilMs && nowMs - this.#startMs <= STREAK_MS;
+    return mayGoOn || !line.isSpent(nowMs, this.#sinceMs(nowMs)) ? undefined : this.#stand();
   }
 
   /** Since when it has been working at a stretch; a new connection's slices are short anyway. */
@@ -147,7 +87,7 @@ export class Streak {
 
   #stand(): Promise<void> {
     return new Promise((resolve) =>
-      line.add(() => {
+      line.later(() => {
         this.#startMs = performance.now();
         resolve();
       })

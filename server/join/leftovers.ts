@@ -15,7 +15,7 @@ import { codeOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { refOf, type Resource } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
-import { Slicer } from "../../cosi/state/slices.ts";
+import { longLoops } from "../../cosi/state/slices.ts";
 import { listResources, peekResource, removeResource } from "../../cosi/typed.ts";
 import { LABEL_MACHINE_REQUEST } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
@@ -96,10 +96,10 @@ export async function removeOnce(options: LeftoversOptions): Promise<void> {
     if (nowMs < readmissionEndMs(readmission)) continue;
     await removeResource(state, MachineReadmission, readmission.metadata.id);
   }
-  const slicer = new Slicer();
+  let steps = 0;
   const idle: { readonly id: string; readonly use: LinkUse }[] = [];
   for (const link of listResources(state, Link)) {
-    const pause = slicer.step();
+    const pause = longLoops.step(steps++);
     if (pause !== undefined) await pause;
     if (link.metadata.phase === "tearingDown" || link.spec.connected) continue;
     idle.push({ id: link.metadata.id, use: useOf(link, nowMs, options) });

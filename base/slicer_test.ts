@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { Slicer } from "./slicer.ts";
+import { countTurns } from "./testing_turns.ts";
+import { loopTurn } from "./turn.ts";
+
+Deno.test("Slicer lets work go on while its slice lasts", () => {
+  strictEqual(new Slicer({ sliceMs: Infinity }).pause(), undefined);
+});
+
+Deno.test("Slicer serves its line in order, somebody in each slice however short", async () => {
+  const seen: string[] = [];
+  const between = (): Promise<void> => loopTurn().then(() => void seen.push("|"));
+  const slicer = new Slicer({ sliceMs: 0, between });
+  await Promise.all(["a", "b", "c"].map((name) => slicer.pause()?.then(() => seen.push(name))));
+  strictEqual(seen.join(""), "|a|b|c");
+  strictEqual(slicer.hasLine, false);
+});
+
+Deno.test("Slicer.step() holds up long loops only", async () => {
+  const slicer = new Slicer({ sliceMs: 0 });
+  for (let at = 0; at < 64; at++) strictEqual(slicer.step(at), undefined);
+  const pause = slicer.step(64);
+  ok(pause !== undefined);
+  await pause;
+});
+
+Deno.test("Slicer.soon() runs a slice of callbacks in this turn and the rest in later ones", async () => {
+  const slicer = new Slicer({ sliceMs: 0, atOnce: 2 });
+  const turns: number[] = [];
+  await countTurns(async (turn) => {
+    for (let i = 0; i < 5; i++) slicer.soon(() => turns.push(turn()));
+    strictEqual(turns.length, 0);
+    await slicer.wait();
+  });
+  deepStrictEqual(turns, [0, 0, 1, 1, 2]);
+});
+
+Deno.test("Slicer begins a slice after a gap, a short one while it is told to", () => {
+  const slicer = new Slicer({ sliceMs: 4, shortSliceMs: 1, renewal: 10 });
+  const spent = (...times: number[]): boolean[] => times.map((ms) => slicer.isSpent(ms));
+  deepStrictEqual(spent(100, 103, 105), [false, false, true]);
+  slicer.shorten(250);
+  deepStrictEqual(spent(200, 203, 300, 303), [false, true, false, false]);
+});
+
+Deno.test("Slicer begins a slice with a new turn", async () => {
+  const slicer = new Slicer({ sliceMs: 4, renewal: "turn" });
+  deepStrictEqual([slicer.isSpent(100), slicer.isSpent(200)], [false, true]);
+  await loopTurn();
+  strictEqual(slicer.isSpent(200), false);
+  await loopTurn();
+});
