@@ -7,43 +7,40 @@
  */
 
 import { type Controller, DEFAULT_CONCURRENCY } from "./controller.ts";
-import type { InputOf, Mapped } from "./inputs.ts";
+import { type FactsOf, type Identified, type Inputs, mappedOf } from "./inputs.ts";
 import type { CallOptions, Plan } from "./plan.ts";
-import type { Reader } from "./reader.ts";
 import type { ResourceType } from "./resource.ts";
 import type { Observation } from "./observation.ts";
 import type { CollectingController } from "./engine/declaration.ts";
 
 /** What {@linkcode defineCollector} needs. */
-export interface Collector<M extends readonly Mapped[], O extends ResourceType, F, V> {
+export interface Collector<I extends Inputs, O extends ResourceType, V> {
   /** Unique. Stored as owner: a rename is a migration. */
   readonly name: string;
-  /** Inputs and which observed IDs they concern. */
-  readonly mapped?: M;
+  /** What is read before each plan; the observed ID stands for the primary. */
+  readonly inputs?: I;
   readonly output: O;
   readonly concurrency?: number;
   /** The stream of an adapter; when it ends or fails, the engine opens it again after a back-off. */
   readonly observe: (options: CallOptions) => AsyncIterable<Observation<V>>;
-  readonly gather?: (
-    id: string,
-    reader: Reader<InputOf<M>>,
-    options: CallOptions,
-  ) => Promise<F>;
   /** Decides from the last value that was observed for an ID. Pure. */
-  readonly plan: (observed: { readonly id: string; readonly value: V }, facts: F) => Plan<O>;
+  readonly plan: (
+    observed: { readonly id: string; readonly value: V },
+    facts: FactsOf<I>,
+  ) => Plan<O>;
 }
 
 /** Declares a collector. */
 export function defineCollector<
   O extends ResourceType,
-  F,
   V,
-  const M extends readonly Mapped[] = readonly [],
->(declaration: Collector<M, O, F, V>): Controller {
+  I extends Inputs<Identified> = Record<never, never>,
+>(declaration: Collector<I, O, V>): Controller {
   return {
     ...declaration,
     shape: "collector",
-    mapped: declaration.mapped ?? [],
+    inputs: declaration.inputs ?? {},
+    mapped: mappedOf(declaration.inputs ?? {}),
     output: { type: declaration.output, primaryLabel: undefined },
     concurrency: declaration.concurrency ?? DEFAULT_CONCURRENCY,
   } as CollectingController;

@@ -3,7 +3,7 @@
 /**
  * How a controller is declared: inputs and outputs as data, decisions as one pure function.
  *
- * There are three shapes. A transform has `gather` and `plan`; an effect adds `act` and `finalize`;
+ * There are three shapes. A transform has `inputs` and `plan`; an effect adds `act` and `finalize`;
  * a collector is driven by what an adapter observes. Queues, finalizers, retries and the writing of
  * differences belong to the engine in `cosi/engine/`. Inputs are declared by the words of
  * `cosi/inputs.ts`.
@@ -13,7 +13,14 @@
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { CollectingController, DerivingController } from "./engine/declaration.ts";
-import type { ActOptions, FactsOf, GatherOptions, InputOf, Inputs, Mapped } from "./inputs.ts";
+import {
+  type ActOptions,
+  type FactsOf,
+  type GatherOptions,
+  type Inputs,
+  mappedOf,
+  type TypesOf,
+} from "./inputs.ts";
 import type { Plan, PlanMany, Wait } from "./plan.ts";
 import type { Reader } from "./reader.ts";
 import type { Resource, ResourceType } from "./resource.ts";
@@ -21,7 +28,6 @@ import type { Resource, ResourceType } from "./resource.ts";
 interface Declaration<
   P extends ResourceType,
   I extends Inputs,
-  M extends readonly Mapped[],
   F,
 > {
   /** Unique. Stored as owner and finalizer: a rename is a migration. */
@@ -30,8 +36,6 @@ interface Declaration<
   readonly primary: P;
   /** What is read before each plan, by the names of the facts; what changes there wakes the primary. */
   readonly inputs?: I;
-  /** Further inputs, which only `gather` reads, and which primaries they concern. */
-  readonly mapped?: M;
   /** How many items may be in work at once, 16 by default; 1 for those that share something. */
   readonly concurrency?: number;
   /**
@@ -46,10 +50,13 @@ interface Declaration<
   readonly plansTeardown?: boolean;
   /** Bounds one call of `act` or `finalize`, in milliseconds; five minutes by default. */
   readonly actTimeoutMs?: number;
-  /** Reads what `plan` needs beside its inputs. An absent resource is a fact, not an error. */
+  /**
+   * Adds the facts that no input can give: a search whose steps depend on what it finds, or a call to
+   * the outside. An absent resource is a fact, not an error.
+   */
   readonly gather?: (
     primary: Resource<P>,
-    reader: Reader<P | I[keyof I]["type"] | InputOf<M>>,
+    reader: Reader<P | TypesOf<I>>,
     options: GatherOptions<I>,
   ) => Promise<F>;
   /**
@@ -66,11 +73,10 @@ interface Declaration<
 export interface OneToOne<
   P extends ResourceType,
   I extends Inputs,
-  M extends readonly Mapped[],
   O extends ResourceType,
   F,
   A,
-> extends Declaration<P, I, M, F> {
+> extends Declaration<P, I, F> {
   readonly output: O;
   readonly outputs?: never;
   /** The ID of the output; the primary's own when absent. */
@@ -92,11 +98,10 @@ export interface OneToOne<
 export interface OneToMany<
   P extends ResourceType,
   I extends Inputs,
-  M extends readonly Mapped[],
   O extends ResourceType,
   F,
   A,
-> extends Declaration<P, I, M, F> {
+> extends Declaration<P, I, F> {
   readonly outputs: O;
   readonly output?: never;
   readonly outputId?: never;
@@ -129,13 +134,12 @@ const ACT_TIMEOUT_MS = 300_000;
 export function defineController<
   P extends ResourceType,
   O extends ResourceType,
-  F,
+  F extends object,
   A,
-  const I extends Inputs = Record<never, never>,
-  const M extends readonly Mapped[] = readonly [],
->(declaration: OneToOne<P, I, M, O, F, A> | OneToMany<P, I, M, O, F, A>): Controller {
+  I extends Inputs<Resource<P>> = Record<never, never>,
+>(declaration: OneToOne<P, I, O, F, A> | OneToMany<P, I, O, F, A>): Controller {
   const { output, outputId, outputs, primaryLabel, inputs, ...rest } = declaration as
-    & Omit<OneToOne<P, I, M, O, F, A>, "output">
+    & Omit<OneToOne<P, I, O, F, A>, "output">
     & { output?: O; outputs?: O; primaryLabel?: string };
   const type = output ?? outputs;
   if (type === undefined) throw new TypeError(`Controller "${rest.name}" declares no output`);
@@ -151,7 +155,7 @@ export function defineController<
     inputs: inputs ?? {},
     ...(outputId === undefined ? {} : { outputId }),
     shape: effect ? "effect" : "transform",
-    mapped: [...Object.values(inputs ?? {}), ...rest.mapped ?? []],
+    mapped: mappedOf(inputs ?? {}),
     output: { type, primaryLabel: stamped ? primaryLabel ?? PRIMARY_LABEL : undefined },
     concurrency: rest.concurrency ?? DEFAULT_CONCURRENCY,
     keepsPrimary: rest.keepsPrimary ?? true,

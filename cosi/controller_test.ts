@@ -12,7 +12,7 @@ import {
 import { defineCollector } from "./collector.ts";
 import type { Observation } from "./observation.ts";
 import { defineController, PRIMARY_LABEL } from "./controller.ts";
-import { byLabel, mapped, sameId } from "./inputs.ts";
+import { many, one, parent } from "./inputs.ts";
 import { type Plan, type PlanMany, wait } from "./plan.ts";
 import type { Reader } from "./reader.ts";
 import { defineResource, type Resource } from "./resource.ts";
@@ -71,7 +71,7 @@ Deno.test("defineController() infers primary, inputs, output and action", () => 
   const controller = defineController({
     name: "test.PeerController",
     primary: Link,
-    mapped: [sameId(Machine), byLabel(Counter, "machine")],
+    inputs: { machine: one(Machine), counters: many(Counter, "machine") },
     output: LinkStatus,
     gather: gatherMachine, // A reader of fewer types than are declared.
     plan: planPeer,
@@ -90,7 +90,7 @@ Deno.test("defineController() refuses at compile time what is not declared", () 
   defineController({
     name: "test.Undeclared",
     primary: Link,
-    mapped: [sameId(Counter)],
+    inputs: { counter: one(Counter) },
     output: LinkStatus,
     // @ts-expect-error: Machine is read but not among the inputs.
     gather: gatherMachine,
@@ -106,7 +106,7 @@ Deno.test("defineController() refuses at compile time what is not declared", () 
   defineController({
     name: "test.UndeclaredTwin",
     primary: Link,
-    mapped: [sameId(Counter)],
+    inputs: { counter: one(Counter) },
     output: LinkStatus,
     gather: async (link, reader) => ({
       // @ts-expect-error: Twin only shares the schema of an input.
@@ -117,7 +117,7 @@ Deno.test("defineController() refuses at compile time what is not declared", () 
   defineController({
     name: "test.UndeclaredInline",
     primary: Link,
-    mapped: [sameId(Counter)],
+    inputs: { counter: one(Counter) },
     output: LinkStatus,
     gather: async (link, reader) => ({
       counter: await reader.find(Counter, link.metadata.id),
@@ -130,7 +130,7 @@ Deno.test("defineController() refuses at compile time what is not declared", () 
   defineController({
     name: "test.WrongOutput",
     primary: Link,
-    mapped: [sameId(Machine)],
+    inputs: { machine: one(Machine) },
     output: Counter,
     gather: gatherMachine,
     // @ts-expect-error: The plan writes LinkStatus, the declaration says Counter.
@@ -139,7 +139,7 @@ Deno.test("defineController() refuses at compile time what is not declared", () 
   defineController({
     name: "test.WrongAction",
     primary: Link,
-    mapped: [sameId(Machine)],
+    inputs: { machine: one(Machine) },
     output: LinkStatus,
     gather: gatherMachine,
     // @ts-expect-error: The plan's action is a Peer, not a number.
@@ -150,7 +150,6 @@ Deno.test("defineController() refuses at compile time what is not declared", () 
     name: "test.WrongPrimary",
     // @ts-expect-error: The plan decides about a Link, the primary is a Machine.
     primary: Machine,
-    mapped: [],
     output: LinkStatus,
     plan: (_link: Resource<typeof Link>) => wait("never"),
   });
@@ -179,7 +178,6 @@ Deno.test("defineController() stamps the primary on outputs whose ID differs", (
   const many = defineController({
     name: "test.Many",
     primary: Machine,
-    mapped: [mapped(Link, (link) => [link.spec.nodeSubnet])],
     outputs: LinkStatus,
     plan: (machine): PlanMany<typeof LinkStatus> => ({
       kind: "write",
@@ -201,11 +199,10 @@ Deno.test("defineCollector() infers the observed value", () => {
   const collector = defineCollector({
     name: "test.Collector",
     output: LinkStatus,
-    mapped: [sameId(Link)],
+    inputs: { link: one(Link) },
     observe: async function* (): AsyncGenerator<Observation<{ readonly address: string }>> {
       yield { kind: "complete" };
     },
-    gather: async (id, reader) => ({ link: await reader.find(Link, id) }),
     plan: ({ value }, { link }) =>
       link === undefined
         ? { kind: "destroy", reason: "link is gone" }
@@ -213,13 +210,13 @@ Deno.test("defineCollector() infers the observed value", () => {
   });
   strictEqual(collector.shape, "collector");
   defineCollector({
-    name: "test.CollectorUndeclared",
+    name: "test.CollectorLabelled",
     output: LinkStatus,
     observe: async function* (): AsyncGenerator<Observation<number>> {
       yield { kind: "complete" };
     },
-    // @ts-expect-error: Link is read but not among the inputs.
-    gather: async (id, reader) => ({ link: await reader.find(Link, id) }),
+    // @ts-expect-error: What is observed has no labels.
+    inputs: { link: parent(Link, "link") },
     plan: () => wait("never"),
   });
 });

@@ -8,15 +8,15 @@
  * inputs: { sets: many(MachineSet, LABEL_CLUSTER), balancer: one(LoadBalancerStatus) }
  * ```
  *
+ * Inputs are values: those that several controllers need are made once, with {@linkcode derived}.
+ *
  * @module
  */
 
+import { isDeepStrictEqual } from "node:util";
 import type { CallOptions } from "./plan.ts";
 import type { Reader } from "./reader.ts";
-import type { Resource, ResourceType } from "./resource.ts";
-
-/** Reads IDs of primaries off a changed input. */
-export type IdsOf = (resource: Resource<ResourceType>) => Iterable<string>;
+import type { Metadata, Resource, ResourceType } from "./resource.ts";
 
 /** How the IDs of primaries follow from a changed input. */
 export type MappingRule =
@@ -25,10 +25,9 @@ export type MappingRule =
   | { readonly kind: "bySharedLabel"; readonly label: string }
   | { readonly kind: "byPrimaryLabel"; readonly label: string }
   | { readonly kind: "all" }
-  | { readonly kind: "none" }
-  | { readonly kind: "ids"; readonly ids: IdsOf };
+  | { readonly kind: "none" };
 
-/** A declared input beside the primary. */
+/** A type that an input reads, and whom its changes wake: what the engine watches. */
 export interface Mapped<out T extends ResourceType = ResourceType> {
   readonly type: T;
   readonly rule: MappingRule;
@@ -36,86 +35,71 @@ export interface Mapped<out T extends ResourceType = ResourceType> {
   readonly held: boolean;
 }
 
-/** The types that a list of mapped inputs makes readable. */
-export type InputOf<M extends readonly Mapped[]> = M[number]["type"];
-
-/** The primary of the same ID. */
-export function sameId<T extends ResourceType>(type: T): Mapped<T> {
-  return { type, rule: { kind: "sameId" }, held: false };
+/** A primary, or what a collector observed, for inputs that need no more than the ID. */
+export interface Identified {
+  readonly metadata: Pick<Metadata, "id">;
 }
 
-/** From children to their parent: the primary whose ID is the value of the input's label. */
-export function byLabel<T extends ResourceType>(type: T, label: string): Mapped<T> {
-  return { type, rule: { kind: "byLabel", label }, held: false };
+/** A primary of any type. */
+export interface Labelled {
+  readonly metadata: Pick<Metadata, "id" | "labels">;
 }
 
-/** Among siblings: all primaries that carry the label with the same value as the input. */
-export function bySharedLabel<T extends ResourceType>(type: T, label: string): Mapped<T> {
-  return { type, rule: { kind: "bySharedLabel", label }, held: false };
-}
-
-/** From a parent to its children: all primaries that carry the label with the input's ID. */
-export function byPrimaryLabel<T extends ResourceType>(type: T, label: string): Mapped<T> {
-  return { type, rule: { kind: "byPrimaryLabel", label }, held: false };
-}
-
-/** The primaries whose IDs a pure function reads off the input. */
-export function mapped<T extends ResourceType>(
-  type: T,
-  ids: (resource: Resource<T>) => Iterable<string>,
-): Mapped<T> {
-  return { type, rule: { kind: "ids", ids: ids as IdsOf }, held: false };
-}
-
-/** Every primary: for the few inputs that concern all of them, such as a configuration. */
-export function allOf<T extends ResourceType>(type: T): Mapped<T> {
-  return { type, rule: { kind: "all" }, held: false };
-}
-
-/** No primary: the input is read, but its changes wake nobody. */
-export function readOnly<T extends ResourceType>(type: T): Mapped<T> {
-  return { type, rule: { kind: "none" }, held: false };
-}
-
-/**
- * Holds the input of the same ID by a finalizer, from before the first `act` or output until the
- * outputs are gone and `finalize` succeeded. When the input is torn down, the item is released as if
- * its primary were, unless the controller declares `plansTeardown`.
- */
-export function held<T extends ResourceType>(type: T): Mapped<T> {
-  return { type, rule: { kind: "sameId" }, held: true };
-}
-
-/** An input that is read before each plan, as a fact of this type. */
-export interface Input<out T extends ResourceType = ResourceType, out V = unknown>
-  extends Mapped<T> {
-  read(primary: Resource<ResourceType>, reader: Reader<ResourceType>): Promise<V>;
+/** Makes a fact `V` about a primary `P` of resources of the types `T`. */
+export interface Input<
+  out T extends ResourceType = ResourceType,
+  out V = unknown,
+  in P = Labelled,
+> {
+  readonly mapped: readonly Mapped<T>[];
+  readonly read: (primary: P, reader: Reader<ResourceType>) => Promise<V>;
 }
 
 /** Inputs by the names of their facts. */
-export type Inputs = Readonly<Record<string, Input>>;
+export type Inputs<P = never> = Readonly<Record<string, Input<ResourceType, unknown, P>>>;
 
-/** What a plan gets of its inputs. */
+type FactOf<I extends Inputs[string]> = Awaited<ReturnType<I["read"]>>;
+
+/** What a plan gets of its inputs; those that are not read give nothing. */
 export type FactsOf<I extends Inputs> = {
-  readonly [K in keyof I]: I[K] extends Input<ResourceType, infer V> ? V : never;
+  readonly [K in keyof I as FactOf<I[K]> extends undefined ? never : K]: FactOf<I[K]>;
 };
+
+/** The resource types that inputs declare. */
+export type TypesOf<I extends Inputs> = I[keyof I]["mapped"][number]["type"];
+
+/** Reads the types that inputs declare. */
+export type ReaderOf<I extends Inputs> = Reader<TypesOf<I>>;
 
 /** A resource that may not be there. */
 export type Found<T extends ResourceType> = Resource<T> | undefined;
 
+function waking<T extends ResourceType>(type: T, rule: MappingRule): readonly Mapped<T>[] {
+  return [{ type, rule, held: false }];
+}
+
 /** The resource with the primary's ID. */
-export function one<T extends ResourceType>(type: T): Input<T, Found<T>> {
-  return { ...sameId(type), read: ({ metadata }, reader) => reader.find(type, metadata.id) };
+export function one<T extends ResourceType>(type: T): Input<T, Found<T>, Identified> {
+  return {
+    mapped: waking(type, { kind: "sameId" }),
+    read: ({ metadata }, reader) => reader.find(type, metadata.id),
+  };
+}
+
+/**
+ * The resource with the primary's ID, held by a finalizer from before the first `act` or output until
+ * the outputs are gone and `finalize` succeeded. When it is torn down, the item is released as if its
+ * primary were, unless the controller declares `plansTeardown`.
+ */
+export function held<T extends ResourceType>(type: T): Input<T, Found<T>> {
+  return { ...one(type), mapped: [{ type, rule: { kind: "sameId" }, held: true }] };
 }
 
 /** The resource that a label of the primary names. */
 export function parent<T extends ResourceType>(type: T, label: string): Input<T, Found<T>> {
   return {
-    ...byPrimaryLabel(type, label),
-    read: async ({ metadata: { labels } }, reader) => {
-      const id = labels[label];
-      return id === undefined ? undefined : await reader.find(type, id);
-    },
+    ...named(type, ({ metadata }: Labelled) => metadata.labels[label]),
+    mapped: waking(type, { kind: "byPrimaryLabel", label }),
   };
 }
 
@@ -128,9 +112,9 @@ export function many<T extends ResourceType>(
   type: T,
   label: string,
   also: Readonly<Record<string, string>> = {},
-): Input<T, readonly Resource<T>[]> {
+): Input<T, readonly Resource<T>[], Identified> {
   return {
-    ...byLabel(type, label),
+    mapped: waking(type, { kind: "byLabel", label }),
     read: ({ metadata }, reader) =>
       reader.list(type, { labels: { [label]: metadata.id, ...also } }),
   };
@@ -142,7 +126,7 @@ export function siblings<T extends ResourceType>(
   label: string,
 ): Input<T, readonly Resource<T>[]> {
   return {
-    ...bySharedLabel(type, label),
+    mapped: waking(type, { kind: "bySharedLabel", label }),
     read: async ({ metadata: { labels } }, reader) => {
       const value = labels[label];
       return value === undefined ? [] : await reader.list(type, { labels: { [label]: value } });
@@ -151,30 +135,112 @@ export function siblings<T extends ResourceType>(
 }
 
 /** All resources of a type, each of whose changes concerns every primary. */
-export function every<T extends ResourceType>(type: T): Input<T, readonly Resource<T>[]> {
-  return { ...allOf(type), read: (_primary, reader) => reader.list(type) };
+export function every<T extends ResourceType>(type: T): Input<T, readonly Resource<T>[], unknown> {
+  return { mapped: waking(type, { kind: "all" }), read: (_primary, reader) => reader.list(type) };
+}
+
+/** The resource whose ID stands somewhere in the primary. No index leads back: it wakes nobody. */
+export function named<T extends ResourceType, P>(
+  type: T,
+  idOf: (primary: P) => string | undefined,
+): Input<T, Found<T>, P> {
+  return {
+    mapped: waking(type, { kind: "none" }),
+    read: (primary, reader) => {
+      const id = idOf(primary);
+      return id ? reader.find(type, id) : Promise.resolve(undefined);
+    },
+  };
+}
+
+/** The resource whose ID stands in another input. That input wakes the primary; this one does not. */
+export function follow<S extends ResourceType, T extends ResourceType, V, P>(
+  from: Input<S, V, P>,
+  type: T,
+  idOf: (fact: V) => string | undefined,
+): Input<S | T, Found<T>, P> {
+  const next = named(type, idOf);
+  return {
+    mapped: [...from.mapped, ...next.mapped],
+    read: async (primary, reader) => await next.read(await from.read(primary, reader), reader),
+  };
+}
+
+/** What is not in the state and is known at once, such as the time. It wakes nobody. */
+export function outside<V>(ask: (id: string) => V): Input<never, V, Identified> {
+  return { mapped: [], read: ({ metadata }) => Promise.resolve(ask(metadata.id)) };
+}
+
+/** The first of a list, for what there is only one of. */
+export function first<T extends ResourceType, V, P>(
+  { mapped, read }: Input<T, readonly V[], P>,
+): Input<T, V | undefined, P> {
+  return { mapped, read: async (primary, reader) => (await read(primary, reader))[0] };
+}
+
+/** One fact that a pure function makes of several inputs. */
+export function derived<I extends Inputs<Labelled>, V>(
+  inputs: I,
+  derive: (facts: FactsOf<I>, primary: Labelled) => V,
+): Input<TypesOf<I>, V> {
+  return {
+    mapped: mappedOf(inputs),
+    read: async (primary, reader) => derive(await readInputs(inputs, primary, reader), primary),
+  };
+}
+
+/** Several inputs under one name. */
+export function group<I extends Inputs<Labelled>>(inputs: I): Input<TypesOf<I>, FactsOf<I>> {
+  return derived(inputs, (facts) => facts);
 }
 
 /** The same input, whose changes wake nobody. */
-export function quiet<T extends ResourceType, V>(input: Input<T, V>): Input<T, V> {
-  return { ...input, rule: { kind: "none" } };
+export function quiet<T extends ResourceType, V, P>(
+  { mapped, read }: Input<T, V, P>,
+): Input<T, V, P> {
+  return { mapped: mapped.map((each) => ({ ...each, rule: { kind: "none" } })), read };
 }
 
-/** The same input, held by a finalizer while the primary depends on it. */
-export function kept<T extends ResourceType, V>(input: Input<T, V>): Input<T, V> {
-  return { ...input, held: true };
+/** An input that wakes the primary and gives no fact: `gather` reads of it what it needs. */
+export function unread<T extends ResourceType>(
+  { mapped }: Pick<Input<T>, "mapped">,
+): Input<T, undefined, unknown> {
+  return { mapped, read: () => Promise.resolve(undefined) };
 }
 
-/** Reads all inputs of a primary side by side. */
-export async function readInputs<I extends Inputs>(
-  inputs: I,
-  primary: Resource<ResourceType>,
-  reader: Reader<ResourceType>,
-): Promise<FactsOf<I>> {
-  const pairs = await Promise.all(
-    Object.entries(inputs).map(async ([name, input]) => [name, await input.read(primary, reader)]),
+/** Types in which `gather` may search; they wake nobody and give no fact. */
+export function lookup<T extends readonly ResourceType[]>(
+  ...types: T
+): Input<T[number], undefined, unknown> {
+  return unread({ mapped: types.flatMap((type) => waking(type, { kind: "none" })) });
+}
+
+/** What the engine watches for these inputs; what several of them share counts once. */
+export function mappedOf<I extends Inputs>(inputs: I): readonly Mapped<TypesOf<I>>[] {
+  const all = Object.values(inputs).flatMap(({ mapped }) => mapped);
+  return all.filter((each, index) =>
+    index ===
+      all.findIndex(({ type, rule, held }) =>
+        type === each.type && held === each.held && isDeepStrictEqual(rule, each.rule)
+      )
   );
-  return Object.fromEntries(pairs);
+}
+
+/**
+ * Reads all inputs of a primary. The reads begin in one turn, however deep inputs are nested, so that
+ * two inputs that share a resource see the same version; only {@linkcode follow} takes a second step.
+ */
+export async function readInputs<P, I extends Inputs<P>>(
+  inputs: I,
+  primary: P,
+  reader: NoInfer<ReaderOf<I>>,
+): Promise<FactsOf<I>> {
+  // Each input reads only the types that it declares.
+  const wide = reader as Reader<ResourceType>;
+  const values = await Promise.all(Object.values(inputs).map(({ read }) => read(primary, wide)));
+  const facts: Record<string, unknown> = {};
+  Object.keys(inputs).forEach((name, index) => facts[name] = values[index]);
+  return facts as FactsOf<I>;
 }
 
 /** What `gather` gets besides the primary. */

@@ -28,7 +28,7 @@ export type MetadataInit = Partial<
   Pick<Metadata, "labels" | "annotations" | "finalizers" | "owner" | "phase" | "version">
 >;
 
-/** A resource as `gather` would read it, without any state. */
+/** A resource as a plan would get it, without any state. */
 export function fakeResource<T extends ResourceType>(
   type: T,
   id: string,

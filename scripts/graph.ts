@@ -115,8 +115,6 @@ function describeInput({ type, rule, held }: Mapped): string {
       return `${name}: same \`${rule.label}\``;
     case "byPrimaryLabel":
       return `${name}: the primary's \`${rule.label}\` names it`;
-    case "ids":
-      return `${name}: it names the primaries`;
     case "all":
       return `${name}: concerns all`;
     case "none":

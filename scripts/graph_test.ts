@@ -3,7 +3,7 @@
 import { ok, strictEqual } from "node:assert/strict";
 import { Derived, Extra, PARENT, Source, Target } from "../cosi/engine/testing_types.ts";
 import { defineController } from "../cosi/controller.ts";
-import { byLabel, held, readOnly } from "../cosi/inputs.ts";
+import { held, lookup, many } from "../cosi/inputs.ts";
 import { type Plan, wait } from "../cosi/plan.ts";
 import { defineCollector } from "../cosi/collector.ts";
 import type { Observation } from "../cosi/observation.ts";
@@ -13,7 +13,7 @@ const CONTROLLERS = [
   defineController({
     name: "test.EffectController",
     primary: Source,
-    mapped: [byLabel(Extra, PARENT), held(Extra), readOnly(Target)],
+    inputs: { extras: many(Extra, PARENT), extra: held(Extra), target: lookup(Target) },
     outputs: Target,
     plan: () => wait("never"),
     finalize: () => Promise.resolve(),

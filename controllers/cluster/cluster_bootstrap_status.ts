@@ -11,15 +11,14 @@
  */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { byLabel, readOnly, sameId } from "../../cosi/inputs.ts";
+import { type FactsOf, type GatherOptions, many, one, type ReaderOf } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
-import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import {
   ANNOTATION_ETCD_MACHINES,
@@ -30,13 +29,19 @@ import { TalosSessionStatus } from "../../resources/talos/talos_session_status.t
 import { Machine } from "../../resources/machine/machine.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import type { TalosTarget } from "../../talos/target.ts";
-import { findTarget, TARGET_INPUTS, type TargetInput } from "../talos/target.ts";
-import { CLUSTER_MACHINES, listClusterMachines, planRelease } from "./release.ts";
+import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
+import { planRelease } from "./release.ts";
+
+const INPUTS = {
+  controlPlanes: many(ClusterMachineStatus, LABEL_CLUSTER, { [LABEL_CONTROL_PLANE_ROLE]: "" }),
+  sessions: many(TalosSessionStatus, LABEL_CLUSTER),
+  current: one(ClusterBootstrapStatus),
+  machines: many(ClusterMachine, LABEL_CLUSTER),
+  targets: OTHER_TARGETS,
+};
 
 /** What the bootstrap depends on besides the cluster. */
-export interface BootstrapFacts {
-  readonly current: Resource<typeof ClusterBootstrapStatus> | undefined;
-  readonly machines: readonly Resource<typeof ClusterMachine>[];
+export interface BootstrapFacts extends FactsOf<typeof INPUTS> {
   /** The control planes that could start etcd now. */
   readonly ready: readonly TalosTarget[];
 }
@@ -54,35 +59,21 @@ export function clusterBootstrapStatusController(
   return defineController({
     name: "cluster.ClusterBootstrapStatusController",
     primary: Cluster,
-    mapped: [
-      byLabel(ClusterMachineStatus, LABEL_CLUSTER),
-      byLabel(TalosSessionStatus, LABEL_CLUSTER),
-      sameId(ClusterBootstrapStatus),
-      CLUSTER_MACHINES,
-      ...TARGET_INPUTS.map(({ type }) => readOnly(type)),
-    ],
+    inputs: INPUTS,
     output: ClusterBootstrapStatus,
     plansTeardown: true,
-    gather: gatherBootstrapFacts,
+    gather: gatherReady,
     plan: planClusterBootstrapStatus,
     act: (_cluster, { kind, target }, { signal }) =>
       kind === "start" ? talos.bootstrap(target, { signal }) : requireEmpty(talos, target, signal),
   });
 }
 
-async function gatherBootstrapFacts(
-  { metadata: { id } }: Resource<typeof Cluster>,
-  reader: Reader<
-    | TargetInput
-    | typeof ClusterMachineStatus
-    | typeof TalosSessionStatus
-    | typeof ClusterBootstrapStatus
-    | typeof ClusterMachine
-  >,
-): Promise<BootstrapFacts> {
-  const labels = { [LABEL_CLUSTER]: id, [LABEL_CONTROL_PLANE_ROLE]: "" };
-  const controlPlanes = await reader.list(ClusterMachineStatus, { labels });
-  const sessions = await reader.list(TalosSessionStatus, { labels: { [LABEL_CLUSTER]: id } });
+async function gatherReady(
+  _cluster: Resource<typeof Cluster>,
+  reader: ReaderOf<typeof INPUTS>,
+  { inputs: { controlPlanes, sessions } }: GatherOptions<typeof INPUTS>,
+): Promise<Pick<BootstrapFacts, "ready">> {
   const reached = new Set(
     sessions.filter(({ spec }) => spec.connected).map(({ metadata }) => metadata.id),
   );
@@ -92,11 +83,7 @@ async function gatherBootstrapFacts(
     const machine = await reader.find(Machine, controlPlane.metadata.id);
     if (machine !== undefined) ready.push(await findTarget(machine, reader));
   }
-  return {
-    current: await reader.find(ClusterBootstrapStatus, id),
-    machines: await listClusterMachines(id, reader),
-    ready,
-  };
+  return { ready };
 }
 
 /** Throws for a machine whose etcd has a past: it would come back instead of a new cluster. */

@@ -9,47 +9,35 @@
  */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { readOnly, sameId } from "../../cosi/inputs.ts";
+import { type FactsOf, named, one } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
-import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ANNOTATION_TALOS_VERSION } from "../../resources/labels.ts";
 import { TalosVersion } from "../../resources/talos/talos_version.ts";
 import { formatContract, parseContract } from "../../talos/config/contract.ts";
-import { CLUSTER_MACHINES, listClusterMachines, planRelease } from "./release.ts";
+import { MACHINES_LEFT, planRelease } from "./release.ts";
+
+const INPUTS = {
+  offered: named(TalosVersion, ({ spec }: Resource<typeof Cluster>) => spec.talosVersion),
+  current: one(ClusterConfigVersion),
+  machinesLeft: MACHINES_LEFT,
+};
 
 /** What the contract depends on besides the cluster. */
-export interface ConfigVersionFacts {
-  readonly offered: Resource<typeof TalosVersion> | undefined;
-  readonly current: Resource<typeof ClusterConfigVersion> | undefined;
-  readonly machinesLeft: number;
-}
+export type ConfigVersionFacts = FactsOf<typeof INPUTS>;
 
 /** Creates the controller. */
 export function clusterConfigVersionController(): Controller {
   return defineController({
     name: "cluster.ClusterConfigVersionController",
     primary: Cluster,
-    mapped: [readOnly(TalosVersion), sameId(ClusterConfigVersion), CLUSTER_MACHINES],
+    inputs: INPUTS,
     output: ClusterConfigVersion,
     plansTeardown: true,
-    gather: gatherConfigVersionFacts,
     plan: planClusterConfigVersion,
   });
-}
-
-async function gatherConfigVersionFacts(
-  { metadata: { id }, spec }: Resource<typeof Cluster>,
-  reader: Reader<typeof TalosVersion | typeof ClusterConfigVersion | typeof ClusterMachine>,
-): Promise<ConfigVersionFacts> {
-  return {
-    offered: await reader.find(TalosVersion, spec.talosVersion),
-    current: await reader.find(ClusterConfigVersion, id),
-    machinesLeft: (await listClusterMachines(id, reader)).length,
-  };
 }
 
 /** Derives the contract once; afterwards it stays. */

@@ -3,9 +3,8 @@
 /** Records under which names a machine is known inside its cluster. @module */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { byLabel, sameId } from "../../cosi/inputs.ts";
+import { type FactsOf, many, one } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
@@ -16,48 +15,27 @@ import { TalosNodeAddress } from "../../resources/mirror/node_address.ts";
 import { TalosNodename } from "../../resources/mirror/nodename.ts";
 import { formatIp, localId } from "../machine/inventory.ts";
 
-/** What a machine said of itself. */
-export interface IdentityFacts {
-  readonly identities: readonly Resource<typeof TalosIdentity>[];
-  readonly etcdMembers: readonly Resource<typeof TalosEtcdMember>[];
-  readonly nodenames: readonly Resource<typeof TalosNodename>[];
-  readonly addresses: readonly Resource<typeof TalosNodeAddress>[];
+const INPUTS = {
+  identities: many(TalosIdentity, LABEL_MIRROR_MACHINE),
+  etcdMembers: many(TalosEtcdMember, LABEL_MIRROR_MACHINE),
+  nodenames: many(TalosNodename, LABEL_MIRROR_MACHINE),
+  addresses: many(TalosNodeAddress, LABEL_MIRROR_MACHINE),
   /** What was known before; a machine that is down keeps its names. */
-  readonly current: Resource<typeof ClusterMachineIdentity> | undefined;
-}
+  current: one(ClusterMachineIdentity),
+};
 
-const MAPPED = [
-  byLabel(TalosIdentity, LABEL_MIRROR_MACHINE),
-  byLabel(TalosEtcdMember, LABEL_MIRROR_MACHINE),
-  byLabel(TalosNodename, LABEL_MIRROR_MACHINE),
-  byLabel(TalosNodeAddress, LABEL_MIRROR_MACHINE),
-  sameId(ClusterMachineIdentity),
-] as const;
+/** What a machine said of itself. */
+export type IdentityFacts = FactsOf<typeof INPUTS>;
 
 /** Creates the controller. */
 export function clusterMachineIdentityController(): Controller {
   return defineController({
     name: "cluster.ClusterMachineIdentityController",
     primary: ClusterMachine,
-    mapped: MAPPED,
+    inputs: INPUTS,
     output: ClusterMachineIdentity,
-    gather: gatherIdentityFacts,
     plan: planClusterMachineIdentity,
   });
-}
-
-async function gatherIdentityFacts(
-  { metadata: { id } }: Resource<typeof ClusterMachine>,
-  reader: Reader<(typeof MAPPED)[number]["type"]>,
-): Promise<IdentityFacts> {
-  const options = { labels: { [LABEL_MIRROR_MACHINE]: id } };
-  return {
-    identities: await reader.list(TalosIdentity, options),
-    etcdMembers: await reader.list(TalosEtcdMember, options),
-    nodenames: await reader.list(TalosNodename, options),
-    addresses: await reader.list(TalosNodeAddress, options),
-    current: await reader.find(ClusterMachineIdentity, id),
-  };
 }
 
 /** Takes over every name that the machine tells. */

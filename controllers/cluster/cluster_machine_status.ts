@@ -11,9 +11,8 @@
 
 import type { Clock } from "../../base/clock.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { byLabel, sameId } from "../../cosi/inputs.ts";
+import { derived, type FactsOf, first, many, one, outside } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import {
   ClusterMachineStatusSpec_Stage as Stage,
@@ -36,78 +35,56 @@ import {
   LABEL_MIRROR_MACHINE,
   LABEL_NODE_NAME,
 } from "../../resources/labels.ts";
-import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
 import { TalosMachineStatus } from "../../resources/mirror/machine_status.ts";
 import { TalosService } from "../../resources/mirror/service.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import { localId } from "../machine/inventory.ts";
-import { findLiveStatus, LIVE_INPUTS } from "../talos/live_status.ts";
+import { LIVE_STATUS } from "../talos/live_status.ts";
 import { etcdHealthOf } from "./etcd_health.ts";
-import { type HealthFacts, healthOf, type MachineHealth, SILENCE_MS } from "./machine_health.ts";
+import { healthOf, type MachineHealth, SILENCE_MS } from "./machine_health.ts";
+
+const INPUTS = {
+  machine: one(Machine),
+  snapshot: one(MachineStatusSnapshot),
+  config: one(ClusterMachineConfig),
+  applied: one(ClusterMachineConfigStatus),
+  identity: one(ClusterMachineIdentity),
+  current: one(ClusterMachineStatus),
+  /** The service `etcd`, as the machine last showed it. */
+  etcd: derived(
+    { services: many(TalosService, LABEL_MIRROR_MACHINE) },
+    ({ services }) => services.find(({ metadata }) => localId(metadata.id) === "etcd"),
+  ),
+  session: one(TalosSessionStatus),
+  copy: first(many(TalosMachineStatus, LABEL_MIRROR_MACHINE)),
+  live: LIVE_STATUS,
+};
 
 /** What the status follows from besides the ClusterMachine. */
-export interface ClusterMachineStatusFacts extends HealthFacts {
-  readonly config: Resource<typeof ClusterMachineConfig> | undefined;
-  readonly applied: Resource<typeof ClusterMachineConfigStatus> | undefined;
-  readonly identity: Resource<typeof ClusterMachineIdentity> | undefined;
-  /** The service `etcd`, as the machine last showed it. */
-  readonly etcd: Resource<typeof TalosService> | undefined;
-  readonly current: Resource<typeof ClusterMachineStatus> | undefined;
-  /** Since when the machine's API has not answered, in ms since the epoch; absent while it does. */
-  readonly silentSinceMs: number | undefined;
-}
-
-const MAPPED = [
-  sameId(Machine),
-  sameId(Link),
-  sameId(MachineStatusSnapshot),
-  sameId(ClusterMachineConfig),
-  sameId(ClusterMachineConfigStatus),
-  sameId(ClusterMachineIdentity),
-  sameId(ClusterMachineStatus),
-  byLabel(TalosService, LABEL_MIRROR_MACHINE),
-  ...LIVE_INPUTS,
-] as const;
+export type ClusterMachineStatusFacts = FactsOf<typeof INPUTS> & ReturnType<typeof silenceOf>;
 
 /** Creates the controller. */
 export function clusterMachineStatusController({ clock }: { readonly clock: Clock }): Controller {
   return defineController({
     name: "cluster.ClusterMachineStatusController",
     primary: ClusterMachine,
-    mapped: MAPPED,
+    inputs: { ...INPUTS, nowMs: outside(() => clock.nowMs()) },
     output: ClusterMachineStatus,
     plansTeardown: true,
     keepsPrimary: false,
-    gather: (machine, reader) => gatherClusterMachineStatusFacts(machine, reader, clock.nowMs()),
-    plan: planClusterMachineStatus,
+    plan: (machine, facts) =>
+      planClusterMachineStatus(machine, { ...facts, ...silenceOf(facts, facts.nowMs) }),
   });
 }
 
-async function gatherClusterMachineStatusFacts(
-  { metadata: { id } }: Resource<typeof ClusterMachine>,
-  reader: Reader<(typeof MAPPED)[number]["type"]>,
-  nowMs: number,
-): Promise<ClusterMachineStatusFacts> {
-  const ofMachine = { labels: { [LABEL_MIRROR_MACHINE]: id } };
-  const link = await reader.find(Link, id);
-  const live = await findLiveStatus(id, link?.spec.nodePublicKey ?? "", reader);
-  const current = await reader.find(ClusterMachineStatus, id);
+/** For how long the machine's API has not answered, and since when, which is absent while it does. */
+function silenceOf({ live, current }: FactsOf<typeof INPUTS>, nowMs: number) {
   const since = Number(current?.metadata.annotations[ANNOTATION_SILENT_SINCE] ?? nowMs);
   return {
-    machine: await reader.find(Machine, id),
-    snapshot: await reader.find(MachineStatusSnapshot, id),
-    copy: (await reader.list(TalosMachineStatus, ofMachine))[0],
-    live,
-    session: await reader.find(LIVE_INPUTS[0].type, id),
     silentMs: live === undefined ? Math.max(0, nowMs - since) : 0,
     silentSinceMs: live === undefined ? since : undefined,
-    config: await reader.find(ClusterMachineConfig, id),
-    applied: await reader.find(ClusterMachineConfigStatus, id),
-    identity: await reader.find(ClusterMachineIdentity, id),
-    etcd: (await reader.list(TalosService, ofMachine))
-      .find(({ metadata }) => localId(metadata.id) === "etcd"),
-    current,
   };
 }
 

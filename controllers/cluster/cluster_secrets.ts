@@ -3,25 +3,25 @@
 /** Makes the secrets bundle of a cluster, once. @module */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { sameId } from "../../cosi/inputs.ts";
+import { type FactsOf, one } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
-import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
 import { bundleToJson, generateBundle } from "../../talos/config/bundle.ts";
 import { parseContract } from "../../talos/config/contract.ts";
-import { CLUSTER_MACHINES, listClusterMachines, planRelease } from "./release.ts";
+import { MACHINES_LEFT, planRelease } from "./release.ts";
+
+const INPUTS = {
+  configVersion: one(ClusterConfigVersion),
+  current: one(ClusterSecret),
+  machinesLeft: MACHINES_LEFT,
+};
 
 /** What the secrets depend on besides the cluster. */
-export interface ClusterSecretsFacts {
-  readonly configVersion: Resource<typeof ClusterConfigVersion> | undefined;
-  readonly current: Resource<typeof ClusterSecret> | undefined;
-  readonly machinesLeft: number;
-}
+export type ClusterSecretsFacts = FactsOf<typeof INPUTS>;
 
 /** Secrets are to be made. */
 export interface MakeSecrets {
@@ -34,12 +34,11 @@ export function clusterSecretsController({ clock }: { readonly clock: Clock }): 
   return defineController({
     name: "cluster.ClusterSecretsController",
     primary: Cluster,
-    mapped: [sameId(ClusterConfigVersion), sameId(ClusterSecret), CLUSTER_MACHINES],
+    inputs: INPUTS,
     output: ClusterSecret,
     // Keys take seconds of a processor: more at once would only delay the first of them.
     concurrency: 2,
     plansTeardown: true,
-    gather: gatherClusterSecretsFacts,
     plan: planClusterSecrets,
     act: async (_cluster, { contract }) => {
       const bundle = await generateBundle({
@@ -49,17 +48,6 @@ export function clusterSecretsController({ clock }: { readonly clock: Clock }): 
       return { data: new TextEncoder().encode(bundleToJson(bundle)) };
     },
   });
-}
-
-async function gatherClusterSecretsFacts(
-  { metadata: { id } }: Resource<typeof Cluster>,
-  reader: Reader<typeof ClusterConfigVersion | typeof ClusterSecret | typeof ClusterMachine>,
-): Promise<ClusterSecretsFacts> {
-  return {
-    configVersion: await reader.find(ClusterConfigVersion, id),
-    current: await reader.find(ClusterSecret, id),
-    machinesLeft: (await listClusterMachines(id, reader)).length,
-  };
 }
 
 /** Keeps the secrets that there are, or has them made. */

@@ -8,9 +8,8 @@
  */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { byLabel, sameId } from "../../cosi/inputs.ts";
+import { type FactsOf, many, one } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import type { Resource, ResourceType } from "../../cosi/resource.ts";
 import {
   ClusterStatusSpec_Phase as Phase,
@@ -33,30 +32,23 @@ import {
 import { listed } from "./listed.ts";
 import type { TeardownPort } from "./teardown_port.ts";
 
+const INPUTS = {
+  sets: many(MachineSet, LABEL_CLUSTER),
+  setStatuses: many(MachineSetStatus, LABEL_CLUSTER),
+  machines: many(ClusterMachineStatus, LABEL_CLUSTER),
+  patches: many(ConfigPatch, LABEL_CLUSTER),
+  balancer: one(LoadBalancerStatus),
+  configVersion: one(ClusterConfigVersion),
+};
+
 /** The parts of a cluster. */
-export interface ClusterStatusFacts {
-  readonly sets: readonly Resource<typeof MachineSet>[];
-  readonly setStatuses: readonly Resource<typeof MachineSetStatus>[];
-  readonly machines: readonly Resource<typeof ClusterMachineStatus>[];
-  readonly patches: readonly Resource<typeof ConfigPatch>[];
-  readonly balancer: Resource<typeof LoadBalancerStatus> | undefined;
-  readonly configVersion: Resource<typeof ClusterConfigVersion> | undefined;
-}
+export type ClusterStatusFacts = FactsOf<typeof INPUTS>;
 
 /** Resources of a user are to be removed. */
 export interface TearDownParts {
   readonly type: ResourceType;
   readonly ids: readonly string[];
 }
-
-const MAPPED = [
-  byLabel(MachineSet, LABEL_CLUSTER),
-  byLabel(MachineSetStatus, LABEL_CLUSTER),
-  byLabel(ClusterMachineStatus, LABEL_CLUSTER),
-  byLabel(ConfigPatch, LABEL_CLUSTER),
-  sameId(LoadBalancerStatus),
-  sameId(ClusterConfigVersion),
-] as const;
 
 /** Creates the controller. */
 export function clusterStatusController(
@@ -65,28 +57,12 @@ export function clusterStatusController(
   return defineController({
     name: "cluster.ClusterStatusController",
     primary: Cluster,
-    mapped: MAPPED,
+    inputs: INPUTS,
     output: ClusterStatus,
     plansTeardown: true,
-    gather: gatherClusterStatusFacts,
     plan: planClusterStatus,
     act: (_cluster, { type, ids }, { signal }) => teardown.tearDown(type, ids, { signal }),
   });
-}
-
-async function gatherClusterStatusFacts(
-  { metadata: { id } }: Resource<typeof Cluster>,
-  reader: Reader<(typeof MAPPED)[number]["type"]>,
-): Promise<ClusterStatusFacts> {
-  const options = { labels: { [LABEL_CLUSTER]: id } };
-  return {
-    sets: await reader.list(MachineSet, options),
-    setStatuses: await reader.list(MachineSetStatus, options),
-    machines: await reader.list(ClusterMachineStatus, options),
-    patches: await reader.list(ConfigPatch, options),
-    balancer: await reader.find(LoadBalancerStatus, id),
-    configVersion: await reader.find(ClusterConfigVersion, id),
-  };
 }
 
 /** Derives the status, and what to remove next when the cluster is being removed. */

@@ -3,9 +3,8 @@
 /** Tells whether the control planes of a cluster are reached and are members of etcd. @module */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { byLabel } from "../../cosi/inputs.ts";
+import { type FactsOf, many } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import {
   ConditionType,
@@ -23,21 +22,20 @@ import {
 import { etcdFaultOf } from "./etcd_health.ts";
 import { listed } from "./listed.ts";
 
+const INPUTS = {
+  machines: many(ClusterMachineStatus, LABEL_MACHINE_SET),
+};
+
 /** The members of the control plane. */
-export interface ControlPlaneFacts {
-  readonly machines: readonly Resource<typeof ClusterMachineStatus>[];
-}
+export type ControlPlaneFacts = FactsOf<typeof INPUTS>;
 
 /** Creates the controller. */
 export function controlPlaneStatusController(): Controller {
   return defineController({
     name: "cluster.ControlPlaneStatusController",
     primary: MachineSet,
-    mapped: [byLabel(ClusterMachineStatus, LABEL_MACHINE_SET)],
+    inputs: INPUTS,
     output: ControlPlaneStatus,
-    gather: async ({ metadata: { id } }, reader: Reader<typeof ClusterMachineStatus>) => ({
-      machines: await reader.list(ClusterMachineStatus, { labels: { [LABEL_MACHINE_SET]: id } }),
-    }),
     plan: planControlPlaneStatus,
   });
 }

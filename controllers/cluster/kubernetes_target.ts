@@ -7,26 +7,19 @@
  */
 
 import { Secret } from "../../base/redact.ts";
-import { readOnly } from "../../cosi/inputs.ts";
-import type { Reader } from "../../cosi/reader.ts";
+import { lookup, type ReaderOf } from "../../cosi/inputs.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
 import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
 import type { KubernetesTarget } from "../../kubernetes/target.ts";
 import { bundleFromJson } from "../../talos/config/bundle.ts";
 
-/** The inputs of a controller that calls the Kubernetes API of clusters. */
-export const KUBERNETES_TARGET_INPUTS = [
-  readOnly(ClusterSecret),
-  readOnly(LoadBalancerConfig),
-] as const;
-
-/** The types behind {@linkcode KUBERNETES_TARGET_INPUTS}. */
-type KubernetesTargetInput = (typeof KUBERNETES_TARGET_INPUTS)[number]["type"];
+/** The inputs of a controller whose `gather` calls {@linkcode findKubernetesTarget}. */
+export const KUBERNETES_TARGET_INPUTS = { kubernetes: lookup(ClusterSecret, LoadBalancerConfig) };
 
 /** Reads the target of a cluster; `undefined` before it has secrets and control planes. */
 export async function findKubernetesTarget(
   cluster: string,
-  reader: Pick<Reader<KubernetesTargetInput>, "find">,
+  reader: Pick<ReaderOf<typeof KUBERNETES_TARGET_INPUTS>, "find">,
 ): Promise<KubernetesTarget | undefined> {
   const secret = await reader.find(ClusterSecret, cluster);
   const endpoints = (await reader.find(LoadBalancerConfig, cluster))?.spec.endpoints ?? [];

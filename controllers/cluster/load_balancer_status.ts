@@ -8,9 +8,8 @@
 
 import type { BalancerEntry, BalancerHealth } from "../../balancer/balancer.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { sameId } from "../../cosi/inputs.ts";
+import { type FactsOf, one, outside } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
 import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
@@ -23,11 +22,15 @@ export interface BalancerPort {
   health(id: string): BalancerHealth;
 }
 
-/** What the balancer depends on besides its configuration. */
-export interface LoadBalancerFacts {
-  readonly hasConnectedControlPlanes: boolean;
-  readonly health: BalancerHealth;
+function inputsOf(balancers: BalancerPort) {
+  return {
+    cluster: one(ClusterStatus),
+    health: outside((id) => balancers.health(id)),
+  };
 }
+
+/** What the balancer depends on besides its configuration. */
+export type LoadBalancerFacts = FactsOf<ReturnType<typeof inputsOf>>;
 
 /** What the balancer must do. */
 export type BalancerAction =
@@ -47,13 +50,8 @@ export function loadBalancerStatusController(
   return defineController({
     name: "cluster.LoadBalancerStatusController",
     primary: LoadBalancerConfig,
-    mapped: [sameId(ClusterStatus)],
+    inputs: inputsOf(balancers),
     output: LoadBalancerStatus,
-    gather: async ({ metadata: { id } }, reader: Reader<typeof ClusterStatus>) => ({
-      hasConnectedControlPlanes:
-        (await reader.find(ClusterStatus, id))?.spec.hasConnectedControlPlanes ?? false,
-      health: balancers.health(id),
-    }),
     plan: planLoadBalancerStatus,
     act: ({ metadata: { id } }, action) => {
       if (action.kind === "put") balancers.put(id, action.entry);
@@ -67,9 +65,9 @@ export function loadBalancerStatusController(
 /** Decides whether the balancer is open and tells how it fares. */
 export function planLoadBalancerStatus(
   { spec }: Resource<typeof LoadBalancerConfig>,
-  { hasConnectedControlPlanes, health }: LoadBalancerFacts,
+  { cluster, health }: LoadBalancerFacts,
 ): Plan<typeof LoadBalancerStatus, BalancerAction> {
-  if (!hasConnectedControlPlanes) {
+  if (cluster?.spec.hasConnectedControlPlanes !== true) {
     return {
       kind: "write",
       action: { kind: "remove" },

@@ -11,7 +11,15 @@
  */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { allOf, byLabel, byPrimaryLabel, readOnly } from "../../cosi/inputs.ts";
+import {
+  every,
+  type GatherOptions,
+  lookup,
+  many,
+  parent,
+  type ReaderOf,
+  unread,
+} from "../../cosi/inputs.ts";
 import { type Desired, type PlanMany, wait } from "../../cosi/plan.ts";
 import type { Reader } from "../../cosi/reader.ts";
 import type { Resource } from "../../cosi/resource.ts";
@@ -51,24 +59,23 @@ export interface MachineSetNodeFacts {
   readonly connected: ReadonlySet<string>;
 }
 
-const MAPPED = [
-  allOf(MachineClass),
-  byPrimaryLabel(ClusterConfigVersion, LABEL_CLUSTER),
-  byLabel(MachineSetNode, LABEL_MACHINE_SET),
-  readOnly(MachineStatus),
-  readOnly(Link),
-  readOnly(MachineRequest),
-] as const;
-
 /** How often a set that lacks machines looks for new ones, in ms. */
 const LOOK_AGAIN_MS = 5_000;
+
+const INPUTS = {
+  // A set whose machines users name needs neither list.
+  classes: unread(every(MachineClass)),
+  ofSet: unread(many(MachineSetNode, LABEL_MACHINE_SET)),
+  version: parent(ClusterConfigVersion, LABEL_CLUSTER),
+  candidates: lookup(MachineStatus, Link, MachineRequest),
+};
 
 /** Creates the controller. */
 export function machineSetNodeController(): Controller {
   return defineController({
     name: "cluster.MachineSetNodeController",
     primary: MachineSet,
-    mapped: MAPPED,
+    inputs: INPUTS,
     outputs: MachineSetNode,
     primaryLabel: LABEL_MACHINE_SET,
     // Two sets must not choose the same machine.
@@ -96,7 +103,8 @@ function sizeOf(set: Resource<typeof MachineSet>): number {
 
 async function gatherMachineSetNodeFacts(
   set: Resource<typeof MachineSet>,
-  reader: Reader<(typeof MAPPED)[number]["type"]>,
+  reader: ReaderOf<typeof INPUTS>,
+  { inputs }: GatherOptions<typeof INPUTS>,
 ): Promise<MachineSetNodeFacts> {
   const allocation = allocationOf(set);
   if (allocation === undefined) {
@@ -112,8 +120,7 @@ async function gatherMachineSetNodeFacts(
   for (const { metadata: { id } } of lacks < 0 ? nodes : []) {
     if ((await reader.find(MachineStatus, id))?.spec.connected) connected.add(id);
   }
-  const cluster = set.metadata.labels[LABEL_CLUSTER] ?? "";
-  const version = lacks > 0 ? await reader.find(ClusterConfigVersion, cluster) : undefined;
+  const version = lacks > 0 ? inputs.version : undefined;
   const selectors = version === undefined ? [] : machineClass?.spec.matchLabels ?? [];
   const wanted = { selectors, count: lacks, version: version?.spec.version ?? "" };
   return { machineClass, nodes, connected, free: await findFree(wanted, reader) };
@@ -133,7 +140,7 @@ async function findFree(
     readonly count: number;
     readonly version: string;
   },
-  reader: Reader<(typeof MAPPED)[number]["type"]>,
+  reader: ReaderOf<typeof INPUTS>,
 ): Promise<readonly string[]> {
   const labels = { [LABEL_READY_TO_USE]: "" };
   const found = new Set<string>();

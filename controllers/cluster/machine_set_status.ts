@@ -7,9 +7,8 @@
  */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { byLabel, byPrimaryLabel, bySharedLabel } from "../../cosi/inputs.ts";
+import { type FactsOf, many, parent, siblings } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { MachineSetPhase } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -31,15 +30,16 @@ import { clusterLockOf, machineLockOf } from "../rollout/turn.ts";
 import { listed } from "./listed.ts";
 import type { TeardownPort } from "./teardown_port.ts";
 
-/** The members of a set. */
-export interface MachineSetFacts {
-  readonly nodes: readonly Resource<typeof MachineSetNode>[];
-  readonly machines: readonly Resource<typeof ClusterMachineStatus>[];
+const INPUTS = {
+  nodes: many(MachineSetNode, LABEL_MACHINE_SET),
   /** All machines of the cluster: names are unique among them. */
-  readonly clusterMachines: readonly Resource<typeof ClusterMachineStatus>[];
-  /** Machines with a change that waits for their lock, or their cluster's, to be taken away. */
-  readonly lockedUpdates: ReadonlySet<string>;
-}
+  clusterMachines: siblings(ClusterMachineStatus, LABEL_CLUSTER),
+  pending: many(MachinePendingUpdate, LABEL_MACHINE_SET),
+  cluster: parent(Cluster, LABEL_CLUSTER),
+};
+
+/** The members of a set. */
+export type MachineSetFacts = ReturnType<typeof membersOf>;
 
 /** Nodes are to be given up. */
 export interface TearDownNodes {
@@ -53,48 +53,31 @@ export function machineSetStatusController(
   return defineController({
     name: "cluster.MachineSetStatusController",
     primary: MachineSet,
-    mapped: [
-      byLabel(MachineSetNode, LABEL_MACHINE_SET),
-      bySharedLabel(ClusterMachineStatus, LABEL_CLUSTER),
-      byLabel(MachinePendingUpdate, LABEL_MACHINE_SET),
-      byPrimaryLabel(Cluster, LABEL_CLUSTER),
-    ],
+    inputs: INPUTS,
     output: MachineSetStatus,
     plansTeardown: true,
-    gather: gatherMachineSetFacts,
-    plan: planMachineSetStatus,
+    plan: (set, facts) => planMachineSetStatus(set, membersOf(set, facts)),
     act: (_set, { ids }, { signal }) => teardown.tearDown(MachineSetNode, ids, { signal }),
   });
 }
 
-async function gatherMachineSetFacts(
-  { metadata: { id, labels } }: Resource<typeof MachineSet>,
-  reader: Reader<
-    | typeof MachineSetNode
-    | typeof ClusterMachineStatus
-    | typeof MachinePendingUpdate
-    | typeof Cluster
-  >,
-): Promise<MachineSetFacts> {
-  const ofCluster = { labels: { [LABEL_CLUSTER]: labels[LABEL_CLUSTER] ?? "" } };
-  const clusterMachines = await reader.list(ClusterMachineStatus, ofCluster);
-  const ofSet = { labels: { [LABEL_MACHINE_SET]: id } };
-  const nodes = await reader.list(MachineSetNode, ofSet);
-  const cluster = await reader.find(Cluster, labels[LABEL_CLUSTER] ?? "");
+function membersOf(
+  { metadata: { id } }: Resource<typeof MachineSet>,
+  { nodes, clusterMachines, pending, cluster }: FactsOf<typeof INPUTS>,
+) {
   const isClusterLocked = clusterLockOf(cluster?.metadata) !== undefined;
   const locked = new Set(
     nodes.filter(({ metadata }) => isClusterLocked || machineLockOf(metadata) !== undefined)
       .map(({ metadata }) => metadata.id),
   );
-  const pending = await reader.list(MachinePendingUpdate, ofSet);
-  return {
-    lockedUpdates: new Set(
-      pending.map(({ metadata }) => metadata.id).filter((id) => locked.has(id)),
-    ),
-    nodes,
-    machines: clusterMachines.filter(({ metadata }) => metadata.labels[LABEL_MACHINE_SET] === id),
-    clusterMachines,
-  };
+  // Machines with a change that waits for their lock, or their cluster's, to be taken away.
+  const lockedUpdates: ReadonlySet<string> = new Set(
+    pending.map(({ metadata }) => metadata.id).filter((id) => locked.has(id)),
+  );
+  const machines: typeof clusterMachines = clusterMachines.filter(({ metadata }) =>
+    metadata.labels[LABEL_MACHINE_SET] === id
+  );
+  return { nodes, machines, clusterMachines, lockedUpdates };
 }
 
 /** Derives the status, and what to give up when the set is being removed. */

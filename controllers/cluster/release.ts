@@ -6,24 +6,18 @@
  * @module
  */
 
-import { byLabel } from "../../cosi/inputs.ts";
+import { derived, many } from "../../cosi/inputs.ts";
 import { type Destroy, type Wait, wait } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import type { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 
-/** The input by which a cluster's own resources know of its machines. */
-export const CLUSTER_MACHINES = byLabel(ClusterMachine, LABEL_CLUSTER);
-
-/** The machines that are still in a cluster. */
-export function listClusterMachines(
-  cluster: string,
-  reader: Reader<typeof ClusterMachine>,
-): Promise<readonly Resource<typeof ClusterMachine>[]> {
-  return reader.list(ClusterMachine, { labels: { [LABEL_CLUSTER]: cluster } });
-}
+/** How many machines are still in the cluster that is the primary. */
+export const MACHINES_LEFT = derived(
+  { machines: many(ClusterMachine, LABEL_CLUSTER) },
+  ({ machines }) => machines.length,
+);
 
 /** What to do for a cluster that is being removed; `undefined` for one that is not. */
 export function planRelease(

@@ -7,13 +7,11 @@
  */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { sameId } from "../../cosi/inputs.ts";
+import { derived, type FactsOf, one, outside } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
 import { TalosConfig } from "../../resources/talos/talos_config.ts";
 import { bundleFromJson } from "../../talos/config/bundle.ts";
@@ -23,16 +21,24 @@ import {
 } from "../../talos/config/certificates.ts";
 import { pemFromBase64, pemToBase64 } from "../../talos/config/pem.ts";
 import { parseCertificate } from "../../talos/config/pki.ts";
-import { CLUSTER_MACHINES, listClusterMachines, planRelease } from "./release.ts";
+import { MACHINES_LEFT, planRelease } from "./release.ts";
+
+function inputsOf(clock: Clock) {
+  return {
+    secrets: one(ClusterSecret),
+    current: one(TalosConfig),
+    /** How long the present certificate is still valid, in ms; absent without one. */
+    validForMs: derived(
+      { current: one(TalosConfig), nowMs: outside(() => clock.nowMs()) },
+      ({ current, nowMs }) =>
+        current && parseCertificate(pemFromBase64(current.spec.crt)).notAfter.getTime() - nowMs,
+    ),
+    machinesLeft: MACHINES_LEFT,
+  };
+}
 
 /** What the credentials depend on besides the cluster. */
-export interface TalosConfigFacts {
-  readonly secrets: Resource<typeof ClusterSecret> | undefined;
-  readonly current: Resource<typeof TalosConfig> | undefined;
-  /** How long the present certificate is still valid, in ms; absent without one. */
-  readonly validForMs: number | undefined;
-  readonly machinesLeft: number;
-}
+export type TalosConfigFacts = FactsOf<ReturnType<typeof inputsOf>>;
 
 /** A certificate is to be issued. */
 export interface IssueClientCertificate {
@@ -51,10 +57,9 @@ export function talosConfigController({ clock }: { readonly clock: Clock }): Con
   return defineController({
     name: "cluster.TalosConfigController",
     primary: Cluster,
-    mapped: [sameId(ClusterSecret), sameId(TalosConfig), CLUSTER_MACHINES],
+    inputs: inputsOf(clock),
     output: TalosConfig,
     plansTeardown: true,
-    gather: (cluster, reader) => gatherTalosConfigFacts(cluster, reader, clock),
     plan: planTalosConfig,
     act: async (_cluster, { bundle }) => {
       const { certs } = bundleFromJson(bundle);
@@ -67,22 +72,6 @@ export function talosConfigController({ clock }: { readonly clock: Clock }): Con
       };
     },
   });
-}
-
-async function gatherTalosConfigFacts(
-  { metadata: { id } }: Resource<typeof Cluster>,
-  reader: Reader<typeof ClusterSecret | typeof TalosConfig | typeof ClusterMachine>,
-  clock: Clock,
-): Promise<TalosConfigFacts> {
-  const current = await reader.find(TalosConfig, id);
-  return {
-    secrets: await reader.find(ClusterSecret, id),
-    current,
-    validForMs: current === undefined
-      ? undefined
-      : parseCertificate(pemFromBase64(current.spec.crt)).notAfter.getTime() - clock.nowMs(),
-    machinesLeft: (await listClusterMachines(id, reader)).length,
-  };
 }
 
 /** Keeps a certificate that is valid for long enough, or has one issued. */

@@ -11,9 +11,8 @@
  */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { byPrimaryLabel, sameId } from "../../cosi/inputs.ts";
+import { type FactsOf, one, parent } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import { CodedError, codeOf, formatError } from "../../base/errors.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -43,63 +42,32 @@ import { validateConfig } from "../../talos/config/validate.ts";
 import { imageOfMachine, type InstallImageSource } from "./install_image.ts";
 import { patchedDiskSelector, WITHOUT_DISK_SELECTOR } from "./patched_disk_selector.ts";
 
-/** What a configuration is made from besides the ClusterMachine. */
-export interface ConfigFacts {
-  readonly cluster: Resource<typeof Cluster> | undefined;
-  readonly secrets: Resource<typeof ClusterSecret> | undefined;
-  readonly version: Resource<typeof ClusterConfigVersion> | undefined;
+const INPUTS = {
+  cluster: parent(Cluster, LABEL_CLUSTER),
+  secrets: parent(ClusterSecret, LABEL_CLUSTER),
+  version: parent(ClusterConfigVersion, LABEL_CLUSTER),
   /** With which the machine is called once it has its configuration. */
-  readonly credentials: Resource<typeof TalosConfig> | undefined;
-  readonly balancer: Resource<typeof LoadBalancerConfig> | undefined;
-  readonly joinConfig: Resource<typeof MachineJoinConfig> | undefined;
-  readonly genOptions: Resource<typeof MachineConfigGenOption> | undefined;
-  readonly installDisk: Resource<typeof MachineInstallDiskStatus> | undefined;
-  readonly patches: Resource<typeof ClusterMachineConfigPatch> | undefined;
-  readonly current: Resource<typeof ClusterMachineConfig> | undefined;
-}
+  credentials: parent(TalosConfig, LABEL_CLUSTER),
+  balancer: parent(LoadBalancerConfig, LABEL_CLUSTER),
+  joinConfig: one(MachineJoinConfig),
+  genOptions: one(MachineConfigGenOption),
+  installDisk: one(MachineInstallDiskStatus),
+  patches: one(ClusterMachineConfigPatch),
+  current: one(ClusterMachineConfig),
+};
 
-const MAPPED = [
-  byPrimaryLabel(Cluster, LABEL_CLUSTER),
-  byPrimaryLabel(ClusterSecret, LABEL_CLUSTER),
-  byPrimaryLabel(ClusterConfigVersion, LABEL_CLUSTER),
-  byPrimaryLabel(TalosConfig, LABEL_CLUSTER),
-  byPrimaryLabel(LoadBalancerConfig, LABEL_CLUSTER),
-  sameId(MachineJoinConfig),
-  sameId(MachineConfigGenOption),
-  sameId(MachineInstallDiskStatus),
-  sameId(ClusterMachineConfigPatch),
-  sameId(ClusterMachineConfig),
-] as const;
+/** What a configuration is made from besides the ClusterMachine. */
+export type ConfigFacts = FactsOf<typeof INPUTS>;
 
 /** Creates the controller. */
 export function clusterMachineConfigController(source: InstallImageSource): Controller {
   return defineController({
     name: "config.ClusterMachineConfigController",
     primary: ClusterMachine,
-    mapped: MAPPED,
+    inputs: INPUTS,
     output: ClusterMachineConfig,
-    gather: gatherConfigFacts,
     plan: (machine, facts) => planClusterMachineConfig(machine, facts, source),
   });
-}
-
-async function gatherConfigFacts(
-  { metadata: { id, labels } }: Resource<typeof ClusterMachine>,
-  reader: Reader<(typeof MAPPED)[number]["type"]>,
-): Promise<ConfigFacts> {
-  const cluster = labels[LABEL_CLUSTER] ?? "";
-  return {
-    cluster: await reader.find(Cluster, cluster),
-    secrets: await reader.find(ClusterSecret, cluster),
-    version: await reader.find(ClusterConfigVersion, cluster),
-    credentials: await reader.find(TalosConfig, cluster),
-    balancer: await reader.find(LoadBalancerConfig, cluster),
-    joinConfig: await reader.find(MachineJoinConfig, id),
-    genOptions: await reader.find(MachineConfigGenOption, id),
-    installDisk: await reader.find(MachineInstallDiskStatus, id),
-    patches: await reader.find(ClusterMachineConfigPatch, id),
-    current: await reader.find(ClusterMachineConfig, id),
-  };
 }
 
 /** Generates the configuration, or says what is missing for it. */

@@ -8,18 +8,15 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { readOnly, sameId } from "../../cosi/inputs.ts";
-import type { CallOptions, Plan } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
+import { derived, group, one, quiet, unread } from "../../cosi/inputs.ts";
+import type { Plan } from "../../cosi/plan.ts";
 import type { Clock } from "../../base/clock.ts";
 import { codeOf, formatError } from "../../base/errors.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import { ClusterMachineConfigPatch } from "../../resources/config/cluster_machine_config_patch.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { MachineInstallDiskConfig } from "../../resources/machine/machine_install_disk_config.ts";
 import { MachineInstallation } from "../../resources/machine/machine_installation.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import type { ConfigDocument } from "../../talos/config/documents.ts";
@@ -32,13 +29,13 @@ import {
 } from "../removal/removal_facts.ts";
 import { planRemoval } from "../removal/removal_plan.ts";
 import type { TalosTarget } from "../../talos/target.ts";
-import { gatherTurn, TURN_INPUTS } from "../rollout/turn.ts";
-import { findLiveStatus, LIVE_INPUTS } from "../talos/live_status.ts";
-import { gatherTargetFacts, TARGET_INPUTS, targetOf } from "../talos/target.ts";
+import { TURN } from "../rollout/turn.ts";
+import { LIVE_STATUS } from "../talos/live_status.ts";
+import { BOOT, TARGET } from "../talos/target.ts";
 import { type ApplyFacts, planApply } from "./apply_plan.ts";
 import type { AppliedConfig, ApplyAction, ConfigAction } from "./config_facts.ts";
 import { documentsOf } from "./config_text.ts";
-import { gatherDiskWishes } from "./install_disk_wishes.ts";
+import { DISK_WISH_INPUTS } from "./install_disk_wishes.ts";
 import { confirmDisk, type GateFacts, planInstalled } from "./installation_gate.ts";
 
 /** The calls on machines that are made here. */
@@ -53,28 +50,38 @@ export interface ConfigStatusPorts {
   readonly clock: Clock;
 }
 
-const MAPPED = [
-  sameId(ClusterMachineConfig),
-  sameId(ClusterMachineConfigStatus),
-  sameId(MachineStatus),
-  sameId(MachineInstallation),
-  readOnly(MachineInstallDiskConfig),
-  readOnly(ClusterMachineConfigPatch),
-  ...REMOVAL_INPUTS,
-  ...LIVE_INPUTS,
-  ...TURN_INPUTS,
-  ...TARGET_INPUTS,
-] as const;
+const INPUTS = {
+  config: one(ClusterMachineConfig),
+  current: one(ClusterMachineConfigStatus),
+  status: one(MachineStatus),
+  installation: one(MachineInstallation),
+  wishes: quiet(group(DISK_WISH_INPUTS)),
+  leaving: unread(group(REMOVAL_INPUTS)),
+  live: LIVE_STATUS,
+  turn: TURN,
+  target: TARGET,
+  boot: BOOT,
+  isConnected: derived(
+    { machine: one(Machine) },
+    ({ machine }) => machine?.spec.connected ?? false,
+  ),
+};
 
 /** Creates the controller; a machine is in maintenance again before its ClusterMachine goes. */
 export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): Controller {
   return defineController({
     name: "config.ClusterMachineConfigStatusController",
     primary: ClusterMachine,
-    mapped: MAPPED,
+    inputs: INPUTS,
     output: ClusterMachineConfigStatus,
     plansTeardown: true,
-    gather: (machine, reader, options) => gatherConfigStatusFacts(machine, reader, ports, options),
+    gather: async (machine, reader, options) => ({
+      stage: options.inputs.live?.stage,
+      nowMs: ports.clock.nowMs(),
+      removal: machine.metadata.phase === "running"
+        ? undefined
+        : await gatherRemovalFacts(machine, options.inputs, reader, ports, options),
+    }),
     plan: planClusterMachineConfigStatus,
     act: async (_machine, action, { signal, facts }) => {
       switch (action.kind) {
@@ -88,37 +95,6 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
       }
     },
   });
-}
-
-async function gatherConfigStatusFacts(
-  clusterMachine: Resource<typeof ClusterMachine>,
-  reader: Reader<(typeof MAPPED)[number]["type"]>,
-  sources: ConfigStatusPorts,
-  options: CallOptions,
-): Promise<ApplyFacts & GateFacts> {
-  const { id, phase } = clusterMachine.metadata;
-  const machine = await reader.find(Machine, id);
-  const targetFacts = await gatherTargetFacts(id, reader);
-  const boot = targetFacts.link?.spec.nodePublicKey ?? "";
-  const current = await reader.find(ClusterMachineConfigStatus, id);
-  const live = await findLiveStatus(id, boot, reader);
-  return {
-    config: await reader.find(ClusterMachineConfig, id),
-    current,
-    status: await reader.find(MachineStatus, id),
-    installation: await reader.find(MachineInstallation, id),
-    wishes: await gatherDiskWishes(clusterMachine, reader),
-    boot,
-    isConnected: machine?.spec.connected ?? false,
-    stage: live?.stage,
-    live,
-    turn: await gatherTurn(clusterMachine, reader),
-    nowMs: sources.clock.nowMs(),
-    removal: phase === "running"
-      ? undefined
-      : await gatherRemovalFacts(clusterMachine, { current, boot }, reader, sources, options),
-    target: machine && targetOf(machine, targetFacts),
-  };
 }
 
 /** Decides what the machine must be told next. */

@@ -3,9 +3,8 @@
 /** Names the Talos version and the schematic that a machine of a cluster is to run. @module */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { byPrimaryLabel, sameId } from "../../cosi/inputs.ts";
+import { type FactsOf, one, parent } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
@@ -13,32 +12,23 @@ import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterMachineTalosVersion } from "../../resources/talos/cluster_machine_talos_version.ts";
 import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
 
+const INPUTS = {
+  cluster: parent(Cluster, LABEL_CLUSTER),
+  schematic: one(SchematicConfiguration),
+};
+
 /** What the version follows from besides the machine. */
-export interface TalosVersionFacts {
-  readonly cluster: Resource<typeof Cluster> | undefined;
-  readonly schematic: Resource<typeof SchematicConfiguration> | undefined;
-}
+export type TalosVersionFacts = FactsOf<typeof INPUTS>;
 
 /** Creates the controller. */
 export function clusterMachineTalosVersionController(): Controller {
   return defineController({
     name: "config.ClusterMachineTalosVersionController",
     primary: ClusterMachine,
-    mapped: [byPrimaryLabel(Cluster, LABEL_CLUSTER), sameId(SchematicConfiguration)],
+    inputs: INPUTS,
     output: ClusterMachineTalosVersion,
-    gather: gatherTalosVersionFacts,
     plan: planClusterMachineTalosVersion,
   });
-}
-
-async function gatherTalosVersionFacts(
-  { metadata: { id, labels } }: Resource<typeof ClusterMachine>,
-  reader: Reader<typeof Cluster | typeof SchematicConfiguration>,
-): Promise<TalosVersionFacts> {
-  return {
-    cluster: await reader.find(Cluster, labels[LABEL_CLUSTER] ?? ""),
-    schematic: await reader.find(SchematicConfiguration, id),
-  };
 }
 
 /** Derives the version from the cluster. */

@@ -8,9 +8,8 @@
  */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { bySharedLabel } from "../../cosi/inputs.ts";
+import { type FactsOf, first, siblings } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import {
@@ -22,33 +21,27 @@ import {
 import { Link } from "../../resources/link/link.ts";
 import { ConfigPatchRequest } from "../../resources/provider/config_patch_request.ts";
 
+const INPUTS = {
+  link: first(siblings(Link, LABEL_MACHINE_REQUEST)),
+};
+
 /** Creates the controller. */
 export function configPatchRequestController(): Controller {
   return defineController({
     name: "config.ConfigPatchRequestController",
     primary: ConfigPatchRequest,
-    mapped: [bySharedLabel(Link, LABEL_MACHINE_REQUEST)],
+    inputs: INPUTS,
     output: ConfigPatch,
     // Providers remove their requests without waiting for others.
     keepsPrimary: false,
-    gather: gatherLink,
     plan: planConfigPatchRequest,
   });
-}
-
-async function gatherLink(
-  { metadata: { labels } }: Resource<typeof ConfigPatchRequest>,
-  reader: Reader<typeof Link>,
-): Promise<Resource<typeof Link> | undefined> {
-  const request = labels[LABEL_MACHINE_REQUEST] ?? "";
-  const [link] = await reader.list(Link, { labels: { [LABEL_MACHINE_REQUEST]: request } });
-  return link;
 }
 
 /** Derives the patch once the machine is known. */
 export function planConfigPatchRequest(
   { metadata: { labels }, spec }: Resource<typeof ConfigPatchRequest>,
-  link: Resource<typeof Link> | undefined,
+  { link }: FactsOf<typeof INPUTS>,
 ): Plan<typeof ConfigPatch> {
   const provider = labels[LABEL_INFRA_PROVIDER_ID];
   if (link === undefined || link.metadata.labels[LABEL_INFRA_PROVIDER_ID] !== provider) {

@@ -19,7 +19,11 @@ Deno.test("configPatchRequestController() patches the machine that came of the r
   const labels = { [LABEL_INFRA_PROVIDER_ID]: "vms", [LABEL_MACHINE_REQUEST]: "r1" };
   const data = "machine: { network: { hostname: r1 } }";
   await harness.create(ConfigPatchRequest, "000-hostname-r1", { data }, { labels });
-  await harness.eventuallyWaits("config.ConfigPatchRequestController", "000-hostname-r1");
+  const { reason } = await harness.eventuallyWaits(
+    "config.ConfigPatchRequestController",
+    "000-hostname-r1",
+  );
+  strictEqual(reason, "no machine has come of the request yet");
   await harness.create(Link, ID, {}, { labels });
   const patch = await harness.eventually(ConfigPatch, "000-hostname-r1");
   strictEqual(patch.spec.data, data);

@@ -7,8 +7,7 @@
  * @module
  */
 
-import type { Reader } from "../../cosi/reader.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { type FactsOf, one } from "../../cosi/inputs.ts";
 import { ClusterMachineConfigPatch } from "../../resources/config/cluster_machine_config_patch.ts";
 import { MachineInstallDiskConfig } from "../../resources/machine/machine_install_disk_config.ts";
 import { installDiskOf } from "../../talos/config/forbidden.ts";
@@ -16,22 +15,14 @@ import type { WantedDisk } from "./install_disk.ts";
 import { patchedDiskSelector } from "./patched_disk_selector.ts";
 
 /** Where a choice can stand. */
-export interface DiskWishes {
-  readonly config: Resource<typeof MachineInstallDiskConfig> | undefined;
+export const DISK_WISH_INPUTS = {
+  config: one(MachineInstallDiskConfig),
   /** The patches of the machine in their order, of which the last one counts. */
-  readonly patches: Resource<typeof ClusterMachineConfigPatch> | undefined;
-}
+  patches: one(ClusterMachineConfigPatch),
+};
 
-/** Reads who chose a disk for a machine. */
-export async function gatherDiskWishes(
-  { metadata: { id } }: { readonly metadata: { readonly id: string } },
-  reader: Reader<typeof MachineInstallDiskConfig | typeof ClusterMachineConfigPatch>,
-): Promise<DiskWishes> {
-  return {
-    config: await reader.find(MachineInstallDiskConfig, id),
-    patches: await reader.find(ClusterMachineConfigPatch, id),
-  };
-}
+/** Who chose a disk for a machine. */
+export type DiskWishes = FactsOf<typeof DISK_WISH_INPUTS>;
 
 /** The one choice, if there is any; two that differ are none. */
 export type ChosenDisk =

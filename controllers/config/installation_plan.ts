@@ -25,7 +25,7 @@ import type { MachineInstallation } from "../../resources/machine/machine_instal
 import type { MachineStatus } from "../../resources/machine/machine_status.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import type { LiveStatus } from "../talos/live_status.ts";
-import { talosMinor } from "../talos/version.ts";
+import { talosMinor } from "../../lang/version.ts";
 
 /** What the installation depends on besides the ClusterMachine. */
 export interface InstallationFacts {

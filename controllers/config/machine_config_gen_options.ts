@@ -3,29 +3,27 @@
 /** Collects what the install image of a machine is named after. @module */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { sameId } from "../../cosi/inputs.ts";
+import { type FactsOf, one } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { MachineConfigGenOption } from "../../resources/config/machine_config_gen_option.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { ClusterMachineTalosVersion } from "../../resources/talos/cluster_machine_talos_version.ts";
 
+const INPUTS = {
+  wanted: one(ClusterMachineTalosVersion),
+};
+
 /** What the options follow from besides the machine. */
-export interface GenOptionsFacts {
-  readonly wanted: Resource<typeof ClusterMachineTalosVersion> | undefined;
-}
+export type GenOptionsFacts = FactsOf<typeof INPUTS>;
 
 /** Creates the controller. */
 export function machineConfigGenOptionsController(): Controller {
   return defineController({
     name: "config.MachineConfigGenOptionsController",
     primary: MachineStatus,
-    mapped: [sameId(ClusterMachineTalosVersion)],
+    inputs: INPUTS,
     output: MachineConfigGenOption,
-    gather: async ({ metadata: { id } }, reader: Reader<typeof ClusterMachineTalosVersion>) => ({
-      wanted: await reader.find(ClusterMachineTalosVersion, id),
-    }),
     plan: planMachineConfigGenOptions,
   });
 }

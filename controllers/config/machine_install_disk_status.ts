@@ -8,24 +8,20 @@
 
 import { createHash } from "node:crypto";
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { sameId } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
-import { ClusterMachineConfigPatch } from "../../resources/config/cluster_machine_config_patch.ts";
-import { MachineInstallDiskConfig } from "../../resources/machine/machine_install_disk_config.ts";
 import { MachineInstallDiskStatus } from "../../resources/machine/machine_install_disk_status.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { chooseInstallDisk, type InstallDiskChoice, judgeDisks } from "./install_disk.ts";
-import { chosenBy, type DiskWishes, gatherDiskWishes } from "./install_disk_wishes.ts";
+import { chosenBy, DISK_WISH_INPUTS, type DiskWishes } from "./install_disk_wishes.ts";
 
 /** Creates the controller. */
 export function machineInstallDiskStatusController(): Controller {
   return defineController({
     name: "config.MachineInstallDiskStatusController",
     primary: MachineStatus,
-    mapped: [sameId(MachineInstallDiskConfig), sameId(ClusterMachineConfigPatch)],
+    inputs: DISK_WISH_INPUTS,
     output: MachineInstallDiskStatus,
-    gather: gatherDiskWishes,
     plan: planMachineInstallDiskStatus,
   });
 }

@@ -3,9 +3,8 @@
 /** Makes the documents and kernel arguments by which a machine finds this server. @module */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { allOf, sameId } from "../../cosi/inputs.ts";
+import { every, type FactsOf, first, one } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { DefaultJoinToken } from "../../resources/link/default_join_token.ts";
 import { GRPCTunnelConfig } from "../../resources/link/grpc_tunnel_config.ts";
@@ -14,36 +13,26 @@ import { SiderolinkAPIConfig } from "../../resources/link/siderolink_api_config.
 import { Machine } from "../../resources/machine/machine.ts";
 import { makeJoinConfig } from "../../talos/config/join_config.ts";
 
-/** What the documents depend on besides the machine. */
-export interface JoinConfigFacts {
-  readonly api: Resource<typeof SiderolinkAPIConfig> | undefined;
-  readonly token: Resource<typeof DefaultJoinToken> | undefined;
+const INPUTS = {
+  // There is one of each, whatever its ID.
+  api: first(every(SiderolinkAPIConfig)),
+  token: first(every(DefaultJoinToken)),
   /** The user's choice of the machine's way; without one it stays on the way that it came by. */
-  readonly tunnel: Resource<typeof GRPCTunnelConfig> | undefined;
-}
+  tunnel: one(GRPCTunnelConfig),
+};
+
+/** What the documents depend on besides the machine. */
+export type JoinConfigFacts = FactsOf<typeof INPUTS>;
 
 /** Creates the controller. */
 export function machineJoinConfigController(): Controller {
   return defineController({
     name: "config.MachineJoinConfigController",
     primary: Machine,
-    mapped: [allOf(SiderolinkAPIConfig), allOf(DefaultJoinToken), sameId(GRPCTunnelConfig)],
+    inputs: INPUTS,
     output: MachineJoinConfig,
-    gather: gatherJoinConfigFacts,
     plan: planMachineJoinConfig,
   });
-}
-
-async function gatherJoinConfigFacts(
-  { metadata: { id } }: Resource<typeof Machine>,
-  reader: Reader<typeof SiderolinkAPIConfig | typeof DefaultJoinToken | typeof GRPCTunnelConfig>,
-): Promise<JoinConfigFacts> {
-  // There is one of each, whatever its ID.
-  const [api, token] = await Promise.all([
-    reader.list(SiderolinkAPIConfig),
-    reader.list(DefaultJoinToken),
-  ]);
-  return { api: api[0], token: token[0], tunnel: await reader.find(GRPCTunnelConfig, id) };
 }
 
 /** Derives the documents. */

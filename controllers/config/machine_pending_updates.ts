@@ -7,9 +7,8 @@
  */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { sameId } from "../../cosi/inputs.ts";
+import { type FactsOf, one } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
@@ -18,33 +17,24 @@ import { MachinePendingUpdate } from "../../resources/config/machine_pending_upd
 import { diffWithHeader } from "../../talos/config/diff.ts";
 import { redactedText } from "./config_text.ts";
 
+const INPUTS = {
+  config: one(ClusterMachineConfig),
+  applied: one(ClusterMachineConfigStatus),
+};
+
 /** What the machine runs with, and what it should. */
-export interface PendingFacts {
-  readonly config: Resource<typeof ClusterMachineConfig> | undefined;
-  readonly applied: Resource<typeof ClusterMachineConfigStatus> | undefined;
-}
+export type PendingFacts = FactsOf<typeof INPUTS>;
 
 /** Creates the controller. */
 export function machinePendingUpdatesController(): Controller {
   return defineController({
     name: "config.MachinePendingUpdatesController",
     primary: ClusterMachine,
-    mapped: [sameId(ClusterMachineConfig), sameId(ClusterMachineConfigStatus)],
+    inputs: INPUTS,
     output: MachinePendingUpdate,
     keepsPrimary: false,
-    gather: gatherPendingFacts,
     plan: planMachinePendingUpdate,
   });
-}
-
-async function gatherPendingFacts(
-  { metadata: { id } }: Resource<typeof ClusterMachine>,
-  reader: Reader<typeof ClusterMachineConfig | typeof ClusterMachineConfigStatus>,
-): Promise<PendingFacts> {
-  return {
-    config: await reader.find(ClusterMachineConfig, id),
-    applied: await reader.find(ClusterMachineConfigStatus, id),
-  };
 }
 
 /** Derives the difference, without secrets. */

@@ -11,9 +11,8 @@
 
 import { createHash } from "node:crypto";
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { byLabel, byPrimaryLabel, readOnly, sameId } from "../../cosi/inputs.ts";
+import { derived, type FactsOf, many, one, parent, quiet } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import { CodedError, codeOf } from "../../base/errors.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -28,7 +27,7 @@ import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { TalosExtensionStatus } from "../../resources/mirror/extension_status.ts";
 import { ClusterMachineTalosVersion } from "../../resources/talos/cluster_machine_talos_version.ts";
 import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
-import { talosMinor } from "../talos/version.ts";
+import { talosMinor } from "../../lang/version.ts";
 import { type InstallerTemplate, namesSchematic } from "./install_image.ts";
 import { schematicLeadingBack } from "./way_back.ts";
 
@@ -40,17 +39,24 @@ export interface SchematicPort {
   read(id: string, signal: AbortSignal): Promise<string>;
 }
 
-/** What the schematic follows from besides the ClusterMachine. */
-export interface SchematicFacts {
-  readonly cluster: Resource<typeof Cluster> | undefined;
-  readonly status: Resource<typeof MachineStatus> | undefined;
-  readonly joinConfig: Resource<typeof MachineJoinConfig> | undefined;
+const INPUTS = {
+  cluster: parent(Cluster, LABEL_CLUSTER),
+  status: one(MachineStatus),
+  joinConfig: one(MachineJoinConfig),
   /** The text of the schematic that the machine runs; absent when it tells none. */
-  readonly running: string | undefined;
-  readonly current: Resource<typeof SchematicConfiguration> | undefined;
+  running: derived(
+    { extensions: many(TalosExtensionStatus, LABEL_MIRROR_MACHINE) },
+    ({ extensions }) =>
+      extensions.map(({ spec }) => spec.metadata)
+        .find((metadata) => metadata?.name === "schematic")?.extraInfo || undefined,
+  ),
+  current: one(SchematicConfiguration),
   /** What the machine was installed with before schematics were decided here. */
-  readonly given: Resource<typeof ClusterMachineTalosVersion> | undefined;
-}
+  given: quiet(one(ClusterMachineTalosVersion)),
+};
+
+/** What the schematic follows from besides the ClusterMachine. */
+export type SchematicFacts = FactsOf<typeof INPUTS>;
 
 /** A schematic to make of the one that the machine runs. */
 export interface MakeSchematic {
@@ -66,15 +72,6 @@ const PLAIN = /^$|^376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b
 /** Up to here the installer copies the arguments that the machine was started with. */
 const LAST_MINOR_THAT_COPIES = 9;
 
-const MAPPED = [
-  byPrimaryLabel(Cluster, LABEL_CLUSTER),
-  sameId(MachineStatus),
-  sameId(MachineJoinConfig),
-  sameId(SchematicConfiguration),
-  readOnly(ClusterMachineTalosVersion),
-  byLabel(TalosExtensionStatus, LABEL_MIRROR_MACHINE),
-] as const;
-
 /** Creates the controller. */
 export function schematicConfigurationController(
   { schematics, installImages }: {
@@ -85,30 +82,11 @@ export function schematicConfigurationController(
   return defineController({
     name: "config.SchematicConfigurationController",
     primary: ClusterMachine,
-    mapped: MAPPED,
+    inputs: INPUTS,
     output: SchematicConfiguration,
-    gather: gatherSchematicFacts,
     plan: (machine, facts) => planSchematicConfiguration(machine, facts, installImages.template),
     act: (_machine, action, { signal }) => makeSchematic(schematics, action, signal),
   });
-}
-
-async function gatherSchematicFacts(
-  { metadata: { id, labels } }: Resource<typeof ClusterMachine>,
-  reader: Reader<(typeof MAPPED)[number]["type"]>,
-): Promise<SchematicFacts> {
-  const extensions = await reader.list(TalosExtensionStatus, {
-    labels: { [LABEL_MIRROR_MACHINE]: id },
-  });
-  return {
-    cluster: await reader.find(Cluster, labels[LABEL_CLUSTER] ?? ""),
-    status: await reader.find(MachineStatus, id),
-    joinConfig: await reader.find(MachineJoinConfig, id),
-    running: extensions.map(({ spec }) => spec.metadata)
-      .find((metadata) => metadata?.name === "schematic")?.extraInfo || undefined,
-    current: await reader.find(SchematicConfiguration, id),
-    given: await reader.find(ClusterMachineTalosVersion, id),
-  };
 }
 
 /** Decides which schematic the machine shall have. */

@@ -10,9 +10,8 @@
  */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { byLabel, sameId } from "../../cosi/inputs.ts";
+import { type FactsOf, first, many, one } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import {
   ANNOTATION_NODE_TOKEN_KEY,
@@ -26,18 +25,20 @@ import { Machine } from "../../resources/machine/machine.ts";
 import { TalosLinkStatus } from "../../resources/mirror/link_status.ts";
 import { TalosVersion } from "../../resources/mirror/version.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
-import { talosMinor } from "../talos/version.ts";
+import { talosMinor } from "../../lang/version.ts";
 import { cardsOf, fingerprintOf } from "./hardware.ts";
 
-/** What the assignment depends on besides the machine. */
-export interface NodeTokenFacts {
-  readonly link: Resource<typeof Link> | undefined;
-  readonly current: Resource<typeof NodeUniqueToken> | undefined;
-  readonly version: Resource<typeof TalosVersion> | undefined;
-  readonly links: readonly Resource<typeof TalosLinkStatus>[];
+const INPUTS = {
+  link: one(Link),
+  current: one(NodeUniqueToken),
   /** Tells when the copies are those of the present boot, and complete. */
-  readonly session: Resource<typeof TalosSessionStatus> | undefined;
-}
+  session: one(TalosSessionStatus),
+  version: first(many(TalosVersion, LABEL_MIRROR_MACHINE)),
+  links: many(TalosLinkStatus, LABEL_MIRROR_MACHINE),
+};
+
+/** What the assignment depends on besides the machine. */
+export type NodeTokenFacts = FactsOf<typeof INPUTS>;
 
 /** A new token is needed; its fingerprint names the hardware that it is made for. */
 export interface NewNodeToken {
@@ -57,43 +58,14 @@ export function nodeTokenController({ newToken, onTokenAssigned }: NodeTokenPort
   return defineController({
     name: "link.NodeTokenController",
     primary: Machine,
-    mapped: [
-      sameId(Link),
-      sameId(NodeUniqueToken),
-      sameId(TalosSessionStatus),
-      byLabel(TalosVersion, LABEL_MIRROR_MACHINE),
-      byLabel(TalosLinkStatus, LABEL_MIRROR_MACHINE),
-    ],
+    inputs: INPUTS,
     output: NodeUniqueToken,
-    gather: gatherNodeTokenFacts,
     plan: planNodeToken,
     act: (_machine, { fingerprint }, { facts }) => {
       onTokenAssigned(facts.current === undefined ? "first" : "replacement");
       return Promise.resolve({ token: tokenValue(fingerprint, newToken()) });
     },
   });
-}
-
-type Inputs =
-  | typeof Link
-  | typeof NodeUniqueToken
-  | typeof TalosSessionStatus
-  | typeof TalosVersion
-  | typeof TalosLinkStatus;
-
-async function gatherNodeTokenFacts(
-  { metadata: { id } }: Resource<typeof Machine>,
-  reader: Reader<Inputs>,
-): Promise<NodeTokenFacts> {
-  const labels = { [LABEL_MIRROR_MACHINE]: id };
-  const [link, current, session, versions, links] = await Promise.all([
-    reader.find(Link, id),
-    reader.find(NodeUniqueToken, id),
-    reader.find(TalosSessionStatus, id),
-    reader.list(TalosVersion, { labels }),
-    reader.list(TalosLinkStatus, { labels }),
-  ]);
-  return { link, current, session, version: versions[0], links };
 }
 
 /** The first Talos release that keeps a node token is 1.6. */

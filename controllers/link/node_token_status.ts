@@ -7,30 +7,34 @@
  */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { sameId } from "../../cosi/inputs.ts";
+import { derived, type FactsOf, one } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { NodeUniqueTokenStatusSpec_State } from "../../proto/gen/omni/specs_pb.ts";
 import {
   ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN,
   ANNOTATION_NODE_TOKEN_KEY,
 } from "../../resources/labels.ts";
-import type { Link } from "../../resources/link/link.ts";
+import { Link } from "../../resources/link/link.ts";
 import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
 import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import type { TalosTarget } from "../../talos/target.ts";
-import { gatherTargetFacts, TARGET_INPUTS, type TargetInput, targetOf } from "../talos/target.ts";
+import { TARGET } from "../talos/target.ts";
+
+const INPUTS = {
+  status: one(NodeUniqueTokenStatus),
+  /** Absent while the machine cannot be called. */
+  target: derived(
+    { machine: one(Machine), target: TARGET },
+    ({ machine, target }) => machine?.spec.connected === true ? target : undefined,
+  ),
+  link: one(Link),
+};
 
 /** What the decision depends on besides the token. */
-export interface NodeTokenStatusFacts {
-  readonly link: Resource<typeof Link> | undefined;
-  readonly status: Resource<typeof NodeUniqueTokenStatus> | undefined;
-  /** Absent while the machine cannot be called. */
-  readonly target: TalosTarget | undefined;
-}
+export type NodeTokenStatusFacts = FactsOf<typeof INPUTS>;
 
 /** Writes a token into a machine. */
 export interface WriteNodeToken {
@@ -47,28 +51,14 @@ export function nodeTokenStatusController(
   return defineController({
     name: "link.NodeTokenStatusController",
     primary: NodeUniqueToken,
-    mapped: [sameId(NodeUniqueTokenStatus), ...TARGET_INPUTS],
+    inputs: INPUTS,
     output: NodeUniqueTokenStatus,
-    gather: gatherNodeTokenStatusFacts,
     plan: planNodeTokenStatus,
     act: (token, { target }, { signal }) =>
       talos.metaWrite(target, META_NODE_TOKEN, new TextEncoder().encode(token.spec.token), {
         signal,
       }),
   });
-}
-
-async function gatherNodeTokenStatusFacts(
-  { metadata: { id } }: Resource<typeof NodeUniqueToken>,
-  reader: Reader<TargetInput | typeof NodeUniqueTokenStatus>,
-): Promise<NodeTokenStatusFacts> {
-  const [status, machine, targetFacts] = await Promise.all([
-    reader.find(NodeUniqueTokenStatus, id),
-    reader.find(Machine, id),
-    gatherTargetFacts(id, reader),
-  ]);
-  const target = machine?.spec.connected === true ? targetOf(machine, targetFacts) : undefined;
-  return { link: targetFacts.link, status, target };
 }
 
 /** Decides whether the token must be written and how sure it is that the machine keeps it. */

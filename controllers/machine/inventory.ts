@@ -8,47 +8,50 @@
 
 import type { Message, MessageInitShape } from "@bufbuild/protobuf";
 import { redactParameters } from "../../base/redact.ts";
-import type { Resource, ResourceType, SpecOf } from "../../cosi/resource.ts";
+import { type FactsOf, many } from "../../cosi/inputs.ts";
+import type { SpecOf } from "../../cosi/resource.ts";
 import type { NetIPPrefix } from "../../proto/gen/talos/common_pb.ts";
 import type { MachineStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import {
   NethelpersLinkType,
   NethelpersOperationalState,
 } from "../../proto/gen/talos/resource/enums_pb.ts";
-import type { TalosAddressStatus } from "../../resources/mirror/address_status.ts";
-import type { TalosDiagnostic } from "../../resources/mirror/diagnostic.ts";
-import type { TalosDisk } from "../../resources/mirror/disk.ts";
-import type { TalosExtensionStatus } from "../../resources/mirror/extension_status.ts";
-import type { TalosHostnameStatus } from "../../resources/mirror/hostname_status.ts";
-import type { TalosKernelCmdline } from "../../resources/mirror/kernel_cmdline.ts";
-import type { TalosLinkStatus } from "../../resources/mirror/link_status.ts";
-import type { TalosMemoryModule } from "../../resources/mirror/memory_module.ts";
-import type { TalosPlatformMetadata } from "../../resources/mirror/platform_metadata.ts";
-import type { TalosProcessor } from "../../resources/mirror/processor.ts";
-import type { TalosRouteStatus } from "../../resources/mirror/route_status.ts";
-import type { TalosSecurityState } from "../../resources/mirror/security_state.ts";
-import type { TalosSystemDisk } from "../../resources/mirror/system_disk.ts";
-import type { TalosVersion } from "../../resources/mirror/version.ts";
-
-type Copies<T extends ResourceType> = readonly Resource<T>[];
+import { LABEL_MIRROR_MACHINE } from "../../resources/labels.ts";
+import { TalosAddressStatus } from "../../resources/mirror/address_status.ts";
+import { TalosDiagnostic } from "../../resources/mirror/diagnostic.ts";
+import { TalosDisk } from "../../resources/mirror/disk.ts";
+import { TalosExtensionStatus } from "../../resources/mirror/extension_status.ts";
+import { TalosHostnameStatus } from "../../resources/mirror/hostname_status.ts";
+import { TalosKernelCmdline } from "../../resources/mirror/kernel_cmdline.ts";
+import { TalosLinkStatus } from "../../resources/mirror/link_status.ts";
+import { TalosMemoryModule } from "../../resources/mirror/memory_module.ts";
+import { TalosPlatformMetadata } from "../../resources/mirror/platform_metadata.ts";
+import { TalosProcessor } from "../../resources/mirror/processor.ts";
+import { TalosRouteStatus } from "../../resources/mirror/route_status.ts";
+import { TalosSecurityState } from "../../resources/mirror/security_state.ts";
+import { TalosSystemDisk } from "../../resources/mirror/system_disk.ts";
+import { TalosVersion } from "../../resources/mirror/version.ts";
 
 /** The copies of one machine's resources, each kind as it stands. */
-export interface MachineCopies {
-  readonly addresses: Copies<typeof TalosAddressStatus>;
-  readonly diagnostics: Copies<typeof TalosDiagnostic>;
-  readonly disks: Copies<typeof TalosDisk>;
-  readonly extensions: Copies<typeof TalosExtensionStatus>;
-  readonly hostnames: Copies<typeof TalosHostnameStatus>;
-  readonly kernelCmdlines: Copies<typeof TalosKernelCmdline>;
-  readonly links: Copies<typeof TalosLinkStatus>;
-  readonly memoryModules: Copies<typeof TalosMemoryModule>;
-  readonly platformMetadatas: Copies<typeof TalosPlatformMetadata>;
-  readonly processors: Copies<typeof TalosProcessor>;
-  readonly routes: Copies<typeof TalosRouteStatus>;
-  readonly securityStates: Copies<typeof TalosSecurityState>;
-  readonly systemDisks: Copies<typeof TalosSystemDisk>;
-  readonly versions: Copies<typeof TalosVersion>;
-}
+export const COPY_INPUTS = {
+  addresses: many(TalosAddressStatus, LABEL_MIRROR_MACHINE),
+  diagnostics: many(TalosDiagnostic, LABEL_MIRROR_MACHINE),
+  disks: many(TalosDisk, LABEL_MIRROR_MACHINE),
+  extensions: many(TalosExtensionStatus, LABEL_MIRROR_MACHINE),
+  hostnames: many(TalosHostnameStatus, LABEL_MIRROR_MACHINE),
+  kernelCmdlines: many(TalosKernelCmdline, LABEL_MIRROR_MACHINE),
+  links: many(TalosLinkStatus, LABEL_MIRROR_MACHINE),
+  memoryModules: many(TalosMemoryModule, LABEL_MIRROR_MACHINE),
+  platformMetadatas: many(TalosPlatformMetadata, LABEL_MIRROR_MACHINE),
+  processors: many(TalosProcessor, LABEL_MIRROR_MACHINE),
+  routes: many(TalosRouteStatus, LABEL_MIRROR_MACHINE),
+  securityStates: many(TalosSecurityState, LABEL_MIRROR_MACHINE),
+  systemDisks: many(TalosSystemDisk, LABEL_MIRROR_MACHINE),
+  versions: many(TalosVersion, LABEL_MIRROR_MACHINE),
+};
+
+/** What an inventory is made of. */
+export type MachineCopies = FactsOf<typeof COPY_INPUTS>;
 
 /** Fields alone: a whole message could not be spread into one with other fields. */
 type StatusInit = Exclude<MessageInitShape<typeof MachineStatusSpecSchema>, Message>;

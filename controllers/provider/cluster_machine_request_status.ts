@@ -11,9 +11,8 @@
  */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { held, readOnly } from "../../cosi/inputs.ts";
+import { type FactsOf, follow, held } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import {
   ClusterMachineRequestStatusSpec_Stage as Stage,
@@ -30,13 +29,17 @@ import type { TeardownPort } from "../cluster/teardown_port.ts";
 /** Looks again at a machine that leaves its cluster, in ms. */
 const LOOK_AGAIN_MS = 3_000;
 
-/** What the status follows from besides the request. */
-export interface RequestFacts {
-  readonly status: Resource<typeof MachineRequestStatus> | undefined;
+const STATUS = held(MachineRequestStatus);
+
+const INPUTS = {
+  status: STATUS,
   /** The machine as a member of a cluster. */
-  readonly member: Resource<typeof ClusterMachine> | undefined;
-  readonly node: Resource<typeof MachineSetNode> | undefined;
-}
+  member: follow(STATUS, ClusterMachine, (status) => status?.spec.id),
+  node: follow(STATUS, MachineSetNode, (status) => status?.spec.id),
+};
+
+/** What the status follows from besides the request. */
+export type RequestFacts = FactsOf<typeof INPUTS>;
 
 /** The machine is to leave its cluster. */
 export interface LeaveCluster {
@@ -52,28 +55,13 @@ export function clusterMachineRequestStatusController(
   return defineController({
     name: "provider.ClusterMachineRequestStatusController",
     primary: MachineRequest,
-    mapped: [held(MachineRequestStatus), readOnly(ClusterMachine), readOnly(MachineSetNode)],
+    inputs: INPUTS,
     output: ClusterMachineRequestStatus,
     plansTeardown: true,
-    gather: gatherRequestFacts,
     plan: planClusterMachineRequestStatus,
     act: (_request, { machineId, owner }, { signal }) =>
       teardown.tearDown(MachineSetNode, [machineId], { signal, owner }),
   });
-}
-
-async function gatherRequestFacts(
-  { metadata: { id } }: Resource<typeof MachineRequest>,
-  reader: Reader<typeof MachineRequestStatus | typeof ClusterMachine | typeof MachineSetNode>,
-): Promise<RequestFacts> {
-  const status = await reader.find(MachineRequestStatus, id);
-  const machineId = status?.spec.id ?? "";
-  if (machineId === "") return { status, member: undefined, node: undefined };
-  return {
-    status,
-    member: await reader.find(ClusterMachine, machineId),
-    node: await reader.find(MachineSetNode, machineId),
-  };
 }
 
 const STAGES: Readonly<Record<RequestStage, Stage>> = {

@@ -7,7 +7,7 @@
  */
 
 import type { Clock } from "../../base/clock.ts";
-import { held, readOnly, sameId } from "../../cosi/inputs.ts";
+import { held, lookup, one, parent, quiet, type ReaderOf, readInputs } from "../../cosi/inputs.ts";
 import type { CallOptions } from "../../cosi/plan.ts";
 import type { Reader } from "../../cosi/reader.ts";
 import type { Resource } from "../../cosi/resource.ts";
@@ -30,23 +30,20 @@ import { Machine } from "../../resources/machine/machine.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
-import { findTarget, type TargetInput } from "../talos/target.ts";
+import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
 
-/** What is read for a machine that leaves, beside its target and its session. */
-export const REMOVAL_INPUTS = [
-  sameId(NodeForceDestroyRequest),
-  readOnly(Cluster),
-  // A call that fails because of it is made again anyway.
-  readOnly(ClusterBootstrapStatus),
+/** What is read for a machine that leaves, and for no other. */
+export const REMOVAL_INPUTS = {
+  forced: one(NodeForceDestroyRequest),
+  cluster: quiet(parent(Cluster, LABEL_CLUSTER)),
+  // Wakes nobody: a call that fails because of it is made again anyway.
+  bootstrap: lookup(ClusterBootstrapStatus),
   // Which member of etcd the machine is, and which node, has to be known until it has left.
-  held(ClusterMachineIdentity),
+  identity: held(ClusterMachineIdentity),
+  session: one(TalosSessionStatus),
+  peers: OTHER_TARGETS,
   ...KUBERNETES_TARGET_INPUTS,
-] as const;
-
-type RemovalInput =
-  | (typeof REMOVAL_INPUTS)[number]["type"]
-  | typeof TalosSessionStatus
-  | TargetInput;
+};
 
 /** What the removal depends on besides what the machine is and has. */
 export interface RemovalFacts {
@@ -115,19 +112,18 @@ export interface RemovalSources {
 
 /** Reads what the removal depends on. */
 export async function gatherRemovalFacts(
-  { metadata: { id, labels } }: Resource<typeof ClusterMachine>,
+  machine: Resource<typeof ClusterMachine>,
   { current, boot }: {
     readonly current: Resource<typeof ClusterMachineConfigStatus> | undefined;
     readonly boot: string;
   },
-  reader: Reader<RemovalInput>,
+  reader: ReaderOf<typeof REMOVAL_INPUTS>,
   { clock, kubernetes }: RemovalSources,
   options: CallOptions,
 ): Promise<RemovalFacts> {
+  const { id, labels } = machine.metadata;
   const clusterId = labels[LABEL_CLUSTER] ?? "";
-  const cluster = await reader.find(Cluster, clusterId);
-  const session = await reader.find(TalosSessionStatus, id);
-  const identity = await reader.find(ClusterMachineIdentity, id);
+  const { forced, cluster, session, identity } = await readInputs(REMOVAL_INPUTS, machine, reader);
   const nodename = identity?.spec.nodename ?? "";
   const target = await findKubernetesTarget(clusterId, reader);
   const node = target === undefined || nodename === ""
@@ -136,7 +132,7 @@ export async function gatherRemovalFacts(
   const step = current?.metadata.annotations[ANNOTATION_REMOVAL_STEP] ?? "";
   return {
     nowMs: clock.nowMs(),
-    isForced: await reader.find(NodeForceDestroyRequest, id) !== undefined,
+    isForced: forced !== undefined,
     isClusterLeaving: cluster?.metadata.phase === "tearingDown",
     isAuthenticated: session?.spec.connected === true && LABEL_CLUSTER in session.metadata.labels &&
       session.metadata.annotations[ANNOTATION_SESSION_BOOT] === boot,
@@ -155,7 +151,7 @@ async function findMembership(
   cluster: string,
   identity: Resource<typeof ClusterMachineIdentity> | undefined,
   id: string,
-  reader: Reader<RemovalInput>,
+  reader: ReaderOf<typeof REMOVAL_INPUTS>,
 ): Promise<EtcdMembership | undefined> {
   const others = await otherEtcdMachines(id, cluster, reader);
   if (others.length === 0) return undefined;

@@ -3,9 +3,8 @@
 /** Shows by which rule the machines of a set change, and whether they may change now. @module */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { byPrimaryLabel, sameId } from "../../cosi/inputs.ts";
+import { type FactsOf, one, parent } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { MachineSetSpec_UpdateStrategy as Strategy } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -16,27 +15,22 @@ import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { clusterLockOf } from "./turn.ts";
 
+const INPUTS = {
+  cluster: parent(Cluster, LABEL_CLUSTER),
+  slots: one(MachineSetSlots),
+};
+
 /** What the status follows from besides the set. */
-export interface SetConfigFacts {
-  readonly cluster: Resource<typeof Cluster> | undefined;
-  readonly slots: Resource<typeof MachineSetSlots> | undefined;
-}
+export type SetConfigFacts = FactsOf<typeof INPUTS>;
 
 /** Creates the controller. */
 export function machineSetConfigStatusController(): Controller {
   return defineController({
     name: "rollout.MachineSetConfigStatusController",
     primary: MachineSet,
-    mapped: [byPrimaryLabel(Cluster, LABEL_CLUSTER), sameId(MachineSetSlots)],
+    inputs: INPUTS,
     output: MachineSetConfigStatus,
     keepsPrimary: false,
-    gather: async (
-      { metadata: { id, labels } },
-      reader: Reader<typeof Cluster | typeof MachineSetSlots>,
-    ): Promise<SetConfigFacts> => ({
-      cluster: await reader.find(Cluster, labels[LABEL_CLUSTER] ?? ""),
-      slots: await reader.find(MachineSetSlots, id),
-    }),
     plan: planMachineSetConfigStatus,
   });
 }

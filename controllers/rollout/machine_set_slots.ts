@@ -12,8 +12,7 @@
 
 import type { Clock } from "../../base/clock.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { byLabel, byPrimaryLabel, readOnly, sameId } from "../../cosi/inputs.ts";
-import type { Reader } from "../../cosi/reader.ts";
+import { type FactsOf, many, one, parent, quiet, type ReaderOf } from "../../cosi/inputs.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import {
   type MachineSetSpec,
@@ -36,21 +35,19 @@ import {
 } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import type { TalosTarget } from "../../talos/target.ts";
-import { findTarget, TARGET_INPUTS } from "../talos/target.ts";
+import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
 import { askEtcd, type EtcdPort } from "./etcd_question.ts";
 import { planSlots, type SlotFacts, type SlotMember } from "./slot_plan.ts";
 
-const MAPPED = [
-  byLabel(ClusterMachine, LABEL_MACHINE_SET),
-  byLabel(ClusterMachineConfigStatus, LABEL_MACHINE_SET),
-  byPrimaryLabel(ClusterBootstrapStatus, LABEL_CLUSTER),
-  sameId(MachineSetSlots),
-  // It changes with every breath of a machine; what counts here comes with the status above.
-  readOnly(ClusterMachineStatus),
-  ...TARGET_INPUTS.map(({ type }) => readOnly(type)),
-] as const;
-
-type Input = (typeof MAPPED)[number]["type"];
+const INPUTS = {
+  machines: many(ClusterMachine, LABEL_MACHINE_SET),
+  statuses: many(ClusterMachineConfigStatus, LABEL_MACHINE_SET),
+  bootstrap: parent(ClusterBootstrapStatus, LABEL_CLUSTER),
+  stored: one(MachineSetSlots),
+  // They change with every breath of a machine; what counts here comes with the statuses above.
+  summaries: quiet(many(ClusterMachineStatus, LABEL_MACHINE_SET)),
+  peers: OTHER_TARGETS,
+};
 
 /** Creates the controller. */
 export function machineSetSlotsController(
@@ -59,9 +56,9 @@ export function machineSetSlotsController(
   return defineController({
     name: "rollout.MachineSetSlotsController",
     primary: MachineSet,
-    mapped: MAPPED,
+    inputs: INPUTS,
     output: MachineSetSlots,
-    gather: (set, reader) => gatherSlotFacts(set, reader, clock),
+    gather: (set, reader, { inputs }) => gatherSlotFacts(set, inputs, reader, clock),
     plan: (_set, facts) => planSlots(facts),
     act: (_set, question, options) => askEtcd(talos, question, options),
   });
@@ -69,14 +66,11 @@ export function machineSetSlotsController(
 
 async function gatherSlotFacts(
   set: Resource<typeof MachineSet>,
-  reader: Reader<Input>,
+  inputs: FactsOf<typeof INPUTS>,
+  reader: ReaderOf<typeof INPUTS>,
   clock: Clock,
 ): Promise<SlotFacts> {
-  const { id } = set.metadata;
-  const options = { labels: { [LABEL_MACHINE_SET]: id } };
-  const machines = await reader.list(ClusterMachine, options);
-  const statuses = await reader.list(ClusterMachineConfigStatus, options);
-  const summaries = await reader.list(ClusterMachineStatus, options);
+  const { machines, statuses, summaries, stored } = inputs;
   // Without an example of a machine that came through it, a change may be what machines die of.
   const hasExample = summaries.some(({ spec }) => spec.ready && spec.configUpToDate);
   const connected = new Set(
@@ -84,8 +78,7 @@ async function gatherSlotFacts(
       .map(({ metadata }) => metadata.id),
   );
   const byId = new Map(statuses.map((status) => [status.metadata.id, status]));
-  const etcd = await findEtcdPeers(set, machines, reader);
-  const current = await reader.find(MachineSetSlots, id);
+  const etcd = await findEtcdPeers(set, inputs, reader);
   return {
     members: machines.map((machine) =>
       memberOf(machine, byId.get(machine.metadata.id), {
@@ -93,7 +86,7 @@ async function gatherSlotFacts(
         hasExample: hasExample && etcd === undefined,
       })
     ),
-    current: current?.spec ?? { slots: [], reason: "", lastNumber: 0n },
+    current: stored?.spec ?? { slots: [], reason: "", lastNumber: 0n },
     limit: limitOf(set, etcd !== undefined),
     etcd,
     nowMs: clock.nowMs(),
@@ -124,11 +117,10 @@ function memberOf(
 /** The members of etcd that could be asked; absent where there is no etcd to lose. */
 async function findEtcdPeers(
   { metadata }: Resource<typeof MachineSet>,
-  machines: readonly Resource<typeof ClusterMachine>[],
-  reader: Reader<Input>,
+  { machines, bootstrap }: FactsOf<typeof INPUTS>,
+  reader: ReaderOf<typeof INPUTS>,
 ): Promise<readonly TalosTarget[] | undefined> {
   if (!isControlPlane(metadata)) return undefined;
-  const bootstrap = await reader.find(ClusterBootstrapStatus, metadata.labels[LABEL_CLUSTER] ?? "");
   if (bootstrap?.spec.bootstrapped !== true) return undefined;
   const targets: TalosTarget[] = [];
   for (const { metadata: { id } } of machines) {

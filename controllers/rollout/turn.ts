@@ -10,13 +10,11 @@
  * @module
  */
 
-import { byPrimaryLabel, readOnly, sameId } from "../../cosi/inputs.ts";
-import type { Reader } from "../../cosi/reader.ts";
-import type { Metadata, Resource } from "../../cosi/resource.ts";
+import { derived, one, parent, quiet } from "../../cosi/inputs.ts";
+import type { Metadata } from "../../cosi/resource.ts";
 import type { MachineSlot } from "../../proto/gen/batuta/rollout_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
-import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
@@ -28,15 +26,6 @@ import {
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
-
-/** The inputs of a controller whose primary is a ClusterMachine. */
-export const TURN_INPUTS = [
-  byPrimaryLabel(Cluster, LABEL_CLUSTER),
-  byPrimaryLabel(MachineSetSlots, LABEL_MACHINE_SET),
-  sameId(MachineSetNode),
-  sameId(ClusterMachineConfigStatus),
-  readOnly(ClusterBootstrapStatus),
-] as const;
 
 /** How a machine stands among those of its set. */
 export interface Turn {
@@ -54,30 +43,26 @@ export interface Turn {
   readonly machineLock: string | undefined;
 }
 
-/** Reads how a machine stands. */
-export async function gatherTurn(
-  { metadata: { id, labels } }: Resource<typeof ClusterMachine>,
-  reader: Reader<(typeof TURN_INPUTS)[number]["type"]>,
-): Promise<Turn> {
-  const cluster = await reader.find(Cluster, labels[LABEL_CLUSTER] ?? "");
-  const node = await reader.find(MachineSetNode, id);
-  const status = await reader.find(ClusterMachineConfigStatus, id);
+/** The turn of a primary that is a ClusterMachine. */
+export const TURN = derived({
+  cluster: parent(Cluster, LABEL_CLUSTER),
+  ofSet: parent(MachineSetSlots, LABEL_MACHINE_SET),
+  node: one(MachineSetNode),
+  status: one(ClusterMachineConfigStatus),
+  bootstrap: quiet(parent(ClusterBootstrapStatus, LABEL_CLUSTER)),
+}, ({ cluster, ofSet, node, status, bootstrap }, { metadata: { id, labels } }): Turn => {
   const returned = status?.metadata.annotations[ANNOTATION_RETURNED_SLOT];
-  const held = await reader.find(MachineSetSlots, labels[LABEL_MACHINE_SET] ?? "");
-  const { slots = [], reason = "" } = held?.spec ?? {};
+  const { slots = [], reason = "" } = ofSet?.spec ?? {};
   const isControlPlane = LABEL_CONTROL_PLANE_ROLE in labels;
-  const bootstrap = isControlPlane && cluster !== undefined
-    ? await reader.find(ClusterBootstrapStatus, cluster.metadata.id)
-    : undefined;
   return {
-    joinsEtcd: bootstrap?.spec.bootstrapped ?? false,
+    joinsEtcd: isControlPlane && cluster !== undefined && bootstrap?.spec.bootstrapped === true,
     slot: slots.find(({ machine, number }) => machine === id && String(number) !== returned),
     others: slots.map(({ machine }) => machine).filter((machine) => machine !== id),
     reason,
     clusterLock: clusterLockOf(cluster?.metadata),
     machineLock: machineLockOf(node?.metadata),
   };
-}
+});
 
 /** Why nothing of a cluster changes; absent where it may. */
 export function clusterLockOf(cluster: Metadata | undefined): string | undefined {

@@ -8,22 +8,15 @@
 
 import { createHash } from "node:crypto";
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { sameId } from "../../cosi/inputs.ts";
+import { one, unread } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { TalosSession } from "../../resources/talos/talos_session.ts";
 import type { TalosTarget } from "../../talos/target.ts";
-import {
-  gatherTargetFacts,
-  TARGET_INPUTS,
-  type TargetFacts,
-  type TargetInput,
-  targetOf,
-} from "./target.ts";
+import { TARGET_INPUTS, type TargetFacts, targetOf } from "./target.ts";
 
 /** Follows machines and copies what it sees. */
 export interface MirrorPort {
@@ -46,10 +39,8 @@ export function talosSessionController({ mirror }: { readonly mirror: MirrorPort
     name: "talos.SessionController",
     primary: Machine,
     // A machine has a configuration only where its cluster has credentials.
-    mapped: [...TARGET_INPUTS, sameId(ClusterMachineConfig)],
+    inputs: { ...TARGET_INPUTS, config: unread(one(ClusterMachineConfig)) },
     output: TalosSession,
-    gather: (machine, reader: Reader<TargetInput>) =>
-      gatherTargetFacts(machine.metadata.id, reader),
     plan: planTalosSession,
     act: (machine, action) => {
       if (action.kind === "follow") mirror.follow(action.target);

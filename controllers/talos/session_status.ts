@@ -5,9 +5,8 @@
 import { defineCollector } from "../../cosi/collector.ts";
 import type { Observation } from "../../cosi/observation.ts";
 import type { Controller } from "../../cosi/controller.ts";
-import { sameId } from "../../cosi/inputs.ts";
+import { one } from "../../cosi/inputs.ts";
 import type { CallOptions, Plan } from "../../cosi/plan.ts";
-import type { Reader } from "../../cosi/reader.ts";
 import { ANNOTATION_SESSION_BOOT, LABEL_CLUSTER } from "../../resources/labels.ts";
 import { TalosSession } from "../../resources/talos/talos_session.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
@@ -38,20 +37,19 @@ export function talosSessionStatusController(
 ): Controller {
   return defineCollector({
     name: "talos.SessionStatusController",
-    mapped: [sameId(TalosSession)],
+    inputs: { session: one(TalosSession) },
     output: TalosSessionStatus,
     observe: (options) => sessions.observe(options),
-    gather: async (id, reader: Reader<typeof TalosSession>) => ({
-      cluster: (await reader.find(TalosSession, id))?.spec.cluster ?? "",
-    }),
     plan: (
       { value: { boot, isAuthenticated, ...spec } },
-      { cluster },
+      { session },
     ): Plan<typeof TalosSessionStatus> => ({
       kind: "write",
       spec,
       annotations: { [ANNOTATION_SESSION_BOOT]: boot },
-      labels: cluster === "" || !isAuthenticated ? {} : { [LABEL_CLUSTER]: cluster },
+      labels: isAuthenticated && session?.spec.cluster
+        ? { [LABEL_CLUSTER]: session.spec.cluster }
+        : {},
     }),
   });
 }

@@ -9,8 +9,16 @@
  * @module
  */
 
-import { readOnly, sameId } from "../../cosi/inputs.ts";
-import type { Reader } from "../../cosi/reader.ts";
+import {
+  derived,
+  type FactsOf,
+  follow,
+  one,
+  quiet,
+  type ReaderOf,
+  readInputs,
+  unread,
+} from "../../cosi/inputs.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { Secret } from "../../base/redact.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
@@ -20,45 +28,39 @@ import { Machine } from "../../resources/machine/machine.ts";
 import { TalosConfig } from "../../resources/talos/talos_config.ts";
 import type { TalosCredentials, TalosTarget } from "../../talos/target.ts";
 
-/** The inputs of a controller, with a machine's ID as its primary's, that calls machines. */
-export const TARGET_INPUTS = [
-  sameId(Machine),
-  sameId(ClusterMachine),
-  sameId(Link),
-  // No machine gets a configuration before its cluster has credentials.
-  readOnly(TalosConfig),
-] as const;
-
-/** The types behind {@linkcode TARGET_INPUTS}. */
-export type TargetInput = (typeof TARGET_INPUTS)[number]["type"];
+/** What the target follows from besides the Machine, for a primary with a machine's ID. */
+export const TARGET_INPUTS = {
+  clusterMachine: one(ClusterMachine),
+  link: one(Link),
+  // Wakes nobody: no machine gets a configuration before its cluster has credentials.
+  talosConfig: follow(
+    one(ClusterMachine),
+    TalosConfig,
+    (member) => member?.metadata.labels[LABEL_CLUSTER],
+  ),
+};
 
 /** What a target follows from. */
-export interface TargetFacts {
-  readonly link: Resource<typeof Link> | undefined;
-  readonly clusterMachine: Resource<typeof ClusterMachine> | undefined;
-  readonly talosConfig: Resource<typeof TalosConfig> | undefined;
-}
+export type TargetFacts = FactsOf<typeof TARGET_INPUTS>;
+
+/** The target of the machine with the primary's ID; absent for a machine that is gone. */
+export const TARGET = derived(
+  { machine: one(Machine), ...TARGET_INPUTS },
+  (facts) => facts.machine && targetOf(facts.machine, facts),
+);
+
+/** The key of the machine's present boot; empty for a machine whose Link is gone. */
+export const BOOT = derived({ link: one(Link) }, ({ link }) => link?.spec.nodePublicKey ?? "");
+
+/** Lets a `gather` find any machine and call {@linkcode findTarget} for it. */
+export const OTHER_TARGETS = unread(quiet(TARGET));
 
 /** Reads what a target follows from and derives it. */
 export async function findTarget(
   machine: Resource<typeof Machine>,
-  reader: Reader<TargetInput>,
+  reader: ReaderOf<typeof TARGET_INPUTS>,
 ): Promise<TalosTarget> {
-  return targetOf(machine, await gatherTargetFacts(machine.metadata.id, reader));
-}
-
-/** Reads what a target follows from. */
-export async function gatherTargetFacts(
-  machineId: string,
-  reader: Reader<TargetInput>,
-): Promise<TargetFacts> {
-  const [link, clusterMachine] = await Promise.all([
-    reader.find(Link, machineId),
-    reader.find(ClusterMachine, machineId),
-  ]);
-  const cluster = clusterMachine?.metadata.labels[LABEL_CLUSTER];
-  const talosConfig = cluster === undefined ? undefined : await reader.find(TalosConfig, cluster);
-  return { link, clusterMachine, talosConfig };
+  return targetOf(machine, await readInputs(TARGET_INPUTS, machine, reader));
 }
 
 /** The target of a machine. */

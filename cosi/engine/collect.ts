@@ -9,6 +9,7 @@
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import { backoffMs } from "../../base/retry.ts";
+import { readInputs } from "../inputs.ts";
 import type { Observation } from "../observation.ts";
 import type { Plan } from "../plan.ts";
 import type { Reader } from "../reader.ts";
@@ -42,7 +43,7 @@ export function collectInto(options: CollectOptions): Work {
   const { state, controller: { output: { type } } } = options;
   const observations = new Observations();
   return {
-    reconcile: (id, signal) => reconcile(options, observations, id, signal),
+    reconcile: (id) => reconcile(options, observations, id),
     allIds: () => Promise.resolve(observations.values.keys()),
     labelledIds: async (label, value) =>
       idsOf(await state.list(type, selectionOf({ [label]: value }))),
@@ -132,7 +133,6 @@ async function reconcile(
   options: CollectOptions,
   observations: Observations,
   id: string,
-  signal: AbortSignal,
 ): Promise<ItemResult> {
   const { controller, reader, outputs } = options;
   if (!observations.values.has(id)) {
@@ -143,7 +143,7 @@ async function reconcile(
     return result;
   }
   const value = observations.values.get(id);
-  const facts = await controller.gather?.(id, reader, { signal });
+  const facts = await readInputs(controller.inputs, { metadata: { id } }, reader);
   const plan = planOf(controller, id, value, facts);
   if (plan.kind === "destroy") return await remove(outputs, id);
   const retry = plan.retryAfterMs === undefined ? {} : { retryAfterMs: plan.retryAfterMs };

@@ -6,7 +6,7 @@ import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { defineCollector } from "../collector.ts";
 import type { Observation } from "../observation.ts";
 import type { Controller } from "../controller.ts";
-import { sameId } from "../inputs.ts";
+import { one } from "../inputs.ts";
 import { type Plan, wait } from "../plan.ts";
 import { startHarness } from "../testing.ts";
 import { noMetrics } from "./metrics.ts";
@@ -43,10 +43,9 @@ function fakeAdapter() {
 function collector(adapter: ReturnType<typeof fakeAdapter>): Controller {
   return defineCollector({
     name: "test.SeenCollector",
-    mapped: [sameId(Extra)],
+    inputs: { extra: one(Extra) },
     output: Target,
     observe: (options) => adapter.observe(options),
-    gather: async (id, reader) => ({ extra: await reader.find(Extra, id) }),
     plan: ({ value }, { extra }): Plan<typeof Target> => {
       if (value === "unclear") return wait("cannot tell");
       if (value === "drop") return { kind: "destroy", reason: "not wanted" };

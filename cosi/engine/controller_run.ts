@@ -111,10 +111,7 @@ export class ControllerRun {
 
   /** The kinds that this controller must hear about. */
   get subscriptions(): readonly Subscription[] {
-    return subscriptionsOf(this.#controller, this.#wakes, (error, fields) => {
-      this.#shared.metrics.countCrash(this.name);
-      this.#shared.logger.error("mapping failed", { ...fields, controller: this.name, error });
-    });
+    return subscriptionsOf(this.#controller, this.#wakes);
   }
 
   /** Lets work begin; the watches must stand. */

@@ -8,7 +8,7 @@
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Observation } from "../observation.ts";
-import type { ActOptions, GatherOptions, Inputs, Mapped } from "../inputs.ts";
+import type { ActOptions, GatherOptions, Identified, Inputs, Mapped } from "../inputs.ts";
 import type { CallOptions, Plan, PlanMany, Wait } from "../plan.ts";
 import type { Reader } from "../reader.ts";
 import type { Resource, ResourceType } from "../resource.ts";
@@ -25,8 +25,8 @@ export interface DerivingController {
   readonly shape: "transform" | "effect";
   readonly name: string;
   readonly primary: ResourceType;
-  /** Those of `mapped` that are read before each plan. */
-  readonly inputs: Inputs;
+  readonly inputs: Inputs<Resource<ResourceType>>;
+  /** What is watched for the inputs. */
   readonly mapped: readonly Mapped[];
   readonly output: OutputDeclaration;
   readonly concurrency: number;
@@ -58,11 +58,12 @@ export interface DerivingController {
 export interface CollectingController {
   readonly shape: "collector";
   readonly name: string;
+  readonly inputs: Inputs<Identified>;
+  /** What is watched for the inputs. */
   readonly mapped: readonly Mapped[];
   readonly output: OutputDeclaration;
   readonly concurrency: number;
   observe(options: CallOptions): AsyncIterable<Observation<unknown>>;
-  gather?(id: string, reader: Reader<ResourceType>, options: CallOptions): Promise<unknown>;
   plan(
     observed: { readonly id: string; readonly value: unknown },
     facts: unknown,

@@ -44,7 +44,7 @@ Deno.test("findConflicts() refuses names and inputs that cannot work", () => {
   const holder = defineController({
     name: "test.HoldController",
     primary: Source,
-    mapped: [held(Extra), held(Target)],
+    inputs: { extra: held(Extra), target: held(Target) },
     output: Target,
     concurrency: 0,
     plan: () => wait("never"),

@@ -5,7 +5,7 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { CodedError } from "../../base/errors.ts";
 import { type Controller, defineController } from "../controller.ts";
-import { sameId } from "../inputs.ts";
+import { one } from "../inputs.ts";
 import { type Plan, TerminalError, wait } from "../plan.ts";
 import { startHarness } from "../testing.ts";
 import type { State } from "../state/state.ts";
@@ -23,7 +23,7 @@ function acting(
   return defineController({
     name: NAME,
     primary: Source,
-    mapped: [sameId(Extra)],
+    inputs: { extra: one(Extra) },
     output: Target,
     ...options,
     plan: ({ spec }): Plan<typeof Target, string> => ({
@@ -73,7 +73,7 @@ Deno.test("a TerminalError is final until an input changes", async () => {
   const controller = defineController({
     name: NAME,
     primary: Source,
-    mapped: [sameId(Extra)],
+    inputs: { extra: one(Extra) },
     output: Target,
     plan: (): Plan<typeof Target, string> => ({ kind: "write", action: "go", spec: {} }),
     act: ({ metadata: { id } }) => {
@@ -102,7 +102,7 @@ Deno.test("a plan that throws stops its item alone and is counted", async () => 
   const controller = defineController({
     name: NAME,
     primary: Source,
-    mapped: [sameId(Extra)],
+    inputs: { extra: one(Extra) },
     output: Target,
     plan: ({ spec }): Plan<typeof Target> => {
       if (spec.managementAddress === "bad") throw new TypeError("undefined is not a cluster");

@@ -4,7 +4,7 @@
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { type Controller, defineController } from "../controller.ts";
-import { held, sameId } from "../inputs.ts";
+import { held, one } from "../inputs.ts";
 import { type Plan, wait } from "../plan.ts";
 import { faultyState } from "../testing_faults.ts";
 import type { Metadata, Resource } from "../resource.ts";
@@ -22,9 +22,8 @@ function effect(log: Log, finalize?: () => Promise<void | ReturnType<typeof wait
   return defineController({
     name: NAME,
     primary: Source,
-    mapped: [sameId(Target)],
+    inputs: { output: one(Target) },
     output: Target,
-    gather: async (source, reader) => ({ output: await reader.find(Target, source.metadata.id) }),
     plan: ({ spec }): Plan<typeof Target, string> =>
       spec.managementAddress === "none" ? { kind: "destroy", reason: "there is no address" } : {
         kind: "write",
@@ -210,10 +209,9 @@ Deno.test("plansTeardown lets plan decide about a primary that is tearing down",
   const controller = defineController({
     name: NAME,
     primary: Source,
-    mapped: [sameId(Extra)],
+    inputs: { extra: one(Extra) },
     output: Target,
     plansTeardown: true,
-    gather: async (source, reader) => ({ extra: await reader.find(Extra, source.metadata.id) }),
     plan: ({ metadata }, { extra }): Plan<typeof Target> => {
       if (metadata.phase === "running") return { kind: "write", spec: { linkId: "up" } };
       if (extra === undefined) return { kind: "destroy", reason: "nothing is left" };
@@ -242,9 +240,8 @@ Deno.test("held() keeps an input alive until the effect that needs it is undone"
   const controller = defineController({
     name: NAME,
     primary: Source,
-    mapped: [held(Extra)],
+    inputs: { extra: held(Extra) },
     output: Target,
-    gather: async (source, reader) => ({ extra: await reader.find(Extra, source.metadata.id) }),
     plan: (_source, { extra }): Plan<typeof Target, string> =>
       extra === undefined ? wait("extra does not exist") : {
         kind: "write",
@@ -281,7 +278,7 @@ Deno.test("the engine releases a held input whose primary vanished while it was 
   const controller = defineController({
     name: NAME,
     primary: Source,
-    mapped: [held(Extra)],
+    inputs: { extra: held(Extra) },
     output: Target,
     plan: (): Plan<typeof Target> => ({ kind: "write", spec: {} }),
   });

@@ -5,7 +5,24 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { type Controller, defineController } from "../controller.ts";
 import type { Plan } from "../plan.ts";
-import { every, type FactsOf, kept, many, one, parent, quiet, siblings } from "../inputs.ts";
+import {
+  derived,
+  every,
+  type FactsOf,
+  first,
+  follow,
+  group,
+  held,
+  lookup,
+  many,
+  one,
+  outside,
+  parent,
+  quiet,
+  readInputs,
+  siblings,
+  unread,
+} from "../inputs.ts";
 import { startHarness } from "../testing.ts";
 import { Derived, Extra, PARENT, Source, Target } from "./testing_types.ts";
 
@@ -65,7 +82,7 @@ Deno.test("gather() gets the inputs, and adds to the facts", async () => {
   const controller = defineController({
     name: "test.GatherController",
     primary: Source,
-    inputs: { extra: kept(one(Extra)) },
+    inputs: { extra: held(Extra) },
     output: Target,
     gather: async ({ metadata: { id } }, reader, { inputs: { extra } }) => ({
       again: (await reader.find(Extra, id))?.spec.lastEndpoint === extra?.spec.lastEndpoint,
@@ -81,4 +98,55 @@ Deno.test("gather() gets the inputs, and adds to the facts", async () => {
   await harness.eventually(Target, "a", ({ spec }) => strictEqual(spec.linkId, "x true"));
   const extra = await harness.find(Extra, "a");
   deepStrictEqual(extra?.metadata.finalizers, ["test.GatherController"]);
+});
+
+Deno.test("inputs made of others wake as their parts do, each of which is watched once", async () => {
+  const controller = defineController({
+    name: "test.DerivedController",
+    primary: Source,
+    inputs: {
+      text: derived(
+        {
+          extra: one(Extra),
+          next: follow(one(Extra), Derived, (extra) => extra?.spec.lastEndpoint),
+          child: first(many(Extra, PARENT)),
+          upper: outside((id) => id.toUpperCase()),
+        },
+        ({ extra, next, child, upper }) =>
+          [upper, extra?.spec.lastEndpoint, next?.spec.backendVersion, child?.metadata.id].join(),
+      ),
+    },
+    output: Target,
+    plan: (_source, { text }): Plan<typeof Target> => ({ kind: "write", spec: { linkId: text } }),
+  });
+  deepStrictEqual(controller.mapped.map(({ rule }) => rule.kind), ["sameId", "none", "byLabel"]);
+  await using harness = startHarness(controller);
+  const shows = (text: string) =>
+    harness.eventually(Target, "a", ({ spec }) => strictEqual(spec.linkId, text));
+  await harness.create(Derived, "d", { backendVersion: "1" });
+  await harness.create(Source, "a", {});
+  await shows("A,,,");
+  await harness.create(Extra, "a", { lastEndpoint: "d" });
+  await shows("A,d,1,");
+  await harness.create(Extra, "c", {}, { labels: { [PARENT]: "a" } });
+  await shows("A,d,1,c");
+});
+
+Deno.test("readInputs() begins nested reads in one turn, and none for what is unread", async () => {
+  const asked: string[] = [];
+  const refuse = () => Promise.reject(new Error("Nothing else is to be read"));
+  const inputs = {
+    nested: group({ deeper: group({ extra: one(Extra) }) }),
+    above: parent(Derived, PARENT),
+    all: unread(every(Source)),
+    others: lookup(Target),
+  };
+  const reading = readInputs(inputs, { metadata: { id: "a", labels: { [PARENT]: "p" } } }, {
+    find: (_type, id) => Promise.resolve(void asked.push(id)),
+    get: refuse,
+    list: refuse,
+  });
+  deepStrictEqual(asked, ["a", "p"]);
+  // @ts-expect-error: What is not read is no fact.
+  strictEqual((await reading).all, undefined);
 });

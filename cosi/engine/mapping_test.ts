@@ -4,27 +4,18 @@
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { type Controller, defineController } from "../controller.ts";
-import {
-  allOf,
-  byLabel,
-  byPrimaryLabel,
-  bySharedLabel,
-  type Mapped,
-  mapped,
-  readOnly,
-  sameId,
-} from "../inputs.ts";
+import { every, type Input, lookup, many, one, parent, siblings } from "../inputs.ts";
 import type { Plan } from "../plan.ts";
 import type { Resource, ResourceType } from "../resource.ts";
 import { type Harness, startHarness } from "../testing.ts";
 import { Derived, Extra, PARENT, Source, Target } from "./testing_types.ts";
 
 /** Writes down the items it looks at. */
-function recorder(looks: string[], input: Mapped<typeof Extra>): Controller {
+function recorder(looks: string[], input: Input<typeof Extra>): Controller {
   return defineController({
     name: "test.LookController",
     primary: Source,
-    mapped: [input],
+    inputs: { input },
     output: Target,
     plan: ({ metadata }): Plan<typeof Target> => {
       looks.push(metadata.id);
@@ -53,9 +44,9 @@ async function withSources(harness: Harness): Promise<void> {
   await harness.create(Source, "p", {});
 }
 
-Deno.test("sameId() wakes the primary of the same ID", async () => {
+Deno.test("one() wakes the primary of the same ID", async () => {
   const looks: string[] = [];
-  await using harness = startHarness(recorder(looks, sameId(Extra)));
+  await using harness = startHarness(recorder(looks, one(Extra)));
   await withSources(harness);
   deepStrictEqual(await looksAt(harness, looks, () => harness.create(Extra, "a", {})), ["a"]);
   deepStrictEqual(
@@ -65,9 +56,9 @@ Deno.test("sameId() wakes the primary of the same ID", async () => {
   deepStrictEqual(await looksAt(harness, looks, () => harness.destroy(Extra, "a")), ["a"]);
 });
 
-Deno.test("byLabel() wakes the parent, and the former one of a child that moves", async () => {
+Deno.test("many() wakes the parent, and the former one of a child that moves", async () => {
   const looks: string[] = [];
-  await using harness = startHarness(recorder(looks, byLabel(Extra, PARENT)));
+  await using harness = startHarness(recorder(looks, many(Extra, PARENT)));
   await withSources(harness);
   deepStrictEqual(
     await looksAt(
@@ -88,72 +79,37 @@ Deno.test("byLabel() wakes the parent, and the former one of a child that moves"
   deepStrictEqual(await looksAt(harness, looks, () => harness.create(Extra, "a", {})), []);
 });
 
-Deno.test("bySharedLabel() wakes the primaries with the same value", async () => {
+Deno.test("siblings() wakes the primaries with the same value", async () => {
   const looks: string[] = [];
-  await using harness = startHarness(recorder(looks, bySharedLabel(Extra, PARENT)));
+  await using harness = startHarness(recorder(looks, siblings(Extra, PARENT)));
   await withSources(harness);
   const change = () => harness.create(Extra, "x", {}, { labels: { [PARENT]: "p" } });
   deepStrictEqual(await looksAt(harness, looks, change), ["a", "b"]);
 });
 
-Deno.test("byPrimaryLabel() wakes the children of a parent", async () => {
+Deno.test("parent() wakes the children of a parent", async () => {
   const looks: string[] = [];
-  await using harness = startHarness(recorder(looks, byPrimaryLabel(Extra, PARENT)));
+  await using harness = startHarness(recorder(looks, parent(Extra, PARENT)));
   await withSources(harness);
   deepStrictEqual(await looksAt(harness, looks, () => harness.create(Extra, "p", {})), ["a", "b"]);
 });
 
-Deno.test("mapped() wakes what a function reads off the present and the former input", async () => {
+Deno.test("every() wakes every primary, lookup() none", async () => {
   const looks: string[] = [];
-  const input = mapped(Extra, ({ spec }) => spec.lastEndpoint.split(",").filter((id) => id !== ""));
-  await using harness = startHarness(recorder(looks, input));
-  await withSources(harness);
-  deepStrictEqual(
-    await looksAt(harness, looks, () => harness.create(Extra, "x", { lastEndpoint: "a,b" })),
-    ["a", "b"],
-  );
-  deepStrictEqual(
-    await looksAt(harness, looks, () => harness.update(Extra, "x", { lastEndpoint: "c" })),
-    ["a", "b", "c"],
-  );
-});
-
-Deno.test("allOf() wakes every primary, readOnly() none", async () => {
-  const looks: string[] = [];
-  await using all = startHarness(recorder(looks, allOf(Extra)));
+  await using all = startHarness(recorder(looks, every(Extra)));
   await withSources(all);
   deepStrictEqual(
     await looksAt(all, looks, () => all.create(Extra, "x", {})),
     ["a", "b", "c", "p"],
   );
-  await using none = startHarness(recorder(looks, readOnly(Extra)));
+  await using none = startHarness(recorder(looks, lookup(Extra)));
   await withSources(none);
   deepStrictEqual(await looksAt(none, looks, () => none.create(Extra, "a", {})), []);
 });
 
-Deno.test("a mapping that throws is counted and leaves the others alone", async () => {
-  const looks: string[] = [];
-  const crashes: string[] = [];
-  const { noMetrics } = await import("./metrics.ts");
-  const input = mapped(Extra, ({ spec }) => {
-    if (spec.lastEndpoint === "bad") throw new Error("cannot read it");
-    return [spec.lastEndpoint];
-  });
-  await using harness = startHarness(recorder(looks, input), {
-    metrics: { ...noMetrics, countCrash: (name) => void crashes.push(name) },
-  });
-  await withSources(harness);
-  await harness.create(Extra, "x", { lastEndpoint: "bad" });
-  deepStrictEqual(
-    await looksAt(harness, looks, () => harness.create(Extra, "y", { lastEndpoint: "b" })),
-    ["b"],
-  );
-  deepStrictEqual(crashes, ["test.LookController"]);
-});
-
 Deno.test("finalizers that come and go on a running resource wake nobody", async () => {
   const looks: string[] = [];
-  await using harness = startHarness(recorder(looks, sameId(Extra)));
+  await using harness = startHarness(recorder(looks, one(Extra)));
   await withSources(harness);
   await harness.create(Extra, "a", {});
   const hold = () => harness.update(Extra, "a", ({ spec }) => spec, { finalizers: ["x"] });
@@ -177,7 +133,7 @@ Deno.test("the controller's own writes wake nobody but those who read the output
       return { kind: "write", spec: {} };
     },
   });
-  await using harness = startHarness(recorder(looks, sameId(Extra)), reader);
+  await using harness = startHarness(recorder(looks, one(Extra)), reader);
   await harness.create(Source, "a", {});
   await harness.eventually(Derived, "a");
   await harness.settled();
@@ -189,11 +145,8 @@ Deno.test("many children make one status of their parent", async () => {
   const status = defineController({
     name: "test.CountController",
     primary: Source,
-    mapped: [byLabel(Extra, PARENT)],
+    inputs: { children: many(Extra, PARENT) },
     output: Target,
-    gather: async ({ metadata }, reader) => ({
-      children: await reader.list(Extra, { labels: { [PARENT]: metadata.id } }),
-    }),
     plan: (_source, { children }): Plan<typeof Target> => {
       const ready = children.filter(({ spec }) => spec.connected).length;
       return { kind: "write", spec: { linkId: `${ready}/${children.length}` } };
@@ -223,7 +176,7 @@ Deno.test("a reader refuses at run time what the compiler could not see", async 
   const controller = defineController({
     name: "test.TwinController",
     primary: Source,
-    mapped: [sameId(Extra)],
+    inputs: { extra: one(Extra) },
     output: Target,
     gather: async ({ metadata }, reader) => ({ twin: await reader.find(Twin, metadata.id) }),
     plan: (): Plan<typeof Target> => ({ kind: "write", spec: {} }),

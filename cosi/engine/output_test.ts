@@ -4,7 +4,7 @@
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { defineController, PRIMARY_LABEL } from "../controller.ts";
-import { allOf, readOnly, sameId } from "../inputs.ts";
+import { every, one, quiet, unread } from "../inputs.ts";
 import type { Plan, PlanMany } from "../plan.ts";
 import type { Resource } from "../resource.ts";
 import { type Harness, startHarness } from "../testing.ts";
@@ -16,7 +16,7 @@ const NAME = "test.OutputController";
 const copy = defineController({
   name: NAME,
   primary: Source,
-  mapped: [sameId(Extra)],
+  inputs: { extra: one(Extra) },
   output: Target,
   plan: ({ metadata, spec }): Plan<typeof Target> =>
     spec.managementAddress === "none" ? { kind: "destroy", reason: "there is no address" } : {
@@ -253,13 +253,9 @@ Deno.test("an output that is read back keeps what was once chosen", async () => 
   const sticky = defineController({
     name: "test.PortController",
     primary: Source,
-    mapped: [readOnly(Target), allOf(Extra)],
+    inputs: { own: quiet(one(Target)), all: quiet(every(Target)), extras: unread(every(Extra)) },
     output: Target,
     concurrency: 1,
-    gather: async (source, reader) => ({
-      own: await reader.find(Target, source.metadata.id),
-      all: await reader.list(Target),
-    }),
     plan: (_source, { own, all }): Plan<typeof Target> => {
       const taken = new Set(all.map(({ spec }) => spec.linkId));
       let port = 1;
@@ -290,9 +286,8 @@ Deno.test("values that only act can know take their place in the output and stay
   const controller = defineController({
     name: "test.SchematicController",
     primary: Source,
-    mapped: [readOnly(Target)],
+    inputs: { own: quiet(one(Target)) },
     output: Target,
-    gather: async (source, reader) => ({ own: await reader.find(Target, source.metadata.id) }),
     plan: ({ spec }, { own }): Plan<typeof Target, string> => {
       const nodeSubnet = spec.managementAddress;
       if (own?.spec.nodeSubnet === nodeSubnet) {

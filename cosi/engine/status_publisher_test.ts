@@ -6,7 +6,7 @@ import {
   ControllerWaitSpecSchema,
 } from "../../proto/gen/batuta/engine_pb.ts";
 import { defineController } from "../controller.ts";
-import { sameId } from "../inputs.ts";
+import { one } from "../inputs.ts";
 import { type Plan, wait } from "../plan.ts";
 import { defineResource } from "../resource.ts";
 import { startHarness } from "../testing.ts";
@@ -35,9 +35,8 @@ const TYPES: StatusTypes = {
 const CONTROLLER = defineController({
   name: "test.CopyController",
   primary: Source,
-  mapped: [sameId(Extra)],
+  inputs: { extra: one(Extra) },
   output: Target,
-  gather: async ({ metadata }, reader) => ({ extra: await reader.find(Extra, metadata.id) }),
   plan: (_source, { extra }): Plan<typeof Target> => {
     if (extra === undefined) return wait("extra is missing");
     if (extra.spec.lastEndpoint === "bad") throw new Error("cannot use jointoken=secret here");

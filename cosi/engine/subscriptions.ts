@@ -6,7 +6,6 @@
  * @module
  */
 
-import type { LogFields } from "../../base/log.ts";
 import type { Controller } from "../controller.ts";
 import type { Kind, ResourceType } from "../resource.ts";
 import type { RawResource } from "../state/raw_resource.ts";
@@ -29,20 +28,16 @@ interface Roles {
   readonly inputs: readonly Mapped[];
 }
 
-/** Called when a mapping of the controller threw. */
-type OnBroken = (error: unknown, fields: LogFields) => void;
-
 /** The subscriptions of a controller. */
 export function subscriptionsOf(
   controller: Controller,
   wakes: Wakes,
-  onBroken: OnBroken,
 ): readonly Subscription[] {
   return rolesOf(controller).map((roles) => ({
     kind: { namespace: roles.type.namespace, type: roles.type.type },
     subscriber: {
       onSnapshot: (resources, first) => onSnapshot(controller, roles, wakes, resources, first),
-      onEvent: (event) => onEvent(controller, roles, wakes, event, onBroken),
+      onEvent: (event) => onEvent(controller, roles, wakes, event),
     },
   }));
 }
@@ -75,24 +70,17 @@ function onEvent(
   { isPrimary, isOutput, inputs }: Roles,
   wakes: Wakes,
   event: StateEvent,
-  onBroken: OnBroken,
 ): void {
   if (isOutput) {
     const id = itemOfOutput(output, name, event);
     if (id !== undefined) wakes.item(id);
   }
   if (!isMaterial(event)) return;
-  const { type, id, owner } = event.resource.metadata;
+  const { id, owner } = event.resource.metadata;
   if (isPrimary) wakes.item(id);
   // The controller's own output, read back: only it could have written this.
   if (isOutput && owner === name) return;
-  for (const input of inputs) {
-    try {
-      wakeByInput(input, event, wakes);
-    } catch (error) {
-      onBroken(error, { type, id });
-    }
-  }
+  for (const input of inputs) wakeByInput(input, event, wakes);
 }
 
 function rolesOf(controller: Controller): readonly Roles[] {

@@ -10,7 +10,6 @@ import { isSameBytes } from "../../base/bytes.ts";
 import type { RawResource } from "../state/raw_resource.ts";
 import { sameRecord } from "../state/same_record.ts";
 import type { StateEvent } from "../state/state.ts";
-import { decoded } from "../typed.ts";
 import type { OutputDeclaration } from "./declaration.ts";
 import type { Mapped } from "../inputs.ts";
 
@@ -38,7 +37,7 @@ export function isMaterial({ type, resource, old }: StateEvent): boolean {
 }
 
 /** Wakes the items that a changed input concerns, by its present and its former content. */
-export function wakeByInput({ type, rule }: Mapped, event: StateEvent, wakes: Wakes): void {
+export function wakeByInput({ rule }: Mapped, event: StateEvent, wakes: Wakes): void {
   const versions = event.old === undefined ? [event.resource] : [event.resource, event.old];
   for (const { metadata } of versions) {
     switch (rule.kind) {
@@ -62,13 +61,8 @@ export function wakeByInput({ type, rule }: Mapped, event: StateEvent, wakes: Wa
         wakes.everything();
         break;
       case "none":
-      case "ids":
         break;
     }
-  }
-  if (rule.kind !== "ids") return;
-  for (const version of versions) {
-    for (const id of rule.ids(decoded(type, version))) wakes.item(id);
   }
 }
 

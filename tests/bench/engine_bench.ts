@@ -9,12 +9,12 @@
  * @module
  */
 
+import process from "node:process";
 import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { monitorEventLoopDelay } from "node:perf_hooks";
-import process from "node:process";
 import { systemClock } from "../../base/clock.ts";
 import { defineController } from "../../cosi/controller.ts";
-import { sameId } from "../../cosi/inputs.ts";
+import { one } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
 import { type Runtime, startRuntime } from "../../cosi/engine/runtime.ts";
@@ -31,9 +31,8 @@ const BURST = 200;
 const CONTROLLER = defineController({
   name: "bench.CopyController",
   primary: Source,
-  mapped: [sameId(Extra)],
+  inputs: { extra: one(Extra) },
   output: Target,
-  gather: async ({ metadata }, reader) => ({ extra: await reader.find(Extra, metadata.id) }),
   plan: ({ metadata }, { extra }): Plan<typeof Target> => ({
     kind: "write",
     spec: { linkId: metadata.id, nodeSubnet: extra?.spec.lastEndpoint ?? "" },

@@ -15,7 +15,7 @@ import {
 } from "../../proto/gen/omni/specs_pb.ts";
 import { defineCollector } from "../../cosi/collector.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { byLabel, held, readOnly, sameId } from "../../cosi/inputs.ts";
+import { every, held, many, one, quiet } from "../../cosi/inputs.ts";
 import { type Plan, type PlanMany, wait } from "../../cosi/plan.ts";
 import { defineResource } from "../../cosi/resource.ts";
 import type { Chance } from "./chance.ts";
@@ -170,10 +170,9 @@ function partController(): Controller {
   return defineController({
     name: NAMES.part,
     primary: Source,
-    mapped: [held(Extra)],
+    inputs: { extra: held(Extra) },
     outputs: Part,
     primaryLabel: SOURCE,
-    gather: async ({ metadata }, reader) => ({ extra: await reader.find(Extra, metadata.id) }),
     plan: ({ metadata, spec }, { extra }): PlanMany<typeof Part> => {
       if (extra === undefined) return { kind: "destroy", reason: "there is no extra" };
       return {
@@ -211,13 +210,9 @@ function portController(): Controller {
   return defineController({
     name: NAMES.port,
     primary: Source,
-    mapped: [readOnly(Port)],
+    inputs: { own: quiet(one(Port)), all: quiet(every(Port)) },
     output: Port,
     concurrency: 1,
-    gather: async ({ metadata }, reader) => ({
-      own: await reader.find(Port, metadata.id),
-      all: await reader.list(Port),
-    }),
     plan: ({ metadata }, { own, all }): Plan<typeof Port> => {
       if (own !== undefined) return { kind: "write", spec: own.spec };
       const taken = new Set(all.map(({ spec }) => spec.linkId));
@@ -232,10 +227,9 @@ function cheapController(): Controller {
   return defineController({
     name: NAMES.cheap,
     primary: Extra,
-    mapped: [sameId(Source)],
+    inputs: { source: one(Source) },
     output: Cheap,
     keepsPrimary: false,
-    gather: async ({ metadata }, reader) => ({ source: await reader.find(Source, metadata.id) }),
     plan: ({ spec }, { source }): Plan<typeof Cheap> => ({
       kind: "write",
       spec: { backendVersion: `${source?.spec.managementAddress} ${spec.lastEndpoint}` },
@@ -247,12 +241,9 @@ function groupController(): Controller {
   return defineController({
     name: NAMES.group,
     primary: Group,
-    mapped: [byLabel(Source, GROUP)],
+    inputs: { sources: many(Source, GROUP) },
     output: GroupStatus,
     plansTeardown: true,
-    gather: async ({ metadata }, reader) => ({
-      sources: await reader.list(Source, { labels: { [GROUP]: metadata.id } }),
-    }),
     plan: ({ metadata }, { sources }): Plan<typeof GroupStatus> => {
       const backendVersion = `${metadata.phase} ${sources.length}`;
       if (metadata.phase === "running") return { kind: "write", spec: { backendVersion } };
@@ -266,7 +257,7 @@ function seenCollector(device: Device): Controller {
   return defineCollector({
     name: NAMES.seen,
     output: Seen,
-    mapped: [sameId(Source)],
+    inputs: { source: one(Source) },
     observe: (options) => device.observe(options),
     plan: ({ value }): Plan<typeof Seen> => ({ kind: "write", spec: { backendVersion: value } }),
   });
