@@ -32,6 +32,14 @@ const LINES: readonly (readonly [line: string, redacted: string])[] = [
       'ro"}',
     ].join(" "),
   ],
+  ['"talos.environment=A=b hush" ro', '"talos.environment=REDACTED" ro'],
+  ['talos.environment=A="b hush" ro', 'talos.environment=REDACTED"REDACTED" ro'],
+  ["talos.config='hush' quiet", "talos.config=REDACTED quiet"],
+  ["talos.environment=A=b'hush ro", "talos.environment=REDACTED ro"],
+  ['{"a":"?b=c\\u0026jointoken=hush"}', '{"a":"?b=c\\u0026jointoken=REDACTED"}'],
+  ['{"a":"b\\ntalos.config.early=hush"}', '{"a":"b\\ntalos.config.early=REDACTED"}'],
+  ['{"a":"b talos.config=c\\u0026key=hush"}', '{"a":"b talos.config=REDACTED"}'],
+  ['{"a":"b talos.config.inline=hush==","c":1}', '{"a":"b talos.config.inline=REDACTED","c":1}'],
   ["talos.platform=metal talos.hostname=a", "talos.platform=metal talos.hostname=a"],
 ];
 

@@ -25,6 +25,7 @@ import { CodedError } from "../base/errors.ts";
 import type { MapNode, Position, ScalarNode, YamlNode, YamlText } from "../lang/yaml/node.ts";
 import { StepBudget } from "../lang/yaml/node.ts";
 import { resolveScalar } from "../lang/yaml/resolve.ts";
+import { showKeyOf } from "../lang/yaml/shown.ts";
 
 /** Returns the key that the text form shows for a field name; every way to write a key leads to it. */
 export function keyOf(name: string): string {
@@ -218,7 +219,8 @@ function readMessage(
     const member = members.get(keyOf(key));
     if (member === undefined) {
       const known = [...members.keys()].join(", ");
-      const problem = `${at} is not a field of ${desc.typeName}; its fields are ${known}`;
+      const shown = `${path === "" ? "" : `${path}.`}${showKeyOf({ key, value })}`;
+      const problem = `${shown} is not a field of ${desc.typeName}; its fields are ${known}`;
       report(context, { ...value, offset: keyOffset }, problem);
     } else if (!isNothing(value)) {
       message[member.localName] = member.kind === "oneof"

@@ -9,12 +9,10 @@
 
 import type { Cursor } from "./cursor.ts";
 import type { MapEntry, MapNode, YamlNode } from "./node.ts";
+import { showKeyOf } from "./shown.ts";
 
 /** Most mappings that one `<<` brings together. */
 const MAX_MERGED = 100;
-
-/** Longest part of a key that an error shows. */
-const SHOWN_KEY = 60;
 
 /** A mapping that is being read. */
 export class MappingBuilder {
@@ -36,7 +34,7 @@ export class MappingBuilder {
       return;
     }
     if (this.#seen.has(key.text)) {
-      const name = JSON.stringify(key.text.slice(0, SHOWN_KEY));
+      const name = JSON.stringify(showKeyOf({ key: key.text, value }));
       throw this.#cursor.error(`mapping key ${name} already defined`, key.offset);
     }
     this.#seen.add(key.text);

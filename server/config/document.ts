@@ -29,6 +29,7 @@ import {
   parseEndpoint,
   parseFlag,
   parseJoinToken,
+  parseKeyPlace,
   parseMachineApiUrl,
   parseOneOf,
   parseOptionalVersion,
@@ -54,15 +55,19 @@ function optionalText(syntax: string, doc: string): Schema<string | undefined> {
   return optionalKey({ syntax, doc, parse: parseText });
 }
 
+function keyPlace(syntax: string, doc: string): Schema<string | undefined> {
+  return optionalKey({ syntax, doc, secret: true, parse: parseKeyPlace });
+}
+
 const TLS = section({
   certificate: optionalText("path", "File with the certificate chain in PEM; needs `key` too."),
-  key: optionalText("path", "File with the private key in PEM; needs `certificate` too."),
+  key: keyPlace("path", "File with the private key in PEM; needs `certificate` too."),
 });
 
 /** Where a key of the state comes from. */
 const KEY_SOURCE = {
-  env: optionalText("name", "Environment variable that holds the key: 32 bytes in base64."),
-  credential: optionalText(
+  env: keyPlace("name", "Environment variable that holds the key: 32 bytes in base64."),
+  credential: keyPlace(
     "name",
     "Credential of systemd (`LoadCredentialEncrypted=`) that holds the key, as with `env`.",
   ),
@@ -108,7 +113,7 @@ const STATE = section({
     }),
     certificateAuthority: optionalText("path", "File with the authority that signed etcd's own."),
     certificate: optionalText("path", "File with the client's certificate; needs `key` too."),
-    key: optionalText("path", "File with the client's private key; needs `certificate` too."),
+    key: keyPlace("path", "File with the client's private key; needs `certificate` too."),
   }),
   kv: section({
     path: key({

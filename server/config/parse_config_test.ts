@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, strictEqual, throws } from "node:assert/strict";
 import { CodedError } from "../../base/errors.ts";
 import { renderConfigDocs } from "./config_docs.ts";
 import { type Config, parseConfig } from "./parse_config.ts";
@@ -202,3 +202,25 @@ Deno.test("parseConfig() refuses aliases that lead nowhere or to too much, and s
     'must be a single one: take away "---"',
   ]);
 });
+
+const MISPLACED_SECRETS: readonly (readonly [text: string, message: RegExp])[] = [
+  ["state: { key: hush }", /state.key must be a mapping with the keys env, credential/],
+  ["state: { key: { env: hush+AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA= } }", /not the key itself/],
+  ['api: { tls: { certificate: a, key: "-----BEGIN KEY-----\\nhush" } }', /not the key itself/],
+  ["siderolink:\n  initialJoinToken:hush", /siderolink must be a mapping/],
+  ["siderolink:\n  - initialJoinToken: hush", /siderolink must be a mapping/],
+  ["siderolink: { initialJoinToken:hush }", /initialJoinToken:… is not a known key/],
+  ["siderolink:\n  bindAddress:\n    initialJoinToken: hush", /bindAddress must be/],
+  ["infraProviders: { id: a, joinToken: hush }", /infraProviders must be a list/],
+  ["machineApiAdvertisedUrl: grpc://a.example:1?jointoken=hush", /a.example:1\?REDACTED/],
+  ["imageFactory: { baseUrl: https://me:hush@a.example }", /REDACTED@a.example/],
+];
+
+for (const [text, message] of MISPLACED_SECRETS) {
+  Deno.test(`parseConfig() does not repeat the secret of ${JSON.stringify(text)}`, () => {
+    throws(() => read(text), (error: CodedError) => {
+      match(error.message, message);
+      return !JSON.stringify([error.message, error.details]).includes("hush");
+    });
+  });
+}

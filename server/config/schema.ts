@@ -9,7 +9,9 @@
  * @module
  */
 
-import { REDACTED } from "../../base/redact.ts";
+import { findNearest } from "../../base/nearest.ts";
+import { REDACTED, redactUrl } from "../../base/redact.ts";
+import { showKey, showText } from "../../lang/yaml/shown.ts";
 
 /** One thing wrong with a document. */
 export interface Violation {
@@ -60,10 +62,16 @@ function isAbsent(value: unknown): value is null | undefined {
   return value === undefined || value === null;
 }
 
+/** A wrong value without what may be a secret; a mapping or a list may hold any. */
+function showValue(value: unknown): unknown {
+  if (typeof value === "string") return redactUrl(showText(value));
+  return typeof value === "object" ? undefined : value;
+}
+
 function readKey<T>(options: KeyOptions<T>, value: unknown, path: string, report: Report) {
   const parsed = options.parse(value);
   if ("ok" in parsed) return parsed.ok;
-  report({ path, value: options.secret === true ? REDACTED : value, rule: parsed.rule });
+  report({ path, value: options.secret === true ? REDACTED : showValue(value), rule: parsed.rule });
   return undefined;
 }
 
@@ -115,18 +123,21 @@ export function section<F extends Readonly<Record<string, Schema<unknown>>>>(
     read(value, path, report) {
       const source = isAbsent(value) ? {} : value;
       if (typeof source !== "object" || Array.isArray(source)) {
-        report({ path, value, rule: "must be a mapping" });
+        // What stands in place of a section is often the secret that belongs into it.
+        const rule = `must be a mapping with the keys ${names.join(", ")}`;
+        report({ path, value: undefined, rule });
         return undefined;
       }
       for (const [name, unknown] of Object.entries(source)) {
         if (Object.hasOwn(fields, name)) continue;
-        const instead = replacements[name] ?? nearest(name, names);
+        const instead = replacements[name] ?? findNearest(name, names);
         const hint = instead === undefined
           ? `known keys are ${names.join(", ")}`
           : `did you mean "${instead}"?`;
         // The value of an unknown key may be a misplaced secret.
         const shown = typeof unknown === "object" ? undefined : REDACTED;
-        report({ path: join(path, name), value: shown, rule: `is not a known key: ${hint}` });
+        const at = join(path, showKey(name, !isAbsent(unknown)));
+        report({ path: at, value: shown, rule: `is not a known key: ${hint}` });
       }
       const entries = Object.entries(fields).map(([name, schema]) => {
         const field = Object.hasOwn(source, name)
@@ -148,7 +159,7 @@ export function list<T>(item: Schema<T>): Schema<readonly T[]> {
     read(value, path, report) {
       if (isAbsent(value)) return [];
       if (!Array.isArray(value)) {
-        report({ path, value, rule: "must be a list" });
+        report({ path, value: showValue(value), rule: "must be a list" });
         return undefined;
       }
       const items = value.map((entry, index) => item.read(entry, `${path}[${index}]`, report));
@@ -166,33 +177,4 @@ export function list<T>(item: Schema<T>): Schema<readonly T[]> {
 
 function join(path: string, name: string): string {
   return path === "" ? name : `${path}.${name}`;
-}
-
-/** The known name that is nearest to a mistyped one, or `undefined` when none is near. */
-function nearest(name: string, known: readonly string[]): string | undefined {
-  let best: string | undefined;
-  // Half of the letters wrong is no longer a slip of the keyboard.
-  let bestDistance = Math.max(2, Math.ceil(name.length / 2));
-  for (const candidate of known) {
-    const distance = editDistance(name.toLowerCase(), candidate.toLowerCase());
-    if (distance < bestDistance) [best, bestDistance] = [candidate, distance];
-  }
-  return best;
-}
-
-function editDistance(left: string, right: string): number {
-  let previous = Array.from({ length: right.length + 1 }, (_, index) => index);
-  for (let row = 1; row <= left.length; row++) {
-    const current = [row];
-    for (let column = 1; column <= right.length; column++) {
-      const change = left[row - 1] === right[column - 1] ? 0 : 1;
-      current.push(Math.min(
-        (previous[column] ?? 0) + 1,
-        (current[column - 1] ?? 0) + 1,
-        (previous[column - 1] ?? 0) + change,
-      ));
-    }
-    previous = current;
-  }
-  return previous.at(-1) ?? 0;
 }

@@ -171,3 +171,10 @@ export function parseDatabasePath(value: unknown): Parsed<string> {
   if (typeof value === "string" && value !== "" && !value.includes("?")) return { ok: value };
   return { rule: 'must be the path of a file, without "?"' };
 }
+
+/** Reads the name of a file or variable with a key; later messages quote it, so it must be no key. */
+export function parseKeyPlace(value: unknown): Parsed<string> {
+  const isKey = typeof value === "string" &&
+    /-----BEGIN |^LS0tLS1CRUdJT|^[A-Za-z0-9+/]{43}=\s*$/.test(value);
+  return isKey ? { rule: "must name where the key is, not the key itself" } : parseText(value);
+}

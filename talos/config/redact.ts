@@ -6,7 +6,7 @@
  * @module
  */
 
-import { redactParameters } from "../../base/redact.ts";
+import { redactArgument } from "../../base/redact.ts";
 import { type ConfigModel, encodeConfig, loadConfig } from "./config_load.ts";
 import type { Fields } from "./decode.ts";
 import { encodeQuery } from "./join_config.ts";
@@ -112,7 +112,7 @@ function redactArguments(value: Fields): Fields {
   const install = machine?.install as Fields | undefined;
   const list = install?.extraKernelArgs;
   if (!Array.isArray(list)) return value;
-  const extraKernelArgs = list.map((text) => redactParameters(String(text)));
+  const extraKernelArgs = list.map((text) => redactArgument(String(text)));
   return { ...value, machine: { ...machine, install: { ...install, extraKernelArgs } } };
 }
 

@@ -33,3 +33,8 @@ goldenTest("talos", "redactConfig() hides what the golden examples hide", () => 
     assert.equal(redacted.replaceAll("'******'", "REDACTED"), expected, path);
   }
 });
+
+Deno.test("redactConfig() hides all of a kernel argument with a space in it", () => {
+  const text = "machine: {install: {extraKernelArgs: [talos.environment=A=b hush, quiet]}}";
+  assert.match(redactConfig(text), /- talos.environment=REDACTED\n +- quiet\n/);
+});

@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Keys and names as messages may show them. A slip makes a secret part of one: without a space
+ * `{token:abc}` is a single key, a comma in a password begins a key, and a line that is indented too
+ * far continues the text above it.
+ *
+ * @module
+ */
+
+import type { MapEntry } from "./node.ts";
+
+/** Longest part of a key that is shown. */
+const MAX_SHOWN = 60;
+
+/** A key that is not known, without what may be a value. */
+export function showKey(key: string, hasValue: boolean): string {
+  const end = key.search(/[:=\s]./s);
+  const name = end === -1 ? key : key.slice(0, end);
+  if (!hasValue && !/^[A-Za-z_]{0,32}$/.test(name)) return "…";
+  return end === -1 || end > MAX_SHOWN ? key.slice(0, MAX_SHOWN) : `${key.slice(0, end + 1)}…`;
+}
+
+/** The same for an entry of a mapping. */
+export function showKeyOf({ key, value }: Pick<MapEntry, "key" | "value">): string {
+  return showKey(key, value.kind !== "scalar" || !value.isPlain || value.text !== "");
+}
+
+/** A text without the value of a key that has slipped into it. */
+export function showText(text: string): string {
+  return text.replace(/(\s[A-Za-z_]\w*:)\S.*/s, "$1…");
+}
