@@ -72,5 +72,6 @@ export function formatError(error: unknown): string {
     current = current instanceof Error ? current.cause : undefined;
   }
   // An error that only gives another code to its cause has the same text.
-  return parts.filter((part, index) => part !== "" && part !== parts[index - 1]).join(": ");
+  return parts.filter((part, index) => part !== "" && part !== parts[index - 1])
+    .reduce((all, part) => all === "" || all.endsWith("\n") ? all + part : `${all}: ${part}`, "");
 }

@@ -6,6 +6,8 @@
  * @module
  */
 
+import { redactUrl } from "../../base/redact.ts";
+import { showText } from "../../lang/yaml/shown.ts";
 import type { Fields } from "./decode.ts";
 import { canonicalAddress, canonicalPrefix } from "./ip.ts";
 
@@ -144,10 +146,10 @@ export function endpointProblem(url: string): string | undefined {
 
 /** A URL in double quotes without what may be a secret: credentials and parameters. */
 export function quoteUrl(url: string): string {
-  return quote(url.replace(/\/\/[^/?#]*@/, "//").replace(/\?.*$/s, ""));
+  return quote(redactUrl(url));
 }
 
 /** A text in double quotes, as messages show it. */
 export function quote(text: string): string {
-  return JSON.stringify(text);
+  return JSON.stringify(showText(text));
 }

@@ -11,9 +11,11 @@
 import { CodedError } from "../../base/errors.ts";
 import { decodeStruct, type Fields, isNullNode } from "./decode.ts";
 import { encodeDocument } from "./encode.ts";
+import { adviseOnDocument, hintOf, MAX_HINTS } from "./mistakes.ts";
 import { documentType, MAIN_KIND, type StructType } from "./schema.ts";
 import { type MapNode, StepBudget, type YamlNode, type YamlText } from "../../lang/yaml/node.ts";
 import { parseConfigText } from "./config_text.ts";
+import { showText } from "../../lang/yaml/shown.ts";
 import { joinDocuments, writeYaml } from "../../lang/yaml/write.ts";
 
 /** One document with its type. */
@@ -147,7 +149,11 @@ function loadRoot(
   seen?.add(id);
   const prefix = `error decoding document ${id} (line ${line})`;
   const found = findType(header);
-  if (typeof found === "string") throw new CodedError("invalidArgument", `${prefix}: ${found}`);
+  if (typeof found === "string") {
+    const advice = adviseOnDocument(node, header);
+    const cause = advice === undefined ? undefined : new Error(advice);
+    throw new CodedError("invalidArgument", `${prefix}: ${found}`, { cause });
+  }
   const { value, problems, unknown } = decodeStruct(found.type, node, budget);
   const problem = problems.find(({ kind }) => kind !== "unknownKey");
   if (problem !== undefined) {
@@ -159,9 +165,13 @@ function loadRoot(
     );
   }
   if (unknown !== undefined) {
+    const places = problems.slice(0, MAX_HINTS).map((each) =>
+      `line ${text.position(each.offset).line}: ${each.message}${hintOf(each)}`
+    );
     throw new CodedError(
       "invalidArgument",
       `${prefix}: unknown keys found during decoding:\n${writeYaml(unknown)}`,
+      { cause: new Error(places.join("\n")) },
     );
   }
   const name = found.type.fields.has("name") && found.kind !== MAIN_KIND ? value.name : undefined;
@@ -186,8 +196,8 @@ export function readHeader(node: MapNode): DocumentHeader {
     return value?.kind === "scalar" ? value.text : "";
   };
   return {
-    apiVersion: text("apiVersion"),
-    kind: text("kind"),
+    apiVersion: showText(text("apiVersion")),
+    kind: showText(text("kind")),
     name: text("name"),
     isMain: node.entries.some(({ key }) => MAIN_KEYS.has(key)),
   };

@@ -13,6 +13,7 @@ import { isZeroScalar, readScalar, REDACTED_VALUE, zeroScalar } from "./scalars.
 import type { ConfigType, StructField, StructType } from "./schema.ts";
 import type { StepBudget, YamlNode } from "../../lang/yaml/node.ts";
 import { resolveScalar } from "../../lang/yaml/resolve.ts";
+import { showKeyOf } from "../../lang/yaml/shown.ts";
 import { RawScalar, sortedMap, writeString, type YamlValue } from "../../lang/yaml/write.ts";
 
 /** A decoded value of a type with fields. */
@@ -119,14 +120,15 @@ function readStruct(
   const unknown: [string, YamlValue][] = [];
   for (const { key, keyOffset, value: child } of node.entries) {
     const field = type.fields.get(key);
-    const childPath = path === "" ? key : `${path}.${key}`;
+    const shown = field === undefined ? showKeyOf({ key, value: child }) : key;
+    const childPath = path === "" ? shown : `${path}.${shown}`;
     if (field === undefined) {
-      unknown.push([key, nodeToYaml(child, context.budget, PUBLIC_KEYS.has(key))]);
+      unknown.push([shown, nodeToYaml(child, context.budget, PUBLIC_KEYS.has(key))]);
       context.problems.push({
         kind: "unknownKey",
         path: childPath,
         offset: keyOffset,
-        message: `unknown key "${key}"`,
+        message: `unknown key "${shown}"`,
         known: type.fields.keys(),
       });
       continue;
@@ -287,6 +289,7 @@ function reportAt(
 function describe(node: YamlNode): string {
   if (node.kind === "map") return "a mapping";
   if (node.kind === "seq") return "a list";
+  if (node.text.includes("\u00a0")) return "a text with a no-break space (U+00A0)";
   const isHarmless = node.text.length <= MAX_QUOTED_LENGTH && HARMLESS.test(node.text);
   return isHarmless ? JSON.stringify(node.text) : "a text";
 }
@@ -301,7 +304,7 @@ function nodeToYaml(node: YamlNode, budget: StepBudget, isPublic = false): YamlV
     case "map":
       return new Map(
         node.entries.map(({ key, value }) => [
-          key,
+          showKeyOf({ key, value }),
           nodeToYaml(value, budget, PUBLIC_KEYS.has(key)),
         ]),
       );

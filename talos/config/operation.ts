@@ -96,6 +96,12 @@ export function parseOperation(text: string): Operation {
   }
   const operation = value as Operation;
   checkNames("operation", operation, FIELD_FORMS);
+  if (!["metal", "cloud", "container"].includes(operation.mode ?? "metal")) {
+    throw new CodedError(
+      "invalidArgument",
+      `Cannot read operation: mode must be metal, cloud or container: current value is "${operation.mode}"`,
+    );
+  }
   return operation;
 }
 

@@ -8,7 +8,6 @@
  */
 
 import { CodedError } from "../../base/errors.ts";
-import { findNearest } from "../../base/nearest.ts";
 import { type CheckFinding, newChecks } from "./checks.ts";
 import {
   arrangeDocuments,
@@ -19,7 +18,8 @@ import {
   readHeader,
 } from "./config_load.ts";
 import { parseContract } from "./contract.ts";
-import { type DecodeProblem, decodeStruct, isNullNode } from "./decode.ts";
+import { decodeStruct, isNullNode } from "./decode.ts";
+import { adviseOnDocument, hintOf, MAX_HINTS } from "./mistakes.ts";
 import { documentType, MAIN_KIND } from "./schema.ts";
 import { checkConflicts, checkWhole } from "./validate_conflicts.ts";
 import { KUBERNETES_CHECKS } from "./validate_kubernetes.ts";
@@ -72,9 +72,6 @@ const DOCUMENT_CHECKS = {
   ...CONTAINER_CHECKS,
 };
 
-/** So many problems of a document are searched for what was meant. */
-const MAX_HINTS = 50;
-
 interface PlacedDocument {
   readonly document: ModelDocument;
   readonly node: YamlNode;
@@ -122,7 +119,9 @@ function readDocuments(text: YamlText, minor: number, findings: Finding[]): Plac
     const header = readHeader(node);
     const found = findType(header);
     if (typeof found === "string") {
-      report(found, { document: nameOf(header.kind, header.name) });
+      const advice = adviseOnDocument(node, header);
+      const message = advice === undefined ? found : `${found}: ${advice}`;
+      report(message, { document: nameOf(header.kind, header.name) });
       continue;
     }
     const { kind, type } = found;
@@ -143,14 +142,6 @@ function readDocuments(text: YamlText, minor: number, findings: Finding[]): Plac
     findings.push({ severity: "error", message: "config not found", source: "text" });
   }
   return placed;
-}
-
-/** What a misspelt key was to be. */
-function hintOf({ path, known }: DecodeProblem): string {
-  const nearest = known === undefined
-    ? undefined
-    : findNearest(path.slice(path.lastIndexOf(".") + 1), known);
-  return nearest === undefined ? "" : `; there is "${nearest}"`;
 }
 
 function nameOf(kind: string, name: string): string {

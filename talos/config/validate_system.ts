@@ -71,7 +71,8 @@ export const SYSTEM_CHECKS: Readonly<Record<string, DocumentCheck>> = {
   EnvironmentConfig: (checks, value) => {
     for (const [name] of pickEntries(value, "variables")) {
       if (/^[A-Za-z_][A-Za-z0-9_]*$/.test(name)) continue;
-      addError(checks, `invalid environment variable name: ${quote(name)}`, "variables");
+      const shown = quote(name.replace(/([:=]).+/s, "$1…"));
+      addError(checks, `invalid environment variable name: ${shown}`, "variables");
     }
   },
   EventSinkConfig: (checks, value) => {
