@@ -17,6 +17,7 @@ import type { Kind, Ref } from "../cosi/resource.ts";
 import type { RawResource } from "../cosi/state/raw_resource.ts";
 import type { State } from "../cosi/state/state.ts";
 import type { ControllerSpec, ControllerWaitSpec } from "../proto/gen/batuta/engine_pb.ts";
+import { CATALOGUE } from "../resources/catalogue.ts";
 import { Controller } from "../resources/system/controller.ts";
 import { ControllerWait } from "../resources/system/controller_wait.ts";
 import type { Explanation } from "./explanation.ts";
@@ -144,7 +145,8 @@ class Walk {
       const refs = [...blockers, ...await this.#missingInputs(wait.controller, stored)];
       const because: Explanation[] = [];
       for (const ref of refs) because.push(await this.resource(ref, depth));
-      reasons.push({ ...this.#explainWait(wait), because });
+      const fault = await this.#isError(wait) ? { isFault: true } : {};
+      reasons.push({ ...this.#explainWait(wait), ...fault, because });
     }
     if (phase !== "tearingDown") return reasons;
     for (const finalizer of finalizers) {
@@ -155,6 +157,18 @@ class Walk {
       reasons.push({ text, because: [] });
     }
     return reasons;
+  }
+
+  /** Whether the controller shows the reason of its wait as the error of its output. */
+  async #isError({ controller, itemId, reason }: ControllerWaitSpec): Promise<boolean> {
+    const output = this.#controllers.get(controller)?.output;
+    const declared = CATALOGUE.find((type) => isKind(output, type));
+    if (declared?.schema.field["error"] === undefined) return false;
+    const { namespace, type, schema } = declared;
+    const stored = await this.#look({ namespace, type, id: itemId });
+    if (typeof stored === "string") return false;
+    const spec = fromBinary(schema, stored.protoSpec);
+    return "error" in spec && spec.error === reason;
   }
 
   /**
@@ -218,8 +232,10 @@ class Walk {
 
   #explainWait(wait: ControllerWaitSpec): Explanation {
     const { state, reason } = wait;
-    // Errors say what cannot be done; everything else waits for somebody.
-    const isFault = state === "failing" || state === "stopped" || /(?:^|: |; )Cannot /.test(reason);
+    // Errors say what cannot be done; everything else waits for somebody, as does who dials a
+    // peer that is not up yet.
+    const isFault = state === "failing" || state === "stopped" ||
+      /(?:^|: |; )Cannot (?!dial )/.test(reason);
     return { text: this.#describe(wait), because: [], reason, isFault };
   }
 

@@ -9,6 +9,8 @@ import { RawResource } from "../cosi/state/raw_resource.ts";
 import { Controller } from "../resources/system/controller.ts";
 import { ControllerWait } from "../resources/system/controller_wait.ts";
 import { NodeForceDestroyRequest } from "../resources/cluster/node_force_destroy_request.ts";
+import { MachineSet } from "../resources/cluster/machine_set.ts";
+import { MachineSetStatus } from "../resources/cluster/machine_set_status.ts";
 import { Link } from "../resources/link/link.ts";
 import { Machine } from "../resources/machine/machine.ts";
 import { MachineStatus } from "../resources/machine/machine_status.ts";
@@ -218,4 +220,16 @@ Deno.test("explain() tells what is not shown from what does not exist", async ()
   const [first, ...rest] = await textOf(hiding, Machine, "m");
   strictEqual(first, 'Machines.omni.sidero.dev "m" is not shown over the API');
   strictEqual(rest.join("\n").includes("does not exist"), false);
+});
+
+Deno.test("explain() names the error of a status before a peer that is not there yet", async () => {
+  const state = openWorld();
+  const error = '2 machines are named "a"';
+  declare(state, "set.Status", MachineSet, MachineSetStatus);
+  put(state, MachineSet, "s", {});
+  put(state, MachineSetStatus, "s", { error });
+  putWait(state, "set.Balancer", MachineSet, "s", "no answer: Cannot dial a:1: refused");
+  putWait(state, "set.Status", MachineSet, "s", error);
+  const lines = await textOf(state, MachineSet, "s");
+  strictEqual(lines[lines.indexOf("In the way:") + 1], `  set.Status has waited for 3m: ${error}`);
 });
