@@ -18,9 +18,9 @@ import {
   inFile,
   inTalosWords,
   printFindings,
-  readText,
   toOperation,
 } from "./config_input.ts";
+import { readText } from "./input_file.ts";
 import { writeOutput } from "./output_write.ts";
 import { usageError } from "./usage.ts";
 
@@ -42,7 +42,19 @@ export function configCommand(): Command {
 
 function operationCommand(name: string, description: string): Command {
   return new Command(name).description(description)
-    .option("--input <file>", "take everything from a JSON file; names in it are relative to it");
+    .option("--input <file>", "take everything from a JSON file; names in it are relative to it")
+    .hook("preAction", warnOfIgnored);
+}
+
+/** An input file says everything but the form of the output. */
+function warnOfIgnored(command: Command): void {
+  if (command.getOptionValue("input") === undefined) return;
+  const flags = command.options
+    .filter((option) => command.getOptionValueSource(option.attributeName()) === "cli")
+    .map(({ long }) => long).filter((flag) => flag !== "--input" && flag !== "--output");
+  for (const word of [...command.args, ...flags]) {
+    console.error(`batuta: ${word} has no effect beside --input; say it in that file`);
+  }
 }
 
 /** Runs the operation of an input file; its `op` must be the subcommand. */
@@ -73,7 +85,12 @@ function generateCommand(): Command {
       if (flags.input !== undefined) return await runInput(flags.input, "generate");
       const { runOperation } = await import("../talos/config/operation.ts");
       const { stdout } = await runOperation(toOperation("generate", flags), readText);
-      writeOutput(stdout);
+      const { parsePatch, patchConfig, refuseEmpty } = await import("../talos/config/patch.ts");
+      const patches = (flags.patch ?? []).map((file) => {
+        const text = readText(file);
+        return inFile(file, () => refuseEmpty(parsePatch(text)));
+      });
+      writeOutput(patchConfig(stdout, patches));
     }));
 }
 

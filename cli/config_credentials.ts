@@ -8,7 +8,8 @@
 
 import { Command, Option } from "commander";
 import { parseDuration } from "../lang/duration.ts";
-import { collect, guarded, readText } from "./config_input.ts";
+import { collect, guarded } from "./config_input.ts";
+import { readText } from "./input_file.ts";
 import { usageError } from "./usage.ts";
 import { writeOutput } from "./output_write.ts";
 

@@ -6,7 +6,6 @@
  * @module
  */
 
-import { readFileSync } from "node:fs";
 import type { Command } from "commander";
 import { CodedError, codeOf, formatError } from "../base/errors.ts";
 import { usageError } from "./usage.ts";
@@ -75,7 +74,6 @@ export function toOperation(op: "generate", flags: GenerateFlags) {
     kubernetesVersion: required("kubernetesVersion").replace(/^v/, ""),
     contract: required("contract"),
     machineType: required("machineType"),
-    patchFiles: flags.patch ?? [],
     options: { ...parseOptions(flags.options), ...optionFlags(flags) },
   };
 }
@@ -116,19 +114,6 @@ function parseOptions(text: string | undefined): Record<string, unknown> {
     // Reported below: the parser's words help nobody here.
   }
   throw usageError("--options wants a JSON object");
-}
-
-/**
- * Reads a file as text; `-` is standard input.
- *
- * @throws CodedError `notFound` when it cannot be read.
- */
-export function readText(path: string): string {
-  try {
-    return path === "-" ? readFileSync(0, "utf8") : Deno.readTextFileSync(path);
-  } catch (cause) {
-    throw new CodedError("notFound", `Cannot read file "${path}"`, { cause });
-  }
 }
 
 /** Runs a piece of work on a file; an error says which file it is about. */

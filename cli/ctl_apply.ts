@@ -16,6 +16,7 @@ import type { Channel } from "../rpc/channel.ts";
 import { createClient } from "../rpc/client.ts";
 import { type ConnectOptions, withState } from "./ctl_connect.ts";
 import { readDocuments } from "./ctl_document.ts";
+import { readText } from "./input_file.ts";
 import { usageError } from "./usage.ts";
 
 /** Options of `apply`. */
@@ -24,16 +25,17 @@ interface ApplyOptions extends ConnectOptions {
   readonly dryRun?: boolean;
 }
 
-async function readInput(): Promise<string> {
-  return await new Response(Deno.stdin.readable).text();
-}
-
-async function listFiles(path: string): Promise<readonly string[]> {
+/** The files that a path means: of a folder those in YAML, also behind symbolic links. */
+export async function listFiles(path: string): Promise<readonly string[]> {
   if (path === "-") return [path];
   if (!(await Deno.stat(path)).isDirectory) return [path];
   const names: string[] = [];
-  for await (const { name, isFile } of Deno.readDir(path)) {
-    if (isFile && /\.ya?ml$/.test(name)) names.push(join(path, name));
+  for await (const { name, isFile, isSymlink } of Deno.readDir(path)) {
+    const file = join(path, name);
+    // Editors lock a file by a hidden link that leads nowhere.
+    if (!isFile && (!isSymlink || name.startsWith("."))) continue;
+    if (/\.ya?ml$/i.test(name)) names.push(file);
+    else if (/\.json$/i.test(name)) console.error(`batuta: ${file} is left out; name it with -f`);
   }
   return names.toSorted();
 }
@@ -43,7 +45,7 @@ async function readDrafts(paths: readonly string[]): Promise<readonly ResourceDr
   for (const path of paths) {
     try {
       for (const file of await listFiles(path)) {
-        const text = file === "-" ? await readInput() : await Deno.readTextFile(file);
+        const text = readText(file);
         drafts.push(...readDocuments(text, file === "-" ? "standard input" : file));
       }
     } catch (error) {

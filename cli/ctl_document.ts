@@ -11,9 +11,11 @@
 
 import { CodedError } from "../base/errors.ts";
 import { draftOf, newMetadata } from "../cosi/typed.ts";
+import { findNearest } from "../base/nearest.ts";
 import type { MapNode, YamlNode, YamlText } from "../lang/yaml/node.ts";
 import { parseYaml } from "../lang/yaml/parse.ts";
 import { resolveScalar } from "../lang/yaml/resolve.ts";
+import { showKeyOf } from "../lang/yaml/shown.ts";
 import { toValue } from "../lang/yaml/value.ts";
 import type { Metadata } from "../cosi/resource.ts";
 import type { ResourceDraft } from "../cosi/state/state.ts";
@@ -73,7 +75,7 @@ function readMetadata(place: Place, node: YamlNode | undefined): Metadata {
   );
   if (unknown !== undefined) {
     const known = WRITABLE_KEYS.join(", ");
-    const problem = `metadata.${unknown.key} is not a known key; known are ${known}`;
+    const problem = `metadata.${showKeyOf(unknown)} is not a known key; known are ${known}`;
     throw refuse(place, unknown.value, problem);
   }
   const type = readText(place, node, "type");
@@ -87,6 +89,13 @@ function readMetadata(place: Place, node: YamlNode | undefined): Metadata {
   };
 }
 
+function adviseType(written: string): string {
+  const shortOf = (type: string) => type.replace(/\..*/s, "");
+  const nearest = findNearest(shortOf(written), CATALOGUE.map(({ type }) => shortOf(type)));
+  const meant = CATALOGUE.find(({ type }) => shortOf(type) === nearest);
+  return meant === undefined ? '"batuta ctl api-resources" lists all' : `there is "${meant.type}"`;
+}
+
 function readDocument(place: Place, root: YamlNode): ResourceDraft {
   const foreign = describeForeign(root);
   if (foreign !== undefined) throw refuse(place, undefined, foreign);
@@ -95,12 +104,13 @@ function readDocument(place: Place, root: YamlNode): ResourceDraft {
   }
   const unknown = root.entries.find(({ key }) => key !== "metadata" && key !== "spec");
   if (unknown !== undefined) {
-    throw refuse(place, unknown.value, `"${unknown.key}" is neither metadata nor spec`);
+    throw refuse(place, unknown.value, `"${showKeyOf(unknown)}" is neither metadata nor spec`);
   }
   const metadata = readMetadata(place, find(root, "metadata"));
   const declared = CATALOGUE.find(({ type }) => type === metadata.type);
   if (declared === undefined) {
-    throw refuse(place, undefined, `type "${metadata.type}" is not known to this program`);
+    const problem = `type "${metadata.type}" is not known to this program`;
+    throw refuse(place, undefined, `${problem}; ${adviseType(metadata.type)}`);
   }
   try {
     const spec = readYamlSpec(declared.schema, find(root, "spec"), place.text);
@@ -121,6 +131,12 @@ export function readDocuments(text: string, name: string): readonly ResourceDraf
   return parsed.roots.flatMap(({ node }, index) => {
     if (isNothing(node)) return [];
     const place = parsed.roots.length === 1 ? name : `${name}, document ${index + 1}`;
+    // A list is what `ctl get -o json` prints.
+    if (node.kind === "seq" && describeForeign(node) === undefined) {
+      return node.items.map((item, at) =>
+        readDocument({ text: parsed, name: `${place}, item ${at + 1}` }, item)
+      );
+    }
     return [readDocument({ text: parsed, name: place }, node)];
   });
 }

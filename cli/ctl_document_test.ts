@@ -29,6 +29,14 @@ const REFUSED: readonly (readonly [name: string, text: string, message: RegExp])
   ["a list as an ID", "metadata: {type: a, id: [b]}\n", /line 1: metadata.id must be a text/],
   ["a secret in a wrong place", `${PATCH}{a: hush}\n`, /line 3: data must be a single value/],
   ["a secret behind a text", `${PATCH}|\n    token: hush\n   x: hush\n`, /line 5, column 4/],
+  ["a secret in a key", "{token:hush}", /"token:…" is neither/],
+  ["a secret in a key of the metadata", "metadata: {token=hush}", /token=… is not a known/],
+  [
+    "a secret in a key of the spec",
+    "metadata: {type: ConfigPatches.omni.sidero.dev, id: a}\nspec: {data:hush}",
+    /data:… is not a field/,
+  ],
+  ["a short type", "metadata: {type: cluster, id: a}", /there is "Clusters.omni.sidero.dev"/],
   ["a secret of an unknown key", `${PATCH}a\n  dta: hush\n`, /line 4: dta is not a field/],
 ];
 
@@ -61,4 +69,10 @@ Deno.test("findFixedChanges() names what an edit cannot change", () => {
   deepStrictEqual(findFixedChanges(text, text.replace("  finalizers:\n    - b\n", "")), [
     "finalizers",
   ]);
+});
+
+Deno.test("readDocuments() reads a list of resources in JSON", () => {
+  const list = ["a", "b"].map((id) => ({ metadata: { type: "Clusters.omni.sidero.dev", id } }));
+  const drafts = readDocuments(JSON.stringify(list), "f.json");
+  deepStrictEqual(drafts.map(({ metadata }) => metadata.id), ["a", "b"]);
 });

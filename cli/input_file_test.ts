@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { strictEqual, throws } from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { readText } from "./input_file.ts";
+
+const TEXT = "a: b\nc: grün\n";
+
+function readSaved(bytes: Uint8Array): string {
+  const path = Deno.makeTempFileSync();
+  try {
+    Deno.writeFileSync(path, bytes);
+    return readText(path);
+  } finally {
+    Deno.removeSync(path);
+  }
+}
+
+Deno.test("readText() reads UTF-8 and UTF-16 alike, without their marks", () => {
+  const marked = `\ufeff${TEXT}`;
+  strictEqual(readSaved(Buffer.from(TEXT)), TEXT);
+  strictEqual(readSaved(Buffer.from(marked)), TEXT);
+  strictEqual(readSaved(Buffer.from(marked, "utf16le")), TEXT);
+  strictEqual(readSaved(Buffer.from(marked, "utf16le").swap16()), TEXT);
+});
+
+Deno.test("readText() names the line of a letter in another encoding", () => {
+  throws(() => readSaved(Buffer.from(TEXT, "latin1")), /line 2 is not UTF-8; save the file/);
+});

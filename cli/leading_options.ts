@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Lets the options that most commands of `ctl` share stand in front of the command, where aliases of a
+ * shell and the habits of `kubectl` put them.
+ *
+ * @module
+ */
+
+/** Such an option; the groups hold a value that is part of the same word. */
+const SHARED = /^(?:--(?:endpoint|ca|namespace|output)(=.*)?|-[no](.+)?)$/s;
+
+/** Moves them behind the command, which reads them as its own or refuses them. */
+export function moveLeadingOptions(args: readonly string[]): readonly string[] {
+  const rest = [...args];
+  const words: string[] = [];
+  const options: string[] = [];
+  while (words.length < 2 && rest[0] !== undefined) {
+    const option = SHARED.exec(rest[0]);
+    if (option !== null) options.push(...rest.splice(0, (option[1] ?? option[2]) ? 1 : 2));
+    else if (rest[0].startsWith("-")) return args;
+    else words.push(...rest.splice(0, 1));
+  }
+  return words[0] === "ctl" ? [...words, ...options, ...rest] : args;
+}
