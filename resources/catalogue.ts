@@ -88,7 +88,7 @@ import { SchematicConfiguration } from "./talos/schematic_configuration.ts";
 import { TalosConfig } from "./talos/talos_config.ts";
 import { TalosSession } from "./talos/talos_session.ts";
 import { TalosSessionStatus } from "./talos/talos_session_status.ts";
-import { TalosVersion } from "./talos/talos_version.ts";
+import { OfferedTalosVersion } from "./talos/talos_version.ts";
 import { UNWRITTEN_TALOS } from "./talos/unwritten.ts";
 
 /** All declared types, by area and then by name of their file; unwritten and copied ones last. */
@@ -160,7 +160,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   TalosConfig,
   TalosSession,
   TalosSessionStatus,
-  TalosVersion,
+  OfferedTalosVersion,
   ...UNWRITTEN_AUTH,
   ...UNWRITTEN_BACKUP,
   ...UNWRITTEN_CLUSTER,

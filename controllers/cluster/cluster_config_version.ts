@@ -15,12 +15,12 @@ import type { Resource } from "../../cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
 import { ANNOTATION_TALOS_VERSION } from "../../resources/labels.ts";
-import { TalosVersion } from "../../resources/talos/talos_version.ts";
+import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { formatContract, parseContract } from "../../talos/config/contract.ts";
 import { MACHINES_LEFT, planRelease } from "./release.ts";
 
 const INPUTS = {
-  offered: named(TalosVersion, ({ spec }: Resource<typeof Cluster>) => spec.talosVersion),
+  offered: named(OfferedTalosVersion, ({ spec }: Resource<typeof Cluster>) => spec.talosVersion),
   current: one(ClusterConfigVersion),
   machinesLeft: MACHINES_LEFT,
 };

@@ -18,7 +18,7 @@ import {
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { TalosVersion } from "../../resources/talos/talos_version.ts";
+import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { clusterConfigVersionController } from "./cluster_config_version.ts";
 import { clusterMachineController } from "./cluster_machine.ts";
 import { clusterSecretsController } from "./cluster_secrets.ts";
@@ -67,7 +67,7 @@ type ClusterHarness = ReturnType<typeof startClusterHarness>;
 
 async function createCluster(harness: ClusterHarness): Promise<void> {
   // A contract without an RSA key, which takes seconds to make.
-  await harness.create(TalosVersion, "1.6.0", { version: "1.6.0" });
+  await harness.create(OfferedTalosVersion, "1.6.0", { version: "1.6.0" });
   await harness.create(Machine, NODE, { managementAddress: "fdae::2", connected: true });
   await harness.create(Cluster, CLUSTER, { talosVersion: "1.6.0", kubernetesVersion: "1.29.0" });
   await harness.create(MachineSet, SET, {}, { labels: LABELS });

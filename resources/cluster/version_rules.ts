@@ -11,7 +11,7 @@ import { isOlderRelease, parseVersion } from "../../lang/version.ts";
 import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { ANNOTATION_TALOS_VERSION, LABEL_CLUSTER } from "../labels.ts";
 import type { Rule, RuleContext } from "../rules.ts";
-import { TalosVersion } from "../talos/talos_version.ts";
+import { OfferedTalosVersion } from "../talos/talos_version.ts";
 import { ClusterConfigVersion } from "./cluster_config_version.ts";
 import { ClusterMachine } from "./cluster_machine.ts";
 
@@ -50,9 +50,9 @@ function upgradeRule(before: string, machines: string): string {
 
 function checkOffer(change: ClusterChange, refuse: Refuse, context: RuleContext): void {
   const { talosVersion, kubernetesVersion } = change.spec;
-  const offered = context.find(TalosVersion, talosVersion);
+  const offered = context.find(OfferedTalosVersion, talosVersion);
   if (offered === undefined) {
-    const known = context.list(TalosVersion).map(({ metadata }) => metadata.id).join(", ");
+    const known = context.list(OfferedTalosVersion).map(({ metadata }) => metadata.id).join(", ");
     refuse(
       "spec.talosVersion",
       known === ""
@@ -72,7 +72,7 @@ function checkOffer(change: ClusterChange, refuse: Refuse, context: RuleContext)
 
 function checkDowngrade(
   { metadata, spec }: ClusterChange,
-  offered: Resource<typeof TalosVersion>,
+  offered: Resource<typeof OfferedTalosVersion>,
   refuse: Refuse,
   context: RuleContext,
 ): void {

@@ -6,7 +6,7 @@ import { TalosVersionSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 /**
  * A version that clusters may have, with the versions of Kubernetes it runs; the ID is the version.
  */
-export const TalosVersion = defineResource({
+export const OfferedTalosVersion = defineResource({
   type: "TalosVersions.omni.sidero.dev",
   namespace: "default",
   schema: TalosVersionSpecSchema,

@@ -22,7 +22,7 @@ import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { MachineClass } from "../../resources/machine/machine_class.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
-import { TalosVersion } from "../../resources/talos/talos_version.ts";
+import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { createDecompressor } from "../compression/dictionary.ts";
 import { createGate } from "./gate.ts";
 import { createPolicy } from "./policy.ts";
@@ -69,10 +69,10 @@ async function fill(state: StateCore): Promise<void> {
     annotations: Readonly<Record<string, string>> = {},
   ) => putResource(state, type, { id, spec, labels, annotations });
   const kubernetes = { compatibleKubernetesVersions: ["1.34.1", "1.34.2"] };
-  await put(TalosVersion, "11.0", { version: "11.0", ...kubernetes }, {}, {
+  await put(OfferedTalosVersion, "11.0", { version: "11.0", ...kubernetes }, {}, {
     "batuta.altlinux.org/talos-version": "1.12.10",
   });
-  await put(TalosVersion, "1.11.5", { version: "1.11.5", ...kubernetes });
+  await put(OfferedTalosVersion, "1.11.5", { version: "1.11.5", ...kubernetes });
   await put(Cluster, "a", VERSIONS);
   await put(ClusterConfigVersion, "a", { version: "v1.12.10" });
   await put(Cluster, "earlier", EARLIER);

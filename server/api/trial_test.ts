@@ -14,7 +14,7 @@ import { TrialService } from "../../proto/gen/batuta/trial_pb.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { TalosVersion } from "../../resources/talos/talos_version.ts";
+import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { createChannel, createClient } from "../../rpc/client.ts";
 import { createRpcServer } from "../../rpc/server.ts";
 import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
@@ -39,7 +39,7 @@ function wire<T extends ResourceType>(
 Deno.test("TrialService tells what writes would do by the rules of real ones, and writes nothing", async () => {
   const state = await openState({ store: openMemoryStore() });
   const kubernetes = { compatibleKubernetesVersions: ["1.34.1"] };
-  await putResource(state, TalosVersion, {
+  await putResource(state, OfferedTalosVersion, {
     id: "1.12.9",
     spec: { version: "1.12.9", ...kubernetes },
   });

@@ -16,7 +16,7 @@ import { InfraProvider } from "../../resources/provider/infra_provider.ts";
 import { MachineRequest } from "../../resources/provider/machine_request.ts";
 import { FeaturesConfig } from "../../resources/system/features_config.ts";
 import { SysVersion } from "../../resources/system/sys_version.ts";
-import { TalosVersion } from "../../resources/talos/talos_version.ts";
+import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { parseConfig } from "../config/parse_config.ts";
 import { seedState, type ServerMaterial } from "./seed.ts";
 
@@ -109,13 +109,13 @@ Deno.test("seedState() offers exactly the configured versions", () =>
       `talosVersions: [{ version: "11.0", talos: "1.12.10", kubernetes: ["1.34.1"] }, ` +
         `{ version: v1.12.9, kubernetes: ["1.34.1"], deprecated: true }]`,
     );
-    const image = await findResource(state, TalosVersion, "11.0");
+    const image = await findResource(state, OfferedTalosVersion, "11.0");
     deepStrictEqual(image?.metadata.annotations, {
       "batuta.altlinux.org/talos-version": "1.12.10",
     });
-    strictEqual((await specOf(state, TalosVersion, "1.12.9"))?.deprecated, true);
+    strictEqual((await specOf(state, OfferedTalosVersion, "1.12.9"))?.deprecated, true);
     await seed(state, `talosVersions: [{ version: "11.0", kubernetes: ["1.34.1"] }]`);
-    const left = await state.list(TalosVersion);
+    const left = await state.list(OfferedTalosVersion);
     deepStrictEqual(left.map(({ metadata }) => metadata.id), ["11.0"]);
     deepStrictEqual(left[0]?.metadata.annotations, { "batuta.altlinux.org/talos-version": "11.0" });
   }));

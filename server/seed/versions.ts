@@ -9,7 +9,7 @@
 import type { State } from "../../cosi/state/state.ts";
 import { putResource, removeResource } from "../../cosi/typed.ts";
 import { ANNOTATION_TALOS_VERSION } from "../../resources/labels.ts";
-import { TalosVersion } from "../../resources/talos/talos_version.ts";
+import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import type { OfferedVersion } from "../config/parse_config.ts";
 
 /** Writes a resource for each offered version and removes those that are no longer offered. */
@@ -18,13 +18,13 @@ export async function seedTalosVersions(
   { talosVersions }: { readonly talosVersions: readonly OfferedVersion[] },
 ): Promise<void> {
   const offered = new Set(talosVersions.map(({ version }) => version));
-  for (const { metadata } of await state.list(TalosVersion)) {
+  for (const { metadata } of await state.list(OfferedTalosVersion)) {
     if (!offered.has(metadata.id)) {
-      await removeResource(state, TalosVersion, metadata.id, metadata.owner);
+      await removeResource(state, OfferedTalosVersion, metadata.id, metadata.owner);
     }
   }
   for (const { version, talos, kubernetes, deprecated } of talosVersions) {
-    await putResource(state, TalosVersion, {
+    await putResource(state, OfferedTalosVersion, {
       id: version,
       spec: { version, compatibleKubernetesVersions: [...kubernetes], deprecated },
       annotations: { [ANNOTATION_TALOS_VERSION]: talos },

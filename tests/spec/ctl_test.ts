@@ -15,7 +15,7 @@ import { CATALOGUE } from "../../resources/catalogue.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { NAMESPACES } from "../../resources/namespaces.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
-import { TalosVersion } from "../../resources/talos/talos_version.ts";
+import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { createRpcServer } from "../../rpc/server.ts";
 import { listenTcp } from "../../rpc/stream/tcp.ts";
 import { publishDefinitions } from "../../server/api/definitions.ts";
@@ -67,7 +67,7 @@ async function withServer(body: (ctl: Ctl, state: StateCore) => Promise<void>): 
   const state = await openState({ store: openMemoryStore() });
   await publishDefinitions(state, CATALOGUE, NAMESPACES);
   const kubernetes = { compatibleKubernetesVersions: ["1.34.1", "1.34.2"] };
-  await putResource(state, TalosVersion, {
+  await putResource(state, OfferedTalosVersion, {
     id: "1.12.9",
     spec: { version: "1.12.9", ...kubernetes },
   });
