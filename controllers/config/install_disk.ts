@@ -45,8 +45,13 @@ const MINIMUM_BYTES = 5_000_000_000n;
 /** Looks at every disk of a machine; in the order of their paths. */
 export function judgeDisks(devices: readonly BlockDevice[]): readonly JudgedDisk[] {
   const users = new Map<string, string>();
+  const paths = new Set(devices.map(pathOfDevice));
   for (const device of devices) {
-    for (const member of device.secondaryDisks) users.set(pathOf(member), pathOfDevice(device));
+    for (const member of device.secondaryDisks.map(pathOf)) {
+      // What is no disk is a partition of one, such as sda2 or nvme0n1p2.
+      const disk = paths.has(member) ? member : member.replace(/(?:(?<=\d)p)?\d{1,3}$/, "");
+      users.set(disk, pathOfDevice(device));
+    }
   }
   return devices.map((device) => {
     const devPath = pathOfDevice(device);

@@ -33,7 +33,9 @@ export type ChosenDisk =
 export function chosenBy({ config, patches }: DiskWishes): ChosenDisk {
   const texts = patches?.spec.patches ?? [];
   const disk = texts.map(installDiskOf).findLast((each) => each !== undefined);
-  const diskSelector = patchedDiskSelector(texts);
+  const selector = patchedDiskSelector(texts);
+  if (selector !== undefined && "problem" in selector) return { conflict: selector.problem };
+  const diskSelector = selector?.expression;
   const choices = [
     ...(config === undefined ? [] : [{ by: "its MachineInstallDiskConfig", ...config.spec }]),
     ...(disk === undefined ? [] : [{ by: "a patch", disk, diskSelector: "" }]),

@@ -246,3 +246,27 @@ Deno.test("planMachineInstallDiskStatus() says what is wrong with an expression"
     strictEqual(reason.test(message ?? ""), true, diskSelector);
   }
 });
+
+Deno.test("planMachineInstallDiskStatus() passes over no part of a patch's selector", () => {
+  const disks = [
+    { ...HDD, transport: "sata", serial: "1" },
+    { ...HDD, devPath: "/dev/sdd", transport: "sata", serial: "0042" },
+  ];
+  const by = (selector: string) =>
+    choose(disks, undefined, [`machine: {install: {diskSelector: ${selector}}}`]);
+  strictEqual(by("{serial: 0042}").disk, "/dev/sdd");
+  strictEqual(by("{serial: 7}").disk, "");
+  const { disk, message } = by("{name: sdd}");
+  strictEqual(disk, "");
+  strictEqual(message?.includes("diskSelector.name"), true);
+});
+
+Deno.test("planMachineInstallDiskStatus() leaves a disk alone whose partition is built on", () => {
+  const disks = [
+    HDD,
+    NVME,
+    { devPath: "/dev/md0", size: 90n * GB, secondaryDisks: ["sda2", "nvme0n1p2"] },
+    { devPath: "/dev/nvme0n12", size: 900n * GB },
+  ];
+  strictEqual(choose(disks).disk, "/dev/nvme0n12");
+});

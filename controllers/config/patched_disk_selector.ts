@@ -8,12 +8,17 @@
  * @module
  */
 
-import { codeOf } from "../../base/errors.ts";
-import { parseDocuments } from "../../talos/config/documents.ts";
+import { codeOf, formatError } from "../../base/errors.ts";
+import { pick, pickEntries } from "../../talos/config/checks.ts";
+import { parseConfigText } from "../../talos/config/config_text.ts";
+import { parseStrategicPatch, type StrategicPart } from "../../talos/config/patch.ts";
 import { parseBytes } from "../../talos/config/scalars.ts";
 import { MAIN_KIND } from "../../talos/config/schema.ts";
 
-type Tree = Readonly<Record<string, unknown>>;
+/** The fields of a selector that have a value. */
+type Selector = Readonly<Record<string, string>>;
+
+const PATH = "machine.install.diskSelector";
 
 /** Fields that hold a pattern, with their names in expressions. */
 const PATTERNS = {
@@ -35,53 +40,60 @@ const KINDS: Readonly<Record<string, string>> = {
 /** Takes the selector out of a configuration that has one. */
 export const WITHOUT_DISK_SELECTOR = "machine: {install: {diskSelector: {$patch: delete}}}\n";
 
-/** The expression that patches make together, one after the other; `undefined` without a selector. */
-export function patchedDiskSelector(patches: readonly string[]): string | undefined {
-  let selector: Tree | undefined;
+/** What patches select together, or why nobody can tell. */
+export type PatchedSelector = { readonly expression: string } | { readonly problem: string };
+
+/** Reads patches one after the other; `undefined` without a selector. */
+export function patchedDiskSelector(patches: readonly string[]): PatchedSelector | undefined {
+  let selector: Selector | undefined;
   for (const patch of patches) {
-    const found = patch.includes("diskSelector") ? selectorIn(patch) : undefined;
-    if (found !== undefined) {
-      selector = found.$patch === "delete" ? undefined : { ...selector, ...found };
+    const mayRemove = selector !== undefined && patch.includes("$patch");
+    if (!mayRemove && !patch.includes("diskSelector")) continue;
+    try {
+      // By the types of its fields: a serial number of digits is a text, with its leading zeros.
+      const parts = parseStrategicPatch(parseConfigText(patch), { allowDuplicates: true });
+      selector = parts.reduce(patched, selector);
+    } catch (error) {
+      if (codeOf(error) !== "invalidArgument") throw error;
+      return { problem: `a patch that may choose the disk cannot be read: ${formatError(error)}` };
     }
   }
   if (selector === undefined) return undefined;
+  if (selector.name === undefined) return { expression: expressionOf(selector) };
+  return {
+    problem: `Talos selects no disk by ${PATH}.name: use serial, wwid or model, or name its path`,
+  };
+}
+
+function patched(selector: Selector | undefined, part: StrategicPart): Selector | undefined {
+  if (part.kind === "merge") {
+    const { kind, value } = part.document;
+    if (kind !== MAIN_KIND || pick(value, PATH) === undefined) return selector;
+    const given = pickEntries(value, PATH).flatMap(([field, text]) =>
+      typeof text === "string" && text !== "" ? [[field, text] as const] : []
+    );
+    return { ...selector, ...Object.fromEntries(given) };
+  }
+  if (selector === undefined || part.selector.kind !== MAIN_KIND) return selector;
+  const removed = part.selector.path.join(".");
+  if (`${PATH}.`.startsWith(`${removed}.`)) return undefined;
+  return Object.fromEntries(
+    Object.entries(selector).filter(([field]) => `${PATH}.${field}` !== removed),
+  );
+}
+
+function expressionOf(selector: Selector): string {
   const { size, type } = selector;
-  const conditions = Object.entries(PATTERNS).flatMap(([field, name]) => {
-    const pattern = selector[field];
-    return typeof pattern === "string" && pattern !== ""
-      ? [`glob(${JSON.stringify(pattern)}, disk.${name})`]
-      : [];
-  });
-  if (size !== undefined && size !== null) conditions.push(sizeCondition(String(size)));
-  if (typeof type === "string" && type !== "") conditions.push(KINDS[type] ?? "false");
+  const conditions = Object.entries(PATTERNS).filter(([field]) => field in selector)
+    .map(([field, name]) => `glob(${JSON.stringify(selector[field])}, disk.${name})`);
+  if (size !== undefined) conditions.push(sizeCondition(size));
+  if (type !== undefined) conditions.push(KINDS[type] ?? "false");
   // Volumes that are made of other disks have no transport.
   return [...conditions, 'disk.transport != ""'].join(" && ");
 }
 
-function selectorIn(patch: string): Tree | undefined {
-  try {
-    const main = parseDocuments(patch).find(({ kind }) => kind === MAIN_KIND)?.value;
-    return treeAt(treeAt(treeAt(main, "machine"), "install"), "diskSelector");
-  } catch (error) {
-    if (codeOf(error) === "invalidArgument") return undefined;
-    throw error;
-  }
-}
-
-function treeAt(value: Tree | undefined, key: string): Tree | undefined {
-  const found = value?.[key];
-  return typeof found === "object" && found !== null && !Array.isArray(found)
-    ? found as Tree
-    : undefined;
-}
-
 /** Such as `>= 100GB`; equal without an operator. */
 function sizeCondition(text: string): string {
-  const [, operator = "==", amount = ""] = /^\s*(>=|<=|>|<|==)?\s*(.*)$/.exec(text) ?? [];
-  try {
-    return `disk.size ${operator} ${parseBytes(amount.trim())}u`;
-  } catch (error) {
-    if (error instanceof RangeError) return "false";
-    throw error;
-  }
+  const [, operator = "==", amount = ""] = /^(>=|<=|>|<|==)?(.*)$/s.exec(text) ?? [];
+  return `disk.size ${operator} ${parseBytes(amount.trim())}u`;
 }
