@@ -37,12 +37,30 @@ export async function leaveCluster(
     case "leaveEtcd":
       return await leaveEtcd(talos, action, signal);
     case "reset":
-      return await talos.reset(action.target, false, { signal });
+      return await resetMachine(talos, action.target, signal);
     case "check":
       return await requireUnconfigured(talos, action.target, signal);
     case "removeNode":
       await kubernetes.deleteNode(action.node.cluster, action.node.name, { signal });
   }
+}
+
+async function resetMachine(
+  talos: RemovalPorts["talos"],
+  target: TalosTarget,
+  signal: AbortSignal,
+): Promise<void> {
+  try {
+    await talos.reset(target, false, { signal });
+  } catch (cause) {
+    const code = codeOf(cause);
+    if (code === undefined || signal.aborted) throw cause;
+    throw new CodedError(code, `Cannot reset the machine (${wayOut(target)})`, { cause });
+  }
+}
+
+function wayOut({ machineId }: TalosTarget): string {
+  return `if that lasts, restart it, or let it go with "batuta ctl machine release ${machineId}"`;
 }
 
 /** Keeps new pods away from a node; one that never came about gets none. */
@@ -91,6 +109,6 @@ async function requireUnconfigured(
   if (documents !== undefined && documents.every(({ kind }) => kind !== MAIN_KIND)) return;
   throw new CodedError(
     "unavailable",
-    "Cannot give the machine back yet: it has just taken its configuration",
+    `Cannot give the machine back yet: it has just taken its configuration; ${wayOut(target)}`,
   );
 }

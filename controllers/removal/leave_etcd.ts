@@ -10,7 +10,7 @@
  * @module
  */
 
-import { CodedError, codeOf } from "../../base/errors.ts";
+import { CodedError } from "../../base/errors.ts";
 import type { EtcdMember, TalosApi } from "../../talos/api.ts";
 import type { EtcdMembership, LeaveEtcd } from "./removal_facts.ts";
 
@@ -33,18 +33,22 @@ export async function leaveEtcd(
     }
   }
   for (const peer of etcd.peers) {
+    // One that is new in the cluster knows no members; the next one may.
+    const members = await talos.etcdMembers(peer, { signal })
+      .catch((error) => void failures.push(error));
+    if (members === undefined) continue;
+    const member = memberOf(members, etcd);
     try {
-      const member = memberOf(await talos.etcdMembers(peer, { signal }), etcd);
       if (member !== undefined) await talos.etcdRemoveMember(peer, member.id, { signal });
       return;
     } catch (error) {
-      if (codeOf(error) === "failedPrecondition") throw error;
       failures.push(error);
     }
   }
   throw new CodedError(
     "unavailable",
-    "Cannot take the machine's member out of etcd: nobody who was asked could do it",
+    "Cannot take the machine's member out of etcd (if that lasts, bring the other control " +
+      'planes back, or let it go as it is with "batuta ctl machine release")',
     // What the last one said: a control plane that stays, where there is one.
     { cause: failures.at(-1) },
   );

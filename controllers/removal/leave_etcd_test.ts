@@ -59,8 +59,11 @@ Deno.test("leaveEtcd() asks one after the other until the member is out", async 
   const silent = new Set(["a", "b"]);
   const answer = <T>(call: string, machine: string, value: T): Promise<T> => {
     calls.push(`${call} ${machine}`);
+    // "b" is new in the cluster, and no control plane yet.
     return silent.has(machine)
-      ? Promise.reject(new CodedError("unavailable", "no answer"))
+      ? Promise.reject(
+        new CodedError(machine === "b" ? "failedPrecondition" : "unavailable", "no answer"),
+      )
       : Promise.resolve(value);
   };
   const talos: EtcdPort = {

@@ -61,6 +61,9 @@ const RESET_BEGINS_MS = 60_000;
 /** A machine without a session for this long is told to wipe itself all the same, in ms. */
 const SESSION_MS = 60_000;
 
+/** A reset that has not ended by then needs a person, however often it was asked for; in ms. */
+const RESET_MS = 10 * 60_000;
+
 const ORDER = ["cordon", "drain", "etcd", "reset", "node"] as const;
 type Step = (typeof ORDER)[number];
 
@@ -235,8 +238,8 @@ function letGo({ current }: Situation): string {
 function resetStep(situation: Situation): Outcome {
   const { facts, removal, elapsedMs } = situation;
   if (facts.target === undefined) return DONE;
-  if (facts.stage === Stage.MACHINE_STAGE_MAINTENANCE) return maintenanceOutcome(situation);
   if (removal.isForced && (!facts.isConnected || elapsedMs > FORCED_RESET_MS)) return DONE;
+  if (facts.stage === Stage.MACHINE_STAGE_MAINTENANCE) return maintenanceOutcome(situation);
   return facts.isConnected ? runningOutcome(situation) : {
     kind: "wait",
     waiting: `${awayWords(situation)}: start and connect it, or ${letGo(situation)}`,
@@ -287,10 +290,13 @@ function runningOutcome(situation: Situation): Outcome {
   const { annotations } = current.metadata;
   const resetIn = annotations[ANNOTATION_RESET_IN_BOOT];
   const toldMs = removal.nowMs - (Date.parse(annotations[ANNOTATION_RESET_AT] ?? "") || 0);
+  const waiting = elapsedMs < RESET_MS || resetIn === undefined
+    ? "the machine is being reset"
+    : `the machine said yes to a reset and is not wiped yet: restart it, or ${letGo(situation)}`;
   const resets: Outcome = target === undefined ? DONE : {
     kind: "act",
     action: { kind: "reset", target },
-    waiting: "the machine is being reset",
+    waiting,
     annotations: {
       [ANNOTATION_RESET_IN_BOOT]: boot,
       [ANNOTATION_RESET_AT]: new Date(removal.nowMs).toISOString(),
@@ -314,13 +320,7 @@ function runningOutcome(situation: Situation): Outcome {
   const isStillConfigured = resetIn !== boot && removal.isAuthenticated;
   const hasNotBegun = resetIn === boot && !GOING_DOWN.has(stage) && toldMs > RESET_BEGINS_MS;
   if (resetIn === undefined || isStillConfigured || hasNotBegun) return resets;
-  return {
-    kind: "wait",
-    waiting: toldMs < 10 * RESET_BEGINS_MS
-      ? "the machine is being reset"
-      : `the machine has been resetting since ${annotations[ANNOTATION_RESET_AT] ?? "long"}: ` +
-        `restart it, or ${letGo(situation)}`,
-  };
+  return { kind: "wait", waiting };
 }
 
 /** Removes the node from Kubernetes: nobody else does, and its pods hang on it. */

@@ -273,3 +273,19 @@ Deno.test("planRemoval() ends by force, and wipes no member that etcd needs", ()
   strictEqual(forced({ at: ["node", 5] }).does, "removeNode");
   strictEqual(forced({ at: ["end", 5] }).does, "destroy");
 });
+
+Deno.test("planRemoval() offers a way out of resets that never wipe the machine", () => {
+  for (const reset of [{ resetAgo: 10 }, { resetAgo: 90 }, { resetAgo: 90, resetIn: "boot-1" }]) {
+    match(decide({ at: ["reset", 900], ...reset }).says, /machine release/);
+  }
+});
+
+Deno.test("planRemoval() ends by force for a machine that hangs in maintenance", () => {
+  const { does } = decide({
+    at: ["reset", 900],
+    annotations: { [ANNOTATION_APPLIED_IN_BOOT]: "boot-2" },
+    facts: { stage: Stage.MACHINE_STAGE_MAINTENANCE },
+    removal: { isForced: true },
+  });
+  strictEqual(does, "destroy");
+});
