@@ -12,6 +12,7 @@ import type {
   MachineSetSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
 import {
+  ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_MACHINE_LOCKED,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
@@ -27,6 +28,7 @@ import {
   requireLabel,
   requireMachineId,
   type Rule,
+  type RuleContext,
 } from "../rules.ts";
 import { Cluster } from "./cluster.ts";
 import { MachineSet } from "./machine_set.ts";
@@ -121,6 +123,31 @@ const checkClass: SetRule = ({ metadata, spec, stored }, refuse, context) => {
   refuse("spec.machineAllocation", rule);
 };
 
+/** A removal wipes machines and cannot be taken back, so it is refused and not left to wait. */
+function checkLocks(
+  { metadata }: { readonly metadata: Metadata },
+  refuse: Refuse,
+  context: RuleContext,
+): void {
+  const cluster = context.find(Cluster, metadata.labels[LABEL_CLUSTER] ?? "")?.metadata;
+  // A cluster that goes as a whole takes its locked machines with it.
+  if (metadata.phase !== "running" || cluster?.phase !== "running") return;
+  if (Object.hasOwn(cluster.annotations, ANNOTATION_CLUSTER_LOCKED)) {
+    refuse(
+      "its cluster",
+      `"${cluster.id}" is locked by the annotation ${ANNOTATION_CLUSTER_LOCKED}`,
+    );
+  }
+  if (metadata.type !== MachineSet.type) return;
+  const locked = context.list(MachineSetNode, { [LABEL_MACHINE_SET]: metadata.id })
+    .filter((node) => isLocked(node.metadata)).map((node) => node.metadata.id);
+  if (locked.length === 0) return;
+  const which = locked.length === 1
+    ? `${locked[0]} is`
+    : `${locked[0]} and ${locked.length - 1} more are`;
+  refuse("its machine", `${which} locked by the annotation ${ANNOTATION_MACHINE_LOCKED}`);
+}
+
 /** Rules of a MachineSet. */
 export const machineSetRules = defineRules({
   type: MachineSet,
@@ -130,7 +157,12 @@ export const machineSetRules = defineRules({
     onWrite(checkAllocation),
     onWrite(checkStrategies),
   ],
-  meaning: [checkCluster, onWrite(checkOneControlPlane), onWrite(checkClass)],
+  meaning: [
+    checkCluster,
+    onWrite(checkOneControlPlane),
+    onWrite(checkClass),
+    onRemoval(checkLocks),
+  ],
 });
 
 const checkNodeLabels: NodeRule = ({ metadata }, refuse) => {
@@ -189,5 +221,5 @@ export const machineSetNodeRules = defineRules({
     onWrite(checkNodeLock),
     onRemoval(checkLockedRemoval),
   ],
-  meaning: [checkSetOfNode],
+  meaning: [checkSetOfNode, onRemoval(checkLocks)],
 });

@@ -266,6 +266,16 @@ const CASES: readonly Case[] = [
     id: MACHINE.replace("d", "b"),
     refused: ["the machine"],
   }),
+  of({ type: MachineSetNode, verb: "teardown", id: MACHINE }),
+  of({
+    type: MachineSetNode,
+    verb: "teardown",
+    id: MACHINE.replace("d", "1"),
+    refused: ["its cluster"],
+  }),
+  of({ type: MachineSet, verb: "teardown", id: "locked-workers", refused: ["its cluster"] }),
+  of({ type: MachineSet, verb: "destroy", id: "a-workers", refused: ["its machine"] }),
+  of({ type: MachineSet, verb: "teardown", id: "a-classed" }),
 ];
 
 testRules(CASES);

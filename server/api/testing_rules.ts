@@ -77,6 +77,12 @@ async function fill(state: StateCore): Promise<void> {
   await put(ClusterConfigVersion, "a", { version: "v1.12.10" });
   await put(Cluster, "earlier", EARLIER);
   await put(Cluster, "locked", VERSIONS, {}, LOCKED);
+  const inLocked = { ...WORKER, [CLUSTER]: "locked" };
+  await put(MachineSet, "locked-workers", {}, inLocked);
+  await put(MachineSetNode, MACHINE.replace("d", "1"), {}, {
+    ...inLocked,
+    [SET]: "locked-workers",
+  });
   await put(MachineClass, "class", { matchLabels: ["a"] });
   await put(MachineClass, "unused", { matchLabels: ["a"] });
   await put(MachineSet, "a-control-planes", {}, CONTROL_PLANE);
