@@ -10,18 +10,18 @@
  */
 
 import type { Resource } from "../../cosi/resource.ts";
-import { MachineSetSpec_UpdateStrategy as Strategy } from "../../proto/gen/omni/specs_pb.ts";
 import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import type { MachineSet } from "../../resources/cluster/machine_set.ts";
 import type { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { parallelismOf } from "../rollout/parallelism.ts";
 
 /** How many machines may leave at once; `undefined` where nobody set a limit. */
 export function leaveLimit(
   { metadata, spec }: Resource<typeof MachineSet>,
 ): number | undefined {
   // A set that goes as a whole has nothing left to spare.
-  if (metadata.phase !== "running" || spec.deleteStrategy !== Strategy.Rolling) return undefined;
-  return Math.max(1, spec.deleteStrategyConfig?.rolling?.maxParallelism ?? 1);
+  if (metadata.phase !== "running") return undefined;
+  return parallelismOf(spec.deleteStrategy, spec.deleteStrategyConfig);
 }
 
 /** Whether a machine may leave its set now. */

@@ -16,6 +16,8 @@ Deno.test("leaveLimit() follows the strategy, and ends with the set", () => {
   strictEqual(leaveLimit(fakeResource(MachineSet, "s", {})), undefined);
   strictEqual(leaveLimit(fakeResource(MachineSet, "s", { deleteStrategy: Strategy.Rolling })), 1);
   strictEqual(leaveLimit(fakeResource(MachineSet, "s", rolling)), 3);
+  const { deleteStrategyConfig } = rolling;
+  strictEqual(leaveLimit(fakeResource(MachineSet, "s", { deleteStrategyConfig })), 3);
   const leaving = fakeResource(MachineSet, "s", rolling, { phase: "tearingDown" });
   strictEqual(leaveLimit(leaving), undefined);
 });

@@ -83,7 +83,7 @@ export function planReturn(
 
 /** How others may see a machine that is away: see {@linkcode ANNOTATION_SETTLING}. */
 function absenceOf(before: string, toldMs: number, { live, turn }: ReturnFacts): string {
-  if (live !== undefined) return "";
+  if (live !== undefined && turn.machineLock === undefined) return "";
   // Writing it down begins another count.
   if (isLocked(turn) && (before !== "" || toldMs > SKIPPED_MS)) return "skipped";
   return before !== "" || toldMs > LOST_MS ? "lost" : "";
@@ -96,7 +96,8 @@ function whyNotBack(
 ): string | undefined {
   if (live === undefined) {
     return "the machine has taken its configuration and its API does not answer yet: " +
-      "bring it back, or lock it or take it out of the cluster to go on without it";
+      `bring it back, or ${joinsEtcd ? "" : "lock it or "}take it out of the cluster ` +
+      "to go on without it";
   }
   const { stage, status } = live;
   const isUp = stage === Stage.MACHINE_STAGE_RUNNING || stage === Stage.MACHINE_STAGE_BOOTING;

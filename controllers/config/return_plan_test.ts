@@ -88,3 +88,13 @@ Deno.test("planReturn() watches a control plane that did not reboot for a while"
   match(returned(WELL, options).waiting ?? "", /is watched/);
   strictEqual(returned(WELL, { ...options, afterMs: MINUTE_MS }).waiting, undefined);
 });
+
+Deno.test("planReturn() lets others go on without a locked machine that never gets ready", () => {
+  const { annotations } = returned(UNREADY, { turn: LOCKED, afterMs: 3 * MINUTE_MS });
+  strictEqual(annotations[ANNOTATION_SETTLING], "skipped");
+});
+
+Deno.test("planReturn() advises no lock for a control plane, which takes none", () => {
+  const { waiting = "" } = returned(undefined, { turn: { ...TURN, joinsEtcd: true } });
+  match(waiting, /bring it back, or take it out/);
+});

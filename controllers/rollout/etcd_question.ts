@@ -25,14 +25,18 @@ interface Answer {
 /** Lets the planned slots stand, or says why they stay as they were. */
 export async function askEtcd(
   talos: EtcdPort,
-  { kind, machine, peers, slots }: EtcdQuestion,
+  { kind, machine, isWell = false, peers, slots }: EtcdQuestion,
   { signal }: CallOptions,
 ): Promise<Answer | undefined> {
-  const healthy = await findHealthy(talos, peers, signal);
+  const statuses = await Promise.all(peers.map((peer) => findStatus(talos, peer, signal)));
+  const healthy = peers.filter((_, index) => isHealthy(statuses[index]));
   const refuse = (reason: string): Answer => ({ slots: [...slots], reason });
   if (kind === "returned") {
     if (healthy.some(({ machineId }) => machineId === machine)) return undefined;
     return refuse(`the member of etcd on ${machine} is not healthy yet`);
+  }
+  if (isWell && statuses.every((status) => status === undefined)) {
+    return refuse(`no member of etcd answers whether it can do without ${machine}`);
   }
   const [first] = healthy;
   // Nobody has a quorum that could be lost, and the change may be what brings it back.
@@ -53,16 +57,7 @@ function canSpareOne(members: number, healthyOthers: number): boolean {
   return healthyOthers > members / 2;
 }
 
-/** The control planes whose members of etcd run and see a leader. */
-async function findHealthy(
-  talos: EtcdPort,
-  peers: readonly TalosTarget[],
-  signal: AbortSignal,
-): Promise<TalosTarget[]> {
-  const statuses = await Promise.all(peers.map((peer) => findStatus(talos, peer, signal)));
-  return peers.filter((_, index) => isHealthy(statuses[index]));
-}
-
+/** Whether a member runs and sees a leader. */
 function isHealthy(status: EtcdMemberStatus | undefined): boolean {
   return status !== undefined && status.leader !== 0n && !status.isLearner &&
     status.errors.length === 0;

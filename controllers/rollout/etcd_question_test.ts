@@ -36,13 +36,14 @@ async function answer(
   kind: "returned" | "leaves",
   health: readonly Health[],
   learners?: number,
+  isWell = health[0] === "+",
 ): Promise<string> {
   const peers = health.map((_, index) => ({
     machineId: `${index}`,
     address: `fdae::${index + 2}`,
     boot: "boot-1",
   }));
-  const question = { kind, machine: "0", peers, slots: [] } as const;
+  const question = { kind, machine: "0", isWell, peers, slots: [] } as const;
   const { signal } = new AbortController();
   return (await askEtcd(etcdOf(health, learners), question, { signal }))?.reason ?? "yes";
 }
@@ -77,4 +78,8 @@ Deno.test("askEtcd() lets nobody go while a new member joins", async () => {
 Deno.test("askEtcd() waits for the member that has come back", async () => {
   match(await answer("returned", ["?", "+", "+"]), /not healthy yet/);
   strictEqual(await answer("returned", ["+", "+", "+"]), "yes");
+});
+
+Deno.test("askEtcd() does not take calls that fail for a quorum that is lost", async () => {
+  match(await answer("leaves", ["-", "-", "-"], 0, true), /no member of etcd answers/);
 });

@@ -51,6 +51,8 @@ export interface SlotFacts {
 export interface EtcdQuestion {
   readonly kind: "returned" | "leaves";
   readonly machine: string;
+  /** The machine says that it lacks nothing, so its member has a quorum. */
+  readonly isWell?: boolean;
   readonly peers: readonly TalosTarget[];
   /** The slots if the answer is no. */
   readonly slots: readonly MachineSlot[];
@@ -119,7 +121,13 @@ function giveOut(facts: SlotFacts): SlotPlan {
   }
   return {
     ...plan,
-    action: { kind: "leaves", machine: first.id, peers: etcd, slots },
+    action: {
+      kind: "leaves",
+      machine: first.id,
+      isWell: first.wants === "well",
+      peers: etcd,
+      slots,
+    },
     waiting: reason === "" ? `etcd is asked whether it can do without ${first.id}` : reason,
     retryAfterMs: ASK_AGAIN_MS,
   };
