@@ -31,7 +31,8 @@ export async function leaveCluster(
 ): Promise<void> {
   switch (action.kind) {
     case "cordon":
-      return await closeNode(kubernetes, action.node, signal);
+    case "uncordon":
+      return await setClosed(kubernetes, action.node, action.kind === "cordon", signal);
     case "evict":
       return await evictPods(kubernetes, action.node, action.pods, signal);
     case "leaveEtcd":
@@ -63,14 +64,15 @@ function wayOut({ machineId }: TalosTarget): string {
   return `if that lasts, restart it, or let it go with "batuta ctl machine release ${machineId}"`;
 }
 
-/** Keeps new pods away from a node; one that never came about gets none. */
-async function closeNode(
+/** Keeps new pods away from a node, or lets them in; one that never came about gets none. */
+async function setClosed(
   kubernetes: RemovalPorts["kubernetes"],
   { cluster, name }: NodeReference,
+  isClosed: boolean,
   signal: AbortSignal,
 ): Promise<void> {
   try {
-    await kubernetes.setUnschedulable(cluster, name, true, { signal });
+    await kubernetes.setUnschedulable(cluster, name, isClosed, { signal });
   } catch (error) {
     if (codeOf(error) !== "notFound") throw error;
   }

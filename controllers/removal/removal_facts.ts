@@ -80,11 +80,13 @@ export interface EtcdMembership {
 export interface NodeReference {
   readonly cluster: KubernetesTarget;
   readonly name: string;
+  /** A machine that stays has the same name, as a replacement often does: the node is its. */
+  readonly isShared?: boolean;
 }
 
 /** What has to be done for a machine to leave. */
 export type RemovalAction =
-  | { readonly kind: "cordon"; readonly node: NodeReference }
+  | { readonly kind: "cordon" | "uncordon"; readonly node: NodeReference }
   | {
     readonly kind: "evict";
     readonly node: NodeReference;
@@ -126,14 +128,17 @@ export async function gatherRemovalFacts(
   const { forced, cluster, session, identity } = await readInputs(REMOVAL_INPUTS, machine, reader);
   const nodename = identity?.spec.nodename ?? "";
   const target = await findKubernetesTarget(clusterId, reader);
-  const node = target === undefined || nodename === ""
-    ? undefined
-    : { cluster: target, name: nodename };
+  const isClusterLeaving = cluster?.metadata.phase === "tearingDown";
+  const node = target === undefined || nodename === "" ? undefined : {
+    cluster: target,
+    name: nodename,
+    isShared: !isClusterLeaving && await isNameKept(nodename, clusterId, reader),
+  };
   const step = current?.metadata.annotations[ANNOTATION_REMOVAL_STEP] ?? "";
   return {
     nowMs: clock.nowMs(),
     isForced: forced !== undefined,
-    isClusterLeaving: cluster?.metadata.phase === "tearingDown",
+    isClusterLeaving,
     isAuthenticated: session?.spec.connected === true && LABEL_CLUSTER in session.metadata.labels &&
       session.metadata.annotations[ANNOTATION_SESSION_BOOT] === boot,
     sessionError: session?.spec.lastError ?? "",
@@ -145,6 +150,20 @@ export async function gatherRemovalFacts(
       ? await kubernetes.listLeavingPods(node.cluster, node.name, options).catch(() => undefined)
       : undefined,
   };
+}
+
+/** Whether a machine that stays in the cluster goes by a name. */
+async function isNameKept(
+  nodename: string,
+  cluster: string,
+  reader: Reader<typeof ClusterMachine | typeof ClusterMachineIdentity>,
+): Promise<boolean> {
+  const labels = { [LABEL_CLUSTER]: cluster };
+  for (const { metadata, spec } of await reader.list(ClusterMachineIdentity, { labels })) {
+    if (spec.nodename !== nodename) continue;
+    if ((await reader.find(ClusterMachine, metadata.id))?.metadata.phase === "running") return true;
+  }
+  return false;
 }
 
 async function findMembership(

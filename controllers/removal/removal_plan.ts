@@ -171,7 +171,7 @@ function readStep(
 /** Whether the machine's pods could move on: it runs, and its cluster goes on without it. */
 function canDrain({ facts, removal, current }: Situation): boolean {
   return !removal.isForced && !removal.isClusterLeaving && facts.isConnected &&
-    facts.stage === Stage.MACHINE_STAGE_RUNNING &&
+    facts.stage === Stage.MACHINE_STAGE_RUNNING && removal.node?.isShared !== true &&
     current.metadata.annotations[ANNOTATION_RESET_IN_BOOT] === undefined;
 }
 
@@ -326,6 +326,11 @@ function runningOutcome(situation: Situation): Outcome {
 /** Removes the node from Kubernetes: nobody else does, and its pods hang on it. */
 function nodeStep({ removal: { node, isClusterLeaving }, elapsedMs }: Situation): Outcome {
   if (node === undefined || isClusterLeaving || elapsedMs > REMOVE_NODE_MS) return DONE;
+  if (node.isShared === true) {
+    // It may have been closed before the other machine took it over.
+    const waiting = `node "${node.name}" is left to another machine of this name`;
+    return { kind: "act", action: { kind: "uncordon", node }, waiting, endsStep: true };
+  }
   return {
     kind: "act",
     action: { kind: "removeNode", node },

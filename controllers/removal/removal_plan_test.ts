@@ -289,3 +289,9 @@ Deno.test("planRemoval() ends by force for a machine that hangs in maintenance",
   });
   strictEqual(does, "destroy");
 });
+
+Deno.test("planRemoval() leaves the node to a machine of the same name that stays", () => {
+  const removal = { node: { ...NODE, isShared: true }, pods: [POD] };
+  deepStrictEqual(walk({ removal }), ["reset"]);
+  strictEqual(decide({ removal, at: ["node", 0] }).does, "uncordon");
+});
