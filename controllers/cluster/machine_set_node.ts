@@ -24,11 +24,7 @@ import { type Desired, type PlanMany, wait } from "../../cosi/plan.ts";
 import type { Reader } from "../../cosi/reader.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { parseSelector } from "../../cosi/state/label_selector.ts";
-import {
-  type MachineSetSpec_MachineAllocation,
-  MachineSetSpec_MachineAllocation_Type as Allocation,
-  type MachineSetSpec_MachineClass,
-} from "../../proto/gen/omni/specs_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
@@ -46,9 +42,12 @@ import { MachineClass } from "../../resources/machine/machine_class.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { MachineRequest } from "../../resources/provider/machine_request.ts";
 import { parseVersion } from "../../lang/version.ts";
+import { clusterLockOf } from "../rollout/turn.ts";
+import { allocationOf, sizeOf } from "./allocation.ts";
 
 /** What filling a set depends on. */
 export interface MachineSetNodeFacts {
+  readonly cluster?: Resource<typeof Cluster> | undefined;
   /** Absent for a class that does not exist. */
   readonly machineClass: Resource<typeof MachineClass> | undefined;
   /** The nodes that this controller made for the set. */
@@ -67,6 +66,7 @@ const INPUTS = {
   classes: unread(every(MachineClass)),
   ofSet: unread(many(MachineSetNode, LABEL_MACHINE_SET)),
   version: parent(ClusterConfigVersion, LABEL_CLUSTER),
+  cluster: parent(Cluster, LABEL_CLUSTER),
   candidates: lookup(MachineStatus, Link, MachineRequest),
 };
 
@@ -83,22 +83,6 @@ export function machineSetNodeController(): Controller {
     gather: gatherMachineSetNodeFacts,
     plan: planMachineSetNodes,
   });
-}
-
-function allocationOf(
-  { spec }: Resource<typeof MachineSet>,
-): MachineSetSpec_MachineAllocation | MachineSetSpec_MachineClass | undefined {
-  return spec.machineAllocation ?? spec.machineClass;
-}
-
-/** How many machines a set is to have. */
-function sizeOf(set: Resource<typeof MachineSet>): number {
-  const allocation = allocationOf(set);
-  if (allocation === undefined) return 0;
-  // Both kinds of allocation number their types alike.
-  return Number(allocation.allocationType) === Allocation.Unlimited
-    ? Infinity
-    : allocation.machineCount;
 }
 
 async function gatherMachineSetNodeFacts(
@@ -171,12 +155,14 @@ async function isReturned(
 /** Decides which machines a set has. */
 export function planMachineSetNodes(
   set: Resource<typeof MachineSet>,
-  { machineClass, nodes, free, connected }: MachineSetNodeFacts,
+  { cluster, machineClass, nodes, free, connected }: MachineSetNodeFacts,
 ): PlanMany<typeof MachineSetNode> {
   const allocation = allocationOf(set);
   if (allocation === undefined) return { kind: "destroy", reason: "users name the set's machines" };
   if (machineClass === undefined) return wait(`machine class "${allocation.name}" does not exist`);
   const size = sizeOf(set);
+  const lock = clusterLockOf(cluster?.metadata);
+  if (lock !== undefined && nodes.length !== size) return wait(lock);
   const staying = nodesToKeep(set, nodes, size, connected);
   const ids = [...staying, ...free.slice(0, Math.max(0, size - nodes.length))];
   const role = isControlPlane(set.metadata) ? LABEL_CONTROL_PLANE_ROLE : LABEL_WORKER_ROLE;

@@ -2,10 +2,12 @@
 
 import { deepStrictEqual, match } from "node:assert/strict";
 import { fakeResource, type Harness, startHarness } from "../../cosi/testing.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import {
+  ANNOTATION_CLUSTER_LOCKED,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_REQUEST,
@@ -110,4 +112,19 @@ Deno.test("planMachineSetNodes() lets control planes leave one after the other",
   deepStrictEqual(keptOf([node("m1"), node("m2"), node("m3")]), ["m1", "m2"]);
   deepStrictEqual(keptOf([node("m1"), node("m2"), node("m3", "tearingDown")]), ["m1", "m2"]);
   deepStrictEqual(keptOf([node("m1"), node("m2")]), ["m1"]);
+});
+
+Deno.test("machineSetNodeController() neither gives up nor takes machines of a locked cluster", async () => {
+  await using harness = startHarness(machineSetNodeController());
+  await harness.create(ClusterConfigVersion, "c", { version: "v1.12" });
+  for (const id of ["m1", "m2", "m3"]) await addMachine(harness, id, { rack: "4" });
+  await harness.create(MachineClass, "class", { matchLabels: ["rack"] });
+  await harness.create(MachineSet, "c-one", allocation(2), { labels: WORKERS });
+  await harness.eventually(MachineSetNode, "m2");
+  await harness.create(Cluster, "c", {}, { annotations: { [ANNOTATION_CLUSTER_LOCKED]: "" } });
+  for (const count of [1, 3]) {
+    await harness.update(MachineSet, "c-one", allocation(count));
+    await harness.settled();
+    deepStrictEqual(await idsOf(harness), ["m1", "m2"]);
+  }
 });

@@ -45,6 +45,8 @@ export interface InstallationFacts {
   readonly target: TalosTarget | undefined;
   /** What the machine last said of a failure; empty for nothing. */
   readonly words: string;
+  /** Why nothing of the cluster changes; absent where it may. */
+  readonly lock: string | undefined;
   readonly nowMs: number;
 }
 
@@ -124,6 +126,7 @@ function installStep(before: Progress, target: TalosTarget, facts: InstallationF
     const waiting = "the system is installed, and the machine restarts from its disk";
     return { spec: before, waiting, retryAfterMs: RESTART_MS };
   }
+  if (facts.lock !== undefined) return { spec: before, waiting: facts.lock };
   if (image === undefined) {
     return { spec: before, waiting: "the machine's platform and schematic are not known yet" };
   }

@@ -35,6 +35,7 @@ const FAILED: InstallationFacts = {
   boot: "second",
   live: create(MachineStatusSpecSchema, { stage: Stage.MACHINE_STAGE_MAINTENANCE }),
   target: TARGET,
+  lock: undefined,
   words: "install: failed to pull the image",
   nowMs: 1_000_000,
 };
@@ -109,4 +110,10 @@ Deno.test("planMachineInstallation() overwrites no disk without a choice", () =>
   const recent = { status: statusOf("v1.14.0", false), told: undefined, disk };
   const { action, waiting } = after(plan(recent), recent);
   deepStrictEqual([action, waiting], [undefined, "two choices differ"]);
+});
+
+Deno.test("planMachineInstallation() overwrites no disk in a locked cluster", () => {
+  const locked = { status: statusOf("v1.14.0", false), told: undefined, lock: "it is locked" };
+  const { action, waiting } = after(plan(locked), locked);
+  deepStrictEqual([action, waiting], [undefined, "it is locked"]);
 });

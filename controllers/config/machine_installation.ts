@@ -10,6 +10,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { derived, group, one, outside, parent } from "../../cosi/inputs.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
@@ -20,6 +21,7 @@ import { MachineInstallation } from "../../resources/machine/machine_installatio
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
 import type { TalosApi } from "../../talos/api.ts";
+import { clusterLockOf } from "../rollout/turn.ts";
 import { LIVE_STATUS } from "../talos/live_status.ts";
 import { BOOT, TARGET } from "../talos/target.ts";
 import { confirmInstallDisk } from "./install_disk_check.ts";
@@ -54,6 +56,10 @@ function inputsOf(installImages: InstallImageSource, clock: Clock) {
       genOptions: one(MachineConfigGenOption),
       version: parent(ClusterConfigVersion, LABEL_CLUSTER),
     }, ({ genOptions, version }) => version && imageOfMachine(genOptions, version, installImages)),
+    lock: derived(
+      { cluster: parent(Cluster, LABEL_CLUSTER) },
+      ({ cluster }) => clusterLockOf(cluster?.metadata),
+    ),
     live: LIVE_STATUS,
     target: TARGET,
     boot: BOOT,

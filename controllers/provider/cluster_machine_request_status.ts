@@ -18,6 +18,7 @@ import {
   ClusterMachineRequestStatusSpec_Stage as Stage,
   MachineRequestStatusSpec_Stage as RequestStage,
 } from "../../proto/gen/omni/specs_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { LABEL_CLUSTER, LABEL_INFRA_PROVIDER_ID } from "../../resources/labels.ts";
@@ -25,17 +26,20 @@ import { ClusterMachineRequestStatus } from "../../resources/provider/cluster_ma
 import { MachineRequest } from "../../resources/provider/machine_request.ts";
 import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";
 import type { TeardownPort } from "../cluster/teardown_port.ts";
+import { clusterLockOf, machineLockOf } from "../rollout/turn.ts";
 
 /** Looks again at a machine that leaves its cluster, in ms. */
 const LOOK_AGAIN_MS = 3_000;
 
 const STATUS = held(MachineRequestStatus);
+const NODE = follow(STATUS, MachineSetNode, (status) => status?.spec.id);
 
 const INPUTS = {
   status: STATUS,
   /** The machine as a member of a cluster. */
   member: follow(STATUS, ClusterMachine, (status) => status?.spec.id),
-  node: follow(STATUS, MachineSetNode, (status) => status?.spec.id),
+  node: NODE,
+  home: follow(NODE, Cluster, (node) => node?.metadata.labels[LABEL_CLUSTER]),
 };
 
 /** What the status follows from besides the request. */
@@ -74,7 +78,7 @@ const STAGES: Readonly<Record<RequestStage, Stage>> = {
 /** Derives the status; of a request that goes, its machine is given up first. */
 export function planClusterMachineRequestStatus(
   { metadata }: Resource<typeof MachineRequest>,
-  { status, member, node }: RequestFacts,
+  { status, member, node, home }: RequestFacts,
 ): Plan<typeof ClusterMachineRequestStatus, LeaveCluster> {
   const machineId = status?.spec.id ?? "";
   const isLeaving = metadata.phase === "tearingDown" || status?.metadata.phase === "tearingDown";
@@ -92,6 +96,10 @@ export function planClusterMachineRequestStatus(
     },
   } as const;
   if (!isLeaving) return written;
+  const lock = clusterLockOf(home?.metadata) ?? machineLockOf(node?.metadata);
+  if (lock !== undefined && node?.metadata.phase === "running") {
+    return { ...written, waiting: lock, retryAfterMs: LOOK_AGAIN_MS };
+  }
   const cluster = (member ?? node)?.metadata.labels[LABEL_CLUSTER] ?? "";
   return {
     ...written,

@@ -7,9 +7,14 @@ import {
   ClusterMachineRequestStatusSpec_Stage as Stage,
   MachineRequestStatusSpec_Stage as RequestStage,
 } from "../../proto/gen/omni/specs_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import {
+  ANNOTATION_CLUSTER_LOCKED,
+  ANNOTATION_MACHINE_LOCKED,
+  LABEL_CLUSTER,
+} from "../../resources/labels.ts";
 import { ClusterMachineRequestStatus } from "../../resources/provider/cluster_machine_request_status.ts";
 import { MachineRequest } from "../../resources/provider/machine_request.ts";
 import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";
@@ -76,3 +81,16 @@ Deno.test("a request whose machine is in no cluster goes at once", async () => {
   await harness.eventuallyGone(ClusterMachineRequestStatus, "one");
   deepStrictEqual((await harness.find(MachineRequestStatus, "one"))?.metadata.finalizers, []);
 });
+
+for (const lock of [ANNOTATION_CLUSTER_LOCKED, ANNOTATION_MACHINE_LOCKED]) {
+  Deno.test(`a request that is removed waits for ${lock}`, async () => {
+    await using harness = startRequestHarness();
+    const annotations = { [lock]: "" };
+    await harness.create(Cluster, "c", {}, { annotations });
+    await harness.create(MachineSetNode, MACHINE, {}, { ...LABELS, annotations });
+    await createRequest(harness);
+    await harness.teardown(MachineRequest, "one");
+    match((await harness.eventuallyWaits(CONTROLLER, "one")).reason, /is locked/);
+    strictEqual((await harness.find(MachineSetNode, MACHINE))?.metadata.phase, "running");
+  });
+}
