@@ -27,6 +27,7 @@ import {
   LABEL_NODE_NAME,
 } from "../../resources/labels.ts";
 import { clusterLockOf, machineLockOf } from "../rollout/turn.ts";
+import { sizeOf } from "./allocation.ts";
 import { listed } from "./listed.ts";
 import type { TeardownPort } from "./teardown_port.ts";
 
@@ -86,13 +87,14 @@ export function planMachineSetStatus(
   { nodes, machines, clusterMachines, lockedUpdates }: MachineSetFacts,
 ): Plan<typeof MachineSetStatus, TearDownNodes> {
   const requested = nodes.filter(({ metadata }) => metadata.phase === "running");
+  const wanted = wantedOf(set, requested.length);
   const spec = {
     lockedUpdates: lockedUpdates.size,
     machines: {
       total: machines.length,
       healthy: machines.filter(({ spec }) => spec.ready).length,
       connected: machines.filter(({ metadata }) => LABEL_CONNECTED in metadata.labels).length,
-      requested: requested.length,
+      requested: wanted,
     },
     ...(set.spec.machineAllocation === undefined
       ? {}
@@ -118,7 +120,7 @@ export function planMachineSetStatus(
   const isEmpty = requested.length === 0 && LABEL_CONTROL_PLANE_ROLE in labels;
   const phase = isEmpty && machines.length === 0
     ? MachineSetPhase.ScalingUp
-    : phaseOf(requested.length, machines, error !== "", lockedUpdates);
+    : phaseOf(wanted, machines, error !== "", lockedUpdates);
   const ready = phase === MachineSetPhase.Running && spec.machines.healthy === requested.length;
   return {
     kind: "write",
@@ -126,6 +128,12 @@ export function planMachineSetStatus(
     spec: { ...spec, phase, ready, error },
     ...(error === "" ? {} : { waiting: error }),
   };
+}
+
+/** A class may have fewer free machines than the set asks for; an unlimited set lacks none. */
+function wantedOf(set: Resource<typeof MachineSet>, nodes: number): number {
+  const size = sizeOf(set);
+  return set.metadata.phase === "running" && size !== Infinity ? Math.max(size, nodes) : nodes;
 }
 
 function phaseOf(

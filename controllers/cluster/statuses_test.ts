@@ -201,3 +201,16 @@ Deno.test("planClusterStatus() takes a cluster apart: sets, then patches, then i
   strictEqual(second.kind === "write" && second.spec.phase, Phase.DESTROYING);
   strictEqual(planClusterStatus(cluster, { ...RUNNING, sets: [] }).kind, "destroy");
 });
+
+Deno.test("planMachineSetStatus() is not ready with fewer machines than its class is asked for", () => {
+  const set = fakeResource(MachineSet, "s", { machineAllocation: { name: "c", machineCount: 3 } });
+  const machines = [machine("a")];
+  const facts = { nodes: [node("a")], machines, clusterMachines: machines, lockedUpdates: NONE };
+  const plan = planMachineSetStatus(set, facts);
+  const spec = plan.kind === "write" ? plan.spec : undefined;
+  deepStrictEqual([spec?.phase, spec?.ready, spec?.machines?.requested], [
+    MachineSetPhase.ScalingUp,
+    false,
+    3,
+  ]);
+});
