@@ -14,10 +14,6 @@ import type { Clock } from "../../base/clock.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { type FactsOf, many, one, parent, quiet, type ReaderOf } from "../../cosi/inputs.ts";
 import type { Resource } from "../../cosi/resource.ts";
-import {
-  type MachineSetSpec,
-  MachineSetSpec_UpdateStrategy as Strategy,
-} from "../../proto/gen/omni/specs_pb.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
@@ -37,6 +33,7 @@ import { Machine } from "../../resources/machine/machine.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
 import { askEtcd, type EtcdPort } from "./etcd_question.ts";
+import { parallelismOf } from "./parallelism.ts";
 import { planSlots, type SlotFacts, type SlotMember } from "./slot_plan.ts";
 
 const INPUTS = {
@@ -133,10 +130,5 @@ async function findEtcdPeers(
 /** How many machines may be away at once; a cluster without etcd has nothing to lose yet. */
 function limitOf({ metadata, spec }: Resource<typeof MachineSet>, hasEtcd: boolean): number {
   if (isControlPlane(metadata)) return hasEtcd ? 1 : Number.POSITIVE_INFINITY;
-  return parallelismOf(spec);
-}
-
-function parallelismOf({ updateStrategy, updateStrategyConfig }: MachineSetSpec): number {
-  if (updateStrategy === Strategy.Unset) return Number.POSITIVE_INFINITY;
-  return Math.max(1, updateStrategyConfig?.rolling?.maxParallelism ?? 1);
+  return parallelismOf(spec.updateStrategy, spec.updateStrategyConfig) ?? Number.POSITIVE_INFINITY;
 }
