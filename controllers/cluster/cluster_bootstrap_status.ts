@@ -46,11 +46,10 @@ export interface BootstrapFacts extends FactsOf<typeof INPUTS> {
   readonly ready: readonly TalosTarget[];
 }
 
-/** A machine is to be looked at, or etcd is to be started on it. */
-export interface Bootstrap {
-  readonly kind: "inspect" | "start";
-  readonly target: TalosTarget;
-}
+/** Machines are to be looked at, or etcd is to be started on one. */
+export type Bootstrap =
+  | { readonly kind: "inspect"; readonly targets: readonly TalosTarget[] }
+  | { readonly kind: "start"; readonly target: TalosTarget };
 
 /** Creates the controller. */
 export function clusterBootstrapStatusController(
@@ -64,8 +63,10 @@ export function clusterBootstrapStatusController(
     plansTeardown: true,
     gather: gatherReady,
     plan: planClusterBootstrapStatus,
-    act: (_cluster, { kind, target }, { signal }) =>
-      kind === "start" ? talos.bootstrap(target, { signal }) : requireEmpty(talos, target, signal),
+    act: async (_cluster, action, { signal }) => {
+      if (action.kind === "start") return await talos.bootstrap(action.target, { signal });
+      for (const target of action.targets) await requireEmpty(talos, target, signal);
+    },
   });
 }
 
@@ -127,7 +128,7 @@ export function planClusterBootstrapStatus(
     if (first === undefined) return wait("no control plane is ready to start etcd");
     return {
       ...writtenFor([first.machineId], { bootstrapped: false }),
-      action: { kind: "inspect", target: first },
+      action: { kind: "inspect", targets: ready },
       retryAfterMs: 0,
     };
   }

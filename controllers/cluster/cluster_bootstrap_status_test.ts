@@ -132,3 +132,13 @@ Deno.test("etcd is started anew after the last control plane has left", async ()
   );
   deepStrictEqual(calls, ["a", "b"]);
 });
+
+Deno.test("etcd is not started beside control planes with data of an earlier one", async () => {
+  const { calls, withData, harness } = startFixture();
+  await using _ = harness;
+  withData.add("b");
+  for (const id of ["a", "b"]) await createMachine(harness, id, Stage.BOOTING);
+  await harness.create(Cluster, "c", {});
+  await harness.eventuallyWaits(CONTROLLER, "c", ({ reason }) => match(reason, /"b" has data/));
+  deepStrictEqual(calls, []);
+});

@@ -19,7 +19,7 @@ import {
   LABEL_WORKER_ROLE,
 } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { leaveLimit, mayLeave } from "./delete_strategy.ts";
+import { leaveLimit, mayLeave, whyNoSuccessor } from "./delete_strategy.ts";
 import type { TeardownPort } from "./teardown_port.ts";
 
 const INPUTS = {
@@ -33,8 +33,8 @@ const INPUTS = {
 
 /** What taking a machine depends on besides its node. */
 export interface ClusterMachineFacts extends FactsOf<typeof INPUTS> {
-  /** For a node that is being removed: whether others of its set have to go first. */
-  readonly waitsToLeave: boolean;
+  /** For a node that is being removed: why its machine may not leave yet. */
+  readonly obstacle: string | undefined;
 }
 
 /** How often a machine that waits to leave looks whether it may, in ms. */
@@ -58,33 +58,35 @@ export function clusterMachineController(
   });
 }
 
-/** Whether others of the set leave before a node that is being removed. */
+/** Whom of its set a node that is being removed has to wait for. */
 async function gatherOrder(
   { metadata: { id, phase } }: Resource<typeof MachineSetNode>,
   reader: Reader<typeof MachineSetNode | typeof ClusterMachine>,
   { inputs: { machineSet, forced } }: GatherOptions<typeof INPUTS>,
-): Promise<{ readonly waitsToLeave: boolean }> {
-  const limit = machineSet && leaveLimit(machineSet);
-  if (phase === "running" || limit === undefined || forced !== undefined) {
-    return { waitsToLeave: false };
+): Promise<Pick<ClusterMachineFacts, "obstacle">> {
+  if (phase === "running" || machineSet?.metadata.phase !== "running" || forced !== undefined) {
+    return { obstacle: undefined };
   }
-  const options = { labels: { [LABEL_MACHINE_SET]: machineSet?.metadata.id ?? "" } };
+  const limit = leaveLimit(machineSet);
+  const hasEtcd = LABEL_CONTROL_PLANE_ROLE in machineSet.metadata.labels;
+  if (limit === undefined && !hasEtcd) return { obstacle: undefined };
+  const options = { labels: { [LABEL_MACHINE_SET]: machineSet.metadata.id } };
   const [nodes, machines] = await Promise.all([
     reader.list(MachineSetNode, options),
     reader.list(ClusterMachine, options),
   ]);
-  return { waitsToLeave: !mayLeave(id, limit, nodes, machines) };
+  if (limit !== undefined && !mayLeave(id, limit, nodes, machines)) {
+    return { obstacle: "other machines of the set leave first, as its delete strategy says" };
+  }
+  return { obstacle: hasEtcd ? whyNoSuccessor(id, nodes, machines) : undefined };
 }
 
 /** Decides whether the machine belongs to the cluster. */
 export function planClusterMachine(
   node: Resource<typeof MachineSetNode>,
-  { cluster, machineSet, machine, current, waitsToLeave }: ClusterMachineFacts,
+  { cluster, machineSet, machine, current, obstacle }: ClusterMachineFacts,
 ): Plan<typeof ClusterMachine> {
-  if (waitsToLeave) {
-    const reason = "other machines of the set leave first, as its delete strategy says";
-    return wait(reason, { retryAfterMs: LOOK_AGAIN_MS });
-  }
+  if (obstacle !== undefined) return wait(obstacle, { retryAfterMs: LOOK_AGAIN_MS });
   if (node.metadata.phase !== "running") return { kind: "destroy", reason: "the node is removed" };
   const { labels } = node.metadata;
   if (cluster === undefined) return wait(`cluster "${labels[LABEL_CLUSTER] ?? ""}" does not exist`);

@@ -14,6 +14,7 @@ import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts"
 import type { MachineSet } from "../../resources/cluster/machine_set.ts";
 import type { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { parallelismOf } from "../rollout/parallelism.ts";
+import { listed } from "./listed.ts";
 
 /** How many machines may leave at once; `undefined` where nobody set a limit. */
 export function leaveLimit(
@@ -43,4 +44,27 @@ export function mayLeave(
     .filter((other) => !leaving.has(other))
     .toSorted();
   return waiting.indexOf(id) < limit - leaving.size;
+}
+
+/**
+ * Why a control plane has to stay: all that are to replace it are still to join. Once one of them is
+ * in the cluster, etcd itself keeps its last member until the next one runs.
+ */
+export function whyNoSuccessor(
+  id: string,
+  nodes: readonly Resource<typeof MachineSetNode>[],
+  machines: readonly Resource<typeof ClusterMachine>[],
+): string | undefined {
+  const members = new Set(
+    machines.filter(({ metadata }) => metadata.phase === "running").map(({ metadata }) =>
+      metadata.id
+    ),
+  );
+  const staying = nodes.filter(({ metadata }) => metadata.phase === "running");
+  if (!members.has(id) || staying.length === 0) return undefined;
+  if (staying.some(({ metadata }) => members.has(metadata.id))) return undefined;
+  return `etcd would be lost, because no control plane that is to stay has joined: ${
+    listed(staying)
+  }; ` +
+    "connect one, or add another machine to the set";
 }

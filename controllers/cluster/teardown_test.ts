@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { strictEqual } from "node:assert/strict";
+import { match, strictEqual } from "node:assert/strict";
 import { startHarness } from "../../cosi/testing.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -186,4 +186,22 @@ Deno.test("a forced removal is not forced again when the machine comes back", as
   await harness.teardown(MachineSetNode, NODE);
   await harness.eventuallyGone(MachineSetNode, NODE);
   await harness.eventuallyGone(NodeForceDestroyRequest, NODE);
+});
+
+Deno.test("the last control plane stays until the one that replaces it has joined", async () => {
+  await using harness = startClusterHarness();
+  await createCluster(harness);
+  const next = "1d4f0c6e-0000-4000-8000-000000000002";
+  await harness.create(MachineSetNode, next, {}, {
+    labels: { ...LABELS, [LABEL_MACHINE_SET]: SET },
+  });
+  await harness.teardown(MachineSetNode, NODE);
+  await harness.settled();
+  strictEqual((await harness.find(ClusterMachine, NODE))?.metadata.phase, "running");
+  const { reason } = await harness.eventuallyWaits("cluster.ClusterMachineController", NODE);
+  match(reason, /etcd would be lost.*0002/);
+  await harness.create(Machine, next, { managementAddress: "fdae::3", connected: true });
+  await harness.eventually(ClusterMachine, next);
+  await harness.restart();
+  await harness.eventuallyGone(MachineSetNode, NODE);
 });

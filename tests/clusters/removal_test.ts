@@ -9,7 +9,10 @@ import type { Quirks } from "../../lab/machine_core.ts";
 import { type ClusterWorld, createWorld } from "../../lab/world.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { LABEL_CLUSTER, LABEL_CLUSTER_MACHINE } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import {
@@ -20,7 +23,13 @@ import {
   startTestMachine,
   untilInventoried,
 } from "../integration/emulated_cluster.ts";
-import { ctl, listResources, startServerProcess, within } from "../integration/server_process.ts";
+import {
+  createResource,
+  ctl,
+  listResources,
+  startServerProcess,
+  within,
+} from "../integration/server_process.ts";
 
 /** A cluster that runs. */
 async function startCluster(controlPlanes: number, workers: number, quirks: Partial<Quirks> = {}) {
@@ -40,6 +49,7 @@ async function startCluster(controlPlanes: number, workers: number, quirks: Part
   const running = cleanup.move();
   return {
     server,
+    world,
     state: server.state,
     machines,
     cluster,
@@ -136,4 +146,27 @@ Deno.test("a cluster with one machine off gives the others back, and names the o
     "the cluster is gone",
     async () => (await listResources(state, Cluster)).length === 0,
   );
+});
+
+Deno.test("the only control plane hands etcd on to a successor, which keeps the node of their name", async () => {
+  await using running = await startCluster(1, 0);
+  const { server, world, state, machines: [old], cluster } = running;
+  if (old === undefined) throw new Error("There is no machine");
+  const [node] = await listResources(state, MachineSetNode);
+  const [identity] = await listResources(state, ClusterMachineIdentity);
+  await using next = startTestMachine(server, world);
+  await next.powerOff();
+  const data = "apiVersion: v1alpha1\nkind: HostnameConfig\nauto: 'off'\n" +
+    `hostname: ${identity?.spec.nodename}\n`;
+  const labels = { [LABEL_CLUSTER]: CLUSTER, [LABEL_CLUSTER_MACHINE]: next.uuid };
+  await createResource(state, ConfigPatch, "400-name", { data }, labels);
+  await createResource(state, MachineSetNode, next.uuid, {}, node?.metadata.labels);
+  await removeNode(state, old);
+  await untilItWaits(state, old, /etcd/);
+  next.powerOn();
+  await untilGone(state, old);
+  deepStrictEqual(cluster.etcd.members().map(({ machineId }) => machineId), [next.uuid]);
+  strictEqual(next.calls.get("Bootstrap"), undefined);
+  await within(DEADLINE_MS, "the cluster is ready", () => isReady(state));
+  deepStrictEqual(cluster.nodes.list().map(({ unschedulable }) => unschedulable), [false]);
 });
