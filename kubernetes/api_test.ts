@@ -4,9 +4,9 @@ import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/st
 import { systemClock } from "../base/clock.ts";
 import { codeOf, formatError } from "../base/errors.ts";
 import { Secret } from "../base/redact.ts";
-import { serveKubernetes } from "../lab/kubernetes_server.ts";
-import { NodeTable } from "../lab/node_table.ts";
-import { PodTable } from "../lab/pod_table.ts";
+import { serveKubernetes } from "../lab/kubernetes/server.ts";
+import { NodeTable } from "../lab/kubernetes/node_table.ts";
+import { PodTable } from "../lab/kubernetes/pod_table.ts";
 import type { ByteStream, StreamListener } from "../rpc/stream/stream.ts";
 import { dialTcp, listenTcp } from "../rpc/stream/tcp.ts";
 import {

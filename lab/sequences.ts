@@ -22,7 +22,7 @@ import { runEtcd } from "./etcd_member.ts";
 import { stableHostname } from "./hardware.ts";
 import { pullInstaller } from "./installer_image.ts";
 import { kernelCmdline, publishInventory } from "./inventory.ts";
-import { runApiServer, runKubelet } from "./kubernetes_node.ts";
+import { runApiServer, runKubelet } from "./kubernetes/node.ts";
 import { type MachineConfig, readMachineConfig } from "./machine_config.ts";
 import { memberSpec, publishHostname, publishMembers, publishNetwork } from "./network.ts";
 import { requiredServices, setService, setStage } from "./status.ts";

@@ -10,9 +10,9 @@
 import { issueMachineServerCertificate } from "../talos/config/certificates.ts";
 import { CA_LIFETIME_MS, type CertificateAndKey, createCa } from "../talos/config/pki.ts";
 import { EtcdCluster } from "./etcd_cluster.ts";
-import { NodeTable } from "./node_table.ts";
+import { NodeTable } from "./kubernetes/node_table.ts";
 import type { EncodedSpec } from "./resource_store.ts";
-import { PodTable } from "./pod_table.ts";
+import { PodTable } from "./kubernetes/pod_table.ts";
 import { createSignal, type Signal } from "./signal.ts";
 
 /** One emulated cluster. */

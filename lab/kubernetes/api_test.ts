@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { answerKubernetes } from "./kubernetes_api.ts";
-import type { KubernetesReply, KubernetesUser } from "./kubernetes_messages.ts";
+import { answerKubernetes } from "./api.ts";
+import type { KubernetesReply, KubernetesUser } from "./messages.ts";
 import { NodeTable } from "./node_table.ts";
 import { PodTable } from "./pod_table.ts";
 

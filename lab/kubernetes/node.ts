@@ -6,17 +6,17 @@
  * @module
  */
 
-import type { ByteStream } from "../rpc/stream/stream.ts";
-import { issueApiServerCertificate } from "../talos/config/certificates.ts";
-import type { CertificateAndKey } from "../talos/config/pki.ts";
-import { type Boot, isControlPlane } from "./boot.ts";
-import { isAddress } from "./join.ts";
-import { serveKubernetes } from "./kubernetes_server.ts";
-import { countCall } from "./machine_core.ts";
-import { publishNodeStatus } from "./network.ts";
-import { untilAny } from "./signal.ts";
-import { publishStatus, setService } from "./status.ts";
-import type { ClusterWorld } from "./world.ts";
+import type { ByteStream } from "../../rpc/stream/stream.ts";
+import { issueApiServerCertificate } from "../../talos/config/certificates.ts";
+import type { CertificateAndKey } from "../../talos/config/pki.ts";
+import { type Boot, isControlPlane } from "../boot.ts";
+import { isAddress } from "../join.ts";
+import { serveKubernetes } from "./server.ts";
+import { countCall } from "../machine_core.ts";
+import { publishNodeStatus } from "../network.ts";
+import { untilAny } from "../signal.ts";
+import { publishStatus, setService } from "../status.ts";
+import type { ClusterWorld } from "../world.ts";
 
 /** The first address of the default service network. */
 const SERVICE_ADDRESS = "10.96.0.1";

@@ -14,8 +14,8 @@ import {
   notAllowed,
   notFound,
   parseJson,
-} from "./kubernetes_messages.ts";
-import { isTree } from "./machine_config.ts";
+} from "./messages.ts";
+import { isTree } from "../machine_config.ts";
 import type { PodRecord, PodTable } from "./pod_table.ts";
 
 const EVICTION = /^\/api\/v1\/namespaces\/([a-z0-9-]+)\/pods\/([a-z0-9.-]+)\/eviction$/;

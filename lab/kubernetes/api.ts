@@ -10,9 +10,9 @@
  * @module
  */
 
-import { parseRelease } from "../lang/version.ts";
+import { parseRelease } from "../../lang/version.ts";
 import type { NodeRecord, NodeTable } from "./node_table.ts";
-import { answerPods } from "./kubernetes_pods.ts";
+import { answerPods } from "./pods.ts";
 import {
   failure,
   json,
@@ -21,8 +21,8 @@ import {
   notAllowed,
   notFound,
   parseJson,
-} from "./kubernetes_messages.ts";
-import { isTree } from "./machine_config.ts";
+} from "./messages.ts";
+import { isTree } from "../machine_config.ts";
 import type { PodTable } from "./pod_table.ts";
 
 /** What the handler answers from. */

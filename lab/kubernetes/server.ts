@@ -7,13 +7,13 @@
  */
 
 import type { X509Certificate } from "node:crypto";
-import { isIssuedBy } from "../rpc/stream/client_certificate.ts";
-import type { ByteStream } from "../rpc/stream/stream.ts";
-import { wrapTlsServer } from "../rpc/stream/tls.ts";
-import type { CertificateAndKey } from "../talos/config/pki.ts";
+import { isIssuedBy } from "../../rpc/stream/client_certificate.ts";
+import type { ByteStream } from "../../rpc/stream/stream.ts";
+import { wrapTlsServer } from "../../rpc/stream/tls.ts";
+import type { CertificateAndKey } from "../../talos/config/pki.ts";
 import { serveHttp } from "./http.ts";
-import { answerKubernetes, type KubernetesState } from "./kubernetes_api.ts";
-import type { KubernetesUser } from "./kubernetes_messages.ts";
+import { answerKubernetes, type KubernetesState } from "./api.ts";
+import type { KubernetesUser } from "./messages.ts";
 
 /** Options of {@linkcode serveKubernetes}. */
 export interface KubernetesServerOptions {
