@@ -14,9 +14,9 @@ import { keepPermissions, permissionsOf } from "./permissions.ts";
 /** The subcommands with what help says of them. */
 const SUBCOMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   serve: async () => (await import("./serve.ts")).serveCommand(),
-  lab: async () => (await import("./lab.ts")).labCommand(),
-  ctl: async () => (await import("./ctl.ts")).ctlCommand(),
-  config: async () => (await import("./config.ts")).configCommand(),
+  lab: async () => (await import("./lab/command.ts")).labCommand(),
+  ctl: async () => (await import("./ctl/command.ts")).ctlCommand(),
+  config: async () => (await import("./config/command.ts")).configCommand(),
   dictionary: async () => (await import("./dictionary.ts")).dictionaryCommand(),
   key: async () => (await import("./key.ts")).keyCommand(),
   state: async () => (await import("./state.ts")).stateCommand(),

@@ -52,6 +52,7 @@ const ROOMS: Readonly<Record<string, Floors>> = {
     ["tunnel_worker.ts"],
   ],
   "talos/": [["config/"], [LOOSE]],
+  "cli/": [[LOOSE], ["ctl/", "config/"], ["lab/"], ["program.ts"]],
   "server/": [
     ["config/"],
     ["compression/", "seed/"],

@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Resources in YAML files.
+ *
+ * Texts of the metadata are taken as they are written: an ID or a label that looks like a number needs
+ * no quotes. Errors name place, key and reason, and never a value, which may be a secret.
+ *
+ * @module
+ */
+
+import { CodedError } from "../../base/errors.ts";
+import { draftOf, newMetadata } from "../../cosi/typed.ts";
+import { findNearest } from "../../base/nearest.ts";
+import type { MapNode, YamlNode, YamlText } from "../../lang/yaml/node.ts";
+import { parseYaml } from "../../lang/yaml/parse.ts";
+import { resolveScalar } from "../../lang/yaml/resolve.ts";
+import { showKeyOf } from "../../lang/yaml/shown.ts";
+import { toValue } from "../../lang/yaml/value.ts";
+import type { Metadata } from "../../cosi/resource.ts";
+import type { ResourceDraft } from "../../cosi/state/state.ts";
+import { CATALOGUE } from "../../resources/catalogue.ts";
+import { readYamlSpec } from "../../resources/yaml_read.ts";
+import { describeForeign } from "./foreign.ts";
+
+/** What the metadata of a document may hold; the server decides on all but these. */
+const WRITABLE_KEYS = ["namespace", "type", "id", "labels", "annotations"];
+/** What it may hold because the server writes it into what it shows. */
+const IGNORED_KEYS = ["version", "owner", "phase", "created", "updated", "finalizers"];
+
+/** A document that is being read. */
+interface Place {
+  readonly text: YamlText;
+  /** What the document is called in errors. */
+  readonly name: string;
+}
+
+function refuse({ name, text }: Place, node: YamlNode | undefined, problem: string): CodedError {
+  const where = node === undefined ? name : `${name}, line ${text.position(node.offset).line}`;
+  return new CodedError("invalidArgument", `Cannot read ${where}: ${problem}`);
+}
+
+function find(node: MapNode, wanted: string): YamlNode | undefined {
+  const value = node.entries.find(({ key }) => key === wanted)?.value;
+  return value === undefined || isNothing(value) ? undefined : value;
+}
+
+function isNothing(node: YamlNode): boolean {
+  return node.kind === "scalar" && resolveScalar(node).type === "null";
+}
+
+function readText(place: Place, metadata: MapNode, key: string): string {
+  const node = find(metadata, key);
+  if (node?.kind === "scalar" && node.text !== "") return node.text;
+  throw refuse(place, node ?? metadata, `metadata.${key} must be a text that is not empty`);
+}
+
+function readPairs(place: Place, metadata: MapNode, key: string): Record<string, string> {
+  const node = find(metadata, key);
+  if (node === undefined) return {};
+  if (node.kind !== "map") throw refuse(place, node, `metadata.${key} must be a mapping`);
+  return Object.fromEntries(node.entries.map(({ key: name, value }) => {
+    if (value.kind !== "scalar") {
+      throw refuse(place, value, `metadata.${key}["${name}"] must be a text`);
+    }
+    // A label without a value is common; YAML makes null of it.
+    return [name, isNothing(value) ? "" : value.text];
+  }));
+}
+
+function readMetadata(place: Place, node: YamlNode | undefined): Metadata {
+  if (node?.kind !== "map") throw refuse(place, node, "metadata must be a mapping");
+  const unknown = node.entries.find(({ key }) =>
+    !WRITABLE_KEYS.includes(key) && !IGNORED_KEYS.includes(key)
+  );
+  if (unknown !== undefined) {
+    const known = WRITABLE_KEYS.join(", ");
+    const problem = `metadata.${showKeyOf(unknown)} is not a known key; known are ${known}`;
+    throw refuse(place, unknown.value, problem);
+  }
+  const type = readText(place, node, "type");
+  const namespace = find(node, "namespace") === undefined
+    ? CATALOGUE.find((declared) => declared.type === type)?.namespace ?? "default"
+    : readText(place, node, "namespace");
+  return {
+    ...newMetadata({ namespace, type }, readText(place, node, "id")),
+    labels: readPairs(place, node, "labels"),
+    annotations: readPairs(place, node, "annotations"),
+  };
+}
+
+function adviseType(written: string): string {
+  const shortOf = (type: string) => type.replace(/\..*/s, "");
+  const nearest = findNearest(shortOf(written), CATALOGUE.map(({ type }) => shortOf(type)));
+  const meant = CATALOGUE.find(({ type }) => shortOf(type) === nearest);
+  return meant === undefined ? '"batuta ctl api-resources" lists all' : `there is "${meant.type}"`;
+}
+
+function readDocument(place: Place, root: YamlNode): ResourceDraft {
+  const foreign = describeForeign(root);
+  if (foreign !== undefined) throw refuse(place, undefined, foreign);
+  if (root.kind !== "map") {
+    throw refuse(place, undefined, "it must be a mapping with metadata and spec");
+  }
+  const unknown = root.entries.find(({ key }) => key !== "metadata" && key !== "spec");
+  if (unknown !== undefined) {
+    throw refuse(place, unknown.value, `"${showKeyOf(unknown)}" is neither metadata nor spec`);
+  }
+  const metadata = readMetadata(place, find(root, "metadata"));
+  const declared = CATALOGUE.find(({ type }) => type === metadata.type);
+  if (declared === undefined) {
+    const problem = `type "${metadata.type}" is not known to this program`;
+    throw refuse(place, undefined, `${problem}; ${adviseType(metadata.type)}`);
+  }
+  try {
+    const spec = readYamlSpec(declared.schema, find(root, "spec"), place.text);
+    return draftOf(declared, metadata, { spec });
+  } catch (cause) {
+    throw new CodedError("invalidArgument", `Cannot read ${place.name}`, { cause });
+  }
+}
+
+/**
+ * Reads all documents of a text.
+ *
+ * @param name What the text is called in errors.
+ * @throws CodedError `invalidArgument` naming the document and what is wrong with it.
+ */
+export function readDocuments(text: string, name: string): readonly ResourceDraft[] {
+  const parsed = parseNamed(text, name);
+  return parsed.roots.flatMap(({ node }, index) => {
+    if (isNothing(node)) return [];
+    const place = parsed.roots.length === 1 ? name : `${name}, document ${index + 1}`;
+    // A list is what `ctl get -o json` prints.
+    if (node.kind === "seq" && describeForeign(node) === undefined) {
+      return node.items.map((item, at) =>
+        readDocument({ text: parsed, name: `${place}, item ${at + 1}` }, item)
+      );
+    }
+    return [readDocument({ text: parsed, name: place }, node)];
+  });
+}
+
+function parseNamed(text: string, name: string): YamlText {
+  try {
+    return parseYaml(text);
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    const { line, column, reason } = error.details;
+    const problem = typeof reason === "string"
+      ? `line ${line}, column ${column}: ${reason}`
+      : error.message;
+    throw new CodedError("invalidArgument", `Cannot read ${name}: ${problem}`);
+  }
+}
+
+/** The keys of the metadata that differ between two texts of one document and cannot be written. */
+export function findFixedChanges(before: string, after: string): readonly string[] {
+  const valuesOf = (source: string) => {
+    const text = parseYaml(source);
+    const root = text.roots[0]?.node;
+    const metadata = root?.kind === "map" ? find(root, "metadata") : undefined;
+    return (key: string) => {
+      const node = metadata?.kind === "map" ? find(metadata, key) : undefined;
+      return JSON.stringify(
+        node === undefined ? null : toValue(node, text),
+        (_, value) => typeof value === "bigint" ? String(value) : value,
+      );
+    };
+  };
+  const [old, young] = [valuesOf(before), valuesOf(after)];
+  return IGNORED_KEYS.filter((key) => old(key) !== young(key));
+}

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, ok, throws } from "node:assert/strict";
+import { CodedError, formatError } from "../../base/errors.ts";
+import { findFixedChanges, readDocuments } from "./document.ts";
+
+const PATCH = "metadata: {type: ConfigPatches.omni.sidero.dev, id: a}\nspec:\n  data: ";
+
+const REFUSED: readonly (readonly [name: string, text: string, message: RegExp])[] = [
+  [
+    "an unknown alias",
+    "a: *nowhere",
+    /^Cannot read f.yaml: line 1, column 4: an alias without an anchor/,
+  ],
+  ["deep nesting", `a: ${"[".repeat(20_000)}`, /nested too deeply/],
+  [
+    "a cluster template",
+    "kind: Cluster\nname: a\nkubernetes: {version: v1.34.1}\n---\nkind: Workers\n",
+    /document 1: it is a cluster template; load it with "omnictl cluster template sync/,
+  ],
+  [
+    "a Kubernetes manifest",
+    "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\n",
+    /it has the form of a Kubernetes manifest; .* metadata.type and metadata.id/,
+  ],
+  ["a machine configuration", "machine: {type: worker}\n", /into spec.data of a ConfigPatches/],
+  ["a JSON 6902 patch", "- {op: remove, path: /machine/env}\n", /it is a JSON 6902 patch/],
+  ["a no-break space", "metadata:\n\u00a0 type: a\n", /line 2, column 1: a no-break space/],
+  ["a list as an ID", "metadata: {type: a, id: [b]}\n", /line 1: metadata.id must be a text/],
+  ["a secret in a wrong place", `${PATCH}{a: hush}\n`, /line 3: data must be a single value/],
+  ["a secret behind a text", `${PATCH}|\n    token: hush\n   x: hush\n`, /line 5, column 4/],
+  ["a secret in a key", "{token:hush}", /"token:…" is neither/],
+  ["a secret in a key of the metadata", "metadata: {token=hush}", /token=… is not a known/],
+  [
+    "a secret in a key of the spec",
+    "metadata: {type: ConfigPatches.omni.sidero.dev, id: a}\nspec: {data:hush}",
+    /data:… is not a field/,
+  ],
+  ["a short type", "metadata: {type: cluster, id: a}", /there is "Clusters.omni.sidero.dev"/],
+  ["a secret of an unknown key", `${PATCH}a\n  dta: hush\n`, /line 4: dta is not a field/],
+];
+
+for (const [name, text, message] of REFUSED) {
+  Deno.test(`readDocuments() refuses ${name} with place and reason`, () => {
+    throws(() => readDocuments(text, "f.yaml"), (error) => {
+      ok(error instanceof CodedError && error.code === "invalidArgument", String(error));
+      ok(message.test(formatError(error)), formatError(error));
+      ok(!formatError(error).includes("hush"), formatError(error));
+      return true;
+    });
+  });
+}
+
+Deno.test("readDocuments() takes texts of the metadata as they are written", () => {
+  const [draft] = readDocuments(
+    "metadata:\r\n  type: ConfigPatches.omni.sidero.dev\r\n  id: 0010\r\n" +
+      "  labels: {a: 1.10, b: yes, c: , d: true}\r\n",
+    "f.yaml",
+  );
+  deepStrictEqual([draft?.metadata.id, draft?.metadata.labels], [
+    "0010",
+    { a: "1.10", b: "yes", c: "", d: "true" },
+  ]);
+});
+
+Deno.test("findFixedChanges() names what an edit cannot change", () => {
+  const text = "metadata:\n  id: a\n  version: 2\n  finalizers:\n    - b\nspec: {}\n";
+  deepStrictEqual(findFixedChanges(text, text.replace("id: a", "labels: {c: d}\n  id: a")), []);
+  deepStrictEqual(findFixedChanges(text, text.replace("  finalizers:\n    - b\n", "")), [
+    "finalizers",
+  ]);
+});
+
+Deno.test("readDocuments() reads a list of resources in JSON", () => {
+  const list = ["a", "b"].map((id) => ({ metadata: { type: "Clusters.omni.sidero.dev", id } }));
+  const drafts = readDocuments(JSON.stringify(list), "f.json");
+  deepStrictEqual(drafts.map(({ metadata }) => metadata.id), ["a", "b"]);
+});

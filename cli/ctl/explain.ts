@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { type ConnectOptions, withState } from "./connect.ts";
+import { resolveType } from "./types.ts";
+import { explain } from "./explain_reasons.ts";
+import { renderExplanation } from "./explanation.ts";
+import { writeOutput } from "../output_write.ts";
+
+/** Options of the command. */
+interface ExplainOptions extends ConnectOptions {
+  readonly namespace?: string;
+}
+
+/** Prints why a resource is not where it should be, and what stands in the way. */
+export async function runExplain(word: string, id: string, parsed: object): Promise<void> {
+  const options = parsed as ExplainOptions;
+  await withState(options, async (state) => {
+    const { type, namespace } = await resolveType(state, word);
+    const ref = { namespace: options.namespace ?? namespace, type, id };
+    writeOutput(renderExplanation(await explain(state, ref, Date.now())));
+  });
+}

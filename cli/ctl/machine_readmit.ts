@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { createResource, findResource } from "../../cosi/typed.ts";
+import { parseDuration } from "../../lang/duration.ts";
+import { CodedError } from "../../base/errors.ts";
+import { refOf } from "../../cosi/resource.ts";
+import type { State } from "../../cosi/state/state.ts";
+import { Link } from "../../resources/link/link.ts";
+import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
+import { type ConnectOptions, withState } from "./connect.ts";
+import { resolveMachine } from "./machine_name.ts";
+import { usageError } from "../usage.ts";
+
+/** Options of the command. */
+interface ReadmitOptions extends ConnectOptions {
+  readonly for: string;
+}
+
+/** Opens the place of a machine for the next one with its UUID. */
+export async function runMachineReadmit(word: string, parsed: object): Promise<void> {
+  const options = parsed as ReadmitOptions;
+  const seconds = Math.floor(parseDuration(options.for) ?? 0);
+  if (seconds < 1) {
+    throw usageError(`--for must be a duration such as 1h: current value is "${options.for}"`);
+  }
+  await withState(options, async (state) => {
+    const id = await resolveMachine(state, word);
+    const isConnected = await findConnected(state, id);
+    const ref = refOf(MachineReadmission, id);
+    // One that stands already would end sooner than asked for.
+    if (await findResource(state, MachineReadmission, id) !== undefined) {
+      await state.teardownAndDestroy(ref);
+    }
+    const spec = { validFor: { seconds: BigInt(seconds) } };
+    await createResource(state, MachineReadmission, id, { spec });
+    console.log(`within ${options.for} the next machine with UUID ${id} is let in, once`);
+    if (isConnected) console.log("one is connected: as long as it answers, no other is let in");
+  });
+}
+
+/** Whether the machine is connected; throws for one without a place. */
+async function findConnected(state: State, id: string): Promise<boolean> {
+  const link = await findResource(state, Link, id);
+  if (link !== undefined) return link.spec.connected;
+  throw new CodedError(
+    "notFound",
+    `Cannot readmit machine "${id}": it has no place here, and joins by its join token alone`,
+  );
+}

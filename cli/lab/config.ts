@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The configuration of the lab's server: everything on loopback, on free ports, in one directory.
+ *
+ * @module
+ */
+
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { CodedError } from "../../base/errors.ts";
+
+/** Where a lab keeps what. */
+export interface LabPlace {
+  readonly directory: string;
+  /** Whether the directory is removed in the end. */
+  readonly isThrowAway: boolean;
+  /** The text of the configuration document. */
+  readonly document: string;
+  /** The port of the image factory. */
+  readonly factoryPort: number;
+}
+
+/** The API's address unless told otherwise, which is also where `batuta ctl` looks. */
+export const DEFAULT_API_BIND = "127.0.0.1:8080";
+
+/** The environment variable through which the server gets the key of the state. */
+const KEY_VARIABLE = "BATUTA_LAB_STATE_KEY";
+
+/** The versions that clusters of the lab may have; the first is that of the example. */
+export const TALOS_VERSIONS = ["1.12.11", "1.13.9"] as const;
+const KUBERNETES_VERSIONS = ["1.34.1", "1.35.0"];
+
+/** Where a server that is installed on this host keeps the dictionary of compressed fields. */
+const INSTALLED_DICTIONARY = "/var/lib/batuta/config.1.zdict";
+
+/** A copy of the dictionary that is at hand, so that it need not be brought for each lab. */
+async function findDictionary(): Promise<string | undefined> {
+  const { DEVELOPMENT_COPY, isDictionary } = await import("../../server/config/dictionary_file.ts");
+  for (const path of [INSTALLED_DICTIONARY, fileURLToPath(DEVELOPMENT_COPY)]) {
+    try {
+      if (isDictionary(await Deno.readFile(path))) return path;
+    } catch {
+      // Not there, or not for everybody to read.
+    }
+  }
+  return undefined;
+}
+
+/** Prepares a directory and a configuration for it. */
+export async function prepareLab(
+  { state, apiBind, logLevel, download = true }: {
+    readonly state: string;
+    /** False keeps the server from downloading the dictionary of compressed fields. */
+    readonly download?: boolean;
+    readonly apiBind?: string;
+    readonly logLevel: string;
+  },
+): Promise<LabPlace> {
+  const isThrowAway = state === "memory" || state === "sqlite";
+  const directory = isThrowAway ? await Deno.makeTempDir({ prefix: "batuta-lab-" }) : state;
+  if (!isThrowAway) await Deno.mkdir(directory, { recursive: true, mode: 0o700 });
+  if (state !== "memory") Deno.env.set(KEY_VARIABLE, await stateKey(directory));
+  const { provision, tunnel, factory } = isThrowAway ? freePorts() : await keptPorts(directory);
+  // JSON is YAML, and quotes whatever a path may hold.
+  const document = JSON.stringify({
+    machineApiAdvertisedUrl: `grpc://127.0.0.1:${provision}`,
+    api: {
+      bindAddress: apiBind ?? DEFAULT_API_BIND,
+      // Who names another address means it.
+      allowPublicBind: apiBind !== undefined,
+    },
+    siderolink: { bindAddress: `127.0.0.1:${provision}`, allowLocalAdvertised: true },
+    wireguard: { mode: "user", port: tunnel, advertisedEndpoint: `127.0.0.1:${tunnel}` },
+    state: state === "memory" ? { kind: "memory" } : {
+      kind: "sqlite",
+      sqlite: { path: join(directory, "state.sqlite") },
+      key: { env: KEY_VARIABLE },
+    },
+    imageFactory: {
+      baseUrl: `http://127.0.0.1:${factory}`,
+      pxeBaseUrl: `http://127.0.0.1:${factory}`,
+    },
+    machineStore: { path: join(directory, "machines.sqlite") },
+    compression: {
+      download,
+      dictionaryPath: (isThrowAway ? await findDictionary() : undefined) ??
+        join(directory, "config.1.zdict"),
+    },
+    talosVersions: TALOS_VERSIONS.map((version) => ({ version, kubernetes: KUBERNETES_VERSIONS })),
+    log: { level: logLevel },
+  });
+  return { directory, isThrowAway, document, factoryPort: factory };
+}
+
+/** The key of the state, made once and kept beside it. */
+async function stateKey(directory: string): Promise<string> {
+  const path = join(directory, "state.key");
+  try {
+    return (await Deno.readTextFile(path)).trim();
+  } catch (error) {
+    if (!(error instanceof Deno.errors.NotFound)) throw error;
+    const key = crypto.getRandomValues(new Uint8Array(32)).toBase64();
+    await Deno.writeTextFile(path, `${key}\n`, { mode: 0o600, createNew: true });
+    return key;
+  }
+}
+
+/** The ports of a lab; machines remember them, so that a kept lab keeps them. */
+interface LabPorts {
+  readonly provision: number;
+  readonly tunnel: number;
+  readonly factory: number;
+}
+
+function freePorts(): LabPorts {
+  return { provision: freeTcpPort(), tunnel: freeUdpPort(), factory: freeTcpPort() };
+}
+
+async function keptPorts(directory: string): Promise<LabPorts> {
+  const path = join(directory, "ports.json");
+  let kept: Partial<LabPorts> | undefined;
+  try {
+    kept = JSON.parse(await Deno.readTextFile(path));
+  } catch (error) {
+    if (!(error instanceof Deno.errors.NotFound)) throw error;
+  }
+  // A directory may be from before there was a factory.
+  const ports: LabPorts = { ...freePorts(), ...kept };
+  if (kept !== undefined && !(isPort(kept.provision) && isPort(kept.tunnel))) {
+    throw new CodedError("invalidArgument", `Cannot read "${path}": it holds no ports; delete it`);
+  }
+  if (kept?.factory === undefined) await Deno.writeTextFile(path, `${JSON.stringify(ports)}\n`);
+  return ports;
+}
+
+function isPort(value: unknown): value is number {
+  return Number.isSafeInteger(value);
+}
+
+function freeTcpPort(): number {
+  const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  listener.close();
+  return listener.addr.port;
+}
+
+function freeUdpPort(): number {
+  const socket = Deno.listenDatagram({ hostname: "0.0.0.0", port: 0, transport: "udp" });
+  socket.close();
+  if (socket.addr.transport === "udp") return socket.addr.port;
+  throw new CodedError("internal", "Cannot find a free UDP port");
+}
