@@ -11,7 +11,9 @@ import { FrameReader } from "./http2/frame_reader.ts";
 import { PREFACE } from "./http2/frames.ts";
 import type { H2Stream } from "./http2/h2_stream.ts";
 import { type HeaderBlock, Known } from "./http2/hpack_decoder.ts";
-import { answerHttp2, type HttpRoutes, serveHttp1 } from "./http1/http1.ts";
+import { serveHttp1 } from "./http1/http1.ts";
+import { answerHttp2 } from "./http1/over_http2.ts";
+import type { HttpRoutes } from "./http1/routes.ts";
 import { type Limits, withLimits } from "./http2/limits.ts";
 import type { CallEnvironment, CallObserver, Interceptor } from "./grpc/call_observer.ts";
 import { refuseCall, ServerCall } from "./grpc/server_call.ts";
@@ -26,7 +28,7 @@ import { lineTurn } from "./stream/turns.ts";
 /** Options of {@linkcode createRpcServer}. */
 export interface RpcServerOptions {
   readonly services: readonly Service[];
-  /** Handlers of GET and HEAD by path, in HTTP/1.1 and HTTP/2. */
+  /** Pages, in HTTP/1.1 and HTTP/2. */
   readonly http?: HttpRoutes;
   readonly log: Logger;
   readonly limits?: Partial<Limits>;
@@ -158,7 +160,7 @@ class Server implements RpcServer {
     if (protocol === undefined) return reader.release();
     if (protocol === "http1") {
       const routes = this.#options.http ?? {};
-      return await serveHttp1(stream, reader, routes, this.#limits, connection.incoming);
+      return await serveHttp1(connection.incoming, reader, routes, this.#limits);
     }
     const environment: CallEnvironment = {
       log: this.#options.log,

@@ -4,8 +4,12 @@ import assert from "node:assert/strict";
 import { silentLogger } from "../../base/log.ts";
 import { createRpcServer } from "../server.ts";
 import { listenTcp } from "../stream/tcp.ts";
+import type { HttpRoutes } from "./routes.ts";
 
-const http = {
+const http: HttpRoutes = {
+  "POST /echo": ({ contentType, body }) => (
+    { status: 200, contentType, body, headers: { "set-cookie": ["a=1", "b=2"] } }
+  ),
   "/healthz": () => ({ status: 200, contentType: "text/plain", body: "ok\n" }),
   "/later": () => Promise.resolve({ status: 503, contentType: "text/plain", body: "no\n" }),
   "/broken": () => {
@@ -38,6 +42,18 @@ async function exchange(text: string): Promise<string> {
 const HOST = "\r\nhost: x\r\n";
 const CASES: readonly (readonly [name: string, request: string, status: RegExp, body: string])[] = [
   ["a GET", `GET /healthz HTTP/1.1${HOST}\r\n`, /^HTTP\/1.1 200 OK\r\n/, "ok\n"],
+  [
+    "a POST in chunks",
+    `POST /echo HTTP/1.1${HOST}transfer-encoding: chunked\r\n\r\n2;x\r\nhe\r\n1\r\ny\r\n0\r\na: b\r\n\r\n`,
+    /^HTTP\/1.1 200 /,
+    "hey",
+  ],
+  [
+    "a chunk that is longer than it says",
+    `POST /echo HTTP/1.1${HOST}transfer-encoding: chunked\r\n\r\n2\r\nhey\r\n0\r\n\r\n`,
+    /^HTTP\/1.1 400 /,
+    "Bad Request\n",
+  ],
   ["a query", `GET /healthz?x=1 HTTP/1.1${HOST}\r\n`, /^HTTP\/1.1 200 /, "ok\n"],
   [
     "HTTP/1.0",
@@ -103,4 +119,23 @@ Deno.test("createRpcServer() keeps an HTTP/1.1 connection for requests one after
 
 Deno.test("createRpcServer() says nothing to bytes that are no HTTP", async () => {
   assert.equal(await exchange("\x16\x03\x01 hello\r\n\r\n"), "");
+});
+
+Deno.test("createRpcServer() takes bodies up to its limit in both versions of HTTP", async () => {
+  const listener = listenTcp({ hostname: "127.0.0.1", port: 0 });
+  const server = createRpcServer({ services: [], log: silentLogger, http });
+  const serving = server.serve(listener);
+  for (const http2 of [false, true]) {
+    using client = Deno.createHttpClient({ http1: !http2, http2 });
+    const post = async (body: string) => {
+      const url = `http://127.0.0.1:${listener.port}/echo`;
+      const reply = await fetch(url, { client, method: "POST", body });
+      return [reply.status, reply.headers.getSetCookie(), await reply.text()];
+    };
+    const largest = "ü".repeat(16 * 1024);
+    assert.deepEqual(await post(largest), [200, ["a=1", "b=2"], largest]);
+    assert.deepEqual(await post(`${largest}!`), [413, [], "Content Too Large\n"]);
+  }
+  server.close();
+  await serving;
 });

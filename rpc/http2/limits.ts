@@ -24,6 +24,8 @@ export interface Limits {
   readonly maxFrameBytes: number;
   /** One gRPC message, after decompression. */
   readonly maxMessageBytes: number;
+  /** The body of a request for a page. */
+  readonly maxPageBodyBytes: number;
   /** Receive window of a stream. */
   readonly streamWindowBytes: number;
   /** Receive window of a connection. */
@@ -88,6 +90,8 @@ const DEFAULT_LIMITS: Limits = {
   maxFrameBytes: 16 * 1024,
   // The contract of the public clients.
   maxMessageBytes: 32 * 1024 * 1024,
+  // Forms and passkeys have a few KiB, a signed assertion of an identity provider some twenty.
+  maxPageBodyBytes: 32 * 1024,
   // A gigabit over a round trip of 8 ms; it is a promise, not an allocation.
   streamWindowBytes: 1024 * 1024,
   // Several full streams at once; connections are held back by the buffer limits, not by this.

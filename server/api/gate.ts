@@ -20,7 +20,7 @@ import {
 import { isWrite } from "../../resources/rules.ts";
 import type { Caller } from "../../rpc/grpc/caller.ts";
 import type { CallContext } from "../../rpc/grpc/service.ts";
-import type { HttpRequest } from "../../rpc/http1/http1.ts";
+import type { HttpRequest } from "../../rpc/http1/routes.ts";
 import { isRemovable } from "./removals.ts";
 
 /** Decides on callers. It refuses by throwing `unauthenticated` or `permissionDenied`. */

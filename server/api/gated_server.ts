@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { CodedError } from "../../base/errors.ts";
-import type { HttpHandler } from "../../rpc/http1/http1.ts";
+import type { HttpHandler } from "../../rpc/http1/routes.ts";
 import { createRpcServer, type RpcServer, type RpcServerOptions } from "../../rpc/server.ts";
 import type { Gate } from "./gate.ts";
 import { textReply } from "./http.ts";

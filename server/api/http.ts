@@ -7,7 +7,7 @@
  */
 
 import type { Registry } from "prom-client";
-import type { HttpReply, HttpRoutes } from "../../rpc/http1/http1.ts";
+import type { HttpReply, HttpRoutes } from "../../rpc/http1/routes.ts";
 
 /** Whether the server can do its work, and what its operator should know. */
 export interface Readiness {

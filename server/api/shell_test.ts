@@ -70,6 +70,7 @@ Deno.test("createHttpRoutes() answers 503 with the problems while the server is 
     registry: new Registry(),
     readiness: () => ({ problems: ["the store is broken"], notes: [] }),
   });
-  const reply = await routes["/readyz"]?.({ ...ANYBODY, method: "GET" });
+  const request = { ...ANYBODY, method: "GET", host: "", contentType: "", body: new Uint8Array() };
+  const reply = await routes["/readyz"]?.(request);
   deepStrictEqual([reply?.status, reply?.body], [503, "the store is broken\n"]);
 });

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The pages of a gRPC port: what their handlers get and answer, in either version of HTTP.
+ *
+ * @module
+ */
+
+import type { Caller } from "../grpc/caller.ts";
+import { checkFields } from "./head.ts";
+
+/** What a handler learns of a request. */
+export interface HttpRequest extends Caller {
+  readonly method: string;
+  /** Host and port as the client names them. */
+  readonly host: string;
+  /** Empty when there is none. */
+  readonly contentType: string;
+  readonly body: Uint8Array;
+}
+
+/** What a handler answers. */
+export interface HttpReply {
+  readonly status: number;
+  readonly contentType: string;
+  /** Further headers by lower-case name. */
+  readonly headers?: Readonly<Record<string, string | readonly string[]>>;
+  readonly body: string | Uint8Array;
+}
+
+/** Answers one request. */
+export type HttpHandler = (request: HttpRequest) => HttpReply | Promise<HttpReply>;
+
+/** Handlers by path: `/healthz` for GET and HEAD, `POST /oidc/token` for POST. */
+export type HttpRoutes = Readonly<Record<string, HttpHandler>>;
+
+/** A reply that is ready to be sent. */
+export interface EncodedReply {
+  readonly status: number;
+  readonly fields: readonly string[];
+  readonly body: Uint8Array;
+}
+
+/** The words of the statuses that the port itself answers with. */
+export const REASONS: Readonly<Record<number, string>> = {
+  200: "OK",
+  400: "Bad Request",
+  401: "Unauthorized",
+  403: "Forbidden",
+  404: "Not Found",
+  405: "Method Not Allowed",
+  413: "Content Too Large",
+  415: "Unsupported Media Type",
+  431: "Request Header Fields Too Large",
+  500: "Internal Server Error",
+  503: "Service Unavailable",
+};
+
+const encoder = new TextEncoder();
+
+/** The handler of a request, or the status that says why there is none. */
+export function routeOf(routes: HttpRoutes, method: string, target: string): HttpHandler | number {
+  const path = target.split("?", 1)[0] ?? "";
+  if (!path.startsWith("/")) return 404;
+  const key = method === "GET" || method === "HEAD" ? path : `${method} ${path}`;
+  return routes[key] ?? (path in routes || `POST ${path}` in routes ? 405 : 404);
+}
+
+/** The reply of a handler. One that throws answers 500: why is not for strangers. */
+export async function answer(
+  route: HttpHandler | number,
+  request: HttpRequest,
+): Promise<EncodedReply> {
+  if (typeof route === "number") return plain(route);
+  try {
+    return encoded(await route(request));
+  } catch {
+    return plain(500);
+  }
+}
+
+/** A reply that says no more than its status. */
+export function plain(status: number): EncodedReply {
+  return encoded({ status, contentType: "text/plain", body: `${REASONS[status] ?? status}\n` });
+}
+
+function encoded({ status, contentType, headers = {}, body }: HttpReply): EncodedReply {
+  const bytes = body instanceof Uint8Array ? body : encoder.encode(body);
+  const fields = ["content-type", contentType, "content-length", String(bytes.length)];
+  for (const [name, values] of Object.entries(headers)) {
+    for (const value of [values].flat()) fields.push(name, value);
+  }
+  checkFields(fields);
+  return { status, fields, body: bytes };
+}
