@@ -32,7 +32,7 @@ import { writeLink } from "./link_record.ts";
 import type { Newcomers, Visit } from "./newcomers.ts";
 import { tokenInside } from "./node_token_value.ts";
 import { clusterCredentials, compareHardware, isOpened, placeOf } from "./place.ts";
-import { createRateLimit } from "./rate_limit.ts";
+import { createRateLimit } from "../../base/rate_limit.ts";
 import type { JoinRefusals } from "./refusals.ts";
 import { judgeToken } from "./tokens.ts";
 import { createWaitingLine, type WaitingLine } from "./waiting_line.ts";

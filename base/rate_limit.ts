@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "./clock.ts";
 
 /** Options of {@linkcode createRateLimit}. */
 export interface RateLimitOptions {
