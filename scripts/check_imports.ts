@@ -38,6 +38,7 @@ const ALL = [
   "kubernetes/",
   "server/",
   "lab/",
+  "soulstack/",
   "cli/",
   "main.ts",
 ];
@@ -59,7 +60,8 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
     type: ADAPTERS,
   }],
   ["lab/", { any: ["base/", "lang/", "proto/gen/", "rpc/", "cosi/", "link/", "talos/"] }],
-  ["server/", { any: ALL.filter((target) => target !== "cli/" && target !== "lab/") }],
+  ["soulstack/", { any: ["base/", "lang/", "proto/gen/", "rpc/"] }],
+  ["server/", { any: ALL.filter((target) => !["cli/", "lab/", "soulstack/"].includes(target)) }],
   ["cli/", {
     // The lab carries its example cluster as text.
     any: [
@@ -73,6 +75,7 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
       "resources/",
       "proto/gen/",
       "docs/examples/",
+      "soulstack/destiny/",
     ],
     // A document is checked before anything of the server is loaded; configurations of machines and
     // keys of a stopped state are worked on without a server.
@@ -83,6 +86,7 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
       "talos/config/",
       "cosi/store/backup/",
       "cosi/store/rotate_key.ts",
+      "soulstack/soul/",
     ],
   }],
   // The entry point picks a subcommand or a worker by name and loads nothing else.

@@ -51,6 +51,8 @@ const ROOMS: Readonly<Record<string, Floors>> = {
     ["tunnel_host.ts"],
     ["tunnel_worker.ts"],
   ],
+  "soulstack/": [["destiny/"], ["soul/"]],
+  "soulstack/soul/": [["host/"], ["archive/", "backends/"], ["modules/"], [LOOSE]],
   "talos/": [["config/"], [LOOSE]],
   "cli/": [[LOOSE], ["ctl/", "config/"], ["lab/"], ["program.ts"]],
   "server/": [

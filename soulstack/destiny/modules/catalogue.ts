@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * All states of all modules, by the name that a task gives.
+ *
+ * @module
+ */
+
+import { FILE_STATES } from "./file_states.ts";
+import { KEEPER_STATES } from "./keeper_states.ts";
+import type { ModuleState } from "./module_state.ts";
+import { NETWORK_STATES } from "./network_states.ts";
+import { SOFTWARE_STATES } from "./software_states.ts";
+import { SYSTEM_STATES } from "./system_states.ts";
+
+export const HOST_STATES = {
+  ...FILE_STATES,
+  ...SOFTWARE_STATES,
+  ...SYSTEM_STATES,
+  ...NETWORK_STATES,
+};
+
+export const MODULE_STATES: ReadonlyMap<string, ModuleState> = new Map<string, ModuleState>(
+  Object.entries({ ...HOST_STATES, ...KEEPER_STATES }),
+);

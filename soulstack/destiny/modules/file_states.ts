@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * What the modules for files, directories, lines and archives take and give.
+ *
+ * @module
+ */
+
+import { parseSize } from "../../../lang/size.ts";
+import { LINE, matching, MODE, OPERAND, PATH } from "./forms.ts";
+import { type ModuleState, optional, preset, required } from "./module_state.ts";
+
+const path = required("string", "Absolute path.", { form: PATH });
+const regexp = optional("string", "RE2 pattern, searched for in each line.", {
+  form: matching(/^.{1,4096}$/s, "a pattern of 1 to 4096 characters"),
+});
+
+/** What exists keeps those that a task leaves out. */
+export const ATTRIBUTES = {
+  mode: optional("string", 'Octal, in quotes: `"0644"`.', { form: MODE }),
+  owner: optional("scalar", "Name or number of a user.", { form: OPERAND }),
+  group: optional("scalar", "Name or number of a group.", { form: OPERAND }),
+};
+
+export const FILE_STATES = {
+  "core.file.present": {
+    description:
+      "A regular file with this content. Without `content` and `src`, a missing file is created empty and an existing one keeps its content.",
+    params: {
+      path,
+      content: optional("scalar", "The text of the file."),
+      src: optional("string", "A regular file of the host to copy.", { form: PATH }),
+      ...ATTRIBUTES,
+    },
+    exclusive: [["content", "src"]],
+    result: ["path", "sha256", "mode"],
+  },
+  "core.file.rendered": {
+    description: "A file made from a template. The host receives it as `core.file.present`.",
+    params: {
+      path,
+      template: required("string", "A `.tmpl` file of the sources.", {
+        form: matching(/\.tmpl$/, 'a file whose name ends in ".tmpl"'),
+      }),
+      vars: optional("object", "What the template sees as `.vars`."),
+      ...ATTRIBUTES,
+    },
+    result: ["path", "sha256", "mode"],
+  },
+  "core.file.absent": {
+    description: "No file or symbolic link at this path.",
+    params: { path },
+    result: ["path"],
+  },
+  "core.directory.present": {
+    description: "A directory. Its attributes do not pass to its content or its parents.",
+    params: { path, parents: preset("boolean", false, "Create missing parents."), ...ATTRIBUTES },
+    result: ["path", "mode", "created"],
+  },
+  "core.directory.absent": {
+    description:
+      "No directory at this path. Refuses the top directories of the system, symbolic links, and trees with something mounted in them.",
+    params: { path, recursive: preset("boolean", false, "Remove its content too.") },
+    result: ["path", "removed"],
+  },
+  "core.line.present": {
+    description:
+      "A line in a file. It replaces the first match of `regexp`; without a match it is added, unless it is there.",
+    params: {
+      path,
+      line: required("scalar", "The whole line.", { form: LINE }),
+      regexp,
+      insertafter: optional("string", "A whole line, or `EOF`. Not found: the end.", {
+        form: LINE,
+      }),
+      insertbefore: optional("string", "A whole line, or `BOF`. Not found: the end.", {
+        form: LINE,
+      }),
+      create: preset("boolean", false, "Create a missing file."),
+      ...ATTRIBUTES,
+    },
+    exclusive: [["insertafter", "insertbefore"]],
+    result: ["path", "matched", "replaced", "warning"],
+  },
+  "core.line.absent": {
+    description: "No such line in a file. A missing file has none.",
+    params: { path, line: optional("scalar", "The whole line.", { form: LINE }), regexp },
+    exclusive: [["line", "regexp"]],
+    oneOf: ["line", "regexp"],
+    result: ["path", "removed"],
+  },
+  "core.archive.extracted": {
+    description:
+      "An archive of the host, unpacked once for each of its versions. Devices, and entries or links that lead out of `dest`, fail the task before anything is written.",
+    params: {
+      path,
+      dest: required("string", "Directory to unpack into; created if missing.", { form: PATH }),
+      format: optional("string", "By default told from the first bytes.", {
+        enum: ["tar", "tar.gz", "tar.bz2", "tar.xz", "tar.zst", "zip"],
+      }),
+      max_size: preset("scalar", "1GiB", "Limit of the unpacked size.", {
+        form: {
+          wanted: 'a size such as "500MiB"',
+          fits: (text) => text.length < 32 && (parseSize(text) ?? 0) > 0,
+        },
+      }),
+      max_entries: preset("integer", 100_000, "Limit of the number of entries.", { min: 1 }),
+    },
+    result: ["path", "dest", "sha256"],
+  },
+} as const satisfies Record<string, ModuleState>;

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Forms of texts that several modules take. They keep a value from becoming an option of a program
+ * or a second line of a file.
+ *
+ * @module
+ */
+
+import { parseDuration } from "../../../lang/duration.ts";
+import type { Form } from "./module_state.ts";
+
+/** The form of the texts that match a pattern. */
+export function matching(pattern: RegExp, wanted: string): Form {
+  return { wanted, fits: (text) => pattern.test(text) };
+}
+
+/** Reads Go's durations and whole days; `undefined` for anything else, and below zero. */
+export function parseDurationMs(text: string): number | undefined {
+  if (text.length > 32) return undefined;
+  const seconds = /^\d+d$/.test(text) ? parseInt(text) * 86_400 : parseDuration(text);
+  return seconds === undefined || seconds < 0 ? undefined : seconds * 1000;
+}
+
+export const PATH = matching(/^\/[^\0\n]{0,4094}$/, 'an absolute path, which begins with "/"');
+export const MODE = matching(/^(?:0o?)?[0-7]{3,4}$/, 'an octal mode in quotes, such as "0644"');
+export const LINE = matching(/^[^\0\r\n]*$/, "one line");
+export const WORD = matching(/^[^\s\0#-][^\s\0]*$/, 'one word that does not begin with "-" or "#"');
+export const OPERAND = matching(
+  /^[^\s\0#-][^\0\r\n]*$/,
+  'one line that does not begin with "-" or "#"',
+);
+export const FILE_NAME = matching(
+  /^\w[\w.-]{0,199}$/,
+  'a name of letters, digits, ".", "_" and "-"',
+);
+export const DURATION: Form = {
+  wanted: 'a duration above zero, such as "30s" or "1h30m"',
+  fits: (text) => (parseDurationMs(text) ?? 0) > 0,
+};

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * How a state of a module is described: what it takes and what it gives. Linter, agent and
+ * reference all read these descriptions, and the agent's types are derived from them.
+ *
+ * @module
+ */
+
+/** What a module gets for each type. In `scalar`, `strings` and `map`, numbers and booleans become text. */
+interface ParamValues {
+  string: string;
+  scalar: string;
+  integer: number;
+  boolean: boolean;
+  strings: readonly string[];
+  /** One string or a list of them. */
+  names: readonly string[];
+  integers: readonly number[];
+  map: Readonly<Record<string, string>>;
+  object: Readonly<Record<string, unknown>>;
+  list: readonly unknown[];
+}
+
+export type ParamType = keyof ParamValues;
+
+/** What a text has to look like. */
+export interface Form {
+  /** Completes "must be …". */
+  readonly wanted: string;
+  readonly fits: (text: string) => boolean;
+}
+
+/** One parameter. Form and bounds hold for each item of a list and each value of a map. */
+export interface Param {
+  readonly type: ParamType;
+  readonly description: string;
+  readonly required?: true;
+  readonly default?: string | number | boolean | readonly number[];
+  /** Its value is never shown. */
+  readonly secret?: true;
+  readonly enum?: readonly string[];
+  readonly form?: Form;
+  readonly keyForm?: Form;
+  readonly min?: number;
+  readonly max?: number;
+}
+
+/** One `core.<module>.<state>`. */
+export interface ModuleState {
+  readonly description: string;
+  readonly params: Readonly<Record<string, Param>>;
+  /** Fields of its register, beside those that every task has. */
+  readonly result: readonly string[];
+  /** Pairs of parameters that exclude each other. */
+  readonly exclusive?: readonly (readonly [string, string])[];
+  /** One of these has to be given. */
+  readonly oneOf?: readonly string[];
+  /** Takes whatever parameters it is given. */
+  readonly isOpen?: true;
+  /** Runs on the Keeper, not on a host. */
+  readonly onKeeper?: true;
+}
+
+/** The parameters of a state once they are checked and have their defaults. */
+export type ParamsOf<State extends ModuleState> = {
+  readonly [Name in keyof State["params"]]:
+    | ParamValues[State["params"][Name]["type"]]
+    | (State["params"][Name] extends { required: true } | { default: unknown } ? never : undefined);
+};
+
+/** A parameter that has to be given. */
+export function required<Type extends ParamType>(
+  type: Type,
+  description: string,
+  rules: Partial<Param> = {},
+): Param & { type: Type; required: true } {
+  return { ...rules, type, description, required: true };
+}
+
+/** A parameter that may be left out. */
+export function optional<Type extends ParamType>(
+  type: Type,
+  description: string,
+  rules: Partial<Param> = {},
+): Param & { type: Type } {
+  return { ...rules, type, description };
+}
+
+/** A parameter with a default. */
+export function preset<Type extends ParamType>(
+  type: Type,
+  value: NonNullable<Param["default"]>,
+  description: string,
+  rules: Partial<Param> = {},
+): Param & { type: Type; default: unknown } {
+  return { ...rules, type, description, default: value };
+}

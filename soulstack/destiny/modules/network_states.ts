@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * What the modules for downloads, probes, git and firewalls take and give.
+ *
+ * @module
+ */
+
+import { ATTRIBUTES } from "./file_states.ts";
+import { DURATION, FILE_NAME, matching, OPERAND, PATH, WORD } from "./forms.ts";
+import { type ModuleState, optional, preset, required } from "./module_state.ts";
+
+const REQUEST = {
+  url: required("string", "The address.", {
+    secret: true,
+    form: {
+      wanted: 'an address that begins with "https://" or "http://"',
+      fits: (text) => /^https?:\/\//i.test(text) && URL.canParse(text),
+    },
+  }),
+  headers: optional("map", "Never shown, nor sent on to another origin.", {
+    secret: true,
+    form: matching(/^[\t -~]*$/, "one line of ASCII"),
+    keyForm: matching(/^[\w!#$%&'*+.^`|~-]+$/, "the name of a header"),
+  }),
+  allow_http: preset("boolean", false, "Allow addresses without TLS."),
+  allow_private: preset("boolean", false, "Allow loopback, link-local and private addresses."),
+  insecure_skip_verify: preset("boolean", false, "Accept any certificate."),
+};
+
+const CHECKOUT = {
+  repo: required("string", "Address or path of the repository.", { form: OPERAND, secret: true }),
+  path: required("string", "Directory of the working tree.", { form: PATH }),
+  branch: preset("string", "main", "A branch or a tag.", {
+    form: {
+      wanted: "the name of a branch or a tag",
+      fits: (text) => WORD.fits(text) && !/^\+|[:*?^~[\\]/.test(text),
+    },
+  }),
+  depth: optional("integer", "Commits to clone; all by default.", { min: 1 }),
+};
+
+const OCTET = "(?:25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)";
+const RULE = {
+  port: required("integer", "Port of this host.", { min: 1, max: 65_535 }),
+  proto: preset("string", "tcp", "Protocol.", { enum: ["tcp", "udp"] }),
+  action: preset("string", "allow", "What happens to a packet.", { enum: ["allow", "deny"] }),
+  source: optional("string", "IPv4 address or network; any by default.", {
+    form: matching(
+      new RegExp(`^(?:${OCTET}\\.){3}${OCTET}(?:/(?:3[0-2]|[12]?\\d))?$`),
+      'an IPv4 address or network, such as "10.0.0.0/8"',
+    ),
+  }),
+  zone: optional("string", "Zone of firewalld; refused with ufw.", { form: FILE_NAME }),
+};
+const RULE_RESULT = ["backend", "port", "proto", "action"] as const;
+
+export const NETWORK_STATES = {
+  "core.url.fetched": {
+    description:
+      "A downloaded file. While it has the `checksum`, nothing is loaded; without one, it is loaded and compared in every run.",
+    params: {
+      path: required("string", "Where the file goes.", { form: PATH }),
+      ...REQUEST,
+      checksum: optional("string", "`sha256:HEX`, `sha512:HEX` or `sha1:HEX`.", {
+        form: matching(
+          /^(?:sha1:[\da-f]{40}|sha256:[\da-f]{64}|sha512:[\da-f]{128})$/i,
+          '"sha256:", "sha512:" or "sha1:" and the whole hash in hex',
+        ),
+      }),
+      timeout: preset("string", "300s", "For the whole download.", { form: DURATION }),
+      ...ATTRIBUTES,
+    },
+    result: ["path", "url", "sha256", "size"],
+  },
+  "core.http.probe": {
+    description:
+      "Asks an address and fails on another status. Never changed. Keeps 64 KiB of the body.",
+    params: {
+      ...REQUEST,
+      method: preset("string", "GET", "Method.", { enum: ["GET", "HEAD"] }),
+      status_codes: preset(
+        "integers",
+        [200],
+        "Good statuses; a redirect among them is not followed.",
+        { min: 100, max: 599 },
+      ),
+      timeout: preset("string", "30s", "For the whole request.", { form: DURATION }),
+    },
+    result: ["status", "body", "truncated", "elapsed_ms"],
+  },
+  "core.git.cloned": {
+    description: "A clone of a repository. An existing one is not moved.",
+    params: CHECKOUT,
+    result: ["path", "head"],
+  },
+  "core.git.pulled": {
+    description: "A clone at the newest commit of its branch, by fast-forward only.",
+    params: CHECKOUT,
+    result: ["path", "head"],
+  },
+  "core.firewall.present": {
+    description:
+      "A rule of ufw or firewalld. Never switches the firewall on, nor changes its policy.",
+    params: RULE,
+    result: RULE_RESULT,
+  },
+  "core.firewall.absent": { description: "No such rule.", params: RULE, result: RULE_RESULT },
+} as const satisfies Record<string, ModuleState>;

@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * What the modules for packages, their repositories, services and commands take and give.
+ *
+ * @module
+ */
+
+import { FILE_NAME, matching, PATH, WORD } from "./forms.ts";
+import { type ModuleState, optional, preset, required } from "./module_state.ts";
+
+// To apt a "-" at the end means "remove".
+const PACKAGE = {
+  name: required("string", "One package.", {
+    form: matching(/^\w[\w.+:-]*(?<!-)$/, "the name of one package"),
+  }),
+};
+const UNIT = {
+  name: required("string", "One service or unit.", {
+    form: matching(/^\w[\w.@:\\-]*$/, "the name of one service"),
+  }),
+};
+const RELOADED_UNIT = {
+  ...UNIT,
+  daemon_reload: preset(
+    "string",
+    "auto",
+    "When systemd reads its units again; that is no change.",
+    { enum: ["auto", "always", "never"] },
+  ),
+};
+const REPOSITORY = {
+  name: required("string", "Names its file and its key.", { form: FILE_NAME }),
+  dest: optional("string", "The file, if not the usual one.", { form: PATH }),
+};
+const URI = {
+  form: matching(
+    /^[a-z][a-z\d+.-]*:[^\s\0#]+$/i,
+    'an address such as "https://example.org/debian"',
+  ),
+  secret: true,
+} as const;
+const COMMAND = { form: matching(/^[^\0]+$/, "a command") };
+const TEXT = matching(/^[^\0]*$/, "text without a zero byte");
+const SETTING = {
+  cwd: optional("string", "Working directory; `/` by default.", { form: PATH }),
+  env: optional("map", "Variables beside `PATH`, `HOME` and `LC_ALL=C`.", {
+    secret: true,
+    form: TEXT,
+    keyForm: matching(/^[^=\0]+$/, "the name of a variable"),
+  }),
+  stdin: optional("string", "Standard input; the place for secrets.", { secret: true }),
+  creates: optional("string", "Do not run if this path exists.", { form: PATH }),
+  unless: optional("scalar", "Do not run if this shell command succeeds.", COMMAND),
+  onlyif: optional("scalar", "Do not run if this shell command fails.", COMMAND),
+};
+const EXIT = ["stdout", "stderr", "exit_code", "reason"] as const;
+
+export const SOFTWARE_STATES = {
+  "core.pkg.installed": {
+    description: "An installed package.",
+    params: {
+      ...PACKAGE,
+      version: optional("string", "Exact version, also a lower one; any if empty.", {
+        form: matching(/^(?:\w[\w.+:~^-]*(?<!-))?$/, "an exact version"),
+      }),
+    },
+    result: ["name", "version"],
+  },
+  "core.pkg.latest": {
+    description: "The newest version that the repositories offer.",
+    params: PACKAGE,
+    result: ["name", "version"],
+  },
+  "core.pkg.absent": {
+    description:
+      "A package is not installed. What depends on it goes too; its configuration stays.",
+    params: PACKAGE,
+    result: ["name"],
+  },
+  "core.repo.present": {
+    description: "A source of packages for apt, dnf, yum or apk.",
+    params: {
+      ...REPOSITORY,
+      uri: required("string", "The address.", URI),
+      gpg_key: optional("string", "The public key as text."),
+      gpg_key_path: optional("string", "A file of the host with the key.", {
+        form: matching(/^\/[^\s\0[\]#,]+$/, "an absolute path without spaces"),
+      }),
+      gpg_check: preset("boolean", true, "Check signatures."),
+      suite: optional("string", "For apt, which needs it; `./` for a flat repository.", {
+        form: WORD,
+      }),
+      components: optional("strings", "For apt; `main` by default.", { form: WORD }),
+      arch: optional("strings", "For apt: only these architectures.", { form: FILE_NAME }),
+      enabled: preset("boolean", true, "Whether packages are taken from it."),
+    },
+    exclusive: [["gpg_key", "gpg_key_path"]],
+    result: ["backend", "path", "warnings"],
+  },
+  "core.repo.absent": {
+    description: "No such source. Its key stays.",
+    params: { ...REPOSITORY, uri: optional("string", "For apk, which needs it.", URI) },
+    result: ["backend", "path"],
+  },
+  "core.service.running": {
+    description: "A service runs.",
+    params: {
+      ...RELOADED_UNIT,
+      enabled: optional("boolean", "Start at boot; untouched by default."),
+    },
+    result: ["name", "active", "enabled"],
+  },
+  "core.service.stopped": {
+    description: "A service does not run.",
+    params: UNIT,
+    result: ["name"],
+  },
+  "core.service.restarted": {
+    description: "Restarts a service. Always changed: use it with `onchanges`.",
+    params: RELOADED_UNIT,
+    result: ["name"],
+  },
+  "core.service.enabled": {
+    description: "A service starts at boot.",
+    params: RELOADED_UNIT,
+    result: ["name", "enabled"],
+  },
+  "core.service.disabled": {
+    description: "A service does not start at boot.",
+    params: UNIT,
+    result: ["name", "enabled"],
+  },
+  "core.service.masked": {
+    description: "A unit of systemd is disabled and cannot be started. It is not stopped.",
+    params: UNIT,
+    result: ["name", "masked"],
+  },
+  "core.exec.run": {
+    description:
+      "Runs a program without a shell. Changed unless a guard holds. No exit code is a failure unless `failed_when` says so.",
+    params: {
+      cmd: required("scalar", "Name or path of the program.", COMMAND),
+      args: optional("strings", "Its arguments.", { form: TEXT }),
+      ...SETTING,
+    },
+    result: EXIT,
+  },
+  "core.cmd.shell": {
+    description: "As `core.exec.run`, for a command line of `/bin/sh`.",
+    params: {
+      cmd: required("scalar", "The command line. Pass foreign values by `env`.", COMMAND),
+      ...SETTING,
+    },
+    result: EXIT,
+  },
+  "core.noop.run": {
+    description: "Does nothing, with any parameters.",
+    params: {},
+    isOpen: true,
+    result: [],
+  },
+} as const satisfies Record<string, ModuleState>;

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The messages of the agent's stream over standard input and output: the JSON form of protobuf, one
+ * object a line.
+ *
+ * @module
+ */
+
+import {
+  create,
+  type DescMessage,
+  fromJsonString,
+  type JsonObject,
+  type MessageInitShape,
+  type MessageShape,
+  toJson,
+  toJsonString,
+} from "@bufbuild/protobuf";
+import { CodedError } from "../../../base/errors.ts";
+import { type SoulprintFacts, SoulprintFactsSchema } from "../../../proto/gen/soul/keeper_pb.ts";
+
+/** The longest line: a message of 8 MiB, with room for the escapes of JSON. */
+const MAX_LINE_MIB = 32;
+
+/** One message as its line, with the end of the line. */
+export function formatLine<Schema extends DescMessage>(
+  schema: Schema,
+  message: MessageInitShape<Schema>,
+): string {
+  return `${toJsonString(schema, create(schema, message), { useProtoFieldName: true })}\n`;
+}
+
+/**
+ * The messages of a stream. An unknown field is refused, because both ends are one version and a
+ * mistyped `dry_run` must not change a host.
+ */
+export async function* readMessages<Schema extends DescMessage>(
+  schema: Schema,
+  input: AsyncIterable<Uint8Array>,
+): AsyncGenerator<MessageShape<Schema>> {
+  let number = 0;
+  for await (const line of readLines(input)) {
+    number++;
+    if (line.trim() !== "") yield parseLine(schema, line, number);
+  }
+}
+
+function parseLine<Schema extends DescMessage>(
+  schema: Schema,
+  line: string,
+  number: number,
+): MessageShape<Schema> {
+  try {
+    return fromJsonString(schema, line);
+  } catch (error) {
+    // The library quotes values, which may be secrets: only names are passed on.
+    const place = /key "[\w-]+" is unknown|cannot decode (?:field|enum) [\w.]+/.exec(String(error))
+      ?.[0];
+    throw new CodedError(
+      "invalidArgument",
+      `Cannot read line ${number}: ${place ?? `it must be one ${schema.name} in JSON`}`,
+    );
+  }
+}
+
+async function* readLines(input: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
+  const decoder = new TextDecoder();
+  let line = "";
+  for await (const chunk of input) {
+    const [first, ...others] = decoder.decode(chunk, { stream: true }).split("\n");
+    line += first;
+    if (line.length > MAX_LINE_MIB * 2 ** 20) {
+      throw new CodedError(
+        "resourceExhausted",
+        `Cannot read a message of more than ${MAX_LINE_MIB} MiB: bring large files with core.url.fetched`,
+      );
+    }
+    for (const next of others) {
+      yield line;
+      line = next;
+    }
+  }
+  yield line + decoder.decode();
+}
+
+/** Facts as `soulprint.self` has them: every field, in snake case, and sizes as numbers. */
+export function factsToJson(facts: SoulprintFacts): JsonObject {
+  const json = toJson(SoulprintFactsSchema, facts, {
+    useProtoFieldName: true,
+    alwaysEmitImplicit: true,
+  }) as JsonObject;
+  const memory = Object.entries(json.memory ?? {}).map(([name, size]) => [name, Number(size)]);
+  return { ...json, memory: Object.fromEntries(memory) };
+}
