@@ -10,6 +10,10 @@
  */
 
 import type { ResourceType } from "../cosi/resource.ts";
+import { AccessPolicy } from "./auth/access_policy.ts";
+import { Identity } from "./auth/identity.ts";
+import { PublicKey } from "./auth/public_key.ts";
+import { User } from "./auth/user.ts";
 import { UNWRITTEN_AUTH } from "./auth/unwritten.ts";
 import { UNWRITTEN_BACKUP } from "./backup/unwritten.ts";
 import { Cluster } from "./cluster/cluster.ts";
@@ -161,6 +165,10 @@ export const CATALOGUE: readonly ResourceType[] = [
   TalosSession,
   TalosSessionStatus,
   OfferedTalosVersion,
+  AccessPolicy,
+  Identity,
+  PublicKey,
+  User,
   ...UNWRITTEN_AUTH,
   ...UNWRITTEN_BACKUP,
   ...UNWRITTEN_CLUSTER,

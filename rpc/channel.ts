@@ -21,6 +21,7 @@ import { type Limits, withLimits } from "./http2/limits.ts";
 import { requestTemplate } from "./grpc/request_template.ts";
 import { Session } from "./http2/session.ts";
 import type { ByteStream } from "./stream/stream.ts";
+import { Metadata } from "./grpc/metadata.ts";
 
 /** Options of {@linkcode createChannel}. */
 export interface ChannelOptions {
@@ -47,6 +48,8 @@ export interface ChannelOptions {
   readonly dialTimeoutMs?: number;
   /** First and longest wait between failed dials, in milliseconds. */
   readonly backoff?: { readonly initialMs: number; readonly maximumMs: number };
+  /** Makes the metadata that a call is sent with of that which it was given. */
+  readonly sign?: ((path: string, metadata: Metadata) => Metadata) | undefined;
   /** Begins a span around each call; without it calls have none. */
   readonly beginSpan?: BeginSpan | undefined;
 }
@@ -137,7 +140,7 @@ class LazyChannel implements Channel {
     return new Promise((resolve, reject) => {
       let reply: Uint8Array | undefined;
       let retried = false;
-      const call = new ClientCall(path, options, {
+      const call = new ClientCall(path, this.#signed(path, options), {
         onMessage: (message) => {
           if (reply !== undefined) call.cancel("internal", `Call of ${path} got two replies`);
           reply = message;
@@ -163,7 +166,7 @@ class LazyChannel implements Channel {
   rawStream(path: string, options: CallOptions = NO_OPTIONS): RawStream {
     const stream = new ClientStream(
       path,
-      options,
+      this.#signed(path, options),
       this.#limits.streamWindowBytes,
       this.#options.beginSpan,
     );
@@ -177,6 +180,12 @@ class LazyChannel implements Channel {
     this.#attempt?.abort(this.#closedBy);
     this.#session?.close(this.#closedBy);
     this.#wakeAll();
+  }
+
+  #signed(path: string, options: CallOptions): CallOptions {
+    const { sign } = this.#options;
+    if (sign === undefined) return options;
+    return { ...options, metadata: sign(path, Metadata.from(options.metadata ?? {})) };
   }
 
   /** Opens the call's stream, at once when that is possible. */

@@ -31,6 +31,7 @@ const ALL = [
   "rpc/",
   "cosi/",
   "resources/",
+  "access/",
   "controllers/",
   "link/",
   "talos/",
@@ -54,6 +55,7 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
   ["rpc/", { any: ["base/", "proto/gen/"] }],
   ["cosi/", { any: ["base/", "proto/gen/", "rpc/"] }],
   ["resources/", { any: ["base/", "lang/", "cosi/resource.ts", "proto/gen/"] }],
+  ["access/", { any: ["base/", "lang/", "proto/gen/", "rpc/", "cosi/", "resources/"] }],
   ...ADAPTERS.map((adapter) => [adapter, ADAPTER_RULE] as const),
   ["controllers/", {
     any: ["base/", "lang/", "cosi/", "resources/", "proto/gen/", "talos/config/"],
@@ -74,6 +76,7 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
       "cosi/remote/",
       "resources/",
       "proto/gen/",
+      "access/signature/",
       "docs/examples/",
       "soulstack/destiny/",
     ],

@@ -53,6 +53,7 @@ const ROOMS: Readonly<Record<string, Floors>> = {
   ],
   "soulstack/": [["destiny/"], ["soul/"]],
   "soulstack/soul/": [["host/"], ["archive/", "backends/"], ["modules/"], [LOOSE]],
+  "access/": [["signature/"], ["accounts/"], ["rights/"], ["audit/"], ["sign_in/"], ["issuer/"]],
   "talos/": [["config/"], [LOOSE]],
   "cli/": [[LOOSE], ["ctl/", "config/"], ["lab/"], ["program.ts"]],
   "server/": [

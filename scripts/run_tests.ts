@@ -7,6 +7,7 @@
  * folder it runs every test that needs no other toolchain and little time. The order is shuffled; the seed is
  * printed, and `--shuffle=SEED` replays it. Options:
  *
+ * - `--access` runs the tests of whole servers that ask who calls;
  * - `--clusters` runs the tests that take clusters through much, for minutes;
  * - `--compat` runs the tests that need other toolchains;
  * - `--install` runs those that install the program on this machine;
@@ -25,6 +26,7 @@ import { listFiles, ROOT } from "./tree.ts";
  * lives of clusters. Without them a run takes less than four minutes of two idle cores.
  */
 const APART = {
+  "--access": "tests/access/",
   "--clusters": "tests/clusters/",
   "--compat": "tests/compat/",
   "--install": "tests/install/",

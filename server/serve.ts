@@ -9,13 +9,14 @@
 import type { Logger } from "../base/log.ts";
 import { runtimeTelemetry } from "../base/telemetry.ts";
 import { VERSION } from "../base/version.ts";
-import { openState } from "../cosi/state/core.ts";
+import { openState, type StateCore } from "../cosi/state/core.ts";
 import { secureRandom } from "../link/addresses.ts";
 import { CATALOGUE } from "../resources/catalogue.ts";
 import { NAMESPACES } from "../resources/namespaces.ts";
 import { publishDefinitions } from "./api/definitions.ts";
 import { createCallObserver } from "./api/shell.ts";
 import { openDecompressor } from "./compression/open_decompressor.ts";
+import { startAccess } from "./start/access.ts";
 import { type ApiPort, openApiPort } from "./start/api_port.ts";
 import { formatHostPort } from "../lang/host_port.ts";
 import type { Config } from "./config/parse_config.ts";
@@ -32,6 +33,8 @@ import { type WatchedState, watchStore } from "./start/store_health.ts";
 export interface Server {
   readonly apiPort: number;
   readonly provisionPort: number;
+  /** The state itself, past the gate: for the program that runs the server. */
+  readonly state: StateCore;
   /** Rejects when a part fails that the server cannot go on without. */
   readonly failed: Promise<never>;
   /** Stops within a few seconds: calls that run are finished, nothing acknowledged is lost. */
@@ -98,11 +101,12 @@ export async function startServer(
 
 async function startParts(
   context: Context,
-): Promise<Pick<Server, "apiPort" | "provisionPort">> {
+): Promise<Pick<Server, "apiPort" | "provisionPort" | "state">> {
   const { config, log } = context;
   const apiPort = openApiPort(context);
   const { state, backend } = await startState(context, apiPort);
   const material = await seedState(state, config, { version: VERSION, random: secureRandom });
+  startAccess(context, apiPort.gate, state);
   const machines = await startMachineChannel(context, state, material);
   const runtime = startControllers(context, { state, backend }, machines);
   const provisionPort = openProvision(context, state, material, machines);
@@ -110,7 +114,7 @@ async function startParts(
   log.info("server started", {
     address: formatHostPort({ ...config.api.bindAddress, port: apiPort.port }),
   });
-  return { apiPort: apiPort.port, provisionPort };
+  return { apiPort: apiPort.port, provisionPort, state };
 }
 
 async function startState(context: Context, apiPort: ApiPort): Promise<WatchedState> {

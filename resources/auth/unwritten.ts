@@ -2,38 +2,23 @@
 
 import { defineResource, type ResourceType } from "../../cosi/resource.ts";
 import {
-  AccessPolicySpecSchema,
   AuthConfigSpecSchema,
   ClusterPermissionsSpecSchema,
   CurrentUserSpecSchema,
   EulaAcceptanceSpecSchema,
   IdentityLastActiveSpecSchema,
-  IdentitySpecSchema,
   IdentityStatusSpecSchema,
   JWTPublicKeySpecSchema,
   PermissionsSpecSchema,
   PublicKeyLastActiveSpecSchema,
-  PublicKeySpecSchema,
   SAMLAssertionSpecSchema,
   SAMLLabelRuleSpecSchema,
   ServiceAccountStatusSpecSchema,
-  UserSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { refusedType } from "../access.ts";
 
 /** Types about accounts and their rights that clients may ask for and nobody writes yet. */
 export const UNWRITTEN_AUTH: readonly ResourceType[] = [
-  // Who may do what, by cluster; one resource.
-  defineResource({
-    type: "AccessPolicies.omni.sidero.dev",
-    namespace: "default",
-    schema: AccessPolicySpecSchema,
-    writer: "nobody",
-    access: refusedType(
-      "is not supported yet: this server does not ask who calls, and protects its API by who reaches it",
-    ),
-    display: { displayType: "AccessPolicy" },
-  }),
   // Which ways of logging in are enabled; one resource.
   defineResource({
     type: "AuthConfigs.omni.sidero.dev",
@@ -80,15 +65,6 @@ export const UNWRITTEN_AUTH: readonly ResourceType[] = [
       }],
     },
   }),
-  // A name under which somebody logs in; the ID is that name.
-  defineResource({
-    type: "Identities.omni.sidero.dev",
-    namespace: "default",
-    schema: IdentitySpecSchema,
-    writer: "nobody",
-    access: "readOnly",
-    display: { displayType: "Identity" },
-  }),
   // When somebody was active last; the ID is the identity's.
   defineResource({
     type: "IdentityLastActives.omni.sidero.dev",
@@ -134,14 +110,6 @@ export const UNWRITTEN_AUTH: readonly ResourceType[] = [
     access: "readOnly",
     ephemeral: true,
   }),
-  // A key with which somebody signs requests.
-  defineResource({
-    type: "PublicKeys.omni.sidero.dev",
-    namespace: "default",
-    schema: PublicKeySpecSchema,
-    writer: "nobody",
-    access: "readOnly",
-  }),
   // When a key was used last; the ID is the key's.
   defineResource({
     type: "PublicKeyLastActives.omni.sidero.dev",
@@ -184,13 +152,5 @@ export const UNWRITTEN_AUTH: readonly ResourceType[] = [
     access: "readOnly",
     display: { displayType: "ServiceAccountStatus" },
     ephemeral: true,
-  }),
-  // Somebody who has a role.
-  defineResource({
-    type: "Users.omni.sidero.dev",
-    namespace: "default",
-    schema: UserSpecSchema,
-    writer: "nobody",
-    access: "readOnly",
   }),
 ];

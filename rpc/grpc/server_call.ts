@@ -136,6 +136,14 @@ export class ServerCall implements CallContext, StreamEvents, MessageSink, Intak
     return this.#abortReason !== undefined;
   }
 
+  get ended(): boolean {
+    return this.#done;
+  }
+
+  fail(error: CodedError): void {
+    this.#stream.session.protect(() => this.#fail(error));
+  }
+
   onCancel(callback: () => void): void {
     if (this.#abortReason !== undefined) return callback();
     const earlier = this.#onCancel;
@@ -235,20 +243,22 @@ export class ServerCall implements CallContext, StreamEvents, MessageSink, Intak
 
   #start(request: Uint8Array | undefined): void {
     this.#started = true;
-    if (this.#environment.interceptors.length > 0) void this.#startIntercepted(request);
-    else this.#run(request);
+    this.#intercept(request, 0);
   }
 
-  async #startIntercepted(request: Uint8Array | undefined): Promise<void> {
+  #intercept(request: Uint8Array | undefined, index: number): void {
+    if (this.#done) return;
+    const interceptor = this.#environment.interceptors[index];
+    if (interceptor === undefined) return this.#run(request);
+    let waited: void | Promise<void>;
     try {
-      for (const interceptor of this.#environment.interceptors) {
-        const waited = interceptor(this, this.#method);
-        if (waited !== undefined) await waited;
-      }
+      waited = interceptor(this, this.#method);
     } catch (error) {
       return this.#fail(error);
     }
-    if (!this.#done) this.#run(request);
+    if (waited instanceof Promise) {
+      this.#settleLater(waited, () => this.#intercept(request, index + 1));
+    } else this.#intercept(request, index + 1);
   }
 
   #run(request: Uint8Array | undefined): void {

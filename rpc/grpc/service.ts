@@ -31,6 +31,10 @@ export interface CallContext extends Caller {
    * happened. For streams that many clients leave open: a listener of `signal` takes a KiB for each.
    */
   onCancel(callback: () => void): void;
+  /** Whether the call is over, in whatever way. */
+  readonly ended: boolean;
+  /** Ends the call from outside its handler, which sees it as cancelled. */
+  fail(error: CodedError): void;
   /** Time that the client gave the whole call, in milliseconds; `undefined` without a deadline. */
   readonly deadlineMs: number | undefined;
   /** Adds a header to the reply. Throws `TypeError` once headers are sent or when it cannot be sent. */

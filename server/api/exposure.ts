@@ -17,7 +17,7 @@ function names(types: readonly ResourceType[]): string {
 
 /** What is opened, in sentences; none while only this host reaches the port. */
 export function describeExposure(config: Config, types: readonly ResourceType[]): string[] {
-  if (reachOf(config.api.bindAddress.host) === "loopback") return [];
+  if (config.auth.enabled || reachOf(config.api.bindAddress.host) === "loopback") return [];
   const readOnly = types.filter(({ access }) => access === "readOnly");
   const writable = types.filter(({ access }) => typeof access === "object");
   return [

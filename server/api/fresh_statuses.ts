@@ -20,7 +20,7 @@ import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { MachineSetStatus } from "../../resources/cluster/machine_set_status.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
-import { isRead } from "./gate.ts";
+import { isRead } from "./availability.ts";
 
 /** What clusters are made of. */
 const CAUSES = new Set<string>([Cluster, MachineSet, MachineSetNode, ConfigPatch].map(typeOf));

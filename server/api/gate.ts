@@ -1,69 +1,240 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Who may do what: the one gate of the API port.
+ * Who may do what: the one gate of every API and proxy.
  *
- * Every gRPC call and every HTTP request is admitted before its handler runs. A handler that touches
- * resources then asks for each of them, with the very object that was admitted: who a caller is needs
- * to be found out only once a call. What is written is judged afterwards, by `content_checks.ts`.
+ * Every gRPC call and every HTTP request is admitted before its handler runs. The handler then asks
+ * for each resource or cluster that it touches, with the very object that was admitted. All that a
+ * stream was let through for is asked again while it is open, and the first refusal ends it.
+ *
+ * The rules are in `access/rights/`. What is written is judged afterwards, by `content_checks.ts`.
  *
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { findAccount } from "../../access/accounts/users.ts";
+import type { AuditSink, Deed } from "../../access/audit/event.ts";
+import { lacksRole, rightsOn } from "../../access/rights/cluster_rights.ts";
+import { isOfProviders, type Need, needOfMethod, needOfPage } from "../../access/rights/methods.ts";
+import { OpenStreams } from "../../access/rights/open_streams.ts";
+import type { ClusterRights } from "../../access/rights/policy.ts";
+import {
+  ANONYMOUS,
+  authenticate,
+  type Principal,
+  refreshed,
+} from "../../access/rights/principal.ts";
+import {
+  claimOfCall,
+  claimOfRequest,
+  notAuthenticated,
+} from "../../access/signature/signed_call.ts";
+import { type Clock, systemClock } from "../../base/clock.ts";
+import { CodedError, codeOf } from "../../base/errors.ts";
 import type { AccessTarget, AccessVerb } from "../../cosi/remote/service.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
-import {
-  TALOS_MIRROR_NAMESPACE,
-  TALOS_MIRROR_TYPES_NAMESPACE,
-} from "../../resources/namespaces.ts";
-import { isWrite } from "../../resources/rules.ts";
+import type { StateView } from "../../cosi/typed.ts";
+import { type Role, satisfies } from "../../resources/auth/roles.ts";
 import type { Caller } from "../../rpc/grpc/caller.ts";
 import type { CallContext } from "../../rpc/grpc/service.ts";
 import type { HttpRequest } from "../../rpc/http1/routes.ts";
-import { isRemovable } from "./removals.ts";
+import { reachOf } from "../config/address.ts";
+import { admitAnonymous, needsAccounts } from "./anonymous.ts";
+import { createAvailability, isRead } from "./availability.ts";
+
+/** Callers have accounts, or are anonymous: on this host alone, or wherever the port is reached. */
+export type GateMode = "accounts" | "loopback" | "exposed";
+
+/** Options of {@linkcode createGate}. */
+export interface GateOptions {
+  readonly mode?: GateMode;
+  readonly publicMetrics?: boolean;
+  readonly clock?: Clock;
+}
+
+/** How often open streams are asked again. Keys expire without an event, so no watch would do. */
+const REVIEW_MS = 250;
+
+/** Creates the gate of a catalogue, by default for anonymous callers of this host. */
+export function createGate(types: readonly ResourceType[], options: GateOptions = {}): Gate {
+  return new Gate(types, options);
+}
 
 /** Decides on callers. It refuses by throwing `unauthenticated` or `permissionDenied`. */
-export interface Gate {
+export class Gate {
+  readonly mode: GateMode;
+  readonly #publicMetrics: boolean;
+  readonly #clock: Clock;
+  readonly #checkAvailable: (verb: AccessVerb, target: AccessTarget) => void;
+  readonly #principals = new WeakMap<Caller, Principal>();
+  readonly #callers = new WeakMap<Principal, Caller>();
+  readonly #streams = new OpenStreams();
+  #opened: StateView | undefined;
+  #sink: AuditSink | undefined;
+
+  constructor(types: readonly ResourceType[], options: GateOptions) {
+    this.mode = options.mode ?? "loopback";
+    this.#publicMetrics = options.publicMetrics ?? false;
+    this.#clock = options.clock ?? systemClock;
+    this.#checkAvailable = createAvailability(types);
+  }
+
+  /** Decides by this state from now on, and ends streams whose rights end until the signal aborts. */
+  async run(state: StateView, signal: AbortSignal): Promise<void> {
+    this.#opened = state;
+    while (this.mode === "accounts" && !signal.aborted) {
+      this.#streams.review((principal) => this.#current(principal));
+      await this.#clock.sleep(REVIEW_MS, signal);
+    }
+  }
+
+  /** The port opens before the state. A client that heard "unauthenticated" would drop its key. */
+  get #state(): StateView {
+    if (this.#opened !== undefined) return this.#opened;
+    throw new CodedError("unavailable", "Cannot serve yet: the server starts or stands by");
+  }
+
+  #current(principal: Principal): Principal {
+    return refreshed(this.#state, principal, this.#clock.nowMs());
+  }
+
   /** Lets a caller to the method or the page at its path. */
-  admit(caller: CallContext | HttpRequest): void | Promise<void>;
+  admit(caller: CallContext | HttpRequest, isStream = false): void | Promise<void> {
+    if (this.mode !== "accounts") return admitAnonymous(caller, this.mode === "exposed");
+    const isPage = "method" in caller;
+    const need = isPage ? this.#needOfPage(caller) : needOfMethod(caller.path);
+    if (need === "nothing") return;
+    if (need === undefined) {
+      throw new CodedError("permissionDenied", "Cannot serve this path: no role has a right to it");
+    }
+    const nowMs = this.#clock.nowMs();
+    const enter = (principal: Principal): void => {
+      this.#principals.set(caller, principal);
+      this.#callers.set(principal, caller);
+      if (isStream && !isPage) this.#streams.add(principal, caller);
+      this.#demand(principal, (current) => checkMethod(current, caller.path, need), principal);
+    };
+    const proven = authenticate(
+      this.#state,
+      isPage ? claimOfRequest(caller, nowMs) : claimOfCall(caller, nowMs),
+      nowMs,
+    );
+    return proven instanceof Promise ? proven.then(enter) : enter(proven);
+  }
+
+  /** What scrapes metrics cannot sign. */
+  #needOfPage({ path, remoteAddress }: HttpRequest): Need | undefined {
+    const mayScrape = this.#publicMetrics || reachOf(remoteAddress) === "loopback";
+    return mayScrape && path.split("?")[0] === "/metrics" ? "nothing" : needOfPage(path);
+  }
+
+  /** Who an admitted caller is. Throws for the caller of a method that needs no account. */
+  principalOf(caller: Caller): Principal {
+    const principal = this.mode === "accounts" ? this.#principals.get(caller) : ANONYMOUS;
+    if (principal === undefined) throw notAuthenticated("the call is not signed");
+    return principal;
+  }
+
+  /** Who has an identity that a session or a token has proven; these compare `userId` with theirs. */
+  findPrincipal(identity: string): Principal | undefined {
+    if (this.mode === "accounts") return findAccount(this.#state, identity);
+    return this.mode === "loopback" && identity === ANONYMOUS.identity ? ANONYMOUS : undefined;
+  }
+
+  /** Role and Kubernetes groups at this moment: on a cluster, or without one on the whole server. */
+  rightsOn(principal: Principal, cluster?: string): ClusterRights {
+    if (this.mode === "exposed") return { role: "None", groups: [] };
+    if (this.mode === "loopback") return { role: "Admin", groups: ["system:masters"] };
+    return rightsOn(this.#state, this.#current(principal), cluster);
+  }
+
+  /** Lets a principal on that has a role: on a cluster, or without one on the whole server. */
+  require(principal: Principal, wanted: Role, cluster?: string): void {
+    if (this.mode === "exposed") throw needsAccounts();
+    if (this.mode === "loopback") return;
+    this.#demand(principal, (current) => {
+      const { role } = rightsOn(this.#state, current, cluster);
+      if (!satisfies(role, wanted)) {
+        throw lacksRole("do this", wanted, { ...current, role, cluster });
+      }
+    });
+  }
+
   /** Lets an admitted caller do this to resources. It cannot wait: a write follows in the same turn. */
-  allow(caller: Caller, verb: AccessVerb, target: AccessTarget): void;
+  allow(caller: Caller, verb: AccessVerb, target: AccessTarget): void {
+    this.#checkAvailable(verb, target);
+    if (this.mode !== "accounts") return;
+    this.require(this.principalOf(caller), isRead(verb) ? "Reader" : "Admin");
+  }
+
+  /**
+   * For streams that are no gRPC calls: calls `end` when the principal has ended, or has lost some of
+   * its role or of its groups on the cluster. Returns what to call when the stream is over.
+   */
+  hold(
+    principal: Principal,
+    cluster: string | undefined,
+    end: (error: CodedError) => void,
+  ): () => void {
+    if (this.mode !== "accounts") return () => {};
+    const before = this.rightsOn(principal, cluster);
+    const holder = { ...principal };
+    const release = this.#streams.add(holder, { ended: false, fail: end });
+    this.#streams.keep(holder, (current) => {
+      const { role, groups } = rightsOn(this.#state, current, cluster);
+      if (satisfies(role, before.role) && before.groups.every((each) => groups.includes(each))) {
+        return;
+      }
+      throw new CodedError("permissionDenied", `The rights of "${current.identity}" were lowered`);
+    });
+    return release;
+  }
+
+  /** Runs a check, and again for as long as the principal's call is an open stream. */
+  #demand(
+    principal: Principal,
+    check: (current: Principal) => void,
+    current = this.#current(principal),
+  ): void {
+    try {
+      check(current);
+    } catch (error) {
+      const caller = this.#callers.get(principal);
+      if (caller !== undefined && codeOf(error) === "permissionDenied") {
+        const refusal = { full_method_name: caller.path, reason: (error as Error).message };
+        this.audit(caller, current, { type: "refusal", details: { refusal } });
+      }
+      throw error;
+    }
+    this.#streams.keep(principal, check);
+  }
+
+  /** Names where the events of the audit log go. */
+  recordTo(sink: AuditSink): void {
+    this.#sink = sink;
+  }
+
+  /** Tells the audit log what a caller did. */
+  audit(
+    caller: Pick<Caller, "metadata" | "remoteAddress">,
+    principal: Principal | undefined,
+    deed: Deed,
+  ): void {
+    this.#sink?.({
+      ...deed,
+      principal,
+      timeMs: this.#clock.nowMs(),
+      address: caller.remoteAddress,
+      userAgent: caller.metadata.text("user-agent") ?? "",
+    });
+  }
 }
 
-/** Namespaces in which only the server writes, whatever the type. */
-const READ_ONLY_NAMESPACES: ReadonlySet<string> = new Set([
-  "meta",
-  TALOS_MIRROR_NAMESPACE,
-  TALOS_MIRROR_TYPES_NAMESPACE,
-]);
-
-/** Whether a verb leaves the state as it is. */
-export function isRead(verb: AccessVerb): verb is "get" | "list" | "watch" {
-  return verb === "get" || verb === "list" || verb === "watch";
-}
-
-/**
- * Creates the gate of a catalogue; types outside it are the clients' own and open to them.
- *
- * Calls are not authenticated, so all callers are alike: it keeps in what nobody may see and keeps out
- * what only the server and its controllers write.
- */
-export function createGate(types: readonly ResourceType[]): Gate {
-  const accesses = new Map(types.map(({ type, access }) => [type, access]));
-  const isAvailable = (verb: AccessVerb, target: AccessTarget): boolean => {
-    const access = accesses.get(target.type);
-    if (isRead(verb)) return access !== "hidden";
-    if (!isWrite({ verb }) && isRemovable(target)) return true;
-    if (READ_ONLY_NAMESPACES.has(target.namespace)) return false;
-    return access === undefined || typeof access === "object";
-  };
-  return {
-    admit: () => {},
-    allow(_caller, verb, target) {
-      if (isAvailable(verb, target)) return;
-      const message = `Cannot ${verb} ${target.type}: not available over the API`;
-      throw new CodedError("permissionDenied", message);
-    },
-  };
+function checkMethod(principal: Principal, path: string, wanted: Role): void {
+  const action = `call ${path.slice(path.lastIndexOf("/") + 1)}`;
+  if (principal.kind !== "provider") {
+    if (!satisfies(principal.role, wanted)) throw lacksRole(action, wanted, principal);
+  } else if (!isOfProviders(path)) {
+    throw new CodedError("permissionDenied", `Cannot ${action}: it is not for providers`);
+  }
 }

@@ -8,18 +8,18 @@ import { textReply } from "./http.ts";
 
 /** Creates a server none of whose methods and pages is reached before the gate has admitted the caller. */
 export function createGatedServer(
-  gate: Gate,
+  gate: Pick<Gate, "admit">,
   options: Omit<RpcServerOptions, "interceptors">,
 ): RpcServer {
   const routes = Object.entries(options.http ?? {});
   return createRpcServer({
     ...options,
-    interceptors: [(call) => gate.admit(call)],
+    interceptors: [(call, { type }) => gate.admit(call, type !== "unary")],
     http: Object.fromEntries(routes.map(([path, handler]) => [path, behind(gate, handler)])),
   });
 }
 
-function behind(gate: Gate, handler: HttpHandler): HttpHandler {
+function behind(gate: Pick<Gate, "admit">, handler: HttpHandler): HttpHandler {
   return async (request) => {
     try {
       await gate.admit(request);

@@ -32,7 +32,7 @@ const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 const AS_ANN = { metadata: { "x-name": "ann" } };
 
 /** Admits whoever gives a name, and allows nothing; its refusals tell what it learned. */
-function namingGate(): Gate {
+function namingGate(): Pick<Gate, "admit" | "allow"> {
   const names = new WeakMap<Caller, string>();
   return {
     async admit(caller) {

@@ -23,7 +23,7 @@ const encoder = new TextEncoder();
  *   lines may have been stored before it was known to be secret.
  */
 export function logHandlers(
-  gate: Gate,
+  gate: Pick<Gate, "allow">,
   store: Pick<MachineStore, "readLog">,
   secretsOf: (machineId: string) => readonly string[],
 ): ManagementHandlers {

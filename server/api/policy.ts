@@ -13,11 +13,12 @@ import type { StateView } from "../../cosi/typed.ts";
 import type { Decompressor } from "../compression/dictionary.ts";
 import { createPreparation } from "./compressed_fields.ts";
 import { createContentChecks } from "./content_checks.ts";
-import { type Gate, isRead } from "./gate.ts";
+import { isRead } from "./availability.ts";
+import type { Gate } from "./gate.ts";
 
 /** Options of {@linkcode createPolicy}. */
 export interface PolicyOptions {
-  readonly gate: Gate;
+  readonly gate: Pick<Gate, "allow">;
   readonly types: readonly ResourceType[];
   readonly state: StateView;
   readonly decompressor: Decompressor;

@@ -10,6 +10,7 @@
 
 import { PEER_DOWN_MS } from "../../link/wireguard/messages.ts";
 import type { HostPort } from "../../lang/host_port.ts";
+import { AUTH } from "./auth_section.ts";
 import { DICTIONARY_URL } from "./dictionary_file.ts";
 import { parseInstallerTemplate } from "./installer_template.ts";
 import {
@@ -156,6 +157,7 @@ export const DOCUMENT = section({
     doc: "Address at which machines reach `siderolink.bindAddress`; `https://` with its `tls`.",
     parse: parseMachineApiUrl,
   }),
+  auth: AUTH,
   api: section({
     bindAddress: bind("127.0.0.1:8080", "Where the API and `/metrics` listen."),
     allowPublicBind: flag(

@@ -19,6 +19,7 @@ import { listenTls } from "../../rpc/stream/tls_listener.ts";
 import { createGate, type Gate } from "../api/gate.ts";
 import { createGatedServer } from "../api/gated_server.ts";
 import { createHttpRoutes } from "../api/http.ts";
+import { reachOf } from "../config/address.ts";
 import type { Config } from "../config/parse_config.ts";
 import { closeRpc, type Context, inBackground } from "./context.ts";
 
@@ -41,7 +42,9 @@ export function openApiPort(context: Context): ApiPort {
   const { config, log, observer, cleanup } = context;
   const { host: hostname, port } = config.api.bindAddress;
   const listener = listenConfigured({ hostname, port, log }, config.api.tls);
-  const gate = createGate(CATALOGUE);
+  const reach = reachOf(hostname) === "loopback" ? "loopback" : "exposed";
+  const { enabled, publicMetrics } = config.auth;
+  const gate = createGate(CATALOGUE, { mode: enabled ? "accounts" : reach, publicMetrics });
   const serverOf = (apis: Apis): RpcServer => createGatedServer(gate, { ...apis, log, observer });
   let reason = "starting";
   let current = serverOf(waitingApis(context, () => reason));

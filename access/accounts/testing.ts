@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import type { StateCore } from "../../cosi/state/core.ts";
+import { identityOf } from "../../resources/auth/names.ts";
+import type { Role } from "../../resources/auth/roles.ts";
+import { readPgpKey } from "../signature/public_key.ts";
+import { encodeServiceKey, generateKey, openSigner, type Signer } from "../signature/signer.ts";
+import { storeKey } from "./keys.ts";
+import { createAccount, findAccount } from "./users.ts";
+
+/** A confirmed key of an account. */
+export interface Enrolled extends Signer {
+  /** For `OMNI_SERVICE_ACCOUNT_KEY`; it works for a person too. */
+  readonly serviceKey: string;
+}
+
+/** Gives a name a new key, and an account of this role unless it has one. */
+export async function enrol(
+  state: StateCore,
+  name: string,
+  role: Role,
+  { keyRole, lifetimeMs = 3_600_000 }: { keyRole?: Role; lifetimeMs?: number } = {},
+): Promise<Enrolled> {
+  const identity = identityOf(name);
+  if (findAccount(state, identity) === undefined) await createAccount(state, { identity, role });
+  const { publicKey, privateKey } = await generateKey({
+    name: "test",
+    email: identity,
+    lifetimeMs,
+  });
+  const key = await readPgpKey(publicKey, { nowMs: Date.now(), maxLifetimeMs: lifetimeMs });
+  await storeKey(state, key, { identity, confirmed: true, role: keyRole });
+  return { ...await openSigner(name, privateKey), serviceKey: encodeServiceKey(name, privateKey) };
+}

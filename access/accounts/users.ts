@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Accounts of people and programs: an Identity, which has the name, and a User, which has the role.
+ *
+ * The Identity is written last and removed first, so that a crash leaves nothing that can be used.
+ * Keys, sessions and tokens belong to the User's ID: a name that is given again inherits nothing.
+ *
+ * @module
+ */
+
+import { CodedError } from "../../base/errors.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import {
+  createResource,
+  listResources,
+  peekResource,
+  putResource,
+  removeResource,
+  type StateView,
+} from "../../cosi/typed.ts";
+import { showText } from "../../lang/yaml/shown.ts";
+import { Identity } from "../../resources/auth/identity.ts";
+import {
+  type AccountKind,
+  identityOf,
+  isEmail,
+  kindOf,
+  nameOf,
+} from "../../resources/auth/names.ts";
+import { PublicKey } from "../../resources/auth/public_key.ts";
+import { findRole, type Role } from "../../resources/auth/roles.ts";
+import { LABEL_USER_ID, User } from "../../resources/auth/user.ts";
+
+type Labels = Readonly<Record<string, string>>;
+
+/** Somebody whom the server knows. */
+export interface Account {
+  readonly kind: AccountKind;
+  /** An e-mail address in lower case. */
+  readonly identity: string;
+  readonly userId: string;
+  readonly role: Role;
+  /** What the access policy selects by. */
+  readonly labels: Labels;
+}
+
+const KIND_LABELS: Readonly<Record<AccountKind, Labels>> = {
+  user: {},
+  service: { "type-service-account": "" },
+  provider: { "type-service-account": "", "omni.sidero.dev/infra-provider": "" },
+};
+
+const lastChanges = new WeakMap<StateCore, Promise<unknown>>();
+
+/** Changes accounts one at a time: two Admins who remove each other must not both succeed. */
+export function inTurn<T>(state: StateCore, change: () => Promise<T>): Promise<T> {
+  const done = (lastChanges.get(state) ?? Promise.resolve()).then(change);
+  lastChanges.set(state, done.catch(() => {}));
+  return done;
+}
+
+/** The account of an e-mail address or of the short name of a program, in any letter case. */
+export function findAccount(state: StateView, name: string): Account | undefined {
+  const identity = identityOf(name);
+  const found = peekResource(state, Identity, identity);
+  const user = found && peekResource(state, User, found.spec.userId);
+  if (found?.metadata.phase !== "running" || user === undefined) return undefined;
+  return {
+    kind: kindOf(identity),
+    identity,
+    userId: user.metadata.id,
+    role: findRole(user.spec.role) ?? "None",
+    labels: found.metadata.labels,
+  };
+}
+
+/** The account of a name. Throws `notFound`. */
+export function getAccount(state: StateView, name: string): Account {
+  const account = findAccount(state, name);
+  if (account !== undefined) return account;
+  throw new CodedError("notFound", `There is no account "${showText(name)}"`);
+}
+
+/** All accounts, by identity. */
+export function listAccounts(state: StateView): Account[] {
+  return listResources(state, Identity).flatMap(({ metadata }) =>
+    findAccount(state, metadata.id) ?? []
+  );
+}
+
+function checkRole(identity: string, role: Role): void {
+  if ((kindOf(identity) === "provider") === (role === "InfraProvider")) return;
+  throw new CodedError(
+    "invalidArgument",
+    `Cannot give "${nameOf(identity)}" the role ${role}: accounts named "infra-provider:<id>", ` +
+      "and only they, have the role InfraProvider",
+  );
+}
+
+function putIdentity(state: StateCore, id: string, userId: string, own: Labels): Promise<void> {
+  const labels = { ...own, ...KIND_LABELS[kindOf(id)], [LABEL_USER_ID]: userId };
+  return putResource(state, Identity, { id, spec: { userId }, labels });
+}
+
+/** Creates an account. Throws `alreadyExists` or `invalidArgument`. */
+export function createAccount(
+  state: StateCore,
+  wanted: { readonly identity: string; readonly role: Role; readonly labels?: Labels },
+): Promise<Account> {
+  return inTurn(state, async () => {
+    const identity = identityOf(wanted.identity);
+    const action = `Cannot create the account "${showText(wanted.identity)}"`;
+    if (!isEmail(identity)) {
+      throw new CodedError("invalidArgument", `${action}: it is no e-mail address in ASCII`);
+    }
+    checkRole(identity, wanted.role);
+    if (findAccount(state, identity) !== undefined) {
+      throw new CodedError("alreadyExists", `${action}: it exists`);
+    }
+    const userId = crypto.randomUUID();
+    await createResource(state, User, userId, { spec: { role: wanted.role } });
+    await putIdentity(state, identity, userId, wanted.labels ?? {});
+    return getAccount(state, identity);
+  });
+}
+
+/** Programs do not count: their keys expire. */
+function keepLastAdmin(state: StateView, account: Account, action: string): void {
+  const isAdmin = ({ kind, role }: Account): boolean => kind === "user" && role === "Admin";
+  if (!isAdmin(account) || listAccounts(state).filter(isAdmin).length > 1) return;
+  throw new CodedError(
+    "failedPrecondition",
+    `Cannot ${action} "${account.identity}": it is the last Admin; make another user Admin first`,
+  );
+}
+
+/** Changes a role. Throws `notFound`, and `failedPrecondition` for the last Admin. */
+export function setRole(state: StateCore, name: string, role: Role): Promise<void> {
+  return inTurn(state, async () => {
+    const account = getAccount(state, name);
+    checkRole(account.identity, role);
+    if (role !== "Admin") keepLastAdmin(state, account, "lower the role of");
+    await putResource(state, User, { id: account.userId, spec: { role } });
+  });
+}
+
+/** Replaces the labels that an identity provider gave. Throws `notFound`. */
+export function setLabels(state: StateCore, name: string, labels: Labels): Promise<void> {
+  return inTurn(state, async () => {
+    const { identity, userId } = getAccount(state, name);
+    await putIdentity(state, identity, userId, labels);
+  });
+}
+
+/** Removes an account with its keys. Throws `notFound`, and `failedPrecondition` for the last Admin. */
+export function destroyAccount(state: StateCore, name: string): Promise<void> {
+  return inTurn(state, async () => {
+    const account = getAccount(state, name);
+    keepLastAdmin(state, account, "remove");
+    await removeResource(state, Identity, account.identity);
+    await removeResource(state, User, account.userId);
+    const keys = listResources(state, PublicKey, { [LABEL_USER_ID]: account.userId });
+    await Promise.all(keys.map(({ metadata }) => removeResource(state, PublicKey, metadata.id)));
+  });
+}

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What a principal may on a cluster: its own role, raised by the policy, bounded by its key. @module */
+
+import { CodedError } from "../../base/errors.ts";
+import { peekResource, type StateView } from "../../cosi/typed.ts";
+import { ACCESS_POLICY_ID, AccessPolicy } from "../../resources/auth/access_policy.ts";
+import { nameOf } from "../../resources/auth/names.ts";
+import { higherRole, lowerRole, type Role, satisfies } from "../../resources/auth/roles.ts";
+import { type ClusterRights, compilePolicy, type Grant, sumUp } from "./policy.ts";
+import type { Principal } from "./principal.ts";
+
+/** Rules by version of the policy (its metadata), and by version of an Identity (its labels). */
+const compiled = new WeakMap<object, { all: Grant[]; own: WeakMap<object, Grant[]> }>();
+
+const NO_GRANTS: readonly Grant[] = [];
+
+/** The rules that name a principal; the same list for as long as policy and Identity stay. */
+export function grantsOf(
+  state: StateView,
+  { kind, identity, labels }: Principal,
+): readonly Grant[] {
+  // A rule for "*" means people and their programs: a provider stays with its contract.
+  if (kind === "provider" || kind === "anonymous") return NO_GRANTS;
+  const policy = peekResource(state, AccessPolicy, ACCESS_POLICY_ID);
+  if (policy?.metadata.phase !== "running") return NO_GRANTS;
+  let rules = compiled.get(policy.metadata);
+  if (rules === undefined) {
+    compiled.set(policy.metadata, rules = { all: compilePolicy(policy.spec), own: new WeakMap() });
+  }
+  let own = rules.own.get(labels);
+  if (own === undefined) {
+    own = rules.all.filter(({ hasUser }) => hasUser({ name: identity, labels }));
+    rules.own.set(labels, own);
+  }
+  return own;
+}
+
+/** Role and groups on a cluster; without one, the role on the whole server. */
+export function rightsOn(state: StateView, principal: Principal, cluster?: string): ClusterRights {
+  if (!cluster) return { role: principal.role, groups: [] };
+  const { keyRole = "Admin" } = principal;
+  const granted = sumUp(grantsOf(state, principal), cluster);
+  const role = higherRole(principal.role, lowerRole(granted.role, keyRole));
+  // A group may stand for anything in its cluster, which a key that only reads must not get.
+  const groups = new Set(satisfies(keyRole, "Operator") ? granted.groups : []);
+  if (satisfies(role, "Operator")) groups.add("system:masters");
+  return { role, groups: [...groups].toSorted() };
+}
+
+/** The refusal that names the role that is wanted and the one that is held. */
+export function lacksRole(
+  action: string,
+  wanted: Role,
+  { identity, role, cluster }: { identity: string; role: Role; cluster?: string | undefined },
+): CodedError {
+  const where = cluster ? ` on the cluster ${JSON.stringify(cluster)}` : "";
+  return new CodedError(
+    "permissionDenied",
+    `Cannot ${action}: it needs the role ${wanted === "Auditor" ? "Auditor or Admin" : wanted}` +
+      `${where}, and "${nameOf(identity)}" has ${role}`,
+  );
+}

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Patterns as the shell has them: `*`, `?`, `[a-z]`, `[!a-z]`, and `\` before a sign. @module */
+
+const PART = /\\.|\[[!^]?.[^\]]*\]|./gsu;
+
+function isInClass(members: string, character: string): boolean {
+  return [...members.matchAll(/(.)(?:-(.))?/gsu)]
+    .some(([, first = "", last = first]) => first <= character && character <= last);
+}
+
+function fits(part: string, character: string): boolean {
+  if (part === "?") return true;
+  if (part.startsWith("\\")) return part.slice(1) === character;
+  if (!part.startsWith("[")) return part === character;
+  const isNegated = part[1] === "!" || part[1] === "^";
+  return isInClass(part.slice(isNegated ? 2 : 1, -1), character) !== isNegated;
+}
+
+/**
+ * The test of a pattern; `undefined` for one with an open bracket, a last `\` or a named class. Unlike
+ * a regular expression it never takes more steps than the two lengths multiplied.
+ */
+export function compileGlob(pattern: string): ((text: string) => boolean) | undefined {
+  const parts: readonly string[] = pattern.match(PART) ?? [];
+  if (parts.some((part) => part === "[" || part === "\\" || part.includes("[:"))) return undefined;
+  return (text) => {
+    const characters = [...text];
+    let next = 0;
+    let star: { next: number; at: number } | undefined;
+    for (let at = 0; at < characters.length;) {
+      const part = parts[next++];
+      if (part === "*") star = { next, at };
+      else if (part !== undefined && fits(part, characters[at] ?? "")) at++;
+      else if (star === undefined) return false;
+      // The last star takes one character more.
+      else [next, at] = [star.next, ++star.at];
+    }
+    return parts.slice(next).every((part) => part === "*");
+  };
+}

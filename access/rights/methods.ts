@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Who may call each method and page of the API port. What is not listed is refused. @module */
+
+import type { Role } from "../../resources/auth/roles.ts";
+
+/**
+ * What a caller needs: nothing, or an account with a role. With "None" any account passes, and the
+ * handler asks the gate about the resources, the cluster or the machine that the request names.
+ */
+export type Need = "nothing" | Role;
+
+/** The methods of each service, or one need for all of them. */
+const SERVICES: Readonly<Record<string, Readonly<Record<string, Need>> | Need>> = {
+  "cosi.resource.State": "None",
+  "batuta.TrialService": "None",
+  "auth.AuthService": {
+    RegisterPublicKey: "nothing",
+    AwaitPublicKeyConfirmation: "nothing",
+    ConfirmPublicKey: "nothing",
+    RevokePublicKey: "None",
+  },
+  "management.ManagementService": {
+    CreateJoinToken: "Operator",
+    CreateSchematic: "Operator",
+    CreateSchematicFromRaw: "Operator",
+    CreateServiceAccount: "Admin",
+    CreateUser: "Admin",
+    DestroyServiceAccount: "Admin",
+    DestroyUser: "Admin",
+    GetBootAssetURL: "Operator",
+    GetInstallationMediaURL: "Operator",
+    GetMachineJoinConfig: "Operator",
+    GetSupportBundle: "None",
+    Kubeconfig: "None",
+    KubernetesSyncManifests: "Operator",
+    KubernetesUpgradePreChecks: "Operator",
+    ListServiceAccounts: "Admin",
+    ListUsers: "Admin",
+    MachineLogs: "None",
+    MachinePowerOff: "None",
+    MachinePowerOn: "None",
+    MaintenanceLifecycle: "Operator",
+    MaintenanceUpgrade: "Operator",
+    Omniconfig: "None",
+    ReadAuditLog: "Auditor",
+    RenewServiceAccount: "Admin",
+    ResetNodeUniqueToken: "Operator",
+    Talosconfig: "None",
+    UpdateUser: "Admin",
+    ValidateConfig: "None",
+    ValidateJSONSchema: "Reader",
+  },
+};
+
+/** The packages of the machines' own API: the proxy asks for the role on the machine's cluster. */
+const TALOS_SERVICE = /^(?:machine|storage|cluster|inspect|time)\./;
+
+/** Pages by the first part of their path. Those that need nothing here have proofs of their own. */
+const PAGES: Readonly<Record<string, Need>> = {
+  healthz: "nothing",
+  readyz: "nothing",
+  metrics: "Reader",
+  auth: "nothing",
+  oidc: "nothing",
+};
+
+/** All that a provider calls, whatever role others need for it. */
+const OF_PROVIDERS =
+  /^\/cosi\.resource\.State\/|\.ManagementService\/(?:CreateSchematicFromRaw|Get\w+URL)$/;
+
+/** All that a port serves which other hosts reach and which does not ask who calls. */
+const WITHOUT_ACCOUNTS =
+  /^\/(?:cosi\.resource\.State|batuta\.TrialService)\/|\.ManagementService\/(?:CreateSchematicFromRaw|Get\w+URL|MachineLogs)$/;
+
+function own<T>(table: Readonly<Record<string, T>>, key: string): T | undefined {
+  return Object.hasOwn(table, key) ? table[key] : undefined;
+}
+
+/** What the gRPC method at a path needs. */
+export function needOfMethod(path: string): Need | undefined {
+  const [, service = "", method = ""] = path.split("/");
+  if (TALOS_SERVICE.test(service)) return "None";
+  const needs = own(SERVICES, service.replace("batuta.management.v1.", "management."));
+  return typeof needs === "object" ? own(needs, method) : needs;
+}
+
+/** What the page at a path needs. */
+export function needOfPage(path: string): Need | undefined {
+  return own(PAGES, path.split(/[/?]/)[1] ?? "");
+}
+
+/** Whether the contract of infrastructure providers has the method. */
+export function isOfProviders(path: string): boolean {
+  return OF_PROVIDERS.test(path);
+}
+
+/** Whether strangers on other hosts may call the method where there are no accounts. */
+export function isServedToStrangers(path: string): boolean {
+  return WITHOUT_ACCOUNTS.test(path);
+}

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { CodedError } from "../../base/errors.ts";
+import type { Principal } from "./principal.ts";
+
+/** Something that goes on until it is ended. */
+interface Stream {
+  readonly ended: boolean;
+  fail(error: CodedError): void;
+}
+
+/** Throws when a principal may not go on. */
+type Check = (current: Principal) => void;
+
+/** The streams that are open, each by a principal object of its own, with the checks that it passed. */
+export class OpenStreams {
+  readonly #open = new Map<Principal, { stream: Stream; checks: Check[] }>();
+
+  /** Takes note of a stream; returns how to forget it, which one that says `ended` need not call. */
+  add(principal: Principal, stream: Stream): () => void {
+    this.#open.set(principal, { stream, checks: [] });
+    return () => void this.#open.delete(principal);
+  }
+
+  /** Adds a check to the stream of a principal, if it has one. */
+  keep(principal: Principal, check: Check): void {
+    this.#open.get(principal)?.checks.push(check);
+  }
+
+  /** Ends each stream for which `refresh` or one of its checks throws. */
+  review(refresh: (principal: Principal) => Principal): void {
+    // Thousands of watches have a few keys.
+    const known = new Map<string, Principal>();
+    for (const [principal, { stream, checks }] of this.#open) {
+      if (stream.ended) {
+        this.#open.delete(principal);
+        continue;
+      }
+      try {
+        const id = principal.keyId ?? principal.userId;
+        let current = known.get(id);
+        if (current?.userId !== principal.userId) known.set(id, current = refresh(principal));
+        for (const check of checks) check(current);
+      } catch (cause) {
+        this.#open.delete(principal);
+        stream.fail(
+          cause instanceof CodedError
+            ? cause
+            : new CodedError("internal", "Cannot check the rights of the call", { cause }),
+        );
+      }
+    }
+  }
+}

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Who calls, as proven by a signature, a session or a token. @module */
+
+import { peekResource, type StateView } from "../../cosi/typed.ts";
+import { PublicKeySpec_Type } from "../../proto/gen/omni/specs_pb.ts";
+import { type AccountKind, identityOf } from "../../resources/auth/names.ts";
+import { PublicKey } from "../../resources/auth/public_key.ts";
+import { findRole, lowerRole, type Role } from "../../resources/auth/roles.ts";
+import { LABEL_USER_ID } from "../../resources/auth/user.ts";
+import { expiryOf, type StoredKey } from "../accounts/keys.ts";
+import { type Account, findAccount } from "../accounts/users.ts";
+import { type Claim, notAuthenticated } from "../signature/signed_call.ts";
+import { createVerifier, type Verifier } from "../signature/verifier.ts";
+
+/** An account at the moment of a call. */
+export interface Principal extends Omit<Account, "kind"> {
+  readonly kind: AccountKind | "anonymous";
+  /** The key that signed. */
+  readonly keyId?: string;
+  readonly keyExpiresMs?: number;
+  /** The most that the key may, on any cluster; `role` is lowered to it already. */
+  readonly keyRole?: Role;
+}
+
+/** Every caller of a server without accounts. */
+export const ANONYMOUS: Principal = {
+  kind: "anonymous",
+  identity: "anonymous",
+  userId: "",
+  role: "Admin",
+  labels: {},
+};
+
+/** Whom a key stands for. Throws `unauthenticated` with the reason. */
+function holderOf(state: StateView, keyId: string, nowMs: number): Principal {
+  const key = peekResource(state, PublicKey, keyId);
+  if (key?.metadata.phase !== "running") throw notAuthenticated("the key was revoked");
+  if (!key.spec.confirmed) throw notAuthenticated("the key was not confirmed on the sign-in page");
+  const keyExpiresMs = expiryOf(key);
+  if (keyExpiresMs <= nowMs) {
+    throw notAuthenticated(`the key expired at ${new Date(keyExpiresMs).toISOString()}`);
+  }
+  const account = sameAccount(
+    state,
+    key.spec.identity?.email ?? "",
+    key.metadata.labels[LABEL_USER_ID],
+  );
+  const keyRole = key.spec.role === "" ? "Admin" : findRole(key.spec.role) ?? "None";
+  return { ...account, role: lowerRole(account.role, keyRole), keyId, keyExpiresMs, keyRole };
+}
+
+function sameAccount(state: StateView, identity: string, userId: string | undefined): Account {
+  const account = findAccount(state, identity);
+  if (account !== undefined && account.userId === userId) return account;
+  throw notAuthenticated("the account was removed");
+}
+
+/** A principal as things stand. Throws `unauthenticated` when its key or its account has ended. */
+export function refreshed(state: StateView, principal: Principal, nowMs: number): Principal {
+  const { kind, keyId, identity, userId } = principal;
+  if (kind === "anonymous") return principal;
+  if (keyId === undefined) return sameAccount(state, identity, userId);
+  const holder = holderOf(state, keyId, nowMs);
+  if (holder.userId !== userId) throw notAuthenticated("the key was revoked");
+  return holder;
+}
+
+/** By the metadata of a key, of which each version has its own. */
+const verifiers = new WeakMap<object, Verifier>();
+
+function verifierOf({ metadata, spec }: StoredKey): Verifier {
+  let verifier = verifiers.get(metadata);
+  if (verifier === undefined) {
+    const kind = spec.type === PublicKeySpec_Type.PLAIN ? "plain" : "pgp";
+    const text = new TextDecoder().decode(spec.publicKey);
+    verifiers.set(metadata, verifier = createVerifier({ id: metadata.id, kind, text }));
+  }
+  return verifier;
+}
+
+/** Proves a claim. Throws `unauthenticated`; only who holds the key is told anything about it. */
+export function authenticate(
+  state: StateView,
+  { name, keyId, text, signature }: Claim,
+  nowMs: number,
+): Principal | Promise<Principal> {
+  const key = peekResource(state, PublicKey, keyId);
+  const verdict = key?.spec.identity?.email === identityOf(name) &&
+    verifierOf(key)(text, signature);
+  const conclude = (isRight: boolean): Principal => {
+    if (isRight) return holderOf(state, keyId, nowMs);
+    throw notAuthenticated(
+      "invalid signature, or a key that this identity does not have; it may be expired or revoked",
+    );
+  };
+  return typeof verdict === "boolean" ? conclude(verdict) : verdict.then(conclude);
+}

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The form of signed calls and requests, `siderov1`: what is signed, and where the signature stands.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import { createHash } from "node:crypto";
+import { CodedError } from "../../base/errors.ts";
+import type { Caller } from "../../rpc/grpc/caller.ts";
+import type { Metadata } from "../../rpc/grpc/metadata.ts";
+
+/** The entries of metadata that carry a signature. */
+export const ENTRIES = {
+  signature: "x-sidero-signature",
+  timestamp: "x-sidero-timestamp",
+  payload: "x-sidero-payload",
+} as const;
+
+/** The entries that a signature covers, as the payload spells them. */
+export const COVERED = [
+  "authorization",
+  "cluster",
+  "context",
+  "fieldSelectors",
+  "namespace",
+  "nodes",
+  "runtime",
+  "selectors",
+  "uid",
+  ENTRIES.timestamp,
+] as const;
+
+/** By how much the clocks of client and server may differ. */
+export const MAX_SKEW_MS = 5 * 60_000;
+
+/** What a caller claims. The signature does not cover `name`: it has to be compared with the key's. */
+export interface Claim {
+  readonly name: string;
+  readonly keyId: string;
+  readonly signature: Buffer;
+  /** What is signed; it agrees with the call. */
+  readonly text: Uint8Array;
+}
+
+/** The refusal on which a person's client signs in again. */
+export function notAuthenticated(reason: string): CodedError {
+  return new CodedError("unauthenticated", `Cannot authenticate: ${reason}`);
+}
+
+function single(metadata: Metadata, entry: string): string {
+  const [value, further] = metadata.getAll(entry);
+  if (typeof value === "string" && further === undefined) return value;
+  throw notAuthenticated(`the call must have one entry ${entry}`);
+}
+
+function readSignature(metadata: Metadata, nowMs: number): Omit<Claim, "text"> {
+  if (!metadata.has(ENTRIES.signature)) {
+    throw notAuthenticated(
+      "the call is not signed; sign in, or put the key of a service account into " +
+        "OMNI_SERVICE_ACCOUNT_KEY",
+    );
+  }
+  const [version, name, keyId, encoded, further] = single(metadata, ENTRIES.signature).split(" ");
+  if (version !== "siderov1" || !name || !keyId || !encoded || further !== undefined) {
+    throw notAuthenticated(`${ENTRIES.signature} must be "siderov1 <identity> <key> <signature>"`);
+  }
+  const timestamp = single(metadata, ENTRIES.timestamp);
+  if (!/^\d{1,15}$/.test(timestamp)) {
+    throw notAuthenticated(`${ENTRIES.timestamp} must be seconds since 1970`);
+  }
+  const skewMs = Math.abs(nowMs - Number(timestamp) * 1000);
+  if (skewMs > MAX_SKEW_MS) {
+    throw notAuthenticated(
+      `the clock of the client differs by ${Math.round(skewMs / 60_000)} minutes from the ` +
+        `server's (${new Date(nowMs).toISOString()}), and must differ by less than 5`,
+    );
+  }
+  return { name, keyId, signature: Buffer.from(encoded, "base64") };
+}
+
+function parsePayload(text: string): { method?: unknown; headers?: Record<string, unknown> } {
+  try {
+    return JSON.parse(text) ?? {};
+  } catch {
+    throw notAuthenticated(`${ENTRIES.payload} is no JSON`);
+  }
+}
+
+/** The claim of a gRPC call. Throws `unauthenticated` unless what is signed is this very call. */
+export function claimOfCall(
+  { path, metadata }: Pick<Caller, "path" | "metadata">,
+  nowMs: number,
+): Claim {
+  const claimed = readSignature(metadata, nowMs);
+  const payload = single(metadata, ENTRIES.payload);
+  const { method, headers } = parsePayload(payload);
+  if (method !== path) throw notAuthenticated("the signature is that of another method");
+  for (const entry of COVERED) {
+    const signed = headers?.[entry] ?? [];
+    const sent = metadata.getAll(entry);
+    const isSame = Array.isArray(signed) && signed.length === sent.length &&
+      sent.every((value, index) => value === signed[index]);
+    if (!isSame) throw notAuthenticated(`the entry "${entry}" is not as it was signed`);
+  }
+  return { ...claimed, text: Buffer.from(payload, "latin1") };
+}
+
+/** The claim of a plain HTTP request. Throws `unauthenticated`. */
+export function claimOfRequest(
+  request: Pick<Caller, "path" | "metadata"> & { method: string; body?: Uint8Array },
+  nowMs: number,
+): Claim {
+  const { method, path, metadata, body } = request;
+  const claimed = readSignature(metadata, nowMs);
+  const hash = createHash("sha256").update(body ?? "").digest("hex");
+  const lines = [method, path, single(metadata, ENTRIES.timestamp), hash];
+  return { ...claimed, text: Buffer.from(lines.join("\n"), "latin1") };
+}

@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { IdentitySpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+
+/** A name under which somebody logs in; the ID is that name. */
+export const Identity = defineResource({
+  type: "Identities.omni.sidero.dev",
+  namespace: "default",
+  schema: IdentitySpecSchema,
+  writer: "access/accounts/users.ts",
+  access: "readOnly",
+  display: { displayType: "Identity" },
+});

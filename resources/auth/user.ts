@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { UserSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+
+/** On what belongs to an account: the ID of its User. */
+export const LABEL_USER_ID = "user-id";
+
+/** Somebody who has a role. */
+export const User = defineResource({
+  type: "Users.omni.sidero.dev",
+  namespace: "default",
+  schema: UserSpecSchema,
+  writer: "access/accounts/users.ts",
+  access: "readOnly",
+});

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What no caller may, whatever its role: see hidden types, and write what the server writes. @module */
+
+import { CodedError } from "../../base/errors.ts";
+import type { AccessTarget, AccessVerb } from "../../cosi/remote/service.ts";
+import type { ResourceType } from "../../cosi/resource.ts";
+import {
+  TALOS_MIRROR_NAMESPACE,
+  TALOS_MIRROR_TYPES_NAMESPACE,
+} from "../../resources/namespaces.ts";
+import { isWrite } from "../../resources/rules.ts";
+import { isRemovable } from "./removals.ts";
+
+/** Namespaces in which only the server writes, whatever the type. */
+const READ_ONLY_NAMESPACES: ReadonlySet<string> = new Set([
+  "meta",
+  TALOS_MIRROR_NAMESPACE,
+  TALOS_MIRROR_TYPES_NAMESPACE,
+]);
+
+/** Whether a verb leaves the state as it is. */
+export function isRead(verb: AccessVerb): verb is "get" | "list" | "watch" {
+  return verb === "get" || verb === "list" || verb === "watch";
+}
+
+/** Creates the check of a catalogue; types outside it are the clients' own and available. */
+export function createAvailability(
+  types: readonly ResourceType[],
+): (verb: AccessVerb, target: AccessTarget) => void {
+  const accesses = new Map(types.map(({ type, access }) => [type, access]));
+  const isAvailable = (verb: AccessVerb, target: AccessTarget): boolean => {
+    const access = accesses.get(target.type);
+    if (isRead(verb)) return access !== "hidden";
+    if (!isWrite({ verb }) && isRemovable(target)) return true;
+    if (READ_ONLY_NAMESPACES.has(target.namespace)) return false;
+    return access === undefined || typeof access === "object";
+  };
+  return (verb, target) => {
+    if (isAvailable(verb, target)) return;
+    const message = `Cannot ${verb} ${target.type}: not available over the API`;
+    throw new CodedError("permissionDenied", message);
+  };
+}

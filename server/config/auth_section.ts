@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The keys under `auth`. @module */
+
+import { key, section } from "./schema.ts";
+import { parseFlag } from "./values.ts";
+
+/** Who may call. */
+export const AUTH = section({
+  enabled: key({
+    syntax: "true, false",
+    fallback: false,
+    doc:
+      "Asks every caller of the API for an account. Without it, whoever reaches the API is Admin.",
+    parse: parseFlag,
+  }),
+  publicMetrics: key({
+    syntax: "true, false",
+    fallback: false,
+    doc: "Lets other hosts read `/metrics` without an account; the server's own host always may.",
+    parse: parseFlag,
+  }),
+});

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** A whole server in this process that asks who calls, and clients of it. @module */
+
+import { enrol, type Enrolled } from "../../access/accounts/testing.ts";
+import type { Signer } from "../../access/signature/signer.ts";
+import { silentLogger } from "../../base/log.ts";
+import { createRemoteState } from "../../cosi/remote/client.ts";
+import type { State } from "../../cosi/state/state.ts";
+import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
+import type { Role } from "../../resources/auth/roles.ts";
+import { type Channel, type Client, createChannel, createClient } from "../../rpc/client.ts";
+import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { parseConfig } from "../../server/config/parse_config.ts";
+import { type Server, startServer } from "../../server/serve.ts";
+
+/** One connection to the API. */
+export interface Connection {
+  readonly channel: Channel;
+  readonly state: State;
+  readonly management: Client<typeof ManagementService>;
+}
+
+/** The server; disposing of it closes its clients too. */
+export interface Secured extends Server, AsyncDisposable {
+  readonly endpoint: string;
+  /** Connects, unsigned without a signer. */
+  connect(signer?: Pick<Signer, "sign">): Connection;
+  /** Connects with a new key of an account, which is made where it is missing. */
+  as(name: string, role: Role, key?: Parameters<typeof enrol>[3]): Promise<Connection & Enrolled>;
+}
+
+/** Starts it on loopback; `document` replaces top keys of the configuration. */
+export async function startSecured(document: Record<string, unknown> = {}): Promise<Secured> {
+  const config = parseConfig(JSON.stringify({
+    machineApiAdvertisedUrl: "grpc://127.0.0.1:8090",
+    wireguard: { enabled: false, advertisedEndpoint: "127.0.0.1:50180" },
+    api: { bindAddress: "127.0.0.1:0" },
+    siderolink: { bindAddress: "127.0.0.1:0", allowLocalAdvertised: true },
+    state: { kind: "memory" },
+    auth: { enabled: true },
+    ...document,
+  }));
+  const server = await startServer(config, { log: silentLogger });
+  const authority = `127.0.0.1:${server.apiPort}`;
+  const channels: Channel[] = [];
+  const connect = (signer?: Pick<Signer, "sign">): Connection => {
+    const channel = createChannel({
+      dial: (signal) => dialTcp({ hostname: "127.0.0.1", port: server.apiPort, signal }),
+      authority,
+      sign: signer?.sign,
+    });
+    channels.push(channel);
+    const management = createClient(ManagementService, channel);
+    return { channel, state: createRemoteState(channel), management };
+  };
+  return {
+    ...server,
+    endpoint: `http://${authority}`,
+    connect,
+    async as(name, role, key) {
+      const enrolled = await enrol(server.state, name, role, key);
+      return { ...enrolled, ...connect(enrolled) };
+    },
+    async [Symbol.asyncDispose]() {
+      for (const channel of channels) channel.close();
+      await server.close();
+    },
+  };
+}
