@@ -92,6 +92,8 @@ export interface ResourceType<S extends DescMessage = DescMessage, N extends str
   readonly namespace: string;
   readonly schema: S;
   readonly writer: Writer;
+  /** Which callers have that access, in the words of the program that serves the state. */
+  readonly rights?: object;
   readonly access: Access<S>;
   readonly display: TypeDisplay;
   /** Whether its resources survive a restart; those of `ephemeral` types live in memory only. */
@@ -104,6 +106,7 @@ export interface ResourceDeclaration<S extends DescMessage, N extends string> {
   readonly namespace: string;
   readonly schema: S;
   readonly writer: Writer;
+  readonly rights?: object;
   readonly access: Access<NoInfer<S>>;
   readonly display?: Partial<TypeDisplay>;
   readonly ephemeral?: boolean;

@@ -3,6 +3,7 @@
 import { defineResource } from "../../cosi/resource.ts";
 import { AccessPolicySpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { refusedType } from "../access.ts";
+import { OF_ACCOUNTS } from "../rights.ts";
 
 /** The ID of the one policy that counts. */
 export const ACCESS_POLICY_ID = "access-policy";
@@ -13,6 +14,7 @@ export const AccessPolicy = defineResource({
   namespace: "default",
   schema: AccessPolicySpecSchema,
   writer: "nobody",
+  rights: OF_ACCOUNTS,
   access: refusedType(
     "is not supported yet: this server does not ask who calls, and protects its API by who reaches it",
   ),

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { IdentitySpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_ACCOUNTS } from "../rights.ts";
 
 /** A name under which somebody logs in; the ID is that name. */
 export const Identity = defineResource({
@@ -9,6 +10,7 @@ export const Identity = defineResource({
   namespace: "default",
   schema: IdentitySpecSchema,
   writer: "access/accounts/users.ts",
+  rights: OF_ACCOUNTS,
   access: "readOnly",
   display: { displayType: "Identity" },
 });

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { PublicKeySpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_ACCOUNTS } from "../rights.ts";
 
 /** A key with which somebody signs requests. */
 export const PublicKey = defineResource({
@@ -9,5 +10,6 @@ export const PublicKey = defineResource({
   namespace: "default",
   schema: PublicKeySpecSchema,
   writer: "access/accounts/keys.ts",
+  rights: OF_ACCOUNTS,
   access: "readOnly",
 });

@@ -16,6 +16,7 @@ import {
   ServiceAccountStatusSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { refusedType } from "../access.ts";
+import { FOR_ADMINS, FOR_EVERYBODY, OF_ACCOUNTS } from "../rights.ts";
 
 /** Types about accounts and their rights that clients may ask for and nobody writes yet. */
 export const UNWRITTEN_AUTH: readonly ResourceType[] = [
@@ -25,6 +26,7 @@ export const UNWRITTEN_AUTH: readonly ResourceType[] = [
     namespace: "default",
     schema: AuthConfigSpecSchema,
     writer: "nobody",
+    rights: FOR_EVERYBODY,
     access: "readOnly",
   }),
   // What the caller may do with a cluster; the ID is the cluster's name.
@@ -33,6 +35,7 @@ export const UNWRITTEN_AUTH: readonly ResourceType[] = [
     namespace: "virtual",
     schema: ClusterPermissionsSpecSchema,
     writer: "nobody",
+    rights: FOR_EVERYBODY,
     access: "readOnly",
     ephemeral: true,
   }),
@@ -42,6 +45,7 @@ export const UNWRITTEN_AUTH: readonly ResourceType[] = [
     namespace: "virtual",
     schema: CurrentUserSpecSchema,
     writer: "nobody",
+    rights: FOR_EVERYBODY,
     access: "readOnly",
     display: {
       printColumns: [{ name: "Identity", jsonPath: "{.identity}" }, {
@@ -57,6 +61,7 @@ export const UNWRITTEN_AUTH: readonly ResourceType[] = [
     namespace: "default",
     schema: EulaAcceptanceSpecSchema,
     writer: "nobody",
+    rights: FOR_ADMINS,
     access: "readOnly",
     display: {
       printColumns: [{ name: "Name", jsonPath: "{.acceptedbyname}" }, {
@@ -71,6 +76,7 @@ export const UNWRITTEN_AUTH: readonly ResourceType[] = [
     namespace: "metrics",
     schema: IdentityLastActiveSpecSchema,
     writer: "nobody",
+    rights: OF_ACCOUNTS,
     access: "readOnly",
     ephemeral: true,
   }),
@@ -80,6 +86,7 @@ export const UNWRITTEN_AUTH: readonly ResourceType[] = [
     namespace: "ephemeral",
     schema: IdentityStatusSpecSchema,
     writer: "nobody",
+    rights: OF_ACCOUNTS,
     access: "readOnly",
     display: {
       displayType: "IdentityStatus",
@@ -96,6 +103,7 @@ export const UNWRITTEN_AUTH: readonly ResourceType[] = [
     namespace: "oidc",
     schema: JWTPublicKeySpecSchema,
     writer: "nobody",
+    rights: OF_ACCOUNTS,
     access: "readOnly",
     display: {
       printColumns: [{ name: "Expiration", jsonPath: "{.expiration}" }],
@@ -107,6 +115,7 @@ export const UNWRITTEN_AUTH: readonly ResourceType[] = [
     namespace: "virtual",
     schema: PermissionsSpecSchema,
     writer: "nobody",
+    rights: FOR_EVERYBODY,
     access: "readOnly",
     ephemeral: true,
   }),
@@ -116,6 +125,7 @@ export const UNWRITTEN_AUTH: readonly ResourceType[] = [
     namespace: "metrics",
     schema: PublicKeyLastActiveSpecSchema,
     writer: "nobody",
+    rights: OF_ACCOUNTS,
     access: "readOnly",
     ephemeral: true,
   }),
@@ -125,6 +135,7 @@ export const UNWRITTEN_AUTH: readonly ResourceType[] = [
     namespace: "default",
     schema: SAMLAssertionSpecSchema,
     writer: "nobody",
+    rights: FOR_ADMINS,
     access: "readOnly",
   }),
   // Gives a role to those who carry a label of the identity provider.
@@ -133,6 +144,7 @@ export const UNWRITTEN_AUTH: readonly ResourceType[] = [
     namespace: "default",
     schema: SAMLLabelRuleSpecSchema,
     writer: "nobody",
+    rights: FOR_ADMINS,
     access: refusedType(
       "is not supported yet: nobody logs in to this server",
     ),
@@ -149,6 +161,7 @@ export const UNWRITTEN_AUTH: readonly ResourceType[] = [
     namespace: "ephemeral",
     schema: ServiceAccountStatusSpecSchema,
     writer: "nobody",
+    rights: OF_ACCOUNTS,
     access: "readOnly",
     display: { displayType: "ServiceAccountStatus" },
     ephemeral: true,

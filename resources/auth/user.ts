@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { UserSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_ACCOUNTS } from "../rights.ts";
 
 /** On what belongs to an account: the ID of its User. */
 export const LABEL_USER_ID = "user-id";
@@ -12,5 +13,6 @@ export const User = defineResource({
   namespace: "default",
   schema: UserSpecSchema,
   writer: "access/accounts/users.ts",
+  rights: OF_ACCOUNTS,
   access: "readOnly",
 });

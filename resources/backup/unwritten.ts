@@ -12,6 +12,7 @@ import {
   EtcdManualBackupSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { refusedType } from "../access.ts";
+import { FOR_ADMINS, IN_CLUSTER, OF_CLUSTER, OF_SERVER } from "../rights.ts";
 
 /** Types about backups of etcd that clients may ask for and nobody writes yet. */
 export const UNWRITTEN_BACKUP: readonly ResourceType[] = [
@@ -29,6 +30,7 @@ export const UNWRITTEN_BACKUP: readonly ResourceType[] = [
     namespace: "external",
     schema: EtcdBackupSpecSchema,
     writer: "nobody",
+    rights: IN_CLUSTER,
     access: "readOnly",
     display: {
       printColumns: [{ name: "Created At", jsonPath: "{.createdat}" }, {
@@ -52,6 +54,7 @@ export const UNWRITTEN_BACKUP: readonly ResourceType[] = [
     namespace: "metrics",
     schema: EtcdBackupOverallStatusSpecSchema,
     writer: "nobody",
+    rights: OF_SERVER,
     access: "readOnly",
     display: {
       displayType: "EtcdBackupOverallStatus",
@@ -72,6 +75,7 @@ export const UNWRITTEN_BACKUP: readonly ResourceType[] = [
     namespace: "default",
     schema: EtcdBackupS3ConfSpecSchema,
     writer: "nobody",
+    rights: FOR_ADMINS,
     access: refusedType(
       "is not supported yet: this server makes no backups of etcd; talosctl etcd snapshot makes one",
     ),
@@ -92,6 +96,7 @@ export const UNWRITTEN_BACKUP: readonly ResourceType[] = [
     namespace: "metrics",
     schema: EtcdBackupStatusSpecSchema,
     writer: "nobody",
+    rights: OF_CLUSTER,
     access: "readOnly",
     display: {
       displayType: "EtcdBackupStatus",
@@ -110,6 +115,7 @@ export const UNWRITTEN_BACKUP: readonly ResourceType[] = [
     namespace: "ephemeral",
     schema: EtcdBackupStoreStatusSpecSchema,
     writer: "nobody",
+    rights: OF_SERVER,
     access: "readOnly",
     display: {
       displayType: "EtcdBackupStoreStatus",
@@ -126,6 +132,7 @@ export const UNWRITTEN_BACKUP: readonly ResourceType[] = [
     namespace: "ephemeral",
     schema: EtcdManualBackupSpecSchema,
     writer: "nobody",
+    rights: OF_CLUSTER,
     access: refusedType(
       "is not supported yet: this server makes no backups of etcd; talosctl etcd snapshot makes one",
     ),

@@ -4,6 +4,7 @@ import { defineResource } from "../../cosi/resource.ts";
 import { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { fulfilled, readBy, refused } from "../fates.ts";
+import { OF_CLUSTER } from "../rights.ts";
 
 /** A Kubernetes cluster as its user wants it; the ID is the cluster's name. */
 export const Cluster = defineResource({
@@ -11,6 +12,7 @@ export const Cluster = defineResource({
   namespace: "default",
   schema: ClusterSpecSchema,
   writer: "clients",
+  rights: OF_CLUSTER,
   access: writable(ClusterSpecSchema, {
     reader: readBy("cluster.ClusterStatusController"),
     fields: {

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterBootstrapStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_CLUSTER } from "../rights.ts";
 
 /** Whether etcd of a cluster was bootstrapped; the ID is the cluster's name. */
 export const ClusterBootstrapStatus = defineResource({
@@ -9,6 +10,7 @@ export const ClusterBootstrapStatus = defineResource({
   namespace: "default",
   schema: ClusterBootstrapStatusSpecSchema,
   writer: "controller",
+  rights: OF_CLUSTER,
   access: "readOnly",
   display: {
     displayType: "ClusterBootstrapStatus",

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterConfigVersionSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_CLUSTER } from "../rights.ts";
 
 /**
  * The version contract under which a cluster's configurations are generated, fixed when the cluster is created.
@@ -11,5 +12,6 @@ export const ClusterConfigVersion = defineResource({
   namespace: "default",
   schema: ClusterConfigVersionSpecSchema,
   writer: "controller",
+  rights: OF_CLUSTER,
   access: "readOnly",
 });

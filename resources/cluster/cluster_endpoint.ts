@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterEndpointSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_CLUSTER } from "../rights.ts";
 
 /** Tunnel addresses of a cluster's control plane machines; the ID is the cluster's name. */
 export const ClusterEndpoint = defineResource({
@@ -9,6 +10,7 @@ export const ClusterEndpoint = defineResource({
   namespace: "default",
   schema: ClusterEndpointSpecSchema,
   writer: "controller",
+  rights: OF_CLUSTER,
   access: "readOnly",
   display: {
     printColumns: [{ name: "Endpoints", jsonPath: "{.managementaddresses}" }],

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterMachineSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { IN_CLUSTER } from "../rights.ts";
 
 /** A machine that belongs to a cluster; the ID is the machine's UUID. */
 export const ClusterMachine = defineResource({
@@ -9,5 +10,6 @@ export const ClusterMachine = defineResource({
   namespace: "default",
   schema: ClusterMachineSpecSchema,
   writer: "controller",
+  rights: IN_CLUSTER,
   access: "readOnly",
 });

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterMachineIdentitySpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /**
  * Who a machine is inside its cluster: node name, addresses, etcd member; the ID is the machine's UUID.
@@ -11,6 +12,7 @@ export const ClusterMachineIdentity = defineResource({
   namespace: "default",
   schema: ClusterMachineIdentitySpecSchema,
   writer: "controller",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     displayType: "ClusterMachineIdentity",

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterMachineStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** The stage and readiness of a machine in its cluster; the ID is the machine's UUID. */
 export const ClusterMachineStatus = defineResource({
@@ -9,6 +10,7 @@ export const ClusterMachineStatus = defineResource({
   namespace: "default",
   schema: ClusterMachineStatusSpecSchema,
   writer: "controller",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     displayType: "ClusterMachineStatus",

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_CLUSTER } from "../rights.ts";
 
 /** The phase, readiness and machine counts of a cluster; the ID is the cluster's name. */
 export const ClusterStatus = defineResource({
@@ -9,6 +10,7 @@ export const ClusterStatus = defineResource({
   namespace: "default",
   schema: ClusterStatusSpecSchema,
   writer: "controller",
+  rights: OF_CLUSTER,
   access: "readOnly",
   display: {
     displayType: "ClusterStatus",

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterUUIDSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_CLUSTER } from "../rights.ts";
 
 /** The identity of a cluster that outlives its name; the ID is the cluster's name. */
 export const ClusterUUID = defineResource({
@@ -9,6 +10,7 @@ export const ClusterUUID = defineResource({
   namespace: "default",
   schema: ClusterUUIDSchema,
   writer: "controller",
+  rights: OF_CLUSTER,
   access: "readOnly",
   display: {
     printColumns: [{ name: "UUID", jsonPath: "{.uuid}" }],

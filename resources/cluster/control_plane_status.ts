@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { ControlPlaneStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { IN_CLUSTER } from "../rights.ts";
 
 /** Conditions of a control plane machine set: etcd, tunnel; the ID is the machine set's. */
 export const ControlPlaneStatus = defineResource({
@@ -9,6 +10,7 @@ export const ControlPlaneStatus = defineResource({
   namespace: "default",
   schema: ControlPlaneStatusSpecSchema,
   writer: "controller",
+  rights: IN_CLUSTER,
   access: "readOnly",
   display: {
     displayType: "ControlPlaneStatus",

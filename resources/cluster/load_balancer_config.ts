@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { LoadBalancerConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_CLUSTER } from "../rights.ts";
 
 /** The port and the endpoints of a cluster's load balancer; the ID is the cluster's name. */
 export const LoadBalancerConfig = defineResource({
@@ -9,5 +10,6 @@ export const LoadBalancerConfig = defineResource({
   namespace: "default",
   schema: LoadBalancerConfigSpecSchema,
   writer: "controller",
+  rights: OF_CLUSTER,
   access: "readOnly",
 });

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { LoadBalancerStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_CLUSTER } from "../rights.ts";
 
 /**
  * Whether a cluster's load balancer listens and has a healthy endpoint; the ID is the cluster's name.
@@ -11,6 +12,7 @@ export const LoadBalancerStatus = defineResource({
   namespace: "default",
   schema: LoadBalancerStatusSpecSchema,
   writer: "controller",
+  rights: OF_CLUSTER,
   access: "readOnly",
   display: {
     displayType: "LoadBalancerStatus",

@@ -4,6 +4,7 @@ import { defineResource } from "../../cosi/resource.ts";
 import { MachineSetSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { fulfilled, readBy, refused } from "../fates.ts";
+import { IN_CLUSTER } from "../rights.ts";
 
 const NO_UPGRADES = "no version of a running machine is changed, and so never of too many at once";
 
@@ -13,6 +14,7 @@ export const MachineSet = defineResource({
   namespace: "default",
   schema: MachineSetSpecSchema,
   writer: "clients",
+  rights: IN_CLUSTER,
   access: writable(MachineSetSpecSchema, {
     reader: readBy("cluster.MachineSetStatusController"),
     fields: {

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineSetConfigStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { IN_CLUSTER } from "../rights.ts";
 
 /** Whether the machines of a set may take a new configuration; the ID is the machine set's. */
 export const MachineSetConfigStatus = defineResource({
@@ -9,6 +10,7 @@ export const MachineSetConfigStatus = defineResource({
   namespace: "default",
   schema: MachineSetConfigStatusSpecSchema,
   writer: "controller",
+  rights: IN_CLUSTER,
   access: "readOnly",
   display: {
     displayType: "MachineSetConfigStatus",

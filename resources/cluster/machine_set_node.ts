@@ -4,6 +4,7 @@ import { defineResource } from "../../cosi/resource.ts";
 import { MachineSetNodeSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../fates.ts";
+import { IN_CLUSTER } from "../rights.ts";
 
 /** Binds a machine to a machine set; the ID is the machine's UUID. */
 export const MachineSetNode = defineResource({
@@ -11,6 +12,7 @@ export const MachineSetNode = defineResource({
   namespace: "default",
   schema: MachineSetNodeSpecSchema,
   writer: "clientsAndController",
+  rights: IN_CLUSTER,
   access: writable(MachineSetNodeSpecSchema, {
     reader: readBy("cluster.ClusterMachineController"),
     fields: {},

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineSetStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { IN_CLUSTER } from "../rights.ts";
 
 /** The phase, readiness and machine counts of a set; the ID is the machine set's. */
 export const MachineSetStatus = defineResource({
@@ -9,6 +10,7 @@ export const MachineSetStatus = defineResource({
   namespace: "default",
   schema: MachineSetStatusSpecSchema,
   writer: "controller",
+  rights: IN_CLUSTER,
   access: "readOnly",
   display: {
     displayType: "MachineSetStatus",

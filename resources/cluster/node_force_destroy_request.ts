@@ -4,6 +4,7 @@ import { defineResource } from "../../cosi/resource.ts";
 import { NodeForceDestroyRequestSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../fates.ts";
+import { OF_SERVER } from "../rights.ts";
 
 /** Asks to give a machine up without waiting for it; the ID is the machine's UUID. */
 export const NodeForceDestroyRequest = defineResource({
@@ -11,6 +12,7 @@ export const NodeForceDestroyRequest = defineResource({
   namespace: "default",
   schema: NodeForceDestroyRequestSpecSchema,
   writer: "clients",
+  rights: { ...OF_SERVER, cluster: { by: "machine", may: "write" } },
   access: writable(NodeForceDestroyRequestSpecSchema, {
     reader: readBy("config.ClusterMachineConfigStatusController"),
     fields: {},

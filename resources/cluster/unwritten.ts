@@ -19,6 +19,7 @@ import {
   SecretRotationSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { refusedType } from "../access.ts";
+import { IN_CLUSTER, OF_CLUSTER, OF_SERVER } from "../rights.ts";
 
 /** Types about clusters that clients may ask for and nobody writes yet. */
 export const UNWRITTEN_CLUSTER: readonly ResourceType[] = [
@@ -28,6 +29,7 @@ export const UNWRITTEN_CLUSTER: readonly ResourceType[] = [
     namespace: "default",
     schema: DestroyStatusSpecSchema,
     writer: "nobody",
+    rights: OF_CLUSTER,
     access: "readOnly",
     display: {
       displayType: "ClusterDestroyStatus",
@@ -40,6 +42,7 @@ export const UNWRITTEN_CLUSTER: readonly ResourceType[] = [
     namespace: "default",
     schema: ClusterDiagnosticsSpecSchema,
     writer: "nobody",
+    rights: OF_CLUSTER,
     access: "readOnly",
   }),
   // The key that seals a machine's encrypted disks; the ID is the machine's UUID.
@@ -64,6 +67,7 @@ export const UNWRITTEN_CLUSTER: readonly ResourceType[] = [
     namespace: "ephemeral",
     schema: ClusterMetricsSpecSchema,
     writer: "nobody",
+    rights: OF_SERVER,
     access: "readOnly",
     ephemeral: true,
   }),
@@ -73,6 +77,7 @@ export const UNWRITTEN_CLUSTER: readonly ResourceType[] = [
     namespace: "default",
     schema: ClusterSecretsRotationStatusSpecSchema,
     writer: "nobody",
+    rights: OF_CLUSTER,
     access: "readOnly",
     display: { displayType: "ClusterSecretsRotationStatus" },
   }),
@@ -82,6 +87,7 @@ export const UNWRITTEN_CLUSTER: readonly ResourceType[] = [
     namespace: "ephemeral",
     schema: ClusterStatusMetricsSpecSchema,
     writer: "nobody",
+    rights: OF_SERVER,
     access: "readOnly",
     ephemeral: true,
   }),
@@ -91,6 +97,7 @@ export const UNWRITTEN_CLUSTER: readonly ResourceType[] = [
     namespace: "default",
     schema: ClusterTaintSpecSchema,
     writer: "nobody",
+    rights: OF_CLUSTER,
     access: "readOnly",
   }),
   // A record to be removed from the discovery service.
@@ -99,6 +106,7 @@ export const UNWRITTEN_CLUSTER: readonly ResourceType[] = [
     namespace: "default",
     schema: DiscoveryAffiliateDeleteTaskSpecSchema,
     writer: "nobody",
+    rights: OF_SERVER,
     access: "readOnly",
     display: {
       printColumns: [{ name: "Cluster ID", jsonPath: "{.clusterid}" }, {
@@ -113,6 +121,7 @@ export const UNWRITTEN_CLUSTER: readonly ResourceType[] = [
     namespace: "default",
     schema: EtcdAuditResultSpecSchema,
     writer: "nobody",
+    rights: OF_CLUSTER,
     access: "readOnly",
   }),
   // The secrets bundle of a cluster that is being imported; the ID is the cluster's name.
@@ -129,6 +138,7 @@ export const UNWRITTEN_CLUSTER: readonly ResourceType[] = [
     namespace: "ephemeral",
     schema: DestroyStatusSpecSchema,
     writer: "nobody",
+    rights: IN_CLUSTER,
     access: "readOnly",
     display: {
       displayType: "MachineSetDestroyStatus",
@@ -142,6 +152,7 @@ export const UNWRITTEN_CLUSTER: readonly ResourceType[] = [
     namespace: "ephemeral",
     schema: OngoingTaskSpecSchema,
     writer: "nobody",
+    rights: IN_CLUSTER,
     access: "readOnly",
     display: {
       printColumns: [{ name: "Title", jsonPath: "{.title}" }],
@@ -154,6 +165,7 @@ export const UNWRITTEN_CLUSTER: readonly ResourceType[] = [
     namespace: "default",
     schema: RotateKubernetesCASpecSchema,
     writer: "nobody",
+    rights: OF_CLUSTER,
     access: refusedType(
       "is not supported yet: this server rotates no certificate authorities",
     ),
@@ -164,6 +176,7 @@ export const UNWRITTEN_CLUSTER: readonly ResourceType[] = [
     namespace: "default",
     schema: RotateTalosCASpecSchema,
     writer: "nobody",
+    rights: OF_CLUSTER,
     access: refusedType(
       "is not supported yet: this server rotates no certificate authorities",
     ),

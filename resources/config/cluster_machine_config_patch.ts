@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterMachineConfigPatchesSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { SECRET_IN_CLUSTER } from "../rights.ts";
 
 /** The patches that apply to a machine, in their order; the ID is the machine's UUID. */
 export const ClusterMachineConfigPatch = defineResource({
@@ -9,6 +10,7 @@ export const ClusterMachineConfigPatch = defineResource({
   namespace: "default",
   schema: ClusterMachineConfigPatchesSpecSchema,
   writer: "controller",
+  rights: SECRET_IN_CLUSTER,
   access: "readOnly",
   display: {
     displayType: "ClusterMachineConfigPatch",

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterMachineConfigStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** What was applied to a machine last; the ID is the machine's UUID. */
 export const ClusterMachineConfigStatus = defineResource({
@@ -9,6 +10,7 @@ export const ClusterMachineConfigStatus = defineResource({
   namespace: "default",
   schema: ClusterMachineConfigStatusSpecSchema,
   writer: "controller",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     displayType: "ClusterMachineConfigStatus",

@@ -4,6 +4,7 @@ import { defineResource } from "../../cosi/resource.ts";
 import { ConfigPatchSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../fates.ts";
+import { SECRET_IN_CLUSTER } from "../rights.ts";
 
 /** A patch of the configuration of a machine, a set or a cluster. */
 export const ConfigPatch = defineResource({
@@ -11,6 +12,7 @@ export const ConfigPatch = defineResource({
   namespace: "default",
   schema: ConfigPatchSpecSchema,
   writer: "clientsAndController",
+  rights: SECRET_IN_CLUSTER,
   access: writable(ConfigPatchSpecSchema, {
     reader: readBy("config.ClusterMachineConfigPatchesController"),
     fields: {

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineConfigGenOptionsSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /**
  * Facts about a machine that its configuration is generated from; the ID is the machine's UUID.
@@ -11,5 +12,6 @@ export const MachineConfigGenOption = defineResource({
   namespace: "default",
   schema: MachineConfigGenOptionsSpecSchema,
   writer: "controller",
+  rights: OF_MACHINE,
   access: "readOnly",
 });

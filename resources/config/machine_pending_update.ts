@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { MachinePendingUpdatesSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { SECRET_IN_CLUSTER } from "../rights.ts";
 
 /** Changes of a machine that wait for their turn; the ID is the machine's UUID. */
 export const MachinePendingUpdate = defineResource({
@@ -9,5 +10,6 @@ export const MachinePendingUpdate = defineResource({
   namespace: "default",
   schema: MachinePendingUpdatesSpecSchema,
   writer: "controller",
+  rights: SECRET_IN_CLUSTER,
   access: "readOnly",
 });

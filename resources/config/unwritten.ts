@@ -7,6 +7,7 @@ import {
   MaintenanceConfigStatusSpecSchema,
   RedactedClusterMachineConfigSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_MACHINE, SECRET_IN_CLUSTER } from "../rights.ts";
 
 /** Types about machines' configurations that clients may ask for and nobody writes yet. */
 export const UNWRITTEN_CONFIG: readonly ResourceType[] = [
@@ -16,6 +17,7 @@ export const UNWRITTEN_CONFIG: readonly ResourceType[] = [
     namespace: "default",
     schema: MachineConfigDiffSpecSchema,
     writer: "nobody",
+    rights: SECRET_IN_CLUSTER,
     access: "readOnly",
   }),
   // Whether the configuration with which a machine arrived was kept as a patch.
@@ -24,6 +26,7 @@ export const UNWRITTEN_CONFIG: readonly ResourceType[] = [
     namespace: "default",
     schema: MachineConfigExtractionStatusSpecSchema,
     writer: "nobody",
+    rights: OF_MACHINE,
     access: "readOnly",
     display: {
       displayType: "MachineConfigExtractionStatus",
@@ -39,6 +42,7 @@ export const UNWRITTEN_CONFIG: readonly ResourceType[] = [
     namespace: "default",
     schema: MaintenanceConfigStatusSpecSchema,
     writer: "nobody",
+    rights: OF_MACHINE,
     access: "readOnly",
     display: {
       displayType: "MaintenanceConfigStatus",
@@ -51,6 +55,7 @@ export const UNWRITTEN_CONFIG: readonly ResourceType[] = [
     namespace: "default",
     schema: RedactedClusterMachineConfigSpecSchema,
     writer: "nobody",
+    rights: SECRET_IN_CLUSTER,
     access: "readOnly",
   }),
 ];

@@ -21,6 +21,7 @@ import {
   KubernetesVersionSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { refusedType } from "../access.ts";
+import { FOR_EVERYBODY, IN_CLUSTER, OF_CLUSTER, SECRET_IN_CLUSTER } from "../rights.ts";
 
 /** Types about what runs in Kubernetes that clients may ask for and nobody writes yet. */
 export const UNWRITTEN_KUBERNETES: readonly ResourceType[] = [
@@ -30,6 +31,7 @@ export const UNWRITTEN_KUBERNETES: readonly ResourceType[] = [
     namespace: "default",
     schema: ClusterKubernetesManifestsStatusSpecSchema,
     writer: "nobody",
+    rights: OF_CLUSTER,
     access: "readOnly",
     display: {
       displayType: "ClusterKubernetesManifestsStatus",
@@ -45,6 +47,7 @@ export const UNWRITTEN_KUBERNETES: readonly ResourceType[] = [
     namespace: "default",
     schema: ClusterKubernetesNodesSpecSchema,
     writer: "nobody",
+    rights: OF_CLUSTER,
     access: "readOnly",
     display: {
       printColumns: [{ name: "Nodes", jsonPath: "{.nodes}" }],
@@ -56,6 +59,7 @@ export const UNWRITTEN_KUBERNETES: readonly ResourceType[] = [
     namespace: "default",
     schema: ClusterWorkloadProxyStatusSpecSchema,
     writer: "nobody",
+    rights: OF_CLUSTER,
     access: "readOnly",
     display: {
       displayType: "ClusterWorkloadProxyStatus",
@@ -68,6 +72,7 @@ export const UNWRITTEN_KUBERNETES: readonly ResourceType[] = [
     namespace: "default",
     schema: ExposedServiceSpecSchema,
     writer: "nobody",
+    rights: IN_CLUSTER,
     access: "readOnly",
     display: {
       printColumns: [
@@ -85,6 +90,7 @@ export const UNWRITTEN_KUBERNETES: readonly ResourceType[] = [
     namespace: "default",
     schema: ImagePullRequestSpecSchema,
     writer: "nobody",
+    rights: IN_CLUSTER,
     access: "readOnly",
   }),
   // How far the images of an upgrade are pulled; the ID is the cluster's name.
@@ -93,6 +99,7 @@ export const UNWRITTEN_KUBERNETES: readonly ResourceType[] = [
     namespace: "default",
     schema: ImagePullStatusSpecSchema,
     writer: "nobody",
+    rights: IN_CLUSTER,
     access: "readOnly",
     display: {
       displayType: "ImagePullStatus",
@@ -120,6 +127,7 @@ export const UNWRITTEN_KUBERNETES: readonly ResourceType[] = [
     namespace: "default",
     schema: KubernetesHealthCheckSpecSchema,
     writer: "nobody",
+    rights: IN_CLUSTER,
     access: refusedType(
       "is not supported yet: it would gate upgrades, which this server does not make",
     ),
@@ -130,6 +138,7 @@ export const UNWRITTEN_KUBERNETES: readonly ResourceType[] = [
     namespace: "ephemeral",
     schema: KubernetesHealthCheckStatusSpecSchema,
     writer: "nobody",
+    rights: IN_CLUSTER,
     access: "readOnly",
     display: {
       displayType: "KubernetesHealthCheckStatus",
@@ -146,6 +155,7 @@ export const UNWRITTEN_KUBERNETES: readonly ResourceType[] = [
     namespace: "default",
     schema: KubernetesManifestGroupSpecSchema,
     writer: "nobody",
+    rights: SECRET_IN_CLUSTER,
     access: refusedType(
       "is not supported yet: put manifests into cluster.inlineManifests by a patch, or apply them with kubectl",
     ),
@@ -156,6 +166,7 @@ export const UNWRITTEN_KUBERNETES: readonly ResourceType[] = [
     namespace: "default",
     schema: KubernetesNodeAuditResultSpecSchema,
     writer: "nobody",
+    rights: OF_CLUSTER,
     access: "readOnly",
     display: {
       printColumns: [{ name: "Deleted Nodes", jsonPath: "{.deletednodes}" }],
@@ -175,6 +186,7 @@ export const UNWRITTEN_KUBERNETES: readonly ResourceType[] = [
     namespace: "default",
     schema: KubernetesStatusSpecSchema,
     writer: "nobody",
+    rights: OF_CLUSTER,
     access: "readOnly",
     display: { displayType: "KubernetesStatus" },
   }),
@@ -184,6 +196,7 @@ export const UNWRITTEN_KUBERNETES: readonly ResourceType[] = [
     namespace: "default",
     schema: KubernetesUpgradeManifestStatusSpecSchema,
     writer: "nobody",
+    rights: OF_CLUSTER,
     access: "readOnly",
     display: { displayType: "KubernetesUpgradeManifestStatus" },
   }),
@@ -193,6 +206,7 @@ export const UNWRITTEN_KUBERNETES: readonly ResourceType[] = [
     namespace: "default",
     schema: KubernetesUpgradeStatusSpecSchema,
     writer: "nobody",
+    rights: OF_CLUSTER,
     access: "readOnly",
     display: { displayType: "KubernetesUpgradeStatus" },
   }),
@@ -202,6 +216,7 @@ export const UNWRITTEN_KUBERNETES: readonly ResourceType[] = [
     namespace: "virtual",
     schema: KubernetesUsageSpecSchema,
     writer: "nobody",
+    rights: OF_CLUSTER,
     access: "readOnly",
     ephemeral: true,
   }),
@@ -211,6 +226,7 @@ export const UNWRITTEN_KUBERNETES: readonly ResourceType[] = [
     namespace: "default",
     schema: KubernetesVersionSpecSchema,
     writer: "nobody",
+    rights: FOR_EVERYBODY,
     access: "readOnly",
   }),
 ];

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { ConnectionParamsSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { FOR_OPERATORS } from "../rights.ts";
 
 /** Kernel arguments and endpoints with which a machine joins; one resource. */
 export const ConnectionParam = defineResource({
@@ -9,6 +10,7 @@ export const ConnectionParam = defineResource({
   namespace: "default",
   schema: ConnectionParamsSpecSchema,
   writer: "server/seed/seed.ts",
+  rights: FOR_OPERATORS,
   access: "readOnly",
   display: {
     printColumns: [

@@ -4,6 +4,7 @@ import { defineResource } from "../../cosi/resource.ts";
 import { GRPCTunnelConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../fates.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** Whether a machine's tunnel goes over gRPC; the ID is the machine's UUID. */
 export const GRPCTunnelConfig = defineResource({
@@ -11,6 +12,7 @@ export const GRPCTunnelConfig = defineResource({
   namespace: "default",
   schema: GRPCTunnelConfigSpecSchema,
   writer: "clients",
+  rights: OF_MACHINE,
   access: writable(GRPCTunnelConfigSpecSchema, {
     reader: readBy("config.MachineJoinConfigController"),
     fields: {

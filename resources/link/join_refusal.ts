@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { JoinRefusalSpecSchema } from "../../proto/gen/batuta/join_pb.ts";
+import { OF_SERVER } from "../rights.ts";
 
 /**
  * Why a machine that presents a valid join token is not let in; the ID is the UUID that it claims.
@@ -12,6 +13,7 @@ export const JoinRefusal = defineResource({
   namespace: "ephemeral",
   schema: JoinRefusalSpecSchema,
   writer: "server/join/refusals.ts",
+  rights: OF_SERVER,
   access: "readOnly",
   display: {
     printColumns: [

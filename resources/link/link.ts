@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { SiderolinkSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** A machine's side of the tunnel; the ID is the machine's UUID. */
 export const Link = defineResource({
@@ -9,6 +10,7 @@ export const Link = defineResource({
   namespace: "default",
   schema: SiderolinkSpecSchema,
   writer: "server/join/link_record.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     printColumns: [{ name: "Connected", jsonPath: "{.connected}" }, {

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { LinkStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_SERVER } from "../rights.ts";
 
 /** The peer of a machine as the tunnel device has it. */
 export const LinkStatus = defineResource({
@@ -9,6 +10,7 @@ export const LinkStatus = defineResource({
   namespace: "ephemeral",
   schema: LinkStatusSpecSchema,
   writer: "controller",
+  rights: OF_SERVER,
   access: "readOnly",
   display: {
     displayType: "LinkStatus",

@@ -4,6 +4,7 @@ import { defineResource } from "../../cosi/resource.ts";
 import { MachineReadmissionSpecSchema } from "../../proto/gen/batuta/join_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../fates.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /**
  * Lets the next machine with a valid join token and this UUID, which is the ID, into its place without
@@ -14,6 +15,7 @@ export const MachineReadmission = defineResource({
   namespace: "default",
   schema: MachineReadmissionSpecSchema,
   writer: "clients",
+  rights: OF_MACHINE,
   access: writable(MachineReadmissionSpecSchema, {
     reader: readBy("server/join/place.ts"),
     fields: { validFor: readBy("server/join/place.ts") },

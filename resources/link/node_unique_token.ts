@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { NodeUniqueTokenSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /**
  * The secret by which a machine proves that it is the same machine; the ID is the machine's UUID.
@@ -11,5 +12,6 @@ export const NodeUniqueToken = defineResource({
   namespace: "default",
   schema: NodeUniqueTokenSpecSchema,
   writer: "controller",
+  rights: OF_MACHINE,
   access: "hidden",
 });

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { NodeUniqueTokenStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** Whether a machine has a unique token and keeps it; the ID is the machine's UUID. */
 export const NodeUniqueTokenStatus = defineResource({
@@ -9,6 +10,7 @@ export const NodeUniqueTokenStatus = defineResource({
   namespace: "default",
   schema: NodeUniqueTokenStatusSpecSchema,
   writer: "controller",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     displayType: "NodeUniqueTokenStatus",

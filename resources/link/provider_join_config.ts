@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { ProviderJoinConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { FOR_ADMINS, ofProvider } from "../rights.ts";
 
 /**
  * The secret with which a provider signs the tokens of its machines; the ID is the provider's.
@@ -11,5 +12,6 @@ export const ProviderJoinConfig = defineResource({
   namespace: "infra-provider",
   schema: ProviderJoinConfigSpecSchema,
   writer: "server/seed/providers.ts",
+  rights: ofProvider("id", "read", FOR_ADMINS),
   access: "readOnly",
 });

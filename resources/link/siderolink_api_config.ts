@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { SiderolinkAPIConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { ofProvider } from "../rights.ts";
 
 /** Endpoints and ports that machines use; one resource. */
 export const SiderolinkAPIConfig = defineResource({
@@ -9,5 +10,6 @@ export const SiderolinkAPIConfig = defineResource({
   namespace: "default",
   schema: SiderolinkAPIConfigSpecSchema,
   writer: "server/seed/seed.ts",
+  rights: ofProvider("all", "read"),
   access: "readOnly",
 });

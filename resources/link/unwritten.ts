@@ -7,6 +7,7 @@ import {
   PendingMachineStatusSpecSchema,
   SiderolinkSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
+import { FOR_OPERATORS } from "../rights.ts";
 
 /** Types about how machines join that clients may ask for and nobody writes yet. */
 export const UNWRITTEN_LINK: readonly ResourceType[] = [
@@ -33,6 +34,7 @@ export const UNWRITTEN_LINK: readonly ResourceType[] = [
     namespace: "ephemeral",
     schema: SiderolinkSpecSchema,
     writer: "nobody",
+    rights: FOR_OPERATORS,
     access: "readOnly",
     ephemeral: true,
   }),
@@ -42,6 +44,7 @@ export const UNWRITTEN_LINK: readonly ResourceType[] = [
     namespace: "ephemeral",
     schema: PendingMachineStatusSpecSchema,
     writer: "nobody",
+    rights: FOR_OPERATORS,
     access: "readOnly",
     display: { displayType: "PendingMachineStatus" },
     ephemeral: true,

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** A machine that joined; the ID is its UUID. */
 export const Machine = defineResource({
@@ -9,6 +10,7 @@ export const Machine = defineResource({
   namespace: "default",
   schema: MachineSpecSchema,
   writer: "controller",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     printColumns: [{ name: "Address", jsonPath: "{.managementaddress}" }, {

@@ -4,6 +4,7 @@ import { defineResource } from "../../cosi/resource.ts";
 import { MachineClassSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { readBy, refused } from "../fates.ts";
+import { OF_SERVER } from "../rights.ts";
 
 /** Selects machines by their labels. */
 export const MachineClass = defineResource({
@@ -11,6 +12,7 @@ export const MachineClass = defineResource({
   namespace: "default",
   schema: MachineClassSpecSchema,
   writer: "clients",
+  rights: OF_SERVER,
   access: writable(MachineClassSpecSchema, {
     reader: readBy("cluster.MachineSetNodeController"),
     fields: {

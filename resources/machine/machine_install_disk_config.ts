@@ -4,6 +4,7 @@ import { defineResource } from "../../cosi/resource.ts";
 import { MachineInstallDiskConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../fates.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** The disk that the user wants the system on; the ID is the machine's UUID. */
 export const MachineInstallDiskConfig = defineResource({
@@ -11,6 +12,7 @@ export const MachineInstallDiskConfig = defineResource({
   namespace: "default",
   schema: MachineInstallDiskConfigSpecSchema,
   writer: "clients",
+  rights: OF_MACHINE,
   access: writable(MachineInstallDiskConfigSpecSchema, {
     reader: readBy("config.MachineInstallDiskStatusController"),
     fields: {

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineInstallDiskStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** The disk that the system goes on; the ID is the machine's UUID. */
 export const MachineInstallDiskStatus = defineResource({
@@ -9,6 +10,7 @@ export const MachineInstallDiskStatus = defineResource({
   namespace: "default",
   schema: MachineInstallDiskStatusSpecSchema,
   writer: "controller",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     displayType: "MachineInstallDiskStatus",

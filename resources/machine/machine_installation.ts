@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineInstallationSpecSchema } from "../../proto/gen/batuta/installation_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** How the system gets on a machine's disk; the ID is the machine's UUID. */
 export const MachineInstallation = defineResource({
@@ -9,6 +10,7 @@ export const MachineInstallation = defineResource({
   namespace: "default",
   schema: MachineInstallationSpecSchema,
   writer: "controller",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     printColumns: [{ name: "System Disk", jsonPath: "{.systemdisk}" }, {

@@ -4,6 +4,7 @@ import { defineResource } from "../../cosi/resource.ts";
 import { MachineLabelsSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../fates.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** Labels that the user gave to a machine; the ID is the machine's UUID. */
 export const MachineLabel = defineResource({
@@ -11,6 +12,7 @@ export const MachineLabel = defineResource({
   namespace: "default",
   schema: MachineLabelsSpecSchema,
   writer: "clients",
+  rights: OF_MACHINE,
   access: writable(MachineLabelsSpecSchema, {
     reader: readBy("machine.MachineStatusController"),
     fields: {},

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** The inventory and the state of a machine; the ID is its UUID. */
 export const MachineStatus = defineResource({
@@ -9,6 +10,7 @@ export const MachineStatus = defineResource({
   namespace: "default",
   schema: MachineStatusSpecSchema,
   writer: "controller",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     displayType: "MachineStatus",

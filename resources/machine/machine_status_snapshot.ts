@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineStatusSnapshotSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** The status event that a machine sent last; the ID is the machine's UUID. */
 export const MachineStatusSnapshot = defineResource({
@@ -9,5 +10,6 @@ export const MachineStatusSnapshot = defineResource({
   namespace: "default",
   schema: MachineStatusSnapshotSpecSchema,
   writer: "server/mirror/reports.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
 });

@@ -13,6 +13,7 @@ import {
   MachineUpgradeStatusSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { refusedType } from "../access.ts";
+import { FOR_ADMINS, FOR_OPERATORS, OF_MACHINE, OF_SERVER, ofProvider } from "../rights.ts";
 
 /** Types about machines that clients may ask for and nobody writes yet. */
 export const UNWRITTEN_MACHINE: readonly ResourceType[] = [
@@ -23,6 +24,7 @@ export const UNWRITTEN_MACHINE: readonly ResourceType[] = [
     namespace: "infra-provider",
     schema: InfraMachineSpecSchema,
     writer: "nobody",
+    rights: ofProvider("label", "read", FOR_OPERATORS),
     access: "readOnly",
     display: {
       printColumns: [
@@ -44,6 +46,7 @@ export const UNWRITTEN_MACHINE: readonly ResourceType[] = [
     namespace: "default",
     schema: InfraMachineBMCConfigSpecSchema,
     writer: "nobody",
+    rights: FOR_ADMINS,
     access: refusedType(
       "is not supported yet: this server switches no machines on or off",
     ),
@@ -61,6 +64,7 @@ export const UNWRITTEN_MACHINE: readonly ResourceType[] = [
     namespace: "default",
     schema: InfraMachineConfigSpecSchema,
     writer: "nobody",
+    rights: OF_MACHINE,
     access: refusedType(
       "is not supported yet: this server has no machines that a provider only lends",
     ),
@@ -80,6 +84,7 @@ export const UNWRITTEN_MACHINE: readonly ResourceType[] = [
     namespace: "infra-provider",
     schema: MachineRegistrationSpecSchema,
     writer: "nobody",
+    rights: ofProvider("label", "read"),
     access: "readOnly",
   }),
   // What a provider reports of a machine that it owns; the ID is the machine's UUID.
@@ -88,6 +93,7 @@ export const UNWRITTEN_MACHINE: readonly ResourceType[] = [
     namespace: "infra-provider",
     schema: InfraMachineStatusSpecSchema,
     writer: "nobody",
+    rights: ofProvider("label", "write", FOR_OPERATORS),
     access: refusedType(
       "is not supported yet: this server has no machines that a provider only lends",
     ),
@@ -108,6 +114,7 @@ export const UNWRITTEN_MACHINE: readonly ResourceType[] = [
     namespace: "default",
     schema: EmptySchema,
     writer: "nobody",
+    rights: OF_MACHINE,
     access: "readOnly",
   }),
   // The state of a machine with its traffic counters; the ID is the machine's UUID.
@@ -116,6 +123,7 @@ export const UNWRITTEN_MACHINE: readonly ResourceType[] = [
     namespace: "metrics",
     schema: MachineStatusLinkSpecSchema,
     writer: "nobody",
+    rights: OF_MACHINE,
     access: "readOnly",
     display: {
       printColumns: [{ name: "Bytes Received", jsonPath: "{.siderolinkcounter.bytesreceived}" }, {
@@ -131,6 +139,7 @@ export const UNWRITTEN_MACHINE: readonly ResourceType[] = [
     namespace: "ephemeral",
     schema: MachineStatusMetricsSpecSchema,
     writer: "nobody",
+    rights: OF_SERVER,
     access: "readOnly",
     ephemeral: true,
   }),
@@ -140,6 +149,7 @@ export const UNWRITTEN_MACHINE: readonly ResourceType[] = [
     namespace: "default",
     schema: MachineUpgradeStatusSpecSchema,
     writer: "nobody",
+    rights: OF_MACHINE,
     access: "readOnly",
     display: {
       displayType: "MachineUpgradeStatus",

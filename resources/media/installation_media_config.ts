@@ -4,6 +4,7 @@ import { defineResource } from "../../cosi/resource.ts";
 import { InstallationMediaConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { relayedTo } from "../fates.ts";
+import { FOR_OPERATORS } from "../rights.ts";
 
 /** Saved choices for an installation medium. */
 export const InstallationMediaConfig = defineResource({
@@ -11,6 +12,7 @@ export const InstallationMediaConfig = defineResource({
   namespace: "default",
   schema: InstallationMediaConfigSpecSchema,
   writer: "clients",
+  rights: FOR_OPERATORS,
   access: writable(
     InstallationMediaConfigSpecSchema,
     relayedTo("the client that makes the medium"),

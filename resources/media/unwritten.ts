@@ -7,6 +7,7 @@ import {
   PlatformConfigSpecSchema,
   SBCConfigSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
+import { FOR_EVERYBODY } from "../rights.ts";
 
 /** Types about installation media that clients may ask for and nobody writes yet. */
 export const UNWRITTEN_MEDIA: readonly ResourceType[] = [
@@ -16,6 +17,7 @@ export const UNWRITTEN_MEDIA: readonly ResourceType[] = [
     namespace: "virtual",
     schema: PlatformConfigSpecSchema,
     writer: "nobody",
+    rights: FOR_EVERYBODY,
     access: "readOnly",
     ephemeral: true,
   }),
@@ -36,6 +38,7 @@ export const UNWRITTEN_MEDIA: readonly ResourceType[] = [
     namespace: "ephemeral",
     schema: InstallationMediaSpecSchema,
     writer: "nobody",
+    rights: FOR_EVERYBODY,
     access: "readOnly",
     ephemeral: true,
   }),
@@ -45,6 +48,7 @@ export const UNWRITTEN_MEDIA: readonly ResourceType[] = [
     namespace: "virtual",
     schema: PlatformConfigSpecSchema,
     writer: "nobody",
+    rights: FOR_EVERYBODY,
     access: "readOnly",
     ephemeral: true,
   }),
@@ -54,6 +58,7 @@ export const UNWRITTEN_MEDIA: readonly ResourceType[] = [
     namespace: "virtual",
     schema: SBCConfigSpecSchema,
     writer: "nobody",
+    rights: FOR_EVERYBODY,
     access: "readOnly",
     ephemeral: true,
   }),

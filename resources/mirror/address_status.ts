@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { AddressStatusSpecSchema } from "../../proto/gen/talos/resource/network_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** An address on a network interface of the machine. */
 export const TalosAddressStatus = defineResource({
@@ -9,6 +10,7 @@ export const TalosAddressStatus = defineResource({
   namespace: "talos-mirror",
   schema: AddressStatusSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     displayType: "AddressStatus",

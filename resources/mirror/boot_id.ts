@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { BootIDSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** Changes with every boot of the machine; the ID ends in `boot-id`. */
 export const TalosBootID = defineResource({
@@ -9,6 +10,7 @@ export const TalosBootID = defineResource({
   namespace: "talos-mirror",
   schema: BootIDSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     printColumns: [{ name: "Boot ID", jsonPath: "{.bootID}" }],

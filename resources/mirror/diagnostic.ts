@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { DiagnosticSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** A problem that the machine found in itself. */
 export const TalosDiagnostic = defineResource({
@@ -9,6 +10,7 @@ export const TalosDiagnostic = defineResource({
   namespace: "talos-mirror",
   schema: DiagnosticSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     printColumns: [{ name: "Message", jsonPath: "{.message}" }],

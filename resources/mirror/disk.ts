@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { DiskSpecSchema } from "../../proto/gen/talos/resource/block_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** A disk of the machine; the ID ends in its name. */
 export const TalosDisk = defineResource({
@@ -9,6 +10,7 @@ export const TalosDisk = defineResource({
   namespace: "talos-mirror",
   schema: DiskSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     printColumns: [

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { MemberSpecSchema } from "../../proto/gen/talos/resource/etcd_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** The machine's member of etcd; the ID ends in `local`. */
 export const TalosEtcdMember = defineResource({
@@ -9,6 +10,7 @@ export const TalosEtcdMember = defineResource({
   namespace: "talos-mirror",
   schema: MemberSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     printColumns: [{ name: "Member ID", jsonPath: "{.memberID}" }],

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { HostnameStatusSpecSchema } from "../../proto/gen/talos/resource/network_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** The host name of the machine; the ID ends in `hostname`. */
 export const TalosHostnameStatus = defineResource({
@@ -9,6 +10,7 @@ export const TalosHostnameStatus = defineResource({
   namespace: "talos-mirror",
   schema: HostnameStatusSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     displayType: "HostnameStatus",

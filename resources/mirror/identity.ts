@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { IdentitySpecSchema } from "../../proto/gen/talos/resource/cluster_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** The identity of the machine in the discovery service; the ID ends in `local`. */
 export const TalosIdentity = defineResource({
@@ -9,6 +10,7 @@ export const TalosIdentity = defineResource({
   namespace: "talos-mirror",
   schema: IdentitySpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     displayType: "Identity",

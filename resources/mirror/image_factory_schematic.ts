@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { ImageFactorySchematicSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** The schematic of the machine's image; the ID ends in `image-factory-schematic`. */
 export const TalosImageFactorySchematic = defineResource({
@@ -9,6 +10,7 @@ export const TalosImageFactorySchematic = defineResource({
   namespace: "talos-mirror",
   schema: ImageFactorySchematicSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     printColumns: [{ name: "Schematic ID", jsonPath: "{.schematicId}" }, {

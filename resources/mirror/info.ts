@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { InfoSpecSchema } from "../../proto/gen/talos/resource/cluster_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** The cluster that the machine says it belongs to; the ID ends in `current`. */
 export const TalosInfo = defineResource({
@@ -9,6 +10,7 @@ export const TalosInfo = defineResource({
   namespace: "talos-mirror",
   schema: InfoSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     printColumns: [{ name: "Cluster ID", jsonPath: "{.clusterId}" }, {

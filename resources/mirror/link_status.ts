@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { LinkStatusSpecSchema } from "../../proto/gen/talos/resource/network_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** A network interface of the machine, without the keys of tunnels; the ID ends in its name. */
 export const TalosLinkStatus = defineResource({
@@ -9,6 +10,7 @@ export const TalosLinkStatus = defineResource({
   namespace: "talos-mirror",
   schema: LinkStatusSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     displayType: "LinkStatus",

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineStatusSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** The stage of the machine and what keeps it from being ready; the ID ends in `machine`. */
 export const TalosMachineStatus = defineResource({
@@ -9,6 +10,7 @@ export const TalosMachineStatus = defineResource({
   namespace: "talos-mirror",
   schema: MachineStatusSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     displayType: "MachineStatus",

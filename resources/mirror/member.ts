@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { MemberSpecSchema } from "../../proto/gen/talos/resource/cluster_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** A member of the machine's cluster as the machine sees it. */
 export const TalosMember = defineResource({
@@ -9,6 +10,7 @@ export const TalosMember = defineResource({
   namespace: "talos-mirror",
   schema: MemberSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     printColumns: [

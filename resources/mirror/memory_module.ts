@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { MemoryModuleSpecSchema } from "../../proto/gen/talos/resource/hardware_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** A memory module of the machine. */
 export const TalosMemoryModule = defineResource({
@@ -9,6 +10,7 @@ export const TalosMemoryModule = defineResource({
   namespace: "talos-mirror",
   schema: MemoryModuleSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     printColumns: [{ name: "Manufacturer", jsonPath: "{.manufacturer}" }, {

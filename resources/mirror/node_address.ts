@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { NodeAddressSpecSchema } from "../../proto/gen/talos/resource/network_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** Addresses of the machine by use: `current`, `default`, `routed` and others. */
 export const TalosNodeAddress = defineResource({
@@ -9,6 +10,7 @@ export const TalosNodeAddress = defineResource({
   namespace: "talos-mirror",
   schema: NodeAddressSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     displayType: "NodeAddress",

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { NodeStatusSpecSchema } from "../../proto/gen/talos/resource/k8s_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** The machine's node as its Kubernetes reports it. */
 export const TalosNodeStatus = defineResource({
@@ -9,6 +10,7 @@ export const TalosNodeStatus = defineResource({
   namespace: "talos-mirror",
   schema: NodeStatusSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     displayType: "NodeStatus",

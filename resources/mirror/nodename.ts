@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { NodenameSpecSchema } from "../../proto/gen/talos/resource/k8s_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** The machine's node name in Kubernetes; the ID ends in `nodename`. */
 export const TalosNodename = defineResource({
@@ -9,6 +10,7 @@ export const TalosNodename = defineResource({
   namespace: "talos-mirror",
   schema: NodenameSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     printColumns: [{ name: "Nodename", jsonPath: "{.nodename}" }],

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { PCIDeviceSpecSchema } from "../../proto/gen/talos/resource/hardware_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** A PCI device of the machine. */
 export const TalosPCIDevice = defineResource({
@@ -9,6 +10,7 @@ export const TalosPCIDevice = defineResource({
   namespace: "talos-mirror",
   schema: PCIDeviceSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     printColumns: [

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { PlatformMetadataSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /**
  * What the platform says of the machine: region, zone, instance; the ID ends in `platformmetadata`.
@@ -11,6 +12,7 @@ export const TalosPlatformMetadata = defineResource({
   namespace: "talos-mirror",
   schema: PlatformMetadataSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     printColumns: [

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { ProcessorSpecSchema } from "../../proto/gen/talos/resource/hardware_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** A processor of the machine. */
 export const TalosProcessor = defineResource({
@@ -9,6 +10,7 @@ export const TalosProcessor = defineResource({
   namespace: "talos-mirror",
   schema: ProcessorSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     printColumns: [

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { ResolverStatusSpecSchema } from "../../proto/gen/talos/resource/network_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** The name servers of the machine. */
 export const TalosResolverStatus = defineResource({
@@ -9,6 +10,7 @@ export const TalosResolverStatus = defineResource({
   namespace: "talos-mirror",
   schema: ResolverStatusSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     displayType: "ResolverStatus",

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { RouteStatusSpecSchema } from "../../proto/gen/talos/resource/network_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** A route of the machine. */
 export const TalosRouteStatus = defineResource({
@@ -9,6 +10,7 @@ export const TalosRouteStatus = defineResource({
   namespace: "talos-mirror",
   schema: RouteStatusSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     displayType: "RouteStatus",

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { SecurityStateSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /**
  * How the machine was booted: secure boot, unified kernel image; the ID ends in `securitystate`.
@@ -11,6 +12,7 @@ export const TalosSecurityState = defineResource({
   namespace: "talos-mirror",
   schema: SecurityStateSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     printColumns: [

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { ServiceSpecSchema } from "../../proto/gen/talos/resource/v1alpha1_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** A service of the machine with its health; the ID ends in its name. */
 export const TalosService = defineResource({
@@ -9,6 +10,7 @@ export const TalosService = defineResource({
   namespace: "talos-mirror",
   schema: ServiceSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     printColumns: [{ name: "Running", jsonPath: "{.running}" }, {

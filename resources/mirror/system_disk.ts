@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { SystemDiskSpecSchema } from "../../proto/gen/talos/resource/block_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** Names the disk that the system is on; the ID ends in `system-disk`. */
 export const TalosSystemDisk = defineResource({
@@ -9,6 +10,7 @@ export const TalosSystemDisk = defineResource({
   namespace: "talos-mirror",
   schema: SystemDiskSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     printColumns: [{ name: "Disk", jsonPath: "{.diskID}" }],

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { SystemInformationSpecSchema } from "../../proto/gen/talos/resource/hardware_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** What the firmware says of the machine: maker, product, UUID. */
 export const TalosSystemInformation = defineResource({
@@ -9,6 +10,7 @@ export const TalosSystemInformation = defineResource({
   namespace: "talos-mirror",
   schema: SystemInformationSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     printColumns: [

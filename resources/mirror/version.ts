@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { VersionSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** The version of the machine's system; the ID ends in `version`. */
 export const TalosVersion = defineResource({
@@ -9,6 +10,7 @@ export const TalosVersion = defineResource({
   namespace: "talos-mirror",
   schema: VersionSpecSchema,
   writer: "server/mirror/copies.ts",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     printColumns: [{ name: "Name", jsonPath: "{.name}" }, {

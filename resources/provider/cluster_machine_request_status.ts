@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterMachineRequestStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { IN_CLUSTER } from "../rights.ts";
 
 /** The state of a machine request of a cluster. */
 export const ClusterMachineRequestStatus = defineResource({
@@ -9,6 +10,7 @@ export const ClusterMachineRequestStatus = defineResource({
   namespace: "default",
   schema: ClusterMachineRequestStatusSpecSchema,
   writer: "controller",
+  rights: IN_CLUSTER,
   access: "readOnly",
   display: {
     displayType: "ClusterMachineRequestStatus",

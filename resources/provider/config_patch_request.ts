@@ -4,6 +4,7 @@ import { defineResource } from "../../cosi/resource.ts";
 import { ConfigPatchSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../fates.ts";
+import { FOR_OPERATORS, ofProvider } from "../rights.ts";
 
 /** A patch that a provider wants on a machine it made. */
 export const ConfigPatchRequest = defineResource({
@@ -11,6 +12,7 @@ export const ConfigPatchRequest = defineResource({
   namespace: "infra-provider",
   schema: ConfigPatchSpecSchema,
   writer: "clients",
+  rights: ofProvider("label", "write", FOR_OPERATORS),
   access: writable(ConfigPatchSpecSchema, {
     reader: readBy("config.ConfigPatchRequestController"),
     fields: {

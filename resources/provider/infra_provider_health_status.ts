@@ -4,6 +4,7 @@ import { defineResource } from "../../cosi/resource.ts";
 import { InfraProviderHealthStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { relayedTo } from "../fates.ts";
+import { ofProvider } from "../rights.ts";
 
 /** The heartbeat of a provider; the ID is the provider's. */
 export const InfraProviderHealthStatus = defineResource({
@@ -11,6 +12,7 @@ export const InfraProviderHealthStatus = defineResource({
   namespace: "infra-provider-ephemeral",
   schema: InfraProviderHealthStatusSpecSchema,
   writer: "clients",
+  rights: ofProvider("id", "write"),
   access: writable(InfraProviderHealthStatusSpecSchema, relayedTo("users")),
   display: {
     displayType: "InfraProviderHealthStatus",

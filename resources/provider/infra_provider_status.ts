@@ -4,6 +4,7 @@ import { defineResource } from "../../cosi/resource.ts";
 import { InfraProviderStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { relayedTo } from "../fates.ts";
+import { ofProvider } from "../rights.ts";
 
 /** What a provider says of itself: name, icon, schema; the ID is the provider's. */
 export const InfraProviderStatus = defineResource({
@@ -11,6 +12,7 @@ export const InfraProviderStatus = defineResource({
   namespace: "infra-provider",
   schema: InfraProviderStatusSpecSchema,
   writer: "clients",
+  rights: ofProvider("id", "write"),
   access: writable(InfraProviderStatusSpecSchema, relayedTo("users")),
   display: {
     displayType: "InfraProviderStatus",

@@ -4,6 +4,7 @@ import { defineResource } from "../../cosi/resource.ts";
 import { MachineRequestSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { relayedTo } from "../fates.ts";
+import { ofProvider } from "../rights.ts";
 
 /** One machine wanted of a provider. */
 export const MachineRequest = defineResource({
@@ -11,6 +12,7 @@ export const MachineRequest = defineResource({
   namespace: "infra-provider",
   schema: MachineRequestSpecSchema,
   writer: "clients",
+  rights: ofProvider("label", "hold"),
   access: writable(
     MachineRequestSpecSchema,
     relayedTo("the provider that makes the machine"),

@@ -4,6 +4,7 @@ import { defineResource } from "../../cosi/resource.ts";
 import { MachineRequestStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { relayedTo } from "../fates.ts";
+import { ofProvider } from "../rights.ts";
 
 /** What a provider reports of a machine request; the ID is the request's. */
 export const MachineRequestStatus = defineResource({
@@ -11,6 +12,7 @@ export const MachineRequestStatus = defineResource({
   namespace: "infra-provider",
   schema: MachineRequestStatusSpecSchema,
   writer: "clients",
+  rights: ofProvider("label", "write"),
   access: writable(MachineRequestStatusSpecSchema, relayedTo("users")),
   display: {
     displayType: "MachineRequestStatus",

@@ -8,6 +8,7 @@ import {
   MachineRequestSetStatusSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { refusedType } from "../access.ts";
+import { OF_SERVER } from "../rights.ts";
 
 /** Types about infrastructure providers that clients may ask for and nobody writes yet. */
 export const UNWRITTEN_PROVIDER: readonly ResourceType[] = [
@@ -26,6 +27,7 @@ export const UNWRITTEN_PROVIDER: readonly ResourceType[] = [
     namespace: "ephemeral",
     schema: InfraProviderCombinedStatusSpecSchema,
     writer: "nobody",
+    rights: OF_SERVER,
     access: "readOnly",
     display: {
       displayType: "InfraProviderCombinedStatus",
@@ -44,6 +46,7 @@ export const UNWRITTEN_PROVIDER: readonly ResourceType[] = [
     namespace: "default",
     schema: MachineRequestSetSpecSchema,
     writer: "nobody",
+    rights: OF_SERVER,
     access: refusedType(
       "is not supported yet: create a MachineRequest for each machine",
     ),
@@ -60,6 +63,7 @@ export const UNWRITTEN_PROVIDER: readonly ResourceType[] = [
     namespace: "default",
     schema: MachineRequestSetStatusSpecSchema,
     writer: "nobody",
+    rights: OF_SERVER,
     access: "readOnly",
     display: { displayType: "MachineRequestSetStatus" },
   }),

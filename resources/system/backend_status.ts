@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { BackendStatusSpecSchema } from "../../proto/gen/batuta/status_pb.ts";
+import { OF_SERVER } from "../rights.ts";
 
 /** The state of the store behind the state; the ID is `backend`. */
 export const BackendStatus = defineResource({
@@ -9,6 +10,7 @@ export const BackendStatus = defineResource({
   namespace: "ephemeral",
   schema: BackendStatusSpecSchema,
   writer: "controller",
+  rights: OF_SERVER,
   access: "readOnly",
   display: {
     displayType: "BackendStatus",

@@ -4,6 +4,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { ControllerWaitSpecSchema } from "../../proto/gen/batuta/engine_pb.ts";
+import { OF_SERVER } from "../rights.ts";
 
 /** Carries the type of the item that waits. */
 export const LABEL_ITEM_TYPE = "batuta.altlinux.org/item-type";
@@ -20,6 +21,7 @@ export const ControllerWait = defineResource({
   namespace: "ephemeral",
   schema: ControllerWaitSpecSchema,
   writer: "server/start/controllers.ts",
+  rights: { ...OF_SERVER, cluster: { by: "item", may: "read" } },
   access: "readOnly",
   display: {
     displayType: "ControllerWait",

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { FeaturesConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { FOR_EVERYBODY } from "../rights.ts";
 
 /** What this server offers, and its image factory; one resource. */
 export const FeaturesConfig = defineResource({
@@ -9,6 +10,7 @@ export const FeaturesConfig = defineResource({
   namespace: "default",
   schema: FeaturesConfigSpecSchema,
   writer: "server/seed/seed.ts",
+  rights: FOR_EVERYBODY,
   access: "readOnly",
   display: {
     printColumns: [{ name: "Workload Proxying", jsonPath: "{.enableworkloadproxying}" }],

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { NamespaceSpecSchema } from "../../proto/gen/cosi/meta_pb.ts";
+import { FOR_EVERYBODY } from "../rights.ts";
 
 /** A namespace of the state; the ID is its name. */
 export const Namespace = defineResource({
@@ -9,6 +10,7 @@ export const Namespace = defineResource({
   namespace: "meta",
   schema: NamespaceSpecSchema,
   writer: "server/api/definitions.ts",
+  rights: FOR_EVERYBODY,
   access: "readOnly",
   display: {
     aliases: ["ns"],

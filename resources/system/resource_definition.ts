@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { ResourceDefinitionSpecSchema } from "../../proto/gen/cosi/meta_pb.ts";
+import { FOR_EVERYBODY } from "../rights.ts";
 
 /** How a type is named and shown; the ID is the type in lower case. */
 export const ResourceDefinition = defineResource({
@@ -9,6 +10,7 @@ export const ResourceDefinition = defineResource({
   namespace: "meta",
   schema: ResourceDefinitionSpecSchema,
   writer: "server/api/definitions.ts",
+  rights: FOR_EVERYBODY,
   access: "readOnly",
   display: {
     aliases: ["api-resources"],

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { SysVersionSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { FOR_EVERYBODY } from "../rights.ts";
 
 /** The version of this server; one resource. */
 export const SysVersion = defineResource({
@@ -9,6 +10,7 @@ export const SysVersion = defineResource({
   namespace: "ephemeral",
   schema: SysVersionSpecSchema,
   writer: "server/seed/seed.ts",
+  rights: FOR_EVERYBODY,
   access: "readOnly",
   ephemeral: true,
 });

@@ -10,6 +10,7 @@ import {
   QuirksSpecSchema,
   SupportSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
+import { FOR_EVERYBODY, OF_SERVER } from "../rights.ts";
 
 /** Types about the server itself that clients may ask for and nobody writes yet. */
 export const UNWRITTEN_SYSTEM: readonly ResourceType[] = [
@@ -19,6 +20,7 @@ export const UNWRITTEN_SYSTEM: readonly ResourceType[] = [
     namespace: "virtual",
     schema: AdvertisedEndpointsSpecSchema,
     writer: "nobody",
+    rights: FOR_EVERYBODY,
     access: "readOnly",
     display: {
       printColumns: [{ name: "gRPC API URL", jsonPath: "{.grpcapiurl}" }],
@@ -31,6 +33,7 @@ export const UNWRITTEN_SYSTEM: readonly ResourceType[] = [
     namespace: "ephemeral",
     schema: CertRefreshTickSpecSchema,
     writer: "nobody",
+    rights: OF_SERVER,
     access: "readOnly",
     ephemeral: true,
   }),
@@ -40,6 +43,7 @@ export const UNWRITTEN_SYSTEM: readonly ResourceType[] = [
     namespace: "default",
     schema: DBVersionSpecSchema,
     writer: "nobody",
+    rights: OF_SERVER,
     access: "readOnly",
   }),
   // Labels that are in use, for completion.
@@ -48,6 +52,7 @@ export const UNWRITTEN_SYSTEM: readonly ResourceType[] = [
     namespace: "virtual",
     schema: LabelsCompletionSpecSchema,
     writer: "nobody",
+    rights: OF_SERVER,
     access: "readOnly",
     ephemeral: true,
   }),
@@ -57,6 +62,7 @@ export const UNWRITTEN_SYSTEM: readonly ResourceType[] = [
     namespace: "ephemeral",
     schema: NotificationSpecSchema,
     writer: "nobody",
+    rights: FOR_EVERYBODY,
     access: "readOnly",
     ephemeral: true,
   }),
@@ -66,6 +72,7 @@ export const UNWRITTEN_SYSTEM: readonly ResourceType[] = [
     namespace: "virtual",
     schema: QuirksSpecSchema,
     writer: "nobody",
+    rights: FOR_EVERYBODY,
     access: "readOnly",
     ephemeral: true,
   }),
@@ -75,6 +82,7 @@ export const UNWRITTEN_SYSTEM: readonly ResourceType[] = [
     namespace: "virtual",
     schema: SupportSpecSchema,
     writer: "nobody",
+    rights: FOR_EVERYBODY,
     access: "readOnly",
     display: {
       printColumns: [{ name: "SupportEnabled", jsonPath: "{.supportenabled}" }],

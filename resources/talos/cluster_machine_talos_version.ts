@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterMachineTalosVersionSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** The version and the schematic that a machine shall run; the ID is the machine's UUID. */
 export const ClusterMachineTalosVersion = defineResource({
@@ -9,5 +10,6 @@ export const ClusterMachineTalosVersion = defineResource({
   namespace: "default",
   schema: ClusterMachineTalosVersionSpecSchema,
   writer: "controller",
+  rights: OF_MACHINE,
   access: "readOnly",
 });

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { SchematicConfigurationSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** The schematic that a machine shall run; the ID is the machine's UUID. */
 export const SchematicConfiguration = defineResource({
@@ -9,6 +10,7 @@ export const SchematicConfiguration = defineResource({
   namespace: "default",
   schema: SchematicConfigurationSpecSchema,
   writer: "controller",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     printColumns: [{ name: "Schematic ID", jsonPath: "{.schematicid}" }, {

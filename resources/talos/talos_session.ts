@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { TalosSessionSpecSchema } from "../../proto/gen/batuta/talos_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** How the server talks to a machine's API; the ID is the machine's UUID. */
 export const TalosSession = defineResource({
@@ -9,6 +10,7 @@ export const TalosSession = defineResource({
   namespace: "ephemeral",
   schema: TalosSessionSpecSchema,
   writer: "controller",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     printColumns: [

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { TalosSessionStatusSpecSchema } from "../../proto/gen/batuta/talos_pb.ts";
+import { OF_MACHINE } from "../rights.ts";
 
 /** How the session with a machine fares; the ID is the machine's UUID. */
 export const TalosSessionStatus = defineResource({
@@ -9,6 +10,7 @@ export const TalosSessionStatus = defineResource({
   namespace: "ephemeral",
   schema: TalosSessionStatusSpecSchema,
   writer: "controller",
+  rights: OF_MACHINE,
   access: "readOnly",
   display: {
     displayType: "TalosSessionStatus",

@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { TalosVersionSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { FOR_EVERYBODY } from "../rights.ts";
 
 /**
  * A version that clusters may have, with the versions of Kubernetes it runs; the ID is the version.
@@ -11,6 +12,7 @@ export const OfferedTalosVersion = defineResource({
   namespace: "default",
   schema: TalosVersionSpecSchema,
   writer: "server/seed/versions.ts",
+  rights: FOR_EVERYBODY,
   access: "readOnly",
   display: {
     printColumns: [{ name: "Kubernetes Versions", jsonPath: "{.compatiblekubernetesversions}" }],

@@ -12,6 +12,7 @@ import {
   UpgradeRolloutSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { refusedType } from "../access.ts";
+import { FOR_EVERYBODY, FOR_OPERATORS, IN_CLUSTER, OF_CLUSTER, OF_MACHINE } from "../rights.ts";
 
 /** Types about upgrades and extensions of Talos that clients may ask for and nobody writes yet. */
 export const UNWRITTEN_TALOS: readonly ResourceType[] = [
@@ -21,6 +22,7 @@ export const UNWRITTEN_TALOS: readonly ResourceType[] = [
     namespace: "default",
     schema: ExtensionsConfigurationSpecSchema,
     writer: "nobody",
+    rights: IN_CLUSTER,
     access: refusedType(
       "is not supported yet: extensions come with the image that a machine is installed from",
     ),
@@ -31,6 +33,7 @@ export const UNWRITTEN_TALOS: readonly ResourceType[] = [
     namespace: "default",
     schema: KernelArgsSpecSchema,
     writer: "nobody",
+    rights: OF_MACHINE,
     access: refusedType(
       "is not supported yet: kernel arguments come with the image that a machine is installed from",
     ),
@@ -44,6 +47,7 @@ export const UNWRITTEN_TALOS: readonly ResourceType[] = [
     namespace: "default",
     schema: KernelArgsStatusSpecSchema,
     writer: "nobody",
+    rights: FOR_OPERATORS,
     access: "readOnly",
     display: {
       displayType: "KernelArgsStatus",
@@ -61,6 +65,7 @@ export const UNWRITTEN_TALOS: readonly ResourceType[] = [
     namespace: "default",
     schema: MachineExtensionsSpecSchema,
     writer: "nobody",
+    rights: OF_MACHINE,
     access: "readOnly",
     display: {
       printColumns: [{ name: "Extensions", jsonPath: "{.extensions}" }],
@@ -72,6 +77,7 @@ export const UNWRITTEN_TALOS: readonly ResourceType[] = [
     namespace: "default",
     schema: MachineExtensionsStatusSpecSchema,
     writer: "nobody",
+    rights: OF_MACHINE,
     access: "readOnly",
     display: {
       displayType: "MachineExtensionsStatus",
@@ -84,6 +90,7 @@ export const UNWRITTEN_TALOS: readonly ResourceType[] = [
     namespace: "default",
     schema: TalosExtensionsSpecSchema,
     writer: "nobody",
+    rights: FOR_EVERYBODY,
     access: "readOnly",
   }),
   // How far the upgrade of the operating system is; the ID is the cluster's name.
@@ -92,6 +99,7 @@ export const UNWRITTEN_TALOS: readonly ResourceType[] = [
     namespace: "default",
     schema: TalosUpgradeStatusSpecSchema,
     writer: "nobody",
+    rights: OF_CLUSTER,
     access: "readOnly",
     display: { displayType: "TalosUpgradeStatus" },
   }),
@@ -101,6 +109,7 @@ export const UNWRITTEN_TALOS: readonly ResourceType[] = [
     namespace: "ephemeral",
     schema: UpgradeRolloutSpecSchema,
     writer: "nobody",
+    rights: OF_CLUSTER,
     access: "readOnly",
     ephemeral: true,
   }),
