@@ -30,7 +30,7 @@ import { openStore } from "./start/store.ts";
 import { type WatchedState, watchStore } from "./start/store_health.ts";
 
 /** A running server. */
-export interface Server {
+export interface Server extends Pick<ApiPort, "url" | "caPem"> {
   readonly apiPort: number;
   readonly provisionPort: number;
   /** The state itself, past the gate: for the program that runs the server. */
@@ -101,9 +101,9 @@ export async function startServer(
 
 async function startParts(
   context: Context,
-): Promise<Pick<Server, "apiPort" | "provisionPort" | "state">> {
+): Promise<Omit<Server, "failed" | "close">> {
   const { config, log } = context;
-  const apiPort = openApiPort(context);
+  const apiPort = await openApiPort(context);
   const { state, backend } = await startState(context, apiPort);
   const material = await seedState(state, config, { version: VERSION, random: secureRandom });
   startAccess(context, apiPort.gate, state);
@@ -114,7 +114,7 @@ async function startParts(
   log.info("server started", {
     address: formatHostPort({ ...config.api.bindAddress, port: apiPort.port }),
   });
-  return { apiPort: apiPort.port, provisionPort, state };
+  return { apiPort: apiPort.port, url: apiPort.url, caPem: apiPort.caPem, provisionPort, state };
 }
 
 async function startState(context: Context, apiPort: ApiPort): Promise<WatchedState> {

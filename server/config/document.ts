@@ -35,6 +35,7 @@ import {
   parseOneOf,
   parseOptionalVersion,
   parseOptionalWebUrl,
+  parseOrigin,
   parsePortRange,
   parseSize,
   parseText,
@@ -60,10 +61,10 @@ function keyPlace(syntax: string, doc: string): Schema<string | undefined> {
   return optionalKey({ syntax, doc, secret: true, parse: parseKeyPlace });
 }
 
-const TLS = section({
+const TLS_FILES = {
   certificate: optionalText("path", "File with the certificate chain in PEM; needs `key` too."),
   key: keyPlace("path", "File with the private key in PEM; needs `certificate` too."),
-});
+};
 
 /** Where a key of the state comes from. */
 const KEY_SOURCE = {
@@ -162,8 +163,8 @@ export const DOCUMENT = section({
     bindAddress: bind("127.0.0.1:8080", "Where the API and `/metrics` listen."),
     allowPublicBind: flag(
       false,
-      "Allows a `bindAddress` that other hosts reach. Calls are not authenticated: whoever reaches " +
-        "it reads and writes the state.",
+      "Allows a `bindAddress` that other hosts reach, without accounts or without TLS. Without " +
+        "accounts, whoever reaches it reads and writes the state.",
     ),
     clientApiVersion: key({
       syntax: "whole number",
@@ -172,7 +173,30 @@ export const DOCUMENT = section({
         "fit names both.",
       parse: parseWhole(1, 1_000_000),
     }),
-    tls: TLS,
+    advertisedUrl: optionalKey({
+      syntax: "https://host:port",
+      doc: "Where people and programs reach the API. Without it: `bindAddress`, with the host of " +
+        "`machineApiAdvertisedUrl` where that is every interface.",
+      parse: parseOrigin,
+    }),
+    directory: optionalText(
+      "path",
+      "Private directory for the server's own certificates and the link of `batuta key admin`. " +
+        "Without it: `api` beside `machineStore.path`.",
+    ),
+    tls: section({
+      enabled: optionalKey({
+        syntax: "true, false",
+        doc: "Whether the API speaks TLS; without a `certificate` the server makes its own. " +
+          "Without it: on with `auth.enabled` or a `certificate`.",
+        parse: parseFlag,
+      }),
+      ...TLS_FILES,
+      certificateAuthority: optionalText(
+        "path",
+        "File with the authority of `certificate` or of a proxy in front, for clients to be told.",
+      ),
+    }),
   }),
   siderolink: section({
     bindAddress: bind("0.0.0.0:8090", "Where machines ask to join."),
@@ -189,7 +213,7 @@ export const DOCUMENT = section({
       false,
       "Allows advertised addresses that no other machine reaches, for runs on a single host.",
     ),
-    tls: TLS,
+    tls: section(TLS_FILES),
   }),
   wireguard: section({
     enabled: flag(true, "Without it machines are admitted, but no tunnel exists. For debugging."),

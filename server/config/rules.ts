@@ -26,15 +26,21 @@ function asHostPort(address: Partially<HostPort> | undefined): HostPort | undefi
   return host === undefined || port === undefined ? undefined : { host, port };
 }
 
-function checkPublicBind({ api }: PartialDocument, report: Report): void {
+function checkPublicBind({ api, auth }: PartialDocument, report: Report): void {
   const address = asHostPort(api?.bindAddress);
   if (address === undefined || api?.allowPublicBind !== false) return;
   if (reachOf(address.host) === "loopback") return;
+  if (auth?.enabled === true) {
+    if (api.tls?.enabled !== false) return;
+    const rule = "must not be false where other hosts reach api.bindAddress: passwords and " +
+      "signed calls could be read on the way; behind a proxy, api.allowPublicBind: true allows it";
+    return report({ path: "api.tls.enabled", value: false, rule });
+  }
   report({
     path: "api.bindAddress",
     value: formatHostPort(address),
     rule: "must be a loopback address: calls are not authenticated, so that whoever reaches it " +
-      "reads and writes the state; api.allowPublicBind: true allows it nevertheless",
+      "reads and writes the state; set auth.enabled: true, or api.allowPublicBind: true to do without",
   });
 }
 
@@ -196,6 +202,10 @@ function checkScheme(document: PartialDocument, report: Report): void {
 
 function checkTls({ api, siderolink, state }: PartialDocument, report: Report): void {
   checkPair("api.tls", api?.tls, report);
+  if (api?.tls?.enabled === false && api.tls.certificate !== undefined) {
+    const rule = "must not be false where api.tls.certificate is named";
+    report({ path: "api.tls.enabled", value: false, rule });
+  }
   checkPair("siderolink.tls", siderolink?.tls, report);
   checkPair("state.etcd", state?.etcd, report);
 }

@@ -178,3 +178,11 @@ export function parseKeyPlace(value: unknown): Parsed<string> {
     /-----BEGIN |^LS0tLS1CRUdJT|^[A-Za-z0-9+/]{43}=\s*$/.test(value);
   return isKey ? { rule: "must name where the key is, not the key itself" } : parseText(value);
 }
+
+/** The URL of a whole site, as browsers write it. */
+export function parseOrigin(value: unknown): Parsed<string> {
+  const parsed = parseWebUrl(value);
+  if (!("ok" in parsed)) return parsed;
+  const { origin, pathname } = new URL(parsed.ok);
+  return pathname === "/" ? { ok: origin } : { rule: "must have no path: gRPC clients know none" };
+}

@@ -7,6 +7,8 @@
  * @module
  */
 
+import { type Confirmations, createConfirmations } from "../../access/sign_in/confirmations.ts";
+import { systemClock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { State } from "../../proto/gen/cosi/resource_pb.ts";
@@ -14,13 +16,15 @@ import { CATALOGUE } from "../../resources/catalogue.ts";
 import { rawService } from "../../rpc/grpc/service.ts";
 import type { RpcServer, RpcServerOptions } from "../../rpc/server.ts";
 import type { StreamListener } from "../../rpc/stream/stream.ts";
-import { listenTcp } from "../../rpc/stream/tcp.ts";
+import { listenTcp, type TcpAddress } from "../../rpc/stream/tcp.ts";
 import { listenTls } from "../../rpc/stream/tls_listener.ts";
 import { createGate, type Gate } from "../api/gate.ts";
 import { createGatedServer } from "../api/gated_server.ts";
 import { createHttpRoutes } from "../api/http.ts";
 import { reachOf } from "../config/address.ts";
 import type { Config } from "../config/parse_config.ts";
+import { apiUrlOf, hasApiTls } from "../config/api_url.ts";
+import { type ApiCertificate, openApiCertificate, readNamedAuthority } from "./api_certificate.ts";
 import { closeRpc, type Context, inBackground } from "./context.ts";
 
 /** What the port serves. */
@@ -29,8 +33,16 @@ type Apis = Pick<RpcServerOptions, "services" | "http">;
 /** The port, in the hands of one server at a time. */
 export interface ApiPort {
   readonly port: number;
+  /** Where clients reach it: scheme, host and port. */
+  readonly url: string;
+  /** The authority of its certificate, where the systems of clients do not know that. */
+  readonly caPem: string | undefined;
+  /** Its certificate, for further ports; where it has none, the server's own is made. */
+  certificate(): Promise<ApiCertificate>;
   /** Admits every caller of the port; handlers ask it about the resources that they touch. */
   readonly gate: Gate;
+  /** Puts questions to people on the sign-in page. */
+  readonly confirmations: Confirmations;
   /** Says why the server does not serve yet. */
   setReason(reason: string): void;
   /** Gives the port to the APIs that serve from here on, behind its gate. */
@@ -38,10 +50,14 @@ export interface ApiPort {
 }
 
 /** Opens the port; it is closed with the server that holds it last. */
-export function openApiPort(context: Context): ApiPort {
+export async function openApiPort(context: Context): Promise<ApiPort> {
   const { config, log, observer, cleanup } = context;
   const { host: hostname, port } = config.api.bindAddress;
-  const listener = listenConfigured({ hostname, port, log }, config.api.tls);
+  let opened: Promise<ApiCertificate> | undefined;
+  const certificate = () => opened ??= openApiCertificate(context);
+  const tls = hasApiTls(config) ? await certificate() : undefined;
+  const alpn = ["h2", "http/1.1"];
+  const listener = listenConfigured({ hostname, port, log, alpn }, tls ?? config.api.tls);
   const reach = reachOf(hostname) === "loopback" ? "loopback" : "exposed";
   const { enabled, publicMetrics } = config.auth;
   const gate = createGate(CATALOGUE, { mode: enabled ? "accounts" : reach, publicMetrics });
@@ -52,7 +68,11 @@ export function openApiPort(context: Context): ApiPort {
   cleanup.defer(() => closeRpc(current, listener));
   return {
     port: listener.port,
+    url: apiUrlOf(config, listener.port),
+    caPem: tls?.caPem ?? await readNamedAuthority(context),
+    certificate,
     gate,
+    confirmations: createConfirmations(systemClock),
     setReason: (text) => {
       reason = text;
     },
@@ -91,8 +111,8 @@ function waitingApis({ registry }: Context, reason: () => string): Apis {
 
 /** Listens as the configuration says, with TLS where it names a certificate. */
 export function listenConfigured(
-  at: { readonly hostname: string; readonly port: number; readonly log: Logger },
-  { certificate, key }: Config["api"]["tls"],
+  at: TcpAddress & { readonly log: Logger; readonly alpn?: readonly string[] },
+  { certificate, key }: Config["siderolink"]["tls"],
 ): StreamListener {
   if (certificate === undefined || key === undefined) return listenTcp(at);
   return listenTls({ ...at, certFile: certificate, keyFile: key });

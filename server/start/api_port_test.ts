@@ -18,7 +18,7 @@ Deno.test("the API port counts the calls that it refuses while the server starts
   }));
   const started: string[] = [];
   await using cleanup = new AsyncDisposableStack();
-  const { port } = openApiPort({
+  const { port } = await openApiPort({
     config,
     log: silentLogger,
     signal: new AbortController().signal,

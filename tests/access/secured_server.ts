@@ -35,7 +35,7 @@ export async function startSecured(document: Record<string, unknown> = {}): Prom
   const config = parseConfig(JSON.stringify({
     machineApiAdvertisedUrl: "grpc://127.0.0.1:8090",
     wireguard: { enabled: false, advertisedEndpoint: "127.0.0.1:50180" },
-    api: { bindAddress: "127.0.0.1:0" },
+    api: { bindAddress: "127.0.0.1:0", tls: { enabled: false } },
     siderolink: { bindAddress: "127.0.0.1:0", allowLocalAdvertised: true },
     state: { kind: "memory" },
     auth: { enabled: true },

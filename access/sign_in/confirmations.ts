@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Questions that wait for a person: "shall this program act as you?"
+ *
+ * Strangers can ask, so questions live in memory only, are few, and end by themselves.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../base/clock.ts";
+import { Tickets } from "./tickets.ts";
+
+/** What the browser does after the answer; without either it says that the tab can be closed. */
+export interface Outcome {
+  /** Goes to this `http` or `https` URL. */
+  readonly redirect?: string;
+  /** Shows this for the person to copy. */
+  readonly code?: string;
+}
+
+/** What a person is asked. All of its texts are shown as text. */
+export interface Question {
+  readonly title: string;
+  /** Exactly what is being confirmed, as rows of a table; address and time are added. */
+  readonly facts: readonly (readonly [name: string, value: string])[];
+  /** Where the question came from. */
+  readonly remoteAddress: string;
+  /** Who alone may answer; anybody who is signed in when there is none. */
+  readonly identity?: string;
+  /** Called at most once, after the click. The message of a `CodedError` is shown. */
+  confirm(identity: string): Outcome | Promise<Outcome>;
+  /** Called instead when the person says no. */
+  decline?(): Outcome;
+}
+
+/** How long a question waits. */
+export const QUESTION_LIFETIME_MS = 10 * 60_000;
+
+/** The open questions of one server. */
+export interface Confirmations {
+  /** Returns path and query of the page that asks. */
+  ask(question: Question): string;
+  readonly open: Tickets<Question & { readonly askedAtMs: number }>;
+}
+
+/** Creates a place for questions. */
+export function createConfirmations(clock: Clock): Confirmations {
+  const open: Confirmations["open"] = new Tickets(clock, QUESTION_LIFETIME_MS);
+  return {
+    open,
+    ask(question) {
+      const id = open.issue(question.remoteAddress, { ...question, askedAtMs: clock.nowMs() });
+      return `/auth/?confirm=${id}`;
+    },
+  };
+}

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * What the server remembers for some minutes under a name that cannot be guessed.
+ *
+ * Strangers make it remember, so there is a bound, and at the bound whoever holds most loses their
+ * oldest: a flood from one place pushes out only itself.
+ *
+ * @module
+ */
+
+import { randomBytes } from "node:crypto";
+import type { Clock } from "../../base/clock.ts";
+
+const MAX_TICKETS = 1000;
+
+interface Ticket<T> {
+  readonly value: T;
+  readonly holder: string;
+  readonly untilMs: number;
+}
+
+/** 256 random bits, as text for a URL or a cookie. */
+export function newToken(): string {
+  return randomBytes(32).toString("base64url");
+}
+
+/** Values of one kind and one lifetime. */
+export class Tickets<T> {
+  // In the order in which they end.
+  readonly #all = new Map<string, Ticket<T>>();
+  readonly #clock: Clock;
+  readonly #lifetimeMs: number;
+
+  constructor(clock: Clock, lifetimeMs: number) {
+    this.#clock = clock;
+    this.#lifetimeMs = lifetimeMs;
+  }
+
+  /** Remembers a value for a holder, such as an address, and returns its name. */
+  issue(holder: string, value: T, id = newToken()): string {
+    const nowMs = this.#clock.nowMs();
+    for (const [old, { untilMs }] of this.#all) {
+      if (untilMs > nowMs) break;
+      this.#all.delete(old);
+    }
+    if (this.#all.size >= MAX_TICKETS) {
+      const held = Map.groupBy(this.#all, ([, ticket]) => ticket.holder).values();
+      const [oldest] = held.reduce((most, each) => each.length > most.length ? each : most);
+      if (oldest !== undefined) this.#all.delete(oldest[0]);
+    }
+    this.#all.set(id, { value, holder, untilMs: nowMs + this.#lifetimeMs });
+    return id;
+  }
+
+  /** The value while it lasts. */
+  find(id: string): T | undefined {
+    const ticket = this.#all.get(id);
+    return ticket !== undefined && ticket.untilMs > this.#clock.nowMs() ? ticket.value : undefined;
+  }
+
+  /** The value, once. */
+  take(id: string): T | undefined {
+    const value = this.find(id);
+    this.#all.delete(id);
+    return value;
+  }
+}

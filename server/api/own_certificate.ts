@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The certificate of a server that was given none, from an authority of its own.
+ *
+ * Both lie in files, because the port answers before the state is open. Clients trust the authority,
+ * so the certificate can be renewed or renamed without them; an authority is never replaced unasked.
+ *
+ * @module
+ */
+
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { existsSync } from "node:fs";
+import { isIP } from "node:net";
+import { join } from "node:path";
+import { CodedError } from "../../base/errors.ts";
+import { makePrivateDirectory } from "../../base/private_directory.ts";
+import { type CertificateAndKey, createCa, issueCertificate } from "../../talos/config/pki.ts";
+
+const DAY_MS = 86_400_000;
+// Browsers refuse certificates that live much longer.
+const LIFETIME_MS = 365 * DAY_MS;
+
+/** The files to serve with, and what clients trust. */
+export interface OwnCertificate {
+  readonly certificate: string;
+  readonly key: string;
+  readonly caPem: string;
+}
+
+/** Makes what is missing, and a certificate that is for all hosts and good for half a year. */
+export async function ensureOwnCertificate(
+  directory: string,
+  hosts: readonly string[],
+  nowMs: number,
+): Promise<OwnCertificate> {
+  const server = join(directory, "server");
+  // The clock of a client may be behind.
+  const notBeforeMs = nowMs - DAY_MS;
+  try {
+    await makePrivateDirectory(directory);
+    const ca = await openAuthority(join(directory, "ca"), notBeforeMs);
+    // A certificate that cannot be read is made again like one that is missing.
+    const present = await readPair(server).catch(() => undefined);
+    if (present === undefined || !isGood(present, ca, hosts, nowMs)) {
+      const issued = await issueCertificate(ca, {
+        commonName: "Batuta API",
+        dnsNames: hosts.filter((host) => isIP(host) === 0),
+        ipAddresses: hosts.filter((host) => isIP(host) !== 0),
+        usages: ["digitalSignature"],
+        extendedUsages: ["serverAuth"],
+        notBeforeMs,
+        lifetimeMs: LIFETIME_MS,
+      });
+      await writePair(server, issued);
+    }
+    return { certificate: `${server}.pem`, key: `${server}.key`, caPem: ca.crt };
+  } catch (cause) {
+    throw new CodedError(
+      "failedPrecondition",
+      `Cannot keep the server's own certificate in "${directory}"; restore ca.pem and ca.key ` +
+        "there, or name another api.directory or an api.tls.certificate",
+      { cause },
+    );
+  }
+}
+
+async function openAuthority(stem: string, nowMs: number): Promise<CertificateAndKey> {
+  if (existsSync(`${stem}.pem`)) return await readPair(stem);
+  // Browsers tell the authorities of several servers apart by their names.
+  const organization = `Batuta ${crypto.randomUUID().slice(0, 8)}`;
+  const ca = await createCa({ kind: "ecdsa-p256", organization, nowMs });
+  await writePair(stem, ca);
+  return ca;
+}
+
+function isGood(
+  { crt }: CertificateAndKey,
+  ca: CertificateAndKey,
+  hosts: readonly string[],
+  nowMs: number,
+): boolean {
+  const leaf = new X509Certificate(crt);
+  return leaf.verify(new X509Certificate(ca.crt).publicKey) &&
+    Date.parse(leaf.validFrom) <= nowMs && Date.parse(leaf.validTo) - nowMs > LIFETIME_MS / 2 &&
+    hosts.every((host) => isIP(host) === 0 ? leaf.checkHost(host) : leaf.checkIP(host));
+}
+
+async function readPair(stem: string): Promise<CertificateAndKey> {
+  const crt = await Deno.readTextFile(`${stem}.pem`);
+  const key = await Deno.readTextFile(`${stem}.key`);
+  if (new X509Certificate(crt).checkPrivateKey(createPrivateKey(key))) return { crt, key };
+  throw new CodedError("dataLoss", `"${stem}.key" does not belong to "${stem}.pem"`);
+}
+
+/** The key first: a certificate in its place says that the pair is whole. */
+async function writePair(stem: string, { crt, key }: CertificateAndKey): Promise<void> {
+  for (const [path, text] of [[`${stem}.key`, key], [`${stem}.pem`, crt]] as const) {
+    await Deno.writeTextFile(`${path}.part`, text, { mode: 0o600 });
+    await Deno.rename(`${path}.part`, path);
+  }
+}

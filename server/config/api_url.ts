@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Under which address, and with which certificate, people and programs reach the API.
+ *
+ * @module
+ */
+
+import { dirname, join } from "node:path";
+import { formatHostPort } from "../../lang/host_port.ts";
+import { reachOf } from "./address.ts";
+import type { ConfigDocument } from "./document.ts";
+
+type Settings = Omit<ConfigDocument, "talosVersions">;
+
+/** Whether the API port speaks TLS. */
+export function hasApiTls({ api, auth }: Settings): boolean {
+  return api.tls.enabled ?? (auth.enabled || api.tls.certificate !== undefined);
+}
+
+/** The directory of the server's own certificates and of the link that `batuta key admin` makes. */
+export function apiDirectoryOf({ api, machineStore }: Settings): string {
+  return api.directory ?? join(dirname(machineStore.path), "api");
+}
+
+/** The host that clients are told, an IPv6 address without brackets. */
+export function apiHostOf(config: Settings): string {
+  const { advertisedUrl, bindAddress: { host } } = config.api;
+  if (advertisedUrl !== undefined) return new URL(advertisedUrl).hostname.replace(/^\[|\]$/g, "");
+  if (host === "" || reachOf(host) === "unspecified") return config.machineApiAdvertisedUrl.host;
+  // Browsers keep passkeys for names only.
+  return host === "127.0.0.1" && hasApiTls(config) ? "localhost" : host;
+}
+
+/** The URL that clients are told, as browsers write an origin. */
+export function apiUrlOf(config: Settings, port: number): string {
+  const scheme = hasApiTls(config) ? "https" : "http";
+  const own = `${scheme}://${formatHostPort({ host: apiHostOf(config), port })}`;
+  return config.api.advertisedUrl ?? URL.parse(own)?.origin ?? own;
+}

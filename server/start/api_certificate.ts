@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Finds the certificate of the API: the one that is named, or the server's own.
+ *
+ * @module
+ */
+
+import { systemClock } from "../../base/clock.ts";
+import { CodedError } from "../../base/errors.ts";
+import { parseAuthorities } from "../../rpc/stream/client_certificate.ts";
+import { ensureOwnCertificate } from "../api/own_certificate.ts";
+import { reachOf } from "../config/address.ts";
+import { apiDirectoryOf, apiHostOf } from "../config/api_url.ts";
+import { type Context, inBackground } from "./context.ts";
+
+const LOOK_EVERY_MS = 86_400_000;
+
+/** The files to serve with, and the authority that clients must be told of. */
+export interface ApiCertificate {
+  readonly certificate: string;
+  readonly key: string;
+  readonly caPem: string | undefined;
+}
+
+/** The server's own certificate is renewed while it runs; listeners follow the files. */
+export async function openApiCertificate(context: Context): Promise<ApiCertificate> {
+  const { config, signal, log } = context;
+  const { tls: { certificate, key }, bindAddress } = config.api;
+  if (certificate !== undefined && key !== undefined) {
+    return { certificate, key, caPem: await readNamedAuthority(context) };
+  }
+  const hosts = [...new Set([apiHostOf(config), bindAddress.host, "localhost", "127.0.0.1", "::1"])]
+    .filter((host) => host !== "" && reachOf(host) !== "unspecified");
+  const ensure = () => ensureOwnCertificate(apiDirectoryOf(config), hosts, systemClock.nowMs());
+  const renew = async (): Promise<void> => {
+    for (;;) {
+      await systemClock.sleep(LOOK_EVERY_MS, signal);
+      if (signal.aborted) return;
+      await ensure().catch((error) => log.error("tls certificate not renewed", { error }));
+    }
+  };
+  const own = await ensure();
+  inBackground(context, renew());
+  return own;
+}
+
+/** The certificates of `api.tls.certificateAuthority`, without a key that the file may hold too. */
+export async function readNamedAuthority({ config }: Context): Promise<string | undefined> {
+  const path = config.api.tls.certificateAuthority;
+  if (path === undefined) return undefined;
+  const authorities = parseAuthorities(await Deno.readTextFile(path));
+  if (authorities.length > 0) return authorities.join("");
+  const message = `Cannot use api.tls.certificateAuthority: "${path}" holds no certificate in PEM`;
+  throw new CodedError("invalidArgument", message);
+}
