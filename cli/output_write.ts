@@ -12,12 +12,12 @@ const encoder = new TextEncoder();
  * Writes a text. A reader that went away, such as `head`, ends the process quietly: there is nobody
  * left to write for.
  */
-export function writeOutput(text: string): void {
+export function writeOutput(text: string, onGone: () => void = () => Deno.exit(0)): void {
   const bytes = encoder.encode(text);
   try {
     for (let at = 0; at < bytes.length;) at += Deno.stdout.writeSync(bytes.subarray(at));
   } catch (error) {
-    if (error instanceof Deno.errors.BrokenPipe) Deno.exit(0);
+    if (error instanceof Deno.errors.BrokenPipe) return onGone();
     throw error;
   }
 }

@@ -33,6 +33,8 @@ const KEPT: Readonly<Record<string, readonly Permission[]>> = {
   "ctl edit": ["env", "net", "read", "run", "sys", "write"],
   dictionary: ["env", "net", "read", "sys", "write"],
   "key rotate": [...SERVE, "run"],
+  "soul apply": [...SERVE, "run"],
+  "soul facts": ["env", "read", "run", "sys"],
   state: ["env", "read", "sys", "write"],
 };
 
@@ -87,5 +89,16 @@ export function keepPermissions(kept: readonly Permission[]): void {
     if (kept.includes(name)) continue;
     if (Deno.permissions.revokeSync({ name }).state !== "granted") continue;
     throw new CodedError("permissionDenied", `Cannot give up permission "${name}"`);
+  }
+}
+
+/** Revokes what only the agent asks of the system. */
+export function giveUpHostFacts(): void {
+  // Where all of `sys` is granted, to revoke one kind would take the host's name away too.
+  if (Deno.permissions.querySync({ name: "sys" }).state === "granted") return;
+  for (
+    const kind of ["networkInterfaces", "systemMemoryInfo", "osRelease", "uid", "gid"] as const
+  ) {
+    Deno.permissions.revokeSync({ name: "sys", kind });
   }
 }

@@ -9,7 +9,7 @@
 import { Command, CommanderError } from "commander";
 import { formatError } from "../base/errors.ts";
 import { moveLeadingOptions } from "./leading_options.ts";
-import { keepPermissions, permissionsOf } from "./permissions.ts";
+import { giveUpHostFacts, keepPermissions, permissionsOf } from "./permissions.ts";
 
 /** The subcommands with what help says of them. */
 const SUBCOMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
@@ -19,6 +19,7 @@ const SUBCOMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   config: async () => (await import("./config/command.ts")).configCommand(),
   dictionary: async () => (await import("./dictionary.ts")).dictionaryCommand(),
   key: async () => (await import("./key.ts")).keyCommand(),
+  soul: async () => (await import("./soul/soul.ts")).soulCommand(),
   state: async () => (await import("./state.ts")).stateCommand(),
   version: async () => (await import("./version.ts")).versionCommand(),
 };
@@ -27,6 +28,7 @@ const SUBCOMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
 export async function run(typed: readonly string[]): Promise<void> {
   const args = moveLeadingOptions(typed);
   keepPermissions(permissionsOf(args));
+  if (args[0] !== "soul") giveUpHostFacts();
   const name = args[0] ?? "";
   const load = Object.hasOwn(SUBCOMMANDS, name) ? SUBCOMMANDS[name] : undefined;
   const program = new Command("batuta")

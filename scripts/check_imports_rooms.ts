@@ -55,7 +55,7 @@ const ROOMS: Readonly<Record<string, Floors>> = {
   "soulstack/soul/": [["host/"], ["archive/", "backends/"], ["modules/"], [LOOSE]],
   "access/": [["signature/"], ["accounts/"], ["rights/"], ["audit/"], ["sign_in/"], ["issuer/"]],
   "talos/": [["config/"], [LOOSE]],
-  "cli/": [[LOOSE], ["ctl/", "config/"], ["lab/"], ["program.ts"]],
+  "cli/": [[LOOSE], ["ctl/", "soul/", "config/"], ["lab/"], ["program.ts"]],
   "server/": [
     ["config/"],
     ["compression/", "seed/"],

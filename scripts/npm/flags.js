@@ -24,7 +24,7 @@ export const PERMISSIONS = [
   "--allow-env",
   "--allow-run",
   "--allow-ffi",
-  "--allow-sys=hostname",
+  "--allow-sys=hostname,networkInterfaces,systemMemoryInfo,osRelease,uid,gid",
 ];
 
 /** @type {readonly string[]} */

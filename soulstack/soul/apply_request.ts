@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Applies the tasks of one request in their order: requisites, retries and constant verdicts, and
+ * one event for each task. After a failure only tasks run whose `onfail` names one that failed.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import { systemClock } from "../../base/clock.ts";
+import {
+  type ApplyRequest,
+  type RenderedTask,
+  RunStatus,
+  type TaskEvent,
+  TaskEventSchema,
+  TaskStatus,
+  Verdict,
+} from "../../proto/gen/soul/keeper_pb.ts";
+import { parseDurationMs } from "../destiny/modules/forms.ts";
+import { attempt, type Outcome, outcomeOf, passOver, type Run } from "./attempt.ts";
+import { MAX_TIMER_MS } from "./host/deadline.ts";
+
+const DEFAULT_RETRY_DELAY_MS = 5000;
+
+function isFailed({ status }: Outcome): boolean {
+  return status === TaskStatus.FAILED || status === TaskStatus.TIMED_OUT;
+}
+
+/** A constant `changed_when`, then a constant `failed_when`; neither overrules a timeout. */
+function judge(task: RenderedTask, outcome: Outcome): Outcome {
+  const { error, ...rest } = outcome;
+  if (
+    outcome.isMalformed ||
+    ![TaskStatus.OK, TaskStatus.CHANGED, TaskStatus.FAILED].includes(outcome.status)
+  ) return outcome;
+  if (error && task.failedVerdict !== Verdict.NEVER) return outcome;
+  if (task.failedVerdict === Verdict.ALWAYS) {
+    return {
+      ...rest,
+      status: TaskStatus.FAILED,
+      error: { code: "task.failed_when", message: "failed_when is true" },
+    };
+  }
+  const isChanged = task.changedVerdict === Verdict.UNSPECIFIED
+    ? outcome.changes.length > 0
+    : task.changedVerdict === Verdict.ALWAYS;
+  return {
+    ...rest,
+    status: isChanged ? TaskStatus.CHANGED : TaskStatus.OK,
+    result: { ...outcome.result, ...error && { ignored_error: error.message } },
+  };
+}
+
+async function runWithRetries(task: RenderedTask, run: Run): Promise<Outcome> {
+  let outcome = outcomeOf(TaskStatus.UNSPECIFIED);
+  for (let count = 1;; count++) {
+    const last = await attempt(task, run);
+    // What a failed attempt changed is still a change, for those that wait on one.
+    outcome = judge(task, {
+      ...last,
+      changes: [...new Set([...outcome.changes, ...last.changes])],
+      diff: outcome.diff + last.diff,
+    });
+    if (!isFailed(outcome) || outcome.isMalformed || run.isDryRun || count >= task.retryCount) {
+      return outcome;
+    }
+    await systemClock.sleep(
+      Math.min(parseDurationMs(task.retryDelay) ?? DEFAULT_RETRY_DELAY_MS, MAX_TIMER_MS),
+      run.signal,
+    );
+    if (run.signal.aborted) return { ...outcome, status: TaskStatus.CANCELLED };
+  }
+}
+
+/** The outcome of a task that its requisites keep from running. */
+function holdBack(task: RenderedTask, earlier: readonly Outcome[], run: Run): Outcome | undefined {
+  const wrong = [...task.onchangesIdx, ...task.onfailIdx].find((index) =>
+    index < -1 || index >= earlier.length
+  );
+  if (wrong !== undefined) {
+    return {
+      ...outcomeOf(TaskStatus.FAILED),
+      error: {
+        code: "task.requisite_invalid",
+        message: `Requisite ${wrong} is no earlier task of this request`,
+      },
+    };
+  }
+  const unmet = [
+    { indexes: task.onchangesIdx, holds: ({ status }: Outcome) => status === TaskStatus.CHANGED },
+    { indexes: task.onfailIdx, holds: isFailed },
+  ].filter(({ indexes, holds }) =>
+    indexes.length > 0 && !indexes.flatMap((index) => earlier[index] ?? []).some(holds)
+  );
+  if (unmet.length === 0) return undefined;
+  const skipped = outcomeOf(TaskStatus.SKIPPED);
+  if (!unmet.every(({ indexes }) => indexes.some((index) => earlier[index]?.unpredictable))) {
+    return skipped;
+  }
+  passOver(task, run);
+  return { ...skipped, unpredictable: "It depends on a task of which a dry run cannot tell" };
+}
+
+function eventOf(task: RenderedTask, outcome: Outcome): TaskEvent {
+  const { status, error, changes, diff, warnings, unpredictable } = outcome;
+  const hidden = "Hidden by no_log";
+  return create(TaskEventSchema, {
+    status,
+    noLog: task.noLog,
+    planIndex: task.planIndex,
+    // Also under no_log: later tasks and conditions read it, and the receiver shows it to nobody.
+    registerData: {
+      changed: status === TaskStatus.CHANGED,
+      failed: isFailed(outcome),
+      timed_out: status === TaskStatus.TIMED_OUT,
+      skipped: status === TaskStatus.SKIPPED,
+      ...outcome.result,
+    },
+    ...task.noLog
+      ? { unpredictable: unpredictable && hidden }
+      : { changes, diff, warnings, unpredictable },
+    ...error &&
+      {
+        error: {
+          code: error.code,
+          message: task.noLog ? hidden : error.message,
+          module: task.module,
+        },
+      },
+  });
+}
+
+export async function applyRequest(
+  { applyId, passage, tasks }: ApplyRequest,
+  run: Run,
+  emit: (event: TaskEvent) => void,
+): Promise<RunStatus> {
+  const outcomes: Outcome[] = [];
+  let status = RunStatus.SUCCESS;
+  for (const [taskIdx, task] of tasks.entries()) {
+    const startMs = performance.now();
+    let outcome: Outcome;
+    if (run.signal.aborted) outcome = outcomeOf(TaskStatus.CANCELLED);
+    else if (status === RunStatus.FAILED && task.onfailIdx.length === 0) {
+      outcome = outcomeOf(TaskStatus.SKIPPED);
+    } else outcome = holdBack(task, outcomes, run) ?? await runWithRetries(task, run);
+    outcomes.push(outcome);
+    if (isFailed(outcome)) status = RunStatus.FAILED;
+    if (outcome.status === TaskStatus.CANCELLED) status = RunStatus.CANCELLED;
+    emit({
+      ...eventOf(task, outcome),
+      applyId,
+      passage,
+      taskIdx,
+      durationMs: Math.round((performance.now() - startMs) * 10) / 10,
+    });
+  }
+  return status;
+}

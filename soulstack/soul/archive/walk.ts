@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Goes through an archive and lets pass only what stays inside its destination and its limits.
+ *
+ * No member is written through a link, and a link has ".." only at its beginning and no more often
+ * than it is deep. Together that keeps any chain of the archive's links inside.
+ *
+ * @module
+ */
+
+import { join } from "node:path";
+import { CodedError, formatError } from "../../../base/errors.ts";
+import { parseSize } from "../../../lang/size.ts";
+import { failure } from "../host/failure.ts";
+import type { Host } from "../host/host.ts";
+import type { Params } from "../host/plan.ts";
+import type { Member } from "./member.ts";
+
+export type Archive = Params<"core.archive.extracted">;
+
+/** How each format begins, in hex. */
+const MAGIC = {
+  "tar.gz": "1f8b",
+  "tar.bz2": "425a68",
+  "tar.xz": "fd377a585a",
+  "tar.zst": "28b52ffd",
+  zip: "504b0",
+};
+const MAX_NAME_LENGTH = 4096;
+
+async function openArchive({ path, format }: Archive): Promise<AsyncIterable<Member>> {
+  using file = Deno.openSync(path);
+  const head = new Uint8Array(8);
+  if (file.readSync(head) === null) throw new Error("it is empty");
+  format ??= Object.entries(MAGIC).find(([, magic]) => head.toHex().startsWith(magic))?.[0] ??
+    "tar";
+  return format === "zip"
+    ? (await import("./zip.ts")).readZip(path)
+    : (await import("./tar.ts")).readTar(path, format);
+}
+
+function partsOf(name: string): string[] {
+  return name.split("/").filter((part) => part !== "" && part !== ".");
+}
+
+function findDanger(
+  { name, kind, target }: Member,
+  kinds: ReadonlyMap<string, Member["kind"]>,
+): string | undefined {
+  const parts = partsOf(name);
+  if (name.length > MAX_NAME_LENGTH) return "has too long a name";
+  if (name.startsWith("/") || parts.includes("..") || parts.length === 0 && kind !== "directory") {
+    return "lies outside the destination";
+  }
+  if (kind === "other") return "is neither file, directory nor link";
+  if (kind === "link" && kinds.get(partsOf(target).join("/")) !== "file") {
+    return `is a hard link to "${target}", which is no file of the archive`;
+  }
+  if (kind !== "symlink") return undefined;
+  const way = partsOf(target);
+  const ups = way.slice(0, way.lastIndexOf("..") + 1);
+  const leaves = !/^[^/]/.test(target) || ups.length >= parts.length ||
+    ups.some((part) => part !== "..");
+  return leaves ? `is a link to "${target}", which may lead out of the destination` : undefined;
+}
+
+/** Hands each member to `visit` under its plain name, after the directories above it. */
+export async function walkArchive(
+  archive: Archive,
+  host: Host,
+  visit: (member: Member) => unknown,
+): Promise<void> {
+  const refuse = (what: string, reason: string) =>
+    failure(what, `Cannot unpack "${archive.path}": ${reason}`);
+  const kinds = new Map<string, Member["kind"]>();
+  let bytesLeft = parseSize(archive.max_size) ?? 0;
+  let count = 0;
+  async function* counted(body: Member["body"]): AsyncGenerator<Uint8Array> {
+    for await (const chunk of body) {
+      host.signal.throwIfAborted();
+      bytesLeft -= chunk.length;
+      if (bytesLeft < 0) {
+        throw refuse("too_large", `it holds more than ${archive.max_size}; raise max_size`);
+      }
+      yield chunk;
+    }
+  }
+  const admit = async (member: Member) => {
+    const { name, kind } = member;
+    if (++count > archive.max_entries) {
+      throw refuse(
+        "too_many",
+        `it has more than ${archive.max_entries} entries; raise max_entries`,
+      );
+    }
+    const there = name === ""
+      ? kind
+      : kinds.get(name) ?? host.files.find(join(archive.dest, name))?.kind ?? kind;
+    if ((there === "directory") !== (kind === "directory")) {
+      throw refuse("unsafe_entry", `"${name}" is a ${there} where a ${kind} goes`);
+    }
+    kinds.set(name, kind);
+    const body = counted(member.body);
+    if (name !== "") await visit({ ...member, body });
+    while (!(await body.next()).done);
+  };
+  try {
+    for await (const member of await openArchive(archive)) {
+      host.signal.throwIfAborted();
+      const danger = findDanger(member, kinds);
+      if (danger) {
+        throw refuse("unsafe_entry", `${JSON.stringify(member.name.slice(0, 300))} ${danger}`);
+      }
+      const parts = partsOf(member.name);
+      for (let depth = 1; depth < parts.length; depth++) {
+        const name = parts.slice(0, depth).join("/");
+        if (kinds.get(name) !== "directory") {
+          await admit({ ...member, name, kind: "directory", mode: 0o755, body: [] });
+        }
+      }
+      await admit({ ...member, name: parts.join("/") });
+    }
+  } catch (error) {
+    throw error instanceof CodedError ? error : refuse("unpack_failed", formatError(error));
+  }
+}

@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * One attempt of one task: asks its module for a plan, and takes or foresees the steps.
+ *
+ * @module
+ */
+
+import type { JsonObject } from "@bufbuild/protobuf";
+import { CodedError, codeOf, formatError } from "../../base/errors.ts";
+import { findNearest } from "../../base/nearest.ts";
+import { type RenderedTask, TaskStatus, Verdict } from "../../proto/gen/soul/keeper_pb.ts";
+import { MODULE_STATES } from "../destiny/modules/catalogue.ts";
+import { DURATION, parseDurationMs } from "../destiny/modules/forms.ts";
+import { checkParams, completeParams } from "../destiny/modules/params.ts";
+import { deadline } from "./host/deadline.ts";
+import { failure, unpredictable } from "./host/failure.ts";
+import type { Host } from "./host/host.ts";
+import type { Plan } from "./host/plan.ts";
+import { findPlanner } from "./modules/catalogue.ts";
+
+/** No task runs for ever unless it is told that it may. */
+const DEFAULT_TIMEOUT = "1h";
+
+/** What the tasks of one request share. */
+export type Run = Pick<Host, "os" | "isDryRun" | "memory" | "signal">;
+
+/** How a task ended. One that failed half-way still names the changes that it made. */
+export interface Outcome {
+  status: TaskStatus;
+  result: JsonObject;
+  changes: string[];
+  diff: string;
+  warnings: string[];
+  unpredictable: string;
+  error?: { readonly code: string; readonly message: string };
+  /** The task itself is wrong: no retry mends that, and no verdict excuses it. */
+  isMalformed?: boolean;
+}
+
+export function outcomeOf(status: TaskStatus): Outcome {
+  return { status, result: {}, changes: [], diff: "", warnings: [], unpredictable: "" };
+}
+
+function malformed(what: string, message: string): CodedError {
+  return new CodedError("invalidArgument", message, { details: { what } });
+}
+
+async function prepare(task: RenderedTask): Promise<(host: Host) => Plan | Promise<Plan>> {
+  const state = MODULE_STATES.get(task.module);
+  if (state === undefined) {
+    const nearest = findNearest(task.module, MODULE_STATES.keys());
+    throw malformed(
+      "unknown_module",
+      `Module "${task.module}" is unknown${nearest ? `: did you mean "${nearest}"?` : ""}`,
+    );
+  }
+  const planner = await findPlanner(task.module);
+  if (planner === undefined) {
+    throw malformed(
+      "not_on_host",
+      `Module "${task.module}" is the Keeper's work, not that of a host`,
+    );
+  }
+  if (task.when || task.changedWhen || task.failedWhen || task.until) {
+    throw malformed(
+      "not_on_host",
+      "Cannot judge when, changed_when, failed_when or until: an agent evaluates nothing",
+    );
+  }
+  const faults = checkParams(state, task.params ?? {}).map(({ message }) => message);
+  if (task.timeout && !DURATION.fits(task.timeout)) {
+    faults.push(`The timeout must be ${DURATION.wanted}: current value is "${task.timeout}"`);
+  }
+  if (task.retryDelay && parseDurationMs(task.retryDelay) === undefined) {
+    faults.push(`The delay of a retry must be a duration: current value is "${task.retryDelay}"`);
+  }
+  if (faults.length > 0) throw malformed("invalid_params", faults.join("; "));
+  const params = completeParams(state, task.params ?? {});
+  return (host) => planner(params, host);
+}
+
+/** Ends a dry run of a task whose plan rests on what earlier tasks would have changed. */
+function doubt(task: RenderedTask, { subject, steps }: Plan, { memory }: Host): void {
+  if (subject !== undefined && memory.subjects.has(subject)) {
+    throw unpredictable(`An earlier task would change the ${subject}`);
+  }
+  if (
+    steps.length === 0 && task.module.endsWith(".absent") && memory.unforeseenTask !== undefined
+  ) {
+    throw unpredictable(`It is not there, but "${memory.unforeseenTask}" may bring it`);
+  }
+  if (subject !== undefined && steps.length > 0) memory.subjects.add(subject);
+}
+
+/** Notes that a dry run has passed over a task with unknown effects. Probes have none. */
+export function passOver(task: RenderedTask, { memory }: Run): void {
+  if (
+    task.changedVerdict === Verdict.NEVER || task.module === "core.http.probe" ||
+    task.module.endsWith(".absent")
+  ) return;
+  memory.unforeseenTask = task.name || task.module;
+}
+
+async function carryOut(task: RenderedTask, host: Host, outcome: Outcome): Promise<void> {
+  const makePlan = await prepare(task);
+  const plan = await makePlan(host);
+  if (host.isDryRun) doubt(task, plan, host);
+  if (plan.failure) {
+    outcome.result = plan.result;
+    throw plan.failure;
+  }
+  const forbidden = Deno.uid() === 0 ? undefined : plan.steps.find((step) => step.needsRoot);
+  if (forbidden) throw failure("needs_root", `Cannot ${forbidden.summary}: only root may`);
+  for (const step of plan.steps) {
+    host.signal.throwIfAborted();
+    const diff = task.noDiff || task.noLog ? undefined : await step.diff?.();
+    await (host.isDryRun ? step.foresee?.() : step.act());
+    if (host.isDryRun && step.hasSideEffects) passOver(task, host);
+    outcome.changes.push(step.summary);
+    outcome.diff += diff ?? "";
+  }
+  const hasActed = plan.steps.length > 0 && !host.isDryRun;
+  const left = hasActed && plan.subject !== undefined ? (await makePlan(host)).steps : [];
+  if (left.length > 0) {
+    throw failure(
+      "not_reached",
+      `The ${plan.subject} is not as wished although its program reported success; left to do: ${
+        left.map((step) => step.summary).join(", ")
+      }`,
+    );
+  }
+  outcome.result = { ...plan.result, ...hasActed && await plan.resultAfter?.() };
+  outcome.status = plan.steps.length > 0 ? TaskStatus.CHANGED : TaskStatus.OK;
+}
+
+function explain(error: unknown, task: RenderedTask): [what: string, message: string] {
+  if (error instanceof CodedError) return [String(error.details.what), error.message];
+  const action = `Cannot apply ${task.module}${
+    task.params?.path ? ` to "${task.params.path}"` : ""
+  }`;
+  if (error instanceof Deno.errors.NotCapable) {
+    return [
+      "not_allowed",
+      `${action}: the agent opens nothing below /proc, /sys and /dev; use core.sysctl or a command (${error.message})`,
+    ];
+  }
+  const isDenied = ["EACCES", "EPERM", "EROFS"].includes(Object(error).code) ||
+    error instanceof Deno.errors.PermissionDenied;
+  return [isDenied ? "permission_denied" : "system_error", `${action}: ${formatError(error)}`];
+}
+
+/** Never throws: whatever goes wrong is the outcome of this task. */
+export async function attempt(task: RenderedTask, run: Run): Promise<Outcome> {
+  const timeout = DURATION.fits(task.timeout) ? task.timeout : DEFAULT_TIMEOUT;
+  using limit = deadline(parseDurationMs(timeout) ?? 0, run.signal);
+  const outcome = outcomeOf(TaskStatus.FAILED);
+  const warnings = new Set<string>();
+  const end = (status: TaskStatus, what: string, message: string) => {
+    outcome.status = status;
+    outcome.error = { code: `${task.module.split(".")[1] ?? "task"}.${what}`, message };
+  };
+  try {
+    using cleanup = new DisposableStack();
+    await carryOut(task, {
+      ...run,
+      files: run.memory.files,
+      signal: limit.signal,
+      cleanup,
+      warnings,
+    }, outcome);
+  } catch (error) {
+    const code = codeOf(error);
+    const earlier = code === "notFound" ? run.memory.unforeseenTask : undefined;
+    if (run.signal.aborted) end(TaskStatus.CANCELLED, "cancelled", "The run was cancelled");
+    else if (limit.signal.aborted) {
+      end(TaskStatus.TIMED_OUT, "timed_out", `The task did not end within ${timeout}`);
+    } else if (code === "unsupported" || earlier !== undefined) {
+      outcome.status = TaskStatus.SKIPPED;
+      outcome.unpredictable = `${
+        earlier === undefined
+          ? ""
+          : `It fails unless "${earlier}" or a task before it brings what is missing: `
+      }${formatError(error)}`;
+      passOver(task, run);
+    } else end(TaskStatus.FAILED, ...explain(error, task));
+    outcome.isMalformed = code === "invalidArgument";
+  }
+  return { ...outcome, warnings: [...warnings] };
+}

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * systemd, OpenRC and the scripts of System V behind one face.
+ *
+ * @module
+ */
+
+import { failure } from "../host/failure.ts";
+import { ask, demand, type Host } from "../host/host.ts";
+import { findProgram } from "../host/programs.ts";
+
+export interface Unit {
+  /** `changing` is on its way up or down, as a service that crashes again and again. */
+  readonly activity: "running" | "stopped" | "changing";
+  /** `fixed` has no switch for the start at boot: other units pull it in. */
+  readonly boot: "enabled" | "disabled" | "fixed" | "masked";
+  /** The file that describes it. */
+  readonly path: string;
+}
+
+export type Verb = "start" | "stop" | "restart" | "enable" | "disable" | "mask";
+
+export interface InitSystem {
+  /** `reload` is a value of `daemon_reload`. */
+  find(name: string, reload: string): Promise<Unit | undefined>;
+  commands(verb: Verb, name: string): string[][];
+}
+
+const ACTIVITIES: Readonly<Record<string, Unit["activity"]>> = {
+  active: "running",
+  reloading: "running",
+  inactive: "stopped",
+  failed: "stopped",
+};
+const BOOTS: Readonly<Record<string, Unit["boot"]>> = {
+  enabled: "enabled",
+  masked: "masked",
+  static: "fixed",
+  indirect: "fixed",
+  generated: "fixed",
+  transient: "fixed",
+};
+
+function systemd(host: Host): InitSystem {
+  const systemctl = ["systemctl", "--no-ask-password"];
+  // systemctl enables a unit by its own name only, not by an alias such as sshd.
+  const ids = new Map<string, string>();
+  return {
+    async find(name, reload) {
+      const shown = await demand(host, [
+        ...systemctl,
+        "show",
+        "-p",
+        "Id,ActiveState,LoadState,NeedDaemonReload,FragmentPath",
+        "--",
+        name,
+      ]);
+      const field = (key: string) => new RegExp(`^${key}=(.*)`, "m").exec(shown)?.[1] ?? "";
+      const isUnknown = field("LoadState") === "not-found";
+      const isStale = field("NeedDaemonReload") === "yes" || isUnknown && Deno.uid() === 0;
+      if (!host.isDryRun && (reload === "always" || reload === "auto" && isStale)) {
+        await demand(host, [...systemctl, "daemon-reload"]);
+        return await this.find(name, "never");
+      }
+      const activity = ACTIVITIES[field("ActiveState")] ?? "changing";
+      // Unlike `show`, this looks at the disk, and knows the scripts of System V.
+      const boot = (await ask(host, [...systemctl, "is-enabled", "--", field("Id")])).stdout.trim();
+      if (isUnknown && activity === "stopped" && ["", "not-found"].includes(boot)) return undefined;
+      ids.set(name, field("Id"));
+      return { activity, boot: BOOTS[boot] ?? "disabled", path: field("FragmentPath") };
+    },
+    commands: (verb, name) => [[...systemctl, verb, "--", ids.get(name) ?? name]],
+  };
+}
+
+async function findScript(
+  host: Host,
+  program: string,
+  name: string,
+  isEnabled: boolean,
+): Promise<Unit | undefined> {
+  const path = `/etc/init.d/${name}`;
+  if (!findProgram(path)) return undefined;
+  const { code } = await ask(host, [program, name, "status"]);
+  return {
+    activity: code === 0 ? "running" : "stopped",
+    boot: isEnabled ? "enabled" : "disabled",
+    path,
+  };
+}
+
+function openrc(host: Host): InitSystem {
+  return {
+    async find(name) {
+      const lines = (await demand(host, ["rc-update", "show"])).split("\n");
+      return await findScript(
+        host,
+        "rc-service",
+        name,
+        lines.some((line) => line.split("|")[0]?.trim() === name),
+      );
+    },
+    commands(verb, name) {
+      if (verb === "enable") return [["rc-update", "add", name, "default"]];
+      return [
+        verb === "disable" ? ["rc-update", "--all", "del", name] : ["rc-service", name, verb],
+      ];
+    },
+  };
+}
+
+function sysv(host: Host): InitSystem {
+  return {
+    find(name) {
+      const links = [..."S2345"].flatMap((level) => host.files.list(`/etc/rc${level}.d`));
+      return findScript(
+        host,
+        "service",
+        name,
+        links.some((link) => link.startsWith("S") && link.slice(3) === name),
+      );
+    },
+    commands(verb, name) {
+      if (verb !== "enable" && verb !== "disable") return [["service", name, verb]];
+      if (findProgram("update-rc.d")) {
+        return [["update-rc.d", name, "defaults"], ["update-rc.d", name, verb]];
+      }
+      return [["chkconfig", name, verb === "enable" ? "on" : "off"]];
+    },
+  };
+}
+
+/** The one that the facts name. */
+export function getInitSystem(host: Host): InitSystem {
+  const open = { systemd, openrc, sysv }[host.os.initSystem];
+  if (open) return open(host);
+  throw failure(
+    "no_backend",
+    "Cannot manage services: none of systemd, OpenRC and System V runs this host",
+  );
+}

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The Soulprint: what the agent tells of its host. It costs one program and no network; what cannot
+ * be found out is empty.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import { type SoulprintFacts, SoulprintFactsSchema } from "../../proto/gen/soul/keeper_pb.ts";
+import { findOnDisk } from "./host/disk.ts";
+import { findProgram, runProgram } from "./host/programs.ts";
+
+const FAMILIES = new Map(
+  Object.entries({
+    debian: "debian",
+    ubuntu: "debian",
+    rhel: "rhel",
+    fedora: "rhel",
+    centos: "rhel",
+    alpine: "alpine",
+  }),
+);
+
+/** The system by the text of `os-release`; one of no known family is its own. */
+export function parseOsRelease(
+  text: string,
+): Record<"family" | "distro" | "version" | "codename", string> {
+  const field = (key: string) =>
+    new RegExp(`^${key}=["']?([^"'\r\n]*)`, "m").exec(text)?.[1]?.trim() ?? "";
+  const distro = field("ID") || Deno.build.os;
+  const family =
+    [distro, ...field("ID_LIKE").split(" ")].map((id) => FAMILIES.get(id)).find(Boolean) ?? distro;
+  return { family, distro, version: field("VERSION_ID"), codename: field("VERSION_CODENAME") };
+}
+
+/** The full name by the text of `/etc/hosts`. */
+export function findFullName(hostname: string, hosts: string): string {
+  if (hostname.includes(".")) return hostname;
+  return hosts.toLowerCase().replace(/#.*/g, "").split(/\s+/).find((name) =>
+    name.startsWith(`${hostname}.`)
+  ) ?? hostname;
+}
+
+/** The interface of the cheapest default route, by the text of `/proc/net/route`. */
+export function findDefaultInterface(routes: string): string | undefined {
+  return routes.split("\n").map((line) => line.split("\t"))
+    .filter((route) => route[1] === "00000000" && route[7] === "00000000")
+    .sort((a, b) => Number(a[6]) - Number(b[6]))[0]?.[0];
+}
+
+function packageToolOf(family: string): string {
+  if (family === "rhel") return ["dnf", "yum"].find((name) => findProgram(name)) ?? "";
+  return family === "debian" ? "apt" : family === "alpine" ? "apk" : "";
+}
+
+/** The one that runs: systemd is installed in many containers that it did not start. */
+function findInitSystem(): string {
+  if (findOnDisk("/run/systemd/system")) return "systemd";
+  if (findOnDisk("/run/openrc")) return "openrc";
+  return findOnDisk("/etc/init.d") && findProgram("service") ? "sysv" : "";
+}
+
+/** The runtime reads nothing below /proc and /sys; `head` prints each file under its name. */
+async function readTexts(paths: readonly string[]): Promise<(path: string) => string> {
+  const { stdout } = await runProgram(["head", "-n", "1000", ...paths]);
+  const parts = stdout.split(/^==> (.+) <==\n/m);
+  return (path) => parts[parts.indexOf(path) + 1]?.trim() ?? "";
+}
+
+export async function collectFacts(): Promise<SoulprintFacts> {
+  const addresses = Deno.networkInterfaces().filter(({ name }) => !/^lo\d*$/.test(name));
+  const interfaces = [...Map.groupBy(addresses, ({ name }) => name)];
+  const mtuPath = (name: string) => `/sys/class/net/${name}/mtu`;
+  const text = await readTexts([
+    "/etc/os-release",
+    "/usr/lib/os-release",
+    "/etc/hosts",
+    "/proc/cpuinfo",
+    "/proc/net/route",
+    ...interfaces.map(([name]) => mtuPath(name)),
+  ]);
+  const cpu = (key: string) =>
+    new RegExp(`^(?:${key})\\s*: (.*)`, "m").exec(text("/proc/cpuinfo"))?.[1] ?? "";
+  const system = parseOsRelease(text("/etc/os-release") || text("/usr/lib/os-release"));
+  const fqdn = findFullName(Deno.hostname().toLowerCase(), text("/etc/hosts"));
+  const memory = Deno.systemMemoryInfo();
+  const megabytes = (bytes: number) => BigInt(Math.floor(bytes / 2 ** 20));
+  const routed = findDefaultInterface(text("/proc/net/route"));
+  const primary =
+    addresses.find(({ name, family }) => family === "IPv4" && name === (routed ?? name)) ??
+      addresses.find(({ address }) => !address.startsWith("fe80:"));
+  return create(SoulprintFactsSchema, {
+    sid: fqdn,
+    hostname: fqdn.replace(/\..*/, ""),
+    os: {
+      ...system,
+      arch: Deno.build.arch === "x86_64" ? "amd64" : "arm64",
+      pkgMgr: packageToolOf(system.family),
+      initSystem: findInitSystem(),
+    },
+    kernel: { version: Deno.osRelease().replace(/[^\d.].*/, ""), release: Deno.osRelease() },
+    cpu: {
+      count: navigator.hardwareConcurrency,
+      model: cpu("model name"),
+      vendor: cpu("vendor_id|CPU implementer"),
+    },
+    memory: {
+      totalMb: megabytes(memory.total),
+      availableMb: megabytes(memory.available),
+      swapMb: megabytes(memory.swapTotal),
+    },
+    network: {
+      primaryIp: primary?.address ?? "",
+      fqdn,
+      interfaces: interfaces.map(([name, own]) => ({
+        name,
+        ipv4: own.filter(({ family }) => family === "IPv4").map(({ cidr }) => cidr),
+        ipv6: own.filter(({ family }) => family === "IPv6").map(({ cidr }) => cidr),
+        mac: own[0]?.mac ?? "",
+        mtu: Number(text(mtuPath(name))),
+      })),
+    },
+  });
+}

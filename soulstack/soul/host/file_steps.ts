@@ -1,0 +1,193 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The steps that bring a file or a directory into a wished state, for every module that writes one.
+ *
+ * @module
+ */
+
+import { dirname } from "node:path";
+import { getAccountId } from "./accounts.ts";
+import {
+  type Attributes,
+  chunksOf,
+  type Content,
+  type Entry,
+  findOnDisk,
+  hashOf,
+  replaceFile,
+  setAttributes,
+  sizeOf,
+} from "./disk.ts";
+import { failure } from "./failure.ts";
+import { describeDifference } from "./file_diff.ts";
+import { placeOf, realPathOf } from "./files.ts";
+import { ask, type Host } from "./host.ts";
+import type { Step } from "./plan.ts";
+
+/** Modes of what is new, whatever the umask: the same task gives the same file everywhere. */
+export const FILE_MODE = 0o644;
+export const DIRECTORY_MODE = 0o755;
+
+export function formatMode(mode: number): string {
+  return mode.toString(8).padStart(4, "0");
+}
+
+/** The numbers for what a task names. */
+export async function resolveAttributes(
+  host: Host,
+  { mode, owner, group }: Readonly<Record<"mode" | "owner" | "group", string | undefined>>,
+): Promise<Attributes> {
+  return {
+    mode: mode === undefined ? undefined : parseInt(mode.replace("o", ""), 8),
+    uid: owner === undefined ? undefined : await getAccountId(host, "user", owner),
+    gid: group === undefined ? undefined : await getAccountId(host, "group", group),
+  };
+}
+
+function isForeign(uid: number | undefined): boolean {
+  return uid !== undefined && uid !== Deno.uid();
+}
+
+/** Fails a dry run where the directory of a path could not be written. */
+export async function foreseeWrite(host: Host, path: string): Promise<void> {
+  const directory = realPathOf(dirname(path));
+  if (host.memory.writable.has(directory) || findOnDisk(directory) === undefined) return;
+  // Only the kernel knows of access lists and of file systems that are read-only.
+  if ((await ask(host, ["test", "-w", directory])).code === 0) host.memory.writable.add(directory);
+  else if (!host.files.wouldChange((other) => other === directory)) {
+    throw failure(
+      "permission_denied",
+      `Cannot change "${path}": user ${Deno.uid()} may not write to "${directory}"`,
+    );
+  }
+}
+
+async function foreseeEntry(
+  host: Host,
+  path: string,
+  entry: Attributes & Pick<Entry, "kind" | "mode" | "content">,
+): Promise<void> {
+  const parent = host.files.get(dirname(path), "directory");
+  await foreseeWrite(host, path);
+  const { uid = Deno.uid() ?? 0, gid = parent.mode & 0o2000 ? parent.gid : Deno.gid() ?? 0 } =
+    entry;
+  host.files.foresee(path, { ...entry, uid, gid });
+}
+
+function listDifferences(
+  now: Entry,
+  { mode = now.mode, uid = now.uid, gid = now.gid }: Attributes,
+): string[] {
+  const shown = (id: number) => id < 0 ? "a new one" : id;
+  return [
+    ...mode === now.mode ? [] : [`mode ${formatMode(now.mode)} to ${formatMode(mode)}`],
+    ...uid === now.uid ? [] : [`owner ${shown(now.uid)} to ${shown(uid)}`],
+    ...gid === now.gid ? [] : [`group ${shown(now.gid)} to ${shown(gid)}`],
+  ];
+}
+
+/** Corrects mode and owners of what exists. */
+export function attributeSteps(host: Host, path: string, now: Entry, wanted: Attributes): Step[] {
+  const differences = listDifferences(now, wanted);
+  const { mode = now.mode, uid = now.uid, gid = now.gid } = wanted;
+  return differences.length === 0 ? [] : [{
+    summary: `change ${path}: ${differences.join(", ")}`,
+    needsRoot: isForeign(now.uid) || isForeign(uid),
+    act: () => setAttributes(placeOf(path), wanted),
+    foresee: () => host.files.foresee(path, { ...now, mode, uid, gid }),
+  }];
+}
+
+/** The regular file at a path. A symbolic link counts as none, because it is replaced. */
+export function findFile(host: Host, path: string): Entry | undefined {
+  if (path.endsWith("/")) {
+    throw failure("wrong_kind", `Cannot use "${path}" as a file: add its name after the "/"`);
+  }
+  const entry = host.files.findKind(path, "file", "symbolic link");
+  return entry?.kind === "file" ? entry : undefined;
+}
+
+/** Gives a file this content. */
+export async function fileSteps(
+  host: Host,
+  path: string,
+  given: Content | string,
+  wanted: Attributes = {},
+): Promise<Step[]> {
+  const content = typeof given === "string" ? new TextEncoder().encode(given) : given;
+  const now = findFile(host, path);
+  if (
+    now && sizeOf(now.content) === sizeOf(content) &&
+    await hashOf(now.content) === await hashOf(content)
+  ) {
+    return attributeSteps(host, path, now, wanted);
+  }
+  const { uid = now?.uid, gid = now?.gid } = wanted;
+  // As with chown, a set-id bit does not pass to another owner unasked.
+  const mode = wanted.mode ??
+    (now?.mode ?? FILE_MODE) & (uid === now?.uid && gid === now?.gid ? 0o7777 : 0o1777);
+  return [{
+    summary: now
+      ? `change ${path}: ${["content", ...listDifferences(now, wanted)].join(", ")}`
+      : `create ${path}`,
+    needsRoot: isForeign(uid),
+    diff: () => describeDifference(path, now, { content, mode }),
+    act() {
+      host.files.get(dirname(path), "directory");
+      return replaceFile(placeOf(path), chunksOf(content), { mode, uid, gid });
+    },
+    foresee: () => foreseeEntry(host, path, { kind: "file", content, mode, uid, gid }),
+  }];
+}
+
+/** Makes a directory that is not there. */
+export function newDirectoryStep(host: Host, path: string, wanted: Attributes = {}): Step {
+  // A directory inherits the set-group-id bit unless the task names a mode.
+  const attributes = () => {
+    const inherited = host.files.get(dirname(path), "directory").mode & 0o2000;
+    return { ...wanted, mode: wanted.mode ?? DIRECTORY_MODE | inherited };
+  };
+  return {
+    summary: `create the directory ${path}`,
+    needsRoot: isForeign(wanted.uid),
+    act() {
+      const final = attributes();
+      Deno.mkdirSync(placeOf(path), { mode: 0o700 });
+      setAttributes(placeOf(path), final);
+    },
+    foresee: () =>
+      foreseeEntry(host, path, { ...attributes(), kind: "directory", content: { file: path } }),
+  };
+}
+
+/** Makes a directory and those above it, as far as they are missing. */
+export function directorySteps(host: Host, path: string): Step[] {
+  const place = realPathOf(path);
+  if (host.files.findKind(place, "directory")) return [];
+  return [...directorySteps(host, dirname(place)), newDirectoryStep(host, place)];
+}
+
+/** Removes what stands at a path. */
+export function removalStep(host: Host, path: string, recursive = false): Step {
+  return {
+    summary: `remove ${path}`,
+    act: () => Deno.remove(placeOf(path), { recursive }),
+    async foresee() {
+      await foreseeWrite(host, path);
+      host.files.foresee(path, "absent");
+    },
+  };
+}
+
+/** Removes a file or a symbolic link, if there is one. */
+export function fileRemovalSteps(host: Host, path: string): Step[] {
+  const file = findFile(host, path);
+  if (file) {
+    return [{
+      ...removalStep(host, path),
+      diff: () => describeDifference(path, file, undefined),
+    }];
+  }
+  return host.files.find(path) ? [removalStep(host, path)] : [];
+}

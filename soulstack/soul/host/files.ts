@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The files as a task finds them: those on disk, and over them what the earlier tasks of a dry run
+ * would have made of them. In a real run nothing lies over the disk.
+ *
+ * @module
+ */
+
+import { basename, dirname, join, resolve } from "node:path";
+import { bytesOf, type Entry, findOnDisk, sizeOf, unlessAbsent } from "./disk.ts";
+import { failure, missing, unpredictable } from "./failure.ts";
+
+/** The largest file that is edited, for which it has to be in memory. */
+const MAX_EDITED_MIB = 64;
+
+/** `unknown` stands for a file or tree that a download, an archive or a mount would bring. */
+type Foreseen = Entry | "absent" | "unknown";
+
+/** A path with all links resolved, as far as it exists. */
+export function realPathOf(path: string): string {
+  return unlessAbsent(() => Deno.realPathSync(path)) ?? placeOf(path);
+}
+
+/** The one name of a path: links resolved but for the last, no "..", no "/" at the end. */
+export function placeOf(path: string): string {
+  return resolve(realPathOf(dirname(path)), basename(path));
+}
+
+export class Files {
+  readonly #foreseen = new Map<string, Foreseen>();
+  /** Directories whose content on disk would be gone, even if they were made again. */
+  readonly #emptied = new Set<string>();
+
+  /** Notes what a step of a dry run would leave at a path. */
+  foresee(path: string, what: Foreseen): void {
+    const place = placeOf(path);
+    if (what === "absent") {
+      this.#emptied.add(place);
+      for (const other of this.#foreseen.keys()) {
+        if (other.startsWith(`${place}/`)) this.#foreseen.delete(other);
+      }
+    }
+    this.#foreseen.set(place, what);
+  }
+
+  /** Whether a dry run has passed over a change to a path that fits. */
+  wouldChange(fits: (path: string) => boolean): boolean {
+    return this.#foreseen.keys().some(fits);
+  }
+
+  find(path: string): Entry | undefined {
+    const place = placeOf(path);
+    let isGone = false;
+    for (let above = place; above !== "/"; above = dirname(above)) {
+      if (this.#foreseen.get(above) === "unknown") {
+        throw unpredictable(`An earlier task would change "${above}"`);
+      }
+      isGone ||= this.#emptied.has(above);
+    }
+    const foreseen = this.#foreseen.get(place);
+    return typeof foreseen === "object" ? foreseen : isGone ? undefined : findOnDisk(place);
+  }
+
+  /** What stands at a path; the task fails if that is of another kind. */
+  findKind(path: string, ...kinds: Entry["kind"][]): Entry | undefined {
+    const entry = this.find(path);
+    if (entry === undefined || kinds.includes(entry.kind)) return entry;
+    const way = entry.kind === "symbolic link"
+      ? `name its target "${Deno.readLinkSync(placeOf(path))}"`
+      : "name another path";
+    throw failure(
+      "wrong_kind",
+      `Cannot use "${path}" as a ${kinds[0]}: it is a ${entry.kind}; ${way}, or remove it first`,
+    );
+  }
+
+  /** The file or directory that has to be at a path. */
+  get(path: string, kind: "file" | "directory"): Entry {
+    const entry = this.findKind(kind === "directory" ? realPathOf(path) : path, kind);
+    if (entry !== undefined) return entry;
+    throw missing(
+      `${kind}_missing`,
+      `Cannot find the ${kind} "${path}": create it in an earlier task`,
+    );
+  }
+
+  /** The names in a directory. */
+  list(path: string): string[] {
+    const place = realPathOf(path);
+    const onDisk = unlessAbsent(() => [...Deno.readDirSync(place)].map(({ name }) => name)) ?? [];
+    const foreseen = this.#foreseen.keys().filter((other) => dirname(other) === place).map((
+      other,
+    ) => basename(other));
+    return [...new Set([...onDisk, ...foreseen])].filter((name) => this.find(join(place, name)));
+  }
+
+  /** The bytes of a regular file. */
+  read(path: string): Uint8Array | undefined {
+    const content = this.findKind(path, "file")?.content;
+    if (content !== undefined && sizeOf(content) > MAX_EDITED_MIB * 2 ** 20) {
+      throw failure("too_large", `Cannot edit "${path}": it is larger than ${MAX_EDITED_MIB} MiB`);
+    }
+    return content && bytesOf(content);
+  }
+}

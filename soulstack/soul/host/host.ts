@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The host as one attempt of a task sees it.
+ *
+ * @module
+ */
+
+import type { OsFacts } from "../../../proto/gen/soul/keeper_pb.ts";
+import { failure } from "./failure.ts";
+import { Files } from "./files.ts";
+import { type Exit, type RunOptions, runProgram } from "./programs.ts";
+
+/** What the tasks of one run leave to the later ones, over all its requests. */
+export class RunMemory {
+  readonly files = new Files();
+  /** Packages, services and the like that a dry run would have changed. */
+  readonly subjects = new Set<string>();
+  /** Numbers of the accounts that a dry run would have made; below 0 where the system chooses. */
+  readonly accounts = new Map<string, number>();
+  /** Directories that a dry run has found writable. */
+  readonly writable = new Set<string>();
+  /** The last task of a dry run whose effects on the host are not all known. */
+  unforeseenTask: string | undefined;
+  hasFreshPackageLists = false;
+}
+
+export interface Host {
+  readonly os: OsFacts;
+  readonly isDryRun: boolean;
+  readonly memory: RunMemory;
+  readonly files: Files;
+  /** Aborts when the task is cancelled or out of time. */
+  readonly signal: AbortSignal;
+  /** What is cleared away when the attempt ends. */
+  readonly cleanup: DisposableStack;
+  readonly warnings: Set<string>;
+}
+
+/** Runs a program whose exit code is an answer. */
+export function ask(
+  host: Host,
+  command: readonly string[],
+  options: RunOptions = {},
+): Promise<Exit> {
+  return runProgram(command, { ...options, signal: host.signal });
+}
+
+/** Runs a program that has to succeed, and gives its output. */
+export async function demand(
+  host: Host,
+  command: readonly string[],
+  options: RunOptions = {},
+): Promise<string> {
+  const exit = await ask(host, command, options);
+  if (exit.code !== 0) throw failure("program_failed", describeExit(command[0], exit));
+  return exit.stdout;
+}
+
+/** The last words of a program, without the credentials of addresses in them. */
+export function describeExit(program: string | undefined, { code, stdout, stderr }: Exit): string {
+  const words = (stderr.trim() || stdout.trim()).split("\n").slice(-12).join("\n");
+  return `Program "${program}" ended with code ${code}: ${withoutCredentials(words)}`;
+}
+
+/** A text without the users and passwords of the addresses in it. */
+export function withoutCredentials(text: string): string {
+  return text.replace(/:\/\/[^\s/]+@/g, "://REDACTED@");
+}

@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Requests of tasks. The address that was judged is the one that is dialled, at every redirect,
+ * which `fetch` cannot promise.
+ *
+ * @module
+ */
+
+import { lookup } from "node:dns/promises";
+import { type IncomingMessage, request as requestPlain } from "node:http";
+import { request as requestTls } from "node:https";
+import { BlockList, isIP } from "node:net";
+import { CodedError, formatError } from "../../../base/errors.ts";
+import { redactUrl } from "../../../base/redact.ts";
+import { VERSION } from "../../../base/version.ts";
+import { parseDurationMs } from "../../destiny/modules/forms.ts";
+import { deadline } from "./deadline.ts";
+import { unlessAbsent } from "./disk.ts";
+import { failure } from "./failure.ts";
+import type { Host } from "./host.ts";
+import type { Params } from "./plan.ts";
+
+const MAX_REDIRECTS = 10;
+const REDIRECTS = [301, 302, 303, 307, 308];
+const AUTHORITY_FILES = ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt"];
+const PRIVATE_NETWORKS = [
+  ["0.0.0.0", 8],
+  ["10.0.0.0", 8],
+  ["100.64.0.0", 10],
+  ["127.0.0.0", 8],
+  ["169.254.0.0", 16],
+  ["172.16.0.0", 12],
+  ["192.0.0.0", 24],
+  ["192.168.0.0", 16],
+  ["198.18.0.0", 15],
+  ["224.0.0.0", 3],
+] as const;
+const LOOSENED = {
+  allow_http: "the connection may be without TLS",
+  allow_private: "addresses of inner networks may be reached",
+  insecure_skip_verify: "the certificate is not checked",
+} as const;
+
+type Probe = Params<"core.http.probe">;
+type Request = Omit<Probe, "method" | "status_codes"> & Partial<Probe>;
+
+/** Whether an IP address is none of the public Internet. */
+export function isPrivateAddress(address: string): boolean {
+  if (isIP(address) === 6) {
+    const short = new URL(`http://[${address.replace(/%.*/, "")}]`).hostname;
+    // Mapped, NAT64 and 6to4 addresses carry one of IPv4; all else that is public is in 2000::/3.
+    const inner = /^\[(?:::ffff:|64:ff9b::|2002:)(\w*):(\w*)/.exec(short);
+    if (inner === null) return !/^\[[23]\w{3}:/.test(short);
+    const halves = inner.slice(1).map((half) => parseInt(half || "0", 16));
+    return isPrivateAddress(halves.flatMap((half) => [half >> 8, half & 255]).join("."));
+  }
+  const list = new BlockList();
+  for (const [network, bits] of PRIVATE_NETWORKS) list.addSubnet(network, bits);
+  return list.check(address);
+}
+
+function nameOf(url: URL): string {
+  return url.hostname.replace(/^\[|\]$/g, "");
+}
+
+function refusePrivate(request: Request, url: URL, address: string): void {
+  if (request.allow_private || !isPrivateAddress(address)) return;
+  throw failure(
+    "private_address",
+    `Cannot ask "${
+      redactUrl(url.href)
+    }": ${address} is a private address; set allow_private if that is meant`,
+  );
+}
+
+/** Judges what can be judged without the network, and warns of each loosened rule. */
+export function judgeRequest(host: Host, request: Request, url = new URL(request.url)): void {
+  for (const [rule, meaning] of Object.entries(LOOSENED)) {
+    if (request[rule as keyof typeof LOOSENED]) host.warnings.add(`${rule}: ${meaning}`);
+  }
+  if (url.protocol !== "https:" && !(url.protocol === "http:" && request.allow_http)) {
+    throw failure(
+      "not_https",
+      `Cannot ask "${redactUrl(url.href)}": use https, or set allow_http for http`,
+    );
+  }
+  if (isIP(nameOf(url))) refusePrivate(request, url, nameOf(url));
+}
+
+/** Those of the system, so that what curl trusts on this host is trusted. */
+function readAuthorities(): string | undefined {
+  const named = Deno.env.get("SSL_CERT_FILE");
+  if (named) return Deno.readTextFileSync(named);
+  return AUTHORITY_FILES.map((path) => unlessAbsent(() => Deno.readTextFileSync(path))).find(
+    Boolean,
+  );
+}
+
+function dial(
+  host: Host,
+  request: Request,
+  url: URL,
+  address: string,
+  signal: AbortSignal,
+): Promise<IncomingMessage> {
+  const first = new URL(request.url);
+  const isOwnOrigin = url.origin === first.origin;
+  const isTls = url.protocol === "https:";
+  return new Promise((resolve, reject) => {
+    const call = (isTls ? requestTls : requestPlain)({
+      host: address,
+      port: url.port || (isTls ? 443 : 80),
+      path: url.pathname + url.search,
+      method: request.method ?? "GET",
+      headers: {
+        host: url.host,
+        "user-agent": `batuta/${VERSION}`,
+        ...isOwnOrigin && request.headers,
+      },
+      auth: isOwnOrigin && first.username
+        ? decodeURIComponent(`${first.username}:${first.password}`)
+        : null,
+      agent: false,
+      signal,
+      ...isTls &&
+        {
+          servername: isIP(nameOf(url)) ? "" : nameOf(url),
+          rejectUnauthorized: !request.insecure_skip_verify,
+          ca: readAuthorities(),
+        },
+    }, resolve);
+    host.cleanup.defer(() => void call.destroy());
+    call.on("error", reject).end();
+  });
+}
+
+async function send(
+  host: Host,
+  request: Request,
+  url: URL,
+  signal: AbortSignal,
+): Promise<IncomingMessage> {
+  judgeRequest(host, request, url);
+  // IPv4 first: many hosts have an address of IPv6 and no route for it.
+  const found = (await lookup(nameOf(url), { all: true })).toSorted((a, b) => a.family - b.family);
+  for (const { address } of found) refusePrivate(request, url, address);
+  let firstError: unknown;
+  for (const { address } of found) {
+    signal.throwIfAborted();
+    try {
+      return await dial(host, request, url, address, signal);
+    } catch (error) {
+      firstError ??= error;
+    }
+  }
+  throw firstError;
+}
+
+/** Follows redirects and hands the last answer to `read`, all within the request's time. */
+export async function exchange<T>(
+  host: Host,
+  request: Request,
+  read: (status: number, body: AsyncIterable<Uint8Array>) => Promise<T>,
+): Promise<T> {
+  using limit = deadline(parseDurationMs(request.timeout) ?? 0, host.signal);
+  const action = `Cannot ask "${redactUrl(request.url)}"`;
+  try {
+    let url = new URL(request.url);
+    for (let redirects = 0; redirects <= MAX_REDIRECTS; redirects++) {
+      const answer = await send(host, request, url, limit.signal);
+      const { statusCode = 0, headers: { location } } = answer;
+      if (
+        !location || !REDIRECTS.includes(statusCode) || request.status_codes?.includes(statusCode)
+      ) {
+        const value = await read(statusCode, answer);
+        // A body without a length ends without an error when its connection is cut.
+        limit.signal.throwIfAborted();
+        return value;
+      }
+      answer.destroy();
+      url = new URL(location, url);
+    }
+    throw failure("redirects", `${action}: more than ${MAX_REDIRECTS} redirects`);
+  } catch (error) {
+    if (error instanceof CodedError) throw error;
+    if (limit.signal.aborted) {
+      throw failure("timeout", `${action}: no whole answer within ${request.timeout}`);
+    }
+    throw failure("request_failed", `${action}: ${formatError(error)}`);
+  }
+}

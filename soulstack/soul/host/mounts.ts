@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * What is mounted on the host.
+ *
+ * @module
+ */
+
+import { demand, type Host } from "./host.ts";
+
+export interface Mount {
+  readonly source: string;
+  readonly path: string;
+  readonly fstype: string;
+  readonly opts: string;
+}
+
+/** A line of `fstab` or of the kernel's table, which has the same form; a comment has no path. */
+export function parseMount(line: string): Mount {
+  const [source = "", path = "", fstype = "", opts = "defaults"] = line.trim().replace(/^#.*/, "")
+    .split(/[ \t]+/)
+    .map((field) =>
+      field.replace(/\\([0-7]{3})/g, (_, octal) => String.fromCharCode(parseInt(octal, 8)))
+    );
+  return { source, path, fstype, opts };
+}
+
+/** The first four fields of a line of `fstab`. */
+export function formatMount({ source, path, fstype, opts }: Mount): string {
+  return [source, path, fstype, opts]
+    .map((field) =>
+      field.replace(/[ \t\\]/g, (sign) => `\\${sign.charCodeAt(0).toString(8).padStart(3, "0")}`)
+    ).join(" ");
+}
+
+/** In the order of mounting. By `cat`, as the runtime reads nothing below /proc and BusyBox has no `findmnt`. */
+export async function listMounts(host: Host): Promise<Mount[]> {
+  if (Deno.build.os !== "linux") return [];
+  return (await demand(host, ["cat", "/proc/self/mounts"])).trimEnd().split("\n").map(parseMount);
+}

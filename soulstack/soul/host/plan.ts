@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * What a module answers: the steps from what it found to what is wished. A real run takes the steps
+ * and a dry run reports them, so both rest on one decision.
+ *
+ * @module
+ */
+
+import type { JsonObject } from "@bufbuild/protobuf";
+import type { HOST_STATES } from "../../destiny/modules/catalogue.ts";
+import type { ParamsOf } from "../../destiny/modules/module_state.ts";
+import { demand, type Host } from "./host.ts";
+import type { RunOptions } from "./programs.ts";
+
+/** One change of the host. */
+export interface Step {
+  /** A few words that begin with a verb. */
+  readonly summary: string;
+  /** Asked before the step is taken, and only if it may be shown. */
+  readonly diff?: () => Promise<string>;
+  readonly needsRoot?: boolean;
+  /** Programs run whose effects go beyond what `foresee` notes. */
+  readonly hasSideEffects?: boolean;
+  readonly act: () => unknown;
+  /** In place of `act` in a dry run: fails where that would, and notes what later tasks would find. */
+  readonly foresee?: () => unknown;
+}
+
+export interface Plan {
+  /** None: the host is as wished. */
+  readonly steps: readonly Step[];
+  readonly result: JsonObject;
+  /** Fields of the result that are known only after the steps. */
+  readonly resultAfter?: () => JsonObject | Promise<JsonObject>;
+  /**
+   * What programs are told to change, such as `package "curl"`. They are not believed: after the
+   * steps the module is asked again, and has to find nothing left to do.
+   */
+  readonly subject?: string;
+  /** Fails the task, which keeps its result. */
+  readonly failure?: Error | undefined;
+}
+
+type States = typeof HOST_STATES;
+
+/** The parameters of a state, by its name. */
+export type Params<Name extends keyof States> = ParamsOf<States[Name]>;
+
+/** The code of all states of a module. Templates never reach a host. */
+export type Module<Name extends string> = {
+  readonly [
+    State in Exclude<Extract<keyof States, `core.${Name}.${string}`>, "core.file.rendered">
+  ]: (params: Params<State>, host: Host) => Plan | Promise<Plan>;
+};
+
+/** A step that is one program, run by root. */
+export function programStep(
+  host: Host,
+  summary: string,
+  command: readonly string[],
+  options?: RunOptions,
+): Step {
+  return { summary, needsRoot: true, act: () => demand(host, command, options) };
+}

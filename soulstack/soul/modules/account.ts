@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * `core.user` and `core.group`, by the programs of the shadow suite.
+ *
+ * @module
+ */
+
+import {
+  type AccountKind,
+  findAccount,
+  foreseeAccount,
+  getAccountId,
+  refuseOtherId,
+  refuseTakenId,
+} from "../host/accounts.ts";
+import { failure } from "../host/failure.ts";
+import { demand, type Host } from "../host/host.ts";
+import { type Module, type Params, type Plan, programStep, type Step } from "../host/plan.ts";
+
+type User = Params<"core.user.present">;
+
+function option(flag: string, value: string | number | undefined): string[] {
+  return value === undefined || value === "" ? [] : [flag, String(value)];
+}
+
+async function newUserStep(
+  { name, uid, shell, home, group, groups = [], system }: User,
+  host: Host,
+): Promise<Step> {
+  await refuseTakenId(host, "user", uid);
+  for (const each of group === undefined ? groups : [group, ...groups]) {
+    await getAccountId(host, "group", each);
+  }
+  // useradd refuses to make the user's own group where an earlier task has made it.
+  const hasOwnGroup = host.memory.accounts.has(`group ${name}`) ||
+    await findAccount(host, "group", name);
+  const primary = group ?? (hasOwnGroup ? name : undefined);
+  const options = [
+    system ? ["-r"] : [],
+    primary === undefined ? ["-U"] : ["-g", primary],
+    option("-u", uid),
+    option("-s", shell),
+    option("-d", home),
+    option("-G", groups.join(",")),
+  ].flat();
+  return {
+    ...programStep(host, `create the user ${name}`, ["useradd", "-M", ...options, "--", name]),
+    foresee() {
+      foreseeAccount(host, "user", name, uid);
+      if (primary !== undefined) return;
+      foreseeAccount(host, "group", name);
+      host.memory.subjects.add(`group "${name}"`);
+    },
+  };
+}
+
+async function correctionSteps(
+  user: User,
+  account: readonly string[],
+  host: Host,
+): Promise<Step[]> {
+  const { name, group, groups = [] } = user;
+  const [, , , gid, , home, shell] = account;
+  refuseOtherId("user", account, user.uid);
+  const steps: Step[] = [];
+  const change = (summary: string, ...options: string[]) =>
+    steps.push(programStep(host, summary, ["usermod", ...options, "--", name]));
+  if (user.shell && user.shell !== shell) {
+    change(`change the shell of ${name} from ${shell} to ${user.shell}`, "-s", user.shell);
+  }
+  if (user.home && user.home !== home) {
+    change(`change the home of ${name} from ${home} to ${user.home}`, "-d", user.home);
+  }
+  const isMoved = group !== undefined && await getAccountId(host, "group", group) !== Number(gid);
+  if (isMoved) change(`change the group of ${name} to ${group}`, "-g", group);
+  // The first number is that of the primary group, which the user may be leaving.
+  const held = groups.length === 0
+    ? []
+    : (await demand(host, ["id", "-G", "--", name])).split(" ").map(Number).slice(isMoved ? 1 : 0);
+  for (const each of new Set(groups)) {
+    if (!held.includes(await getAccountId(host, "group", each))) {
+      change(`add ${name} to the group ${each}`, "-a", "-G", each);
+    }
+  }
+  return steps;
+}
+
+async function refuseGroupInUse(host: Host, [name, , gid]: readonly string[]): Promise<void> {
+  for (const line of (await demand(host, ["getent", "passwd"])).split("\n")) {
+    const [user, , , primary] = line.split(":");
+    if (primary !== gid || host.memory.subjects.has(`user "${user}"`)) continue;
+    throw failure(
+      "in_use",
+      `Cannot remove the group "${name}": it is the primary group of "${user}"`,
+    );
+  }
+}
+
+async function planRemoval(kind: AccountKind, name: string, host: Host): Promise<Plan> {
+  const account = await findAccount(host, kind, name);
+  if (account?.[2] === "0") {
+    throw failure("protected", `Cannot remove the ${kind} "${name}": its number is 0`);
+  }
+  if (account && kind === "group") await refuseGroupInUse(host, account);
+  const step = {
+    ...programStep(host, `remove the ${kind} ${name}`, [`${kind}del`, "--", name]),
+    // A user's own group may go with the user.
+    foresee: () => host.memory.subjects.add(`group "${name}"`),
+  };
+  return { subject: `${kind} "${name}"`, steps: account ? [step] : [], result: { name } };
+}
+
+export const accountModule: Module<"user" | "group"> = {
+  async "core.user.present"(user, host) {
+    const account = await findAccount(host, "user", user.name);
+    return {
+      subject: `user "${user.name}"`,
+      steps: account ? await correctionSteps(user, account, host) : [await newUserStep(user, host)],
+      result: { name: user.name, created: !account },
+    };
+  },
+
+  async "core.group.present"({ name, gid, system }, host) {
+    const account = await findAccount(host, "group", name);
+    if (account) refuseOtherId("group", account, gid);
+    else await refuseTakenId(host, "group", gid);
+    const step = {
+      ...programStep(host, `create the group ${name}`, [
+        "groupadd",
+        ...system ? ["-r"] : [],
+        ...option("-g", gid),
+        "--",
+        name,
+      ]),
+      foresee: () => foreseeAccount(host, "group", name, gid),
+    };
+    return {
+      subject: `group "${name}"`,
+      steps: account ? [] : [step],
+      result: { name, created: !account },
+    };
+  },
+
+  "core.user.absent": ({ name }, host) => planRemoval("user", name, host),
+  "core.group.absent": ({ name }, host) => planRemoval("group", name, host),
+};

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * `core.archive`: unpacks an archive, after reading all of it once without writing.
+ *
+ * A note in the destination is named after the archive's hash and lists its files. An archive that
+ * writes over one of them takes the note away. So archives share a destination, and the way back to
+ * an earlier version unpacks that again.
+ *
+ * @module
+ */
+
+import { join } from "node:path";
+import { type Archive, walkArchive } from "../archive/walk.ts";
+import { discard, findOnDisk, hashOf, replaceFile, setAttributes } from "../host/disk.ts";
+import { unpredictable } from "../host/failure.ts";
+import { directorySteps, FILE_MODE, foreseeWrite } from "../host/file_steps.ts";
+import { realPathOf } from "../host/files.ts";
+import { ask, type Host } from "../host/host.ts";
+import type { Module, Step } from "../host/plan.ts";
+
+const NOTE = ".soul-archive-";
+
+function listOutdatedNotes(host: Host, dest: string, files: ReadonlySet<string>): string[] {
+  return host.files.list(dest).filter((name) => name.startsWith(NOTE)).map((name) =>
+    join(dest, name)
+  )
+    .filter((note) =>
+      new TextDecoder().decode(host.files.read(note)).split("\n").some((name) => files.has(name))
+    );
+}
+
+async function unpack(archive: Archive, host: Host): Promise<void> {
+  // Directories that were there keep their mode; new ones get theirs once they are filled.
+  const made = new Map<string, number>();
+  try {
+    await walkArchive(archive, host, async ({ name, kind, mode, modified, target, body }) => {
+      const path = join(archive.dest, name);
+      if (kind === "directory") {
+        const isNew = findOnDisk(path) === undefined;
+        if (isNew) Deno.mkdirSync(path, { mode: mode & 0o755 | 0o700 });
+        if (isNew || made.has(path)) made.set(path, mode);
+      } else if (kind === "file") {
+        await replaceFile(path, body, { mode: mode & 0o775 }, false);
+        if (modified !== undefined && modified.getTime() >= 0) {
+          Deno.utimeSync(path, modified, modified);
+        }
+      } else if (kind === "symlink") {
+        discard(path);
+        Deno.symlinkSync(target, path);
+      } else if (join(archive.dest, target) !== path) {
+        discard(path);
+        Deno.linkSync(join(archive.dest, target), path);
+      }
+    });
+  } finally {
+    for (const [path, mode] of [...made].reverse()) setAttributes(path, { mode: mode & 0o775 });
+  }
+}
+
+export const archiveModule: Module<"archive"> = {
+  async "core.archive.extracted"(params, host) {
+    const { content } = host.files.get(realPathOf(params.path), "file");
+    if (content instanceof Uint8Array) {
+      throw unpredictable(`An earlier task would write "${params.path}"`);
+    }
+    const dest = realPathOf(params.dest);
+    const archive = { ...params, path: content.file, dest };
+    const result = { path: params.path, dest: params.dest, sha256: await hashOf(content) };
+    const note = join(dest, NOTE + result.sha256);
+    if (host.files.find(note)) return { steps: [], result };
+    const files = new Set<string>();
+    const tops = new Set<string>();
+    await walkArchive(archive, host, ({ name, kind }) => {
+      if (kind !== "directory") files.add(name);
+      if (!name.includes("/")) tops.add(join(dest, name));
+    });
+    const step: Step = {
+      summary: `unpack ${params.path} into ${params.dest}`,
+      async act() {
+        listOutdatedNotes(host, dest, files).forEach(discard);
+        await unpack(archive, host);
+        // The note must not outlive the files in a loss of power; one sync is far quicker than one for each.
+        await ask(host, ["sync", "-f", dest]);
+        await replaceFile(note, [new TextEncoder().encode([...files].join("\n"))], {
+          mode: FILE_MODE,
+        });
+      },
+      async foresee() {
+        await foreseeWrite(host, note);
+        for (const path of [note, ...tops, ...listOutdatedNotes(host, dest, files)]) {
+          host.files.foresee(path, "unknown");
+        }
+      },
+    };
+    return { steps: [...directorySteps(host, dest), step], result };
+  },
+};

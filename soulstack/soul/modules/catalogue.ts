@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The code of all modules, each loaded when a task first names it: the agent starts for every run.
+ *
+ * @module
+ */
+
+import type { Host } from "../host/host.ts";
+import type { Module, Plan } from "../host/plan.ts";
+
+type NameOf<State> = State extends `core.${infer Name}.${string}` ? Name : never;
+
+const MODULES: { readonly [Name in NameOf<keyof Module<string>>]: () => Promise<Module<Name>> } = {
+  archive: async () => (await import("./archive.ts")).archiveModule,
+  cmd: async () => (await import("./command.ts")).commandModule,
+  cron: async () => (await import("./cron.ts")).cronModule,
+  directory: async () => (await import("./directory.ts")).directoryModule,
+  exec: async () => (await import("./command.ts")).commandModule,
+  file: async () => (await import("./file.ts")).fileModule,
+  firewall: async () => (await import("./firewall.ts")).firewallModule,
+  git: async () => (await import("./git.ts")).gitModule,
+  group: async () => (await import("./account.ts")).accountModule,
+  http: async () => (await import("./http.ts")).httpModule,
+  line: async () => (await import("./line.ts")).lineModule,
+  mount: async () => (await import("./mount.ts")).mountModule,
+  noop: () => Promise.resolve({ "core.noop.run": () => ({ steps: [], result: {} }) }),
+  pkg: async () => (await import("./pkg.ts")).pkgModule,
+  repo: async () => (await import("./repo.ts")).repoModule,
+  service: async () => (await import("./service.ts")).serviceModule,
+  sysctl: async () => (await import("./sysctl.ts")).sysctlModule,
+  url: async () => (await import("./url.ts")).urlModule,
+  user: async () => (await import("./account.ts")).accountModule,
+};
+
+/** Takes parameters that were checked against the description of its state. */
+export type Planner = (params: unknown, host: Host) => Plan | Promise<Plan>;
+
+/** The code of a described state; `undefined` for those that do not run on a host. */
+export async function findPlanner(state: string): Promise<Planner | undefined> {
+  const load = new Map(Object.entries(MODULES)).get(state.split(".")[1] ?? "");
+  return (await load?.() as Readonly<Record<string, Planner>> | undefined)?.[state];
+}

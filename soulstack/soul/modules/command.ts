@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * `core.exec` and `core.cmd`: programs and command lines, which only their guards make idempotent.
+ *
+ * @module
+ */
+
+import { unpredictable } from "../host/failure.ts";
+import { ask, type Host } from "../host/host.ts";
+import type { Module, Params, Plan } from "../host/plan.ts";
+
+const OUTPUT_KIB = 64;
+
+type Setting = Params<"core.cmd.shell">;
+
+function byShell(line: string): string[] {
+  return ["/bin/sh", "-c", "--", line];
+}
+
+/** The first guard that holds. */
+async function findGuard(
+  { creates, unless, onlyif, cwd, env }: Setting,
+  host: Host,
+): Promise<string | undefined> {
+  if (creates !== undefined && host.files.find(creates)) return "creates";
+  if (host.isDryRun) throw unpredictable("A dry run runs no command and no guard");
+  if (cwd !== undefined) host.files.get(cwd, "directory");
+  const succeeds = async (line: string) =>
+    (await ask(host, byShell(line), { cwd, env, outputBytes: 0 })).code === 0;
+  if (unless !== undefined && await succeeds(unless)) return "unless";
+  return onlyif !== undefined && !await succeeds(onlyif) ? "onlyif" : undefined;
+}
+
+async function planCommand(
+  command: readonly string[],
+  setting: Setting,
+  host: Host,
+): Promise<Plan> {
+  const { cwd, env, stdin, creates } = setting;
+  const reason = await findGuard(setting, host);
+  // The fields are there either way, so that a `failed_when` on the exit code can be judged.
+  if (reason) {
+    return { steps: [], result: { stdout: "", stderr: "", exit_code: 0, skipped: true, reason } };
+  }
+  const { code, stdout, stderr, isTruncated } = await ask(host, command, {
+    cwd,
+    env,
+    stdin,
+    outputBytes: OUTPUT_KIB * 1024,
+  });
+  if (isTruncated) host.warnings.add(`Only the first ${OUTPUT_KIB} KiB of each output are kept`);
+  if (creates !== undefined && !host.files.find(creates)) {
+    host.warnings.add(`The command did not create "${creates}", so it will run again`);
+  }
+  return {
+    // Running it is the only way to learn anything of a command, so nothing is left to act on.
+    steps: [{ summary: `run ${command[0]}: exit code ${code}`, act() {} }],
+    result: { stdout, stderr, exit_code: code, reason: "" },
+  };
+}
+
+export const commandModule: Module<"exec" | "cmd"> = {
+  "core.exec.run": (params, host) => planCommand([params.cmd, ...params.args ?? []], params, host),
+  "core.cmd.shell": (params, host) => planCommand(byShell(params.cmd), params, host),
+};

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * `core.cron`: a file in `/etc/cron.d` for each job.
+ *
+ * @module
+ */
+
+import { getAccountId } from "../host/accounts.ts";
+import { failure } from "../host/failure.ts";
+import { directorySteps, fileRemovalSteps, fileSteps } from "../host/file_steps.ts";
+import type { Module } from "../host/plan.ts";
+import { findProgram } from "../host/programs.ts";
+
+const DIRECTORY = "/etc/cron.d";
+/** The cron of Debian passes over a file with a longer command. */
+const MAX_COMMAND_BYTES = 998;
+
+export const cronModule: Module<"cron"> = {
+  async "core.cron.present"({ name, schedule, command, user }, host) {
+    const path = `${DIRECTORY}/${name}`;
+    await getAccountId(host, "user", user);
+    // To cron a bare "%" is the end of the command.
+    const escaped = command.replace(/\\.|%/g, (sign) => sign === "%" ? "\\%" : sign);
+    if (new TextEncoder().encode(escaped).length > MAX_COMMAND_BYTES) {
+      throw failure(
+        "too_long",
+        `Parameter "command" must have at most ${MAX_COMMAND_BYTES} bytes: put it into a script`,
+      );
+    }
+    const daemon = findProgram("cron") ?? findProgram("crond");
+    if (daemon === undefined || Deno.realPathSync(daemon).endsWith("/busybox")) {
+      host.warnings.add(`Nothing reads ${DIRECTORY} on this host yet: install cron or cronie`);
+    }
+    // cron also passes over a file that anybody but root may write.
+    const mode = (host.files.find(path)?.mode ?? 0o644) & 0o644;
+    const file = await fileSteps(host, path, `${schedule.trim()} ${user} ${escaped}\n`, {
+      mode,
+      uid: 0,
+    });
+    return { steps: [...directorySteps(host, DIRECTORY), ...file], result: { path } };
+  },
+
+  "core.cron.absent"({ name }, host) {
+    const path = `${DIRECTORY}/${name}`;
+    return { steps: fileRemovalSteps(host, path), result: { path } };
+  },
+};

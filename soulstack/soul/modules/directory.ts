@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * `core.directory`: directories.
+ *
+ * @module
+ */
+
+import { dirname, resolve } from "node:path";
+import { failure, missing } from "../host/failure.ts";
+import {
+  attributeSteps,
+  DIRECTORY_MODE,
+  directorySteps,
+  formatMode,
+  newDirectoryStep,
+  removalStep,
+  resolveAttributes,
+} from "../host/file_steps.ts";
+import { placeOf } from "../host/files.ts";
+import { listMounts } from "../host/mounts.ts";
+import type { Module } from "../host/plan.ts";
+
+/** What is left of a path when a variable at its end is empty. */
+const PROTECTED =
+  /^\/(?:etc|usr|var|var\/lib|home|root|boot|(?:usr\/)?(?:s?bin|lib|lib64)|proc|sys|dev|opt|mnt|run|srv|tmp)?$/;
+
+export const directoryModule: Module<"directory"> = {
+  async "core.directory.present"(params, host) {
+    const { path } = params;
+    const wanted = await resolveAttributes(host, params);
+    const now = host.files.findKind(path, "directory");
+    const result = {
+      path,
+      mode: formatMode(wanted.mode ?? now?.mode ?? DIRECTORY_MODE),
+      created: !now,
+    };
+    if (now) return { steps: attributeSteps(host, path, now, wanted), result };
+    const place = placeOf(path);
+    const above = directorySteps(host, dirname(place));
+    if (above.length > 0 && !params.parents) {
+      throw missing(
+        "directory_missing",
+        `Cannot create "${path}": "${dirname(place)}" is missing; set parents to create it too`,
+      );
+    }
+    return { steps: [...above, newDirectoryStep(host, place, wanted)], result };
+  },
+
+  async "core.directory.absent"({ path, recursive }, host) {
+    if (PROTECTED.test(resolve(path)) || PROTECTED.test(placeOf(path))) {
+      throw failure("protected", `Cannot remove "${path}": it is a directory of the system`);
+    }
+    if (!host.files.findKind(path, "directory")) {
+      return { steps: [], result: { path, removed: false } };
+    }
+    if (!recursive && host.files.list(path).length > 0) {
+      throw failure(
+        "not_empty",
+        `Cannot remove "${path}": it is not empty; set recursive to remove its content too`,
+      );
+    }
+    const inside = `${placeOf(path)}/`;
+    // A dry run that has passed over an unmount cannot tell what is there, and `find` says so.
+    const mount = (await listMounts(host)).find((each) =>
+      `${each.path}/`.startsWith(inside) && host.files.find(each.path)
+    );
+    if (mount) throw failure("mounted", `Cannot remove "${path}": unmount "${mount.path}" first`);
+    return { steps: [removalStep(host, path, recursive)], result: { path, removed: true } };
+  },
+};

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * `core.http`: asks whether something answers as it should.
+ *
+ * @module
+ */
+
+import { redactUrl } from "../../../base/redact.ts";
+import { failure, unpredictable } from "../host/failure.ts";
+import { exchange, judgeRequest } from "../host/http.ts";
+import type { Module } from "../host/plan.ts";
+
+const BODY_BYTES = 65_536;
+
+export const httpModule: Module<"http"> = {
+  "core.http.probe"(params, host) {
+    judgeRequest(host, params);
+    if (host.isDryRun) throw unpredictable("A dry run sends no request");
+    const startMs = performance.now();
+    return exchange(host, params, async (status, chunks) => {
+      const decoder = new TextDecoder();
+      let body = "";
+      let size = 0;
+      for await (const chunk of chunks) {
+        body += decoder.decode(chunk.subarray(0, BODY_BYTES - size), { stream: true });
+        size += chunk.length;
+        if (size > BODY_BYTES) break;
+      }
+      return {
+        steps: [],
+        result: {
+          status,
+          body,
+          truncated: size > BODY_BYTES,
+          elapsed_ms: Math.round(performance.now() - startMs),
+        },
+        failure: params.status_codes.includes(status) ? undefined : failure(
+          "status",
+          `"${redactUrl(params.url)}" answered ${status}, not ${params.status_codes.join(" or ")}`,
+        ),
+      };
+    });
+  },
+};

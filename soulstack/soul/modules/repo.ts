@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * `core.repo`: sources of packages, and their keys.
+ *
+ * @module
+ */
+
+import { dirname } from "node:path";
+import { getPackageTool } from "../backends/packages.ts";
+import { failure } from "../host/failure.ts";
+import { directorySteps, fileRemovalSteps, fileSteps } from "../host/file_steps.ts";
+import { realPathOf } from "../host/files.ts";
+import type { Host } from "../host/host.ts";
+import { editLines, putLine } from "../host/lines.ts";
+import type { Module, Params, Step } from "../host/plan.ts";
+
+type Repository = Params<"core.repo.present">;
+
+function pathsOf(
+  { name, dest }: Params<"core.repo.absent">,
+  host: Host,
+): { path: string; keyPath: string } {
+  getPackageTool(host);
+  switch (host.os.pkgMgr) {
+    case "apt":
+      // apt reads a key that is text only from a file that ends in ".asc".
+      return {
+        path: dest ?? `/etc/apt/sources.list.d/${name}.list`,
+        keyPath: `/etc/apt/keyrings/${name}.asc`,
+      };
+    case "apk":
+      return { path: dest ?? "/etc/apk/repositories", keyPath: `/etc/apk/keys/${name}.rsa.pub` };
+    default:
+      return {
+        path: dest ?? `/etc/yum.repos.d/${name}.repo`,
+        keyPath: `/etc/pki/rpm-gpg/RPM-GPG-KEY-${name}`,
+      };
+  }
+}
+
+function aptSource(
+  { uri, suite, components = [], arch = [], gpg_check, enabled, dest }: Repository,
+  key: string | undefined,
+): string {
+  if (suite === undefined) {
+    throw failure("invalid_params", 'Parameter "suite" is required with apt');
+  }
+  if (dest?.endsWith(".list") === false) {
+    throw failure(
+      "invalid_params",
+      `Parameter "dest" must end in ".list" with apt: current value is "${dest}"`,
+    );
+  }
+  const isFlat = suite.endsWith("/");
+  // One malformed line stops apt altogether.
+  if (isFlat && components.length > 0) {
+    throw failure(
+      "invalid_params",
+      `Parameter "components" must be empty for the flat suite "${suite}"`,
+    );
+  }
+  const options = [
+    arch.length > 0 && `arch=${arch.join(",")}`,
+    key && `signed-by=${key}`,
+    !gpg_check && "trusted=yes",
+  ].filter(Boolean).join(" ");
+  const words = [
+    !enabled && "#",
+    "deb",
+    options && `[${options}]`,
+    uri,
+    suite,
+    !isFlat && (components.join(" ") || "main"),
+  ];
+  return `${words.filter(Boolean).join(" ")}\n`;
+}
+
+function dnfSource({ name, uri, gpg_check, enabled }: Repository, key: string | undefined): string {
+  const lines = [
+    `[${name}]`,
+    `name=${name}`,
+    `baseurl=${uri}`,
+    `enabled=${Number(enabled)}`,
+    `gpgcheck=${Number(gpg_check)}`,
+  ];
+  return [...lines, ...key ? [`gpgkey=file://${key}`] : [], ""].join("\n");
+}
+
+/** All repositories of apk share one file. */
+function apkSources(host: Host, path: string, uri: string, line?: string): Uint8Array {
+  return editLines(
+    host.files.read(path),
+    (lines) => putLine(lines, (text) => text.replace(/^\s*#/, "").trim() === uri, line),
+  );
+}
+
+function sourceOf(
+  repository: Repository,
+  host: Host,
+  path: string,
+  key: string | undefined,
+): string | Uint8Array {
+  const backend = host.os.pkgMgr;
+  if (backend === "apt") return aptSource(repository, key);
+  for (const name of ["suite", "components", "arch"] as const) {
+    if (repository[name]?.length) {
+      host.warnings.add(`Parameter "${name}" means nothing to ${backend}`);
+    }
+  }
+  if (backend !== "apk") return dnfSource(repository, key);
+  if (!repository.gpg_check || key?.startsWith("/etc/apk/keys/") === false) {
+    throw failure(
+      "invalid_params",
+      "Cannot use this source with apk, which checks all against the keys in /etc/apk/keys",
+    );
+  }
+  return apkSources(
+    host,
+    path,
+    repository.uri,
+    `${repository.enabled ? "" : "#"}${repository.uri}`,
+  );
+}
+
+export const repoModule: Module<"repo"> = {
+  async "core.repo.present"(repository, host) {
+    const { gpg_key, gpg_key_path } = repository;
+    const { path, keyPath } = pathsOf(repository, host);
+    if (/^http:/i.test(repository.uri)) host.warnings.add("The repository is reached without TLS");
+    if (!repository.gpg_check) host.warnings.add("Signatures of the repository are not checked");
+    if (gpg_key_path !== undefined) host.files.get(realPathOf(gpg_key_path), "file");
+    const steps: Step[] = [];
+    if (gpg_key !== undefined) {
+      if (!/^\s*-----BEGIN (?:PGP )?PUBLIC KEY/.test(gpg_key)) {
+        throw failure(
+          "invalid_params",
+          'Parameter "gpg_key" must be the text of a public key, from "-----BEGIN": load one with core.url.fetched and name it in gpg_key_path',
+        );
+      }
+      const text = `${gpg_key.trim().replaceAll("\r\n", "\n")}\n`;
+      steps.push(
+        ...directorySteps(host, dirname(keyPath)),
+        ...await fileSteps(host, keyPath, text, { mode: 0o644 }),
+      );
+    }
+    const source = sourceOf(repository, host, path, gpg_key === undefined ? gpg_key_path : keyPath);
+    steps.push(...directorySteps(host, dirname(path)), ...await fileSteps(host, path, source));
+    if (steps.length > 0) host.memory.hasFreshPackageLists = false;
+    return { steps, result: { backend: host.os.pkgMgr, path, warnings: [...host.warnings] } };
+  },
+
+  async "core.repo.absent"(repository, host) {
+    const { path } = pathsOf(repository, host);
+    const result = { backend: host.os.pkgMgr, path };
+    if (host.os.pkgMgr !== "apk") return { steps: fileRemovalSteps(host, path), result };
+    if (repository.uri === undefined) {
+      throw failure("invalid_params", 'Parameter "uri" is required with apk');
+    }
+    return {
+      steps: host.files.find(path)
+        ? await fileSteps(host, path, apkSources(host, path, repository.uri))
+        : [],
+      result,
+    };
+  },
+};

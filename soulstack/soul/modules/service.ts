@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * `core.service`: whether a service runs, and whether it starts at boot.
+ *
+ * @module
+ */
+
+import { basename } from "node:path";
+import { getInitSystem, type Unit, type Verb } from "../backends/init_systems.ts";
+import { failure, missing, unpredictable } from "../host/failure.ts";
+import { demand, type Host } from "../host/host.ts";
+import type { Module, Plan, Step } from "../host/plan.ts";
+
+interface Wish {
+  readonly name: string;
+  readonly daemon_reload?: string;
+  readonly run?: "start" | "stop" | "restart";
+  readonly enabled?: boolean | undefined;
+  readonly masked?: true;
+}
+
+/** Stands for a service that the host does not have. */
+const NO_UNIT: Unit = { activity: "stopped", boot: "disabled", path: "" };
+
+function needsUnit({ run, enabled }: Wish): boolean {
+  return run === "start" || run === "restart" || enabled === true;
+}
+
+function chooseVerbs(wish: Wish, { activity, boot, path }: Unit): Verb[] {
+  const { name, run, enabled, masked } = wish;
+  if (boot === "masked" && needsUnit(wish)) {
+    throw failure(
+      "masked",
+      `Cannot use the service "${name}": it is masked; run "systemctl unmask" first`,
+    );
+  }
+  if (boot === "fixed" && enabled === false) {
+    throw failure("static", `Cannot disable "${name}": other units start it; mask it instead`);
+  }
+  if (masked && boot !== "masked" && path.startsWith("/etc/")) {
+    throw failure(
+      "in_the_way",
+      `Cannot mask "${name}": its file "${path}" stands where the mask goes; remove it first`,
+    );
+  }
+  const verbs: Verb[] = [];
+  if (
+    run === "restart" || run === "start" && activity !== "running" ||
+    run === "stop" && activity !== "stopped"
+  ) verbs.push(run);
+  if (enabled && boot === "disabled") verbs.push("enable");
+  if ((enabled === false || masked) && boot === "enabled") verbs.push("disable");
+  if (masked && boot !== "masked") verbs.push("mask");
+  return verbs;
+}
+
+function judgeAbsence(wish: Wish, host: Host): void {
+  const stem = wish.name.replace(/(?<=@).*|\.\w+$/, "");
+  if (
+    host.files.wouldChange((path) =>
+      /\/(?:systemd|init\.d)\//.test(path) && basename(path).startsWith(stem)
+    )
+  ) {
+    throw unpredictable(`An earlier task would write the service "${wish.name}"`);
+  }
+  const message = `Cannot find the service "${wish.name}" in ${host.os.initSystem}`;
+  if (needsUnit(wish) || host.memory.unforeseenTask !== undefined) {
+    throw missing("not_found", message);
+  }
+  host.warnings.add(message);
+}
+
+async function planUnit(
+  wish: Wish,
+  host: Host,
+  resultOf: (unit: Unit) => Plan["result"] = () => ({}),
+): Promise<Plan> {
+  const { name } = wish;
+  const system = getInitSystem(host);
+  const unit = await system.find(name, wish.daemon_reload ?? "never") ?? NO_UNIT;
+  if (unit === NO_UNIT) judgeAbsence(wish, host);
+  if (unit.boot === "fixed" && wish.enabled) {
+    host.warnings.add(
+      `"${name}" has no [Install] section: it starts at boot only if another unit wants it`,
+    );
+  }
+  const steps = chooseVerbs(wish, unit).map((verb): Step => ({
+    summary: `${verb} ${name}`,
+    needsRoot: true,
+    hasSideEffects: verb === wish.run,
+    async act() {
+      for (const command of system.commands(verb, name)) await demand(host, command);
+    },
+    foresee: () => host.memory.subjects.add(`service "${name}"`),
+  }));
+  // A restart is no state that a second look could confirm.
+  return {
+    steps,
+    result: { name, ...resultOf(unit) },
+    ...wish.run !== "restart" && { subject: `service "${name}"` },
+  };
+}
+
+export const serviceModule: Module<"service"> = {
+  "core.service.running": (params, host) =>
+    planUnit(
+      { ...params, run: "start" },
+      host,
+      ({ boot }) => ({ active: true, enabled: params.enabled ?? boot === "enabled" }),
+    ),
+  "core.service.stopped": (params, host) => planUnit({ ...params, run: "stop" }, host),
+  "core.service.restarted": (params, host) => planUnit({ ...params, run: "restart" }, host),
+  "core.service.enabled": (params, host) =>
+    planUnit({ ...params, enabled: true }, host, () => ({ enabled: true })),
+  "core.service.disabled": (params, host) =>
+    planUnit({ ...params, enabled: false }, host, () => ({ enabled: false })),
+  "core.service.masked"(params, host) {
+    if (host.os.initSystem !== "systemd") {
+      throw failure(
+        "no_backend",
+        `Cannot mask "${params.name}" without systemd: disable it instead`,
+      );
+    }
+    return planUnit({ ...params, masked: true }, host, () => ({ masked: true }));
+  },
+};

@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * `core.sysctl`: settings of the kernel. A value is stored only after the kernel has taken it.
+ *
+ * @module
+ */
+
+import { failure, missing, unpredictable } from "../host/failure.ts";
+import { directorySteps, fileSteps } from "../host/file_steps.ts";
+import { ask, describeExit, type Host } from "../host/host.ts";
+import { editLines, putLine } from "../host/lines.ts";
+import type { Module, Step } from "../host/plan.ts";
+
+const DIRECTORY = "/etc/sysctl.d";
+
+function pathOf(filename: string): string {
+  return `${DIRECTORY}/${filename.replace(/\.conf$/, "")}.conf`;
+}
+
+/** The kernel puts tabs between the parts of a value, and gives numbers back in decimal. */
+function plain(value: string): string {
+  return value.trim().split(/\s+/).map((part) => /^0x[\da-f]+$/i.test(part) ? BigInt(part) : part)
+    .join(" ");
+}
+
+async function findRunning(host: Host, name: string): Promise<string | undefined> {
+  const { code, stdout } = await ask(host, ["sysctl", "-n", name]);
+  return code === 0 ? plain(stdout) : undefined;
+}
+
+async function setRunning(host: Host, name: string, value: string): Promise<void> {
+  const exit = await ask(host, ["sysctl", "-w", `${name}=${value}`]);
+  // Some versions of sysctl end with 0 although the kernel refused.
+  const now = await findRunning(host, name);
+  if (now !== plain(value)) {
+    throw failure(
+      "refused",
+      `Cannot set ${name} to "${value}": the kernel has "${now}". ${describeExit("sysctl", exit)}`,
+    );
+  }
+}
+
+async function runningSteps(
+  host: Host,
+  name: string,
+  value: string,
+  { isOptional = false, isForced = false } = {},
+): Promise<Step[]> {
+  const subject = `setting "${name}"`;
+  if (host.memory.subjects.has(subject)) {
+    throw unpredictable(`An earlier task would change the ${subject}`);
+  }
+  const now = await findRunning(host, name);
+  if (now === undefined) {
+    const message = `Cannot read the ${subject} of this kernel`;
+    if (!isOptional) {
+      throw missing("unknown_key", `${message}: check its name, or load its module first`);
+    }
+    host.warnings.add(message);
+    return [];
+  }
+  if (now === plain(value)) {
+    // Writing the same value again is no change.
+    if (isForced && !host.isDryRun) await setRunning(host, name, value);
+    return [];
+  }
+  return [{
+    summary: `set ${name} from "${now}" to "${value}"`,
+    needsRoot: true,
+    act: () => setRunning(host, name, value),
+    foresee: () => host.memory.subjects.add(subject),
+  }];
+}
+
+export const sysctlModule: Module<"sysctl"> = {
+  async "core.sysctl.present"({ name, value, filename }, host) {
+    const path = pathOf(filename ?? name.replace(/[./]/g, "-"));
+    const isAbout = (text: string) => text.split("=")[0]?.trim().replace(/^-/, "") === name;
+    const content = editLines(host.files.read(path), (lines) => {
+      const same = lines.find(({ text }) =>
+        isAbout(text) && plain(text.slice(text.indexOf("=") + 1)) === plain(value)
+      );
+      return putLine(lines, isAbout, same?.text ?? `${name} = ${value}`);
+    });
+    return {
+      steps: [
+        ...await runningSteps(host, name, value),
+        ...directorySteps(host, DIRECTORY),
+        ...await fileSteps(host, path, content),
+      ],
+      result: { name, value, path },
+    };
+  },
+
+  async "core.sysctl.applied"({ settings, filename, reload, ignore_failures }, host) {
+    const path = pathOf(filename);
+    const sorted = Object.entries(settings).sort(([a], [b]) => a < b ? -1 : 1);
+    const steps: Step[] = [];
+    for (const [name, value] of reload === "never" ? [] : sorted) {
+      steps.push(
+        ...await runningSteps(host, name, value, {
+          isOptional: ignore_failures,
+          isForced: reload === "always",
+        }),
+      );
+    }
+    const content = sorted.map(([name, value]) => `${name} = ${value}\n`).join("");
+    steps.push(...directorySteps(host, DIRECTORY), ...await fileSteps(host, path, content));
+    return { steps, result: { path, settings } };
+  },
+};

@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * `core.url`: downloads. Nothing reaches the path before it is whole and has its checksum.
+ *
+ * @module
+ */
+
+import { dirname } from "node:path";
+import { redactUrl } from "../../../base/redact.ts";
+import {
+  type Content,
+  discard,
+  hashOf,
+  nameBeside,
+  setAttributes,
+  sizeOf,
+  writeNewFile,
+} from "../host/disk.ts";
+import { failure, unpredictable } from "../host/failure.ts";
+import {
+  attributeSteps,
+  FILE_MODE,
+  findFile,
+  foreseeWrite,
+  resolveAttributes,
+} from "../host/file_steps.ts";
+import { placeOf } from "../host/files.ts";
+import type { Host } from "../host/host.ts";
+import { exchange, judgeRequest } from "../host/http.ts";
+import type { Module, Params } from "../host/plan.ts";
+
+type Download = Params<"core.url.fetched">;
+
+async function load(params: Download, host: Host, file: string): Promise<void> {
+  host.cleanup.adopt(file, discard);
+  await exchange(host, params, (status, body) => {
+    if (status !== 200) {
+      throw failure("status", `Cannot load "${redactUrl(params.url)}": the answer is ${status}`);
+    }
+    return writeNewFile(file, body, {});
+  });
+}
+
+export const urlModule: Module<"url"> = {
+  async "core.url.fetched"(params, host) {
+    const { path } = params;
+    const url = redactUrl(params.url);
+    judgeRequest(host, params);
+    host.files.get(dirname(path), "directory");
+    const wanted = await resolveAttributes(host, params);
+    const now = findFile(host, path);
+    const [algorithm = "sha256", checksum] = params.checksum?.toLowerCase().split(":") ?? [];
+    const resultOf = async (content: Content, hash: string) => ({
+      path,
+      url,
+      sha256: algorithm === "sha256" ? hash : await hashOf(content),
+      size: sizeOf(content),
+    });
+    const file = nameBeside(placeOf(path));
+    let hash = checksum;
+    const isLoaded = now !== undefined && checksum === undefined;
+    if (isLoaded) {
+      if (host.isDryRun) {
+        host.files.foresee(path, "unknown");
+        throw unpredictable("A dry run loads nothing: give a checksum to compare the file with");
+      }
+      await load(params, host, file);
+      hash = await hashOf({ file });
+    }
+    if (now && hash === await hashOf(now.content, algorithm)) {
+      return {
+        steps: attributeSteps(host, path, now, wanted),
+        result: await resultOf(now.content, hash),
+      };
+    }
+    const act = async () => {
+      if (!isLoaded) {
+        await load(params, host, file);
+        hash = await hashOf({ file }, algorithm);
+      }
+      if (checksum !== undefined && hash !== checksum) {
+        throw failure(
+          "checksum",
+          `Cannot use "${url}": its ${algorithm} is ${hash}, not ${checksum}`,
+        );
+      }
+      const { mode = (now?.mode ?? FILE_MODE) & 0o777, uid = now?.uid, gid = now?.gid } = wanted;
+      setAttributes(file, { mode, uid, gid });
+      Deno.renameSync(file, path);
+    };
+    const foresee = async () => {
+      await foreseeWrite(host, path);
+      host.files.foresee(path, "unknown");
+    };
+    return {
+      steps: [{ summary: `load ${url} to ${path}`, act, foresee }],
+      result: { path, url, sha256: algorithm === "sha256" && hash || "", size: 0 },
+      resultAfter: () => resultOf({ file: path }, hash ?? ""),
+    };
+  },
+};

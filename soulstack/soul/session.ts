@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The agent's side of a conversation, whatever carries it: facts first, then one request after the
+ * other. Messages are read meanwhile, so that a cancel reaches the task that runs.
+ *
+ * @module
+ */
+
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { timestampNow } from "@bufbuild/protobuf/wkt";
+import {
+  type ApplyRequest,
+  type FromKeeper,
+  type FromSoulSchema,
+  OsFactsSchema,
+  RunStatus,
+  type SoulprintFacts,
+} from "../../proto/gen/soul/keeper_pb.ts";
+import { applyRequest } from "./apply_request.ts";
+import { RunMemory } from "./host/host.ts";
+
+export interface SessionOptions {
+  readonly facts: SoulprintFacts;
+  readonly messages: AsyncIterable<FromKeeper> | Iterable<FromKeeper>;
+  readonly send: (message: MessageInitShape<typeof FromSoulSchema>) => void;
+  /** Cancels all runs and ends the session. */
+  readonly signal: AbortSignal;
+}
+
+interface KnownRun {
+  readonly cancel: AbortController;
+  /** The highest attempt of each passage. */
+  readonly attempts: Map<number, number>;
+  memory: RunMemory;
+  isDryRun: boolean;
+}
+
+/** Ends when the messages do and all are worked off; tells whether every request succeeded. */
+export async function runSession(
+  { facts, messages, send, signal }: SessionOptions,
+): Promise<boolean> {
+  const runs = new Map<string, KnownRun>();
+  const os = facts.os ?? create(OsFactsSchema);
+  let queue = Promise.resolve();
+  let isSuccess = true;
+
+  const apply = async (request: ApplyRequest, run: KnownRun) => {
+    const { applyId, attempt, passage, dryRun: isDryRun } = request;
+    // A real run must never see what a dry one only imagined.
+    if (run.isDryRun !== isDryRun) Object.assign(run, { isDryRun, memory: new RunMemory() });
+    const status = await applyRequest(
+      request,
+      { os, isDryRun, memory: run.memory, signal: AbortSignal.any([signal, run.cancel.signal]) },
+      (value) => send({ payload: { case: "taskEvent", value } }),
+    );
+    isSuccess &&= status === RunStatus.SUCCESS;
+    send({ payload: { case: "runResult", value: { applyId, attempt, passage, status } } });
+  };
+
+  const read = async () => {
+    for await (const { payload } of messages) {
+      if (payload.case === undefined) continue;
+      const run = runs.get(payload.value.applyId) ??
+        {
+          cancel: new AbortController(),
+          attempts: new Map(),
+          memory: new RunMemory(),
+          isDryRun: false,
+        };
+      runs.set(payload.value.applyId, run);
+      if (payload.case === "cancelApply") run.cancel.abort();
+      else if (payload.value.attempt >= (run.attempts.get(payload.value.passage) ?? -Infinity)) {
+        run.attempts.set(payload.value.passage, payload.value.attempt);
+        queue = queue.then(() => apply(payload.value, run));
+      }
+    }
+  };
+
+  send({
+    payload: { case: "soulprintReport", value: { collectedAt: timestampNow(), typedFacts: facts } },
+  });
+  try {
+    if (!signal.aborted) {
+      await Promise.race([
+        read(),
+        new Promise((resolve) => signal.addEventListener("abort", resolve)),
+      ]);
+    }
+  } finally {
+    await queue;
+  }
+  return isSuccess && !signal.aborted;
+}
