@@ -14,7 +14,7 @@ import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import { backoffMs } from "../base/retry.ts";
 import type { StreamListener } from "../rpc/stream/stream.ts";
-import { pipeBoth } from "./pipe.ts";
+import { pipeBoth } from "../rpc/stream/pipe.ts";
 import { type UpstreamCheck, type UpstreamDialer, watchUpstreams } from "./upstreams.ts";
 
 /** Where connections come from and go to. */

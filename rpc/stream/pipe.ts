@@ -6,8 +6,8 @@
  * @module
  */
 
-import type { ByteStream } from "../rpc/stream/stream.ts";
-import { writeAll } from "../rpc/stream/write_all.ts";
+import type { ByteStream } from "./stream.ts";
+import { writeAll } from "./write_all.ts";
 
 const CHUNK_BYTES = 32 * 1024;
 
