@@ -28,7 +28,7 @@ const SERVE: readonly Permission[] = ["env", "net", "read", "sys", "write"];
  */
 const KEPT: Readonly<Record<string, readonly Permission[]>> = {
   serve: [...SERVE, "run", "ffi"],
-  lab: ["env", "net", "read", "sys", "write"],
+  lab: ["env", "net", "read", "run", "sys", "write"],
   ctl: ["env", "net", "read", "sys"],
   "ctl edit": ["env", "net", "read", "run", "sys", "write"],
   dictionary: ["env", "net", "read", "sys", "write"],

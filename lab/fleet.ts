@@ -9,6 +9,7 @@
 import type { Logger } from "../base/log.ts";
 import { clustersOf, decodeMemory, EMPTY_MEMORY, encodeMemory } from "./fleet_memory.ts";
 import { hardwareOf } from "./hardware.ts";
+import type { RealKubernetes } from "./kubernetes/real/programs.ts";
 import { type EmulatedMachine, type MachineView, startMachine } from "./machine.ts";
 import type { MachineOptions } from "./machine_options.ts";
 import { createSignal } from "./signal.ts";
@@ -33,6 +34,8 @@ export interface FleetOptions extends
   readonly seed?: string;
   /** What {@linkcode Fleet.memory} gave at the end of another run. */
   readonly memory?: string;
+  /** With it control planes run the real Kubernetes, without it an emulated API. */
+  readonly kubernetes?: RealKubernetes | undefined;
 }
 
 /** A running fleet. */
@@ -56,11 +59,11 @@ export const DEFAULT_SEED = "lab";
 
 /** Starts a fleet; its machines boot in the background. */
 export function startFleet(
-  { count, seed = DEFAULT_SEED, memory, ...machine }: FleetOptions,
+  { count, seed = DEFAULT_SEED, memory, kubernetes, ...machine }: FleetOptions,
   options: { readonly log?: Logger } = {},
 ): Fleet {
   const { disks, clusters } = memory === undefined ? EMPTY_MEMORY : decodeMemory(memory);
-  const world = createWorld();
+  const world = createWorld(Date.now, kubernetes);
   for (const [id, members] of clusters) world.cluster(id).etcd.restore(members);
   const changed = createSignal();
   const machines = Array.from({ length: count }, (_, index) => {

@@ -13,6 +13,8 @@ import { EtcdCluster } from "./etcd_cluster.ts";
 import { NodeTable } from "./kubernetes/node_table.ts";
 import type { EncodedSpec } from "./resource_store.ts";
 import { PodTable } from "./kubernetes/pod_table.ts";
+import { createRealCluster, type RealCluster } from "./kubernetes/real/cluster.ts";
+import type { RealKubernetes } from "./kubernetes/real/programs.ts";
 import { createSignal, type Signal } from "./signal.ts";
 
 /** One emulated cluster. */
@@ -20,6 +22,8 @@ export interface ClusterWorld {
   readonly etcd: EtcdCluster;
   readonly nodes: NodeTable;
   readonly pods: PodTable;
+  /** What answers in place of the emulated API, in a world with the programs of Kubernetes. */
+  readonly real: RealCluster | undefined;
   /** Machines whose Kubernetes API answers, by machine ID. */
   readonly apiServers: Set<string>;
   /** What discovery tells of each member, by host name; encoded once, for every member shows all. */
@@ -44,7 +48,7 @@ export interface World {
 }
 
 /** Creates a world without clusters. */
-export function createWorld(nowMs: () => number = Date.now): World {
+export function createWorld(nowMs: () => number = Date.now, kubernetes?: RealKubernetes): World {
   const clusters = new Map<string, ClusterWorld>();
   let certificate: Promise<CertificateAndKey> | undefined;
   return {
@@ -55,10 +59,14 @@ export function createWorld(nowMs: () => number = Date.now): World {
       if (known !== undefined) return known;
       const changed = createSignal();
       const nodes = new NodeTable(nowMs);
+      const real = kubernetes && createRealCluster(kubernetes, id, nodes);
       const etcd: EtcdCluster = new EtcdCluster({
         changed: () => {
           // The nodes are etcd's data.
-          if (!etcd.isBootstrapped()) nodes.clear();
+          if (!etcd.isBootstrapped()) {
+            nodes.clear();
+            real?.wipe();
+          }
           changed.fire();
         },
       });
@@ -66,6 +74,7 @@ export function createWorld(nowMs: () => number = Date.now): World {
         etcd,
         nodes,
         pods: new PodTable(nodes, nowMs),
+        real,
         apiServers: new Set(),
         members: new Map(),
         membersChanged: createSignal(),

@@ -61,7 +61,9 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
     any: ["base/", "lang/", "cosi/", "resources/", "proto/gen/", "talos/config/"],
     type: ADAPTERS,
   }],
-  ["lab/", { any: ["base/", "lang/", "proto/gen/", "rpc/", "cosi/", "link/", "talos/"] }],
+  ["lab/", {
+    any: ["base/", "lang/", "proto/gen/", "rpc/", "cosi/", "link/", "talos/", "kubernetes/"],
+  }],
   ["soulstack/", { any: ["base/", "lang/", "proto/gen/", "rpc/"] }],
   ["server/", { any: ALL.filter((target) => !["cli/", "lab/", "soulstack/"].includes(target)) }],
   ["cli/", {

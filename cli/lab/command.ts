@@ -22,6 +22,11 @@ export function labCommand(): Command {
       "memory, sqlite (both thrown away), or a directory that keeps it",
       "memory",
     )
+    .option(
+      "--kubernetes <directory>",
+      "run a real Kubernetes from these programs (default: those on the path, except with --once)",
+    )
+    .option("--no-kubernetes", "emulate the Kubernetes API, whatever is on the path")
     .option("--once", "end as soon as the cluster runs, or all machines have joined")
     .option("--timeout <seconds>", "how long that may take with --once", wholeNumber(1), 120)
     .option(

@@ -14,6 +14,7 @@ const GRANTS = [
   "--allow-read",
   "--allow-write",
   "--allow-env",
+  "--allow-run",
   "--allow-sys=hostname",
 ];
 
@@ -26,6 +27,7 @@ async function lab(...args: string[]) {
       ...GRANTS,
       MAIN,
       "lab",
+      "--no-kubernetes",
       "--once",
       "--no-download",
       ...args,

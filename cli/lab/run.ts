@@ -18,6 +18,7 @@ import { applyDraft } from "../ctl/apply.ts";
 import { openChannel } from "../ctl/connect.ts";
 import { readDocuments } from "../ctl/document.ts";
 import { DEFAULT_API_BIND, type LabPlace, prepareLab, TALOS_VERSIONS } from "./config.ts";
+import { chooseKubernetes, type KubernetesPrograms } from "./kubernetes.ts";
 import { keepMemory, readMemory } from "./memory.ts";
 import { createScreen, type Screen, standardOutput } from "./screen.ts";
 import { describeLag, describeNextSteps, haveJoined, isRunning, type LabStatus } from "./status.ts";
@@ -42,6 +43,8 @@ export interface LabOptions {
   readonly apiBind?: string;
   /** `memory`, `sqlite`, or a directory that keeps the state. */
   readonly state: string;
+  /** Where the programs of Kubernetes are; false for `--no-kubernetes`. */
+  readonly kubernetes?: string | false;
   readonly once?: true;
   /** In seconds. */
   readonly timeout: number;
@@ -61,14 +64,16 @@ export async function runLab(options: LabOptions): Promise<number> {
   const screen = createScreen(standardOutput());
   const log = createLogger({ level: options.logLevel, write: logWriter(screen) });
   const stop = stopSignal();
+  const programs = await chooseKubernetes(options);
   const place = await prepareLab(options);
   await using cleanup = new AsyncDisposableStack();
   const forget = (): void => {
     if (place.isThrowAway) removeDirectory(place.directory);
   };
   cleanup.defer(forget);
-  const lab = await startLab(options, place, log, cleanup);
+  const lab = await startLab(options, place, programs, log, cleanup);
   screen.print(`server of the lab: ${lab.endpoint}, ${options.machines} emulated machines`);
+  if (programs !== undefined) screen.print(`control planes run ${programs["kube-apiserver"]}`);
   const outcome = await Promise.race([lab.failed, show(lab, options, screen, stop)]);
   // What is still being drained after this is not worth waiting for.
   const timer = setTimeout(() => {
@@ -92,6 +97,7 @@ function removeDirectory(path: string): void {
 async function startLab(
   options: LabOptions,
   place: LabPlace,
+  programs: KubernetesPrograms | undefined,
   log: Logger,
   cleanup: AsyncDisposableStack,
 ): Promise<Lab> {
@@ -127,6 +133,7 @@ async function startLab(
     talosVersion: `v${options.talos}`,
     kernelArgs: await kernelArgs(state),
     bindAddress: "127.0.0.1",
+    kubernetes: programs && { programs, directory: join(place.directory, "kubernetes") },
     ...(memory === undefined ? {} : { memory }),
   }, { log });
   cleanup.defer(() => fleet.close());

@@ -12,6 +12,7 @@
 
 import { parseRelease } from "../../lang/version.ts";
 import type { NodeRecord, NodeTable } from "./node_table.ts";
+import { renderNode, renderNodeTable } from "./node_object.ts";
 import { answerPods } from "./pods.ts";
 import {
   failure,
@@ -36,19 +37,20 @@ export interface KubernetesState {
   nowMs(): number;
 }
 
-/** How long a kubelet may be silent before its node is not ready; the upstream default. */
-const NODE_GRACE_MS = 40_000;
-
 /** Paths that every authenticated user may read. */
-const PUBLIC = /^\/(?:version|api|apis|healthz|(?:livez|readyz)(?:\/[a-z0-9-]+)?)\/?$/;
+const PUBLIC = /^\/(?:version|api|api\/v1|apis|healthz|(?:livez|readyz)(?:\/[a-z0-9-]+)?)\/?$/;
 
 /** Answers one request. */
 export function answerKubernetes(
   request: KubernetesRequest,
   state: KubernetesState,
 ): KubernetesReply {
-  const { method, path, user } = request;
+  const { method, path, query, user } = request;
   if (user === undefined) return failure(401, "Unauthorized", "Unauthorized");
+  if (method === "POST" && path === "/apis/authentication.k8s.io/v1/selfsubjectreviews") {
+    const status = { userInfo: { username: user.name, groups: user.groups } };
+    return json(201, { kind: "SelfSubjectReview", apiVersion: "authentication.k8s.io/v1", status });
+  }
   const isPublic = method === "GET" && PUBLIC.test(path);
   if (!isPublic && !user.groups.includes("system:masters")) {
     return failure(
@@ -65,6 +67,9 @@ export function answerKubernetes(
   }
   if (method === "GET" && path === "/apis") {
     return json(200, { kind: "APIGroupList", apiVersion: "v1", groups: [] });
+  }
+  if (query.get("labelSelector")) {
+    return failure(400, "BadRequest", "the emulated API has no label selectors");
   }
   if (method === "GET" && path === "/api/v1") return json(200, RESOURCES);
   if (path.startsWith("/api/v1/") && path.includes("/pods")) return answerPods(request, state.pods);
@@ -122,6 +127,10 @@ function nodeCollection(request: KubernetesRequest, state: KubernetesState): Kub
     return notAllowed();
   }
   if (/^(?:1|true)$/.test(request.query.get("watch") ?? "")) return watchNodes(request, state);
+  if (request.wantsTable) {
+    const { nodes } = state;
+    return json(200, renderNodeTable(nodes.list(), state.nowMs(), nodes.resourceVersion));
+  }
   return json(200, {
     kind: "NodeList",
     apiVersion: "v1",
@@ -137,7 +146,7 @@ function watchNodes(
   const from = Number(request.query.get("resourceVersion") ?? "0");
   let unsubscribe = (): void => {};
   const line = (type: string, node: NodeRecord): string =>
-    JSON.stringify({ type, object: renderNode(node, nowMs()) }) + "\n";
+    JSON.stringify({ type, object: show(node, request, nowMs()) }) + "\n";
   const body = new ReadableStream<string>({
     start: (controller) => {
       // There is no history: what changed after the asked version is told as it is now.
@@ -151,16 +160,22 @@ function watchNodes(
   return { status: 200, contentType: "application/json", body };
 }
 
+function show(node: NodeRecord, { wantsTable }: KubernetesRequest, nowMs: number): unknown {
+  return wantsTable
+    ? renderNodeTable([node], nowMs, node.resourceVersion)
+    : renderNode(node, nowMs);
+}
+
 function oneNode(
   name: string,
-  { method, body }: KubernetesRequest,
+  request: KubernetesRequest,
   { nodes, nowMs }: KubernetesState,
 ): KubernetesReply {
   const node = nodes.find(name);
   if (node === undefined) return failure(404, "NotFound", `nodes "${name}" not found`);
-  switch (method) {
+  switch (request.method) {
     case "GET":
-      return json(200, renderNode(node, nowMs()));
+      return json(200, show(node, request, nowMs()));
     case "DELETE":
       nodes.remove(name);
       return json(200, {
@@ -171,7 +186,7 @@ function oneNode(
         details: { name, kind: "nodes", uid: node.uid },
       });
     case "PATCH":
-      return patchNode(node, body, nodes, nowMs());
+      return patchNode(node, request.body, nodes, nowMs());
     default:
       return notAllowed();
   }
@@ -194,63 +209,6 @@ function patchNode(
   return json(200, renderNode(patched ?? node, nowMs));
 }
 
-function renderNode(node: NodeRecord, nowMs: number): unknown {
-  const { spec } = node;
-  const isSilent = node.silentSinceMs !== undefined && nowMs - node.silentSinceMs > NODE_GRACE_MS;
-  const ready = isSilent ? "Unknown" : node.isReady ? "True" : "False";
-  const role = spec.isControlPlane ? { "node-role.kubernetes.io/control-plane": "" } : {};
-  const taints = spec.isControlPlane
-    ? { taints: [{ key: "node-role.kubernetes.io/control-plane", effect: "NoSchedule" }] }
-    : {};
-  return {
-    kind: "Node",
-    apiVersion: "v1",
-    metadata: {
-      name: spec.name,
-      uid: node.uid,
-      resourceVersion: String(node.resourceVersion),
-      creationTimestamp: timestamp(node.createdMs),
-      labels: {
-        "kubernetes.io/arch": "amd64",
-        "kubernetes.io/hostname": spec.name,
-        "kubernetes.io/os": "linux",
-        ...role,
-        ...spec.labels,
-      },
-    },
-    spec: { ...(node.unschedulable ? { unschedulable: true } : {}), ...taints },
-    status: {
-      addresses: [
-        ...spec.addresses.map((address) => ({ type: "InternalIP", address })),
-        { type: "Hostname", address: spec.name },
-      ],
-      conditions: [{
-        type: "Ready",
-        status: ready,
-        reason: ready === "True"
-          ? "KubeletReady"
-          : isSilent
-          ? "NodeStatusUnknown"
-          : "KubeletNotReady",
-        lastHeartbeatTime: timestamp(node.silentSinceMs ?? nowMs),
-        lastTransitionTime: timestamp(node.createdMs),
-      }],
-      nodeInfo: {
-        kubeletVersion: spec.kubeletVersion,
-        osImage: spec.osImage,
-        operatingSystem: "linux",
-        architecture: "amd64",
-        kernelVersion: "6.12.0-talos",
-        containerRuntimeVersion: "containerd://2.1.0",
-        machineID: spec.machineId.replaceAll("-", ""),
-        systemUUID: spec.machineId,
-        bootID: "",
-        kubeProxyVersion: "",
-      },
-    },
-  };
-}
-
 function versionOf(version: string): unknown {
   const { major, minor } = parseRelease(version) ?? { major: "", minor: "" };
   return {
@@ -260,8 +218,4 @@ function versionOf(version: string): unknown {
     platform: "linux/amd64",
     goVersion: "go1.25.0",
   };
-}
-
-function timestamp(ms: number): string {
-  return new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
 }

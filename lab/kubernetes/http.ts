@@ -14,7 +14,7 @@ export interface HttpRequest {
   readonly method: string;
   /** Path and query as requested. */
   readonly target: string;
-  /** By lower-case name. */
+  /** By lower-case name; a header that came several times has a line for each. */
   readonly headers: ReadonlyMap<string, string>;
   readonly body: string;
 }
@@ -26,8 +26,14 @@ export interface HttpReply {
   readonly body: string | ReadableStream<string>;
 }
 
+/** The reply that hands the connection to another protocol. */
+export interface HttpUpgrade {
+  readonly headers: Readonly<Record<string, string>>;
+  speak(stream: ByteStream): Promise<void>;
+}
+
 /** Answers requests of one connection. */
-export type HttpHandler = (request: HttpRequest) => HttpReply | Promise<HttpReply>;
+export type HttpHandler = (request: HttpRequest) => HttpReply | HttpUpgrade;
 
 /** Largest head and largest body that is read, in bytes. */
 const MAX_HEAD = 16 * 1024;
@@ -64,7 +70,9 @@ export async function serveHttp(stream: ByteStream, handler: HttpHandler): Promi
         return;
       }
       const isLast = request.headers.get("connection")?.toLowerCase() === "close";
-      await writeReply(stream, await handler(request), !isLast, request.method === "HEAD");
+      const reply = handler(request);
+      if ("speak" in reply) return await upgrade(stream, reply);
+      await writeReply(stream, reply, !isLast, request.method === "HEAD");
       if (isLast) return;
     }
   } catch {
@@ -72,6 +80,13 @@ export async function serveHttp(stream: ByteStream, handler: HttpHandler): Promi
   } finally {
     stream.close();
   }
+}
+
+async function upgrade(stream: ByteStream, { headers, speak }: HttpUpgrade): Promise<void> {
+  const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`).join("");
+  const head = `HTTP/1.1 101 Switching Protocols\r\nconnection: Upgrade\r\n${lines}\r\n`;
+  await writeAll(stream, new TextEncoder().encode(head));
+  await speak(stream);
 }
 
 /** Collects what was read but not used. */
@@ -126,7 +141,9 @@ async function readRequest(reader: Reader): Promise<HttpRequest | number | undef
   for (const line of lines) {
     const colon = line.indexOf(":");
     if (colon <= 0) return 400;
-    headers.set(line.slice(0, colon).toLowerCase(), line.slice(colon + 1).trim());
+    const name = line.slice(0, colon).toLowerCase();
+    const value = line.slice(colon + 1).trim();
+    headers.set(name, headers.has(name) ? `${headers.get(name)}\n${value}` : value);
   }
   const body = await readBody(reader, headers);
   if (typeof body !== "string") return body;
@@ -171,7 +188,7 @@ async function writeReply(
     `HTTP/1.1 ${status} ${
       REASONS[status] ?? "OK"
     }\r\ncontent-type: ${contentType}\r\n${length}\r\n${
-      keepAlive ? "" : "connection: close\r\n"
+      keepAlive && typeof body === "string" ? "" : "connection: close\r\n"
     }\r\n`;
   if (typeof body === "string") {
     const bytes = encoder.encode(body);
@@ -185,12 +202,12 @@ async function writeReply(
   try {
     for (;;) {
       const { done, value } = await texts.read();
-      if (done) return;
+      if (done) return await writeAll(stream, encoder.encode("0\r\n\r\n"));
       const length = encoder.encode(value).length.toString(16);
       await writeAll(stream, encoder.encode(`${length}\r\n${value}\r\n`));
     }
   } finally {
-    // The last chunk is never sent: such a body ends with its connection.
+    // What the client sent meanwhile was dropped, so no request can follow.
     stream.close();
     await texts.cancel();
     await gone;

@@ -19,6 +19,8 @@ export interface KubernetesRequest {
   readonly path: string;
   readonly query: URLSearchParams;
   readonly user: KubernetesUser | undefined;
+  /** Whether the client asks for rows to print, as `kubectl get` does. */
+  readonly wantsTable?: boolean;
   readonly body: string;
 }
 
@@ -32,6 +34,25 @@ export interface KubernetesReply {
 /** A reply with an object. */
 export function json(status: number, value: unknown): KubernetesReply {
   return { status, contentType: "application/json", body: JSON.stringify(value) };
+}
+
+/** Rows for a client to print; each has its cells and the metadata of its object. */
+export function table(
+  columns: readonly string[],
+  rows: readonly { readonly cells: readonly string[]; readonly metadata: unknown }[],
+  resourceVersion = "",
+): unknown {
+  const apiVersion = "meta.k8s.io/v1";
+  return {
+    kind: "Table",
+    apiVersion,
+    metadata: { resourceVersion },
+    columnDefinitions: columns.map((name) => ({ name, type: "string" })),
+    rows: rows.map(({ cells, metadata }) => ({
+      cells,
+      object: { kind: "PartialObjectMetadata", apiVersion, metadata },
+    })),
+  };
 }
 
 /** A refusal in the form of the real server. */

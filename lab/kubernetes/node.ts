@@ -70,13 +70,20 @@ export async function runApiServer(boot: Boot, cluster: ClusterWorld): Promise<v
     await core.clock.sleep(core.pace.serviceMs, signal);
     const { tunnel } = boot;
     if (signal.aborted || tunnel === undefined) continue;
+    const certificate = await apiServerCertificate(boot);
+    await using real = await cluster.real?.join({
+      authority: authorityOf(boot),
+      certificate,
+      log: core.log,
+      signal,
+    });
     const listener = await tunnel.net.listen(boot.config?.facts.apiServerPort ?? 6443);
     const open = new Set<ByteStream>();
-    const certificate = await apiServerCertificate(boot);
     const serving = (async () => {
       for await (const { stream } of listener) {
         open.add(stream);
-        void serveClient(boot, cluster, certificate, stream).finally(() => open.delete(stream));
+        const served = real?.serve(stream) ?? serveClient(boot, cluster, certificate, stream);
+        void served.finally(() => open.delete(stream));
       }
     })();
     cluster.apiServers.add(core.hardware.uuid);
@@ -93,16 +100,20 @@ export async function runApiServer(boot: Boot, cluster: ClusterWorld): Promise<v
   }
 }
 
+function authorityOf({ config }: Boot): CertificateAndKey {
+  const ca = config?.facts.kubernetesCa;
+  if (ca?.key === undefined) {
+    throw new TypeError("a control plane without its Kubernetes authority passed validation");
+  }
+  return { crt: ca.crt, key: ca.key };
+}
+
 /** The certificate for every name that the API is reached by. */
 async function apiServerCertificate(boot: Boot): Promise<CertificateAndKey> {
   const { config, core, tunnel } = boot;
-  const ca = config?.facts.kubernetesCa;
-  if (config === undefined || ca?.key === undefined) {
-    throw new TypeError("a control plane without its Kubernetes authority passed validation");
-  }
-  const endpoint = URL.parse(config.facts.endpoint ?? "")?.hostname.replace(/^\[|\]$/g, "") ?? "";
-  const names = [endpoint, ...config.facts.apiServerSans].filter((name) => name !== "");
-  return await issueApiServerCertificate({ crt: ca.crt, key: ca.key }, {
+  const endpoint = URL.parse(config?.facts.endpoint ?? "")?.hostname.replace(/^\[|\]$/g, "") ?? "";
+  const names = [endpoint, ...config?.facts.apiServerSans ?? []].filter((name) => name !== "");
+  return await issueApiServerCertificate(authorityOf(boot), {
     nowMs: core.clock.nowMs(),
     dnsNames: [
       "kubernetes",

@@ -14,21 +14,31 @@ import {
   notAllowed,
   notFound,
   parseJson,
+  table,
 } from "./messages.ts";
 import { isTree } from "../machine_config.ts";
 import type { PodRecord, PodTable } from "./pod_table.ts";
 
 const EVICTION = /^\/api\/v1\/namespaces\/([a-z0-9-]+)\/pods\/([a-z0-9.-]+)\/eviction$/;
 
-/** Lists pods everywhere, or evicts one. */
+/** Lists pods, or evicts one. */
 export function answerPods(
-  { method, path, query, body }: KubernetesRequest,
+  { method, path, query, body, wantsTable }: KubernetesRequest,
   pods: PodTable,
 ): KubernetesReply {
-  if (path === "/api/v1/pods") {
+  const list = /^\/api\/v1(?:\/namespaces\/([a-z0-9-]+))?\/pods$/.exec(path);
+  if (list !== null) {
     if (method !== "GET") return notAllowed();
     const node = /^spec\.nodeName=(.*)$/.exec(query.get("fieldSelector") ?? "")?.[1];
-    const items = pods.list().filter((pod) => node === undefined || pod.node === node);
+    const items = pods.list().filter((pod) => node === undefined || pod.node === node)
+      .filter((pod) => list[1] === undefined || pod.namespace === list[1]);
+    if (wantsTable) {
+      const rows = items.map(({ name, namespace, node }) => ({
+        cells: [name, node === "" ? "Pending" : "Running", node],
+        metadata: { name, namespace },
+      }));
+      return json(200, table(["Name", "Status", "Node"], rows));
+    }
     return json(200, { kind: "PodList", apiVersion: "v1", items: items.map(renderPod) });
   }
   const [, namespace, name] = EVICTION.exec(path) ?? [];

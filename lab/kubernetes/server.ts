@@ -13,7 +13,7 @@ import { wrapTlsServer } from "../../rpc/stream/tls.ts";
 import type { CertificateAndKey } from "../../talos/config/pki.ts";
 import { serveHttp } from "./http.ts";
 import { answerKubernetes, type KubernetesState } from "./api.ts";
-import type { KubernetesUser } from "./messages.ts";
+import { failure, type KubernetesUser } from "./messages.ts";
 
 /** Options of {@linkcode serveKubernetes}. */
 export interface KubernetesServerOptions {
@@ -38,11 +38,22 @@ export async function serveKubernetes(
       alpn: ["http/1.1"],
     });
     const user = userOf(secure.peerCertificate, authority, state.nowMs());
-    await serveHttp(secure, ({ method, target, body }) => {
+    await serveHttp(secure, ({ method, target, headers, body }) => {
       onRequest?.();
       const [path = "/", query = ""] = target.split("?", 2);
-      const request = { method, path, query: new URLSearchParams(query), user, body };
-      return answerKubernetes(request, state);
+      const name = headers.get("impersonate-user");
+      if (name !== undefined && user?.groups.includes("system:masters") === false) {
+        return failure(403, "Forbidden", `User "${user.name}" cannot impersonate resource "users"`);
+      }
+      const groups = headers.get("impersonate-group")?.split("\n") ?? [];
+      return answerKubernetes({
+        method,
+        path,
+        query: new URLSearchParams(query),
+        user: user && name !== undefined ? { name, groups } : user,
+        wantsTable: headers.get("accept")?.includes("as=Table") ?? false,
+        body,
+      }, state);
     });
   } catch {
     // A client that fails the handshake learned that from TLS.

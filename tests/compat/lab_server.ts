@@ -24,8 +24,10 @@ export interface LabServer extends AsyncDisposable {
 
 /** Starts a lab on a port that is free. */
 export async function startLab(args: readonly string[]): Promise<LabServer> {
+  // A real Kubernetes takes long to start, so a test has to name it.
+  const defaults = ["--no-download", "--no-kubernetes", "--api-bind", "127.0.0.1:0"];
   const child = new Deno.Command(Deno.execPath(), {
-    args: ["run", "-A", MAIN, "lab", "--no-download", "--api-bind", "127.0.0.1:0", ...args],
+    args: ["run", "-A", MAIN, "lab", ...defaults, ...args],
     cwd: ROOT,
     env: { NO_COLOR: "1" },
     stdout: "piped",

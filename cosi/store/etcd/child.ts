@@ -6,6 +6,7 @@
  * @module
  */
 
+import { freePort, startChild } from "../../../base/child.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { createEtcdClient } from "./client.ts";
 
@@ -19,7 +20,7 @@ export interface EtcdChildOptions {
   readonly port?: number | undefined;
   /** Time until it must answer, in milliseconds. */
   readonly timeoutMs?: number | undefined;
-  /** Receives every line that it prints, shortened to {@linkcode LINE_LIMIT}. */
+  /** Receives every line that it prints; a very long one is shortened. */
   readonly onLine?: ((line: string) => void) | undefined;
   /** Gives up the start. */
   readonly signal?: AbortSignal | undefined;
@@ -37,21 +38,6 @@ export interface EtcdChild {
   close(): Promise<void>;
 }
 
-// The shell ends etcd when its own standard input ends, which it does with this process, however that
-// ends: an etcd left behind would hold the lock of its data. One that does not end by itself, perhaps
-// because it was frozen, is killed after four seconds, within the time that the server has to stop.
-const SHELL = `
-exec 3<&0
-"$@" 3<&- &
-child=$!
-(cat <&3 >/dev/null; kill -TERM $child; sleep 4; kill -KILL $child) 2>/dev/null &
-watcher=$!
-wait $child
-code=$?
-kill $watcher
-exit $code
-`;
-
 /** etcd keeps every change until it is told not to; nobody reads its history here. */
 const COMPACTION = ["--auto-compaction-mode=revision", "--auto-compaction-retention=1000"];
 
@@ -61,22 +47,8 @@ const ELECTION = ["--heartbeat-interval=50", "--election-timeout=250"];
 /** One JSON object a line, and nothing in the journal of the system beside it. */
 const LOGGING = ["--logger=zap", "--log-outputs=stderr"];
 
-/** Characters that are kept of one line; the rest of it is dropped. */
-export const LINE_LIMIT = 4096;
-
-/** Lines that are told when it ends. */
-const TAIL_LINES = 3;
-
 const START_TIMEOUT_MS = 20_000;
 const POLL_MS = 50;
-
-/** A port of the loopback interface that nobody listens on at this moment. */
-function freePort(): number {
-  const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
-  const { port } = listener.addr;
-  listener.close();
-  return port;
-}
 
 /**
  * Starts etcd and waits until it answers.
@@ -88,30 +60,18 @@ export async function startEtcd(options: EtcdChildOptions): Promise<EtcdChild> {
   const { dataDirectory, port = freePort() } = options;
   await makeDirectory(dataDirectory);
   const endpoint = `http://127.0.0.1:${port}`;
-  const child = spawn(options, endpoint);
-  const tail: string[] = [];
-  const reading = readLines(child.stderr, (line) => {
-    tail.push(line);
-    if (tail.length > TAIL_LINES) tail.shift();
-    options.onLine?.(line);
-  });
-  const ended = (async () => {
-    await child.status;
-    await child.stdin.close().catch(() => {});
-    await reading;
-    return tail.join("\n");
-  })();
-  const close = async (): Promise<void> => {
-    await child.stdin.close().catch(() => {});
-    await ended;
-  };
+  const { pid, tail, ended, close } = startChild(
+    options.binary ?? "etcd",
+    argumentsOf(dataDirectory, endpoint),
+    { onLine: options.onLine },
+  );
   try {
     await untilReady(endpoint, ended, tail, options);
   } catch (error) {
     await close();
     throw error;
   }
-  return { endpoint, port, pid: child.pid, ended, close };
+  return { endpoint, port, pid, ended, close };
 }
 
 /** The state is in it, so nobody else may look into it. */
@@ -131,10 +91,10 @@ async function makeDirectory(path: string): Promise<void> {
   }
 }
 
-function spawn({ binary = "etcd", dataDirectory }: EtcdChildOptions, endpoint: string) {
+function argumentsOf(dataDirectory: string, endpoint: string): string[] {
   // A lone member talks to nobody, but etcd wants an address for it.
   const peer = `http://127.0.0.1:${freePort()}`;
-  const args = [
+  return [
     `--data-dir=${dataDirectory}`,
     `--listen-client-urls=${endpoint}`,
     `--advertise-client-urls=${endpoint}`,
@@ -145,37 +105,6 @@ function spawn({ binary = "etcd", dataDirectory }: EtcdChildOptions, endpoint: s
     ...ELECTION,
     ...LOGGING,
   ];
-  const command = new Deno.Command("sh", {
-    args: ["-c", SHELL, "etcd", binary, ...args],
-    // The environment of the server holds the key of the state, and ETCD_… may mean another etcd.
-    clearEnv: true,
-    env: { PATH: Deno.env.get("PATH") ?? "/usr/local/bin:/usr/bin:/bin" },
-    // What a terminal sends to the server would end etcd before the server has written its last.
-    detached: true,
-    stdin: "piped",
-    stdout: "null",
-    stderr: "piped",
-  });
-  try {
-    return command.spawn();
-  } catch (cause) {
-    throw new CodedError("failedPrecondition", 'Cannot start etcd: "sh" cannot be started', {
-      cause,
-    });
-  }
-}
-
-async function readLines(
-  stream: ReadableStream<Uint8Array>,
-  take: (line: string) => void,
-): Promise<void> {
-  let rest = "";
-  for await (const part of stream.pipeThrough(new TextDecoderStream())) {
-    const lines = (rest + part).split("\n");
-    rest = (lines.pop() ?? "").slice(0, LINE_LIMIT);
-    for (const line of lines) if (line !== "") take(line.slice(0, LINE_LIMIT));
-  }
-  if (rest !== "") take(rest);
 }
 
 async function untilReady(

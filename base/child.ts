@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * A server program as a child that never outlives this process.
+ *
+ * @module
+ */
+
+import { CodedError } from "./errors.ts";
+
+/** A running program. */
+export interface Child {
+  /** The process that the program is a child of, and that ends with it. */
+  readonly pid: number;
+  /** The lines that it printed last. */
+  readonly tail: readonly string[];
+  /** Settles with those lines when it ends. */
+  readonly ended: Promise<string>;
+  /** Ends it and waits until it is gone. */
+  readonly close: () => Promise<void>;
+}
+
+// The shell ends the child when its own standard input ends, which it does with this process,
+// however that ends: an etcd left behind would hold the lock of its data. A child that does not end
+// by itself is killed after four seconds, within the time that the server has to stop.
+const SHELL = `
+signal=$1
+shift
+exec 3<&0
+"$@" 3<&- &
+child=$!
+(cat <&3 >/dev/null; kill -$signal $child; sleep 4; kill -KILL $child) 2>/dev/null &
+watcher=$!
+wait $child
+code=$?
+kill $watcher
+exit $code
+`;
+
+/** Characters that are kept of one line; the rest of it is dropped. */
+const LINE_LIMIT = 4096;
+
+/** Lines that are told when it ends. */
+const TAIL_LINES = 3;
+
+/** A port of the loopback interface that nobody listens on at this moment. */
+export function freePort(): number {
+  const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  const { port } = listener.addr;
+  listener.close();
+  return port;
+}
+
+/** Options of {@linkcode startChild}. */
+export interface ChildOptions {
+  /** Receives what it writes to standard error. */
+  readonly onLine?: ((line: string) => void) | undefined;
+  /** `KILL` for a program that has nothing to save. */
+  readonly endsBy?: "TERM" | "KILL";
+}
+
+/** Starts a program. */
+export function startChild(
+  binary: string,
+  args: readonly string[],
+  { onLine, endsBy = "TERM" }: ChildOptions,
+): Child {
+  const child = spawn(binary, args, endsBy);
+  const tail: string[] = [];
+  const reading = readLines(child.stderr, (line) => {
+    tail.push(line);
+    if (tail.length > TAIL_LINES) tail.shift();
+    onLine?.(line);
+  });
+  const ended = (async () => {
+    await child.status;
+    await child.stdin.close().catch(() => {});
+    await reading;
+    return tail.join("\n");
+  })();
+  const close = async (): Promise<void> => {
+    await child.stdin.close().catch(() => {});
+    await ended;
+  };
+  return { pid: child.pid, tail, ended, close };
+}
+
+function spawn(binary: string, args: readonly string[], signal: string): Deno.ChildProcess {
+  const command = new Deno.Command("sh", {
+    args: ["-c", SHELL, "sh", signal, binary, ...args],
+    // The environment of the server holds the key of the state, and ETCD_… may mean another etcd.
+    clearEnv: true,
+    env: { PATH: Deno.env.get("PATH") ?? "/usr/local/bin:/usr/bin:/bin" },
+    // What a terminal sends to the server would end the child before the server has written its last.
+    detached: true,
+    stdin: "piped",
+    stdout: "null",
+    stderr: "piped",
+  });
+  try {
+    return command.spawn();
+  } catch (cause) {
+    throw new CodedError("failedPrecondition", `Cannot start ${binary}: "sh" cannot be started`, {
+      cause,
+    });
+  }
+}
+
+async function readLines(
+  stream: ReadableStream<Uint8Array>,
+  take: (line: string) => void,
+): Promise<void> {
+  let rest = "";
+  for await (const part of stream.pipeThrough(new TextDecoderStream())) {
+    const lines = (rest + part).split("\n");
+    rest = (lines.pop() ?? "").slice(0, LINE_LIMIT);
+    for (const line of lines) if (line !== "") take(line.slice(0, LINE_LIMIT));
+  }
+  if (rest !== "") take(rest);
+}

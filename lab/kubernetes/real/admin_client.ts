@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** How the lab's stand-ins read and write the objects of a real API server. @module */
+
+import { systemClock } from "../../../base/clock.ts";
+import { Secret } from "../../../base/redact.ts";
+import { createKubernetesApi } from "../../../kubernetes/api.ts";
+import { createKubernetesCaller } from "../../../kubernetes/caller.ts";
+import { asTrees, parseTree } from "../../../kubernetes/objects.ts";
+import { succeeded } from "../../../kubernetes/refusal.ts";
+import { dialTcp } from "../../../rpc/stream/tcp.ts";
+import type { CertificateAndKey } from "../../../talos/config/pki.ts";
+import type { Tree } from "../../machine_config.ts";
+
+/** Calls with all rights. They throw a `CodedError` for what the server refuses. */
+export interface AdminClient extends Disposable {
+  isReady(): Promise<boolean>;
+  list(path: string): Promise<readonly Tree[]>;
+  /** Creates an object, or sets these fields of it. */
+  apply(path: string, object: Tree): Promise<void>;
+  /** Removes the object with this UID at once. */
+  remove(path: string, uid: string): Promise<void>;
+}
+
+/** Creates a client of the API server on a port of loopback. */
+export function openAdminClient(
+  port: number,
+  authority: CertificateAndKey,
+  admin: CertificateAndKey,
+): AdminClient {
+  const caller = createKubernetesCaller({
+    net: { dial: (hostname, port) => dialTcp({ hostname, port }) },
+    clock: systemClock,
+    issueClientCertificate: () => Promise.resolve({ crt: admin.crt, key: new Secret(admin.key) }),
+    // A server that starts on a busy laptop is slow, and there is no other to turn to.
+    answerMs: 30_000,
+  });
+  const target = {
+    cluster: "lab",
+    endpoints: [`127.0.0.1:${port}`],
+    authority: { crt: authority.crt, key: new Secret(authority.key) },
+  };
+  const send = async (method: string, path: string, object?: Tree): Promise<Tree> => {
+    const type = method === "PATCH" ? "application/apply-patch+yaml" : "application/json";
+    const content = object && { headers: { "content-type": type }, body: JSON.stringify(object) };
+    const reply = await caller.call(target, { method, target: path, ...content });
+    succeeded(`${method} ${path}`, target, reply);
+    return parseTree(reply.text);
+  };
+  return {
+    isReady: async () => (await createKubernetesApi(caller, systemClock).health(target)).isReady,
+    list: async (path) => asTrees((await send("GET", path)).items),
+    apply: async (path, object) =>
+      void await send("PATCH", `${path}?fieldManager=kubelet&force=true`, object),
+    remove: async (path, uid) =>
+      void await send("DELETE", path, { gracePeriodSeconds: 0, preconditions: { uid } }),
+    [Symbol.dispose]: () => caller.close(),
+  };
+}

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The real Kubernetes of one cluster. All its control-plane machines share one set of processes,
+ * which runs while any of them serves; the data stays until the emulated etcd loses its own.
+ *
+ * @module
+ */
+
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { pipeBoth } from "../../../rpc/stream/pipe.ts";
+import type { ByteStream } from "../../../rpc/stream/stream.ts";
+import { dialTcp } from "../../../rpc/stream/tcp.ts";
+import type { NodeTable } from "../node_table.ts";
+import type { ControlPlane, ControlPlaneMachine } from "./control_plane.ts";
+import type { RealKubernetes } from "./programs.ts";
+
+/** One machine's share in the processes. */
+interface Membership extends AsyncDisposable {
+  /** Carries a connection to the API server, which does the TLS itself. Never rejects. */
+  serve(stream: ByteStream): Promise<void>;
+}
+
+/** A cluster that may run. */
+export interface RealCluster {
+  /** Resolves when the API is ready. */
+  join(machine: ControlPlaneMachine): Promise<Membership>;
+  /** Forgets all objects, as soon as nothing runs. */
+  wipe(): void;
+}
+
+/** Creates a cluster that does not run yet. */
+export function createRealCluster(
+  kubernetes: RealKubernetes,
+  id: string,
+  nodes: NodeTable,
+): RealCluster {
+  const directory = join(kubernetes.directory, new TextEncoder().encode(id).toHex().slice(0, 64));
+  let running: ControlPlane | undefined;
+  let members = 0;
+  let isWiped = false;
+  // Starts and stops take seconds, and two etcds cannot share the directory.
+  let last: Promise<unknown> = Promise.resolve();
+  const inTurn = <T>(work: () => Promise<T>): Promise<T> => {
+    const done = last.then(work);
+    last = done.catch(() => {});
+    return done;
+  };
+  const settle = async (): Promise<void> => {
+    if (members > 0) return;
+    await running?.close();
+    running = undefined;
+    if (isWiped) await rm(directory, { recursive: true, force: true });
+    isWiped = false;
+  };
+  return {
+    join: (machine) =>
+      inTurn(async () => {
+        const { startControlPlane } = await import("./control_plane.ts");
+        const { port } = running ??= await startControlPlane(
+          { ...kubernetes, directory },
+          machine,
+          nodes,
+        );
+        members++;
+        return {
+          serve: (stream) =>
+            dialTcp({ hostname: "127.0.0.1", port }).then(
+              (server) => pipeBoth(stream, server, machine.signal),
+              () => stream.close(),
+            ),
+          [Symbol.asyncDispose]: () => {
+            members--;
+            return inTurn(settle);
+          },
+        };
+      }),
+    wipe: () => {
+      isWiped = true;
+      void inTurn(settle);
+    },
+  };
+}

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * etcd, API server, controller manager and scheduler on loopback, with the stand-in for kubelets.
+ *
+ * @module
+ */
+
+import { join } from "node:path";
+import { freePort, startChild } from "../../../base/child.ts";
+import { systemClock } from "../../../base/clock.ts";
+import { CodedError } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log.ts";
+import { startEtcd } from "../../../cosi/store/etcd/child.ts";
+import { issueKubernetesAdminCertificate } from "../../../talos/config/certificates.ts";
+import { writeKubeconfig } from "../../../talos/config/kubeconfig.ts";
+import type { CertificateAndKey } from "../../../talos/config/pki.ts";
+import type { NodeTable } from "../node_table.ts";
+import { openAdminClient } from "./admin_client.ts";
+import type { Containers } from "./container.ts";
+import { serveKubeletApi } from "./kubelet_api.ts";
+import { runKubelets } from "./kubelets.ts";
+import { registerMetrics } from "./metrics.ts";
+import type { KubernetesPrograms, RealKubernetes } from "./programs.ts";
+
+/** What the machine that comes first brings. */
+export interface ControlPlaneMachine {
+  readonly authority: CertificateAndKey;
+  /** Of the API server. */
+  readonly certificate: CertificateAndKey;
+  readonly log: Logger;
+  /** Aborts when the machine loses power. */
+  readonly signal: AbortSignal;
+}
+
+/** The running processes. */
+export interface ControlPlane {
+  /** Of the API server, on 127.0.0.1. */
+  readonly port: number;
+  close(): Promise<void>;
+}
+
+const POLL_MS = 200;
+
+/** Starts everything and waits until the API is ready; nothing is left running when that fails. */
+export async function startControlPlane(
+  { programs, directory }: RealKubernetes,
+  machine: ControlPlaneMachine,
+  nodes: NodeTable,
+): Promise<ControlPlane> {
+  const { authority, certificate, log, signal } = machine;
+  await using cleanup = new AsyncDisposableStack();
+  const stop = new AbortController();
+  await Deno.mkdir(directory, { recursive: true, mode: 0o700 });
+  const etcd = await startEtcd({
+    binary: programs.etcd,
+    dataDirectory: join(directory, "etcd"),
+    signal,
+  });
+  cleanup.defer(() => etcd.close());
+  const containers: Containers = new Map();
+  const kubelet = cleanup.use(serveKubeletApi({ authority, certificate, containers, nodes }));
+  const port = freePort();
+  const admin = await writeCredentials(directory, machine, port);
+  let failure: CodedError | undefined;
+  const run = (name: keyof KubernetesPrograms, args: readonly string[]): void => {
+    const child = startChild(programs[name], args, { endsBy: "KILL" });
+    cleanup.defer(child.close);
+    void child.ended.then((output) => {
+      if (stop.signal.aborted || signal.aborted) return;
+      failure = new CodedError("unavailable", `${name} ended with: ${output}`);
+      log.error("program of kubernetes ended", { error: failure });
+    });
+  };
+  run("kube-apiserver", apiServerArguments(directory, etcd.endpoint, port));
+  const client = cleanup.use(openAdminClient(port, authority, admin));
+  while (!await client.isReady()) {
+    if (failure !== undefined) throw failure;
+    await systemClock.sleep(POLL_MS, signal);
+    signal.throwIfAborted();
+  }
+  await registerMetrics(client, kubelet.port);
+  const alone = [`--kubeconfig=${directory}/kubeconfig`, "--leader-elect=false", "--secure-port=0"];
+  run("kube-scheduler", alone);
+  run("kube-controller-manager", [
+    ...alone,
+    `--root-ca-file=${directory}/ca.crt`,
+    `--service-account-private-key-file=${directory}/server.key`,
+    // It would make this directory under /usr.
+    `--flex-volume-plugin-dir=${directory}/volumes`,
+  ]);
+  const kubelets = runKubelets({ client, nodes, containers, port: kubelet.port, log }, stop.signal);
+  const started = cleanup.move();
+  return {
+    port,
+    close: async () => {
+      stop.abort();
+      await kubelets;
+      await started.disposeAsync();
+    },
+  };
+}
+
+/** Writes the files that the programs read, and returns their client certificate. */
+async function writeCredentials(
+  directory: string,
+  { authority, certificate }: ControlPlaneMachine,
+  port: number,
+): Promise<CertificateAndKey> {
+  const client = await issueKubernetesAdminCertificate(authority, {
+    commonName: "lab",
+    nowMs: Date.now(),
+  });
+  const files = {
+    "ca.crt": authority.crt,
+    "server.crt": certificate.crt,
+    "server.key": certificate.key,
+    "client.crt": client.crt,
+    "client.key": client.key,
+    kubeconfig: writeKubeconfig({
+      clusterName: "lab",
+      server: `https://127.0.0.1:${port}`,
+      ca: authority.crt,
+      user: { kind: "certificate", client },
+    }),
+  };
+  for (const [name, text] of Object.entries(files)) {
+    await Deno.writeTextFile(join(directory, name), text, { mode: 0o600 });
+  }
+  return client;
+}
+
+function apiServerArguments(directory: string, etcd: string, port: number): string[] {
+  return [
+    `--etcd-servers=${etcd}`,
+    `--secure-port=${port}`,
+    "--bind-address=127.0.0.1",
+    // Endpoints cannot name loopback, and no pod is there to use them.
+    "--advertise-address=127.0.0.1",
+    "--endpoint-reconciler-type=none",
+    "--service-cluster-ip-range=10.96.0.0/12",
+    `--cert-dir=${directory}`,
+    `--client-ca-file=${directory}/ca.crt`,
+    `--tls-cert-file=${directory}/server.crt`,
+    `--tls-private-key-file=${directory}/server.key`,
+    `--service-account-key-file=${directory}/server.crt`,
+    `--service-account-signing-key-file=${directory}/server.key`,
+    "--service-account-issuer=https://kubernetes.default",
+    `--kubelet-client-certificate=${directory}/client.crt`,
+    `--kubelet-client-key=${directory}/client.key`,
+    `--proxy-client-cert-file=${directory}/client.crt`,
+    `--proxy-client-key-file=${directory}/client.key`,
+    // The IP addresses of emulated machines are made up; their DNS name is "localhost".
+    "--kubelet-preferred-address-types=InternalDNS",
+    // As on Talos.
+    "--authorization-mode=Node,RBAC",
+    "--anonymous-auth=false",
+    "--allow-privileged=true",
+  ];
+}

@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Does for all emulated machines of a cluster what kubelets do with a real API server: registers
+ * their nodes, renews their leases, and reports the pods that are bound to them.
+ *
+ * A machine without power does none of this, so the real controllers find its node silent.
+ *
+ * @module
+ */
+
+import { systemClock } from "../../../base/clock.ts";
+import type { Logger } from "../../../base/log.ts";
+import { asText, asTree, asTrees, readNode, readPod } from "../../../kubernetes/objects.ts";
+import type { Tree } from "../../machine_config.ts";
+import { renderNode, timestamp } from "../node_object.ts";
+import type { NodeRecord, NodeTable } from "../node_table.ts";
+import type { AdminClient } from "./admin_client.ts";
+import { type Containers, containersOf } from "./container.ts";
+
+/** What the kubelets work with. */
+export interface Kubelets {
+  readonly client: AdminClient;
+  readonly nodes: NodeTable;
+  /** Is kept equal to what runs. */
+  readonly containers: Containers;
+  /** Of the kubelets' API. */
+  readonly port: number;
+  readonly log: Logger;
+}
+
+const SYNC_EVERY_MS = 500;
+
+/** The upstream default. */
+const HEARTBEAT_MS = 10_000;
+
+const CAPACITY = { cpu: "4", memory: "8Gi", pods: "110", "ephemeral-storage": "40Gi" };
+
+/** Works until the signal aborts. Never rejects. */
+export async function runKubelets(kubelets: Kubelets, signal: AbortSignal): Promise<void> {
+  const reportedMs = new Map<string, number>();
+  while (!signal.aborted) {
+    try {
+      await syncNodes(kubelets, reportedMs);
+      await syncPods(kubelets);
+    } catch (error) {
+      kubelets.log.warn("emulated kubelets cannot report", { error });
+    }
+    await systemClock.sleep(SYNC_EVERY_MS, signal);
+  }
+}
+
+async function syncNodes(kubelets: Kubelets, reportedMs: Map<string, number>): Promise<void> {
+  const { client, nodes } = kubelets;
+  const stored = new Map(
+    (await client.list("/api/v1/nodes")).map(readNode).map((node) => [node.name, node]),
+  );
+  for (const node of nodes.list()) {
+    const { name } = node.spec;
+    const seen = stored.get(name);
+    // A kubelet registers once: a node that was deleted stays away until the next boot.
+    if (seen === undefined && reportedMs.delete(node.uid)) {
+      nodes.remove(name);
+      continue;
+    }
+    if (seen !== undefined && seen.isUnschedulable !== node.unschedulable) {
+      nodes.edit(name, { unschedulable: seen.isUnschedulable });
+    }
+    const isDue = Date.now() - (reportedMs.get(node.uid) ?? 0) > HEARTBEAT_MS;
+    if (node.silentSinceMs !== undefined || !isDue && seen?.isReady === node.isReady) continue;
+    await reportNode(kubelets, node);
+    reportedMs.set(node.uid, Date.now());
+  }
+}
+
+/** Control planes get no taint, so that pods run in a cluster of one machine. */
+async function reportNode({ client, port }: Kubelets, node: NodeRecord): Promise<void> {
+  const { kind, apiVersion, metadata: { name, labels }, status } = renderNode(node, Date.now());
+  await client.apply(`/api/v1/nodes/${name}`, { kind, apiVersion, metadata: { name, labels } });
+  await client.apply(`/api/v1/nodes/${name}/status`, {
+    kind,
+    apiVersion,
+    status: {
+      ...status,
+      addresses: [...status.addresses, { type: "InternalDNS", address: "localhost" }],
+      daemonEndpoints: { kubeletEndpoint: { Port: port } },
+      capacity: CAPACITY,
+      allocatable: CAPACITY,
+    },
+  });
+  await client.apply(`/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/${name}`, {
+    kind: "Lease",
+    apiVersion: "coordination.k8s.io/v1",
+    metadata: { name },
+    spec: { holderIdentity: name, renewTime: new Date().toISOString().replace("Z", "000Z") },
+  });
+}
+
+async function syncPods({ client, nodes, containers }: Kubelets): Promise<void> {
+  const running = new Set<string>();
+  for (const object of await client.list("/api/v1/pods")) {
+    const pod = readPod(object);
+    const node = nodes.find(pod.node);
+    if (node === undefined || node.silentSinceMs !== undefined) continue;
+    const path = `/api/v1/namespaces/${pod.namespace}/pods/${pod.name}`;
+    if (pod.isTerminating) {
+      await client.remove(path, pod.uid);
+      continue;
+    }
+    const key = `${pod.namespace}/${pod.name}`;
+    running.add(key);
+    containers.set(key, containersOf(object));
+    const isReady = asTrees(asTree(object.status).conditions)
+      .some(({ type, status }) => type === "Ready" && status === "True");
+    if (isReady || pod.phase === "Succeeded" || pod.phase === "Failed") continue;
+    // A Job's work is done at once, or hooks of charts would be waited for without end.
+    const status = statusOf(asTree(object.spec), pod.owners.includes("Job"));
+    await client.apply(`${path}/status`, { kind: "Pod", apiVersion: "v1", status });
+  }
+  for (const key of containers.keys()) if (!running.has(key)) containers.delete(key);
+}
+
+function statusOf(spec: Tree, isDone: boolean): Tree {
+  const startedAt = timestamp(Date.now());
+  const terminated = { exitCode: 0, reason: "Completed", startedAt, finishedAt: startedAt };
+  const statuses = (containers: unknown, hasEnded: boolean): Tree[] =>
+    asTrees(containers).map(({ name, image }) => ({
+      name,
+      image,
+      imageID: "",
+      containerID: `lab://${asText(name)}`,
+      ready: !isDone,
+      started: !hasEnded,
+      restartCount: 0,
+      state: hasEnded ? { terminated } : { running: { startedAt } },
+    }));
+  return {
+    phase: isDone ? "Succeeded" : "Running",
+    startTime: startedAt,
+    conditions: ["Initialized", "ContainersReady", "Ready"].map((type) => ({
+      type,
+      status: isDone && type !== "Initialized" ? "False" : "True",
+      lastTransitionTime: startedAt,
+    })),
+    initContainerStatuses: statuses(spec.initContainers, true),
+    containerStatuses: statuses(spec.containers, isDone),
+  };
+}

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Where the programs of a real control plane are. @module */
+
+import { delimiter, resolve } from "node:path";
+import { CodedError } from "../../../base/errors.ts";
+
+const NAMES = ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"] as const;
+
+/** The path of each program. */
+export type KubernetesPrograms = Readonly<Record<(typeof NAMES)[number], string>>;
+
+/** What real control planes run, and where. */
+export interface RealKubernetes {
+  readonly programs: KubernetesPrograms;
+  /** Gets a folder for each cluster. */
+  readonly directory: string;
+}
+
+/**
+ * Finds the programs in a directory or its `bin`, or without one on the path; `undefined` when the
+ * path lacks any. Kubernetes is released without etcd, so that may always come from the path.
+ *
+ * @throws CodedError `notFound` with those that a named directory lacks.
+ */
+export function findKubernetesPrograms(directory?: string): KubernetesPrograms | undefined {
+  const path = (Deno.env.get("PATH") ?? "").split(delimiter).filter((folder) => folder !== "");
+  const folders = directory === undefined ? path : [directory, resolve(directory, "bin")];
+  const found = NAMES.map((name) => {
+    const places = name === "etcd" ? [...folders, ...path] : folders;
+    return [name, places.map((folder) => resolve(folder, name)).find(isProgram)] as const;
+  });
+  const missing = found.filter(([, file]) => file === undefined).map(([name]) => name);
+  if (missing.length === 0) return Object.fromEntries(found) as KubernetesPrograms;
+  if (directory === undefined) return undefined;
+  throw new CodedError(
+    "notFound",
+    `Cannot run Kubernetes from "${directory}": it lacks ${missing.join(", ")}; ` +
+      'the conda-forge packages "kubernetes-server" and "etcd" have them',
+  );
+}
+
+function isProgram(path: string): boolean {
+  try {
+    const { isFile, mode } = Deno.statSync(path);
+    return isFile && ((mode ?? 0) & 0o111) !== 0;
+  } catch {
+    return false;
+  }
+}
