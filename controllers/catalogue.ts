@@ -39,6 +39,8 @@ import { clusterMachineTalosVersionController } from "./config/cluster_machine_t
 import type { InstallImageSource } from "./config/install_image.ts";
 import { machineConfigGenOptionsController } from "./config/machine_config_gen_options.ts";
 import { machineInstallDiskStatusController } from "./config/machine_install_disk_status.ts";
+import { identityStatusController } from "./auth/identity_status.ts";
+import { serviceAccountStatusController } from "./auth/service_account_status.ts";
 import { configPatchRequestController } from "./config/config_patch_request.ts";
 import { machinePendingUpdatesController } from "./config/machine_pending_updates.ts";
 import { machineInstallationController } from "./config/machine_installation.ts";
@@ -105,6 +107,8 @@ export function controllerCatalogue(adapters: Adapters): Controller[] {
     machineInstallationController(adapters),
     clusterMachineTalosVersionController(),
     configPatchRequestController(),
+    identityStatusController(),
+    serviceAccountStatusController(),
     clusterMachineConfigPatchesController({ textOf: adapters.patchText }),
     clusterMachineConfigController(adapters.installImages),
     machineSetSlotsController(adapters),

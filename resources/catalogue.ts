@@ -14,6 +14,13 @@ import { AccessPolicy } from "./auth/access_policy.ts";
 import { Identity } from "./auth/identity.ts";
 import { PublicKey } from "./auth/public_key.ts";
 import { User } from "./auth/user.ts";
+import { CurrentUser } from "./auth/current_user.ts";
+import { Permission } from "./auth/permission.ts";
+import { ClusterPermission } from "./auth/cluster_permission.ts";
+import { IdentityLastActive } from "./auth/identity_last_active.ts";
+import { PublicKeyLastActive } from "./auth/public_key_last_active.ts";
+import { IdentityStatus } from "./auth/identity_status.ts";
+import { ServiceAccountStatus } from "./auth/service_account_status.ts";
 import { UNWRITTEN_AUTH } from "./auth/unwritten.ts";
 import { UNWRITTEN_BACKUP } from "./backup/unwritten.ts";
 import { Cluster } from "./cluster/cluster.ts";
@@ -169,6 +176,13 @@ export const CATALOGUE: readonly ResourceType[] = [
   Identity,
   PublicKey,
   User,
+  CurrentUser,
+  Permission,
+  ClusterPermission,
+  IdentityLastActive,
+  PublicKeyLastActive,
+  IdentityStatus,
+  ServiceAccountStatus,
   ...UNWRITTEN_AUTH,
   ...UNWRITTEN_BACKUP,
   ...UNWRITTEN_CLUSTER,

@@ -8,6 +8,7 @@
  */
 
 import type { Change, ResourceType } from "../cosi/resource.ts";
+import { accessPolicyRules } from "./auth/access_policy_rules.ts";
 import { clusterRules } from "./cluster/cluster_rules.ts";
 import { machineSetNodeRules, machineSetRules } from "./cluster/machine_set_rules.ts";
 import { nodeForceDestroyRequestRules } from "./cluster/node_force_destroy_rules.ts";
@@ -23,6 +24,7 @@ import { machineRequestRules } from "./provider/machine_request_rules.ts";
 import { applyRules, type RuleContext, type TypeRules } from "./rules.ts";
 
 const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
+  accessPolicyRules,
   clusterRules,
   machineSetRules,
   machineSetNodeRules,

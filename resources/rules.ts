@@ -11,6 +11,7 @@ import type { DescMessage } from "@bufbuild/protobuf";
 import { CodedError } from "../base/errors.ts";
 import { parseMachineId } from "../base/ids.ts";
 import type { Change, Metadata, Refuse, Resource, ResourceType } from "../cosi/resource.ts";
+import type { AccessPolicySpec } from "../proto/gen/omni/specs_pb.ts";
 
 /** What rules may ask: the state at this moment, and the parts that understand users' texts. */
 export interface RuleContext {
@@ -22,6 +23,8 @@ export interface RuleContext {
   ): readonly Resource<T>[];
   /** Throws a `CodedError` that says why the bytes cannot be read. */
   decompress(bytes: Uint8Array): Uint8Array;
+  /** Notes what is wrong with an access policy, and which of its tests fail. */
+  checkAccessPolicy(spec: AccessPolicySpec, refuse: Refuse): void;
   /** What is wrong with a text of that kind; `undefined` when nothing is. */
   readonly problemOf: Readonly<
     Record<"patch" | "labelSelector" | "diskSelector", (text: string) => string | undefined>

@@ -10,6 +10,8 @@
  * Whatever clients may write has an effect: beside its type each field names the controller that
  * reads it, or the reason for which it is refused. A reader has the type among its inputs.
  *
+ * Each type that the API serves says who reads and writes it, and none shows a secret to Readers.
+ *
  * @module
  */
 
@@ -20,6 +22,8 @@ import type { ResourceType } from "../cosi/resource.ts";
 import { type WritableAccess, writableAccess } from "../resources/access.ts";
 import { CATALOGUE } from "../resources/catalogue.ts";
 import { type AnyFates, isAnswer } from "../resources/fates.ts";
+import { satisfies } from "../resources/auth/roles.ts";
+import { rightsOf } from "../resources/rights.ts";
 import { readEdges } from "./module_graph.ts";
 import { declareControllers } from "./declared_controllers.ts";
 import { type Finding, reportFindings, ROOT } from "./tree.ts";
@@ -155,6 +159,42 @@ function readersInside(path: string, { fields }: DescMessage, fates: AnyFates): 
   });
 }
 
+/** Finds types that do not say who reads and writes them, or say what cannot be meant. */
+export function findRightsFaults({ types }: Pick<Catalogues, "types">): Finding[] {
+  return types.flatMap((type) =>
+    objectionsToRights(type).map((objection) => ({
+      file: TYPES_FILE,
+      message: `"${type.type}" ${objection}`,
+    }))
+  );
+}
+
+/** Fields whose values let their reader in somewhere. */
+const SECRET_FIELD = /^(?:joinToken|token|password|privateKey|secretAccessKey)$/;
+
+function objectionsToRights(type: ResourceType): string[] {
+  if (type.rights === undefined) {
+    return type.access === "hidden"
+      ? []
+      : ["does not say who reads and writes it: see resources/rights.ts"];
+  }
+  const { read, write, provider, hasSecretId } = rightsOf(type);
+  const isSecret = type.display.sensitive || hasSecretId ||
+    type.schema.fields.some(({ localName }) => SECRET_FIELD.test(localName));
+  const isWrittenByProviders = provider !== undefined && provider.may !== "read";
+  const faults = {
+    "is written by a role below Operator": !satisfies(write, "Operator"),
+    "is written by a role that cannot read it": !satisfies(write, read),
+    "holds a secret, and is read by a role below Operator or by every provider":
+      type.access !== "hidden" && isSecret &&
+      (!satisfies(read, "Operator") || provider?.by === "all"),
+    "is written by providers, but is not writable": isWrittenByProviders &&
+      typeof type.access !== "object",
+    "lets one provider write what is another's": isWrittenByProviders && provider.by === "all",
+  };
+  return Object.entries(faults).filter(([, isSo]) => isSo).map(([fault]) => fault);
+}
+
 /** Runs every check of this module. */
 export function checkCatalogues(catalogues: Catalogues): Finding[] {
   return [
@@ -162,6 +202,7 @@ export function checkCatalogues(catalogues: Catalogues): Finding[] {
     ...findUnknownTypes(catalogues),
     ...findWriterFaults(catalogues),
     ...findReaderFaults(catalogues),
+    ...findRightsFaults(catalogues),
   ];
 }
 

@@ -1,16 +1,24 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { AnySchema, EmptySchema } from "@bufbuild/protobuf/wkt";
-import { deepStrictEqual } from "node:assert/strict";
+import { deepStrictEqual, match } from "node:assert/strict";
 import { defineResource, type ResourceType } from "../cosi/resource.ts";
 import { writable } from "../resources/access.ts";
 import { readBy, relayedTo } from "../resources/fates.ts";
-import { type Catalogues, checkCatalogues, type ControllerOutline } from "./check_catalogue.ts";
+import {
+  type Catalogues,
+  checkCatalogues,
+  type ControllerOutline,
+  findRightsFaults,
+} from "./check_catalogue.ts";
+import { ConnectionParam } from "../resources/link/connection_param.ts";
+import { OF_SERVER, ofProvider } from "../resources/rights.ts";
 
 function type(name: string, options: { written?: boolean; aliases?: string[] } = {}): ResourceType {
   return defineResource({
     type: `${name}.example.org`,
     namespace: "default",
+    rights: OF_SERVER,
     schema: EmptySchema,
     writer: options.written === true ? "clients" : "controller",
     access: options.written === true
@@ -100,6 +108,7 @@ Deno.test("checkCatalogues() refuses a writer that is not true", () => {
 Deno.test("checkCatalogues() refuses what clients may write without effect", () => {
   const withFields = (access: ResourceType["access"]): ResourceType => ({
     ...INPUT,
+    rights: OF_SERVER,
     schema: AnySchema,
     access,
   });
@@ -119,4 +128,15 @@ Deno.test("checkCatalogues() refuses what clients may write without effect", () 
       '"Inputs.example.org" does not say what becomes of what clients write',
     ],
   );
+});
+
+Deno.test("checkCatalogues() wants to know who reads and writes each type that is served", () => {
+  const { rights: _, ...silent } = OUTPUT;
+  const faultsOf = (change: Partial<ResourceType>) =>
+    findRightsFaults({ types: [{ ...silent, ...change }] }).map(({ message }) => message).join();
+  match(faultsOf({}), /does not say who reads and writes/);
+  deepStrictEqual(faultsOf({ access: "hidden" }), "");
+  match(faultsOf({ rights: { read: "Admin", write: "Reader" } }), /below Operator.*cannot read it/);
+  match(faultsOf({ rights: OF_SERVER, schema: ConnectionParam.schema }), /holds a secret/);
+  match(faultsOf({ rights: ofProvider("all", "write") }), /not writable.*what is another's/);
 });

@@ -9,7 +9,7 @@ import type { StateCore } from "../../cosi/state/core.ts";
 import { createResource, peekResource, removeResource, replaceResource } from "../../cosi/typed.ts";
 import { PublicKeySpec_Type } from "../../proto/gen/omni/specs_pb.ts";
 import { identityOf } from "../../resources/auth/names.ts";
-import { PublicKey } from "../../resources/auth/public_key.ts";
+import { LABEL_IDENTITY, PublicKey } from "../../resources/auth/public_key.ts";
 import type { Role } from "../../resources/auth/roles.ts";
 import { LABEL_USER_ID } from "../../resources/auth/user.ts";
 import type { CheckedKey } from "../signature/public_key.ts";
@@ -42,7 +42,7 @@ export async function storeKey(
   const identity = identityOf(holder.identity);
   const bound = confirmed ? { [LABEL_USER_ID]: getAccount(state, holder.identity).userId } : {};
   await createResource(state, PublicKey, key.id, {
-    labels: { identity, ...bound },
+    labels: { [LABEL_IDENTITY]: identity, ...bound },
     spec: {
       publicKey: new TextEncoder().encode(key.text),
       type: key.kind === "plain" ? PublicKeySpec_Type.PLAIN : PublicKeySpec_Type.PGP,

@@ -21,6 +21,7 @@ import {
 } from "../../cosi/typed.ts";
 import { showText } from "../../lang/yaml/shown.ts";
 import { Identity } from "../../resources/auth/identity.ts";
+import { IdentityLastActive } from "../../resources/auth/identity_last_active.ts";
 import {
   type AccountKind,
   identityOf,
@@ -160,6 +161,7 @@ export function destroyAccount(state: StateCore, name: string): Promise<void> {
     keepLastAdmin(state, account, "remove");
     await removeResource(state, Identity, account.identity);
     await removeResource(state, User, account.userId);
+    await removeResource(state, IdentityLastActive, account.identity);
     const keys = listResources(state, PublicKey, { [LABEL_USER_ID]: account.userId });
     await Promise.all(keys.map(({ metadata }) => removeResource(state, PublicKey, metadata.id)));
   });

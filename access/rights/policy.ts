@@ -29,6 +29,8 @@ type Test = (subject: Subject) => boolean;
 export interface Grant extends ClusterRights {
   readonly hasUser: Test;
   readonly hasCluster: Test;
+  /** The clusters as a text, which is the same in each policy that means the same ones. */
+  readonly clusters: string;
 }
 
 interface Member {
@@ -133,6 +135,11 @@ export function compilePolicy(spec: AccessPolicySpec, refuse: Refuse = () => {})
       groups,
       hasUser: usersOf(rule.users, path),
       hasCluster: clustersOf(rule.clusters, path),
+      clusters: JSON.stringify(
+        rule.clusters.map((name) =>
+          name.startsWith(GROUP_PREFIX) ? spec.clusterGroups[name.slice(GROUP_PREFIX.length)] : name
+        ),
+      ),
     };
   });
 }

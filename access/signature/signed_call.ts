@@ -78,6 +78,8 @@ function readSignature(metadata: Metadata, nowMs: number): Omit<Claim, "text"> {
         `server's (${new Date(nowMs).toISOString()}), and must differ by less than 5`,
     );
   }
+  // The decoder passes over what it does not know.
+  if (!/^[A-Za-z0-9+/]+={0,2}$/.test(encoded)) throw notAuthenticated("the signature is no base64");
   return { name, keyId, signature: Buffer.from(encoded, "base64") };
 }
 

@@ -12,6 +12,8 @@ import { withConnection, withGlobalConnection } from "./connect.ts";
 import { machineCommand } from "./machine.ts";
 import { infraProviderCommand } from "./provider.ts";
 import { FORMATS } from "./output.ts";
+import { serviceAccountCommand } from "./service_account.ts";
+import { userCommand, whoamiCommand } from "./user.ts";
 
 function withOutput(command: Command): Command {
   return command
@@ -173,6 +175,9 @@ export function ctlCommand(): Command {
   command.addCommand(machineCommand());
   command.addCommand(typesCommand());
   command.addCommand(infraProviderCommand());
+  command.addCommand(userCommand());
+  command.addCommand(serviceAccountCommand());
+  command.addCommand(whoamiCommand());
   command.addCommand(completionCommand());
   command.addCommand(completeCommand(), { hidden: true });
   return command;

@@ -1,20 +1,14 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/**
- * `batuta ctl infraprovider key`: service keys for infrastructure providers that will not start
- * without one.
- *
- * The server checks no signatures, so a key proves nothing; the provider signs with it and stops
- * signing when it expires.
- *
- * @module
- */
+/** `batuta ctl infraprovider key`: the keys with which infrastructure providers sign. @module */
 
 import { Command } from "commander";
-import { parseDuration } from "../../lang/duration.ts";
-import { CodedError, codeOf } from "../../base/errors.ts";
+import { CodedError, codeOf, formatError } from "../../base/errors.ts";
 import { type ConnectOptions, parseEndpoint, withConnection, withState } from "./connect.ts";
 import { usageError } from "../usage.ts";
+import { PROVIDER_PREFIX } from "../../resources/auth/names.ts";
+import { readTtl, ttlOption, withManagement } from "./accounts.ts";
+import { makeServiceKey } from "./service_account.ts";
 
 /** Options of `key`. */
 interface KeyOptions extends ConnectOptions {
@@ -22,25 +16,16 @@ interface KeyOptions extends ConnectOptions {
   readonly advertisedEndpoint?: string;
 }
 
-/** What OpenPGP has room for. */
-const MAX_TTL_SECONDS = 2 ** 32 - 1;
-
 /** The command `infraprovider` with what is under it. */
 export function infraProviderCommand(): Command {
   const key = withConnection(new Command("key"))
     .description("make a service key and print it as environment variables")
     .argument("<id>", "infrastructure provider that the server's configuration declares")
-    .option("--ttl <duration>", "how long the key is valid, in whole seconds", "8760h")
+    .addOption(ttlOption())
     .option("--advertised-endpoint <url>", "address at which the provider reaches the server")
     .action((id: string, options: KeyOptions) => runKey(id, options));
   return new Command("infraprovider").description("work on infrastructure providers")
     .addCommand(key);
-}
-
-/** Whole seconds of a duration such as `8760h`, or `undefined`. */
-function parseTtl(text: string): number | undefined {
-  const whole = Math.floor(parseDuration(text) ?? 0);
-  return whole >= 1 && whole <= MAX_TTL_SECONDS ? whole : undefined;
 }
 
 async function runKey(id: string, options: KeyOptions): Promise<void> {
@@ -48,16 +33,12 @@ async function runKey(id: string, options: KeyOptions): Promise<void> {
   if (!/^[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?$/.test(id)) {
     throw usageError(`a provider's ID is a DNS-1123 label: current value is "${id}"`);
   }
-  const seconds = parseTtl(options.ttl);
-  if (seconds === undefined) {
-    throw usageError(
-      `--ttl must be from 1s to ${MAX_TTL_SECONDS}s, for example 8760h: ` +
-        `current value is "${options.ttl}"`,
-    );
-  }
+  const seconds = readTtl(options.ttl);
   const endpoint = options.advertisedEndpoint ?? options.endpoint;
   parseEndpoint(endpoint);
-  await withState(options, async (state) => {
+  const { findResource } = await import("../../cosi/typed.ts");
+  const { CURRENT_USER_ID, CurrentUser } = await import("../../resources/auth/current_user.ts");
+  const hasAccounts = await withState(options, async (state) => {
     try {
       await state.get({
         namespace: "infra-provider",
@@ -72,25 +53,23 @@ async function runKey(id: string, options: KeyOptions): Promise<void> {
         { cause },
       );
     }
+    return Boolean((await findResource(state, CurrentUser, CURRENT_USER_ID))?.spec.userId);
   });
-  await printKey(id, endpoint, seconds);
-}
-
-async function printKey(id: string, endpoint: string, seconds: number): Promise<void> {
-  const { generateKey } = await import("openpgp");
-  const { privateKey, publicKey } = await generateKey({
-    type: "ecc",
-    curve: "ed25519Legacy",
-    userIDs: [{ name: id, email: `${id}@infra-provider.serviceaccount.omni.sidero.dev` }],
-    keyExpirationTime: seconds,
-    format: "armored",
-  });
-  const key = JSON.stringify({ name: `infra-provider:${id}`, pgp_key: privateKey });
-  console.log(`OMNI_ENDPOINT=${endpoint}`);
-  console.log(`OMNI_SERVICE_ACCOUNT_KEY=${new TextEncoder().encode(key).toBase64()}`);
-  console.log(publicKey.trim());
+  const name = PROVIDER_PREFIX + id;
+  const { publicKey, environment } = await makeServiceKey(name, seconds, endpoint);
+  try {
+    await withManagement(
+      options,
+      (management) => management.renewServiceAccount({ name, armoredPgpPublicKey: publicKey }),
+    );
+  } catch (error) {
+    // Some providers do not start without a key, and without accounts any key will do.
+    if (hasAccounts) throw error;
+    console.error(`batuta: the server has not stored the key: ${formatError(error)}`);
+  }
+  console.log(environment + publicKey.trim());
   console.error(
-    "batuta: the server does not check signatures; the provider stops signing when the key " +
-      `expires in ${seconds} seconds: make another one in time and restart it`,
+    `batuta: ${hasAccounts ? "" : "the server does not check signatures; "}the provider stops ` +
+      `signing when the key expires in ${seconds} seconds: make another one in time and restart it`,
   );
 }

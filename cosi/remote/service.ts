@@ -8,14 +8,14 @@
  */
 
 import { CodedError, codeOf } from "../../base/errors.ts";
-import type { Caller } from "../../rpc/grpc/caller.ts";
 import {
   type CallContext,
   type MessageSink,
   rawService,
   type Service,
 } from "../../rpc/grpc/service.ts";
-import type { Kind, Ref } from "../resource.ts";
+import type { Ref } from "../resource.ts";
+import type { AccessPolicy, AccessTarget } from "./access_policy.ts";
 import { ByteCache } from "./byte_cache.ts";
 import type { StateCore } from "../state/core.ts";
 import { createdHead, encodeEvent } from "./event_wire.ts";
@@ -32,26 +32,11 @@ import { checkDraft, checkNames, type NameLimits, withNameLimits } from "./reque
 import { notFound } from "../state/rules.ts";
 import { longLoops } from "../state/slices.ts";
 import type { ResourceDraft, StateEvent } from "../state/state.ts";
+import { filterEvents } from "./watch_filter.ts";
 import { streamWatch } from "./watch_stream.ts";
 import type { Watcher } from "../state/watcher.ts";
 
-/** What a client wants to do. */
-export type AccessVerb = "get" | "list" | "watch" | "create" | "update" | "teardown" | "destroy";
-
-/** What it is wanted of: one resource, or all of a kind. */
-export interface AccessTarget extends Kind {
-  readonly id?: string | undefined;
-}
-
-/** Decides what clients may do. */
-export interface AccessPolicy {
-  /** Throws the `CodedError` that the client gets when it may not. */
-  check(verb: AccessVerb, target: AccessTarget, caller: Caller, draft?: ResourceDraft): void;
-  /** What a write has to wait for before it can be checked; nothing as a rule. */
-  prepare?(draft: ResourceDraft): Promise<void> | undefined;
-  /** What a read of a type has to wait for; nothing as a rule. */
-  settle?(type: string): Promise<void> | undefined;
-}
+export type { AccessPolicy, AccessTarget, AccessVerb } from "./access_policy.ts";
 
 /** A removal that means another resource than the one that a client names. */
 export interface Removal {
@@ -181,11 +166,20 @@ class Handlers {
     const ref = this.#readRef(request);
     this.#policy?.check("get", ref, context);
     const settling = this.#policy?.settle?.(ref.type);
-    return settling === undefined ? this.#get(ref) : settling.then(() => this.#get(ref));
+    if (settling === undefined) return this.#get(ref, context);
+    return settling.then(() => {
+      // It may have changed hands meanwhile.
+      this.#policy?.check("get", ref, context);
+      return this.#get(ref, context);
+    });
   }
 
-  #get(ref: Ref): Uint8Array {
-    const resource = this.#state.peek(ref);
+  #stateOf(target: AccessTarget, context: CallContext): StateCore {
+    return this.#policy?.computed?.(target, context) ?? this.#state;
+  }
+
+  #get(ref: Ref, context: CallContext): Uint8Array {
+    const resource = this.#stateOf(ref, context).peek(ref);
     if (resource === undefined) throw notFound(ref);
     return this.#message(resource);
   }
@@ -199,10 +193,12 @@ class Handlers {
     // Many lists that are asked for at once do not all begin in one turn.
     const before = longLoops.pause();
     if (before !== undefined) await before;
-    const resources = await this.#state.list(query, query);
+    const isVisible = this.#policy?.filterOf?.(query, context);
+    const resources = await this.#stateOf(query, context).list(query, query);
     let steps = 0;
     for (const resource of resources) {
-      const full = sink.send(this.#message(resource));
+      const isHidden = isVisible?.(resource.metadata) === false;
+      const full = isHidden ? undefined : sink.send(this.#message(resource));
       if (full !== undefined) await full;
       const pause = longLoops.step(steps++);
       if (pause !== undefined) await pause;
@@ -212,7 +208,7 @@ class Handlers {
 
   create(request: Uint8Array, context: CallContext): Uint8Array | Promise<Uint8Array> {
     const { draft: sent, owner } = readWriteRequest(request, 1);
-    const pending = this.#prepare(sent);
+    const pending = this.#prepare("create", sent, context);
     if (pending !== undefined) return pending.then(() => this.#create(sent, owner, context));
     return this.#create(sent, owner, context);
   }
@@ -223,13 +219,14 @@ class Handlers {
     context: CallContext,
   ): Uint8Array | Promise<Uint8Array> {
     const draft = this.#accept("create", sent, context);
+    const reply = replyAfter(this.#policy?.record?.("create", draft.metadata, context, draft));
     const created = this.#state.createNow(draft, { owner });
-    return created instanceof Promise ? created.then(messageOf) : created.message;
+    return created instanceof Promise ? created.then(reply) : reply(created);
   }
 
   update(request: Uint8Array, context: CallContext): Uint8Array | Promise<Uint8Array> {
     const write = readWriteRequest(request, 2);
-    const pending = this.#prepare(write.draft);
+    const pending = this.#prepare("update", write.draft, context);
     if (pending !== undefined) return pending.then(() => this.#update(write, context));
     return this.#update(write, context);
   }
@@ -240,10 +237,11 @@ class Handlers {
   ): Uint8Array | Promise<Uint8Array> {
     const draft = this.#accept("update", sent, context);
     const options = expectedPhase === undefined ? { owner } : { owner, expectedPhase };
+    const reply = replyAfter(this.#policy?.record?.("update", draft.metadata, context, draft));
     try {
       const updated = this.#state.updateNow(draft, options);
-      if (!(updated instanceof Promise)) return updated.message;
-      return updated.then(messageOf, (error) => {
+      if (!(updated instanceof Promise)) return reply(updated);
+      return updated.then(reply, (error) => {
         throw asUpdateError(error);
       });
     } catch (error) {
@@ -251,9 +249,13 @@ class Handlers {
     }
   }
 
-  #prepare(sent: ResourceDraft): Promise<void> | undefined {
+  #prepare(
+    verb: "create" | "update",
+    sent: ResourceDraft,
+    context: CallContext,
+  ): Promise<void> | undefined {
     checkDraft(sent, this.#nameLimits);
-    return this.#policy?.prepare?.(sent);
+    return this.#policy?.prepare?.(verb, sent, context);
   }
 
   #accept(verb: "create" | "update", sent: ResourceDraft, context: CallContext): ResourceDraft {
@@ -269,32 +271,42 @@ class Handlers {
     const ref = this.#readRef(request);
     this.#policy?.check("destroy", ref, context);
     const removal = this.#removalOf?.(ref);
-    if (removal !== undefined) {
-      await removal.finish(context.signal);
-      return EMPTY;
-    }
+    if (removal !== undefined) return await this.#remove(ref, context, removal);
+    const record = this.#policy?.record?.("destroy", ref, context);
     await this.#state.destroy(ref, ref);
+    record?.();
     return EMPTY;
   }
 
   async teardown(request: Uint8Array, context: CallContext): Promise<Uint8Array> {
     const ref = this.#readRef(request);
     this.#policy?.check("teardown", ref, context);
-    const removal = this.#removalOf?.(ref);
-    if (removal !== undefined) return await removal.begin() ? READY_REPLY : EMPTY;
-    return await this.#state.teardown(ref, ref) ? READY_REPLY : EMPTY;
+    const record = this.#policy?.record?.("teardown", ref, context);
+    const isReady = await (this.#removalOf?.(ref)?.begin() ?? this.#state.teardown(ref, ref));
+    record?.();
+    return isReady ? READY_REPLY : EMPTY;
   }
 
-  async teardownAndDestroy(request: Uint8Array, context: CallContext): Promise<Uint8Array> {
+  teardownAndDestroy(request: Uint8Array, context: CallContext): Promise<Uint8Array> {
     const ref = this.#readRef(request);
     this.#policy?.check("teardown", ref, context);
     this.#policy?.check("destroy", ref, context);
-    const removal = this.#removalOf?.(ref);
-    if (removal !== undefined) {
-      await removal.finish(context.signal);
-      return EMPTY;
-    }
-    await this.#state.teardownAndDestroy(ref, { owner: ref.owner, signal: context.signal });
+    const removal: Removal = this.#removalOf?.(ref) ?? {
+      begin: () => this.#state.teardown(ref, ref),
+      finish: (signal) => this.#state.teardownAndDestroy(ref, { owner: ref.owner, signal }),
+    };
+    return this.#remove(ref, context, removal);
+  }
+
+  /** The beginning is recorded by itself: a removal goes on when its client does not wait. */
+  async #remove(ref: Ref, context: CallContext, removal: Removal): Promise<Uint8Array> {
+    const begun = this.#policy?.record?.("teardown", ref, context);
+    const finished = this.#policy?.record?.("destroy", ref, context);
+    if (begun !== undefined) await removal.begin().then(begun);
+    await removal.finish(context.signal).catch((error) => {
+      if (begun === undefined || codeOf(error) !== "notFound") throw error;
+    });
+    finished?.();
     return EMPTY;
   }
 
@@ -306,7 +318,8 @@ class Handlers {
     try {
       const settling = this.#policy?.settle?.(query.type);
       if (settling !== undefined) await settling;
-      const watcher = await this.#open(query);
+      const isVisible = this.#policy?.filterOf?.(query, context);
+      const watcher = await this.#open(this.#stateOf(query, context), query);
       context.onCancel(() => watcher.close());
       // Clients wait for this message to know that the watch stands.
       void sink.send(EMPTY);
@@ -316,6 +329,7 @@ class Handlers {
         aggregated: query.aggregated,
         encode: this.#encode,
         encodeParts: this.#encodeParts,
+        filter: isVisible && filterEvents(isVisible),
         accepts: query.apiVersion > 0 ? () => true : isKnownToOldClients,
       });
     } finally {
@@ -323,7 +337,7 @@ class Handlers {
     }
   }
 
-  #open(query: WatchRequest): Promise<Watcher> | Watcher {
+  #open(state: StateCore, query: WatchRequest): Promise<Watcher> | Watcher {
     const { id, tailEvents, startFromBookmark, labelQueries, idRegexp } = query;
     const start = {
       tailEvents,
@@ -332,7 +346,7 @@ class Handlers {
     if (id === undefined) {
       const { bootstrapContents, bootstrapBookmark } = query;
       const selection = { labelQueries, idRegexp, bootstrapContents, bootstrapBookmark };
-      return this.#state.openKindWatch(query, { ...start, ...selection });
+      return state.openKindWatch(query, { ...start, ...selection });
     }
     if (query.bootstrapContents || labelQueries.length > 0 || idRegexp !== "") {
       throw new CodedError(
@@ -340,7 +354,7 @@ class Handlers {
         "Cannot watch one resource with a bootstrap or a query; watch its kind",
       );
     }
-    return this.#state.openWatch({ ...query, id }, start);
+    return state.openWatch({ ...query, id }, start);
   }
 
   /** Counts a watch of a connection; returns how to count it off. */
@@ -364,6 +378,13 @@ class Handlers {
 
 function messageOf({ message }: RawResource): Uint8Array {
   return message;
+}
+
+function replyAfter(record: (() => void) | undefined): typeof messageOf {
+  return record === undefined ? messageOf : ({ message }) => {
+    record();
+    return message;
+  };
 }
 
 /** Clients tell a wrong phase from a wrong version by this status, and only of an update. */

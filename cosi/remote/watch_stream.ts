@@ -32,6 +32,8 @@ export interface WatchStreamOptions {
   readonly encodeParts: (event: StateEvent, parts: Uint8Array[]) => number;
   /** Whether events that are pending together leave as one message. */
   readonly aggregated: boolean;
+  /** What becomes of an event for a client that does not see every resource. */
+  readonly filter?: ((event: StateEvent) => StateEvent | undefined) | undefined;
   /** Whether an event may be sent at all. */
   readonly accepts: (event: StateEvent) => boolean;
 }
@@ -93,14 +95,15 @@ class WatchStream {
   };
 
   #sendPending(): void {
-    const { watcher, accepts } = this.#options;
+    const { watcher, accepts, filter } = this.#options;
     while (!this.#isDone && this.#interrupt === undefined) {
       const events = watcher.take();
       if (events === undefined) {
         if (watcher.closed) this.#finish(undefined);
         return;
       }
-      const accepted = events.every(accepts) ? events : events.filter(accepts);
+      const seen = filter === undefined ? events : events.flatMap((event) => filter(event) ?? []);
+      const accepted = seen.every(accepts) ? seen : seen.filter(accepts);
       const last = events[events.length - 1];
       if (last?.type !== "errored") this.#sendAll(accepted);
       else {

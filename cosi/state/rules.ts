@@ -43,6 +43,16 @@ function stamped(
   };
 }
 
+/** The error for an update of another version than the stored one. */
+export function versionConflict(metadata: Metadata, version: number): CodedError {
+  return new CodedError(
+    "conflict",
+    `Cannot update ${
+      describeRef(metadata)
+    }: its version is ${version}, the one given ${metadata.version}; read it again`,
+  );
+}
+
 function requireOwner(verb: string, stored: Metadata, owner: string): void {
   if (stored.owner === owner) return;
   throw new CodedError(
@@ -87,14 +97,7 @@ export function decideUpdate(
   if (stored === undefined) throw notFound(metadata);
   const { owner, version, phase, created } = stored.metadata;
   requireOwner("update", stored.metadata, options.owner ?? "");
-  if (metadata.version !== version) {
-    throw new CodedError(
-      "conflict",
-      `Cannot update ${
-        describeRef(metadata)
-      }: its version is ${version}, the one given ${metadata.version}; read it again`,
-    );
-  }
+  if (metadata.version !== version) throw versionConflict(metadata, version);
   if (options.expectedPhase !== undefined && options.expectedPhase !== phase) {
     throw new CodedError(
       "phaseConflict",

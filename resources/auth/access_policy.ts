@@ -2,21 +2,30 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { AccessPolicySpecSchema } from "../../proto/gen/omni/specs_pb.ts";
-import { refusedType } from "../access.ts";
+import { writable } from "../access.ts";
+import { fulfilled, readBy } from "../fates.ts";
 import { OF_ACCOUNTS } from "../rights.ts";
 
 /** The ID of the one policy that counts. */
 export const ACCESS_POLICY_ID = "access-policy";
+
+const READER = readBy("access/rights/cluster_rights.ts");
 
 /** Who may do what, by cluster; one resource. */
 export const AccessPolicy = defineResource({
   type: "AccessPolicies.omni.sidero.dev",
   namespace: "default",
   schema: AccessPolicySpecSchema,
-  writer: "nobody",
+  writer: "clients",
   rights: OF_ACCOUNTS,
-  access: refusedType(
-    "is not supported yet: this server does not ask who calls, and protects its API by who reaches it",
-  ),
+  access: writable(AccessPolicySpecSchema, {
+    reader: READER,
+    fields: {
+      userGroups: READER,
+      clusterGroups: READER,
+      rules: READER,
+      tests: fulfilled("a policy is written only when its tests pass"),
+    },
+  }),
   display: { displayType: "AccessPolicy" },
 });

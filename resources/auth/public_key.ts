@@ -4,6 +4,9 @@ import { defineResource } from "../../cosi/resource.ts";
 import { PublicKeySpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { OF_ACCOUNTS } from "../rights.ts";
 
+/** On a key and on its last use: whose it is. */
+export const LABEL_IDENTITY = "identity";
+
 /** A key with which somebody signs requests. */
 export const PublicKey = defineResource({
   type: "PublicKeys.omni.sidero.dev",

@@ -3,17 +3,10 @@
 import { defineResource, type ResourceType } from "../../cosi/resource.ts";
 import {
   AuthConfigSpecSchema,
-  ClusterPermissionsSpecSchema,
-  CurrentUserSpecSchema,
   EulaAcceptanceSpecSchema,
-  IdentityLastActiveSpecSchema,
-  IdentityStatusSpecSchema,
   JWTPublicKeySpecSchema,
-  PermissionsSpecSchema,
-  PublicKeyLastActiveSpecSchema,
   SAMLAssertionSpecSchema,
   SAMLLabelRuleSpecSchema,
-  ServiceAccountStatusSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { refusedType } from "../access.ts";
 import { FOR_ADMINS, FOR_EVERYBODY, OF_ACCOUNTS } from "../rights.ts";
@@ -28,32 +21,6 @@ export const UNWRITTEN_AUTH: readonly ResourceType[] = [
     writer: "nobody",
     rights: FOR_EVERYBODY,
     access: "readOnly",
-  }),
-  // What the caller may do with a cluster; the ID is the cluster's name.
-  defineResource({
-    type: "ClusterPermissions.omni.sidero.dev",
-    namespace: "virtual",
-    schema: ClusterPermissionsSpecSchema,
-    writer: "nobody",
-    rights: FOR_EVERYBODY,
-    access: "readOnly",
-    ephemeral: true,
-  }),
-  // Who the caller is; one resource.
-  defineResource({
-    type: "CurrentUsers.omni.sidero.dev",
-    namespace: "virtual",
-    schema: CurrentUserSpecSchema,
-    writer: "nobody",
-    rights: FOR_EVERYBODY,
-    access: "readOnly",
-    display: {
-      printColumns: [{ name: "Identity", jsonPath: "{.identity}" }, {
-        name: "Role",
-        jsonPath: "{.role}",
-      }],
-    },
-    ephemeral: true,
   }),
   // Who accepted the licence of the product; one resource.
   defineResource({
@@ -70,33 +37,6 @@ export const UNWRITTEN_AUTH: readonly ResourceType[] = [
       }],
     },
   }),
-  // When somebody was active last; the ID is the identity's.
-  defineResource({
-    type: "IdentityLastActives.omni.sidero.dev",
-    namespace: "metrics",
-    schema: IdentityLastActiveSpecSchema,
-    writer: "nobody",
-    rights: OF_ACCOUNTS,
-    access: "readOnly",
-    ephemeral: true,
-  }),
-  // An identity with its role and last activity; the ID is the identity's.
-  defineResource({
-    type: "IdentityStatuses.omni.sidero.dev",
-    namespace: "ephemeral",
-    schema: IdentityStatusSpecSchema,
-    writer: "nobody",
-    rights: OF_ACCOUNTS,
-    access: "readOnly",
-    display: {
-      displayType: "IdentityStatus",
-      printColumns: [{ name: "Role", jsonPath: "{.role}" }, {
-        name: "Last Active",
-        jsonPath: "{.lastactive}",
-      }],
-    },
-    ephemeral: true,
-  }),
   // A public key that signed tokens are checked with.
   defineResource({
     type: "JWTPublicKeys.system.sidero.dev",
@@ -108,26 +48,6 @@ export const UNWRITTEN_AUTH: readonly ResourceType[] = [
     display: {
       printColumns: [{ name: "Expiration", jsonPath: "{.expiration}" }],
     },
-  }),
-  // What the caller may do; one resource.
-  defineResource({
-    type: "Permissions.omni.sidero.dev",
-    namespace: "virtual",
-    schema: PermissionsSpecSchema,
-    writer: "nobody",
-    rights: FOR_EVERYBODY,
-    access: "readOnly",
-    ephemeral: true,
-  }),
-  // When a key was used last; the ID is the key's.
-  defineResource({
-    type: "PublicKeyLastActives.omni.sidero.dev",
-    namespace: "metrics",
-    schema: PublicKeyLastActiveSpecSchema,
-    writer: "nobody",
-    rights: OF_ACCOUNTS,
-    access: "readOnly",
-    ephemeral: true,
   }),
   // An assertion that an identity provider made.
   defineResource({
@@ -154,16 +74,5 @@ export const UNWRITTEN_AUTH: readonly ResourceType[] = [
         jsonPath: "{.matchlabels}",
       }],
     },
-  }),
-  // An account of a program with its keys; the ID is the identity's.
-  defineResource({
-    type: "ServiceAccountStatuses.omni.sidero.dev",
-    namespace: "ephemeral",
-    schema: ServiceAccountStatusSpecSchema,
-    writer: "nobody",
-    rights: OF_ACCOUNTS,
-    access: "readOnly",
-    display: { displayType: "ServiceAccountStatus" },
-    ephemeral: true,
   }),
 ];

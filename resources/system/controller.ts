@@ -2,6 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { ControllerSpecSchema } from "../../proto/gen/batuta/engine_pb.ts";
+import type { Rights } from "../rights.ts";
 
 /** What a running controller reads and writes; the ID is its name. */
 export const Controller = defineResource({
@@ -9,6 +10,7 @@ export const Controller = defineResource({
   namespace: "ephemeral",
   schema: ControllerSpecSchema,
   writer: "server/start/controllers.ts",
+  rights: { read: "None", write: "Admin" } satisfies Rights,
   access: "readOnly",
   display: {
     displayType: "Controller",

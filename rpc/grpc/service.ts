@@ -208,7 +208,7 @@ export async function* mapStream<A, B>(
 }
 
 /** Decodes a request: bytes that are none are the client's fault, and no failure of ours. */
-function decodeRequest(desc: DescMessage, bytes: Uint8Array): unknown {
+export function decodeRequest<D extends DescMessage>(desc: D, bytes: Uint8Array): MessageShape<D> {
   try {
     return fromBinary(desc, bytes);
   } catch (cause) {

@@ -2,6 +2,7 @@
 
 /** What no caller may, whatever its role: see hidden types, and write what the server writes. @module */
 
+import { isRead } from "../../access/rights/resource_rights.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { AccessTarget, AccessVerb } from "../../cosi/remote/service.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
@@ -9,6 +10,7 @@ import {
   TALOS_MIRROR_NAMESPACE,
   TALOS_MIRROR_TYPES_NAMESPACE,
 } from "../../resources/namespaces.ts";
+import { InfraProvider } from "../../resources/provider/infra_provider.ts";
 import { isWrite } from "../../resources/rules.ts";
 import { isRemovable } from "./removals.ts";
 
@@ -19,10 +21,14 @@ const READ_ONLY_NAMESPACES: ReadonlySet<string> = new Set([
   TALOS_MIRROR_TYPES_NAMESPACE,
 ]);
 
-/** Whether a verb leaves the state as it is. */
-export function isRead(verb: AccessVerb): verb is "get" | "list" | "watch" {
-  return verb === "get" || verb === "list" || verb === "watch";
-}
+/** The ways that work, for types that stock clients try to write. */
+const INSTEAD = new Map<string, string>([
+  [
+    InfraProvider.type,
+    "; infraProviders of the server's configuration names the providers, and " +
+    '"batuta ctl infraprovider key" or "omnictl infraprovider renewkey" makes their keys',
+  ],
+]);
 
 /** Creates the check of a catalogue; types outside it are the clients' own and available. */
 export function createAvailability(
@@ -39,6 +45,6 @@ export function createAvailability(
   return (verb, target) => {
     if (isAvailable(verb, target)) return;
     const message = `Cannot ${verb} ${target.type}: not available over the API`;
-    throw new CodedError("permissionDenied", message);
+    throw new CodedError("permissionDenied", message + (INSTEAD.get(target.type) ?? ""));
   };
 }

@@ -7,6 +7,7 @@
  */
 
 import { fromBinary, type Message } from "@bufbuild/protobuf";
+import { checkPolicy } from "../../access/rights/policy.ts";
 import { CodedError, formatError } from "../../base/errors.ts";
 import type { AccessTarget } from "../../cosi/remote/service.ts";
 import type { Change, Ref, ResourceType } from "../../cosi/resource.ts";
@@ -41,6 +42,7 @@ export function createContentChecks(
   types: readonly ResourceType[],
   state: StateView,
   { decompress }: Pick<Decompressor, "decompress">,
+  hasAccounts: boolean,
 ): (verb: Change["verb"], target: AccessTarget, draft?: ResourceDraft) => void {
   const writable = new Map(
     types.filter(({ access }) => typeof access === "object").map((type) => [type.type, type]),
@@ -50,6 +52,11 @@ export function createContentChecks(
     list: (type, labels) => listResources(state, type, labels),
     decompress,
     problemOf: PROBLEM_OF,
+    checkAccessPolicy: hasAccounts ? checkPolicy : (_spec, refuse) =>
+      refuse(
+        "the type",
+        "has no effect while the server does not ask who calls: set auth.enabled: true",
+      ),
   };
   return (verb, target, draft) => {
     const type = writable.get(target.type);

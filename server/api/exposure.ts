@@ -7,12 +7,14 @@
  */
 
 import type { ResourceType } from "../../cosi/resource.ts";
+import { rightsOf } from "../../resources/rights.ts";
 import type { Config } from "../config/parse_config.ts";
 import { reachOf } from "../config/address.ts";
 import { REMOVABLE } from "./removals.ts";
 
 function names(types: readonly ResourceType[]): string {
-  return types.map(({ type }) => type).toSorted().join(", ");
+  return types.filter((type) => !rightsOf(type).notForStrangers).map(({ type }) => type).toSorted()
+    .join(", ");
 }
 
 /** What is opened, in sentences; none while only this host reaches the port. */

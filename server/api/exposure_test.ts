@@ -4,6 +4,7 @@ import { deepStrictEqual, ok } from "node:assert/strict";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { parseConfig } from "../config/parse_config.ts";
 import { describeExposure } from "./exposure.ts";
+import { rightsOf } from "../../resources/rights.ts";
 
 function configWith(api: string): ReturnType<typeof parseConfig> {
   return parseConfig(`
@@ -21,7 +22,11 @@ Deno.test("describeExposure() names every type that a public port opens, and onl
     CATALOGUE,
   ).join("\n");
   const words = new Set(text.split(/[\s,()]+/));
-  for (const { type, access } of CATALOGUE) {
-    ok(words.has(type) === (access !== "hidden"), `${type} ${JSON.stringify(access)}`);
+  for (const each of CATALOGUE) {
+    const { type, access } = each;
+    ok(
+      words.has(type) === (access !== "hidden" && !rightsOf(each).notForStrangers),
+      `${type} ${JSON.stringify(access)}`,
+    );
   }
 });

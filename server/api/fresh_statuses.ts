@@ -10,6 +10,7 @@
  * @module
  */
 
+import { isRead } from "../../access/rights/resource_rights.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { AccessPolicy } from "../../cosi/remote/service.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -20,7 +21,6 @@ import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { MachineSetStatus } from "../../resources/cluster/machine_set_status.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
-import { isRead } from "./availability.ts";
 
 /** What clusters are made of. */
 const CAUSES = new Set<string>([Cluster, MachineSet, MachineSetNode, ConfigPatch].map(typeOf));

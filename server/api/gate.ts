@@ -14,7 +14,7 @@
 
 import { findAccount } from "../../access/accounts/users.ts";
 import type { AuditSink, Deed } from "../../access/audit/event.ts";
-import { lacksRole, rightsOn } from "../../access/rights/cluster_rights.ts";
+import { grantsOf, lacksRole, rightsOn } from "../../access/rights/cluster_rights.ts";
 import { isOfProviders, type Need, needOfMethod, needOfPage } from "../../access/rights/methods.ts";
 import { OpenStreams } from "../../access/rights/open_streams.ts";
 import type { ClusterRights } from "../../access/rights/policy.ts";
@@ -24,6 +24,7 @@ import {
   type Principal,
   refreshed,
 } from "../../access/rights/principal.ts";
+import { ResourceRights } from "../../access/rights/resource_rights.ts";
 import {
   claimOfCall,
   claimOfRequest,
@@ -32,15 +33,17 @@ import {
 import { type Clock, systemClock } from "../../base/clock.ts";
 import { CodedError, codeOf } from "../../base/errors.ts";
 import type { AccessTarget, AccessVerb } from "../../cosi/remote/service.ts";
-import type { ResourceType } from "../../cosi/resource.ts";
+import type { Kind, Metadata, ResourceType } from "../../cosi/resource.ts";
+import type { ResourceDraft } from "../../cosi/state/state.ts";
 import type { StateView } from "../../cosi/typed.ts";
+import { localPartOf } from "../../resources/auth/names.ts";
 import { type Role, satisfies } from "../../resources/auth/roles.ts";
 import type { Caller } from "../../rpc/grpc/caller.ts";
 import type { CallContext } from "../../rpc/grpc/service.ts";
 import type { HttpRequest } from "../../rpc/http1/routes.ts";
 import { reachOf } from "../config/address.ts";
 import { admitAnonymous, needsAccounts } from "./anonymous.ts";
-import { createAvailability, isRead } from "./availability.ts";
+import { createAvailability } from "./availability.ts";
 
 /** Callers have accounts, or are anonymous: on this host alone, or wherever the port is reached. */
 export type GateMode = "accounts" | "loopback" | "exposed";
@@ -69,6 +72,8 @@ export class Gate {
   readonly #principals = new WeakMap<Caller, Principal>();
   readonly #callers = new WeakMap<Principal, Caller>();
   readonly #streams = new OpenStreams();
+  readonly #rights: ResourceRights;
+  readonly #seen = new Map<string, Principal>();
   #opened: StateView | undefined;
   #sink: AuditSink | undefined;
 
@@ -77,6 +82,7 @@ export class Gate {
     this.#publicMetrics = options.publicMetrics ?? false;
     this.#clock = options.clock ?? systemClock;
     this.#checkAvailable = createAvailability(types);
+    this.#rights = new ResourceRights(types);
   }
 
   /** Decides by this state from now on, and ends streams whose rights end until the signal aborts. */
@@ -110,9 +116,10 @@ export class Gate {
     const nowMs = this.#clock.nowMs();
     const enter = (principal: Principal): void => {
       this.#principals.set(caller, principal);
+      this.#seen.set(principal.keyId ?? "", principal);
       this.#callers.set(principal, caller);
       if (isStream && !isPage) this.#streams.add(principal, caller);
-      this.#demand(principal, (current) => checkMethod(current, caller.path, need), principal);
+      this.#demand(principal, (current) => checkMethod(current, caller, need), principal);
     };
     const proven = authenticate(
       this.#state,
@@ -160,11 +167,70 @@ export class Gate {
     });
   }
 
-  /** Lets an admitted caller do this to resources. It cannot wait: a write follows in the same turn. */
-  allow(caller: Caller, verb: AccessVerb, target: AccessTarget): void {
+  /**
+   * Lets an admitted caller do this to resources. It cannot wait: a write follows in the same turn.
+   *
+   * @param state What a dry run has made of the state.
+   */
+  allow(
+    caller: Caller,
+    verb: AccessVerb,
+    target: AccessTarget,
+    draft?: ResourceDraft,
+    state?: StateView,
+  ): void {
+    if (this.mode === "accounts") {
+      return this.#demand(this.principalOf(caller), (current) => {
+        this.#checkAvailable(verb, target);
+        this.#rights.check(state ?? this.#state, current, { verb, target, draft });
+      });
+    }
     this.#checkAvailable(verb, target);
+    if (this.mode === "exposed" && this.#rights.of(target).notForStrangers) throw needsAccounts();
+  }
+
+  /** Which resources of a kind a caller sees; `undefined` for all. Its stream ends when that changes. */
+  filterOf(caller: Caller, target: Kind): ((metadata: Metadata) => boolean) | undefined {
+    if (this.mode !== "accounts") return undefined;
+    const shareOf = (current: Principal) =>
+      this.#rights.shareOf(this.#state, current, { verb: "list", target });
+    this.#endOnChange(caller, (current) => shareOf(current)?.basis);
+    return shareOf(this.#current(this.principalOf(caller)))?.has;
+  }
+
+  /** Ends the stream of a caller when any of its roles changes, up or down. */
+  endOnNewRights(caller: Caller): void {
     if (this.mode !== "accounts") return;
-    this.require(this.principalOf(caller), isRead(verb) ? "Reader" : "Admin");
+    this.#endOnChange(
+      caller,
+      (current) =>
+        current.role + grantsOf(this.#state, current).map(({ role, clusters }) => role + clusters),
+    );
+  }
+
+  /** No event would tell a client of what has come into sight or gone out of it. */
+  #endOnChange(caller: Caller, basisOf: (current: Principal) => string | undefined): void {
+    const principal = this.principalOf(caller);
+    const before = basisOf(this.#current(principal));
+    this.#streams.keep(principal, (current) => {
+      if (basisOf(current) === before) return;
+      throw new CodedError(
+        "aborted",
+        `The rights of "${current.identity}" have changed: ask again`,
+      );
+    });
+  }
+
+  /** The cluster that a resource belongs to. */
+  clusterOf(metadata: Metadata): string | undefined {
+    return this.#rights.clusterOf(this.#state, metadata);
+  }
+
+  /** Who has called since this was asked last. */
+  takeSeen(): Principal[] {
+    const seen = [...this.#seen.values()];
+    this.#seen.clear();
+    return seen;
   }
 
   /**
@@ -178,6 +244,7 @@ export class Gate {
   ): () => void {
     if (this.mode !== "accounts") return () => {};
     const before = this.rightsOn(principal, cluster);
+    this.#seen.set(principal.userId, principal);
     const holder = { ...principal };
     const release = this.#streams.add(holder, { ended: false, fail: end });
     this.#streams.keep(holder, (current) => {
@@ -214,6 +281,11 @@ export class Gate {
     this.#sink = sink;
   }
 
+  /** Whether anybody takes them. */
+  get isAudited(): boolean {
+    return this.#sink !== undefined;
+  }
+
   /** Tells the audit log what a caller did. */
   audit(
     caller: Pick<Caller, "metadata" | "remoteAddress">,
@@ -230,11 +302,17 @@ export class Gate {
   }
 }
 
-function checkMethod(principal: Principal, path: string, wanted: Role): void {
+function checkMethod(principal: Principal, { path, metadata }: Caller, wanted: Role): void {
   const action = `call ${path.slice(path.lastIndexOf("/") + 1)}`;
   if (principal.kind !== "provider") {
     if (!satisfies(principal.role, wanted)) throw lacksRole(action, wanted, principal);
   } else if (!isOfProviders(path)) {
     throw new CodedError("permissionDenied", `Cannot ${action}: it is not for providers`);
+  } else if (metadata.getAll("providerid").some((id) => id !== localPartOf(principal.identity))) {
+    throw new CodedError(
+      "permissionDenied",
+      `Cannot ${action}: the key is that of the provider "${localPartOf(principal.identity)}", ` +
+        "and the caller runs under another ID",
+    );
   }
 }

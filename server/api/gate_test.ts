@@ -99,6 +99,7 @@ const REMOVABLE = [
   "Links.omni.sidero.dev",
   "Machines.omni.sidero.dev",
   "NodeUniqueTokens.omni.sidero.dev",
+  "PublicKeys.omni.sidero.dev",
 ];
 
 const gate = createGate(CATALOGUE);
@@ -110,7 +111,7 @@ function isAllowed(verb: AccessVerb, ref: Ref): boolean {
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
     strictEqual(error.code, "permissionDenied");
-    strictEqual(error.message.endsWith("not available over the API"), true, error.message);
+    strictEqual(error.message.includes("not available over the API"), true, error.message);
     return false;
   }
 }

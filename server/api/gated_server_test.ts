@@ -19,7 +19,7 @@ import { createChannel, createClient } from "../../rpc/client.ts";
 import type { Caller } from "../../rpc/grpc/caller.ts";
 import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
 import { createDecompressor } from "../compression/dictionary.ts";
-import type { Gate } from "./gate.ts";
+import { createGate, type Gate } from "./gate.ts";
 import { createGatedServer } from "./gated_server.ts";
 import { textReply } from "./http.ts";
 import { logHandlers } from "./machine_logs.ts";
@@ -32,9 +32,9 @@ const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 const AS_ANN = { metadata: { "x-name": "ann" } };
 
 /** Admits whoever gives a name, and allows nothing; its refusals tell what it learned. */
-function namingGate(): Pick<Gate, "admit" | "allow"> {
+function namingGate(): Gate {
   const names = new WeakMap<Caller, string>();
-  return {
+  const naming: Pick<Gate, "admit" | "allow"> = {
     async admit(caller) {
       const name = await Promise.resolve(caller.metadata.text("x-name"));
       const asked = `${caller.remoteAddress} ${caller.path}`;
@@ -46,6 +46,7 @@ function namingGate(): Pick<Gate, "admit" | "allow"> {
       throw new CodedError("permissionDenied", `${names.get(caller)} may not ${verb} ${type}`);
     },
   };
+  return Object.assign(createGate(CATALOGUE), naming);
 }
 
 async function serve(cleanup: AsyncDisposableStack) {
@@ -123,5 +124,5 @@ Deno.test("state, trial and logs ask the gate about resources, with the admitted
   const { wire } = new RawResource(fakeResource(Machine, ID, {}).metadata, new Uint8Array());
   const resources = [new Uint8Array(wire)];
   const trial = await createClient(TrialService, channel).apply({ resources }, AS_ANN);
-  strictEqual(trial.refusal, refusal("get").message);
+  strictEqual(trial.refusal, refusal("create").message);
 });

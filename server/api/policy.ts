@@ -7,18 +7,20 @@
  * @module
  */
 
+import { isRead } from "../../access/rights/resource_rights.ts";
 import type { AccessPolicy } from "../../cosi/remote/service.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
 import type { StateView } from "../../cosi/typed.ts";
 import type { Decompressor } from "../compression/dictionary.ts";
+import { createChangeRecords } from "./change_records.ts";
 import { createPreparation } from "./compressed_fields.ts";
 import { createContentChecks } from "./content_checks.ts";
-import { isRead } from "./availability.ts";
 import type { Gate } from "./gate.ts";
+import { createOwnRights } from "./own_rights.ts";
 
 /** Options of {@linkcode createPolicy}. */
 export interface PolicyOptions {
-  readonly gate: Pick<Gate, "allow">;
+  readonly gate: Gate;
   readonly types: readonly ResourceType[];
   readonly state: StateView;
   readonly decompressor: Decompressor;
@@ -26,12 +28,21 @@ export interface PolicyOptions {
 
 /** Creates the policy of a state. */
 export function createPolicy({ gate, types, state, decompressor }: PolicyOptions): AccessPolicy {
-  const checkContent = createContentChecks(types, state, decompressor);
+  const checkContent = createContentChecks(types, state, decompressor, gate.mode === "accounts");
+  const prepare = createPreparation(types, decompressor);
   return {
-    prepare: createPreparation(types, decompressor),
+    prepare(verb, draft, caller) {
+      if (decompressor.note === undefined) return undefined;
+      // Only who may write makes the server fetch a dictionary.
+      gate.allow(caller, verb, draft.metadata, draft, state);
+      return prepare(draft);
+    },
     check(verb, target, caller, draft) {
-      gate.allow(caller, verb, target);
+      gate.allow(caller, verb, target, draft, state);
       if (!isRead(verb)) checkContent(verb, target, draft);
     },
+    filterOf: (kind, caller) => gate.filterOf(caller, kind),
+    computed: createOwnRights(gate, state),
+    record: createChangeRecords(gate, types, state),
   };
 }

@@ -15,13 +15,14 @@ import { type Kind, type Ref, refOf } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { notFound } from "../../cosi/state/rules.ts";
 import { putResource } from "../../cosi/typed.ts";
+import { PublicKey } from "../../resources/auth/public_key.ts";
 import { Link } from "../../resources/link/link.ts";
 import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
 import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 
 /** Types that clients may remove although they cannot write them. */
-export const REMOVABLE = [Link, Machine, NodeUniqueToken] as const;
+export const REMOVABLE = [Link, Machine, NodeUniqueToken, PublicKey] as const;
 
 /** Whether a kind is one of {@linkcode REMOVABLE}. */
 export function isRemovable({ namespace, type }: Kind): boolean {
@@ -31,7 +32,7 @@ export function isRemovable({ namespace, type }: Kind): boolean {
 /** Finds what a removal is about; `undefined` for one that means just the resource. */
 export function createRemovals(state: StateCore): (ref: Ref) => Removal | undefined {
   return (ref) => {
-    if (!isRemovable(ref)) return undefined;
+    if (!isRemovable(ref) || ref.type === PublicKey.type) return undefined;
     return ref.type === NodeUniqueToken.type ? tokenRemoval(state, ref) : linkRemoval(state, ref);
   };
 }

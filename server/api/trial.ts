@@ -58,17 +58,18 @@ function createTrial(
   const now = { seconds: BigInt(Math.floor(clock.nowMs() / 1000)), nanos: 0 };
   return async ({ metadata, protoSpec, yamlSpec }) => {
     const draft = { metadata, protoSpec, yamlSpec };
-    await policy.prepare?.(draft);
-    policy.check("get", metadata, context);
     const stored = overlay.peek(metadata);
     if (stored === undefined) {
+      await policy.prepare?.("create", draft, context);
       policy.check("create", metadata, context, draft);
       overlay.put(decideCreate(stored, draft, {}, now));
       return "created";
     }
+    policy.check("get", metadata, context);
     if (isSame(stored, draft)) return "unchanged";
     const { labels, annotations } = metadata;
     const next = { ...draft, metadata: { ...stored.metadata, labels, annotations } };
+    await policy.prepare?.("update", next, context);
     policy.check("update", metadata, context, next);
     overlay.put(decideUpdate(stored, next, { expectedPhase: "running" }, now));
     return "updated";

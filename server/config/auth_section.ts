@@ -3,7 +3,7 @@
 /** The keys under `auth`. @module */
 
 import { key, section } from "./schema.ts";
-import { parseFlag } from "./values.ts";
+import { parseFlag, parseTimeSpan } from "./values.ts";
 
 /** Who may call. */
 export const AUTH = section({
@@ -13,6 +13,12 @@ export const AUTH = section({
     doc:
       "Asks every caller of the API for an account. Without it, whoever reaches the API is Admin.",
     parse: parseFlag,
+  }),
+  maxServiceKeyLifetime: key({
+    syntax: "duration",
+    fallback: "87600h",
+    doc: "The longest time for which a new key of a service account or of a provider may be valid.",
+    parse: parseTimeSpan(60_000, "at least 1m"),
   }),
   publicMetrics: key({
     syntax: "true, false",

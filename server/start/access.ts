@@ -1,16 +1,37 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Gives the gate its state. @module */
+/** Gives the gate its state, and keeps the accounts in order. @module */
 
+import { pruneAccounts, recordUse } from "../../access/accounts/upkeep.ts";
+import { systemClock } from "../../base/clock.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import type { Gate } from "../api/gate.ts";
 import { type Context, inBackground } from "./context.ts";
 
+const RECORD_EVERY_MS = 1_000;
+const PRUNE_EVERY_MS = 600_000;
+
 /** Starts what decides on callers. */
 export function startAccess(context: Context, gate: Gate, state: StateCore): void {
   inBackground(context, gate.run(state, context.signal));
+  inBackground(context, keepAccounts(context, gate, state));
   if (gate.mode === "accounts") return;
   context.log.warn("authentication is off", {
     reason: "whoever reaches the API may change and remove every cluster; set auth.enabled: true",
   });
+}
+
+async function keepAccounts({ signal, log }: Context, gate: Gate, state: StateCore): Promise<void> {
+  let prunedMs = -Infinity;
+  while (!signal.aborted) {
+    const nowMs = systemClock.nowMs();
+    try {
+      if (nowMs - prunedMs >= PRUNE_EVERY_MS) await pruneAccounts(state, prunedMs = nowMs);
+      for (const principal of gate.takeSeen()) await recordUse(state, principal, nowMs);
+    } catch (error) {
+      // No right depends on it, and the next round does it again.
+      if (!signal.aborted) log.warn("upkeep of accounts failed", { error });
+    }
+    await systemClock.sleep(gate.mode === "accounts" ? RECORD_EVERY_MS : PRUNE_EVERY_MS, signal);
+  }
 }

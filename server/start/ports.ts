@@ -35,6 +35,7 @@ import { createJoinPort } from "../join/join.ts";
 import { knownTokens } from "../join/known_tokens.ts";
 import { removeLeftovers } from "../join/leftovers.ts";
 import { createJoinRefusals } from "../join/refusals.ts";
+import { accountHandlers } from "../management/accounts.ts";
 import type { ServerMaterial } from "../seed/seed.ts";
 import { type ApiPort, listenConfigured } from "./api_port.ts";
 import { closeRpc, type Context, inBackground } from "./context.ts";
@@ -115,6 +116,12 @@ export async function serveApi(
       service,
       createTrialService({ ...checks, clock: systemClock }),
       ...createManagementServices({
+        ...accountHandlers({
+          state,
+          gate,
+          clock: systemClock,
+          maxKeyLifetimeMs: config.auth.maxServiceKeyLifetime,
+        }),
         ...schematicHandlers(factory),
         ...logHandlers(gate, logs, (machine) => knownTokens(state, machine)),
       }),

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What is done for accounts in the background: times of last use, and removing what has ended. @module */
+
+import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
+import type { Resource, ResourceType } from "../../cosi/resource.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import { listResources, peekResource, putResource, removeResource } from "../../cosi/typed.ts";
+import { IdentityLastActive } from "../../resources/auth/identity_last_active.ts";
+import { kindOf, localPartOf } from "../../resources/auth/names.ts";
+import { LABEL_IDENTITY, PublicKey } from "../../resources/auth/public_key.ts";
+import { PublicKeyLastActive } from "../../resources/auth/public_key_last_active.ts";
+import { LABEL_USER_ID, User } from "../../resources/auth/user.ts";
+import { InfraProvider } from "../../resources/provider/infra_provider.ts";
+import { expiryOf } from "./keys.ts";
+import { destroyAccount, findAccount, inTurn, listAccounts } from "./users.ts";
+
+/** Who was seen. */
+export interface Use {
+  readonly identity: string;
+  readonly userId: string;
+  readonly keyId?: string;
+}
+
+/** A time of last use is written at most this often. */
+const USE_PRECISION_MS = 60_000;
+
+/** An expired key of a program stays this long, so that its list and its log say why it stopped. */
+const EXPIRED_KEPT_MS = 30 * 86_400_000;
+
+/** Writes down that an account, and its key, were used. */
+export function recordUse(
+  state: StateCore,
+  { identity, userId, keyId }: Use,
+  nowMs: number,
+): Promise<void> {
+  return inTurn(state, async () => {
+    const last = keyId === undefined
+      ? peekResource(state, IdentityLastActive, identity)?.spec.lastActive
+      : peekResource(state, PublicKeyLastActive, keyId)?.spec.lastUsed;
+    if (last !== undefined && nowMs - timestampMs(last) < USE_PRECISION_MS) return;
+    if (findAccount(state, identity)?.userId !== userId) return;
+    const now = timestampFromMs(nowMs);
+    const labels = { [LABEL_IDENTITY]: identity, [LABEL_USER_ID]: userId };
+    await putResource(state, IdentityLastActive, {
+      id: identity,
+      labels,
+      spec: { lastActive: now },
+    });
+    if (keyId === undefined) return;
+    await putResource(state, PublicKeyLastActive, { id: keyId, labels, spec: { lastUsed: now } });
+  });
+}
+
+async function removeWhere<T extends ResourceType>(
+  state: StateCore,
+  type: T,
+  isOver: (resource: Resource<T>) => boolean,
+): Promise<void> {
+  const over = listResources(state, type).filter(isOver);
+  await Promise.all(over.map(({ metadata }) => removeResource(state, type, metadata.id)));
+}
+
+/** Removes expired keys, the accounts of providers that are gone, and what a crash left of others. */
+export async function pruneAccounts(state: StateCore, nowMs: number): Promise<void> {
+  for (const { kind, identity } of listAccounts(state)) {
+    if (kind !== "provider" || peekResource(state, InfraProvider, localPartOf(identity))) continue;
+    await destroyAccount(state, identity);
+  }
+  await inTurn(state, async () => {
+    const users = new Set(listAccounts(state).map(({ userId }) => userId));
+    const isOrphan = ({ metadata }: Resource<ResourceType>): boolean =>
+      !users.has(metadata.labels[LABEL_USER_ID] ?? "");
+    await removeWhere(state, User, ({ metadata }) => !users.has(metadata.id));
+    await removeWhere(state, PublicKey, (key) => {
+      const keptMs = kindOf(key.spec.identity?.email ?? "") === "user" ? 0 : EXPIRED_KEPT_MS;
+      return isOrphan(key) || key.metadata.phase !== "running" || expiryOf(key) + keptMs <= nowMs;
+    });
+    await removeWhere(state, IdentityLastActive, isOrphan);
+    await removeWhere(
+      state,
+      PublicKeyLastActive,
+      ({ metadata }) => peekResource(state, PublicKey, metadata.id) === undefined,
+    );
+  });
+}

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The resources that the contract of an infrastructure provider has it touch. @module */
+
+import { isSameBytes } from "../../base/bytes.ts";
+import { CodedError } from "../../base/errors.ts";
+import { refOf, type ResourceType } from "../../cosi/resource.ts";
+import { sameRecord } from "../../cosi/state/same_record.ts";
+import type { ResourceDraft } from "../../cosi/state/state.ts";
+import type { StateView } from "../../cosi/typed.ts";
+import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import {
+  LABEL_INFRA_PROVIDER_ID,
+  LABEL_MACHINE_REQUEST,
+  LABEL_SYSTEM_PATCH,
+} from "../../resources/labels.ts";
+import { Link } from "../../resources/link/link.ts";
+import { ConfigPatchRequest } from "../../resources/provider/config_patch_request.ts";
+import { MachineRequest } from "../../resources/provider/machine_request.ts";
+import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";
+import { hasChanged } from "../../resources/rules.ts";
+import { decodeRequest } from "../../rpc/grpc/service.ts";
+import { type Asked, changedFinalizers, type Share } from "./share.ts";
+
+/** The share of a provider; `undefined` when that is all of the kind. Throws when it has none. */
+export function providerShare(
+  state: StateView,
+  id: string,
+  { rights: { provider }, isWrite, action }: Asked,
+): Share | undefined {
+  const refusal = (reason: string) =>
+    new CodedError("permissionDenied", `Cannot ${action}: ${reason}`);
+  if (provider === undefined || isWrite && provider.may === "read") {
+    throw refusal("it is not for providers");
+  }
+  if (provider.by === "all") return undefined;
+  const isById = provider.by === "id";
+  return {
+    basis: id,
+    mayName: (name) => !isById || name === id,
+    has: (metadata) => (isById ? metadata.id : metadata.labels[LABEL_INFRA_PROVIDER_ID]) === id,
+    refusal: () =>
+      refusal(`its ${isById ? "ID" : `label ${LABEL_INFRA_PROVIDER_ID}`} is not "${id}"`),
+    objectionTo(stored, draft) {
+      if (provider.may === "hold" && !(stored && draft && isSameRequest(stored, draft))) {
+        return "a provider changes nothing of it but its own finalizers";
+      }
+      if (draft === undefined) return undefined;
+      // The server's finalizer keeps a machine alive until it has left etcd.
+      if (changedFinalizers(stored, draft).some((name) => !name.startsWith(`${id}.`))) {
+        return `a provider changes only finalizers that begin with "${id}."`;
+      }
+      return findForeign(state, id, stored, draft);
+    },
+  };
+}
+
+function isSameRequest(stored: ResourceDraft, draft: ResourceDraft): boolean {
+  const [before, after] = [stored.metadata, draft.metadata];
+  // Another encoder may write the same spec in other bytes.
+  const specOf = ({ protoSpec }: ResourceDraft) => decodeRequest(MachineRequest.schema, protoSpec);
+  return before.phase === after.phase && sameRecord(before.labels, after.labels) &&
+    sameRecord(before.annotations, after.annotations) &&
+    (isSameBytes(stored.protoSpec, draft.protoSpec) || !hasChanged(specOf(stored), specOf(draft)));
+}
+
+function machineOf({ protoSpec }: ResourceDraft): string {
+  return decodeRequest(MachineRequestStatus.schema, protoSpec).id.toLowerCase();
+}
+
+function findForeign(
+  state: StateView,
+  provider: string,
+  stored: ResourceDraft | undefined,
+  draft: ResourceDraft,
+): string | undefined {
+  const labelsOf = (type: ResourceType, id = "") => state.peek(refOf(type, id))?.metadata.labels;
+  const { type, id, labels } = draft.metadata;
+  const isStatus = type === MachineRequestStatus.type;
+  if (!isStatus && type !== ConfigPatchRequest.type) return undefined;
+  const request = labelsOf(MachineRequest, isStatus ? id : labels[LABEL_MACHINE_REQUEST]);
+  if (
+    (stored === undefined || request !== undefined) &&
+    request?.[LABEL_INFRA_PROVIDER_ID] !== provider
+  ) {
+    return `it is about no machine request of "${provider}"`;
+  }
+  if (!isStatus) {
+    const patch = stored === undefined ? labelsOf(ConfigPatch, id) : undefined;
+    return patch && !(LABEL_SYSTEM_PATCH in patch) ? "a patch of a user has its ID" : undefined;
+  }
+  // The machine that a status names is taken out of its cluster when the status goes.
+  const machine = machineOf(draft);
+  const link = stored && machineOf(stored) === machine ? undefined : labelsOf(Link, machine);
+  if (link === undefined || link[LABEL_INFRA_PROVIDER_ID] === provider) return undefined;
+  return `it names a machine that did not join with the token of "${provider}"`;
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * What a principal may do to resources, by the rights that their types declare.
+ *
+ * A role on the whole server settles it by the type alone. Without that role a principal has a share:
+ * the resources of its clusters, or those of the provider that it is.
+ *
+ * @module
+ */
+
+import { CodedError } from "../../base/errors.ts";
+import type { AccessTarget, AccessVerb } from "../../cosi/remote/service.ts";
+import { type Kind, type Metadata, refOf, type ResourceType } from "../../cosi/resource.ts";
+import { notFound, versionConflict } from "../../cosi/state/rules.ts";
+import type { ResourceDraft } from "../../cosi/state/state.ts";
+import type { StateView } from "../../cosi/typed.ts";
+import { localPartOf } from "../../resources/auth/names.ts";
+import { higherRole, satisfies } from "../../resources/auth/roles.ts";
+import { PROVIDER_NAMESPACE_PREFIX } from "../../resources/namespaces.ts";
+import { FOR_ADMINS, OF_SERVER, type Rights, rightsOf } from "../../resources/rights.ts";
+import { clusterOf, clusterShare } from "./cluster_share.ts";
+import type { Principal } from "./principal.ts";
+import { providerShare } from "./provider_share.ts";
+import type { Share } from "./share.ts";
+
+/** What is asked for. */
+export interface ResourceRequest {
+  readonly verb: AccessVerb;
+  readonly target: AccessTarget;
+  readonly draft?: ResourceDraft | undefined;
+}
+
+/** Later clients ask for types that this server does not know, and expect to find none. */
+const UNDECLARED: Rights = {
+  ...OF_SERVER,
+  cluster: { by: "label", may: "read" },
+  provider: { by: "label", may: "read" },
+};
+
+/** Whether a verb leaves the state as it is. */
+export function isRead(verb: AccessVerb): verb is "get" | "list" | "watch" {
+  return verb === "get" || verb === "list" || verb === "watch";
+}
+
+/** The rights of the types of a catalogue. */
+export class ResourceRights {
+  readonly #types: ReadonlyMap<string, ResourceType>;
+
+  constructor(types: readonly ResourceType[]) {
+    this.#types = new Map(types.map((type) => [type.type, type]));
+  }
+
+  /** Who reads and writes a kind. */
+  of({ namespace, type }: Kind): Rights {
+    const declared = this.#types.get(type);
+    if (declared === undefined) {
+      // Providers keep credentials of their machines in their namespaces.
+      return namespace.startsWith(PROVIDER_NAMESPACE_PREFIX) ? FOR_ADMINS : UNDECLARED;
+    }
+    const rights = rightsOf(declared);
+    if (namespace === declared.namespace) return rights;
+    return { read: higherRole(rights.read, "Reader"), write: rights.write };
+  }
+
+  /** The cluster that a resource belongs to. */
+  clusterOf(state: StateView, metadata: Metadata): string | undefined {
+    return clusterOf(state, this.#types, this.of(metadata), metadata);
+  }
+
+  /** A principal's part of a kind; `undefined` when that is all of it. Throws when it has none. */
+  shareOf(
+    state: StateView,
+    principal: Principal,
+    { verb, target }: ResourceRequest,
+  ): Share | undefined {
+    const rights = this.of(target);
+    const asked = { rights, isWrite: !isRead(verb), action: `${verb} ${target.type}` };
+    if (principal.kind === "provider") {
+      const provider = localPartOf(principal.identity);
+      const isAtHome = target.namespace === PROVIDER_NAMESPACE_PREFIX + provider;
+      if (isAtHome && !this.#types.has(target.type)) return undefined;
+      return providerShare(state, provider, asked);
+    }
+    if (satisfies(principal.role, asked.isWrite ? rights.write : rights.read)) return undefined;
+    return clusterShare(state, principal, asked, (metadata) => this.clusterOf(state, metadata));
+  }
+
+  /** Throws what the caller is to hear unless the principal may. Lists and watches need the share too. */
+  check(state: StateView, principal: Principal, request: ResourceRequest): void {
+    const share = this.shareOf(state, principal, request);
+    const { verb, target, draft } = request;
+    if (share === undefined || verb === "list" || target.id === undefined) return;
+    const ref = refOf(target, target.id);
+    const stored = state.peek(ref);
+    const isOwn = share.mayName(ref.id) &&
+      [stored, draft].every((each) => each === undefined || share.has(each.metadata));
+    if (!isOwn) throw share.refusal(ref.id);
+    if (verb === "watch") return;
+    // The state would decide by writes that are still on their way to the store, and may be another's.
+    if (verb !== "create") {
+      if (stored === undefined) throw notFound(ref);
+      const { version } = stored.metadata;
+      if (draft && draft.metadata.version !== version) {
+        throw versionConflict(draft.metadata, version);
+      }
+    }
+    const objection = verb === "get"
+      ? undefined
+      : share.objectionTo(verb === "create" ? undefined : stored, draft);
+    if (objection === undefined) return;
+    throw new CodedError("permissionDenied", `Cannot ${verb} ${target.type}: ${objection}`);
+  }
+}

@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Shows each account with its role and its last use. @module */
+
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { one, parent } from "../../cosi/inputs.ts";
+import { showLastActive } from "../../resources/auth/activity.ts";
+import { Identity } from "../../resources/auth/identity.ts";
+import { IdentityLastActive } from "../../resources/auth/identity_last_active.ts";
+import { IdentityStatus } from "../../resources/auth/identity_status.ts";
+import { LABEL_USER_ID, User } from "../../resources/auth/user.ts";
+
+/** Creates the controller. */
+export function identityStatusController(): Controller {
+  return defineController({
+    name: "auth.IdentityStatusController",
+    primary: Identity,
+    inputs: { user: parent(User, LABEL_USER_ID), active: one(IdentityLastActive) },
+    output: IdentityStatus,
+    // The removal of an account waits for nobody.
+    keepsPrimary: false,
+    plan: ({ metadata, spec }, { user, active }) => ({
+      kind: "write",
+      labels: metadata.labels,
+      spec: {
+        userId: spec.userId,
+        role: user?.spec.role ?? "None",
+        lastActive: showLastActive(active),
+      },
+    }),
+  });
+}

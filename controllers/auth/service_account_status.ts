@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Shows each account of a program with its keys, and when the last of them expires. @module */
+
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { many, parent } from "../../cosi/inputs.ts";
+import { showKeys } from "../../resources/auth/activity.ts";
+import { Identity } from "../../resources/auth/identity.ts";
+import { kindOf } from "../../resources/auth/names.ts";
+import { LABEL_IDENTITY, PublicKey } from "../../resources/auth/public_key.ts";
+import { PublicKeyLastActive } from "../../resources/auth/public_key_last_active.ts";
+import { ServiceAccountStatus } from "../../resources/auth/service_account_status.ts";
+import { LABEL_USER_ID, User } from "../../resources/auth/user.ts";
+
+/** Creates the controller. */
+export function serviceAccountStatusController(): Controller {
+  return defineController({
+    name: "auth.ServiceAccountStatusController",
+    primary: Identity,
+    inputs: {
+      user: parent(User, LABEL_USER_ID),
+      keys: many(PublicKey, LABEL_IDENTITY),
+      uses: many(PublicKeyLastActive, LABEL_IDENTITY),
+    },
+    output: ServiceAccountStatus,
+    // The removal of an account waits for nobody.
+    keepsPrimary: false,
+    plan({ metadata }, { user, keys, uses }) {
+      if (kindOf(metadata.id) === "user") return { kind: "destroy", reason: "it is a person's" };
+      const publicKeys = showKeys(keys, uses);
+      return {
+        kind: "write",
+        labels: metadata.labels,
+        spec: {
+          role: user?.spec.role ?? "None",
+          publicKeys,
+          expiration: publicKeys.at(-1)?.expiration,
+        },
+      };
+    },
+  });
+}

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import type { Metadata } from "../resource.ts";
+import { RawResource } from "../state/raw_resource.ts";
+import type { StateEvent } from "../state/state.ts";
+
+/**
+ * Turns the events of one watch into those of a state that has only the visible resources: what comes
+ * into sight is created, what goes out of it is destroyed, and no hidden version is sent along.
+ */
+export function filterEvents(
+  isVisible: (metadata: Metadata) => boolean,
+): (event: StateEvent) => StateEvent | undefined {
+  // What was visible when it was sent may not be so by the time that it goes.
+  const shown = new Set<string>();
+  return (event) => {
+    const { type, resource, old, bookmark } = event;
+    const { metadata } = resource;
+    // Tombstones, which the marks of a watch carry too, tell nothing.
+    if (metadata.version === 0) return event;
+    const wasShown = shown.delete(metadata.id);
+    const before = old !== undefined && isVisible(old.metadata) ? old : undefined;
+    const nothing = () => RawResource.tombstone(metadata.namespace, metadata.type, metadata.id);
+    if (!isVisible(metadata)) {
+      if (!wasShown && before === undefined) return undefined;
+      return { type: "destroyed", resource: before ?? nothing(), bookmark };
+    }
+    if (type !== "destroyed") shown.add(metadata.id);
+    return old === before ? event : { type: "created", resource, bookmark };
+  };
+}

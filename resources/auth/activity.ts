@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** How the use of accounts and keys is shown, in their statuses and in the lists of the API. @module */
+
+import { create } from "@bufbuild/protobuf";
+import { type Timestamp, timestampDate, TimestampSchema } from "@bufbuild/protobuf/wkt";
+import type { Resource } from "../../cosi/resource.ts";
+import type { IdentityLastActive } from "./identity_last_active.ts";
+import type { PublicKey } from "./public_key.ts";
+import type { PublicKeyLastActive } from "./public_key_last_active.ts";
+
+/** A key of a program. */
+export interface ShownKey {
+  readonly id: string;
+  readonly armored: string;
+  readonly expiration: Timestamp | undefined;
+  readonly created: Timestamp | undefined;
+  readonly lastUsed: Timestamp | undefined;
+}
+
+/** A time in RFC 3339 to the second; empty for none. */
+export function showTime(time: Timestamp | undefined): string {
+  return time === undefined ? "" : timestampDate(time).toISOString().replace(/\.\d+/, "");
+}
+
+/** When an account was last used; empty for never. */
+export function showLastActive(active: Resource<typeof IdentityLastActive> | undefined): string {
+  return showTime(active?.spec.lastActive);
+}
+
+/** The keys of an account, last the one that lasts longest. */
+export function showKeys(
+  keys: readonly Resource<typeof PublicKey>[],
+  uses: readonly Resource<typeof PublicKeyLastActive>[],
+): ShownKey[] {
+  const lastUses = new Map(uses.map(({ metadata, spec }) => [metadata.id, spec.lastUsed]));
+  return keys.filter(({ metadata }) => metadata.phase === "running").map(({ metadata, spec }) => ({
+    id: metadata.id,
+    armored: new TextDecoder().decode(spec.publicKey),
+    expiration: spec.expiration,
+    created: metadata.created && create(TimestampSchema, metadata.created),
+    lastUsed: lastUses.get(metadata.id),
+  })).toSorted((a, b) => Number(a.expiration?.seconds) - Number(b.expiration?.seconds));
+}

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { CurrentUserSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { FOR_EVERYBODY } from "../rights.ts";
+
+/** The ID of the one resource. */
+export const CURRENT_USER_ID = "current";
+
+/** Who the caller is; one resource. */
+export const CurrentUser = defineResource({
+  type: "CurrentUsers.omni.sidero.dev",
+  namespace: "virtual",
+  schema: CurrentUserSpecSchema,
+  writer: "server/api/own_rights.ts",
+  rights: FOR_EVERYBODY,
+  access: "readOnly",
+  display: {
+    printColumns: [{ name: "Identity", jsonPath: "{.identity}" }, {
+      name: "Role",
+      jsonPath: "{.role}",
+    }],
+  },
+  ephemeral: true,
+});

@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { IdentityLastActiveSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_ACCOUNTS } from "../rights.ts";
+
+/** When somebody was active last; the ID is the identity's. */
+export const IdentityLastActive = defineResource({
+  type: "IdentityLastActives.omni.sidero.dev",
+  namespace: "metrics",
+  schema: IdentityLastActiveSpecSchema,
+  writer: "access/accounts/upkeep.ts",
+  rights: OF_ACCOUNTS,
+  access: "readOnly",
+});

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { PermissionsSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { FOR_EVERYBODY } from "../rights.ts";
+
+/** What the caller may do; one resource. */
+export const Permission = defineResource({
+  type: "Permissions.omni.sidero.dev",
+  namespace: "virtual",
+  schema: PermissionsSpecSchema,
+  writer: "server/api/own_rights.ts",
+  rights: FOR_EVERYBODY,
+  access: "readOnly",
+  ephemeral: true,
+});

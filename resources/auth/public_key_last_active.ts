@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { PublicKeyLastActiveSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_ACCOUNTS } from "../rights.ts";
+
+/** When a key was used last; the ID is the key's. */
+export const PublicKeyLastActive = defineResource({
+  type: "PublicKeyLastActives.omni.sidero.dev",
+  namespace: "metrics",
+  schema: PublicKeyLastActiveSpecSchema,
+  writer: "access/accounts/upkeep.ts",
+  rights: OF_ACCOUNTS,
+  access: "readOnly",
+});

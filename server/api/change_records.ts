@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What the audit log is told of the changes that clients make to the state. @module */
+
+import { fromBinary, toJson } from "@bufbuild/protobuf";
+import type { AccessPolicy } from "../../cosi/remote/service.ts";
+import type { ResourceType } from "../../cosi/resource.ts";
+import type { ResourceDraft } from "../../cosi/state/state.ts";
+import type { StateView } from "../../cosi/typed.ts";
+import { AccessPolicy as Policy } from "../../resources/auth/access_policy.ts";
+import { satisfies } from "../../resources/auth/roles.ts";
+import { rightsOf } from "../../resources/rights.ts";
+import type { Gate } from "./gate.ts";
+
+/** Larger specs, such as the icons of providers, are left out. */
+const MAX_SPEC_BYTES = 16_384;
+
+function specOf(type: ResourceType, { protoSpec }: ResourceDraft): unknown {
+  // An Auditor is a Reader: the log must not be its way to what only Operators read.
+  const isOpen = type.access !== "hidden" && satisfies("Reader", rightsOf(type).read);
+  if (!(isOpen || type.type === Policy.type) || protoSpec.length > MAX_SPEC_BYTES) return undefined;
+  try {
+    return toJson(type.schema, fromBinary(type.schema, protoSpec), { useProtoFieldName: true });
+  } catch {
+    // JSON has no form for some values of the wire, such as a time after the year 9999.
+    return undefined;
+  }
+}
+
+/** Creates the part of a policy that records changes. */
+export function createChangeRecords(
+  gate: Gate,
+  types: readonly ResourceType[],
+  state: StateView,
+): NonNullable<AccessPolicy["record"]> {
+  const declared = new Map(types.map((type) => [type.type, type]));
+  return (verb, ref, caller, draft) => {
+    const type = declared.get(ref.type);
+    // What lives in memory alone are heartbeats.
+    if (!gate.isAudited || type?.ephemeral) return undefined;
+    const metadata = (draft ?? state.peek(ref))?.metadata;
+    const cluster = metadata && gate.clusterOf(metadata);
+    const name = (type?.display.displayType ?? "resource").replace(/(?<=[a-z])(?=[A-Z])/g, "_")
+      .toLowerCase();
+    return () =>
+      gate.audit(caller, gate.principalOf(caller), {
+        type: verb,
+        resourceType: ref.type,
+        resourceId: ref.id,
+        cluster,
+        details: {
+          [name]: { labels: metadata?.labels, spec: type && draft && specOf(type, draft) },
+        },
+      });
+  };
+}
