@@ -9,6 +9,7 @@
 import { CodedError } from "../base/errors.ts";
 import { parseCertificate } from "../talos/config/pki.ts";
 import type { CallContext, RawMethod, Service, ServiceMethod } from "../rpc/grpc/service.ts";
+import type { Caller } from "../rpc/grpc/caller.ts";
 
 const EXTENDED_KEY_USAGE = "2.5.29.37";
 const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
@@ -21,9 +22,9 @@ const READABLE: Readonly<Record<string, readonly string[]>> = {
     "CPUInfo",
     "Containers",
     "DiskStats",
+    "DiskUsage",
     "Dmesg",
     "EtcdAlarmList",
-    "EtcdDowngradeValidate",
     "EtcdMemberList",
     "EtcdStatus",
     "Events",
@@ -45,7 +46,7 @@ const READABLE: Readonly<Record<string, readonly string[]>> = {
   ],
   "machine.ImageService": ["List"],
   "storage.StorageService": ["Disks"],
-  "time.TimeService": ["Time", "TimeCheck"],
+  "time.TimeService": ["Time"],
 };
 
 /** Methods that operators may call beside those of readers. */
@@ -53,8 +54,8 @@ const OPERABLE: Readonly<Record<string, readonly string[]>> = {
   "machine.MachineService": [
     "EtcdAlarmDisarm",
     "EtcdDefragment",
-    "EtcdForfeitLeadership",
     "EtcdSnapshot",
+    "ImagePull",
     "PacketCapture",
     "Reboot",
     "Restart",
@@ -63,6 +64,7 @@ const OPERABLE: Readonly<Record<string, readonly string[]>> = {
     "ServiceStop",
     "Shutdown",
   ],
+  "machine.ImageService": ["Pull"],
 };
 
 /** What the separate, small server of Talos up to 1.12 answers in maintenance. */
@@ -88,6 +90,15 @@ export function mayCall(roles: ReadonlySet<string>, service: string, method: str
   if (roles.has("os:reader") && listed(READABLE)) return true;
   if (method === "EtcdSnapshot" && roles.has("os:etcd:backup")) return true;
   return roles.has("os:meta:writer") && (method === "MetaWrite" || method === "MetaDelete");
+}
+
+/** The roles of one call: an impersonator has those that it names, and only those. */
+export function rolesOfCall(
+  own: ReadonlySet<string>,
+  { metadata }: Pick<Caller, "metadata">,
+): ReadonlySet<string> {
+  if (!own.has("os:impersonator") || !metadata.has("talos-role")) return own;
+  return new Set(metadata.getAll("talos-role").map(String));
 }
 
 /** Whether the small maintenance server has a method. */

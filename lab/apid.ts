@@ -13,7 +13,13 @@ import { createRpcServer, type RpcServer } from "../rpc/server.ts";
 import type { IncomingStream } from "../rpc/stream/stream.ts";
 import { type TlsStream, wrapTlsServer } from "../rpc/stream/tls.ts";
 import type { CertificateAndKey } from "../talos/config/pki.ts";
-import { guardService, isMaintenanceMethod, mayCall, rolesOfCertificate } from "./access.ts";
+import {
+  guardService,
+  isMaintenanceMethod,
+  mayCall,
+  rolesOfCall,
+  rolesOfCertificate,
+} from "./access.ts";
 import type { ApidMode, Boot } from "./boot.ts";
 import { isIssuedBy } from "../rpc/stream/client_certificate.ts";
 import { imageService, lifecycleService } from "./lifecycle_service.ts";
@@ -163,14 +169,18 @@ function createMachineServer(
     log: core.log,
     limits: { minPingIntervalMs: PING_INTERVAL_MS },
     services: services.map((service) =>
-      guardService(service, async ({ service: name, method }) => {
+      guardService(service, async ({ service: name, method }, call) => {
         const isMachine = name === "machine.MachineService";
         countCall(core, isMachine ? method : `${name.split(".").at(-1)}/${method}`);
         if (core.latencyMs > 0) await core.clock.sleep(core.latencyMs, boot.signal);
         if (isSmall && !isMaintenanceMethod(name, method)) {
           throw new CodedError("unimplemented", "API is not implemented in maintenance mode");
         }
-        if (!mayCall(roles, name, method)) {
+        // A real machine would pass such a call on; these have no network between them.
+        if (call.metadata.has("node") || call.metadata.has("nodes")) {
+          throw new CodedError("permissionDenied", "no request forwarding");
+        }
+        if (!mayCall(rolesOfCall(roles, call), name, method)) {
           throw new CodedError("permissionDenied", "not authorized");
         }
       })

@@ -48,6 +48,8 @@ export interface ServiceStatus {
   readonly isHealthy: boolean;
   readonly message: string;
   readonly changedMs: number;
+  /** What it was before. */
+  readonly previous: ServiceStatus | undefined;
 }
 
 /** The machine's side of the tunnel. */
@@ -103,6 +105,8 @@ export interface Boot {
   /** A change that must not overlap with another: `apply`, `install`, `upgrade`. */
   busyWith: string | undefined;
   isNodeReady: boolean;
+  /** Clients that follow the events. */
+  followers: number;
   /** Set once; the first caller decides how the run ends. */
   end: BootEnd | undefined;
 }
@@ -135,6 +139,7 @@ export function createBoot(core: MachineCore, signal: AbortSignal): Boot {
     apid: undefined,
     busyWith: undefined,
     isNodeReady: false,
+    followers: 0,
     end: undefined,
   };
 }
@@ -178,7 +183,12 @@ export function endBoot(boot: Boot, how: BootEnd): void {
 }
 
 /** Runs a named sequence, with its events around it; the error of a failed one is told and thrown. */
-export async function inSequence<T>(boot: Boot, name: string, run: () => Promise<T>): Promise<T> {
+export async function inSequence<T>(
+  boot: Boot,
+  name: string,
+  run: () => Promise<T>,
+  actorId = "",
+): Promise<T> {
   const tell = (action: SequenceEvent_Action, error?: unknown): void => {
     const details = error === undefined ? {} : {
       error: create(ErrorSchema, {
@@ -189,6 +199,8 @@ export async function inSequence<T>(boot: Boot, name: string, run: () => Promise
     boot.events.push(
       SequenceEventSchema,
       create(SequenceEventSchema, { sequence: name, action, ...details }),
+      // A real machine is gone before the end of what a client has set off.
+      action === SequenceEvent_Action.STOP ? "" : actorId,
     );
   };
   boot.kernelLog.write("info", `[talos] ${name} sequence: starting`);

@@ -9,7 +9,7 @@
 import { create, type DescMessage, type MessageShape, toBinary } from "@bufbuild/protobuf";
 import { AnySchema } from "@bufbuild/protobuf/wkt";
 import { type EventRequest, EventRequestSchema } from "../proto/gen/siderolink/events_pb.ts";
-import { createSignal } from "./signal.ts";
+import { createSignal, type Signal } from "./signal.ts";
 
 /** Holds the events of one boot that the server has not acknowledged. */
 export interface EventQueue {
@@ -20,6 +20,9 @@ export interface EventQueue {
   acknowledge(id: string): void;
   /** Events that wait. */
   size(): number;
+  /** The last events, acknowledged or not, oldest first. */
+  history(): readonly EventRequest[];
+  readonly changed: Signal;
 }
 
 /** What a real machine keeps for a sink that does not answer. */
@@ -28,19 +31,22 @@ const CAPACITY = 1000;
 /** Creates an empty queue. */
 export function createEventQueue(nextId: () => string): EventQueue {
   const pending: EventRequest[] = [];
+  const history: EventRequest[] = [];
   const changed = createSignal();
   return {
     push: (schema, event, actorId = "") => {
       const id = nextId();
-      pending.push(create(EventRequestSchema, {
+      const request = create(EventRequestSchema, {
         data: create(AnySchema, {
           typeUrl: `type.googleapis.com/${schema.typeName}`,
           value: toBinary(schema, event),
         }),
         id,
         actorId,
-      }));
-      if (pending.length > CAPACITY) pending.shift();
+      });
+      for (const list of [pending, history]) {
+        if (list.push(request) > CAPACITY) list.shift();
+      }
       changed.fire();
       return id;
     },
@@ -54,10 +60,17 @@ export function createEventQueue(nextId: () => string): EventQueue {
       if (pending[0]?.id === id) pending.shift();
     },
     size: () => pending.length,
+    history: () => history,
+    changed,
   };
 }
 
 const XID_DIGITS = "0123456789abcdefghijklmnopqrstuv";
+
+/** When an ID was made, in seconds since the epoch: its first 32 bits. */
+export function secondsOfXid(id: string): number {
+  return Math.floor(parseInt(id.slice(0, 7), 32) / 8);
+}
 
 /**
  * Makes IDs in the form of xid: 20 characters of base32hex over seconds, a random part of the

@@ -73,9 +73,9 @@ export function createKernelLog(nowMs: () => number): KernelLog {
 }
 
 /** A line as dmesg prints it. */
-export function formatKernelLine({ clockUs, facility, level, message }: KernelLine): string {
-  const seconds = (clockUs / 1e6).toFixed(6);
-  return `${facility}: ${level}: [${seconds}]: ${message}\n`;
+export function formatKernelLine({ timeMs, facility, level, message }: KernelLine): string {
+  const time = new Date(timeMs).toISOString();
+  return `${facility}: ${PRIORITY[level].padStart(7)}: [${time}]: ${message}\n`;
 }
 
 /** A line as it goes over the wire. */

@@ -30,7 +30,10 @@ Deno.test("encodeKernelLine() writes one JSON object with the fields of the wire
     clock: 1_500_000,
     priority: "warning",
   });
-  assert.equal(formatKernelLine(line), 'kern: warn: [1.500000]: a "quoted" line\n');
+  assert.equal(
+    formatKernelLine(line),
+    `kern: warning: [${new Date(line.timeMs).toISOString()}]: a "quoted" line\n`,
+  );
 });
 
 Deno.test("createKernelLog() keeps the newest lines", () => {

@@ -181,6 +181,23 @@ export const MACHINE_NAMESPACES: ReadonlySet<string> = new Set([
 /** The type whose resources describe all types. */
 export const RESOURCE_DEFINITION = "ResourceDefinitions.meta.cosi.dev";
 
+/** The short names that people type, and the fields that tables show, of the types with content. */
+const DISPLAY: Readonly<Record<string, readonly [aliases: string, columns: string]>> = {
+  AddressStatuses: ["address addresses", "address linkName"],
+  Disks: ["", "pretty_size transport"],
+  ExtensionStatuses: ["extensions", "metadata.name metadata.version"],
+  HostnameStatuses: ["hostname", "hostname domainname"],
+  KernelCmdlines: ["cmdline", "cmdline"],
+  LinkStatuses: ["link links", "type kind hardwareAddr operationalState"],
+  MachineConfigs: ["mc", ""],
+  MachineStatuses: ["", "stage status.ready"],
+  Members: ["", "hostname machineType addresses"],
+  MetaKeys: ["meta", "value"],
+  ResourceDefinitions: ["rd rds api-resources", "aliases"],
+  RouteStatuses: ["route routes", "gateway outLinkName"],
+  Services: ["svc", "running healthy"],
+};
+
 const definitions = new Map<boolean, readonly RawResource[]>();
 
 /** The type of this name, when Talos of this version has it. */
@@ -194,7 +211,8 @@ export function resourceDefinitions(version: string): readonly RawResource[] {
   const isRecent = isRecentTalos(version);
   const known = definitions.get(isRecent);
   if (known !== undefined) return known;
-  const made = [...MACHINE_KINDS.values()].filter(({ recent }) => isRecent || !recent)
+  const own = { namespace: "meta", type: RESOURCE_DEFINITION, sensitive: false, recent: false };
+  const made = [own, ...MACHINE_KINDS.values()].filter(({ recent }) => isRecent || !recent)
     .map(definitionOf);
   definitions.set(isRecent, made);
   return made;
@@ -203,13 +221,21 @@ export function resourceDefinitions(version: string): readonly RawResource[] {
 function definitionOf({ type, namespace, sensitive }: MachineKind): RawResource {
   const plural = type.split(".")[0] ?? "";
   const displayType = singular(plural);
-  const allAliases = [plural.toLowerCase(), displayType.toLowerCase()];
+  const [short = [], columns = []] = (DISPLAY[plural] ?? []).map((words) =>
+    words.match(/\S+/g) ?? []
+  );
+  const allAliases = [plural.toLowerCase(), displayType.toLowerCase(), ...short];
+  const printColumns = columns.map((path) => ({
+    name: path.replace(/^.*[._]/, ""),
+    jsonPath: `{.${path}}`,
+  }));
   const spec: ResourceDefinitionSpec = create(ResourceDefinitionSpecSchema, {
     resourceType: type,
     displayType,
     defaultNamespace: namespace,
     aliases: allAliases.slice(1),
     allAliases,
+    printColumns,
     sensitivity: sensitive ? Sensitivity.SENSITIVE : Sensitivity.NON_SENSITIVE,
   });
   const yamlSpec = writeYaml({
@@ -218,7 +244,7 @@ function definitionOf({ type, namespace, sensitive }: MachineKind): RawResource 
     defaultNamespace: namespace,
     aliases: spec.aliases,
     allAliases,
-    printColumns: [],
+    printColumns,
     ...(sensitive ? { sensitivity: "sensitive" } : {}),
   });
   const kind = { namespace: "meta", type: RESOURCE_DEFINITION };

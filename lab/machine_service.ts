@@ -6,7 +6,6 @@
  * @module
  */
 
-import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { CodedError } from "../base/errors.ts";
 import { MachineService, type ResetRequest } from "../proto/gen/talos/machine_pb.ts";
 import { Disk_DiskType, StorageService } from "../proto/gen/talos/storage_pb.ts";
@@ -17,7 +16,7 @@ import type { Boot } from "./boot.ts";
 import { bootstrapEtcd } from "./etcd_member.ts";
 import { etcdHandlers } from "./etcd_calls.ts";
 import { pullInstaller } from "./installer_image.ts";
-import { formatKernelLine } from "./kernel_log.ts";
+import { logHandlers } from "./log_calls.ts";
 import {
   checkReady,
   requestReboot,
@@ -26,6 +25,7 @@ import {
   requestUpgradeReboot,
 } from "./power.ts";
 import { setMeta } from "./status.ts";
+import { serviceHandlers } from "./service_calls.ts";
 
 /** The one path that can be listed. */
 const ETCD_DATA = "/var/lib/etcd/member";
@@ -39,6 +39,8 @@ export function machineService(boot: Boot): Service {
     ...systemHandlers(boot),
     ...metaHandlers(boot),
     ...etcdHandlers(boot),
+    ...logHandlers(boot),
+    ...serviceHandlers(boot),
     ...imageHandlers(boot),
   });
 }
@@ -79,11 +81,11 @@ function powerHandlers(boot: Boot): MachineHandlers {
       return { messages: [{}] };
     },
     reboot: () => {
-      requestReboot(boot);
+      requestReboot(boot, actorId);
       return { messages: [{ actorId }] };
     },
     shutdown: () => {
-      requestShutdown(boot);
+      requestShutdown(boot, actorId);
       return { messages: [{ actorId }] };
     },
     reset: (request: ResetRequest) => {
@@ -137,36 +139,6 @@ function systemHandlers(boot: Boot): MachineHandlers {
       }],
     }),
     hostname: () => ({ messages: [{ hostname: boot.hostname }] }),
-    serviceList: () => ({
-      messages: [{
-        services: [...boot.services].sort(([a], [b]) => a < b ? -1 : 1).map(([id, service]) => ({
-          id,
-          state: service.state,
-          health: {
-            healthy: service.isHealthy,
-            unknown: false,
-            lastMessage: service.message,
-            lastChange: timestampFromMs(service.changedMs),
-          },
-        })),
-      }],
-    }),
-    dmesg: async function* ({ follow, tail }, { signal }) {
-      const encoder = new TextEncoder();
-      const ended = AbortSignal.any([signal, boot.signal]);
-      let next = tail ? (boot.kernelLog.lines().at(-1)?.seq ?? -1) + 1 : 0;
-      for (;;) {
-        for (const line of boot.kernelLog.lines().filter(({ seq }) => seq >= next)) {
-          next = line.seq + 1;
-          yield { bytes: encoder.encode(formatKernelLine(line)) };
-        }
-        if (!follow) return;
-        await boot.kernelLog.changed.until(
-          () => (boot.kernelLog.lines().at(-1)?.seq ?? -1) >= next,
-          ended,
-        );
-      }
-    },
     list: async function* ({ root }) {
       const name = root.replace(/\/+$/, "");
       if (name !== ETCD_DATA || boot.core.disk.etcdMemberId === undefined) {

@@ -6,10 +6,12 @@
  * @module
  */
 
+import { create } from "@bufbuild/protobuf";
 import { CodedError } from "../base/errors.ts";
 import {
   type ResetRequest,
   ResetRequest_WipeMode as WipeMode,
+  TaskEventSchema,
 } from "../proto/gen/talos/machine_pb.ts";
 import { type Boot, type BootEnd, clusterIdOf, endBoot, inPhase, inSequence } from "./boot.ts";
 import type { MachineStage } from "./boot.ts";
@@ -25,23 +27,28 @@ import { setStage } from "./status.ts";
 import { hasVolumes } from "./volumes.ts";
 import { hasFullMaintenanceApi } from "./versions.ts";
 
+/** `talosctl reboot` looks away for a second, and waits for ever for a machine that is back by then. */
+const FOLLOWED_STOP_MS = 2_500;
+
 /** An orderly end. */
 interface Departure {
   readonly sequence: string;
   readonly stage: MachineStage;
   readonly how: BootEnd;
+  /** By which the client that asked for it knows its events. */
+  readonly actorId?: string;
   /** What is done before the services stop. */
   readonly prepare?: () => Promise<void>;
 }
 
 /** Restarts the machine. */
-export function requestReboot(boot: Boot): void {
-  depart(boot, { sequence: "reboot", stage: "rebooting", how: "reboot" });
+export function requestReboot(boot: Boot, actorId = ""): void {
+  depart(boot, { sequence: "reboot", stage: "rebooting", how: "reboot", actorId });
 }
 
 /** Turns the machine off. */
-export function requestShutdown(boot: Boot): void {
-  depart(boot, { sequence: "shutdown", stage: "shutting down", how: "off" });
+export function requestShutdown(boot: Boot, actorId = ""): void {
+  depart(boot, { sequence: "shutdown", stage: "shutting down", how: "off", actorId });
 }
 
 /** Restarts the machine after its system was replaced. */
@@ -140,14 +147,20 @@ export function checkReady(boot: Boot): void {
   }
 }
 
-function depart(boot: Boot, { sequence, stage, how, prepare }: Departure): void {
+function depart(boot: Boot, { sequence, stage, how, prepare, actorId }: Departure): void {
   checkReady(boot);
   boot.busyWith = sequence;
+  const stopMs = Math.max(boot.core.pace.stopMs, boot.followers > 0 ? FOLLOWED_STOP_MS : 0);
   setStage(boot, stage);
   const run = inSequence(boot, sequence, async () => {
     await prepare?.();
-    await inPhase(boot, "stopEverything", boot.core.pace.stopMs);
-  });
+    boot.events.push(
+      TaskEventSchema,
+      create(TaskEventSchema, { task: "stopAllServices" }),
+      actorId,
+    );
+    await inPhase(boot, "stopEverything", stopMs);
+  }, actorId);
   // A sequence that fails ends in a reboot; one that lost its power ends in nothing.
   run.then(() => endBoot(boot, how), () => endBoot(boot, "reboot"));
 }

@@ -12,16 +12,17 @@ import type { Kind } from "../cosi/resource.ts";
 import type { Service } from "../rpc/grpc/service.ts";
 import type { Boot } from "./boot.ts";
 import { findMachineKind, MACHINE_NAMESPACES, RESOURCE_DEFINITION } from "./kinds.ts";
+import { rolesOfCall } from "./access.ts";
 
 /** Serves the resources of a boot; those with secrets to administrators alone. */
 export function stateService(boot: Boot, roles: ReadonlySet<string>): Service {
   return createStateService(boot.resources.state, {
     policy: {
-      check(verb, kind) {
+      check(verb, kind, caller) {
         if (verb !== "get" && verb !== "list" && verb !== "watch") {
           throw new CodedError("permissionDenied", "write access denied");
         }
-        checkKind(boot, roles, kind);
+        checkKind(boot, rolesOfCall(roles, caller), kind);
       },
     },
   });

@@ -119,7 +119,10 @@ export function publishStatus(boot: Boot): void {
 export function setService(boot: Boot, id: string, state: ServiceState, message = ""): void {
   const isHealthy = state === "Running";
   const changedMs = boot.core.clock.nowMs();
-  boot.services.set(id, { state, isHealthy, message, changedMs });
+  const previous = boot.services.get(id);
+  if (previous?.state !== state || previous.message !== message) {
+    boot.services.set(id, { state, isHealthy, message, changedMs, previous });
+  }
   boot.resources.put(
     "Services.v1alpha1.talos.dev",
     id,
