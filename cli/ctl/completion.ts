@@ -11,7 +11,7 @@
 
 import type { State } from "../../cosi/state/state.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
-import { listDefinitions, matchType } from "./types.ts";
+import { listDefinitions, matchType } from "./type_names.ts";
 import { usageError } from "../usage.ts";
 
 const SCRIPTS: Readonly<Record<string, string>> = {

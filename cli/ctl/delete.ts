@@ -11,7 +11,7 @@ import type { Ref } from "../../cosi/resource.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
 import { untilInterrupted } from "./signal.ts";
-import { resolveType } from "./types.ts";
+import { resolveType } from "./type_names.ts";
 import { readSelector } from "./usage.ts";
 import { usageError } from "../usage.ts";
 

@@ -10,7 +10,7 @@ import { CodedError, formatError } from "../../base/errors.ts";
 import { applyDraft } from "./apply.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
 import { findFixedChanges, readDocuments } from "./document.ts";
-import { resolveType } from "./types.ts";
+import { resolveType } from "./type_names.ts";
 import { usageError } from "../usage.ts";
 import { yamlDocument } from "./output.ts";
 

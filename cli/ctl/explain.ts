@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { type ConnectOptions, withState } from "./connect.ts";
-import { resolveType } from "./types.ts";
+import { resolveType } from "./type_names.ts";
 import { explain } from "./explain_reasons.ts";
 import { renderExplanation } from "./explanation.ts";
 import { writeOutput } from "../output_write.ts";

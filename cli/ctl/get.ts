@@ -10,7 +10,7 @@ import type { RawResource } from "../../cosi/state/raw_resource.ts";
 import type { Selection, State, StateEvent } from "../../cosi/state/state.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
 import { untilInterrupted } from "./signal.ts";
-import { listDefinitions, resolveType, type TypeDefinition } from "./types.ts";
+import { listDefinitions, resolveType, type TypeDefinition } from "./type_names.ts";
 import { readSelector } from "./usage.ts";
 import { usageError } from "../usage.ts";
 import { createPrinter, type Format, type Shown } from "./output.ts";

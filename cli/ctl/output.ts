@@ -13,7 +13,7 @@ import { toValue } from "../../lang/yaml/value.ts";
 import type { Instant, Metadata } from "../../cosi/resource.ts";
 import type { RawResource } from "../../cosi/state/raw_resource.ts";
 import type { EventType } from "../../cosi/state/state.ts";
-import type { TypeDefinition } from "./types.ts";
+import type { TypeDefinition } from "./type_names.ts";
 import { valueAt } from "./output_path.ts";
 import { createTable } from "./output_table.ts";
 
