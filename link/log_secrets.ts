@@ -26,7 +26,7 @@ const PATTERNS: readonly RegExp[] = [
 ];
 
 /** A shorter secret could be a part of ordinary words. */
-const SHORTEST_KNOWN = 12;
+export const SHORTEST_KNOWN = 12;
 
 /**
  * Replaces tokens in a line.

@@ -32,6 +32,7 @@ import { ClusterMachineIdentity } from "./cluster/cluster_machine_identity.ts";
 import { ClusterMachineStatus } from "./cluster/cluster_machine_status.ts";
 import { ClusterSecret } from "./cluster/cluster_secret.ts";
 import { ClusterStatus } from "./cluster/cluster_status.ts";
+import { ClusterTaint } from "./cluster/cluster_taint.ts";
 import { ClusterUUID } from "./cluster/cluster_uuid.ts";
 import { ControlPlaneStatus } from "./cluster/control_plane_status.ts";
 import { LoadBalancerConfig } from "./cluster/load_balancer_config.ts";
@@ -113,6 +114,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   ClusterMachineStatus,
   ClusterSecret,
   ClusterStatus,
+  ClusterTaint,
   ClusterUUID,
   ControlPlaneStatus,
   LoadBalancerConfig,

@@ -22,6 +22,10 @@ export const LABEL_CONTROL_PLANE_ROLE = "omni.sidero.dev/role-controlplane";
 export const LABEL_WORKER_ROLE = "omni.sidero.dev/role-worker";
 /** The cluster's UUID. */
 export const LABEL_CLUSTER_UUID = "omni.sidero.dev/cluster-uuid";
+/** On a cluster's status: credentials that bypass the server have been issued. */
+export const LABEL_TAINTED = "omni.sidero.dev/tainted-by-break-glass";
+/** Beside it: when the first were, in seconds since the epoch. */
+export const ANNOTATION_TAINTED_AT = "omni.sidero.dev/tainted-by-break-glass-timestamp";
 /** The node's name, on the status of a machine in a cluster. */
 export const LABEL_NODE_NAME = "omni.sidero.dev/node-name";
 

@@ -28,6 +28,15 @@ import { lineTurn } from "./stream/turns.ts";
 /** Options of {@linkcode createRpcServer}. */
 export interface RpcServerOptions {
   readonly services: readonly Service[];
+  /**
+   * Services of somebody behind this server. Where one of `services` has the same path, they get only
+   * the calls whose metadata has this value for this key.
+   */
+  readonly divert?: {
+    readonly key: string;
+    readonly value: string;
+    readonly services: readonly Service[];
+  };
   /** Pages, in HTTP/1.1 and HTTP/2. */
   readonly http?: HttpRoutes;
   readonly log: Logger;
@@ -63,6 +72,7 @@ class Server implements RpcServer {
   readonly #options: RpcServerOptions;
   readonly #limits: Limits;
   readonly #methods = new Map<string, ServiceMethod>();
+  readonly #diverted: ReadonlyMap<string, ServiceMethod>;
   readonly #serviceNames: ReadonlySet<string>;
   readonly #connections = new Set<Connection>();
   readonly #perPeer = new Map<string, number>();
@@ -80,7 +90,11 @@ class Server implements RpcServer {
       unsentBytes: 0,
       maxUnsentBytes: this.#limits.maxTotalUnsentBytes,
     };
-    this.#serviceNames = new Set(options.services.map(({ name }) => name));
+    const diverted = options.divert?.services ?? [];
+    this.#diverted = new Map(
+      diverted.flatMap(({ methods }) => methods).map((method) => [method.path, method]),
+    );
+    this.#serviceNames = new Set([...options.services, ...diverted].map(({ name }) => name));
     for (const method of options.services.flatMap(({ methods }) => methods)) {
       if (this.#methods.has(method.path)) {
         throw new TypeError(`Cannot create the server: "${method.path}" is registered twice`);
@@ -228,7 +242,7 @@ class Server implements RpcServer {
       return;
     }
     const path = known[Known.Path] ?? "";
-    const method = this.#methods.get(path);
+    const method = this.#findMethod(path, block);
     if (method === undefined) {
       stream.events = {
         onHeaders: () => {},
@@ -238,6 +252,17 @@ class Server implements RpcServer {
       return refuseCall(stream, Code.Unimplemented, this.#unknownMethod(path));
     }
     new ServerCall(environment, stream, method, block).begin(endStream);
+  }
+
+  #findMethod(path: string, { fields }: HeaderBlock): ServiceMethod | undefined {
+    const own = this.#methods.get(path);
+    const diverted = this.#diverted.get(path);
+    if (own === undefined || diverted === undefined) return own ?? diverted;
+    const { divert } = this.#options;
+    for (let at = 0; at < fields.length; at += 2) {
+      if (fields[at] === divert?.key) return fields[at + 1] === divert?.value ? diverted : own;
+    }
+    return own;
   }
 
   #unknownMethod(path: string): string {

@@ -61,6 +61,7 @@ const ROOMS: Readonly<Record<string, Floors>> = {
     ["compression/", "seed/"],
     ["join/"],
     ["mirror/", "api/"],
+    ["proxy/"],
     ["management/"],
     ["start/"],
     ["serve.ts"],

@@ -48,7 +48,7 @@ export interface TalosSessionsOptions {
 }
 
 /** What every machine answers at once, in each of its modes. */
-const VERSION_CALL = {
+export const VERSION_CALL = {
   path: `/${MachineService.typeName}/${MachineService.method.version.name}`,
   request: new Uint8Array(),
 };

@@ -19,15 +19,18 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
+import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
 import { LoadBalancerStatus } from "../../resources/cluster/load_balancer_status.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetStatus } from "../../resources/cluster/machine_set_status.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import {
+  ANNOTATION_TAINTED_AT,
   ANNOTATION_WAS_READY,
   LABEL_CLUSTER,
   LABEL_CONNECTED,
   LABEL_CONTROL_PLANE_ROLE,
+  LABEL_TAINTED,
 } from "../../resources/labels.ts";
 import { listed } from "./listed.ts";
 import type { TeardownPort } from "./teardown_port.ts";
@@ -39,6 +42,7 @@ const INPUTS = {
   patches: many(ConfigPatch, LABEL_CLUSTER),
   balancer: one(LoadBalancerStatus),
   configVersion: one(ClusterConfigVersion),
+  taint: one(ClusterTaint),
 };
 
 /** The parts of a cluster. */
@@ -72,23 +76,37 @@ export function planClusterStatus(
 ): Plan<typeof ClusterStatus, TearDownParts> {
   return cluster.metadata.phase === "tearingDown"
     ? planTeardown(cluster, facts)
-    : { kind: "write", spec: statusOf(cluster, facts), labels: cluster.metadata.labels };
+    : { kind: "write", spec: statusOf(cluster, facts), ...marksOf(cluster, facts) };
+}
+
+/** The user's labels, and whether credentials have left the server. */
+function marksOf(
+  { metadata: { labels } }: Resource<typeof Cluster>,
+  { taint }: ClusterStatusFacts,
+) {
+  if (taint === undefined) return { labels };
+  return {
+    labels: { ...labels, [LABEL_TAINTED]: "" },
+    annotations: { [ANNOTATION_TAINTED_AT]: String(taint.metadata.created?.seconds ?? 0) },
+  };
 }
 
 function planTeardown(
   cluster: Resource<typeof Cluster>,
   facts: ClusterStatusFacts,
 ): Plan<typeof ClusterStatus, TearDownParts> {
-  const { sets, patches } = facts;
+  const { sets, patches, taint } = facts;
   const parts = sets.length > 0
     ? { type: MachineSet, what: "machine sets", left: sets }
+    : taint !== undefined
+    ? { type: ClusterTaint, what: "taints", left: [taint] }
     : { type: ConfigPatch, what: "configuration patches", left: patches };
   if (parts.left.length === 0) return { kind: "destroy", reason: "nothing of the cluster is left" };
   const running = parts.left.filter(({ metadata }) => metadata.phase === "running");
   return {
     kind: "write",
     spec: { ...statusOf(cluster, facts), phase: Phase.DESTROYING, ready: false },
-    labels: cluster.metadata.labels,
+    ...marksOf(cluster, facts),
     waiting: `${parts.what} are still to be removed: ${listed(parts.left)}`,
     ...(running.length === 0
       ? {}

@@ -155,6 +155,7 @@ function setStatus(phase: MachineSetPhase, ready: boolean) {
 }
 
 const RUNNING: ClusterStatusFacts = {
+  taint: undefined,
   sets: [SET],
   setStatuses: [setStatus(MachineSetPhase.Running, true)],
   machines: [machine("a")],

@@ -8,7 +8,6 @@ import {
   ClusterMetricsSpecSchema,
   ClusterSecretsRotationStatusSpecSchema,
   ClusterStatusMetricsSpecSchema,
-  ClusterTaintSpecSchema,
   DestroyStatusSpecSchema,
   DiscoveryAffiliateDeleteTaskSpecSchema,
   EtcdAuditResultSpecSchema,
@@ -90,15 +89,6 @@ export const UNWRITTEN_CLUSTER: readonly ResourceType[] = [
     rights: OF_SERVER,
     access: "readOnly",
     ephemeral: true,
-  }),
-  // Marks a cluster whose credentials left the server; the ID is the cluster's name.
-  defineResource({
-    type: "ClusterTaints.omni.sidero.dev",
-    namespace: "default",
-    schema: ClusterTaintSpecSchema,
-    writer: "nobody",
-    rights: OF_CLUSTER,
-    access: "readOnly",
   }),
   // A record to be removed from the discovery service.
   defineResource({

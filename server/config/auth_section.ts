@@ -20,6 +20,13 @@ export const AUTH = section({
     doc: "The longest time for which a new key of a service account or of a provider may be valid.",
     parse: parseTimeSpan(60_000, "at least 1m"),
   }),
+  breakGlass: key({
+    syntax: "true, false",
+    fallback: false,
+    doc:
+      "Lets Admins fetch certificates of a cluster that bypass the server and cannot be revoked.",
+    parse: parseFlag,
+  }),
   publicMetrics: key({
     syntax: "true, false",
     fallback: false,

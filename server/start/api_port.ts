@@ -28,7 +28,7 @@ import { type ApiCertificate, openApiCertificate, readNamedAuthority } from "./a
 import { closeRpc, type Context, inBackground } from "./context.ts";
 
 /** What the port serves. */
-type Apis = Pick<RpcServerOptions, "services" | "http">;
+type Apis = Pick<RpcServerOptions, "services" | "divert" | "http">;
 
 /** The port, in the hands of one server at a time. */
 export interface ApiPort {

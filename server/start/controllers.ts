@@ -13,6 +13,7 @@ import { type Runtime, startRuntime } from "../../cosi/engine/runtime.ts";
 import { createTracer } from "../../cosi/engine/tracing.ts";
 import { secureRandom, SERVER_ADDRESS } from "../../link/addresses.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
+import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Controller } from "../../resources/system/controller.ts";
 import {
@@ -81,7 +82,7 @@ export function startControllers(
       itemIdLabel: LABEL_ITEM_ID,
     },
     // A client that gives a machine up need not stay until it is gone.
-    destroys: [...CATALOGUE.filter(({ access }) => typeof access === "object"), Link],
+    destroys: [...CATALOGUE.filter(({ access }) => typeof access === "object"), Link, ClusterTaint],
     logger: log,
     metrics,
     tracer: createTracer(telemetry),

@@ -41,6 +41,7 @@ import { type ApiPort, listenConfigured } from "./api_port.ts";
 import { closeRpc, type Context, inBackground } from "./context.ts";
 import type { MachineChannel } from "./machine_channel.ts";
 import { admissionMetrics } from "./metrics.ts";
+import { openTalosAccess } from "./talos_access.ts";
 
 /** Opens the provision port and returns its number. */
 export function openProvision(
@@ -95,7 +96,7 @@ export async function serveApi(
   context: Context,
   apiPort: ApiPort,
   state: StateCore,
-  { logs }: Pick<MachineChannel, "logs">,
+  { logs, tunnel }: Pick<MachineChannel, "logs" | "tunnel">,
   runtime: Pick<Runtime, "isIdle">,
 ): Promise<void> {
   const { config, log, decompressor, registry } = context;
@@ -111,7 +112,9 @@ export async function serveApi(
   });
   const factory = connectImageFactory({ baseUrl: config.factoryUrls.base });
   for (const reason of describeExposure(config, CATALOGUE)) log.warn("api is public", { reason });
+  const talos = openTalosAccess(context, apiPort, state, tunnel.net);
   await apiPort.handTo({
+    divert: talos.divert,
     services: [
       service,
       createTrialService({ ...checks, clock: systemClock }),
@@ -123,6 +126,7 @@ export async function serveApi(
           maxKeyLifetimeMs: config.auth.maxServiceKeyLifetime,
         }),
         ...schematicHandlers(factory),
+        ...talos.handlers,
         ...logHandlers(gate, logs, (machine) => knownTokens(state, machine)),
       }),
     ],

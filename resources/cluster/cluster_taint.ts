@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { ClusterTaintSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_CLUSTER } from "../rights.ts";
+
+/** Marks a cluster whose credentials left the server; the ID is the cluster's name. */
+export const ClusterTaint = defineResource({
+  type: "ClusterTaints.omni.sidero.dev",
+  namespace: "default",
+  schema: ClusterTaintSpecSchema,
+  writer: "server/management/break_glass.ts",
+  access: "readOnly",
+  rights: OF_CLUSTER,
+});

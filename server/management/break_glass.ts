@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The one way to credentials that bypass the server. @module */
+
+import { CodedError, codeOf } from "../../base/errors.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import { createResource, peekResource } from "../../cosi/typed.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
+import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import type { Caller } from "../../rpc/grpc/caller.ts";
+import { type Bundle, bundleFromJson } from "../../talos/config/bundle.ts";
+import type { Gate } from "../api/gate.ts";
+
+/** Options of {@linkcode breakGlass}. */
+export interface BreakGlassOptions {
+  readonly state: StateCore;
+  readonly gate: Gate;
+  /** The setting `auth.breakGlass`. */
+  readonly isAllowed: boolean;
+}
+
+/** Gives an Admin's call the authorities of a cluster to sign with, after the cluster is marked. */
+export async function breakGlass(
+  { state, gate, isAllowed }: BreakGlassOptions,
+  call: Caller,
+  cluster: string,
+): Promise<Bundle> {
+  const principal = gate.principalOf(call);
+  gate.require(principal, "Admin", cluster);
+  const what = `Cannot issue break-glass credentials for cluster "${cluster}"`;
+  if (!isAllowed) {
+    throw new CodedError(
+      "permissionDenied",
+      `${what}: not allowed; set auth.breakGlass: true in the configuration of the server`,
+    );
+  }
+  const phase = peekResource(state, Cluster, cluster)?.metadata.phase;
+  if (phase === undefined) throw new CodedError("notFound", `${what}: it does not exist`);
+  // Its mark could outlive it, and stick to the next cluster of this name.
+  if (phase !== "running") {
+    throw new CodedError("failedPrecondition", `${what}: it is being removed`);
+  }
+  const secret = peekResource(state, ClusterSecret, cluster);
+  if (secret === undefined) throw new CodedError("unavailable", `${what}: it has no secrets yet`);
+  try {
+    await createResource(state, ClusterTaint, cluster, {
+      spec: {},
+      labels: { [LABEL_CLUSTER]: cluster },
+    });
+  } catch (error) {
+    if (codeOf(error) !== "alreadyExists") throw error;
+  }
+  gate.audit(call, principal, {
+    type: "management_access",
+    cluster,
+    details: { break_glass: { full_method_name: call.path } },
+  });
+  return bundleFromJson(new TextDecoder().decode(secret.spec.data));
+}

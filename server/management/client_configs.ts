@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The files by which `talosctl` and `omnictl` find the server. @module */
+
+import { CodedError } from "../../base/errors.ts";
+import { listResources, peekResource } from "../../cosi/typed.ts";
+import { writeYaml } from "../../lang/yaml/write.ts";
+import { ipv6Bytes, isTunnelAddress } from "../../link/addresses.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
+import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import type { Caller } from "../../rpc/grpc/caller.ts";
+import {
+  CLIENT_LIFETIME_MS,
+  issueTalosClientCertificate,
+} from "../../talos/config/certificates.ts";
+import { type TalosContext, writeTalosconfig } from "../../talos/config/talosconfig.ts";
+import type { ManagementHandlers } from "../api/management.ts";
+import { breakGlass, type BreakGlassOptions } from "./break_glass.ts";
+import { instanceNameOf } from "./instance_name.ts";
+
+/** Options of {@linkcode clientConfigHandlers}. */
+export interface ClientConfigOptions extends BreakGlassOptions {
+  /** Where clients reach the API. */
+  readonly url: string;
+  /** The authority of its certificate, where the systems of clients do not know that. */
+  readonly caPem: string | undefined;
+}
+
+/** Clocks of machines may run behind by this much. */
+const LEEWAY_MS = 5 * 60_000;
+
+const encoder = new TextEncoder();
+
+/** The handlers of Talosconfig and Omniconfig. */
+export function clientConfigHandlers(options: ClientConfigOptions): ManagementHandlers {
+  const { gate, url } = options;
+  const instance = instanceNameOf(url);
+  return {
+    omniconfig: (_, call) => {
+      const { kind, identity } = gate.principalOf(call);
+      const auth = kind === "anonymous" ? undefined : { siderov1: { identity } };
+      const text = writeYaml({ contexts: { [instance]: { url, auth } }, context: instance });
+      return { omniconfig: encoder.encode(text) };
+    },
+    talosconfig: async ({ raw, breakGlass: isDirect }, call) => {
+      if (raw) {
+        throw new CodedError(
+          "permissionDenied",
+          "Cannot hand out the server's own credentials; ask for break-glass ones",
+        );
+      }
+      const cluster = call.metadata.text("context") || undefined;
+      const context = isDirect
+        ? await directContext(options, call, cluster)
+        : proxiedContext(options, call, cluster);
+      const name = [instance, cluster, isDirect && "break-glass"].filter(Boolean).join("-");
+      const text = writeTalosconfig({ context: name, contexts: new Map([[name, context]]) });
+      return { talosconfig: encoder.encode(text) };
+    },
+  };
+}
+
+/** Holds no secret: each call is signed with the key of its user. */
+function proxiedContext(
+  { state, gate, url, caPem }: ClientConfigOptions,
+  call: Caller,
+  cluster: string | undefined,
+): TalosContext {
+  const principal = gate.principalOf(call);
+  gate.require(principal, cluster === undefined ? "None" : "Reader", cluster);
+  if (cluster !== undefined && peekResource(state, Cluster, cluster) === undefined) {
+    throw new CodedError(
+      "notFound",
+      `Cannot make a talosconfig: cluster "${cluster}" does not exist`,
+    );
+  }
+  if (!url.startsWith("https:")) {
+    throw new CodedError(
+      "failedPrecondition",
+      `Cannot make a talosconfig: talosctl speaks only TLS, and the API is at ${url}; ` +
+        "set api.tls.enabled: true, or start the lab with --auth",
+    );
+  }
+  return {
+    endpoints: [url],
+    ...(caPem === undefined ? {} : { ca: caPem }),
+    ...(principal.kind === "anonymous" ? {} : { identity: principal.identity }),
+    ...(cluster === undefined ? {} : { cluster }),
+  };
+}
+
+async function directContext(
+  options: ClientConfigOptions,
+  call: Caller,
+  cluster: string | undefined,
+): Promise<TalosContext> {
+  if (cluster === undefined) {
+    throw new CodedError("invalidArgument", "Cannot issue break-glass credentials: name a cluster");
+  }
+  const { certs: { os } } = await breakGlass(options, call, cluster);
+  const client = await issueTalosClientCertificate(os, {
+    roles: ["os:operator"],
+    nowMs: Date.now() - LEEWAY_MS,
+    lifetimeMs: CLIENT_LIFETIME_MS,
+  });
+  const { state } = options;
+  const endpoints = listResources(state, ClusterMachine, { [LABEL_CLUSTER]: cluster })
+    .filter(({ metadata }) => LABEL_CONTROL_PLANE_ROLE in metadata.labels)
+    .flatMap(({ metadata: { id } }) =>
+      [
+        ...peekResource(state, ClusterMachineIdentity, id)?.spec.nodeIps ?? [],
+        ...peekResource(state, MachineStatus, id)?.spec.network?.addresses ?? [],
+      ].map((address) => address.replace(/\/\d+$/, "")).find(isOutsideTunnel) ?? []
+    );
+  return { endpoints, ca: os.crt, client };
+}
+
+/** The tunnel is gone with the server. */
+function isOutsideTunnel(address: string): boolean {
+  return !address.includes(":") || !isTunnelAddress(ipv6Bytes(address));
+}

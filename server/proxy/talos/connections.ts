@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The connections that users' calls take to machines.
+ *
+ * They are not those of the controllers: a reader that stalls holds up no rollout, and their
+ * certificate has no rights of its own, so that the machine judges each call by the role that it names.
+ *
+ * @module
+ */
+
+import { CodedError } from "../../../base/errors.ts";
+import { Secret } from "../../../base/redact.ts";
+import { peekResource, type StateView } from "../../../cosi/typed.ts";
+import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
+import { type Channel, createChannel } from "../../../rpc/channel.ts";
+import { bundleFromJson } from "../../../talos/config/bundle.ts";
+import { issueTalosClientCertificate } from "../../../talos/config/certificates.ts";
+import { dialMachine, type TunnelDialer } from "../../../talos/dial.ts";
+import { VERSION_CALL } from "../../../talos/session.ts";
+import { TALOS_API_PORT, type TalosCredentials } from "../../../talos/target.ts";
+import { clusterOfMachine, type Node } from "./nodes.ts";
+
+/** Opens connections when they are needed. */
+export interface MachineConnections {
+  /** Lends the connection with a machine. Throws `unavailable` at once when it is not connected. */
+  use(node: Node, work: (channel: Channel) => Promise<void>): Promise<void>;
+  close(): void;
+}
+
+interface Entry {
+  /** The address, boot and cluster that it was made for. */
+  readonly key: string;
+  readonly channel: Channel;
+  users: number;
+  usedMs: number;
+}
+
+const IDLE_MS = 60_000;
+/** Calls end this soon after their machine has rebooted, gone, or changed its cluster. */
+const SWEEP_MS = 500;
+/** A certificate is used for an hour, and is valid for a day on either side: clocks differ. */
+const RENEW_MS = 3_600_000;
+const LEEWAY_MS = 24 * 3_600_000;
+
+/** Creates the table of connections. */
+export function createMachineConnections(state: StateView, net: TunnelDialer): MachineConnections {
+  const entries = new Map<string, Entry>();
+  const credentialsOf = createImpersonators(state);
+  let isClosed = false;
+  let timer: ReturnType<typeof setInterval> | undefined;
+  const drop = (machineId: string): void => {
+    entries.get(machineId)?.channel.close();
+    entries.delete(machineId);
+    if (entries.size === 0) clearInterval(timer);
+  };
+  const sweep = (): void => {
+    for (const [id, { key, users, usedMs }] of entries) {
+      const isIdle = users === 0 && performance.now() - usedMs > IDLE_MS;
+      if (isIdle || key !== findPlace(state, id)?.key) drop(id);
+    }
+  };
+  const open = (node: Node): Entry => {
+    if (isClosed) throw new CodedError("unavailable", "the server stops");
+    const { machineId, cluster } = node;
+    const place = findPlace(state, machineId);
+    if (place === undefined) throw notConnected(state, node);
+    const { key, address, boot } = place;
+    const present = entries.get(machineId);
+    if (present?.key === key) return present;
+    drop(machineId);
+    const channel = createChannel({
+      dial: async (signal) => {
+        const credentials = await credentialsOf(cluster);
+        const target = { machineId, address, boot, ...(credentials && { credentials }) };
+        return (await dialMachine(target, net, signal)).stream;
+      },
+      authority: `[${address}]:${TALOS_API_PORT}`,
+      // A person waits, and tries again by hand.
+      dialTimeoutMs: 10_000,
+      backoff: { initialMs: 100, maximumMs: 500 },
+      keepaliveMs: 10_000,
+      probe: VERSION_CALL,
+    });
+    if (entries.size === 0) timer = setInterval(sweep, SWEEP_MS);
+    const entry = { key, channel, users: 0, usedMs: 0 };
+    entries.set(machineId, entry);
+    return entry;
+  };
+  return {
+    use: async (node, work) => {
+      const entry = open(node);
+      entry.users++;
+      try {
+        await work(entry.channel);
+      } catch (error) {
+        if (entry.channel.state !== "closed") throw error;
+        throw new CodedError(
+          "unavailable",
+          "it has restarted, disconnected or changed its cluster",
+        );
+      } finally {
+        entry.users--;
+        entry.usedMs = performance.now();
+      }
+    },
+    close: () => {
+      isClosed = true;
+      [...entries.keys()].forEach(drop);
+    },
+  };
+}
+
+/** Where a connected machine is. */
+function findPlace(
+  state: StateView,
+  machineId: string,
+): { address: string; boot: string; key: string } | undefined {
+  const machine = peekResource(state, Machine, machineId);
+  const boot = peekResource(state, Link, machineId)?.spec.nodePublicKey;
+  if (machine?.spec.connected !== true || boot === undefined) return undefined;
+  const address = machine.spec.managementAddress;
+  return { address, boot, key: `${address} ${boot} ${clusterOfMachine(state, machineId) ?? ""}` };
+}
+
+function notConnected(state: StateView, { machineId, name }: Node): CodedError {
+  const changed = peekResource(state, Machine, machineId)?.metadata.updated;
+  const since = changed === undefined
+    ? ""
+    : ` since ${new Date(Number(changed.seconds) * 1000).toISOString()}`;
+  return new CodedError(
+    "unavailable",
+    `it is not connected${since}; "batuta ctl machine logs ${name}" shows its last lines`,
+  );
+}
+
+/** Issues the certificates of clusters; they live in memory only. */
+function createImpersonators(
+  state: StateView,
+): (cluster: string | undefined) => Promise<TalosCredentials> | undefined {
+  // By the authority, because another cluster may come under the same name.
+  const issued = new Map<string, Promise<TalosCredentials>>();
+  let clearedMs = 0;
+  return (cluster) => {
+    const secret = cluster === undefined ? undefined : peekResource(state, ClusterSecret, cluster);
+    if (secret === undefined) return undefined;
+    const nowMs = Date.now();
+    if (Math.abs(nowMs - clearedMs) > RENEW_MS) {
+      issued.clear();
+      clearedMs = nowMs;
+    }
+    const { os } = bundleFromJson(new TextDecoder().decode(secret.spec.data)).certs;
+    const credentials = issued.get(os.crt) ?? issueTalosClientCertificate(os, {
+      roles: ["os:impersonator"],
+      nowMs: nowMs - LEEWAY_MS,
+      lifetimeMs: 2 * LEEWAY_MS,
+    }).then(({ crt, key }) => ({ ca: os.crt, crt, key: new Secret(key) }));
+    issued.set(os.crt, credentials);
+    return credentials;
+  };
+}

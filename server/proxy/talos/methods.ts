@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Which methods of machines pass the server, and for whom.
+ *
+ * A method that is not named here does not pass. The machine's own table cannot be left to decide: in
+ * maintenance it takes the server for an administrator, and it lists methods that wipe disks for readers.
+ *
+ * @module
+ */
+
+/** A method that passes. Each takes exactly one request. */
+export interface PassedMethod {
+  readonly path: string;
+  /** What the caller needs on the machine's cluster. */
+  readonly role: "Reader" | "Operator" | "Admin";
+  /** As whom the machine sees the call: never more than the method needs. */
+  readonly talosRole: "os:reader" | "os:operator" | "os:admin";
+  /** Where a reply has room for the name of its machine; one without cannot be joined with others. */
+  readonly naming: "inList" | "inMessage" | "none";
+}
+
+/** Paths of words; one without a service is a method of the main one. */
+function paths(words: string): string[] {
+  return words.trim().split(/\s+/).map((word) =>
+    word.includes("/") ? `/${word}` : `/machine.MachineService/${word}`
+  );
+}
+
+const STREAMS = paths(`
+  DiskUsage Dmesg EtcdSnapshot Events ImageList List Logs PacketCapture Read
+  cluster.ClusterService/HealthCheck`);
+
+function namingOf(path: string): PassedMethod["naming"] {
+  if (/^\/(?:cosi\.|machine\.(?!MachineService\/))/.test(path)) return "none";
+  return STREAMS.includes(path) ? "inMessage" : "inList";
+}
+
+function passed(
+  role: PassedMethod["role"],
+  talosRole: PassedMethod["talosRole"],
+  words: string,
+): PassedMethod[] {
+  return paths(words).map((path) => ({ path, role, talosRole, naming: namingOf(path) }));
+}
+
+/** What passes. */
+export const PASSED: readonly PassedMethod[] = [
+  ...passed(
+    "Reader",
+    "os:reader",
+    `
+    CPUFreqStats CPUInfo Containers DiskStats DiskUsage Dmesg EtcdAlarmList EtcdMemberList EtcdStatus
+    Events Hostname ImageList List LoadAvg Logs LogsContainers Memory Mounts Netstat
+    NetworkDeviceStats Processes ServiceList Stats SystemStat Version
+    cosi.resource.State/Get cosi.resource.State/List cosi.resource.State/Watch
+    cluster.ClusterService/HealthCheck inspect.InspectService/ControllerRuntimeDependencies
+    machine.ImageService/List machine.ImageService/Verify machine.StorageService/Statfs
+    storage.StorageService/Disks time.TimeService/Time`,
+  ),
+  ...passed(
+    "Operator",
+    "os:operator",
+    `
+    EtcdAlarmDisarm EtcdDefragment EtcdSnapshot ImagePull Reboot Restart ServiceRestart ServiceStart
+    ServiceStop Shutdown machine.ImageService/Pull`,
+  ),
+  // Read is for one file only, see `secrets.ts`.
+  ...passed(
+    "Operator",
+    "os:admin",
+    "EtcdDowngradeCancel EtcdDowngradeEnable EtcdDowngradeValidate EtcdForfeitLeadership Read",
+  ),
+  // The packets of a machine hold its kernel log and its requests to join.
+  ...passed("Admin", "os:operator", "PacketCapture"),
+];
+
+/** Why no file of a machine is handed out. */
+export const NO_FILES =
+  'the files of a machine hold the keys of its cluster; use "talosctl get", "logs" or "list"';
+
+const INSTEAD: readonly (readonly [methods: string, advice: string])[] = [
+  [
+    `ApplyConfiguration GenerateConfiguration cosi.resource.State/Create cosi.resource.State/Update
+     cosi.resource.State/Destroy cosi.resource.State/Teardown cosi.resource.State/TeardownAndDestroy`,
+    'the server writes the configuration; put the change into a ConfigPatch and run "batuta ctl apply"',
+  ],
+  [
+    "Reset EtcdLeaveCluster EtcdRemoveMemberByID",
+    'run "batuta ctl delete machinesetnode MACHINE": the server then drains the node, takes it out of etcd and wipes it',
+  ],
+  [
+    "Bootstrap EtcdRecover",
+    'the server starts etcd itself, once; "batuta ctl cluster status" says what it waits for',
+  ],
+  [
+    "Upgrade Rollback machine.LifecycleService/Install machine.LifecycleService/Upgrade",
+    'the server installs the version that the Cluster names; see "batuta ctl get clusters"',
+  ],
+  ["Kubeconfig", 'run "batuta ctl kubeconfig CLUSTER"'],
+  ["GenerateClientConfiguration", 'run "batuta ctl talosconfig CLUSTER"'],
+  ["Copy", NO_FILES],
+  [
+    "MetaWrite MetaDelete",
+    "META holds the machine's identity; use MachineLabels for labels and a ConfigPatch for the network",
+  ],
+  [
+    `storage.StorageService/BlockDeviceWipe machine.MDService/Destroy
+     machine.LVMService/LogicalVolumeRemove machine.LVMService/PhysicalVolumeRemove
+     machine.LVMService/VolumeGroupRemove machine.DebugService/ContainerRun`,
+    'it needs full control of the machine; work on the node with "kubectl debug node/NAME"',
+  ],
+  [
+    "machine.ImageService/Import machine.ImageService/Remove",
+    'push the image to a registry and run "talosctl image pull"; the kubelet removes unused ones',
+  ],
+  ["time.TimeService/TimeCheck", 'run "talosctl time" without --check'],
+];
+
+/** What nobody may call, by path, with what to do instead. */
+export const REFUSED: ReadonlyMap<string, string> = new Map(
+  INSTEAD.flatMap(([words, advice]) => paths(words).map((path) => [path, advice])),
+);

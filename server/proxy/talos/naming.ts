@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Puts the name of a machine into its replies without decoding them: protobuf messages that follow each
+ * other are read as one, and the name is in field 1 of whatever a machine says.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
+import { CodedError } from "../../../base/errors.ts";
+import { EmptySchema } from "../../../proto/gen/talos/common_pb.ts";
+import { encodeMessage } from "../../../rpc/grpc/service.ts";
+import { statusOfErrorCode } from "../../../rpc/grpc/status.ts";
+
+/** A message of a stream with the name of its machine. */
+export function nameMessage(message: Uint8Array, hostname: string): Uint8Array {
+  return Buffer.concat([message, encodeMessage(EmptySchema, { metadata: { hostname } })]);
+}
+
+/** A reply that is a list of messages, with the name of its machine in each. */
+export function nameList(reply: Uint8Array, hostname: string): Uint8Array {
+  const reader = new BinaryReader(reply);
+  const items: Uint8Array[] = [];
+  try {
+    while (reader.pos < reader.len) {
+      const [field, type] = reader.tag();
+      if (field !== 1 || type !== WireType.LengthDelimited) reader.skip(type, field);
+      else items.push(asList(nameMessage(reader.bytes(), hostname)));
+    }
+  } catch (cause) {
+    throw new CodedError("internal", `Cannot read the reply of machine "${hostname}"`, { cause });
+  }
+  return Buffer.concat(items);
+}
+
+/** The message that stands for a machine that failed. */
+export function failureMessage({ code, message }: CodedError, hostname: string): Uint8Array {
+  const status = { code: statusOfErrorCode(code), message };
+  return encodeMessage(EmptySchema, { metadata: { hostname, error: message, status } });
+}
+
+/** A list with this one message. */
+export function asList(message: Uint8Array): Uint8Array {
+  return new BinaryWriter().tag(1, WireType.LengthDelimited).bytes(message).finish();
+}

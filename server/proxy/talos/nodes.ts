@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Which machines a call means. A name is never guessed at, and a machine that the caller may not see
+ * is like one that is not there.
+ *
+ * @module
+ */
+
+import { CodedError } from "../../../base/errors.ts";
+import { findNearest } from "../../../base/nearest.ts";
+import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine_identity.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CONNECTED,
+  LABEL_CONTROL_PLANE_ROLE,
+} from "../../../resources/labels.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
+import { namesOfMachine, plainName } from "../../../resources/machine/machine_names.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import type { Metadata } from "../../../rpc/grpc/metadata.ts";
+
+/** A machine that a call goes to. */
+export interface Node {
+  readonly machineId: string;
+  /** What the caller called it. */
+  readonly name: string;
+  readonly cluster: string | undefined;
+}
+
+/** What a caller says of where its call is to go. */
+export interface Destination {
+  readonly cluster: string | undefined;
+  readonly names: readonly string[];
+}
+
+/** Names that a message lists. */
+const MAX_LISTED = 10;
+
+/** Reads the destination of a call. Old clients send several names in one value, with commas. */
+export function readDestination(metadata: Metadata): Destination {
+  const valuesOf = (key: string): string[] =>
+    metadata.getAll(key).flatMap((value) => String(value).match(/[^\s,;]+/g) ?? []);
+  const [one, several] = [valuesOf("node"), valuesOf("nodes")];
+  const names = [...one, ...several];
+  if (one.length > 0 && names.length > 1) {
+    throw new CodedError(
+      "invalidArgument",
+      `Cannot choose a machine: "node" takes one name and excludes "nodes": got ${listed(names)}`,
+    );
+  }
+  return { cluster: metadata.text("context") || undefined, names };
+}
+
+/**
+ * Finds the machines of a destination, each once: one that is named twice must not reboot twice.
+ *
+ * @param maySee Whether the caller may know of the machines of a cluster, or of those without one.
+ */
+export function findNodes(
+  state: StateView,
+  { cluster, names }: Destination,
+  maySee: (cluster: string | undefined) => boolean,
+): Node[] {
+  if (cluster !== undefined && peekResource(state, Cluster, cluster) === undefined) {
+    throw new CodedError(
+      "notFound",
+      `Cannot find cluster "${cluster}"; "batuta ctl cluster list" shows those there are`,
+    );
+  }
+  if (names.length === 0) return [anyControlPlane(state, cluster)];
+  const isInReach = (node: Node): boolean =>
+    (cluster === undefined || node.cluster === cluster) && maySee(node.cluster);
+  let index: Map<string, Node[]> | undefined;
+  const found = new Map<string, Node>();
+  const unknown: string[] = [];
+  for (const name of names) {
+    const plain = plainName(name);
+    // A UUID comes first: no machine can take it over by a host name.
+    const byId = peekResource(state, Machine, plain) && nodeOf(state, plain);
+    const matches = byId !== undefined && isInReach(byId)
+      ? [byId]
+      : (index ??= indexNames(state, cluster, isInReach)).get(plain) ?? [];
+    const [match] = matches;
+    if (matches.length > 1) throw ambiguous(name, matches);
+    if (match === undefined) unknown.push(name);
+    else if (!found.has(match.machineId)) found.set(match.machineId, { ...match, name });
+  }
+  if (unknown.length > 0) throw notFound(unknown, cluster, [...index?.values() ?? []].flat());
+  return [...found.values()];
+}
+
+/** The cluster that a machine is in at this moment. */
+export function clusterOfMachine(state: StateView, machineId: string): string | undefined {
+  return peekResource(state, ClusterMachine, machineId)?.metadata.labels[LABEL_CLUSTER];
+}
+
+function nodeOf(state: StateView, machineId: string): Node {
+  const name = peekResource(state, MachineStatus, machineId)?.spec.network?.hostname || machineId;
+  return { machineId, name, cluster: clusterOfMachine(state, machineId) };
+}
+
+function indexNames(
+  state: StateView,
+  cluster: string | undefined,
+  isInReach: (node: Node) => boolean,
+): Map<string, Node[]> {
+  const machines = cluster === undefined
+    ? listResources(state, Machine)
+    : listResources(state, ClusterMachine, { [LABEL_CLUSTER]: cluster });
+  const index = new Map<string, Node[]>();
+  for (const { metadata: { id } } of machines) {
+    const node = nodeOf(state, id);
+    const status = peekResource(state, MachineStatus, id);
+    if (status === undefined || !isInReach(node)) continue;
+    const names = new Set(namesOfMachine(status.spec));
+    const nodename = peekResource(state, ClusterMachineIdentity, id)?.spec.nodename;
+    if (nodename) names.add(plainName(nodename));
+    for (const name of names) {
+      const others = index.get(name);
+      if (others === undefined) index.set(name, [node]);
+      else others.push(node);
+    }
+  }
+  return index;
+}
+
+function anyControlPlane(state: StateView, cluster: string | undefined): Node {
+  if (cluster === undefined) {
+    throw new CodedError("invalidArgument", "Cannot choose a machine: name one with --nodes");
+  }
+  const connected = listResources(state, ClusterMachineStatus, { [LABEL_CLUSTER]: cluster })
+    .filter(({ metadata: { labels } }) =>
+      LABEL_CONTROL_PLANE_ROLE in labels && LABEL_CONNECTED in labels
+    );
+  const chosen = connected.find(({ spec }) => spec.ready) ?? connected[0];
+  if (chosen !== undefined) return nodeOf(state, chosen.metadata.id);
+  throw new CodedError(
+    "unavailable",
+    `Cannot choose a machine: no control plane of cluster "${cluster}" is connected`,
+  );
+}
+
+function ambiguous(name: string, matches: readonly Node[]): CodedError {
+  const all = matches.map(({ machineId, cluster }) => `${machineId} (${cluster ?? "no cluster"})`);
+  return new CodedError(
+    "invalidArgument",
+    `Cannot choose machine "${name}": it may be ${listed(all)}; name one by its UUID`,
+  );
+}
+
+function notFound(
+  unknown: readonly string[],
+  cluster: string | undefined,
+  nodes: readonly Node[],
+): CodedError {
+  const known = nodes.map(({ name }) => name).sort();
+  const nearest = findNearest(unknown[0] ?? "", new Set(known));
+  const offered = [...new Set(nearest === undefined ? known : [nearest, ...known])];
+  const where = cluster === undefined ? "" : ` in cluster "${cluster}"`;
+  return new CodedError(
+    "notFound",
+    `Cannot find machine ${listed(unknown.map((name) => `"${name}"`))}${where}: ` +
+      `there are ${listed(offered) || "none that you may see"}`,
+  );
+}
+
+function listed(names: readonly string[]): string {
+  const rest = names.length - MAX_LISTED;
+  return names.slice(0, MAX_LISTED).join(", ") + (rest > 0 ? ` and ${rest} more` : "");
+}

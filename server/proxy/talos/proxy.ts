@@ -1,0 +1,233 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The API of all machines on the server's own port: decides who may, sends a call to the machines that
+ * it names, and answers as one of them would for its neighbours.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import { CodedError, formatError } from "../../../base/errors.ts";
+import type { StateCore } from "../../../cosi/state/core.ts";
+import { redactLogLine } from "../../../link/log_secrets.ts";
+import { satisfies } from "../../../resources/auth/roles.ts";
+import {
+  type CallContext,
+  type MessageSink,
+  type RawMethod,
+  rawService,
+  type Service,
+} from "../../../rpc/grpc/service.ts";
+import type { Gate } from "../../api/gate.ts";
+import { knownTokens } from "../../join/known_tokens.ts";
+import type { MachineConnections } from "./connections.ts";
+import { PASSED, type PassedMethod, REFUSED } from "./methods.ts";
+import { asList, failureMessage, nameList, nameMessage } from "./naming.ts";
+import { type Destination, findNodes, type Node, readDestination } from "./nodes.ts";
+import { repliesOf } from "./secrets.ts";
+
+/** Options of {@linkcode TalosProxy}. */
+export interface TalosProxyOptions {
+  readonly state: StateCore;
+  readonly gate: Gate;
+  readonly connections: Pick<MachineConnections, "use">;
+}
+
+/** One call of a user. */
+interface Order {
+  readonly method: PassedMethod;
+  readonly request: Uint8Array;
+  readonly call: CallContext;
+}
+
+/** Calls to machines that one account may have open; each holds at most one window of replies. */
+export const MAX_OPEN_CALLS = 2_000;
+/** No client of machines takes a larger message. */
+const MAX_JOINED_BYTES = 32 * 1024 * 1024;
+
+/** Passes calls on to machines. */
+export class TalosProxy {
+  readonly #options: TalosProxyOptions;
+  readonly #openCalls = new Map<string, number>();
+
+  constructor(options: TalosProxyOptions) {
+    this.#options = options;
+  }
+
+  /** The services of a machine, with the methods that are refused. */
+  services(): Service[] {
+    const serviceOf = (path: string, handler: RawMethod): Service => {
+      const [, service = "", name = ""] = path.split("/");
+      return rawService(service, { [name]: handler });
+    };
+    return [
+      // On the wire a single reply is a stream of one.
+      ...PASSED.map((method) =>
+        serviceOf(method.path, {
+          serverSink: (request, call, sink) => this.#serve({ method, request, call }, sink),
+        })
+      ),
+      ...[...REFUSED].map(([path, advice]) =>
+        serviceOf(path, { bidi: (_, call) => this.#refuse(call, advice) })
+      ),
+    ];
+  }
+
+  /** Calls one machine for the caller of another API, under the same rules. */
+  async tell(call: CallContext, machine: string, path: string, request: Uint8Array): Promise<void> {
+    const method = PASSED.find((each) => each.path === path);
+    if (method === undefined) throw new TypeError(`"${path}" does not pass to machines`);
+    const order = { method, request, call };
+    for (const node of this.#admit(order, { cluster: undefined, names: [machine] })) {
+      await this.#forward(order, node, () => {});
+    }
+  }
+
+  #refuse(call: CallContext, advice: string): never {
+    const { gate } = this.#options;
+    const reason = `Cannot call ${call.path.split("/")[2]} through the server: ${advice}`;
+    const refusal = { full_method_name: call.path, reason };
+    gate.audit(call, gate.principalOf(call), { type: "refusal", details: { refusal } });
+    throw new CodedError("permissionDenied", reason);
+  }
+
+  /** The machines of a call. None of them is called unless the caller may call all. */
+  #admit({ method, call }: Order, destination: Destination): Node[] {
+    const { gate, state } = this.#options;
+    const principal = gate.principalOf(call);
+    // Before anything is looked up: whether a cluster exists is not for everybody to learn.
+    gate.require(
+      principal,
+      destination.cluster === undefined ? "None" : "Reader",
+      destination.cluster,
+    );
+    const seen = new Map<string | undefined, boolean>();
+    const nodes = findNodes(state, destination, (cluster) => {
+      const maySee = seen.get(cluster) ??
+        satisfies(gate.rightsOn(principal, cluster).role, "Reader");
+      seen.set(cluster, maySee);
+      return maySee;
+    });
+    const byCluster = Map.groupBy(nodes, ({ cluster }) => cluster);
+    for (const cluster of byCluster.keys()) {
+      // A machine without a cluster has no lock of its own.
+      const isUnlocked = cluster === undefined && method.role === "Reader";
+      gate.require(principal, isUnlocked ? "Operator" : method.role, cluster);
+    }
+    for (const [cluster, members] of byCluster) {
+      const machines = members.map(({ machineId }) => machineId);
+      const access = { full_method_name: method.path, cluster_name: cluster, machines };
+      gate.audit(call, principal, {
+        type: "talos_access",
+        cluster,
+        details: { talos_access: access },
+      });
+    }
+    return nodes;
+  }
+
+  async #serve(order: Order, sink: MessageSink): Promise<void> {
+    const { call, method } = order;
+    const nodes = this.#admit(order, readDestination(call.metadata));
+    const naming = call.metadata.has("nodes") ? method.naming : "none";
+    if (naming === "none" && nodes.length > 1) {
+      throw new CodedError(
+        "invalidArgument",
+        `Cannot call ${method.path}: one-2-many proxying is not supported; name one machine`,
+      );
+    }
+    using _counted = this.#count(this.#options.gate.principalOf(call).identity, nodes.length);
+    if (naming === "inList") return await sink.send(await this.#joinReplies(order, nodes));
+    await Promise.all(
+      nodes.map((node) =>
+        this.#forward(
+          order,
+          node,
+          (reply) => sink.send(naming === "none" ? reply : nameMessage(reply, node.name)),
+        )
+          .catch((error) => sink.send(failureAmong(nodes, node, error)))
+      ),
+    );
+  }
+
+  /** The replies of all as one, in the order in which the caller named them. */
+  async #joinReplies(order: Order, nodes: readonly Node[]): Promise<Uint8Array> {
+    let sizeBytes = 0;
+    const replyOf = async (node: Node): Promise<Uint8Array> => {
+      let named: Uint8Array = new Uint8Array();
+      await this.#forward(order, node, (reply) => {
+        named = nameList(reply, node.name);
+        if (sizeBytes + named.length > MAX_JOINED_BYTES) {
+          throw new CodedError(
+            "resourceExhausted",
+            "The replies exceed 32 MiB; name fewer machines",
+          );
+        }
+        sizeBytes += named.length;
+      });
+      return named;
+    };
+    return Buffer.concat(
+      await Promise.all(
+        nodes.map((node) =>
+          replyOf(node).catch((error) => asList(failureAmong(nodes, node, error)))
+        ),
+      ),
+    );
+  }
+
+  /** The next reply is read when `take` is done: a slow caller holds the machine back. */
+  async #forward(
+    { method, request, call }: Order,
+    node: Node,
+    take: (reply: Uint8Array) => Promise<void> | void,
+  ): Promise<void> {
+    const { connections, state } = this.#options;
+    const known = (): readonly string[] => knownTokens(state, node.machineId);
+    const options = {
+      // Nothing of the caller's metadata: it holds a signature, and could name a role or a next hop.
+      metadata: { "talos-role": method.talosRole },
+      signal: call.signal,
+      ...(call.deadlineMs === undefined ? {} : { timeoutMs: call.deadlineMs }),
+    };
+    try {
+      await connections.use(node, async (channel) => {
+        for await (
+          const reply of repliesOf({ channel, path: method.path, request, options, known })
+        ) await take(reply);
+      });
+    } catch (error) {
+      if (!(error instanceof CodedError)) throw error;
+      const text = redactLogLine(formatError(error), known());
+      // A client that hears "unauthenticated" throws its key away.
+      if (error.code !== "unavailable" && error.code !== "unauthenticated") {
+        throw new CodedError(error.code, text);
+      }
+      throw new CodedError("unavailable", `Cannot reach machine "${node.name}": ${text}`);
+    }
+  }
+
+  #count(identity: string, calls: number): Disposable {
+    const add = (count: number): void => {
+      const open = (this.#openCalls.get(identity) ?? 0) + count;
+      if (open > MAX_OPEN_CALLS) {
+        throw new CodedError(
+          "resourceExhausted",
+          `Cannot call machines: "${identity}" would have ${open} calls open, the most is ` +
+            `${MAX_OPEN_CALLS}; name fewer machines or end some streams`,
+        );
+      }
+      if (open === 0) this.#openCalls.delete(identity);
+      else this.#openCalls.set(identity, open);
+    };
+    add(calls);
+    return { [Symbol.dispose]: () => add(-calls) };
+  }
+}
+
+/** One of several that fails is a message among theirs; the only one fails the call. */
+function failureAmong(nodes: readonly Node[], { name }: Node, error: unknown): Uint8Array {
+  if (nodes.length === 1 || !(error instanceof CodedError)) throw error;
+  return failureMessage(error, name);
+}

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Keeps in the secrets that the resources of a machine hold. @module */
+
+import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
+import { CodedError, codeOf } from "../../../base/errors.ts";
+import { REDACTED, redactParameters } from "../../../base/redact.ts";
+import { parseYaml } from "../../../lang/yaml/parse.ts";
+import { toValue } from "../../../lang/yaml/value.ts";
+import { writeYaml, type YamlValue } from "../../../lang/yaml/write.ts";
+import { ResourceDefinitionSpec_Sensitivity as Sensitivity } from "../../../proto/gen/cosi/meta_pb.ts";
+import {
+  GetResponseSchema,
+  type Resource,
+  State,
+  WatchResponseSchema,
+} from "../../../proto/gen/cosi/resource_pb.ts";
+import { LayerSchema } from "../../../proto/gen/talos/resource/extensions_pb.ts";
+import { LinkStatusSpecSchema } from "../../../proto/gen/talos/resource/network_pb.ts";
+import { KernelCmdlineSpecSchema } from "../../../proto/gen/talos/resource/runtime_pb.ts";
+import { refOf } from "../../../cosi/resource.ts";
+import { ResourceDefinition } from "../../../resources/system/resource_definition.ts";
+import { type CallOptions, type Channel, createClient } from "../../../rpc/client.ts";
+import { decodeMessage, encodeMessage } from "../../../rpc/grpc/service.ts";
+
+/** Types that machines show to readers although they hold secrets, and what those are. */
+const WITHHELD: ReadonlyMap<string, string> = new Map([
+  ["metakeys.runtime.talos.dev", "the node token"],
+  ["uniquemachinetokens.runtime.talos.dev", "the node token"],
+  ["manifests.kubernetes.talos.dev", "the bootstrap token of the cluster"],
+  ["extramanifestsconfigs.kubernetes.talos.dev", "manifests and the headers that fetch them"],
+  ["environments.runtime.talos.dev", "passwords of proxies"],
+  ["platformconfigs.net.talos.dev", "keys of network links"],
+]);
+
+/** Types that people need every day: they pass without their {@linkcode SECRET_FIELDS}. */
+const CLEANED = new Map<string, DescMessage>([
+  ["kernelcmdlines.runtime.talos.dev", KernelCmdlineSpecSchema],
+  ["extensionstatuses.runtime.talos.dev", LayerSchema],
+  ["linkstatuses.net.talos.dev", LinkStatusSpecSchema],
+]);
+
+/** Called alike in both forms of a spec. `extraInfo` is the schematic, with its kernel arguments. */
+const SECRET_FIELDS: ReadonlySet<string> = new Set(["privateKey", "presharedKey", "extraInfo"]);
+
+/**
+ * Refuses a type that holds secrets. The machine is asked which ones do, but not trusted to refuse
+ * them: in maintenance, or with its roles switched off, it shows the server everything.
+ */
+export async function refuseSecretType(
+  type: string,
+  channel: Channel,
+  options: CallOptions,
+): Promise<void> {
+  const id = type.toLowerCase();
+  if (type === ResourceDefinition.type) return;
+  if (!WITHHELD.has(id) && !await isSensitive(id, channel, options)) return;
+  throw new CodedError(
+    "permissionDenied",
+    `Cannot read ${type} through the server: they hold ${WITHHELD.get(id) ?? "secrets"}; ` +
+      '"batuta ctl get configpatches" and "batuta ctl get machinestatuses" show how a machine is set up',
+  );
+}
+
+async function isSensitive(id: string, channel: Channel, options: CallOptions): Promise<boolean> {
+  try {
+    const { resource } = await createClient(State, channel).get({
+      ...refOf(ResourceDefinition, id),
+      options: {},
+    }, options);
+    const bytes = resource?.spec?.protoSpec;
+    if (bytes === undefined || bytes.length === 0) return true;
+    return decodeMessage(ResourceDefinition.schema, bytes).sensitivity !==
+      Sensitivity.NON_SENSITIVE;
+  } catch (error) {
+    if (codeOf(error) !== "notFound") throw error;
+    // The answer of a machine itself, by which clients know an older one.
+    throw new CodedError("permissionDenied", `resource type "${id}" is not supported`);
+  }
+}
+
+/** A reply of Get, List or Watch without secrets; those of most types are not even decoded. */
+export function cleanResources(reply: Uint8Array, type: string, isWatch: boolean): Uint8Array {
+  const schema = CLEANED.get(type.toLowerCase());
+  if (schema === undefined) return reply;
+  const clean = (resource: Resource | undefined): void => {
+    const spec = resource?.spec;
+    if (spec === undefined) return;
+    spec.protoSpec = rewrite(schema, spec.protoSpec, cleanValue);
+    const text = parseYaml(spec.yamlSpec);
+    const value = text.roots[0] && toValue(text.roots[0].node, text);
+    if (cleanValue(value)) spec.yamlSpec = writeYaml(value as YamlValue);
+  };
+  // An item of a list has the form of a reply of Get.
+  if (!isWatch) return rewrite(GetResponseSchema, reply, ({ resource }) => clean(resource));
+  return rewrite(
+    WatchResponseSchema,
+    reply,
+    ({ event }) => event.flatMap(({ resource, old }) => [resource, old]).forEach(clean),
+  );
+}
+
+function rewrite<S extends DescMessage>(
+  schema: S,
+  bytes: Uint8Array,
+  change: (message: MessageShape<S>) => unknown,
+): Uint8Array {
+  const message = decodeMessage(schema, bytes);
+  change(message);
+  return encodeMessage(schema, message);
+}
+
+/** Cleans in place, at any depth, and says whether there was anything to clean. */
+function cleanValue(value: unknown): boolean {
+  if (typeof value !== "object" || value === null || value instanceof Uint8Array) return false;
+  let isChanged = false;
+  for (const [key, item] of Object.entries(value)) {
+    if (typeof item === "string" && item !== "") {
+      const clean = SECRET_FIELDS.has(key) ? REDACTED : redactParameters(item);
+      if (clean !== item) isChanged = Reflect.set(value, key, clean);
+    } else if (cleanValue(item)) isChanged = true;
+  }
+  return isChanged;
+}

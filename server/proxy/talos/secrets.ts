@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * One call to one machine, such that no secret which the state API hides comes back.
+ *
+ * Only what may carry one by design is decoded: logs, three types of resources, and the requests that
+ * name a type or a file. In everything else the tokens that the server knows are overwritten in place.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
+import { CodedError } from "../../../base/errors.ts";
+import { SHORTEST_KNOWN } from "../../../link/log_secrets.ts";
+import {
+  GetRequestSchema,
+  ListRequestSchema,
+  WatchRequestSchema,
+} from "../../../proto/gen/cosi/resource_pb.ts";
+import { ReadRequestSchema } from "../../../proto/gen/talos/machine_pb.ts";
+import type { CallOptions, Channel } from "../../../rpc/client.ts";
+import { decodeRequest, encodeMessage, mapStream } from "../../../rpc/grpc/service.ts";
+import { redactLog, redactRecord } from "./log_lines.ts";
+import { NO_FILES } from "./methods.ts";
+import { cleanResources, refuseSecretType } from "./resource_secrets.ts";
+
+/** A call that may go to a machine. */
+export interface MachineCall {
+  readonly channel: Channel;
+  readonly path: string;
+  readonly request: Uint8Array;
+  readonly options: CallOptions;
+  /** The tokens that this machine may know, at this moment. */
+  readonly known: () => readonly string[];
+}
+
+/** By it `talosctl reboot` knows that the machine is back. */
+const BOOT_ID = "/proc/sys/kernel/random/boot_id";
+
+/** Makes the call and gives its replies. */
+export function repliesOf(call: MachineCall): AsyncIterable<Uint8Array> {
+  // A changed byte would make a snapshot useless; Kubernetes encrypts the secrets in it.
+  if (call.path === "/machine.MachineService/EtcdSnapshot") return exchange(call);
+  return mapStream(cleanedReplies(call), (reply) => overwriteTokens(reply, call.known()));
+}
+
+function cleanedReplies(call: MachineCall): AsyncIterable<Uint8Array> {
+  switch (call.path) {
+    case "/cosi.resource.State/Get":
+      return readResources(call, GetRequestSchema);
+    case "/cosi.resource.State/List":
+      return readResources(call, ListRequestSchema);
+    case "/cosi.resource.State/Watch":
+      return readResources(call, WatchRequestSchema);
+    case "/machine.MachineService/Read":
+      return readFile(call);
+    case "/machine.MachineService/Logs":
+      return redactLog(exchange(call), call.known);
+    case "/machine.MachineService/Dmesg":
+      return mapStream(exchange(call), (record) => redactRecord(record, call.known()));
+    default:
+      return exchange(call);
+  }
+}
+
+async function* exchange(
+  { channel, path, request, options }: MachineCall,
+): AsyncGenerator<Uint8Array> {
+  const stream = channel.rawStream(path, options);
+  try {
+    await stream.send(request);
+    stream.end();
+    yield* stream.messages;
+  } finally {
+    stream.cancel();
+  }
+}
+
+/** Sends a request as it was understood here, so that the machine cannot read it another way. */
+function exchangeJudged<S extends DescMessage>(
+  call: MachineCall,
+  schema: S,
+  request: MessageShape<S>,
+): AsyncIterable<Uint8Array> {
+  return exchange({ ...call, request: encodeMessage(schema, request) });
+}
+
+async function* readResources(
+  call: MachineCall,
+  schema: typeof GetRequestSchema | typeof ListRequestSchema | typeof WatchRequestSchema,
+): AsyncGenerator<Uint8Array> {
+  const request = decodeRequest(schema, call.request);
+  await refuseSecretType(request.type, call.channel, call.options);
+  for await (const reply of exchangeJudged(call, schema, request)) {
+    yield cleanResources(reply, request.type, schema === WatchRequestSchema);
+  }
+}
+
+function readFile(call: MachineCall): AsyncIterable<Uint8Array> {
+  const request = decodeRequest(ReadRequestSchema, call.request);
+  if (request.path === BOOT_ID) return exchangeJudged(call, ReadRequestSchema, request);
+  throw new CodedError(
+    "permissionDenied",
+    `Cannot read "${request.path}" through the server: ${NO_FILES}`,
+  );
+}
+
+/** Stars of the same length leave a message of any type whole. */
+export function overwriteTokens(message: Uint8Array, tokens: readonly string[]): Uint8Array {
+  const bytes = Buffer.from(message.buffer, message.byteOffset, message.length);
+  for (const token of tokens) {
+    if (token.length < SHORTEST_KNOWN) continue;
+    for (let at = bytes.indexOf(token); at >= 0; at = bytes.indexOf(token, at + 1)) {
+      bytes.fill("*", at, at + Buffer.byteLength(token));
+    }
+  }
+  return message;
+}
