@@ -7,7 +7,8 @@ import {
   issueTalosClientCertificate,
 } from "../talos/config/certificates.ts";
 import { createCa } from "../talos/config/pki.ts";
-import { isMaintenanceMethod, mayCall, rolesOfCertificate } from "./access.ts";
+import { isMaintenanceMethod, mayCall, rolesOfCall, rolesOfCertificate } from "./access.ts";
+import { Metadata } from "../rpc/grpc/metadata.ts";
 
 const MACHINE = "machine.MachineService";
 
@@ -51,4 +52,14 @@ Deno.test("rolesOfCertificate() takes client certificates alone", async () => {
     () => rolesOfCertificate(server.crt),
     (error) => codeOf(error) === "unauthenticated",
   );
+});
+
+Deno.test("rolesOfCall() lets impersonators alone name their roles", () => {
+  const call = { metadata: Metadata.from({ "talos-role": "os:operator" }) };
+  assert.deepEqual([...rolesOfCall(new Set(["os:reader"]), call)], ["os:reader"]);
+  assert.deepEqual([...rolesOfCall(new Set(["os:admin", "os:impersonator"]), call)], [
+    "os:operator",
+  ]);
+  const bare = rolesOfCall(new Set(["os:impersonator"]), { metadata: new Metadata() });
+  assert.equal(mayCall(bare, MACHINE, "Version"), false);
 });

@@ -102,6 +102,13 @@ export class TalosProxy {
       destination.cluster === undefined ? "None" : "Reader",
       destination.cluster,
     );
+    if (destination.names.length === 0 && method.role !== "Reader") {
+      // Any control plane can answer a question; which one reboots is not left to chance.
+      throw new CodedError(
+        "invalidArgument",
+        `Cannot call ${method.path} without a machine: name one`,
+      );
+    }
     const seen = new Map<string | undefined, boolean>();
     const nodes = findNodes(state, destination, (cluster) => {
       const maySee = seen.get(cluster) ??
@@ -183,8 +190,10 @@ export class TalosProxy {
     node: Node,
     take: (reply: Uint8Array) => Promise<void> | void,
   ): Promise<void> {
-    const { connections, state } = this.#options;
+    const { connections, gate, state } = this.#options;
     const known = (): readonly string[] => knownTokens(state, node.machineId);
+    const requireOperator = (): void =>
+      gate.require(gate.principalOf(call), "Operator", node.cluster);
     const options = {
       // Nothing of the caller's metadata: it holds a signature, and could name a role or a next hop.
       metadata: { "talos-role": method.talosRole },
@@ -193,9 +202,9 @@ export class TalosProxy {
     };
     try {
       await connections.use(node, async (channel) => {
-        for await (
-          const reply of repliesOf({ channel, path: method.path, request, options, known })
-        ) await take(reply);
+        const { path } = method;
+        const replies = repliesOf({ channel, path, request, options, known, requireOperator });
+        for await (const reply of replies) await take(reply);
       });
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;

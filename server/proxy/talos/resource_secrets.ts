@@ -33,6 +33,25 @@ const WITHHELD: ReadonlyMap<string, string> = new Map([
   ["platformconfigs.net.talos.dev", "keys of network links"],
 ]);
 
+/** Whether a type repeats free text of configuration patches, which are not for Readers. */
+export function repeatsPatches(type: string): boolean {
+  return OF_PATCHES.has(type.toLowerCase().split(".")[0] ?? "");
+}
+
+const OF_PATCHES: ReadonlySet<string> = new Set([
+  "admissioncontrolconfigs",
+  "baseruntimespecconfigs",
+  "bgpinstanceconfigs",
+  "bootstrapmanifestsconfigs",
+  "containerinstancespecs",
+  "containerspecs",
+  "controllermanagerconfigs",
+  "etcdconfigs",
+  "etcdspecs",
+  "schedulerconfigs",
+  "staticpods",
+]);
+
 /** Types that people need every day: they pass without their {@linkcode SECRET_FIELDS}. */
 const CLEANED = new Map<string, DescMessage>([
   ["kernelcmdlines.runtime.talos.dev", KernelCmdlineSpecSchema],

@@ -23,7 +23,7 @@ import type { CallOptions, Channel } from "../../../rpc/client.ts";
 import { decodeRequest, encodeMessage, mapStream } from "../../../rpc/grpc/service.ts";
 import { redactLog, redactRecord } from "./log_lines.ts";
 import { NO_FILES } from "./methods.ts";
-import { cleanResources, refuseSecretType } from "./resource_secrets.ts";
+import { cleanResources, refuseSecretType, repeatsPatches } from "./resource_secrets.ts";
 
 /** A call that may go to a machine. */
 export interface MachineCall {
@@ -33,6 +33,8 @@ export interface MachineCall {
   readonly options: CallOptions;
   /** The tokens that this machine may know, at this moment. */
   readonly known: () => readonly string[];
+  /** Throws unless the caller is an Operator of this machine. */
+  requireOperator(): void;
 }
 
 /** By it `talosctl reboot` knows that the machine is back. */
@@ -91,6 +93,7 @@ async function* readResources(
   schema: typeof GetRequestSchema | typeof ListRequestSchema | typeof WatchRequestSchema,
 ): AsyncGenerator<Uint8Array> {
   const request = decodeRequest(schema, call.request);
+  if (repeatsPatches(request.type)) call.requireOperator();
   await refuseSecretType(request.type, call.channel, call.options);
   for await (const reply of exchangeJudged(call, schema, request)) {
     yield cleanResources(reply, request.type, schema === WatchRequestSchema);
@@ -107,7 +110,7 @@ function readFile(call: MachineCall): AsyncIterable<Uint8Array> {
 }
 
 /** Stars of the same length leave a message of any type whole. */
-export function overwriteTokens(message: Uint8Array, tokens: readonly string[]): Uint8Array {
+function overwriteTokens(message: Uint8Array, tokens: readonly string[]): Uint8Array {
   const bytes = Buffer.from(message.buffer, message.byteOffset, message.length);
   for (const token of tokens) {
     if (token.length < SHORTEST_KNOWN) continue;

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { doesNotMatch, match, strictEqual } from "node:assert/strict";
+import { ListResponseSchema, WatchResponseSchema } from "../../../proto/gen/cosi/resource_pb.ts";
+import { LinkStatusSpecSchema } from "../../../proto/gen/talos/resource/network_pb.ts";
+import { MIRRORED } from "../../../resources/mirror/mirrored.ts";
+import { encodeMessage } from "../../../rpc/grpc/service.ts";
+import { cleanResources } from "./resource_secrets.ts";
+
+const decoder = new TextDecoder();
+
+Deno.test("cleanResources() takes keys out of both forms of a link, and out of the one before", () => {
+  const wireguard = {
+    privateKey: "hidden",
+    peers: [{ publicKey: "shown", presharedKey: "hidden" }],
+  };
+  const protoSpec = encodeMessage(LinkStatusSpecSchema, { wireguard });
+  const resource = { spec: { protoSpec, yamlSpec: JSON.stringify({ wireguard }) } };
+  const reply = encodeMessage(WatchResponseSchema, {
+    event: [{ resource, old: resource }, { resource: { spec: {} } }],
+  });
+  const text = decoder.decode(cleanResources(reply, "LinkStatuses.net.talos.dev", true));
+  doesNotMatch(text, /hidden/);
+  strictEqual(text.match(/shown/g)?.length, 4);
+});
+
+Deno.test("cleanResources() knows every copied type that the state API hides", () => {
+  const reply = encodeMessage(ListResponseSchema, {
+    resource: { spec: { yamlSpec: "a: jointoken=b\n" } },
+  });
+  for (const { type } of MIRRORED.filter(({ access }) => access === "hidden")) {
+    match(decoder.decode(cleanResources(reply, type, false)), /jointoken=REDACTED/, type);
+  }
+});
