@@ -35,6 +35,7 @@ const KEPT: Readonly<Record<string, readonly Permission[]>> = {
   "key rotate": [...SERVE, "run"],
   "soul apply": [...SERVE, "run"],
   "soul facts": ["env", "read", "run", "sys"],
+  "ctl talosconfig": ["env", "net", "read", "sys", "write"],
   state: ["env", "read", "sys", "write"],
 };
 

@@ -9,7 +9,8 @@
 
 import { Command, Option } from "commander";
 import { withConnection, withGlobalConnection } from "./connect.ts";
-import { machineCommand } from "./machine.ts";
+import { clusterCommand, talosconfigCommand } from "./cluster.ts";
+import { logsCommand, machineCommand } from "./machine.ts";
 import { infraProviderCommand } from "./provider.ts";
 import { FORMATS } from "./output.ts";
 import { serviceAccountCommand } from "./service_account.ts";
@@ -101,19 +102,6 @@ function deleteCommand(): Command {
     });
 }
 
-function logsCommand(): Command {
-  return withConnection(new Command("logs"))
-    .description("show the kernel log of a machine")
-    .argument("<machine>", "UUID or host name of the machine")
-    .option("-f, --follow", "go on with new lines")
-    .option("-t, --tail <lines>", "only so many of the last lines")
-    .option("--raw", "show the lines as they came, in JSON")
-    .action(async (machine: string, options: object) => {
-      const { runLogs } = await import("./logs.ts");
-      await runLogs(machine, options);
-    });
-}
-
 function explainCommand(): Command {
   return withConnection(new Command("explain"))
     .description("tell why a resource is not where it should be, and what stands in the way")
@@ -171,6 +159,8 @@ export function ctlCommand(): Command {
   command.addCommand(editCommand());
   command.addCommand(deleteCommand());
   command.addCommand(explainCommand());
+  command.addCommand(clusterCommand());
+  command.addCommand(talosconfigCommand());
   command.addCommand(logsCommand());
   command.addCommand(machineCommand());
   command.addCommand(typesCommand());

@@ -14,6 +14,7 @@ import { untilInterrupted } from "./signal.ts";
 import { resolveType } from "./type_names.ts";
 import { readSelector } from "./usage.ts";
 import { usageError } from "../usage.ts";
+import { resolveIds } from "./machine_name.ts";
 
 /** Options of `delete`. */
 interface DeleteOptions extends ConnectOptions {
@@ -44,7 +45,7 @@ export async function runDelete(
     const namespace = options.namespace ?? definition.namespace;
     const kind = { namespace, type: definition.type };
     const found = query === undefined
-      ? ids
+      ? await resolveIds(state, kind, ids)
       : (await state.list(kind, { labelQueries: [query] })).map(({ metadata }) => metadata.id);
     await untilInterrupted((signal) =>
       removeAll(state, found.map((id) => ({ ...kind, id })), options.wait, signal)

@@ -13,6 +13,7 @@ import { findFixedChanges, readDocuments } from "./document.ts";
 import { resolveType } from "./type_names.ts";
 import { usageError } from "../usage.ts";
 import { yamlDocument } from "./output.ts";
+import { resolveIds } from "./machine_name.ts";
 
 async function runEditor(path: string): Promise<void> {
   const editor = Deno.env.get("VISUAL") || Deno.env.get("EDITOR") || "vi";
@@ -37,11 +38,13 @@ async function runEditor(path: string): Promise<void> {
 }
 
 /** Edits one resource; a text that cannot be read stays in a file that the error names. */
-export async function runEdit(word: string, id: string, parsed: object): Promise<void> {
+export async function runEdit(word: string, name: string, parsed: object): Promise<void> {
   const options = parsed as ConnectOptions & { readonly namespace?: string };
   await withState(options, async (state) => {
     const { type, namespace } = await resolveType(state, word);
-    const stored = await state.get({ namespace: options.namespace ?? namespace, type, id });
+    const kind = { namespace: options.namespace ?? namespace, type };
+    const [id = name] = await resolveIds(state, kind, [name]);
+    const stored = await state.get({ ...kind, id });
     const before = yamlDocument(stored);
     const path = await Deno.makeTempFile({ prefix: "batuta-edit-", suffix: ".yaml" });
     await Deno.writeTextFile(path, before);

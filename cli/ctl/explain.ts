@@ -5,6 +5,7 @@ import { resolveType } from "./type_names.ts";
 import { explain } from "./explain_reasons.ts";
 import { renderExplanation } from "./explanation.ts";
 import { writeOutput } from "../output_write.ts";
+import { resolveIds } from "./machine_name.ts";
 
 /** Options of the command. */
 interface ExplainOptions extends ConnectOptions {
@@ -12,11 +13,12 @@ interface ExplainOptions extends ConnectOptions {
 }
 
 /** Prints why a resource is not where it should be, and what stands in the way. */
-export async function runExplain(word: string, id: string, parsed: object): Promise<void> {
+export async function runExplain(word: string, name: string, parsed: object): Promise<void> {
   const options = parsed as ExplainOptions;
   await withState(options, async (state) => {
     const { type, namespace } = await resolveType(state, word);
-    const ref = { namespace: options.namespace ?? namespace, type, id };
-    writeOutput(renderExplanation(await explain(state, ref, Date.now())));
+    const kind = { namespace: options.namespace ?? namespace, type };
+    const [id = name] = await resolveIds(state, kind, [name]);
+    writeOutput(renderExplanation(await explain(state, { ...kind, id }, Date.now())));
   });
 }

@@ -13,9 +13,10 @@ import { untilInterrupted } from "./signal.ts";
 import { listDefinitions, resolveType, type TypeDefinition } from "./type_names.ts";
 import { readSelector } from "./usage.ts";
 import { usageError } from "../usage.ts";
-import { createPrinter, type Format, type Shown } from "./output.ts";
+import { type Column, createPrinter, type Format, type Shown } from "./output.ts";
 import { createTable } from "./output_table.ts";
 import { isFancy, writeOutput } from "../output_write.ts";
+import { resolveIds } from "./machine_name.ts";
 
 /** Options of the commands that show resources. */
 interface GetOptions extends ConnectOptions {
@@ -43,7 +44,10 @@ export async function runGet(
   await withState(options, async (state) => {
     const definition = await resolveType(state, word);
     const namespace = options.namespace ?? definition.namespace;
-    const target = { definition, namespace, ids, selection };
+    const isTable = options.output === "table" || options.output === "wide";
+    const columns = isTable ? (await import("./output_columns.ts")).columnsOf(definition) : [];
+    const found = await resolveIds(state, { namespace, type: definition.type }, ids);
+    const target = { definition, columns, namespace, ids: found, selection };
     if (options.watch === true) await watch(state, target, options);
     else await show(state, target, options);
   });
@@ -52,6 +56,7 @@ export async function runGet(
 /** What a command is about. */
 interface Target {
   readonly definition: TypeDefinition;
+  readonly columns: readonly Column[];
   readonly namespace: string;
   readonly ids: readonly string[];
   readonly selection: Selection;
@@ -63,7 +68,7 @@ async function show(state: State, target: Target, { output }: GetOptions): Promi
   const resources: readonly RawResource[] = ids.length > 0
     ? await Promise.all(ids.map((id) => state.get({ namespace, type, id })))
     : await state.list({ namespace, type }, selection);
-  const printer = createPrinter(output, definition, {
+  const printer = createPrinter(output, target.columns, {
     watch: false,
     single: ids.length === 1,
     bold: isFancy(),
@@ -77,7 +82,7 @@ async function show(state: State, target: Target, { output }: GetOptions): Promi
 async function watch(state: State, target: Target, { output }: GetOptions): Promise<void> {
   const { definition, namespace, ids: [id], selection } = target;
   const { type } = definition;
-  const printer = createPrinter(output, definition, {
+  const printer = createPrinter(output, target.columns, {
     watch: true,
     single: false,
     bold: isFancy(),

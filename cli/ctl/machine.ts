@@ -8,14 +8,67 @@
  * @module
  */
 
-import { Command } from "commander";
+import { Command, Option } from "commander";
 import { withConnection } from "./connect.ts";
+import { FORMATS } from "./output.ts";
 
 /** A subcommand on one machine. */
 function onMachine(name: string, description: string): Command {
   return withConnection(new Command(name))
     .description(description)
     .argument("<machine>", "UUID or host name");
+}
+
+/** A subcommand `list` with the formats of `get`. */
+export function overviewCommand(description: string): Command {
+  return withConnection(new Command("list")).alias("ls").description(description)
+    .addOption(
+      new Option("-o, --output <format>", "how to show them").choices(FORMATS).default("table"),
+    );
+}
+
+function listCommand(): Command {
+  return overviewCommand("show all machines")
+    .option("-c, --cluster <name>", "only those of this cluster")
+    .option("-l, --selector <terms>", "only those with these labels")
+    .action(async (options: object) => {
+      const { runMachineList } = await import("./machine_list.ts");
+      await runMachineList(options);
+    });
+}
+
+/** The command `logs`, which also stands directly under `ctl`. */
+export function logsCommand(): Command {
+  return withConnection(new Command("logs"))
+    .description("show the kernel log of a machine")
+    .argument("<machine>", "UUID or host name of the machine")
+    .option("-f, --follow", "go on with new lines")
+    .option("-t, --tail <lines>", "only so many of the last lines")
+    .option("--raw", "show the lines as they came, in JSON")
+    .action(async (machine: string, options: object) => {
+      const { runLogs } = await import("./logs.ts");
+      await runLogs(machine, options);
+    });
+}
+
+function rebootCommand(): Command {
+  return onMachine("reboot", "reboot a machine and wait until it is ready again")
+    .option("--no-wait", "only set it off")
+    .option("--timeout <duration>", "how long to wait", "15m")
+    .option("--force", "also when etcd loses its quorum")
+    .action(async (machine: string, options: object) => {
+      const { runMachineReboot } = await import("./machine_power.ts");
+      await runMachineReboot(machine, options);
+    });
+}
+
+function shutdownCommand(): Command {
+  return onMachine("shutdown", "drain a machine and switch it off")
+    .option("--force", "without draining, and also when etcd loses its quorum")
+    .action(async (machine: string, options: object) => {
+      const { runMachineShutdown } = await import("./machine_power.ts");
+      await runMachineShutdown(machine, options);
+    });
 }
 
 function removeCommand(): Command {
@@ -46,6 +99,9 @@ function releaseCommand(): Command {
 /** The command `machine` with what is under it. */
 export function machineCommand(): Command {
   return new Command("machine").description("work on a machine")
+    .addCommand(listCommand()).addCommand(logsCommand()).addCommand(rebootCommand()).addCommand(
+      shutdownCommand(),
+    )
     .addCommand(removeCommand())
     .addCommand(releaseCommand())
     .addCommand(readmitCommand());

@@ -13,8 +13,6 @@ import { toValue } from "../../lang/yaml/value.ts";
 import type { Instant, Metadata } from "../../cosi/resource.ts";
 import type { RawResource } from "../../cosi/state/raw_resource.ts";
 import type { EventType } from "../../cosi/state/state.ts";
-import type { TypeDefinition } from "./type_names.ts";
-import { valueAt } from "./output_path.ts";
 import { createTable } from "./output_table.ts";
 
 /** The formats of `--output`. */
@@ -29,6 +27,12 @@ export interface Shown {
   readonly event?: EventType;
 }
 
+/** What a table shows of a resource beside its name. */
+export interface Column {
+  readonly name: string;
+  text(spec: unknown, metadata: Metadata): string;
+}
+
 /** Turns batches of resources into text. */
 export interface ResourcePrinter {
   /** Text for some resources; `whole` says that they are all there will be. */
@@ -38,7 +42,7 @@ export interface ResourcePrinter {
 /** Creates a printer. */
 export function createPrinter(
   format: Format,
-  definition: TypeDefinition,
+  columns: readonly Column[],
   options: { readonly watch: boolean; readonly single: boolean; readonly bold: boolean },
 ): ResourcePrinter {
   switch (format) {
@@ -50,7 +54,7 @@ export function createPrinter(
       return { print: (batch, whole) => printJson(batch, whole && !options.single) };
     case "table":
     case "wide":
-      return tablePrinter(format, definition, options);
+      return tablePrinter(format, columns, options);
   }
 }
 
@@ -60,7 +64,7 @@ function nameOf({ metadata }: RawResource): string {
 
 function tablePrinter(
   format: "table" | "wide",
-  { printColumns }: TypeDefinition,
+  columns: readonly Column[],
   { watch, bold }: { readonly watch: boolean; readonly bold: boolean },
 ): ResourcePrinter {
   const wide = format === "wide";
@@ -70,21 +74,21 @@ function tablePrinter(
     "type",
     "id",
     "version",
-    ...printColumns.map(({ name }) => name),
+    ...columns.map(({ name }) => name),
     ...(wide ? ["phase", "owner", "created", "labels"] : []),
   ], { bold });
   return {
     print: (batch) =>
       table.render(batch.map(({ resource, event }) => {
         const { metadata } = resource;
-        const spec = printColumns.length === 0 ? undefined : specOf(resource);
+        const spec = columns.length === 0 ? undefined : specOf(resource);
         return [
           ...(watch ? [event ?? ""] : []),
           metadata.namespace,
           metadata.type.split(".", 1)[0] ?? "",
           metadata.id,
           versionText(metadata),
-          ...printColumns.map(({ jsonPath }) => valueAt(spec, jsonPath)),
+          ...columns.map(({ text }) => text(spec, metadata)),
           ...(wide
             ? [metadata.phase, metadata.owner, timeText(metadata.created), labelText(metadata)]
             : []),

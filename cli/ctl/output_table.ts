@@ -6,6 +6,8 @@
  * @module
  */
 
+import { oneLine } from "./words.ts";
+
 /** Writes rows under a header; later batches keep the widths of earlier ones. */
 export interface Table {
   /** The text of some rows, the header before the first ones. */
@@ -17,7 +19,7 @@ const MAX_WIDTH = 60;
 
 // Zero-width marks and wide characters matter only to alignment; names of resources have neither.
 function cell(text: string): string {
-  const line = text.replace(/\s+/g, " ");
+  const line = oneLine(text);
   return line.length > MAX_WIDTH ? `${line.slice(0, MAX_WIDTH - 1)}…` : line;
 }
 
@@ -36,9 +38,7 @@ export function createTable(
     render(rows) {
       // The last column is never cut: nothing stands behind it.
       const cells = rows.map((row) =>
-        row.map((text, index) =>
-          index === columns.length - 1 ? text.replace(/\s+/g, " ") : cell(text)
-        )
+        row.map((text, index) => index === columns.length - 1 ? oneLine(text) : cell(text))
       );
       for (const row of cells) {
         for (const [index, text] of row.entries()) {

@@ -10,6 +10,7 @@ import { formatError } from "../../base/errors.ts";
 import type { LabelQuery } from "../../cosi/state/label_query.ts";
 import { parseSelector } from "../../cosi/state/label_selector.ts";
 import { usageError } from "../usage.ts";
+import { parseDuration } from "../../lang/duration.ts";
 
 /** Reads a label selector of the command line. */
 export function readSelector(selector: string): LabelQuery {
@@ -18,4 +19,11 @@ export function readSelector(selector: string): LabelQuery {
   } catch (error) {
     throw usageError(formatError(error));
   }
+}
+
+/** How long an option says to wait, in ms. */
+export function readWait(option: string, text: string): number {
+  const seconds = parseDuration(text.trim());
+  if (seconds !== undefined && seconds >= 0) return seconds * 1000;
+  throw usageError(`${option} must be a duration such as 90s or 10m: current value is "${text}"`);
 }

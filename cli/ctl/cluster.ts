@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The commands of `batuta ctl` on whole clusters; each loads its own part when it runs. @module */
+
+import { Command, Option } from "commander";
+import { withConnection } from "./connect.ts";
+import { overviewCommand } from "./machine.ts";
+
+/** The command `cluster` with what is under it. */
+export function clusterCommand(): Command {
+  const list = overviewCommand("show all clusters").action(async (options: object) => {
+    const { runClusterList } = await import("./cluster_list.ts");
+    await runClusterList(options);
+  });
+  const status = withConnection(new Command("status"))
+    .description("show the sets and machines of a cluster, and why they are not ready")
+    .argument("[cluster]", "its name; may be left out where there is only one")
+    .option("-w, --watch", "go on with the changes; a terminal does until the cluster is ready")
+    .addOption(
+      new Option("--wait <duration>", "fail unless it is ready within this time").conflicts(
+        "watch",
+      ),
+    )
+    .action(async (cluster: string | undefined, options: object) => {
+      const { runClusterStatus } = await import("./cluster_status.ts");
+      await runClusterStatus(cluster, options);
+    });
+  return new Command("cluster").description("look at clusters").addCommand(list).addCommand(status);
+}
+
+/** The command `talosconfig`. */
+export function talosconfigCommand(): Command {
+  return withConnection(new Command("talosconfig"))
+    .description("add a context for talosctl that leads through the server")
+    .argument("[cluster]", "its name; all machines when left out")
+    .option("--file <path>", '"-" prints it (default: $TALOSCONFIG or ~/.talos/config)')
+    .option("--force", "replace a context of the same name that leads elsewhere")
+    .option("--break-glass", "a certificate that bypasses the server; taints the cluster")
+    .action(async (cluster: string | undefined, options: object) => {
+      const { runTalosconfig } = await import("./talosconfig.ts");
+      await runTalosconfig(cluster, options);
+    });
+}

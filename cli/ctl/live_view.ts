@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Follows several types at once, for what shows them together. @module */
+
+import { CodedError } from "../../base/errors.ts";
+import type { Resource, ResourceType } from "../../cosi/resource.ts";
+import type { Selection, State } from "../../cosi/state/state.ts";
+import { decoded } from "../../cosi/typed.ts";
+
+/** The resources of a followed type at this moment, by ID. */
+export type LiveView = <T extends ResourceType>(type: T) => ReadonlyMap<string, Resource<T>>;
+
+/** Calls back once all types are read, and after each change, until the signal aborts. */
+export async function followTypes(
+  state: State,
+  types: readonly (readonly [ResourceType, Selection?])[],
+  changed: (view: LiveView) => void,
+  signal: AbortSignal,
+): Promise<void> {
+  const all = new Map<ResourceType, ReadonlyMap<string, Resource<ResourceType>>>();
+  // Each map holds what was decoded with its key.
+  const view = ((type: ResourceType) => all.get(type) ?? new Map()) as LiveView;
+  await Promise.all(types.map(async ([type, selection]) => {
+    const resources = new Map<string, Resource<ResourceType>>();
+    for await (
+      const events of await state.watchKind(type, { ...selection, bootstrapContents: true, signal })
+    ) {
+      for (const { type: event, resource, error } of events) {
+        if (event === "errored") throw new CodedError("unavailable", `The watch ended: ${error}`);
+        if (event === "bootstrapped") all.set(type, resources);
+        else if (event === "destroyed") resources.delete(resource.metadata.id);
+        else if (event !== "noop") resources.set(resource.metadata.id, decoded(type, resource));
+      }
+      if (all.size === types.length) changed(view);
+    }
+  }));
+}

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * What tables show of a type: the columns that the server declares, which are those of the contract,
+ * and behind them what people look for. Values of enums are words.
+ *
+ * @module
+ */
+
+import type { DescField, DescMessage } from "@bufbuild/protobuf";
+import { CATALOGUE } from "../../resources/catalogue.ts";
+import {
+  ANNOTATION_NOT_READY_REASON,
+  LABEL_CLUSTER,
+  LABEL_MACHINE_SET,
+  LABEL_NODE_NAME,
+} from "../../resources/labels.ts";
+import type { Column } from "./output.ts";
+import { valueAt } from "./output_path.ts";
+import type { TypeDefinition } from "./type_names.ts";
+import { wordsOf } from "./words.ts";
+
+const IN_SET = { cluster: LABEL_CLUSTER, "machine set": LABEL_MACHINE_SET };
+
+/** By type and heading: a path in the spec, or the key of a label or an annotation. */
+const FURTHER: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  ClusterConfigVersions: { contract: ".version" },
+  ClusterMachines: IN_SET,
+  ClusterMachineConfigStatuses: { talos: ".talosversion", error: ".lastconfigerror" },
+  ClusterMachineStatuses: {
+    node: LABEL_NODE_NAME,
+    cluster: LABEL_CLUSTER,
+    reason: ANNOTATION_NOT_READY_REASON,
+  },
+  ClusterMachineTalosVersions: { talos: ".talosversion" },
+  ClusterStatuses: { ready: ".ready" },
+  ConfigPatches: IN_SET,
+  ControlPlaneStatuses: { conditions: ".conditions[*].type", status: ".conditions[*].status" },
+  LoadBalancerConfigs: { port: ".bindport", endpoints: ".endpoints" },
+  MachineClasses: { match: ".matchlabels" },
+  MachineRequestStatuses: { stage: ".stage", machine: ".id", error: ".error" },
+  MachineSets: { cluster: LABEL_CLUSTER },
+  MachineSetNodes: IN_SET,
+  MachineSetStatuses: {
+    status: ".phase",
+    ready: ".ready",
+    total: ".machines.total",
+    healthy: ".machines.healthy",
+    error: ".error",
+  },
+  MachineStatuses: {
+    hostname: ".network.hostname",
+    connected: ".connected",
+    talos: ".talosversion",
+    role: ".role",
+    cluster: ".cluster",
+  },
+  MachineStatusSnapshots: { stage: ".machinestatus.stage", ready: ".machinestatus.status.ready" },
+  NodeUniqueTokenStatuses: { state: ".state" },
+};
+
+/** The columns of a type; one that this client does not know has those of the server alone. */
+export function columnsOf(
+  { type, printColumns }: Pick<TypeDefinition, "type" | "printColumns">,
+): Column[] {
+  const schema = CATALOGUE.find((known) => known.type === type)?.schema;
+  const further = schema && FURTHER[type.replace(/\.omni\.sidero\.dev$/, "")];
+  return [
+    ...printColumns.map(({ name, jsonPath }) => specColumn(name, jsonPath, schema)),
+    ...Object.entries(further ?? {}).map(([name, key]): Column =>
+      key.startsWith(".")
+        ? specColumn(name, key, schema)
+        : { name, text: (_, { labels, annotations }) => labels[key] ?? annotations[key] ?? "" }
+    ),
+  ];
+}
+
+function specColumn(name: string, path: string, schema: DescMessage | undefined): Column {
+  const values = findField(schema, path)?.enum?.value;
+  if (values === undefined) return { name, text: (spec) => valueAt(spec, path) };
+  // One word, so that the fields of a row can still be counted.
+  const word = (number: string): string =>
+    wordsOf(values[Number(number)]?.name ?? number).replaceAll(" ", "-");
+  return { name, text: (spec) => valueAt(spec, path).replace(/\b\d+\b/g, word) };
+}
+
+function findField(schema: DescMessage | undefined, path: string): DescField | undefined {
+  let message = schema;
+  let field: DescField | undefined;
+  for (const key of path.toLowerCase().match(/(?<=\.)\w+/g) ?? []) {
+    field = message?.fields.find(({ localName }) => localName.toLowerCase() === key);
+    message = field?.message;
+  }
+  return field;
+}

@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Values of resources as people read them. @module */
+
+/** The name of a value of an enum, in either of the contract's two spellings. */
+export function wordsOf(name: string | undefined = "unknown"): string {
+  return name.replace(/([a-z])([A-Z])/g, "$1 $2").replaceAll("_", " ").toLowerCase();
+}
+
+/** A text on one line. Machines write some of it, and must not steer the terminal. */
+export function oneLine(text: string): string {
+  return text.replace(/[\s\p{Cc}]+/gu, " ");
+}
+
+/** Orders names so that `node-2` comes before `node-10`. */
+export function compareNames(a: string, b: string): number {
+  const [left = "", right = ""] = [a, b].map((name) =>
+    name.replace(/\d+/g, (digits) => digits.padStart(12, "0"))
+  );
+  return left < right ? -1 : Number(left > right);
+}
