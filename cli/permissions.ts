@@ -36,6 +36,7 @@ const KEPT: Readonly<Record<string, readonly Permission[]>> = {
   "soul apply": [...SERVE, "run"],
   "soul facts": ["env", "read", "run", "sys"],
   "ctl talosconfig": ["env", "net", "read", "sys", "write"],
+  "soulctl apply": ["env", "read", "run", "sys", "write"],
   state: ["env", "read", "sys", "write"],
 };
 

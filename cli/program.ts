@@ -6,6 +6,8 @@
  * @module
  */
 
+import { basename } from "node:path";
+import process from "node:process";
 import { Command, CommanderError } from "commander";
 import { formatError } from "../base/errors.ts";
 import { moveLeadingOptions } from "./leading_options.ts";
@@ -20,13 +22,19 @@ const SUBCOMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   dictionary: async () => (await import("./dictionary.ts")).dictionaryCommand(),
   key: async () => (await import("./key.ts")).keyCommand(),
   soul: async () => (await import("./soul/soul.ts")).soulCommand(),
+  "soul-lint": async () => (await import("./soul/lint.ts")).soulLintCommand(),
+  soulctl: async () => (await import("./soul/soulctl.ts")).soulctlCommand(),
   state: async () => (await import("./state.ts")).stateCommand(),
   version: async () => (await import("./version.ts")).versionCommand(),
 };
 
+/** Started by a link with one of these names, the program is that subcommand. */
+export const LINK_NAMES = ["soul", "soulctl", "soul-lint"];
+
 /** Exit codes: 0 success, 1 failure, 2 wrong usage or configuration. */
 export async function run(typed: readonly string[]): Promise<void> {
-  const args = moveLeadingOptions(typed);
+  const link = basename(process.argv0);
+  const args = LINK_NAMES.includes(link) ? [link, ...typed] : moveLeadingOptions(typed);
   keepPermissions(permissionsOf(args));
   if (args[0] !== "soul") giveUpHostFacts();
   const name = args[0] ?? "";

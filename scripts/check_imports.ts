@@ -64,6 +64,7 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
   ["lab/", {
     any: ["base/", "lang/", "proto/gen/", "rpc/", "cosi/", "link/", "talos/", "kubernetes/"],
   }],
+  ["soulstack/destiny/", { any: ["base/", "lang/", "proto/gen/soul/"] }],
   ["soulstack/", { any: ["base/", "lang/", "proto/gen/", "rpc/"] }],
   ["server/", { any: ALL.filter((target) => !["cli/", "lab/", "soulstack/"].includes(target)) }],
   ["cli/", {
@@ -81,6 +82,8 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
       "access/signature/",
       "docs/examples/",
       "soulstack/destiny/",
+      // From its sources the program starts its agent as npm starts the program.
+      "scripts/npm/flags.js",
     ],
     // A document is checked before anything of the server is loaded; configurations of machines and
     // keys of a stopped state are worked on without a server.
@@ -111,6 +114,9 @@ const TEST_ADDITIONS: readonly (readonly [from: string, targets: readonly string
 /** Packages that exist for tests alone: peers to test against, never part of the program. */
 const TEST_PACKAGES = ["npm:@grpc/grpc-js"];
 
+/** What reads sources, expressions and templates. */
+const EVALUATING = /^(?:soulstack\/destiny\/(?!modules\/)|lang\/(?:cel|template)\/)/;
+
 /** The most folders a path may have. */
 const MAX_FOLDERS = 3;
 
@@ -132,6 +138,9 @@ function violationOf(edge: Edge, controllers: ReadonlySet<string>): string | und
   const test = isTest(from);
   if (controllers.has(from) && controllers.has(to)) {
     return "a controller never imports another controller: share a pure module instead";
+  }
+  if (from.startsWith("soulstack/soul/") && !test && EVALUATING.test(to)) {
+    return 'an agent evaluates nothing: of the language it imports "soulstack/destiny/modules/" only';
   }
   const source = from.startsWith("proto/gen/") ? "proto/gen/" : folderOf(from);
   if (to.startsWith(source) && source.endsWith("/")) return undefined;

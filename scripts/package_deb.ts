@@ -12,6 +12,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { formatError } from "../base/errors.ts";
 import { VERSION } from "../base/version.ts";
+import { LINK_NAMES } from "../cli/program.ts";
 import { compile, probe } from "./compile.ts";
 import { ROOT } from "./tree.ts";
 
@@ -38,6 +39,7 @@ async function put(root: string, path: string, content: string, mode = 0o644): P
 async function layOut(root: string): Promise<void> {
   const program = join(root, "usr/bin/batuta");
   await compile({ main: join(ROOT, "main.ts"), out: program });
+  for (const name of LINK_NAMES) await Deno.symlink("batuta", join(root, "usr/bin", name));
   for (const [shell, path] of Object.entries(COMPLETIONS)) {
     await put(root, path, `${await probe(program, ["ctl", "completion", shell])}\n`);
   }

@@ -8,10 +8,10 @@
 
 import { dirname, resolve } from "node:path";
 import { Argument, Command, Option } from "commander";
+import { collect } from "../repeated_option.ts";
 import { bundleCommand, kubeconfigCommand, talosconfigCommand } from "./credentials.ts";
 import {
   addGenerateOptions,
-  collect,
   finish,
   type GenerateFlags,
   guarded,

@@ -8,7 +8,8 @@
 
 import { Command, Option } from "commander";
 import { parseDuration } from "../../lang/duration.ts";
-import { collect, guarded } from "./input.ts";
+import { collect } from "../repeated_option.ts";
+import { guarded } from "./input.ts";
 import { readText } from "../input_file.ts";
 import { usageError } from "../usage.ts";
 import { writeOutput } from "../output_write.ts";

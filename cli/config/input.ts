@@ -8,6 +8,7 @@
 
 import type { Command } from "commander";
 import { CodedError, codeOf, formatError } from "../../base/errors.ts";
+import { collect } from "../repeated_option.ts";
 import { usageError } from "../usage.ts";
 
 /** Flags of `batuta config generate`. */
@@ -29,11 +30,6 @@ export interface GenerateFlags {
   readonly kubePrismPort?: string;
   readonly sysctl?: readonly string[];
   readonly skipInstallDocument?: boolean;
-}
-
-/** Gathers the values of a flag that may be repeated. */
-export function collect(value: string, before: readonly string[]): readonly string[] {
-  return [...before, value];
 }
 
 /** Adds the flags of generating. */

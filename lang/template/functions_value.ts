@@ -6,6 +6,10 @@
  * @module
  */
 
+import { CodedError } from "../../base/errors.ts";
+import { parseYaml } from "../yaml/parse.ts";
+import { toValue } from "../yaml/value.ts";
+import { sortedMap, writeYaml, type YamlValue } from "../yaml/write.ts";
 import { formatValue } from "./format.ts";
 import { readNumber } from "./numbers.ts";
 import { Refusal, type TemplateFunction } from "./template_function.ts";
@@ -87,6 +91,38 @@ function fromJson(text: string): Value {
   }
 }
 
+function forYaml(value: Value): YamlValue {
+  if (isList(value)) return value.map(forYaml);
+  if (isMap(value)) {
+    return sortedMap(Object.entries(value).map(([key, item]) => [key, forYaml(item)]));
+  }
+  return value instanceof Sized ? value.value : value;
+}
+
+function toYaml(value: Value): string {
+  return writeYaml(forYaml(value), { width: 2, hasFlushLists: true, oldWords: "double" }).slice(
+    0,
+    -1,
+  );
+}
+
+function withIntegers(value: Value): Value {
+  if (isList(value)) return value.map(withIntegers);
+  if (!isMap(value)) return Number.isSafeInteger(value) ? BigInt(Number(value)) : value;
+  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, withIntegers(item)]));
+}
+
+function fromYaml(text: string): Value | Refusal {
+  try {
+    const yaml = parseYaml(text);
+    const [root] = yaml.roots;
+    return root === undefined ? null : withIntegers(toValue(root.node, yaml) as Value);
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    return new Refusal(`"fromYaml" cannot read line ${error.details["line"] ?? 1} of its text`);
+  }
+}
+
 function onValue(change: (value: Value) => Value): TemplateFunction {
   return { takes: ["any"], call: ([value = null]) => change(value) };
 }
@@ -106,6 +142,8 @@ export const VALUE_FUNCTIONS: Readonly<Record<string, TemplateFunction>> = {
   float64: onValue(toFraction),
   toJson: onValue(toJson),
   fromJson: { takes: ["string"], call: ([text]) => fromJson(String(text)) },
+  toYaml: onValue(toYaml),
+  fromYaml: { takes: ["string"], call: ([text]) => fromYaml(String(text)) },
   add: counting(0, (left, right) => left + right, true),
   sub: counting(2, (left, right) => left - right),
   mul: counting(1, (left, right) => left * right, true),

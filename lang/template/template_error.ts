@@ -31,6 +31,6 @@ export function templateError(
   return new CodedError(
     "invalidArgument",
     `Cannot ${what} template "${name}": line ${line}, column ${column}: ${reason}`,
-    { details: { phase, line, column } },
+    { details: { phase, line, column, reason } },
   );
 }

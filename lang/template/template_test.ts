@@ -83,3 +83,10 @@ Deno.test("fields names what a template asks for at the top of its data", () => 
     "{{ .a.b }}{{ if .c }}{{ $.d }}{{ else }}{{ .e }}{{ end }}{{ with .f }}{{ .g }}{{ end }}";
   strictEqual([...parseTemplate({ name: "t", text }).fields].sort().join(" "), "a c d e f");
 });
+
+Deno.test("toYaml writes keys in order without a last newline, and fromYaml reads it back", () => {
+  const fill = (text: string) =>
+    parseTemplate({ name: "t", text }).fill({ b: ["yes"], a: 1_000_000n });
+  strictEqual(fill("{{ toYaml . }}"), 'a: 1000000\nb:\n- "yes"');
+  strictEqual(fill("{{ toYaml . | fromYaml }}"), "map[a:1000000 b:[yes]]");
+});

@@ -35,7 +35,8 @@ const [program, config] = ["main.ts", "deno.json"].map((name) =>
 const child = spawn(
   findRuntime(),
   ["run", "--quiet", `--config=${config}`, ...PERMISSIONS, program, ...process.argv.slice(2)],
-  { stdio: "inherit", env: { ...process.env, DENO_NO_UPDATE_CHECK: "1" } },
+  // The name of the link by which npm started this picks a subcommand.
+  { argv0: process.argv[1], stdio: "inherit", env: { ...process.env, DENO_NO_UPDATE_CHECK: "1" } },
 );
 // A terminal tells both; what is sent to this process alone is passed on.
 for (const signal of /** @type {const} */ (["SIGINT", "SIGTERM", "SIGHUP"])) {

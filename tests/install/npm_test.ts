@@ -41,6 +41,10 @@ Deno.test({
         await runProgram(`${prefix}/bin/batuta`, ["version"]),
         new RegExp(`^batuta ${VERSION} `),
       );
+      const example = `${prefix}/lib/node_modules/batuta/docs/examples/hello`;
+      await runProgram(`${prefix}/bin/soul-lint`, ["--strict", example]);
+      const applying = ["apply", example, "--input", `root=${elsewhere}/site`];
+      match(await runProgram(`${prefix}/bin/soulctl`, applying), /^6 changed, 0 ok, 0 failed/m);
       // npx takes an absolute path for a program.
       const packed = ["--yes", `../clone/${file}`, ...LAB];
       match(await runProgram("npx", packed, { cwd: elsewhere }), /^cluster "lab" is running$/m);

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Brings sources from the disk, with the destinies that lie beside a service.
+ *
+ * @module
+ */
+
+import { basename, dirname, isAbsolute, join, relative, resolve } from "node:path";
+import { formatError } from "../../base/errors.ts";
+import { listDependencies } from "../../soulstack/destiny/source/definition.ts";
+import { type Files, Sources } from "../../soulstack/destiny/source/sources.ts";
+import { readText } from "../input_file.ts";
+import { usageError } from "../usage.ts";
+
+/** The files that make a folder a service or a destiny. */
+export const MANIFESTS = ["service.yml", "destiny.yml"];
+
+const MAX_ENTRIES = 200_000;
+const MAX_FILE_MIB = 4;
+const MAX_TOTAL_MIB = 256;
+
+/** What is at a path, behind links; `undefined` when that cannot be told. */
+export function findEntry(path: string): Deno.FileInfo | undefined {
+  try {
+    return Deno.statSync(path);
+  } catch {
+    return undefined;
+  }
+}
+
+/** One spelling for each path, short where it can be. */
+export function tidyPath(path: string): string {
+  const near = relative(".", path) || ".";
+  return near.startsWith("..") && isAbsolute(path) ? resolve(path) : near;
+}
+
+/** The service or destiny that a path lies in. */
+export function findRoot(path: string): string | undefined {
+  for (let folder = path;; folder = join(folder, "..")) {
+    if (MANIFESTS.some((name) => findEntry(join(folder, name)))) return tidyPath(folder);
+    if (resolve(folder) === "/") return undefined;
+  }
+}
+
+class FolderReader {
+  readonly files = new Map<string, string | Error>();
+  readonly #seen = new Set<string>();
+  #entries = 0;
+  #bytes = 0;
+
+  /** `way` has the real paths of the folders above, which a link may lead back to. */
+  read(folder: string, way: readonly string[] = [], isInside = false): void {
+    if (this.#seen.has(folder)) return;
+    this.#seen.add(folder);
+    const real = Deno.realPathSync(folder);
+    if (way.includes(real)) return;
+    const entries = [...Deno.readDirSync(folder)];
+    const holdsSources = isInside || entries.some(({ name }) => MANIFESTS.includes(name));
+    for (const { name, isDirectory, isSymlink } of entries) {
+      if (++this.#entries > MAX_ENTRIES || this.#bytes > MAX_TOTAL_MIB << 20) {
+        throw usageError(
+          `Cannot read more than ${MAX_ENTRIES} files or ${MAX_TOTAL_MIB} MiB: name the folder of the sources itself`,
+        );
+      }
+      if (name.startsWith(".") || name === "node_modules" || holdsSources && name === "tests") {
+        continue;
+      }
+      const path = join(folder, name);
+      if (isDirectory || isSymlink && findEntry(path)?.isDirectory) {
+        this.read(path, [...way, real], holdsSources);
+      } else if (holdsSources && /\.(?:ya?ml|tmpl)$/.test(name)) {
+        this.files.set(path, this.#text(path));
+      }
+    }
+  }
+
+  #text(path: string): string | Error {
+    try {
+      const { isFile, size } = Deno.statSync(path);
+      if (!isFile || size > MAX_FILE_MIB << 20) {
+        return new Error(`A source must be a regular file of at most ${MAX_FILE_MIB} MiB`);
+      }
+      this.#bytes += size;
+      return readText(path);
+    } catch (error) {
+      return new Error(formatError(error));
+    }
+  }
+}
+
+/** The sources below some folders, and `../NAME` or `../destiny-NAME` for each destiny of a service. */
+export function readFolders(folders: readonly string[], destinies: readonly string[]): Files {
+  const reader = new FolderReader();
+  for (const folder of destinies) {
+    if (!findEntry(join(folder, "destiny.yml"))) {
+      throw usageError(`--destiny needs a folder with destiny.yml: "${folder}" has none`);
+    }
+  }
+  for (const folder of [...folders, ...destinies]) reader.read(folder);
+  const manifests = new Map([...reader.files].filter(([file]) => basename(file) === "service.yml"));
+  const sources = new Sources(manifests);
+  for (const folder of manifests.keys().map(dirname)) {
+    for (const { name } of listDependencies(sources, folder)) {
+      const beside = [name, `destiny-${name}`].map((each) => tidyPath(join(folder, "..", each)))
+        .find((each) => findEntry(join(each, "destiny.yml")));
+      if (beside !== undefined) reader.read(beside);
+    }
+  }
+  return reader.files;
+}

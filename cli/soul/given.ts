@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The values that an operator gives on the command line and in files. Messages never repeat them.
+ *
+ * @module
+ */
+
+import { formatError } from "../../base/errors.ts";
+import { isMap, type Value, type ValueMap } from "../../lang/template/values.ts";
+import { type Node, parseDocument } from "../../soulstack/destiny/document/node.ts";
+import type { Contract, Field } from "../../soulstack/destiny/input/field.ts";
+import { Secrets } from "../../soulstack/destiny/secrets.ts";
+import { mapOf } from "../../soulstack/destiny/value.ts";
+import { readText } from "../input_file.ts";
+import { usageError } from "../usage.ts";
+
+/** A file of YAML or JSON that holds a map, or nothing. */
+export function readMapFile(path: string | undefined): Node | undefined {
+  if (path === undefined) return undefined;
+  let text: string;
+  try {
+    text = readText(path);
+  } catch (error) {
+    throw usageError(formatError(error));
+  }
+  const node = parseDocument(path, text);
+  if (node === undefined || isMap(node.value)) return node;
+  throw usageError(`"${path}" must hold a map in YAML or JSON, such as "name: value"`);
+}
+
+/** A file in the place of a secret store. A password of digits stays the text that was written. */
+export function readSecrets(file: string | undefined): Secrets {
+  const store = readMapFile(file);
+  const written = (node: Node): Value => typeof node.value === "object" ? node.value : node.written;
+  return new Secrets((path) => {
+    const node = store?.get(path);
+    if (node === undefined || !isMap(node.value)) return node && written(node);
+    return Object.fromEntries([...node.entries].map(([field, each]) => [field, written(each)]));
+  });
+}
+
+/** Files first, then each `--input`; a later value of a field replaces an earlier one. */
+export function readInput(
+  contract: Contract,
+  files: readonly string[],
+  words: readonly string[],
+): ValueMap {
+  const fromFiles = files.map((file) => mapOf(readMapFile(file)?.value));
+  const fromWords = words.map((word, index): ValueMap => {
+    if (word.trimStart().startsWith("{")) return mapOf(parseDocument("--input", word)?.value);
+    const [, name, text] = /^\s*([\w.-]+)\s*=(.*)$/s.exec(word) ?? [];
+    if (name !== undefined && text !== undefined) {
+      return { [name]: typed(text, contract.get(name), name) };
+    }
+    throw usageError(
+      `--input number ${
+        index + 1
+      } must be NAME=VALUE or a JSON object; a file is given by --input-file`,
+    );
+  });
+  return Object.fromEntries([...fromFiles, ...fromWords].flatMap(Object.entries));
+}
+
+/** The contract says what a word means: `1.10` is a text for a string and a number for a number. */
+function typed(text: string, field: Field | undefined, name: string): Value {
+  if (field === undefined || field.type === "string") return text;
+  if (field.type === "array" && !text.trimStart().startsWith("[")) {
+    return text.split(",").map((item) => item.trim()).filter(Boolean).map((item) =>
+      typed(item, field.items, name)
+    );
+  }
+  return parseDocument(`--input ${name}`, text)?.value ?? (text.trim() || null);
+}

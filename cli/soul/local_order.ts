@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Makes the order for a run on this host from a folder and the options of `soulctl apply`.
+ *
+ * @module
+ */
+
+import { relative } from "node:path";
+import type { ValueMap } from "../../lang/template/values.ts";
+import { Findings, SourceError, suggest } from "../../soulstack/destiny/finding.ts";
+import { lint } from "../../soulstack/destiny/lint/lint.ts";
+import type { Member, Operation, Order, Plan } from "../../soulstack/destiny/plan/plan.ts";
+import type { ServiceDefinition } from "../../soulstack/destiny/source/definition.ts";
+import type { Scenario } from "../../soulstack/destiny/source/scenario.ts";
+import { COVEN } from "../../soulstack/destiny/source/shapes.ts";
+import { mapOf } from "../../soulstack/destiny/value.ts";
+import { usageError } from "../usage.ts";
+import { findEntry, findRoot, readFolders, tidyPath } from "./folders.ts";
+import { readInput, readMapFile } from "./given.ts";
+import type { Progress } from "./progress.ts";
+import { findState } from "./state_file.ts";
+
+/** The options of `soulctl apply`. */
+export interface ApplyOptions {
+  readonly input?: readonly string[];
+  readonly inputFile?: readonly string[];
+  readonly secrets?: string;
+  readonly essence?: string;
+  readonly destiny?: readonly string[];
+  readonly coven?: readonly string[];
+  readonly role?: string;
+  readonly name?: string;
+  readonly state?: string;
+  readonly upgrade?: true;
+  readonly dryRun?: true;
+  readonly check?: true;
+  readonly diff: boolean;
+  readonly output: "text" | "json";
+}
+
+/** @throws SourceError where the linter finds an error. */
+export function readOrder(
+  path: string,
+  scenarioName: string | undefined,
+  options: ApplyOptions,
+  progress: Progress,
+): Pick<Order, "what" | "input"> {
+  const root = (findEntry(path) && findRoot(tidyPath(path))) ?? refuseFolder(path);
+  const [, inPath] = /^(?:|(?:service|destiny)\.yml|scenario\/([^/]+)(?:\/main\.yml)?)$/.exec(
+    relative(root, path),
+  ) ?? refuseFolder(path);
+  const preferred = options.destiny?.map(tidyPath) ?? [];
+  const { findings, services, destinies } = lint(readFolders([root], preferred), preferred);
+  if (findings.some(({ severity }) => severity === "error")) throw new SourceError(findings);
+  progress.findings(findings);
+  const service = services.get(root);
+  const given = [options.inputFile ?? [], options.input ?? []] as const;
+  if (service !== undefined) {
+    const scenario = chooseScenario(service, scenarioName ?? inPath);
+    const input = readInput(scenario.input, ...given);
+    return { input, what: operationOf(service, scenario, input, options) };
+  }
+  const what = destinies.get(root) ?? refuseFolder(path);
+  if (scenarioName ?? options.state ?? options.essence ?? options.name ?? options.upgrade) {
+    throw usageError(
+      `"${path}" is a destiny: a scenario, --state, --upgrade, --essence and --name are for services`,
+    );
+  }
+  return { what, input: readInput(what.input, ...given) };
+}
+
+function refuseFolder(path: string): never {
+  throw usageError(
+    `Cannot apply "${path}": name a folder with service.yml or destiny.yml, or that of a scenario`,
+  );
+}
+
+/** Only one that creates is taken unasked: the only scenario of a service may be the one that destroys. */
+function chooseScenario(
+  { name, scenarios }: ServiceDefinition,
+  wanted: string | undefined,
+): Scenario {
+  const [only, second] = scenarios.values().filter((each) =>
+    wanted === undefined ? each.creates : each.name === wanted
+  );
+  if (only !== undefined && second === undefined) return only;
+  if (wanted?.includes("=")) throw usageError("Each NAME=VALUE needs its own --input");
+  const fault = wanted === undefined
+    ? `Name a scenario of "${name}" after the folder`
+    : `Service "${name}" has no scenario "${wanted}"`;
+  throw usageError(`${fault}: ${suggest(wanted ?? "", scenarios.keys())}`);
+}
+
+function operationOf(
+  service: ServiceDefinition,
+  scenario: Scenario,
+  input: ValueMap,
+  options: ApplyOptions,
+): Operation {
+  const { state: file, upgrade = false } = options;
+  const stored = file === undefined ? undefined : findState(file, service, upgrade);
+  if (upgrade && file === undefined) throw usageError("--upgrade needs --state");
+  if (file !== undefined && stored === undefined && !scenario.creates) {
+    throw usageError(`There is no state "${file}" yet: first apply a scenario with "create: true"`);
+  }
+  const name = options.name ?? stored?.name ?? service.name;
+  if (stored !== undefined && stored.name !== name) {
+    throw usageError(`"${file}" is the state of "${stored.name}", not of "${name}"`);
+  }
+  const spec = { input, essence: mapOf(readMapFile(options.essence)?.value) };
+  return {
+    service,
+    scenario,
+    state: stored?.state ?? {},
+    incarnation: { name, ref: "local", spec },
+  };
+}
+
+/** This host, with what a registry would know of it. */
+export function memberOf(facts: ValueMap, { coven = [], role = "" }: ApplyOptions): Member {
+  const covens = [...new Set(coven.flatMap((list) => list.split(/[\s,]+/)).filter(Boolean))];
+  const wrong = covens.find((each) => !COVEN.pattern.test(each));
+  if (wrong !== undefined) throw usageError(`--coven "${wrong}" must be ${COVEN.advice}`);
+  return { sid: String(facts["sid"]), covens, role, traits: {}, facts };
+}
+
+/** Refuses, before anything is changed, the tasks that nobody here could do. */
+export function checkLocal(plan: Plan): void {
+  const findings = new Findings();
+  for (const { isOnKeeper, task: { action, node } } of plan.leaves) {
+    if (action.kind !== "module") continue;
+    if (isOnKeeper) {
+      findings.error(
+        node.place,
+        "keeper_required",
+        'A task with "on: keeper" needs a Keeper: move it to a scenario of its own',
+      );
+    } else if (action.state === undefined) {
+      findings.error(
+        node.place,
+        "module_unknown",
+        `The agent has the core modules only, and no "${action.module}"`,
+      );
+    }
+  }
+  findings.throwErrors();
+}

@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * A YAML document as values that know their places.
+ *
+ * @module
+ */
+
+import { CodedError } from "../../../base/errors.ts";
+import type { Value } from "../../../lang/template/values.ts";
+import {
+  type ScalarNode,
+  StepBudget,
+  type YamlNode,
+  type YamlText,
+} from "../../../lang/yaml/node.ts";
+import { parseYaml } from "../../../lang/yaml/parse.ts";
+import { resolveScalar } from "../../../lang/yaml/resolve.ts";
+import { type Place, refusal, startOf } from "../finding.ts";
+
+/** Aliases can nest deeper than the text does. */
+const MAX_DEPTH = 100;
+
+interface Origin {
+  readonly file: string;
+  readonly text: string;
+  readonly yaml: YamlText;
+  readonly budget: StepBudget;
+}
+
+const NO_ENTRIES: ReadonlyMap<string, Node> = new Map();
+
+/** A value of a document. Asked for what it is not, it has nothing: its shape reports that. */
+export class Node {
+  readonly value: Value;
+  readonly entries = NO_ENTRIES;
+  readonly items: readonly Node[] = [];
+  /** A scalar as it stands in the file: `1.10`, not 1.1. */
+  readonly written: string = "";
+  readonly #origin: Origin;
+  readonly #offset: number;
+  readonly #keyOffset: number;
+
+  constructor(origin: Origin, yaml: YamlNode, depth = 0, keyOffset = yaml.offset) {
+    origin.budget.step();
+    this.#origin = origin;
+    this.#offset = yaml.offset;
+    this.#keyOffset = keyOffset;
+    if (depth > MAX_DEPTH) {
+      throw refusal(this.place, "yaml_parse_error", `At most ${MAX_DEPTH} levels are allowed`);
+    }
+    if (yaml.kind === "map") {
+      const entries = yaml.entries.map(({ key, keyOffset, value }) =>
+        [key, new Node(origin, value, depth + 1, keyOffset)] as const
+      );
+      this.entries = new Map(entries);
+      this.value = Object.fromEntries(entries.map(([key, { value }]) => [key, value]));
+    } else if (yaml.kind === "seq") {
+      this.items = yaml.items.map((item) => new Node(origin, item, depth + 1));
+      this.value = this.items.map(({ value }) => value);
+    } else if (yaml.tag !== undefined && !/^!!(str|int|float|bool|null)$/.test(yaml.tag)) {
+      // `when: !input.loud` would otherwise lose its first word in silence.
+      throw refusal(
+        this.keyPlace,
+        "yaml_parse_error",
+        'A value that begins with "!" is a tag in YAML: put it in quotes',
+      );
+    } else {
+      this.written = yaml.text;
+      this.value = scalarOf(yaml);
+    }
+  }
+
+  get place(): Place {
+    return this.#placeOf(this.#offset);
+  }
+
+  /** The place of the key that it stands under. */
+  get keyPlace(): Place {
+    return this.#placeOf(this.#keyOffset);
+  }
+
+  get text(): string | undefined {
+    return typeof this.value === "string" ? this.value : undefined;
+  }
+
+  /** What stands under a key; a key without a value counts as absent. */
+  get(key: string): Node | undefined {
+    const node = this.entries.get(key);
+    return node?.value === null ? undefined : node;
+  }
+
+  /** The place of a character of its text; where escapes or folding hide it, that of the text. */
+  placeAt(index: number): Place {
+    const before = this.written.slice(0, index).split("\n");
+    const column = before.at(-1)?.length ?? 0;
+    const line = this.written.slice(index - column).split("\n", 1)[0] ?? "";
+    const found = this.#origin.text.indexOf(line, this.#offset + index - column);
+    const place = this.#placeOf(Math.max(found, 0) + column);
+    return found >= 0 && place.line <= this.place.line + before.length ? place : this.place;
+  }
+
+  #placeOf(offset: number): Place {
+    return { file: this.#origin.file, ...this.#origin.yaml.position(offset) };
+  }
+}
+
+/** By YAML 1.2 alone: `0644` is 644; `1_000`, `0b1` and dates are texts. */
+function scalarOf(node: ScalarNode): Value {
+  const resolved = resolveScalar(node);
+  if (resolved.type === "null") return null;
+  if (resolved.type === "str" || resolved.type === "timestamp" || /_|^[-+]?0b/i.test(node.text)) {
+    return node.text;
+  }
+  return /^[-+]?\d{1,30}$/.test(node.text) ? BigInt(node.text) : resolved.value;
+}
+
+/**
+ * Reads the one document of a file; that of an empty file is `undefined`.
+ *
+ * @throws SourceError where it is no YAML.
+ */
+export function parseDocument(file: string, content: string): Node | undefined {
+  const text = content.replace(/^\ufeff/, "").replace(/\r\n?/g, "\n");
+  try {
+    const yaml = parseYaml(text);
+    const origin = { file, text, yaml, budget: new StepBudget(yaml) };
+    const [first, second] = yaml.roots.map(({ node }) => new Node(origin, node)).filter((
+      { value },
+    ) => value !== null);
+    if (second === undefined) return first;
+    throw refusal(
+      second.place,
+      "multi_document_not_allowed",
+      'A file holds one document: remove the "---" above',
+    );
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    const { line = 1, column = 1, reason } = error.details;
+    const place = { ...startOf(file), line: Number(line), column: Number(column) };
+    const hasBareMarker = /[:,[] *\$\{/.test(text.split("\n")[place.line - 1] ?? "");
+    const hint = hasBareMarker ? '; put a value with "${ }" in quotes' : "";
+    const isType = file.endsWith("types.yml") &&
+      /^mapping key "[A-Z].* already/.test(String(reason));
+    throw refusal(
+      place,
+      isType ? "input_type_duplicate" : "yaml_parse_error",
+      reason === undefined ? error.message : `Cannot read YAML: ${reason}${hint}`,
+    );
+  }
+}

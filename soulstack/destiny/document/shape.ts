@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The form of documents, said once: the linter checks by it, and editors get it as JSON Schema.
+ *
+ * @module
+ */
+
+import { showKey } from "../../../lang/yaml/shown.ts";
+import { type Findings, suggest } from "../finding.ts";
+import { type Json, typeOf } from "../value.ts";
+import type { Node } from "./node.ts";
+
+/** What a text has to look like. */
+export interface Form {
+  readonly pattern: RegExp;
+  readonly code: string;
+  /** Ends the sentence "It must be …". */
+  readonly advice: string;
+}
+
+/** What may stand in one place. */
+export interface Shape {
+  /** Types of JSON Schema; anything when absent. */
+  readonly types?: readonly string[];
+  /** What editors show. */
+  readonly about?: string;
+  readonly form?: Form;
+  readonly choices?: readonly string[];
+  readonly range?: readonly [min: number, max: number];
+  readonly items?: Shape;
+  /** The keys of a map; no other is allowed. */
+  readonly keys?: Readonly<Record<string, Shape>>;
+  readonly required?: readonly string[];
+  /** Keys that people try, with what to do instead. */
+  readonly refused?: Readonly<Record<string, string>>;
+  /** The values of a map whose keys are free. */
+  readonly values?: Shape;
+  /** Names a shape that holds itself; its reader checks it when it gets there. */
+  readonly ref?: string;
+}
+
+/** A text. */
+export function text(about: string, form?: Form): Shape {
+  return { types: ["string"], about, ...form && { form } };
+}
+
+/** `true` or `false`. */
+export function flag(about: string): Shape {
+  return { types: ["boolean"], about };
+}
+
+/** A whole number. */
+export function count(about: string, min: number, max = Number.MAX_SAFE_INTEGER): Shape {
+  return { types: ["integer"], about, range: [min, max] };
+}
+
+/** An expression as a whole, which gives true or false. */
+export function condition(about: string): Shape {
+  return { types: ["string", "boolean"], about };
+}
+
+/** A list. */
+export function list(about: string, items: Shape = {}): Shape {
+  return { types: ["array"], about, items };
+}
+
+/** A map with free keys. */
+export function map(about: string, values: Shape = {}): Shape {
+  return { types: ["object"], about, values };
+}
+
+/** A map with these keys. */
+export function record(keys: Record<string, Shape>, ...required: string[]): Shape {
+  return { types: ["object"], keys, required };
+}
+
+/** Reports a text that is not of a form. */
+export function checkForm(name: string, form: Form, node: Node, findings: Findings): void {
+  if (form.pattern.test(name)) return;
+  const place = name === node.value ? node.place : node.keyPlace;
+  findings.error(place, form.code, `${JSON.stringify(name.slice(0, 80))} must be ${form.advice}`);
+}
+
+/** Reports all that does not fit. `name` begins the sentences. */
+export function checkShape(node: Node, shape: Shape, name: string, findings: Findings): void {
+  const { value } = node;
+  const { types, form, choices, range, items, values } = shape;
+  const type = typeOf(value);
+  if (types !== undefined && !types.includes(type)) {
+    const hint = types.includes("string") && typeof value !== "object"
+      ? `: write ${form?.advice ?? "it"} in quotes`
+      : "";
+    findings.error(
+      node.place,
+      "type_mismatch",
+      `${name} must be of type ${types.join(" or ")}, not ${type}${hint}`,
+    );
+  } else if (typeof value === "string") {
+    if (form !== undefined) checkForm(value, form, node, findings);
+    if (choices?.includes(value) === false) {
+      findings.error(
+        node.place,
+        "enum_invalid",
+        `${name} cannot be "${value}": ${suggest(value, choices)}`,
+      );
+    }
+  } else if (typeof value === "bigint" && range && (value < range[0] || value > range[1])) {
+    const bound = value < range[0] ? `at least ${range[0]}` : `at most ${range[1]}`;
+    findings.error(node.place, "value_out_of_range", `${name} must be ${bound}: it is ${value}`);
+  } else if (items !== undefined) {
+    for (const item of node.items) checkShape(item, items, `An item of ${name}`, findings);
+  } else if (values !== undefined) {
+    for (const [key, each] of node.entries) checkShape(each, values, `"${key}"`, findings);
+  } else if (shape.keys !== undefined) checkKeys(node, shape, findings);
+}
+
+function checkKeys(
+  node: Node,
+  { keys = {}, required = [], refused = {} }: Shape,
+  findings: Findings,
+): void {
+  for (const [key, each] of node.entries) {
+    const shape = Object.hasOwn(keys, key) ? keys[key] : undefined;
+    if (shape === undefined) {
+      const hint = Object.hasOwn(refused, key) ? refused[key] : suggest(key, Object.keys(keys));
+      findings.error(
+        each.keyPlace,
+        "unknown_key",
+        `Unknown key "${showKey(key, each.value !== null)}": ${hint}`,
+      );
+    } else if (each.value !== null || required.includes(key) || !mayBeEmpty(shape)) {
+      checkShape(each, shape, `"${key}"`, findings);
+    }
+  }
+  for (const key of required.filter((key) => !node.entries.has(key))) {
+    const about = keys[key]?.about;
+    findings.error(
+      node.place,
+      "missing_required_field",
+      `Add the key "${key}"${about ? `: ${about}` : ""}`,
+    );
+  }
+}
+
+/** A section whose entries were all commented out is empty; a condition without a text is a slip. */
+function mayBeEmpty({ types = [], items, values }: Shape): boolean {
+  return (items ?? values) !== undefined && !types.includes("string");
+}
+
+/** The same in JSON Schema, draft 7. */
+export function toJsonSchema(shape: Shape): Record<string, Json> {
+  const { types, about, form, choices, range, items, keys, required, values, ref } = shape;
+  if (ref !== undefined) return { $ref: `#/definitions/${ref}` };
+  return {
+    ...about && { description: about },
+    ...types && { type: [...types, ...mayBeEmpty(shape) ? ["null"] : []] },
+    ...form && { pattern: form.pattern.source },
+    ...choices &&
+      (items
+        ? { anyOf: [{ enum: [...choices] }, { type: "array" }] as Json[] }
+        : { enum: [...choices] }),
+    ...range && { minimum: range[0], maximum: range[1] },
+    ...items && { items: toJsonSchema(items) },
+    ...values && { additionalProperties: toJsonSchema(values) },
+    ...keys && {
+      properties: Object.fromEntries(
+        Object.entries(keys).map(([key, each]) => [key, toJsonSchema(each)]),
+      ),
+      required: [...required ?? []],
+      additionalProperties: false,
+    },
+  };
+}

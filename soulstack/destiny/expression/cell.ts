@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Values of a source, with `${ }` and references to secrets in them.
+ *
+ * Only what an author wrote is searched for them: a value that was made is never read again.
+ *
+ * @module
+ */
+
+import { isList, isMap, sortedKeys, type Value } from "../../../lang/template/values.ts";
+import type { Node } from "../document/node.ts";
+import { refusal } from "../finding.ts";
+import { parseReference, REFERENCE_FORM, VAULT_PREFIX } from "../secrets.ts";
+import { typeOf } from "../value.ts";
+import { evaluate, type Expression, placeOf, readExpression, type Setting } from "./expression.ts";
+import type { Scope } from "./scope.ts";
+
+/** A value as it was written. */
+export type Cell =
+  & { readonly node: Node }
+  & (
+    | { readonly kind: "constant" }
+    | { readonly kind: "secret"; readonly reference: string }
+    | { readonly kind: "text"; readonly parts: readonly (string | Expression)[] }
+    | { readonly kind: "list"; readonly items: readonly Cell[] }
+    | { readonly kind: "map"; readonly entries: Cells }
+  );
+
+/** Values by name. */
+export type Cells = ReadonlyMap<string, Cell>;
+
+const MAX_TEXT_LENGTH = 16 << 20;
+
+/** Reads a value and checks its expressions. */
+export function readCell(node: Node, setting: Setting): Cell {
+  const { value } = node;
+  if (isList(value)) {
+    const items = node.items.map((item) => readCell(item, setting));
+    if (items.some(({ kind }) => kind !== "constant")) return { node, kind: "list", items };
+  } else if (isMap(value)) {
+    const entries = readCells(node, setting);
+    if (entries.values().some(({ kind }) => kind !== "constant")) {
+      return { node, kind: "map", entries };
+    }
+  } else if (typeof value === "string" && value.startsWith(VAULT_PREFIX)) {
+    const reference = value.slice(VAULT_PREFIX.length);
+    if (setting.without?.includes("vault")) {
+      setting.findings.error(
+        node.place,
+        "vault_ref_invalid_format",
+        "No secret can be read in this place",
+      );
+    } else if (parseReference(reference) === undefined) {
+      setting.findings.error(
+        node.place,
+        "vault_ref_invalid_format",
+        `${REFERENCE_FORM}; plain text is written "\${ 'vault:' }…"`,
+      );
+    }
+    return { node, kind: "secret", reference };
+  } else if (typeof value === "string" && value.includes("${")) {
+    return { node, kind: "text", parts: readParts(node, value, setting) };
+  }
+  return { node, kind: "constant" };
+}
+
+/** Reads the values of a map. */
+export function readCells(node: Node | undefined, setting: Setting): Cells {
+  return new Map([...node?.entries ?? []].map(([key, each]) => {
+    if (key.includes("${")) {
+      setting.findings.error(
+        each.keyPlace,
+        "expression_invalid",
+        'A key is not evaluated: make the whole map by one "${ {key: value} }"',
+      );
+    }
+    return [key, readCell(each, setting)];
+  }));
+}
+
+function readParts(node: Node, text: string, setting: Setting): (string | Expression)[] {
+  const parts: (string | Expression)[] = [];
+  let done = 0;
+  for (let at = text.indexOf("${"); at >= 0; at = text.indexOf("${", done)) {
+    if (text[at - 1] === "\\") {
+      parts.push(text.slice(done, at - 1) + "${");
+      done = at + 2;
+      continue;
+    }
+    const end = findEnd(text, at + 2);
+    if (end === undefined) {
+      setting.findings.error(
+        node.placeAt(at),
+        "marker_unclosed",
+        'This "${" has no "}": close it, or write "\\${" for the text itself',
+      );
+      break;
+    }
+    parts.push(text.slice(done, at), readExpression(node, setting, at + 2, end) ?? "");
+    done = end + 1;
+  }
+  return [...parts, text.slice(done)].filter((part) => part !== "");
+}
+
+/** The brace that closes a marker; those of maps and in quotes do not. */
+function findEnd(text: string, from: number): number | undefined {
+  let depth = 0;
+  for (let at = from; at < text.length; at++) {
+    const letter = text.charAt(at);
+    if (letter === "{") depth++;
+    else if (letter === "}" && depth-- === 0) return at;
+    else if (letter === '"' || letter === "'") {
+      const quote = text.startsWith(letter.repeat(3), at) ? letter.repeat(3) : letter;
+      const isRaw = text.charAt(at - 1).toLowerCase() === "r";
+      at += quote.length;
+      while (at < text.length && !text.startsWith(quote, at)) {
+        at += text[at] === "\\" && !isRaw ? 2 : 1;
+      }
+      at += quote.length - 1;
+    }
+  }
+  return undefined;
+}
+
+/**
+ * The value of a cell. One that is a single marker keeps its type.
+ *
+ * @throws SourceError at the place of the expression or reference.
+ */
+export function renderCell(cell: Cell, scope: Scope): Value {
+  switch (cell.kind) {
+    case "constant":
+      return cell.node.value;
+    case "secret":
+      return scope.secrets.resolve(cell.reference, cell.node.place);
+    case "list":
+      return cell.items.map((item) => renderCell(item, scope));
+    case "map":
+      return renderCells(cell.entries, scope);
+    case "text": {
+      const [first] = cell.parts;
+      if (cell.parts.length === 1 && typeof first === "object") return evaluate(first, scope);
+      return cell.parts.reduce<string>((sofar, part) => {
+        const text = sofar + (typeof part === "string" ? part : renderPart(part, scope));
+        if (text.length <= MAX_TEXT_LENGTH) return text;
+        throw refusal(
+          cell.node.place,
+          "limit_exceeded",
+          `A text may have ${MAX_TEXT_LENGTH >> 20} MiB`,
+        );
+      }, "");
+    }
+  }
+}
+
+/** The values of several cells. */
+export function renderCells(cells: Cells, scope: Scope): Record<string, Value> {
+  return Object.fromEntries([...cells].map(([key, cell]) => [key, renderCell(cell, scope)]));
+}
+
+function renderPart(expression: Expression, scope: Scope): string {
+  const value = evaluate(expression, scope);
+  if (typeof value !== "object") return String(value);
+  throw refusal(
+    placeOf(expression),
+    "type_mismatch",
+    `"${expression.text}" gives ${
+      typeOf(value)
+    }, which cannot be part of a text: let the marker stand alone, or use join()`,
+  );
+}
+
+/** What a loop walks: the items of a list with their indexes, or a map in the order of its keys. */
+export function renderItems(cell: Cell, scope: Scope): (readonly [index: Value, item: Value])[] {
+  const value = renderCell(cell, scope);
+  if (isList(value)) return value.map((item, index) => [BigInt(index), item]);
+  if (isMap(value)) return sortedKeys(value).map((key) => [key, value[key] ?? null]);
+  throw refusal(
+    cell.node.place,
+    "type_mismatch",
+    `A loop needs an array or an object, not ${typeOf(value)}`,
+  );
+}

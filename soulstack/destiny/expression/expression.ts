@@ -1,0 +1,211 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * An expression at its place in a source: checked when it is read, evaluated in a scope.
+ *
+ * @module
+ */
+
+import { isCelError, plan } from "@bufbuild/cel";
+import { REDACTED } from "../../../base/redact.ts";
+import type { Value, ValueMap } from "../../../lang/template/values.ts";
+import type { Node } from "../document/node.ts";
+import { type Findings, type Place, refusal, type SourceError, suggest } from "../finding.ts";
+import { remembering } from "../remember.ts";
+import { parseReference, REFERENCE_FORM, type Secrets } from "../secrets.ts";
+import { isAmong, mapOf, mapScalars, typeOf } from "../value.ts";
+import { ENVIRONMENT, evaluating, fromCel, type Outside, toCel } from "./functions.ts";
+import { follow, type Names } from "./names.ts";
+import { type FunctionCall, type Parsed, parseExpression, type Read } from "./parse.ts";
+import { findPattern } from "./pattern.ts";
+import { type Scope, valuesFor } from "./scope.ts";
+
+/** An expression of a source. */
+export interface Expression {
+  readonly text: string;
+  readonly parsed: Parsed;
+  readonly node: Node;
+  /** Where it begins in the text of the node. */
+  readonly start: number;
+}
+
+/** What the expressions of one place may use. */
+export interface Setting {
+  readonly findings: Findings;
+  readonly names: Names;
+  /** Functions that are absent here. */
+  readonly without?: readonly string[];
+  /** Receives what they read. */
+  readonly reads?: Read[];
+}
+
+/** Functions that conditions lack: a verdict must come out the same whoever reaches it, and when. */
+export const IMPURE = ["now", "vault"];
+
+const parseOnce = remembering(20_000, parseExpression);
+const programs = new WeakMap<Parsed, ReturnType<typeof plan>>();
+
+/** Reads and checks an expression: the whole of a node, or a part of its text. */
+export function readExpression(
+  node: Node | undefined,
+  setting: Setting,
+  from = 0,
+  to?: number,
+): Expression | undefined {
+  if (node === undefined || typeof node.value === "object") return undefined;
+  const written = String(node.value).slice(from, to);
+  const [text, start] = [written.trim(), from + written.length - written.trimStart().length];
+  const parsed = parseOnce(text);
+  const { findings, names } = setting;
+  const at = ({ offset }: { readonly offset: number }) => node.placeAt(start + offset);
+  if ("reason" in parsed) {
+    const reason = /^(\$\{|\{\{)/.test(text)
+      ? "this key is an expression as a whole, write it without the braces"
+      : parsed.reason;
+    findings.error(at(parsed), "expression_invalid", `Cannot read the expression: ${reason}`);
+    return undefined;
+  }
+  for (const read of parsed.reads) {
+    setting.reads?.push(read);
+    const { way, fault } = follow(read.path, names);
+    if (fault !== undefined) findings.error(at(read), fault.code, fault.message);
+    if (read.namesSecret && way.some(({ isFromInput }) => isFromInput)) {
+      findings.error(
+        at(read),
+        "vault_ref_from_input",
+        "The input must not choose what vault() reads: declare a secret field with a vault_scope",
+      );
+    }
+    const choices = way[read.path.length - 1]?.choices;
+    for (const literal of read.comparedWith) {
+      if (choices === undefined || isAmong(literal, choices)) continue;
+      findings.warn(
+        at(read),
+        "enum_literal_unknown",
+        `${read.path.join(".")} is never "${literal}": ${suggest(literal, choices.map(String))}`,
+      );
+    }
+  }
+  for (const call of parsed.calls) {
+    const fault = faultOfCall(call, setting);
+    if (fault !== undefined) findings.error(at(call), ...fault);
+  }
+  return { text, parsed, node, start };
+}
+
+function faultOfCall(
+  { name, isMethod, texts }: FunctionCall,
+  { without }: Setting,
+): [string, string] | undefined {
+  if (without?.includes(name)) {
+    return ["unknown_function", `${name}() cannot be used in this place`];
+  }
+  if (name === "default" || name === "merge") return undefined;
+  const forms = [...ENVIRONMENT.funcs.find(name) ?? []];
+  if (forms.length === 0) {
+    const all = [...ENVIRONMENT.funcs].map(({ name }) => name).filter((name) =>
+      /^[a-z]\w*$/.test(name)
+    );
+    const hint = name === "keys" || name === "values"
+      ? "write m.map(k, k) or m.map(k, m[k])"
+      : suggest(name, new Set(["default", "size", ...all.reverse()]));
+    return ["unknown_function", `There is no function ${name}(): ${hint}`];
+  }
+  if (
+    !forms.some((form) =>
+      (form.target !== undefined) === isMethod && form.arguments.length === texts.length
+    )
+  ) {
+    return ["unknown_function", `${name}() is called as ${forms.map(({ id }) => id).join(" or ")}`];
+  }
+  const text = texts.at(-1);
+  if (text === undefined) return undefined;
+  if (name === "matches" && !findPattern(text)) {
+    return ["expression_invalid", "The pattern of matches() must be of RE2 syntax"];
+  }
+  return name === "vault" && !parseReference(text)
+    ? ["vault_ref_invalid_format", REFERENCE_FORM]
+    : undefined;
+}
+
+/** Where an expression begins. */
+export function placeOf({ node, start }: Expression): Place {
+  return node.placeAt(start);
+}
+
+function compute(parsed: Parsed, values: ValueMap, outside: Outside): Value | Error {
+  try {
+    const program = programs.get(parsed) ?? plan(ENVIRONMENT, parsed.tree);
+    programs.set(parsed, program);
+    return evaluating(outside, () => {
+      const result = program(
+        Object.fromEntries(Object.entries(values).map(([name, value]) => [name, toCel(value)])),
+      );
+      return isCelError(result) ? new Error(result.message) : fromCel(result);
+    });
+  } catch (error) {
+    return error as Error;
+  }
+}
+
+/**
+ * The value of an expression.
+ *
+ * @throws SourceError at its place.
+ */
+export function evaluate(expression: Expression, scope: Scope): Value {
+  const { parsed, node } = expression;
+  const { secrets, nowMs } = scope;
+  const values = valuesFor(parsed.reads, scope);
+  const fetched = new Map<string, Value>();
+  let missing: unknown;
+  const vault = (reference: string): Value => {
+    try {
+      const value = secrets.resolve(reference, node.place);
+      fetched.set(reference, value);
+      return value;
+    } catch (error) {
+      throw missing = error;
+    }
+  };
+  const result = compute(parsed, values, { nowMs, vault });
+  if (missing !== undefined) throw missing;
+  if (typeof result === "boolean") return result;
+  const ofMasked = fetched.size === 0 && !secrets.areIn(values)
+    ? result
+    : compute(parsed, mapOf(secrets.maskValue(values)), {
+      nowMs,
+      vault: (reference) => mapScalars(fetched.get(reference) ?? "", () => REDACTED),
+    });
+  if (result instanceof Error) throw failure(expression, result, ofMasked, secrets);
+  if (ofMasked !== result) secrets.hideDerived(result, ofMasked instanceof Error ? null : ofMasked);
+  return result;
+}
+
+function failure(
+  expression: Expression,
+  error: Error,
+  ofMasked: Value | Error,
+  secrets: Secrets,
+): SourceError {
+  const isHarmless = ofMasked instanceof Error && ofMasked.message === error.message;
+  const reason = isHarmless ? secrets.mask(error.message) : "it fails on the value of a secret";
+  const hint = reason.startsWith("field not found") ? "; ask with has() or give a default()" : "";
+  return refusal(
+    placeOf(expression),
+    "expression_failed",
+    `Cannot evaluate "${expression.text}": ${reason}${hint}`,
+  );
+}
+
+/** Whether a condition holds; an absent one does. */
+export function holds(condition: Expression | undefined, scope: Scope): boolean {
+  if (condition === undefined) return true;
+  const value = evaluate(condition, scope);
+  if (typeof value === "boolean") return value;
+  throw refusal(
+    placeOf(condition),
+    "type_mismatch",
+    `"${condition.text}" must give true or false, not ${typeOf(value)}: compare it with something`,
+  );
+}

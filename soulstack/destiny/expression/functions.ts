@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The functions of expressions beside those of standard CEL, and what bounds an evaluation.
+ *
+ * @module
+ */
+
+import {
+  celEnv,
+  celFunc,
+  type CelInput,
+  type CelList,
+  celList,
+  celMethod,
+  CelScalar,
+  type CelValue,
+  isCelList,
+  isCelMap,
+  isCelUint,
+  listType,
+} from "@bufbuild/cel";
+import { strings } from "@bufbuild/cel/ext";
+import { toJson } from "@bufbuild/protobuf";
+import { isReflectMessage } from "@bufbuild/protobuf/reflect";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { isList, isMap, sortedKeys, type Value } from "../../../lang/template/values.ts";
+import { findPattern } from "./pattern.ts";
+
+const { BOOL, DOUBLE, DYN, INT, STRING } = CelScalar;
+
+/** Turns of loops, items of lists and pieces of texts that one evaluation may make. */
+const MAX_STEPS = 2_000_000;
+const CHARACTERS_A_STEP = 32;
+const MAX_DEPTH = 200;
+
+/** What an evaluation gets from outside of its names. */
+export interface Outside {
+  readonly nowMs: number;
+  readonly vault: (reference: string) => Value;
+}
+
+const NOWHERE: Outside = { nowMs: 0, vault: () => null };
+
+// The library gives functions no context; evaluations are synchronous and never nest.
+let outside = NOWHERE;
+let stepsLeft = 0;
+
+/** Does one evaluation. */
+export function evaluating<T>(given: Outside, work: () => T): T {
+  [outside, stepsLeft] = [given, MAX_STEPS];
+  try {
+    return work();
+  } finally {
+    outside = NOWHERE;
+  }
+}
+
+function spend(steps: number): void {
+  stepsLeft -= steps;
+  if (stepsLeft < 0) throw new Error(`it takes more than ${MAX_STEPS} steps`);
+}
+
+const converted = new WeakMap<object, CelInput>();
+
+/** A value for the library; maps are walked in the order of their keys. */
+export function toCel(value: Value): CelInput {
+  if (value === null || typeof value !== "object") return value;
+  const made = converted.get(value) ??
+    (isList(value)
+      ? value.map(toCel)
+      : isMap(value)
+      ? new Map(sortedKeys(value).map((key) => [key, toCel(value[key] ?? null)]))
+      : value.value);
+  converted.set(value, made);
+  return made;
+}
+
+/** A result as a value; times and durations become texts. */
+export function fromCel(value: CelValue, depth = 0): Value {
+  spend(typeof value === "string" ? 1 + value.length / CHARACTERS_A_STEP : 1);
+  if (depth > MAX_DEPTH) throw new Error(`its result has more than ${MAX_DEPTH} levels`);
+  if (value === null || typeof value !== "object") return value;
+  if (isCelUint(value)) return value.value;
+  if (isCelList(value)) return [...value].map((item) => fromCel(item, depth + 1));
+  if (isCelMap(value)) {
+    return Object.fromEntries(
+      [...value].map(([key, item]) => [String(fromCel(key)), fromCel(item, depth + 1)]),
+    );
+  }
+  if (isReflectMessage(value)) return toJson(value.desc, value.message);
+  throw new Error("it gives bytes or a type, which YAML does not have; use string()");
+}
+
+function glob(text: string, pattern: string): boolean {
+  const source = pattern.replace(/\\.|\[[^\]]{1,200}\]|[^\w[\\]/gsu, (piece) => {
+    if (piece === "*" || piece === "?") return piece === "*" ? ".*" : ".";
+    if (piece.startsWith("[")) return piece.replace(/^\[!/, "[^");
+    return `\\x{${piece.codePointAt(piece.startsWith("\\") ? 1 : 0)?.toString(16)}}`;
+  });
+  return findPattern(source)?.matches(text) ?? false;
+}
+
+function merge(values: CelList): CelInput {
+  const first = values.get(0);
+  const maps = values.size === 1 && isCelList(first) ? first : values;
+  return new Map([...maps].flatMap((map) => {
+    if (!isCelMap(map)) throw new Error("merge() takes maps, or one list of maps");
+    spend(map.size);
+    return [...map];
+  }));
+}
+
+const growing = new WeakMap<CelList, CelValue[]>();
+
+/** Lets `map` and `filter` gather in one array; the library would chain a list for each item. */
+function append(sofar: CelList, more: CelList): CelList {
+  const items = growing.get(sofar) ?? [...sofar];
+  items.push(...more);
+  const list = celList(items);
+  growing.set(list, items);
+  return list;
+}
+
+const ARITHMETIC: Readonly<Record<string, (left: number, right: number) => number>> = {
+  "_+_": (left, right) => left + right,
+  "_-_": (left, right) => left - right,
+  "_*_": (left, right) => left * right,
+  "_/_": (left, right) => left / right,
+};
+
+const LIST = listType(DYN);
+
+function contains(list: CelList, item: CelValue): boolean {
+  return ENVIRONMENT.funcs.find("@in")?.call(0, undefined, [item, list]) === true;
+}
+
+/** All functions. Those with `@` cannot be written: `parse.ts` puts them in. */
+export const ENVIRONMENT = celEnv({
+  funcs: [
+    ...strings,
+    ...Object.entries(ARITHMETIC).flatMap(([name, work]) => [
+      celFunc(name, [INT, DOUBLE], DOUBLE, (left, right) => work(Number(left), right)),
+      celFunc(name, [DOUBLE, INT], DOUBLE, (left, right) => work(left, Number(right))),
+    ]),
+    celFunc("contains", [STRING, STRING], BOOL, (text, part) => text.includes(part)),
+    celFunc("contains", [LIST, DYN], BOOL, contains),
+    celMethod("contains", LIST, [DYN], BOOL, function (item) {
+      return contains(this, item);
+    }),
+    celMethod("glob", STRING, [STRING], BOOL, function (pattern) {
+      return glob(this, pattern);
+    }),
+    celFunc("now", [], DYN, () => timestampFromMs(outside.nowMs)),
+    celFunc("vault", [STRING], DYN, (reference) => toCel(outside.vault(reference))),
+    celFunc("merge", [LIST], DYN, merge),
+    celFunc("@append", [LIST, LIST], LIST, append),
+    celFunc("@spend", [DYN], DYN, (value) => {
+      if (isCelList(value) || isCelMap(value)) spend(value.size);
+      else if (typeof value === "string" || value instanceof Uint8Array) {
+        spend(value.length / CHARACTERS_A_STEP);
+      }
+      return value;
+    }),
+  ],
+});

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * What can be known of names before a run: which there are in a place, and which keys they have.
+ *
+ * @module
+ */
+
+import type { Value } from "../../../lang/template/values.ts";
+import { suggest } from "../finding.ts";
+
+/** What is known of a value. */
+export interface Known {
+  /** All its keys; absent where any may be there. */
+  readonly keys?: Pick<ReadonlyMap<string, Known>, "get" | "keys">;
+  /** The code for a key that it lacks. */
+  readonly code?: string;
+  readonly hint?: string;
+  /** All values that it can have. */
+  readonly choices?: readonly Value[] | undefined;
+  /** Whether an operator has a say in it. */
+  readonly isFromInput?: boolean;
+  /** Whether it is made of results or facts, and so differs from host to host. */
+  readonly isOfHost?: boolean;
+  /** Whether it is the result of a task with `no_log`. */
+  readonly isUnlogged?: boolean;
+}
+
+/** The names of a place. */
+export type Names = Readonly<Record<string, Known>>;
+
+/** A map with these keys, of which nothing more is known, and with those of `more`. */
+export function withKeys(keys: Iterable<string>, more: Names = {}): Known {
+  return {
+    keys: new Map([...[...keys].map((key) => [key, {}] as const), ...Object.entries(more)]),
+  };
+}
+
+function facts(keys: string): Known {
+  return { ...withKeys(keys.split(" ")), code: "soulprint_unknown_path" };
+}
+
+/** The fields of `soulprint.self` and of each of `soulprint.hosts`. */
+export const HOST_FIELDS: ReadonlyMap<string, Known> = new Map(Object.entries({
+  sid: {},
+  hostname: {},
+  covens: {},
+  traits: {},
+  role: {},
+  os: facts("family distro version codename arch pkg_mgr init_system"),
+  kernel: facts("version release"),
+  cpu: facts("count model vendor"),
+  memory: facts("total_mb available_mb swap_mb"),
+  network: facts("primary_ip fqdn interfaces"),
+}));
+
+/** `soulprint` with the parts that a place sees. */
+export function soulprintWith(...parts: readonly ("self" | "hosts")[]): Known {
+  const self = { keys: HOST_FIELDS, code: "soulprint_unknown_path" };
+  return {
+    keys: new Map(parts.map((part) => [part, part === "self" ? self : {}])),
+    code: "soulprint_naked_reference",
+    hint: `this place sees ${parts.map((part) => `soulprint.${part}`).join(" and ") || "no facts"}`,
+    isOfHost: true,
+  };
+}
+
+/** `incarnation`. */
+export const INCARNATION = withKeys(["name", "service", "service_version", "host_count"], {
+  spec: { isFromInput: true },
+});
+
+/** What is known of each step of a path, and why it leads nowhere if it does. */
+export function follow(
+  path: readonly string[],
+  names: Names,
+): { way: Known[]; fault?: { code: string; message: string } } {
+  const way: Known[] = [];
+  let known: Known = {
+    keys: {
+      get: (name) => Object.hasOwn(names, name) ? names[name] : undefined,
+      keys: () => Object.keys(names).values(),
+    },
+  };
+  for (const key of path) {
+    if (known.keys === undefined) break;
+    const next = known.keys.get(key);
+    if (next === undefined) {
+      const name = path.slice(0, way.length + 1).join(".");
+      const message = `There is no "${name}" here: ${
+        known.hint ?? suggest(key, known.keys.keys())
+      }`;
+      return { way, fault: { code: known.code ?? "unknown_name", message } };
+    }
+    way.push(known = next);
+  }
+  return { way };
+}

@@ -1,0 +1,255 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Reads an expression: what it names and calls, and a tree in which `default`, `merge` and `where`
+ * have become plain CEL.
+ *
+ * @module
+ */
+
+import { parse } from "@bufbuild/cel";
+import { HOST_FIELDS } from "./names.ts";
+
+/** A part of an expression. */
+export type Tree = NonNullable<ReturnType<typeof parse>["expr"]>;
+type Call = Extract<Tree["exprKind"], { case: "callExpr" }>["value"];
+
+/** A name with the keys behind it, as far as they are written out. */
+export interface Read {
+  readonly path: readonly [string, ...string[]];
+  readonly offset: number;
+  /** Whether it goes into the argument of `vault()`. */
+  readonly namesSecret: boolean;
+  /** The texts that it is compared with, where that is all that is done with it. */
+  readonly comparedWith: readonly string[];
+}
+
+/** A call of a function. */
+export interface FunctionCall {
+  readonly name: string;
+  readonly offset: number;
+  readonly isMethod: boolean;
+  /** One for each argument: its text, where it is written out. */
+  readonly texts: readonly (string | undefined)[];
+}
+
+/** An expression that was read. */
+export interface Parsed {
+  readonly tree: Tree;
+  readonly reads: readonly Read[];
+  readonly calls: readonly FunctionCall[];
+}
+
+const MAX_LENGTH = 16_384;
+const TYPE_NAMES = new Set("bool bytes double int list map null_type string type uint".split(" "));
+
+/** Most expressions are just this, and the library's parser is slow. */
+const PLAIN_PATH =
+  /^(?:input|vars|essence|compute|register|soulprint|item|state)(?:\.[a-z_]\w*){0,9}$/;
+
+/** Calls whose result can be larger than what they got. */
+const GROWING = new Set(["_+_", "replace", "join", "format", "split"]);
+
+function treeOf(exprKind: Tree["exprKind"]): Tree {
+  return { $typeName: "cel.expr.Expr", id: 0n, exprKind };
+}
+
+function named(name: string): Tree {
+  return treeOf({ case: "identExpr", value: { $typeName: "cel.expr.Expr.Ident", name } });
+}
+
+function select(operand: Tree, field: string, testOnly = false): Tree {
+  return treeOf({
+    case: "selectExpr",
+    value: { $typeName: "cel.expr.Expr.Select", operand, field, testOnly },
+  });
+}
+
+function call(name: string, ...args: Tree[]): Tree {
+  return treeOf({
+    case: "callExpr",
+    value: { $typeName: "cel.expr.Expr.Call", function: name, args },
+  });
+}
+
+function listOf(elements: Tree[]): Tree {
+  return treeOf({
+    case: "listExpr",
+    value: { $typeName: "cel.expr.Expr.CreateList", elements, optionalIndices: [] },
+  });
+}
+
+function textOf(tree: Tree | undefined): string | undefined {
+  const constant = tree?.exprKind.case === "constExpr"
+    ? tree.exprKind.value.constantKind
+    : undefined;
+  return constant?.case === "stringValue" ? constant.value : undefined;
+}
+
+/** `a.b` and `a['b']` as `a` and `b`. */
+function splitKey({ exprKind: kind }: Tree): readonly [Tree, string] | undefined {
+  if (kind.case === "selectExpr") {
+    return kind.value.operand && [kind.value.operand, kind.value.field];
+  }
+  if (kind.case !== "callExpr" || kind.value.function !== "_[_]") return undefined;
+  const [operand, key] = [kind.value.args[0], textOf(kind.value.args[1])];
+  return operand === undefined || key === undefined ? undefined : [operand, key];
+}
+
+/** Whether every key on the way to a value is there. */
+function presenceOf(tree: Tree): Tree | undefined {
+  const split = splitKey(tree);
+  if (split === undefined) return undefined;
+  const [before, here] = [presenceOf(split[0]), select(...split, true)];
+  return before === undefined ? here : call("_&&_", before, here);
+}
+
+interface Walk {
+  readonly reads: Read[];
+  readonly calls: FunctionCall[];
+  readonly offsetOf: (tree: Tree) => number;
+  /** The variables of macros, each with what its list was made from. */
+  readonly bound: ReadonlyMap<string, readonly Read[]>;
+  readonly namesSecret: boolean;
+  readonly isInWhere: boolean;
+}
+
+/** Notes what a tree uses and changes it in place. */
+function visit(
+  tree: Tree | undefined,
+  walk: Walk,
+  keys: string[] = [],
+  comparedWith: string[] = [],
+): void {
+  if (tree === undefined) return;
+  const kind = tree.exprKind;
+  const split = splitKey(tree);
+  if (split !== undefined) return visit(split[0], walk, [split[1], ...keys], comparedWith);
+  if (kind.case === "identExpr") {
+    const { name } = kind.value;
+    const { namesSecret } = walk;
+    const origins = walk.bound.get(name);
+    if (origins !== undefined) {
+      if (namesSecret) {
+        walk.reads.push(
+          ...origins.filter((read) => !read.namesSecret).map((read) => ({ ...read, namesSecret })),
+        );
+      }
+    } else if (walk.isInWhere && HOST_FIELDS.has(name)) {
+      tree.exprKind = select(named("@host"), name).exprKind;
+    } else if (!TYPE_NAMES.has(name) && !name.startsWith("@")) {
+      walk.reads.push({
+        path: [name, ...keys],
+        offset: walk.offsetOf(tree),
+        namesSecret,
+        comparedWith,
+      });
+    }
+  } else if (kind.case === "callExpr") {
+    tree.exprKind = visitCall(kind.value, walk.offsetOf(tree), walk).exprKind;
+  } else if (kind.case === "listExpr") kind.value.elements.forEach((each) => visit(each, walk));
+  else if (kind.case === "structExpr") {
+    if (kind.value.messageName !== "") throw new Error("a name cannot stand before a map");
+    for (const { keyKind, value } of kind.value.entries) {
+      if (keyKind.case === "mapKey") visit(keyKind.value, walk);
+      visit(value, walk);
+    }
+  } else if (kind.case === "comprehensionExpr") {
+    const loop = kind.value;
+    if (loop.iterVar.startsWith("__")) throw new Error('no name may begin with "__"');
+    const known = walk.reads.length;
+    visit(loop.iterRange, walk);
+    visit(loop.loopStep, {
+      ...walk,
+      bound: new Map(walk.bound).set(loop.iterVar, walk.reads.slice(known)),
+    });
+    if (loop.iterRange !== undefined) loop.iterRange = call("@spend", loop.iterRange);
+  }
+}
+
+function visitCall(made: Call, offset: number, walk: Walk): Tree {
+  const { function: name, target, args } = made;
+  const [first, second] = args;
+  visit(target, walk);
+  if (name === "where" && target !== undefined) {
+    return filterHosts(target, args, {
+      ...walk,
+      offsetOf: () => offset,
+    });
+  }
+  const compared = ["_==_", "_!=_", "@in"].includes(name)
+    ? args.flatMap((each) =>
+      each.exprKind.case === "listExpr" ? each.exprKind.value.elements : [each]
+    )
+      .flatMap((each) => textOf(each) ?? [])
+    : [];
+  const inner = name === "vault" ? { ...walk, namesSecret: true } : walk;
+  args.forEach((each, index) =>
+    visit(each, inner, [], name === "@in" && index === 1 ? [] : compared)
+  );
+  if (/^_*[a-z]/i.test(name)) {
+    walk.calls.push({ name, offset, isMethod: target !== undefined, texts: args.map(textOf) });
+  }
+  if (name === "default") {
+    const isThere = first && presenceOf(first);
+    if (first && isThere && second && args.length === 2 && !target) {
+      return call("_?_:_", isThere, first, second);
+    }
+    throw new Error("default() takes a field and a value, as in default(input.port, 80)");
+  }
+  if (name === "has") throw new Error("has() takes a field, as in has(input.port)");
+  if (name === "merge") {
+    if (target === undefined && first !== undefined) return call(name, listOf(args));
+    throw new Error("merge() takes maps, as in merge(vars.usual, input.own)");
+  }
+  const isGathering = first?.exprKind.case === "identExpr" &&
+    first.exprKind.value.name === "@result";
+  if (name === "_+_" && isGathering && second?.exprKind.case === "listExpr") {
+    return call("@append", ...args);
+  }
+  const tree = treeOf({ case: "callExpr", value: made });
+  return GROWING.has(name) ? call("@spend", tree) : tree;
+}
+
+function filterHosts(hosts: Tree, args: readonly Tree[], walk: Walk): Tree {
+  const text = args.length === 1 ? textOf(args[0]) : undefined;
+  const predicate = text === undefined ? undefined : parse(text).expr;
+  const filter = parse("[].filter(host, true)").expr;
+  if (predicate === undefined || filter?.exprKind.case !== "comprehensionExpr") {
+    throw new Error(`where() takes one condition in quotes, as in where("'db' in covens")`);
+  }
+  visit(predicate, { ...walk, isInWhere: true });
+  const [sofar, loop] = [named("@result"), filter.exprKind.value];
+  loop.iterVar = "@host";
+  loop.iterRange = call("@spend", hosts);
+  loop.loopStep = call("_?_:_", predicate, call("@append", sofar, listOf([named("@host")])), sofar);
+  return filter;
+}
+
+/** Reads an expression, or says why it is none and where. */
+export function parseExpression(text: string): Parsed | { reason: string; offset: number } {
+  if (text.length > MAX_LENGTH) {
+    return { reason: `it has more than ${MAX_LENGTH} characters`, offset: 0 };
+  }
+  try {
+    const [root = "", ...keys] = text.split(".");
+    const { expr: tree, sourceInfo } = PLAIN_PATH.test(text)
+      ? {
+        expr: keys.reduce((operand, key) => select(operand, key), named(root)),
+        sourceInfo: undefined,
+      }
+      : parse(text);
+    if (tree === undefined) return { reason: "it is empty", offset: 0 };
+    const found: Pick<Walk, "reads" | "calls"> = { reads: [], calls: [] };
+    const offsetOf = ({ id }: Tree) => sourceInfo?.positions[String(id)] ?? 0;
+    visit(tree, { ...found, offsetOf, bound: new Map(), namesSecret: false, isInWhere: false });
+    return { tree, ...found };
+  } catch (error) {
+    if (error instanceof RangeError) return { reason: "it is nested too deeply", offset: 0 };
+    const { message, location } = error as Error & { location?: { start: { offset: number } } };
+    return {
+      reason: message.replace(/^<input>:\d+:\d+: /, ""),
+      offset: location?.start.offset ?? 0,
+    };
+  }
+}

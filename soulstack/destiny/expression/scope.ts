@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The values of names. A value is made when an expression reads it, so what a skipped task would
+ * have needed is never asked for.
+ *
+ * @module
+ */
+
+import { isMap, type Value, type ValueMap } from "../../../lang/template/values.ts";
+import type { Secrets } from "../secrets.ts";
+import { fieldOf } from "../value.ts";
+import type { Read } from "./parse.ts";
+
+/** A value, or what makes it; of a map it needs to make only the keys that are asked for. */
+export type Binding = Value | ((keys?: readonly string[]) => Value);
+
+/** All that an evaluation depends on. */
+export interface Scope {
+  readonly values: Readonly<Record<string, Binding>>;
+  readonly secrets: Secrets;
+  /** The start of the run: `now()` is the same wherever and whenever a task is rendered. */
+  readonly nowMs: number;
+}
+
+/** A scope with more names, which hide those that it had. */
+export function extend(scope: Scope, values: Scope["values"]): Scope {
+  return { ...scope, values: { ...scope.values, ...values } };
+}
+
+/** A map whose values are made one by one. */
+export function lazyMap(
+  all: () => Iterable<string>,
+  find: (key: string) => Value | undefined,
+): (keys?: readonly string[]) => ValueMap {
+  return (keys) =>
+    Object.fromEntries([...keys ?? all()].flatMap((key) => {
+      const value = find(key);
+      return value === undefined ? [] : [[key, value]];
+    }));
+}
+
+/** The value of a name; with `keys`, only that part of a map. */
+export function valueIn({ values }: Scope, name: string, keys?: readonly string[]): Value {
+  const binding = Object.hasOwn(values, name) ? values[name] ?? null : null;
+  const value = typeof binding === "function" ? binding(keys) : binding;
+  return keys !== undefined && isMap(value)
+    ? lazyMap(() => keys, (key) => fieldOf(value, key))()
+    : value;
+}
+
+/** Just what an expression reads. */
+export function valuesFor(reads: readonly Read[], scope: Scope): ValueMap {
+  return Object.fromEntries([...Map.groupBy(reads, ({ path }) => path[0])].map(([name, group]) => {
+    const keys = group.flatMap(({ path }) => path[1] ?? []);
+    return [name, valueIn(scope, name, keys.length === group.length ? keys : undefined)];
+  }));
+}

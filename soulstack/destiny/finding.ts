@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * What is wrong with a source, and where. The linter and a run say it with the same codes.
+ *
+ * @module
+ */
+
+import { findNearest } from "../../base/nearest.ts";
+
+/** A place in a source; line and column count from 1. */
+export interface Place {
+  readonly file: string;
+  readonly line: number;
+  readonly column: number;
+}
+
+/** One fault. Programs rely on its code, so a code is never renamed. */
+export interface Finding extends Place {
+  readonly severity: "error" | "warning";
+  readonly code: string;
+  readonly message: string;
+}
+
+/** Gathers findings; what is read twice, as an included file is, counts once. */
+export class Findings {
+  readonly #all = new Map<string, Finding>();
+
+  error(place: Place, code: string, message: string): void {
+    this.#add({ ...place, severity: "error", code, message });
+  }
+
+  warn(place: Place, code: string, message: string): void {
+    this.#add({ ...place, severity: "warning", code, message });
+  }
+
+  #add(finding: Finding): void {
+    this.#all.set(formatFinding(finding), finding);
+  }
+
+  /** Does some work and keeps what it is refused for. */
+  attempt<T>(work: () => T): T | undefined {
+    try {
+      return work();
+    } catch (error) {
+      for (const finding of findingsOf(error)) this.#add(finding);
+      return undefined;
+    }
+  }
+
+  /** All of them, by file and place. */
+  list(): Finding[] {
+    return [...this.#all.values()].sort((a, b) =>
+      a.file === b.file ? a.line - b.line || a.column - b.column : a.file < b.file ? -1 : 1
+    );
+  }
+
+  /** @throws SourceError with all errors, if there is one. */
+  throwErrors(): void {
+    const errors = this.list().filter(({ severity }) => severity === "error");
+    if (errors.length > 0) throw new SourceError(errors);
+  }
+}
+
+/** A source cannot be carried out with the values that it was given. */
+export class SourceError extends Error {
+  constructor(readonly findings: readonly Finding[]) {
+    super(findings.map(formatFinding).join("\n"));
+  }
+}
+
+/** The error for a single fault. */
+export function refusal(place: Place, code: string, message: string): SourceError {
+  return new SourceError([{ ...place, severity: "error", code, message }]);
+}
+
+/** The findings of a refusal. Any other error is a fault of this program and is thrown on. */
+export function findingsOf(error: unknown): readonly Finding[] {
+  if (error instanceof SourceError) return error.findings;
+  throw error;
+}
+
+/** The line that editors and people read. */
+export function formatFinding({ file, line, column, severity, code, message }: Finding): string {
+  return `${file}:${line}:${column}: ${severity} ${code}: ${message.replace(/\p{Cc}/gu, " ")}`;
+}
+
+/** The place of what is said of a whole file. */
+export function startOf(file: string): Place {
+  return { file, line: 1, column: 1 };
+}
+
+const MAX_LISTED = 25;
+const MAX_COMPARED = 200;
+
+/** The way out of an unknown name: the one that was meant, or those that there are. */
+export function suggest(name: string, known: Iterable<string>): string {
+  const names = Iterator.from(known).take(MAX_COMPARED).toArray();
+  const nearest = name.length > MAX_COMPARED ? undefined : findNearest(name, names);
+  if (nearest !== undefined) return `did you mean "${nearest}"?`;
+  if (names.length === 0) return "none is declared";
+  return `choose from ${names.slice(0, MAX_LISTED).join(", ")}${
+    names.length > MAX_LISTED ? ", …" : ""
+  }`;
+}

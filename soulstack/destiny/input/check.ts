@@ -1,0 +1,261 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Judges values by a contract: defaults, what is required, references to secrets, types and limits.
+ * All violations are told at once, each with its path.
+ *
+ * @module
+ */
+
+import { isList, isMap, type Value, type ValueMap } from "../../../lang/template/values.ts";
+import { showKey } from "../../../lang/yaml/shown.ts";
+import { holds } from "../expression/expression.ts";
+import { findPattern } from "../expression/pattern.ts";
+import type { Scope } from "../expression/scope.ts";
+import { type Finding, Findings, type Place, refusal, suggest } from "../finding.ts";
+import { parseReference, REFERENCE_FORM, type Secrets, VAULT_PREFIX } from "../secrets.ts";
+import { fieldOf, fitsJson, isAmong, showValue, textsOf, typeOf } from "../value.ts";
+import type { Contract, Field } from "./field.ts";
+import { FORMATS } from "./formats.ts";
+
+/** The Keeper's own secrets, which no scope opens. */
+const CLOSED = /^secret\/(?:data\/)?(?:keeper|internal)(?:\/|$)/i;
+const MAX_SHOWN = 80;
+
+/** Defaults of types that hold each other twice would double with every level. */
+const MAX_VALUES = 500_000;
+
+/** An operator's reference needs a scope, an author's does not, and in a made value it is just text. */
+type Origin = "operator" | "author" | "made";
+
+/** Hears of each reference that an operator tried, for the audit. */
+export type OnReference = (path: string, isAllowed: boolean) => void;
+
+interface Judging {
+  readonly findings: Findings;
+  readonly origin: Origin;
+  /** Absent in the linter, which reads none. */
+  readonly secrets?: Secrets;
+  readonly onReference?: OnReference | undefined;
+  readonly isSecret?: boolean;
+  /** Fields without a value, to be judged when the whole input is known. */
+  readonly absent: (readonly [string, Field])[];
+  readonly count: { values: number };
+}
+
+/** 5.0 is an integer and 5 a number, because JSON does not tell them apart. */
+export function isOfType(value: Value, type: string): boolean {
+  if (typeof value === "number") {
+    return type === "integer" ? Number.isInteger(value) : type === "number";
+  }
+  return typeOf(value) === type || typeof value === "bigint" && type === "number";
+}
+
+/**
+ * The input with its defaults and secrets.
+ *
+ * @throws SourceError with every violation, at the place of its field.
+ */
+export function checkInput(
+  contract: Contract,
+  given: ValueMap,
+  { scope, place, ...how }: {
+    scope: Scope;
+    place: Place;
+    origin: Origin;
+    onReference?: OnReference | undefined;
+  },
+): ValueMap {
+  const findings = new Findings();
+  const judging: Judging = {
+    ...how,
+    findings,
+    secrets: scope.secrets,
+    absent: [],
+    count: { values: 0 },
+  };
+  const input = judgeObject(
+    { properties: contract, additional: false, place },
+    given,
+    "$",
+    judging,
+  );
+  for (const [path, { requiredWhen, place }] of judging.absent) {
+    if (!findings.attempt(() => holds(requiredWhen, { ...scope, values: { input } }))) continue;
+    findings.error(
+      place,
+      "missing_required_field",
+      `${path} is required when ${requiredWhen?.text}: give it a value`,
+    );
+  }
+  findings.throwErrors();
+  return input;
+}
+
+/** What is wrong with a value that an author wrote out. */
+export function violationsOf(field: Field, value: Value, path: string): Finding[] {
+  const findings = new Findings();
+  if (isAbsent(field, value)) return [];
+  findings.attempt(() =>
+    judge(field, value, path, { findings, origin: "author", absent: [], count: { values: 0 } })
+  );
+  return findings.list();
+}
+
+function isAbsent({ type, allowsEmpty }: Field, value: Value): boolean {
+  return value === null || value === "" && type === "string" && !allowsEmpty;
+}
+
+function judgeObject(
+  { properties, additional, place }: Pick<Field, "properties" | "additional" | "place">,
+  given: ValueMap,
+  path: string,
+  judging: Judging,
+): ValueMap {
+  const { findings } = judging;
+  const entries: [string, Value][] = [];
+  for (const [name, field] of properties) {
+    const [value, at] = [fieldOf(given, name) ?? null, `${path}.${name}`];
+    if (!isAbsent(field, value)) entries.push([name, judge(field, value, at, judging)]);
+    else if (field.default === "") entries.push([name, ""]);
+    else if (field.default !== undefined) {
+      entries.push([name, judge(field, field.default, at, { ...judging, origin: "author" })]);
+    } else if (field.isRequired) {
+      findings.error(
+        field.place,
+        "missing_required_field",
+        `${at} is required: give it a value of type ${field.type}`,
+      );
+    } else if (field.requiredWhen !== undefined) judging.absent.push([at, field]);
+  }
+  for (const [name, value] of Object.entries(given)) {
+    if (properties.has(name)) continue;
+    const at = `${path}.${showKey(name, value !== null)}`;
+    if (additional === false) {
+      findings.error(
+        place,
+        "unknown_key",
+        `${at} is not in the contract: ${suggest(name, properties.keys())}`,
+      );
+    } else if (additional !== true) entries.push([name, judge(additional, value, at, judging)]);
+    else if (
+      judging.origin === "operator" && textsOf(value).some((text) => text.startsWith(VAULT_PREFIX))
+    ) {
+      findings.error(
+        place,
+        "vault_ref_not_allowed",
+        `${at} cannot refer to a secret: declare it with "secret" and "vault_scope"`,
+      );
+    } else entries.push([name, value]);
+  }
+  return Object.fromEntries(entries);
+}
+
+function resolve(
+  { place, vaultScope }: Field,
+  text: string,
+  at: string,
+  judging: Judging,
+): Value | undefined {
+  if (judging.origin === "operator") {
+    const path = parseReference(text)?.path;
+    if (path === undefined) {
+      throw refusal(place, "vault_ref_invalid_format", `${at}: ${REFERENCE_FORM}`);
+    }
+    const isCovered = vaultScope?.endsWith("/*")
+      ? path.startsWith(vaultScope.slice(0, -1))
+      : path === vaultScope;
+    const isAllowed = isCovered && !CLOSED.test(path);
+    judging.onReference?.(path, isAllowed);
+    const reason = isCovered
+      ? "it is the Keeper's own"
+      : vaultScope
+      ? `its scope is "${vaultScope}"`
+      : 'the field has no "vault_scope"';
+    if (!isAllowed) {
+      throw refusal(place, "vault_ref_not_allowed", `${at} cannot refer to "${path}": ${reason}`);
+    }
+  }
+  return judging.secrets?.resolve(text, place);
+}
+
+function judge(field: Field, value: Value, path: string, outer: Judging): Value {
+  const { findings, secrets } = outer;
+  if (++outer.count.values > MAX_VALUES) {
+    throw refusal(field.place, "limit_exceeded", `An input may hold ${MAX_VALUES} values`);
+  }
+  if (typeof value === "string" && value.startsWith(VAULT_PREFIX) && outer.origin !== "made") {
+    const secret = findings.attempt(() =>
+      resolve(field, value.slice(VAULT_PREFIX.length), path, outer)
+    );
+    return secret === undefined
+      ? null
+      : judge(field, secret, path, { ...outer, origin: "made", isSecret: true });
+  }
+  if (field.isSecret) secrets?.hide(value);
+  const judging = field.isSecret ? { ...outer, isSecret: true } : outer;
+  const refuse = (code: string, rule: string) => {
+    // A value in the place of an array or an object may have been meant for a secret inside it.
+    const isHidden = judging.isSecret || typeof value === "object" ||
+      /array|object/.test(field.type) || secrets?.areIn(value);
+    const shown = isHidden || String(value).length > MAX_SHOWN ? "" : `: it is ${showValue(value)}`;
+    findings.error(field.place, code, `${path} must ${rule}${shown}`);
+  };
+  if (!isOfType(value, field.type)) {
+    refuse("type_mismatch", `be of type ${field.type}, not ${typeOf(value)}`);
+    return value;
+  }
+  if (field.choices !== undefined && !isAmong(value, field.choices)) {
+    refuse(
+      "enum_invalid",
+      `be one of ${judging.isSecret ? "its enum" : field.choices.map(showValue).join(", ")}`,
+    );
+  }
+  if (isMap(value)) return judgeObject(field, value, path, judging);
+  if (isList(value)) {
+    const items = value.map((item, index) =>
+      field.items ? judge(field.items, item, `${path}[${index}]`, judging) : item
+    );
+    checkBounds(field, items.length, " items", refuse);
+    if (field.isUnique && new Set(items.map(showValue)).size < items.length) {
+      refuse("input_not_unique", "hold no item twice");
+    }
+    return items;
+  }
+  if (typeof value === "string") checkText(field, value, refuse);
+  if (typeof value !== "number" && typeof value !== "bigint") return value;
+  const number = field.type === "integer" ? BigInt(value) : Number(value);
+  if (!fitsJson(number)) refuse("value_out_of_range", "be finite and, as an integer, below 2^53");
+  checkBounds(field, number, "", refuse);
+  return number;
+}
+
+type Refuse = (code: string, rule: string) => void;
+
+function checkText(field: Field, text: string, refuse: Refuse): void {
+  if (text === "") {
+    if (!field.allowsEmpty) refuse("missing_required_field", 'not be empty without "allow_empty"');
+    return;
+  }
+  if (field.bounds.size > 0) checkBounds(field, [...text].length, " characters", refuse);
+  if (field.pattern !== undefined && findPattern(field.pattern)?.matches(text) === false) {
+    refuse("input_pattern_mismatch", `match ${field.pattern} as a whole`);
+  }
+  const format = FORMATS.get(field.format ?? "");
+  if (format?.test(text) === false) {
+    refuse("input_format_mismatch", `be of format ${field.format}, such as ${format.example}`);
+  }
+}
+
+function checkBounds({ bounds }: Field, size: number | bigint, unit: string, refuse: Refuse): void {
+  for (const [key, bound] of bounds) {
+    const [fits, words] = key === "exclusive_min"
+      ? [size > bound, "above"]
+      : key === "exclusive_max"
+      ? [size < bound, "below"]
+      : key.startsWith("min")
+      ? [size >= bound, "at least"]
+      : [size <= bound, "at most"];
+    if (!fits) refuse("value_out_of_range", `${unit ? "have" : "be"} ${words} ${bound}${unit}`);
+  }
+}

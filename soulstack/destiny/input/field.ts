@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * A field of an input contract, and the keys that describe one.
+ *
+ * @module
+ */
+
+import type { Value } from "../../../lang/template/values.ts";
+import { condition, count, flag, list, map, record, type Shape, text } from "../document/shape.ts";
+import type { Expression } from "../expression/expression.ts";
+import type { Known } from "../expression/names.ts";
+import type { Place } from "../finding.ts";
+import { FORMATS } from "./formats.ts";
+
+/** What a value has to be. */
+export interface Field {
+  readonly place: Place;
+  readonly type: string;
+  readonly isRequired: boolean;
+  readonly requiredWhen: Expression | undefined;
+  readonly default: Value | undefined;
+  readonly choices: readonly Value[] | undefined;
+  readonly isSecret: boolean;
+  readonly vaultScope: string | undefined;
+  readonly pattern: string | undefined;
+  readonly format: string | undefined;
+  readonly allowsEmpty: boolean;
+  /** Of the number, the length or the count of items, by their keys. */
+  readonly bounds: ReadonlyMap<string, number | bigint>;
+  readonly items: Field | undefined;
+  readonly isUnique: boolean;
+  readonly properties: Contract;
+  readonly additional: Field | boolean;
+}
+
+/** Fields by name. */
+export type Contract = ReadonlyMap<string, Field>;
+
+function bound(about: string): Shape {
+  return { types: ["integer", "number"], about };
+}
+
+function oneOf(about: string, names: readonly string[], code: string): Shape {
+  return text(about, {
+    pattern: new RegExp(`^(${names.join("|")})$`),
+    code,
+    advice: `one of ${names.join(", ")}`,
+  });
+}
+
+const OF_NUMBERS = {
+  min: bound("the smallest value"),
+  max: bound("the largest value"),
+  exclusive_min: bound("every value is above this"),
+  exclusive_max: bound("every value is below this"),
+};
+
+/** The keys that only some types have. */
+export const KEYS_OF_TYPES = new Map<string, Record<string, Shape>>([
+  ["string", {
+    pattern: text("RE2 that the whole text matches"),
+    format: oneOf("a known kind of text", [...FORMATS.keys()], "input_format_invalid"),
+    min_length: count("the fewest code points", 0),
+    max_length: count("the most code points", 0),
+    allow_empty: flag("an empty text counts as a value"),
+    vault_scope: text("the secrets that an operator may refer to", {
+      pattern: /^[\w@-][\w.@-]*(\/[\w@-][\w.@-]*)*\/([\w@-][\w.@-]*|\*)$/,
+      code: "input_vault_scope_invalid",
+      advice: 'a path such as "secret/app/db", or a prefix such as "secret/app/*"',
+    }),
+  }],
+  ["integer", OF_NUMBERS],
+  ["number", OF_NUMBERS],
+  ["boolean", {}],
+  ["array", {
+    items: { ref: "field" },
+    min_items: count("the fewest items", 0),
+    max_items: count("the most items", 0),
+    unique: flag("no item stands twice"),
+  }],
+  ["object", {
+    properties: map("its fields", { ref: "field" }),
+    additional_properties: {
+      types: ["boolean", "object"],
+      about: "whether other keys are allowed, or their field",
+    },
+  }],
+]);
+
+/** The keys that belong to one type or another. */
+export const TYPED_KEYS: Record<string, Shape> = Object.assign({}, ...KEYS_OF_TYPES.values());
+
+/** A field as it is written. */
+export const FIELD: Shape = record({
+  type: oneOf("the type of the value", [...KEYS_OF_TYPES.keys()], "input_type_invalid"),
+  $type: text("a type of types.yml"),
+  required: {
+    types: ["boolean", "array"],
+    items: text("a property"),
+    about: "it must be given; on an object also: these properties must",
+  },
+  required_when: condition("it must be given when this holds of the input"),
+  default: { about: "the value when none is given" },
+  enum: list("all values that are allowed"),
+  secret: flag("the value is never shown"),
+  description: text("what it is for"),
+  prefill_from_state: text("where forms take a first value from", {
+    pattern: /^state(\.[\w-]+)+$/,
+    code: "input_prefill_from_state_invalid",
+    advice: 'a path such as "state.port"',
+  }),
+  ...TYPED_KEYS,
+});
+
+/** What expressions can know of an input. */
+export function knownOf(contract: Contract): Known {
+  const get = (name: string): Known | undefined => {
+    const field = contract.get(name);
+    return field &&
+      (field.additional === false ? knownOf(field.properties) : { choices: field.choices });
+  };
+  return { keys: { get, keys: () => contract.keys() }, isFromInput: true };
+}

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The formats that a text of the input may be asked to have.
+ *
+ * @module
+ */
+
+import { isIPv4, isIPv6 } from "node:net";
+import { parseDurationMs } from "../modules/forms.ts";
+
+const NUMBER = "(?:0|[1-9]\\d*)";
+const STAGE = `(?:${NUMBER}|\\d*[a-z-][a-z\\d-]*)`;
+const SEMVER = new RegExp(
+  `^${NUMBER}(?:\\.${NUMBER}){2}(?:-${STAGE}(?:\\.${STAGE})*)?(?:\\+[a-z\\d-]+(?:\\.[a-z\\d-]+)*)?$`,
+  "i",
+);
+
+function isLabel(text: string): boolean {
+  return /^[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?$/i.test(text);
+}
+
+function isDomain(text: string): boolean {
+  const name = text.replace(/\.$/, "");
+  return name.length <= 253 && name.includes(".") && name.split(".").every(isLabel) &&
+    !/\.\d+$/.test(name);
+}
+
+function isNetwork(text: string): boolean {
+  const [, address = "", bits] = /^([^/%]+)\/(0|[1-9]\d*)$/.exec(text) ?? [];
+  return Number(bits) <= (isIPv4(address) ? 32 : isIPv6(address) ? 128 : -1);
+}
+
+/** Each with an example for messages. */
+export const FORMATS: ReadonlyMap<string, { example: string; test: (text: string) => boolean }> =
+  new Map(Object.entries({
+    hostname: { example: "web-1", test: isLabel },
+    fqdn: { example: "web-1.example.org", test: isDomain },
+    ipv4: { example: "192.0.2.1", test: isIPv4 },
+    ipv6: { example: "2001:db8::1", test: isIPv6 },
+    cidr: { example: "192.0.2.0/24", test: isNetwork },
+    email: {
+      example: "ops@example.org",
+      test: (text: string) => isDomain(/^[^\s@<>,;]{1,64}@(.*)$/.exec(text)?.[1] ?? ""),
+    },
+    uri: {
+      example: "https://example.org/path",
+      test: (text: string) => !/\s/.test(text) && URL.canParse(text),
+    },
+    uuid: {
+      example: "123e4567-e89b-12d3-a456-426614174000",
+      test: (text: string) => /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/i.test(text),
+    },
+    semver: { example: "1.2.3", test: (text: string) => text.length <= 256 && SEMVER.test(text) },
+    duration: { example: "1h30m", test: (text: string) => parseDurationMs(text) !== undefined },
+  }));

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Reads every service and destiny of a set of files. A run starts from the same reading, so what
+ * the linter accepts is what runs.
+ *
+ * @module
+ */
+
+import { basename, dirname, relative } from "node:path/posix";
+import type { Finding } from "../finding.ts";
+import { readDefinition, type ServiceDefinition } from "../source/definition.ts";
+import { readDestiny } from "../source/destiny.ts";
+import { type Files, Sources } from "../source/sources.ts";
+import type { Destiny } from "../source/task.ts";
+
+/** What was read, by folder. */
+export interface Linted {
+  readonly findings: readonly Finding[];
+  readonly services: ReadonlyMap<string, ServiceDefinition | undefined>;
+  readonly destinies: ReadonlyMap<string, Destiny | undefined>;
+}
+
+/** Of several destinies with one name a service gets the one in a `preferred` folder, else the nearest. */
+export function lint(files: Files, preferred: readonly string[] = []): Linted {
+  const sources = new Sources(files);
+  const foldersWith = (name: string) =>
+    [...files.keys()].filter((file) => basename(file) === name).map(dirname).sort();
+  const destinies = new Map(
+    foldersWith("destiny.yml").map((folder) => [folder, readDestiny(sources, folder)]),
+  );
+  const byName = Map.groupBy(destinies, ([, destiny]) => destiny?.name);
+  const services = new Map(
+    foldersWith("service.yml").map((folder) => {
+      const distance = (to: string) =>
+        preferred.includes(to) ? 0 : relative(`/${folder}`, `/${to}`).split("../").length;
+      const findDestiny = (name: string) =>
+        byName.get(name)?.map(([at, destiny]) => ({ destiny, steps: distance(at) })).sort((a, b) =>
+          a.steps - b.steps
+        )[0]?.destiny;
+      return [folder, readDefinition(sources, folder, findDestiny)];
+    }),
+  );
+  return { findings: sources.findings.list(), services, destinies };
+}

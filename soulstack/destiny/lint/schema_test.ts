@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { ok, strictEqual } from "node:assert";
+import { Ajv } from "ajv";
+import { parse } from "yaml";
+import { MAIN } from "../testing.ts";
+import { WHOLE } from "../testing_damage.ts";
+import { schemaOf } from "./schema.ts";
+
+Deno.test("schemaOf() takes what the linter takes, and refuses wrong keys and parameters", () => {
+  const validate = new Ajv({ strictTypes: false, code: { optimize: false } }).compile(schemaOf());
+  for (const [file, text] of Object.entries(WHOLE)) {
+    if (!/vars\.yml|tmpl/.test(file)) ok(validate(parse(text)), file);
+  }
+  for (
+    const [right, wrong] of [["where:", "wher:"], ["cmd:", "command:"], ["exec.run", "exec.ran"], [
+      "50%",
+      "half",
+    ]] as const
+  ) {
+    strictEqual(validate(parse(WHOLE[MAIN]?.replace(right, wrong) ?? "")), false, wrong);
+  }
+});

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The parameters of a service for one host.
+ *
+ * @module
+ */
+
+import { normalize } from "node:path/posix";
+import type { ValueMap } from "../../../lang/template/values.ts";
+import { type Cell, renderCell, renderItems } from "../expression/cell.ts";
+import { holds } from "../expression/expression.ts";
+import { extend, type Scope } from "../expression/scope.ts";
+import { refusal } from "../finding.ts";
+import type { Essence } from "../source/essence.ts";
+import { mapOf, mergeDeeply, textsOf } from "../value.ts";
+
+/** Merges the layers that apply to a host. */
+export function mergeEssence(
+  { files, stack }: Essence,
+  host: { sid: string; covens: readonly string[]; family: string },
+  outer: Scope,
+): ValueMap {
+  const { sid, covens, family } = host;
+  let merged: ValueMap = {};
+  const ofHost = extend(outer, { host: { sid, covens }, vars: () => merged });
+  const lay = (cell: Cell | undefined, scope: Scope) => {
+    if (cell !== undefined) merged = mergeDeeply(merged, mapOf(renderCell(cell, scope)));
+  };
+  if (stack === undefined) {
+    const names = [
+      "_default",
+      `os/${family}`,
+      ...covens.toSorted().map((coven) => `coven/${coven}`),
+    ];
+    for (const name of names) lay(files.get(`${name}.yaml`), ofHost);
+  }
+  for (const { file, inline, when, isOptional, items, as } of stack ?? []) {
+    const scopes = items === undefined
+      ? [ofHost]
+      : renderItems(items, ofHost).map(([, item]) => extend(ofHost, { [as]: item }));
+    for (const scope of scopes) {
+      if (!holds(when, scope)) continue;
+      lay(inline, scope);
+      if (file === undefined) continue;
+      const name = normalize(textsOf(renderCell(file, scope)).join());
+      if (!files.has(name) && !isOptional) {
+        throw refusal(
+          file.node.place,
+          "io_error",
+          `essence/ has no file "${name}": create it, or add "optional: true"`,
+        );
+      }
+      lay(files.get(name), ofHost);
+    }
+  }
+  return merged;
+}

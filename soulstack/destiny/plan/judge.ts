@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Makes a result of what an agent told: `changed_when`, then `failed_when`, then `until`.
+ *
+ * @module
+ */
+
+import type { ValueMap } from "../../../lang/template/values.ts";
+import {
+  type RenderedTask,
+  type TaskEvent,
+  TaskStatus,
+} from "../../../proto/gen/soul/keeper_pb.ts";
+import { renderCells } from "../expression/cell.ts";
+import { holds, placeOf } from "../expression/expression.ts";
+import { extend, type Scope, valueIn } from "../expression/scope.ts";
+import { findingsOf, type Place, refusal } from "../finding.ts";
+import { checkInput } from "../input/check.ts";
+import type { Contract } from "../input/field.ts";
+import type { ModuleAction } from "../source/task.ts";
+import { fromJson, mapOf } from "../value.ts";
+import { hasFailed, registerOf, type Result, type Status } from "./results.ts";
+
+/** A task that was sent. */
+export interface Sent {
+  readonly action: ModuleAction;
+  readonly task: RenderedTask;
+  readonly place: Place;
+  readonly scope: Scope;
+  /** The output of its destiny. */
+  readonly output: Contract;
+  readonly isDry: boolean;
+}
+
+const STATUSES: Partial<Record<TaskStatus, Status>> = {
+  [TaskStatus.OK]: "ok",
+  [TaskStatus.CHANGED]: "changed",
+  [TaskStatus.SKIPPED]: "skipped",
+  [TaskStatus.TIMED_OUT]: "timed_out",
+};
+
+const SHOWN_LINES = 10;
+
+/** A result that is nothing but a refusal. */
+export function failureOf(error: unknown): Result {
+  return { status: "failed", faults: findingsOf(error) };
+}
+
+/** The result of one attempt, and whether another could end better. */
+export function judge(event: TaskEvent, sent: Sent): Result & { readonly wantsRetry?: boolean } {
+  const { action, isDry } = sent;
+  if (event.unpredictable !== "") {
+    return {
+      status: action.changedWhen === false ? "skipped" : "unknown",
+      isBlind: true,
+      notes: [event.unpredictable],
+    };
+  }
+  const told = resultOf(event, sent);
+  if (told.status === "skipped" || event.status === TaskStatus.CANCELLED) return told;
+  if (told.status === "timed_out") return { ...told, wantsRetry: true };
+  try {
+    // A guard kept the command from running, so there is no exit code to judge.
+    if (told.fields?.["skipped"] === true) return told;
+    const result = overrule(told, sent);
+    const { until } = action;
+    if (until !== undefined && !holds(until, withSelf(result, sent))) {
+      if (isDry) return { status: "unknown", notes: [`waits until ${until.text}`] };
+      const { findings } = refusal(
+        placeOf(until),
+        "until_exhausted",
+        `${until.text} does not hold after ${action.attempts} attempts`,
+      );
+      return {
+        ...result,
+        status: "failed",
+        faults: [...findings, ...result.faults ?? []],
+        wantsRetry: true,
+      };
+    }
+    return hasFailed(result)
+      ? { ...result, wantsRetry: until === undefined }
+      : { ...result, output: outputOf(result, sent) };
+  } catch (error) {
+    const failure = failureOf(error);
+    // A module that failed lacks its fields; its own error says more than that.
+    if (hasFailed(told)) return { ...told, wantsRetry: true };
+    return isDry && told.status === "changed"
+      ? { ...told, isBlind: true }
+      : { ...told, ...failure };
+  }
+}
+
+function resultOf(event: TaskEvent, { action, task, place, scope }: Sent): Result {
+  const status = STATUSES[event.status] ?? "failed";
+  const fields = mapOf(fromJson(event.registerData ?? {}));
+  // A program can print a secret in any form.
+  if (task.noDiff) {
+    scope.secrets.hideDerived(["stdout", "stderr", "body"].map((key) => fields[key] ?? null));
+  }
+  if (action.module === "core.vault.kv-read") scope.secrets.hide(fields["data"] ?? null);
+  const { code = "cancelled", message = "The task was cancelled" } = event.error ?? {};
+  return {
+    status,
+    ...(status !== "skipped" || "reason" in fields) && { fields },
+    notes: [...event.changes, ...event.warnings.map((warning) => `warning: ${warning}`)],
+    diff: task.noDiff ? "" : event.diff,
+    faults: hasFailed({ status }) ? refusal(place, code, message).findings : [],
+  };
+}
+
+function withSelf(result: Result, { scope }: Sent): Scope {
+  const self = registerOf([result], result.fields);
+  return extend(scope, {
+    register: (keys) => ({ ...mapOf(valueIn(scope, "register", keys)), self }),
+  });
+}
+
+function overrule(told: Result, sent: Sent): Result {
+  const { changedWhen, failedWhen } = sent.action;
+  const isChanged = typeof changedWhen === "object"
+    ? holds(changedWhen, withSelf(told, sent))
+    : changedWhen ?? told.status === "changed";
+  const status = isChanged ? "changed" : "ok";
+  const result: Result = hasFailed(told) ? told : { ...told, status };
+  if (typeof failedWhen !== "object") return result;
+  const { fields = {}, faults = [] } = told;
+  if (!holds(failedWhen, withSelf(result, sent))) {
+    return {
+      ...told,
+      status,
+      faults: [],
+      fields: { ...fields, ...faults[0] && { ignored_error: faults[0].message } },
+    };
+  }
+  const printed = sent.task.noDiff ? "" : String(fields["stderr"] || fields["stdout"] || "");
+  const code = fields["exit_code"] === undefined ? "" : `; the exit code is ${fields["exit_code"]}`;
+  return {
+    ...told,
+    status: "failed",
+    notes: printed.split("\n").filter(Boolean).slice(-SHOWN_LINES),
+    faults: [
+      ...faults,
+      ...refusal(placeOf(failedWhen), "failed_when", `${failedWhen.text} holds${code}`).findings,
+    ],
+  };
+}
+
+function outputOf(result: Result, sent: Sent): ValueMap {
+  const { action, output, scope, place } = sent;
+  const fields = new Map([...output].filter(([name]) => action.output.has(name)));
+  return checkInput(fields, renderCells(action.output, withSelf(result, sent)), {
+    scope,
+    place,
+    origin: "made",
+  });
+}

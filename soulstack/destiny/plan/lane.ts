@@ -1,0 +1,266 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * One host's way through a run: which tasks it gets next, and what its answers mean.
+ *
+ * @module
+ */
+
+import {
+  type RenderedTask,
+  type TaskEvent,
+  TaskStatus,
+} from "../../../proto/gen/soul/keeper_pb.ts";
+import { refusal } from "../finding.ts";
+import type { Contract } from "../input/field.ts";
+import { failureOf, judge, type Sent } from "./judge.ts";
+import { chainOf, type Entry, needsVerdict } from "./outline.ts";
+import { lengthOf, MAX_REQUEST_LENGTH, renderTask } from "./render.ts";
+import { hasFailed, type Result } from "./results.ts";
+import type { Turn, View } from "./view.ts";
+
+/** Tasks for one host that need no look in between. */
+export interface HostRequest {
+  readonly sid: string;
+  /** Counts the requests to this host, from 0. */
+  readonly passage: number;
+  /** To be waited before it is sent: it repeats a task. */
+  readonly delayMs: number;
+  readonly tasks: RenderedTask[];
+}
+
+/** A task, or one item of its loop, on its way. */
+export interface Job {
+  readonly entry: Entry;
+  /** Absent until the task was found to be for this host. */
+  readonly turn?: Turn;
+  sent?: Sent;
+  attempts: number;
+  /** What an attempt changed stays a change, whatever the last one does. */
+  hasChanged?: boolean;
+  result?: Result;
+}
+
+const SKIPPED: Result = { status: "skipped" };
+
+/** The task has to be decided in a later request. */
+const LATER = Symbol("later");
+
+/** The state of one host in a run. */
+export class Lane {
+  readonly sid: string;
+  readonly #view: View;
+  readonly #onEnd: (job: Job, result: Result) => void;
+  /** What is left of the step, the next one last. */
+  #ahead: Job[] = [];
+  /** The jobs of the request that is out, with those between them that need no host. */
+  #taken: Job[] = [];
+  #told = 0;
+  #out: Job[] = [];
+  #passage = 0;
+  #planIndex = 0;
+  #isRescuing = false;
+  #isLost = false;
+  /** A dry run has kept a task from the agent, which may have made what a later one lacks. */
+  #hasWithheld = false;
+
+  /** `onEnd` hears of each job in the order of the sources. */
+  constructor(sid: string, view: View, onEnd: (job: Job, result: Result) => void) {
+    this.sid = sid;
+    this.#view = view;
+    this.#onEnd = onEnd;
+  }
+
+  /** Begins a step. */
+  begin(entries: readonly Entry[], hasRunFailed: boolean): void {
+    this.#ahead = entries.map((entry) => ({ entry, attempts: 0 })).reverse();
+    this.#isRescuing = hasRunFailed;
+  }
+
+  /** The next request of the step; `undefined` at its end. */
+  request(): HostRequest | undefined {
+    [this.#taken, this.#out, this.#told] = [[], [], 0];
+    let length = 0;
+    for (let job = this.#ahead.pop(); job !== undefined; job = this.#ahead.pop()) {
+      const decision = this.#tryToDecide(job);
+      if (decision === undefined) continue;
+      if (
+        decision === LATER ||
+        "task" in decision && (length += lengthOf(decision.task)) > MAX_REQUEST_LENGTH &&
+          this.#out.length > 0
+      ) {
+        this.#ahead.push(job);
+        break;
+      }
+      this.#taken.push(job);
+      if ("status" in decision) {
+        this.#hasWithheld ||= decision.status === "unknown";
+        this.#settle(job, decision);
+        continue;
+      }
+      decision.task.planIndex = job.sent?.task.planIndex ?? this.#planIndex++;
+      job.sent = decision;
+      job.attempts++;
+      this.#out.push(job);
+      // After a failure the agent skips the rest of a request, which here may still have to run.
+      if (this.#isRescuing || this.#hasWithheld || needsVerdict(decision.action)) break;
+    }
+    const [first] = this.#out;
+    return first && {
+      sid: this.sid,
+      passage: this.#passage++,
+      delayMs: first.attempts > 1 ? first.sent?.action.delayMs ?? 0 : 0,
+      tasks: this.#out.flatMap(({ sent }) => sent?.task ?? []),
+    };
+  }
+
+  /** Whether a message belongs to the request that is out. */
+  awaits(passage: number): boolean {
+    return this.#out.length > 0 && passage === this.#passage - 1;
+  }
+
+  /** Takes an event; one that is late or comes twice changes nothing. */
+  record(event: TaskEvent): void {
+    const job = this.#out[event.taskIdx];
+    if (
+      !this.awaits(event.passage) || job?.sent === undefined || job.result ||
+      this.#ahead.at(-1) === job
+    ) return;
+    const { action, isDry } = job.sent;
+    const last = judge(event, job.sent);
+    job.hasChanged ||= event.status === TaskStatus.CHANGED && action.changedWhen === undefined;
+    const result = job.hasChanged && last.status === "ok"
+      ? { ...last, status: "changed" as const }
+      : last;
+    if (result.wantsRetry && needsVerdict(action) && job.attempts < action.attempts && !isDry) {
+      this.#ahead.push(job);
+    } else if (this.#hasWithheld && hasFailed(result)) {
+      this.#settle(job, {
+        status: "unknown",
+        notes: result.faults?.map(({ message }) => `would fail as the host is now: ${message}`) ??
+          [],
+      });
+    } else this.#settle(job, result);
+  }
+
+  /** Ends the request. A task without an answer may or may not have run, and counts as failed. */
+  finish(loss: string | undefined): void {
+    const open = this.#out.filter((job) => job.result === undefined && this.#ahead.at(-1) !== job);
+    this.#isLost ||= loss !== undefined || open.length > 0;
+    for (const job of open) this.#settle(job, lost(job, loss));
+    this.#out = [];
+  }
+
+  #settle(job: Job, result: Result): void {
+    job.result = result;
+    for (let next = this.#taken[this.#told]; next?.result; next = this.#taken[++this.#told]) {
+      // A loop that was skipped as a whole has no items.
+      if (next.turn || next.result !== SKIPPED) {
+        this.#view.results.add(next.entry, this.sid, next.result);
+      }
+      this.#isRescuing ||= hasFailed(next.result);
+      this.#onEnd(next, next.result);
+    }
+  }
+
+  #tryToDecide(job: Job): Result | Sent | typeof LATER | undefined {
+    const { entry } = job;
+    const { plan, results } = this.#view;
+    try {
+      return this.#decide(job);
+    } catch (error) {
+      const failure = failureOf(error);
+      // What stands before it runs first, and may make it needless.
+      if (this.#out.length > 0) return LATER;
+      const lacksFields = plan.isDry && failure.faults?.[0]?.code === "expression_failed" &&
+        results.of(entry.reads, this.sid).some(({ status }) => status === "changed");
+      return lacksFields ? unknown(entry.reads) : failure;
+    }
+  }
+
+  /** `undefined`: the job has made way for those of its turns. */
+  #decide(job: Job): Result | Sent | typeof LATER | undefined {
+    const { entry, turn } = job;
+    const [view, { sid }] = [this.#view, this];
+    if (this.#isLost) return this.#isRescuing ? SKIPPED : lost(job, undefined);
+    if (this.#isRescuing && entry.onfail.length === 0) return SKIPPED;
+    const gate = this.#gateOf(entry);
+    if (gate === LATER) return LATER;
+    if (gate === SKIPPED) return SKIPPED;
+    if (turn === undefined) {
+      const blind = view.plan.isDry
+        ? chainOf(entry).find(({ reads }) => reads.some((each) => view.results.isBlind(each)))
+        : undefined;
+      if (blind !== undefined && this.#out.length > 0) return LATER;
+      if (blind !== undefined) return view.isRuledOut(blind, sid) ? SKIPPED : unknown(blind.reads);
+      const turns = view.isFor(entry, sid) ? view.turnsOf(entry, sid) : [];
+      for (const each of turns.reverse()) this.#ahead.push({ entry, turn: each, attempts: 0 });
+      return turns.length === 0 ? SKIPPED : undefined;
+    }
+    if ("status" in gate) return gate;
+    const { action, node: { place } } = entry.task;
+    const task = renderTask(entry.task, turn.scope);
+    if (task === undefined || action.kind !== "module") return { status: "ok" };
+    return {
+      action,
+      task: { ...task, ...gate },
+      place,
+      scope: turn.scope,
+      output: this.#outputOf(entry),
+      isDry: view.plan.isDry,
+    };
+  }
+
+  /** Decides requisites, or leaves them to the agent where their sources are in the same request. */
+  #gateOf(entry: Entry): Result | Pick<RenderedTask, "onchangesIdx" | "onfailIdx"> | typeof LATER {
+    const { results, plan } = this.#view;
+    const gate = { onchangesIdx: [] as number[], onfailIdx: [] as number[] };
+    const conditions = (["onfail", "onchanges"] as const).flatMap((key) =>
+      chainOf(entry).filter(({ task }) => task[key].length > 0)
+        .map(({ task, registers }) => ({
+          key,
+          sources: task[key].flatMap((name) => registers.get(name)?.leaves ?? []),
+        }))
+    );
+    let doubt: Result | undefined;
+    for (const { key, sources } of conditions) {
+      const known = (entry.isOnKeeper ? [this.sid, ...plan.sids] : [this.sid]).flatMap((sid) =>
+        results.of(sources, sid)
+      );
+      if (known.some((each) => key === "onfail" ? hasFailed(each) : each.status === "changed")) {
+        continue;
+      }
+      if (plan.isDry && this.#out.length > 0) return LATER;
+      const positions = this.#out.flatMap((job, index) => sources.includes(job.entry) ? index : []);
+      if (positions.length > 0) {
+        // A message has one list of each kind, and an assertion never travels.
+        if (gate[`${key}Idx`].length > 0 || entry.task.action.kind === "assert") return LATER;
+        gate[`${key}Idx`] = positions;
+      } else if (key === "onchanges" && known.some(({ status }) => status === "unknown")) {
+        doubt = unknown(sources);
+      } else return SKIPPED;
+    }
+    return doubt ?? gate;
+  }
+
+  #outputOf(entry: Entry): Contract {
+    const { what } = this.#view.plan;
+    const applied = chainOf(entry).map(({ task }) => task.action).find((action) =>
+      action.kind === "apply"
+    );
+    return applied?.destiny?.output ?? ("output" in what ? what.output : new Map());
+  }
+}
+
+function unknown(sources: readonly Entry[]): Result {
+  return {
+    status: "unknown",
+    notes: [`depends on ${sources.slice(0, 3).map(({ task }) => `"${task.name}"`).join(", ")}`],
+  };
+}
+
+function lost({ entry }: Job, reason = "the agent did not answer"): Result {
+  return failureOf(
+    refusal(entry.task.node.place, "no_answer", `The task has no result: ${reason}`),
+  );
+}

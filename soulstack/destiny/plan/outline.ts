@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The order of a run, which the sources alone decide: blocks and destinies become one list, cut
+ * into groups that go in waves, and steps between which results are looked at.
+ *
+ * @module
+ */
+
+import { refusal } from "../finding.ts";
+import type { ModuleAction, Task } from "../source/task.ts";
+import { MAX_TASKS } from "../source/tasks.ts";
+
+/** A task at one place of a run; those of a destiny have one each time it is applied. */
+export interface Entry {
+  readonly task: Task;
+  /** The block or `apply` around it. */
+  readonly parent: Entry | undefined;
+  /** The registers of its scenario, or of this application of its destiny. */
+  readonly registers: ReadonlyMap<string, Entry>;
+  /** Whose results it, or anything around it, reads or waits for. */
+  readonly reads: readonly Entry[];
+  readonly onchanges: readonly Entry[];
+  readonly onfail: readonly Entry[];
+  readonly isOnKeeper: boolean;
+  /** The calls and assertions that it stands for: itself, or those inside. */
+  readonly leaves: readonly Entry[];
+}
+
+/** Steps that a wave of hosts takes before the next wave begins. */
+export interface Group {
+  /** What has the `serial`. */
+  readonly pacer: Entry | undefined;
+  readonly steps: readonly (readonly Entry[])[];
+}
+
+/** A whole run. */
+export interface Outline {
+  readonly leaves: readonly Entry[];
+  readonly groups: readonly Group[];
+  readonly registers: ReadonlyMap<string, Entry>;
+}
+
+/** An entry with all around it, the outermost first. */
+export function chainOf(entry: Entry | undefined): Entry[] {
+  return entry === undefined ? [] : [...chainOf(entry.parent), entry];
+}
+
+/** Whether the agent cannot know if a task has failed, so that nothing may follow it unseen. */
+export function needsVerdict({ failedWhen, until, output }: ModuleAction): boolean {
+  return typeof failedWhen === "object" || until !== undefined || output.size > 0;
+}
+
+/** @throws SourceError where a destiny is not at hand. */
+export function outlineOf(tasks: readonly Task[]): Outline {
+  const leaves: Entry[] = [];
+  const place = (task: Task, parent: Entry | undefined, registers: Map<string, Entry>) => {
+    const { action, node } = task;
+    const named = (
+      key: "reads" | "onchanges" | "onfail",
+    ) => [
+      ...new Set([
+        ...parent?.[key] ?? [],
+        ...task[key].flatMap((name) => registers.get(name)?.leaves ?? []),
+      ]),
+    ];
+    const entry = {
+      task,
+      parent,
+      registers,
+      reads: named("reads"),
+      onchanges: named("onchanges"),
+      onfail: named("onfail"),
+      isOnKeeper: task.on === "keeper" || parent?.isOnKeeper === true,
+      leaves: [] as Entry[],
+    };
+    const first = leaves.length;
+    if (first > MAX_TASKS) {
+      throw refusal(node.place, "limit_exceeded", `A run may have ${MAX_TASKS} tasks`);
+    }
+    if (action.kind === "block") action.tasks.forEach((each) => place(each, entry, registers));
+    else if (action.kind !== "apply") leaves.push(entry);
+    else if (action.destiny === undefined) {
+      throw refusal(
+        node.place,
+        "destiny_missing",
+        `The sources of destiny "${action.name}" are not at hand`,
+      );
+    } else {
+      const own = new Map<string, Entry>();
+      action.destiny.tasks.forEach((each) => place(each, entry, own));
+    }
+    entry.leaves = leaves.slice(first);
+    if (task.register !== undefined) registers.set(task.register, entry);
+  };
+  const registers = new Map<string, Entry>();
+  tasks.forEach((task) => place(task, undefined, registers));
+  return { leaves, registers, groups: groupsOf(leaves) };
+}
+
+function groupsOf(leaves: readonly Entry[]): Group[] {
+  const groups: { pacer: Entry | undefined; steps: Set<Entry>[] }[] = [];
+  for (const [index, entry] of leaves.entries()) {
+    const pacer = chainOf(entry).find(({ task }) => task.serial !== undefined);
+    const [group, before] = [groups.at(-1), leaves[index - 1]];
+    const step = group?.steps.at(-1);
+    if (group === undefined || group.pacer !== pacer) {
+      groups.push({ pacer, steps: [new Set([entry])] });
+    } else if (step && before && canFollow(entry, before, step)) step.add(entry);
+    else group.steps.push(new Set([entry]));
+  }
+  return groups.map(({ pacer, steps }) => ({ pacer, steps: steps.map((step) => [...step]) }));
+}
+
+function canFollow(entry: Entry, before: Entry, step: ReadonlySet<Entry>): boolean {
+  const { action } = before.task;
+  if (entry.isOnKeeper !== before.isOnKeeper || entry.reads.some((each) => step.has(each))) {
+    return false;
+  }
+  if (action.kind === "module" ? needsVerdict(action) : before.reads.length > 0) return false;
+  return ![...entry.onchanges, ...entry.onfail].some((source) => {
+    const { action } = source.task;
+    return step.has(source) && action.kind === "module" && typeof action.changedWhen === "object";
+  });
+}

@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The start of every run, for one host or for many: secrets, then the input, then what expressions
+ * will see. Templates come last, in `render.ts`.
+ *
+ * @module
+ */
+
+import type { Value, ValueMap } from "../../../lang/template/values.ts";
+import { type Cells, renderCell } from "../expression/cell.ts";
+import { holds, placeOf } from "../expression/expression.ts";
+import { extend, lazyMap, type Scope } from "../expression/scope.ts";
+import { Findings, refusal } from "../finding.ts";
+import { checkInput, type OnReference } from "../input/check.ts";
+import type { Secrets } from "../secrets.ts";
+import type { ServiceDefinition } from "../source/definition.ts";
+import type { Scenario } from "../source/scenario.ts";
+import type { Destiny, Unit } from "../source/task.ts";
+import { fieldOf, mapOf, mergeDeeply } from "../value.ts";
+import { mergeEssence } from "./essence.ts";
+import { type Outline, outlineOf } from "./outline.ts";
+import { KEEPER } from "./results.ts";
+
+/** A host as the registry knows it, with the facts that it has told. */
+export interface Member {
+  readonly sid: string;
+  readonly covens: readonly string[];
+  readonly role: string;
+  readonly traits: ValueMap;
+  readonly facts: ValueMap;
+}
+
+/** A scenario for an incarnation of its service. */
+export interface Operation {
+  readonly service: ServiceDefinition;
+  readonly scenario: Scenario;
+  readonly incarnation: { readonly name: string; readonly ref: string; readonly spec: ValueMap };
+  readonly state: ValueMap;
+}
+
+/** All that a run depends on, besides what its hosts answer. */
+export interface Order {
+  readonly what: Operation | Destiny;
+  readonly input: ValueMap;
+  readonly hosts: readonly Member[];
+  readonly secrets: Secrets;
+  readonly nowMs: number;
+  readonly isDry: boolean;
+  readonly onReference?: OnReference;
+}
+
+/** A run that was accepted. */
+export interface Plan extends Outline, Pick<Order, "what" | "secrets" | "isDry"> {
+  /** Sorted. */
+  readonly sids: readonly string[];
+  /** What the tasks at the top see on a host, without the registers. */
+  readonly scopeOf: (sid: string) => Scope;
+}
+
+/** @throws SourceError with all that is wrong with the input. */
+export function makePlan(order: Order): Plan {
+  const { what, secrets, nowMs, isDry, onReference } = order;
+  const unit = "scenario" in what ? what.scenario : what;
+  const bare = { values: {}, secrets, nowMs };
+  const input = checkInput(unit.input, order.input, {
+    scope: bare,
+    place: unit.place,
+    origin: "operator",
+    onReference,
+  });
+  const members = order.hosts.toSorted((a, b) => a.sid < b.sid ? -1 : 1);
+  const hosts = members.map(({ facts, ...registered }) => ({ ...facts, ...registered }));
+  const scopeFor = (member: Member | undefined, soulprint: ValueMap): Scope => {
+    const scope = withFileVars(unit, extend(bare, { input, soulprint }));
+    return "scenario" in what ? withIncarnation(what, member, hosts.length, scope) : scope;
+  };
+  // What is done once a run has no facts of its own, and the essence of the first host.
+  const ofFirst = scopeFor(members[0], { self: hosts[0] ?? {}, hosts });
+  const ofRun = withFileVars(unit, extend(ofFirst, { soulprint: { hosts } }));
+  const compute = "scenario" in what ? prepare(what.scenario, ofRun) : {};
+  const scopes = new Map(
+    members.map((
+      member,
+      index,
+    ) => [member.sid, scopeFor(member, { self: hosts[index] ?? {}, hosts })]),
+  );
+  const outline = outlineOf(unit.tasks);
+  if (members.length === 0 && outline.leaves.some(({ isOnKeeper }) => !isOnKeeper)) {
+    throw refusal(
+      unit.place,
+      "no_hosts",
+      "There are tasks for hosts and no host: add one to the incarnation",
+    );
+  }
+  const scopeOf = (sid: string) =>
+    extend(sid === KEEPER ? ofRun : scopes.get(sid) ?? ofRun, { compute });
+  return { ...outline, what, secrets, isDry, sids: [...scopes.keys()], scopeOf };
+}
+
+/** Checks `validate` and gives `compute`. */
+function prepare({ validate, compute }: Scenario, scope: Scope): ValueMap {
+  const findings = new Findings();
+  for (const { that, message } of validate) {
+    if (findings.attempt(() => holds(that, scope)) === false) {
+      findings.error(placeOf(that), "validate_failed", message);
+    }
+  }
+  findings.throwErrors();
+  const made = new Map<string, Value>();
+  const sofar = lazyMap(() => made.keys(), (name) => made.get(name));
+  for (const [name, cell] of compute) {
+    made.set(name, renderCell(cell, extend(scope, { compute: sofar })));
+  }
+  return sofar();
+}
+
+function withIncarnation(
+  { service, incarnation: { name, ref, spec }, state }: Operation,
+  member: Member | undefined,
+  count: number,
+  outer: Scope,
+): Scope {
+  const scope = extend(outer, {
+    state,
+    incarnation: {
+      name,
+      service: service.name,
+      service_version: ref,
+      spec,
+      host_count: BigInt(count),
+    },
+  });
+  const host = {
+    sid: "",
+    covens: [],
+    ...member,
+    family: String(fieldOf(fieldOf(member?.facts, "os"), "family")),
+  };
+  let essence: ValueMap | undefined;
+  return extend(scope, {
+    essence: () =>
+      essence ??= mergeDeeply(mergeEssence(service.essence, host, scope), mapOf(spec["essence"])),
+  });
+}
+
+/** Values that are rendered when they are first read. */
+export function lazyCells(cells: Cells, scopeOf: () => Scope): ReturnType<typeof lazyMap> {
+  const made = new Map<string, Value>();
+  return lazyMap(() => cells.keys(), (name) => {
+    const cell = cells.get(name);
+    if (cell !== undefined && !made.has(name)) made.set(name, renderCell(cell, scopeOf()));
+    return made.get(name);
+  });
+}
+
+/** A scope with the `vars.yml` of a scenario or a destiny. */
+export function withFileVars({ vars }: Unit, outer: Scope): Scope {
+  const scope: Scope = extend(outer, { vars: lazyCells(vars, () => scope) });
+  return scope;
+}

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Tries all that needs no result before anything is sent, so that a typing error does not stop a
+ * run half way; and makes the state that a run ends with.
+ *
+ * @module
+ */
+
+import type { ValueMap } from "../../../lang/template/values.ts";
+import { extend, type Scope } from "../expression/scope.ts";
+import { Findings } from "../finding.ts";
+import type { StateChange } from "../source/state_changes.ts";
+import { changeState } from "../state/change.ts";
+import type { Plan } from "./plan.ts";
+import { renderTask } from "./render.ts";
+import { KEEPER } from "./results.ts";
+import { View, viewOf } from "./view.ts";
+
+/** @throws SourceError with every fault that can be known by now. */
+export function rehearse(plan: Plan): void {
+  const [view, findings] = [new View(plan), new Findings()];
+  for (const entry of plan.leaves) {
+    const { task, reads, onchanges, onfail } = entry;
+    if (reads.length > 0 || task.action.kind === "assert" && onchanges.length + onfail.length > 0) {
+      continue;
+    }
+    findings.attempt(() => {
+      for (const sid of entry.isOnKeeper ? [KEEPER] : plan.sids) {
+        if (view.isFor(entry, sid)) {
+          view.turnsOf(entry, sid).forEach(({ scope }) => renderTask(task, scope));
+        }
+      }
+    });
+  }
+  findings.attempt(() => rehearseState(view));
+  findings.throwErrors();
+}
+
+function rehearseState(view: View): void {
+  const { what } = view.plan;
+  if (!("scenario" in what)) return;
+  // What builds on an operation that waits for the hosts has to wait too.
+  const waiting = new Set<string>();
+  const early = what.scenario.stateChanges.filter(({ change, readsRegister, readsState }) => {
+    const fields = fieldsOf(change);
+    const waits = readsRegister || readsState && waiting.size > 0 ||
+      fields.some((field) => waiting.has(field));
+    if (waits) fields.forEach((field) => waiting.add(field));
+    return !waits;
+  });
+  const state = changeState(what.state, early.map(({ change }) => change), stateScope(view));
+  what.service.checkState(state, waiting);
+}
+
+function fieldsOf(change: StateChange): string[] {
+  return change.kind === "foreach" ? change.steps.flatMap(fieldsOf) : change.field.split(".", 1);
+}
+
+/** Where hosts differ, the last SID wins. */
+function stateScope(view: View): Scope {
+  const { sids, registers } = view.plan;
+  return extend(view.topOf(sids.at(-1) ?? KEEPER), {
+    register: viewOf(registers, (entry) => view.results.last(entry)),
+  });
+}
+
+/** The state after a run in which all hosts succeeded; a destiny and a dry run make none. */
+export function finalState(view: View): ValueMap | undefined {
+  const { what, isDry } = view.plan;
+  if (!("scenario" in what) || isDry) return undefined;
+  const state = changeState(
+    what.state,
+    what.scenario.stateChanges.map(({ change }) => change),
+    stateScope(view),
+  );
+  what.service.checkState(state);
+  return state;
+}

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Makes the finished task that an agent gets: no expression, no template, no reference.
+ *
+ * @module
+ */
+
+import { create, type JsonObject } from "@bufbuild/protobuf";
+import type { ValueMap } from "../../../lang/template/values.ts";
+import {
+  type RenderedTask,
+  RenderedTaskSchema,
+  Verdict,
+} from "../../../proto/gen/soul/keeper_pb.ts";
+import { renderCell, renderCells } from "../expression/cell.ts";
+import { holds, placeOf } from "../expression/expression.ts";
+import { lazyMap, type Scope, valueIn } from "../expression/scope.ts";
+import { Findings, type Place, refusal } from "../finding.ts";
+import { RENDERED, reportParams } from "../source/module_task.ts";
+import { templateRefusal } from "../source/sources.ts";
+import type { ModuleAction, Task } from "../source/task.ts";
+import { storable } from "../state/paths.ts";
+import { fieldOf, mapOf, textsOf, toJson } from "../value.ts";
+import { needsVerdict } from "./outline.ts";
+import { overHosts } from "./view.ts";
+
+/** A task has to fit into one message. */
+export const MAX_REQUEST_LENGTH = 8 << 20;
+
+/** About the length of a task in a message. */
+export function lengthOf({ params, name }: RenderedTask): number {
+  return JSON.stringify(params).length + name.length + 200;
+}
+
+/**
+ * Renders a call of a module; an assertion is checked instead and gives nothing.
+ *
+ * @throws SourceError
+ */
+export function renderTask(
+  { action, name, node, register = "" }: Task,
+  scope: Scope,
+): RenderedTask | undefined {
+  if (action.kind === "assert") {
+    const broken = action.that.find((each) => !holds(each, overHosts(scope)));
+    if (broken === undefined) return undefined;
+    const message = action.message &&
+      textsOf(renderCell(action.message, overHosts(scope))).join(", ");
+    throw refusal(placeOf(broken), "assert_failed", message ?? `This must hold: ${broken.text}`);
+  }
+  if (action.kind !== "module") return undefined;
+  const given = renderCells(action.params, scope);
+  const findings = new Findings();
+  if (action.state !== undefined) reportParams(action.state, given, node, findings);
+  findings.throwErrors();
+  const params = action.module === RENDERED ? withContent(given, action, scope, node.place) : given;
+  const task = create(RenderedTaskSchema, {
+    name,
+    register,
+    module: action.module === RENDERED ? "core.file.present" : action.module,
+    params: toJson(storable(params, node.place)) as JsonObject,
+    noLog: action.isUnlogged,
+    noDiff: action.isUnlogged || scope.secrets.areIn([given, params]),
+    timeout: action.timeoutMs === undefined ? "" : `${action.timeoutMs}ms`,
+    changedVerdict: verdictOf(action.changedWhen),
+    failedVerdict: verdictOf(action.failedWhen),
+    ...action.attempts > 1 && !needsVerdict(action) &&
+      { retryCount: action.attempts, retryDelay: `${action.delayMs}ms` },
+  });
+  if (lengthOf(task) <= MAX_REQUEST_LENGTH) return task;
+  throw refusal(
+    node.place,
+    "limit_exceeded",
+    `A task may have ${MAX_REQUEST_LENGTH >> 20} MiB: bring large files with core.url.fetched`,
+  );
+}
+
+function verdictOf(condition: ModuleAction["changedWhen"]): Verdict {
+  if (typeof condition !== "boolean") return Verdict.UNSPECIFIED;
+  return condition ? Verdict.ALWAYS : Verdict.NEVER;
+}
+
+function withContent(
+  { template: name, vars, ...rest }: ValueMap,
+  action: ModuleAction,
+  scope: Scope,
+  place: Place,
+): ValueMap {
+  const { file, template } = action.findTemplate(String(name), place);
+  if (template === undefined) {
+    throw refusal(
+      place,
+      "template_invalid",
+      `"${file}" is no template: move it to templates/ for the linter to say why`,
+    );
+  }
+  const self = mapOf(fieldOf(valueIn(scope, "soulprint"), "self"));
+  const root = {
+    vars: vars ?? {},
+    self,
+    role: self["role"] ?? "",
+    ...lazyMap(() => ["essence", "input"], (key) => valueIn(scope, key) ?? {})(),
+  };
+  const fill = (values: ValueMap): string => {
+    try {
+      return template.fill(values);
+    } catch (error) {
+      throw templateRefusal(file, error);
+    }
+  };
+  const [content, { secrets }] = [fill(root), scope];
+  if (secrets.areIn(root)) {
+    secrets.hideDerived(
+      content,
+      new Findings().attempt(() => fill(mapOf(secrets.maskValue(root)))),
+    );
+  }
+  return { ...rest, content };
+}

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * What became of the tasks of a run, and how expressions see that.
+ *
+ * @module
+ */
+
+import type { Value, ValueMap } from "../../../lang/template/values.ts";
+import type { Finding } from "../finding.ts";
+import type { Entry } from "./outline.ts";
+
+/** Stands for the SID of tasks with `on: keeper`; no host can have it. */
+export const KEEPER = "(keeper)";
+
+/** `unknown`: a dry run cannot tell. */
+export type Status = "ok" | "changed" | "failed" | "timed_out" | "skipped" | "unknown";
+
+/** The end of one task, or of one item of its loop, on one host. */
+export interface Result {
+  readonly status: Status;
+  /** What the module gave. */
+  readonly fields?: ValueMap;
+  /** What it adds to the output of its destiny. */
+  readonly output?: ValueMap;
+  readonly faults?: readonly Finding[];
+  readonly notes?: readonly string[];
+  readonly diff?: string;
+  /** A dry run knows its status and not its fields. */
+  readonly isBlind?: boolean;
+}
+
+/** Whether a task went wrong. */
+export function hasFailed({ status }: Result): boolean {
+  return status === "failed" || status === "timed_out";
+}
+
+/** The register of a task, or of all tasks of a destiny together. */
+export function registerOf(results: readonly Result[], fields: ValueMap = {}): ValueMap {
+  return {
+    ...fields,
+    changed: results.some(({ status }) => status === "changed"),
+    failed: results.some(hasFailed),
+    timed_out: results.some(({ status }) => status === "timed_out"),
+    skipped: results.every(({ status }) => status === "skipped") || fields["skipped"] === true,
+  };
+}
+
+/** All results so far. */
+export class Results {
+  readonly #all = new Map<Entry, Map<string, Result[]>>();
+  /** Every host may read the map of all hosts, which is therefore made once. */
+  readonly #bySid = new Map<Entry, ValueMap>();
+
+  add(leaf: Entry, sid: string, result: Result): void {
+    const hosts = this.#all.get(leaf) ?? new Map<string, Result[]>();
+    const results = hosts.get(sid) ?? [];
+    results.push(result);
+    this.#all.set(leaf, hosts.set(sid, results));
+    for (let entry: Entry | undefined = leaf; entry; entry = entry.parent) {
+      this.#bySid.delete(entry);
+    }
+  }
+
+  /** Those of one host; what the Keeper did counts for each. */
+  of(leaves: readonly Entry[], sid: string): Result[] {
+    return leaves.flatMap((leaf) => this.#all.get(leaf)?.get(leaf.isOnKeeper ? KEEPER : sid) ?? []);
+  }
+
+  /** Whether a dry run lacks what a task gave on any host. */
+  isBlind(leaf: Entry): boolean {
+    return this.#all.get(leaf)?.values().some((results) =>
+      results.some(({ status, isBlind }) => isBlind || status === "unknown")
+    ) ?? false;
+  }
+
+  /** `register.NAME` of a host. */
+  own({ task: { action, loop }, leaves }: Entry, sid: string): Value {
+    const results = this.of(leaves, sid);
+    if (loop !== undefined) return results.map((each) => registerOf([each], each.fields));
+    if (action.kind !== "apply") return registerOf(results, results[0]?.fields);
+    const defaults = [...action.destiny?.output ?? []].flatMap(([name, field]) =>
+      field.default === undefined ? [] : [[name, field.default]]
+    );
+    return registerOf(
+      results,
+      Object.fromEntries([
+        ...defaults,
+        ...results.flatMap(({ output = {} }) => Object.entries(output)),
+      ]),
+    );
+  }
+
+  /** `registers.NAME`: by the SIDs of the hosts that did not skip the task. */
+  bySid(entry: Entry): Value {
+    if (entry.isOnKeeper) return this.own(entry, KEEPER);
+    const map = this.#bySid.get(entry) ??
+      Object.fromEntries(this.#sidsOf(entry).map((sid) => [sid, this.own(entry, sid)]));
+    this.#bySid.set(entry, map);
+    return map;
+  }
+
+  /** `register.NAME` for the state: that of the last of those hosts. */
+  last(entry: Entry): Value {
+    return this.own(entry, this.#sidsOf(entry).at(-1) ?? KEEPER);
+  }
+
+  #sidsOf({ leaves }: Entry): string[] {
+    const done = leaves.flatMap((leaf) => [...this.#all.get(leaf) ?? []])
+      .filter(([, results]) =>
+        results.some(({ status, fields }) => status !== "skipped" || fields !== undefined)
+      );
+    return [...new Set(done.map(([sid]) => sid))].sort();
+  }
+}

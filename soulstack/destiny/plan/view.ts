@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * What a task sees on a host, and whether it is meant for that host.
+ *
+ * @module
+ */
+
+import { isList, type ValueMap } from "../../../lang/template/values.ts";
+import { renderCell, renderCells, renderItems } from "../expression/cell.ts";
+import { holds } from "../expression/expression.ts";
+import type { Read } from "../expression/parse.ts";
+import { extend, lazyMap, type Scope, valueIn } from "../expression/scope.ts";
+import { refusal } from "../finding.ts";
+import { checkInput } from "../input/check.ts";
+import { MAX_TASKS } from "../source/tasks.ts";
+import { fieldOf, mapOf, textsOf } from "../value.ts";
+import { chainOf, type Entry } from "./outline.ts";
+import { lazyCells, type Plan, withFileVars } from "./plan.ts";
+import { Results } from "./results.ts";
+
+/** One call of a task: the only one, or that for an item. */
+export interface Turn {
+  readonly scope: Scope;
+  /** The index or key of its item. */
+  readonly label?: string;
+}
+
+/** In a scenario, what speaks for all hosts sees each register as a map from SID. */
+export function overHosts(scope: Scope): Scope {
+  const register = scope.values["registers"];
+  return register === undefined ? scope : extend(scope, { register });
+}
+
+/** A plan in the light of the results so far. */
+export class View {
+  readonly results = new Results();
+  readonly #insides = new Map<Entry, Map<string, Scope>>();
+  readonly #firsts = new Map<Entry, string | undefined>();
+
+  constructor(readonly plan: Plan) {}
+
+  /** Whether `when`, `on`, `where` and `run_once` of a task and of all around it let a host do it. */
+  isFor(entry: Entry, sid: string): boolean {
+    return chainOf(entry).every((each) =>
+      this.#admits(each, sid) && (!each.task.runsOnce || this.#firstOf(each) === sid)
+    );
+  }
+
+  /** Whether a task is not for a host whatever the results are that it reads. */
+  isRuledOut(entry: Entry, sid: string): boolean {
+    const { parent, task: { when, where, vars } } = entry;
+    if (parent !== undefined && !this.isFor(parent, sid)) return true;
+    const isFree = ({ path: [name, key] }: Read) =>
+      !name.startsWith("register") && !(name === "vars" && (!key || vars.has(key)));
+    return [when, where].every((each) => each?.parsed.reads.every(isFree) ?? true) &&
+      !this.isFor(entry, sid);
+  }
+
+  /** The calls that a task makes on a host. */
+  turnsOf(entry: Entry, sid: string): Turn[] {
+    const [{ loop }, scope] = [entry.task, this.#scopeOf(entry, sid)];
+    if (loop === undefined) return [{ scope }];
+    const items = renderItems(loop.items, overHosts(scope));
+    if (items.length > MAX_TASKS) {
+      throw refusal(
+        loop.items.node.place,
+        "limit_exceeded",
+        `A loop may have ${MAX_TASKS} items: it has ${items.length}`,
+      );
+    }
+    return items.map(([index, item]) => ({
+      label: String(index),
+      scope: this.#scopeOf(entry, sid, {
+        [loop.as]: item,
+        ...loop.indexAs && { [loop.indexAs]: index },
+      }),
+    })).filter((turn) => holds(loop.when, turn.scope));
+  }
+
+  /** What the top of the run sees on a host. */
+  topOf(sid: string): Scope {
+    const { registers, what, scopeOf } = this.plan;
+    const scope = extend(scopeOf(sid), {
+      register: viewOf(registers, (each) => this.results.own(each, sid)),
+    });
+    return "scenario" in what
+      ? extend(scope, { registers: viewOf(registers, (each) => this.results.bySid(each)) })
+      : scope;
+  }
+
+  #firstOf(entry: Entry): string | undefined {
+    if (!this.#firsts.has(entry)) {
+      const { parent } = entry;
+      this.#firsts.set(
+        entry,
+        this.plan.sids.find((sid) =>
+          (!parent || this.isFor(parent, sid)) && this.#admits(entry, sid)
+        ),
+      );
+    }
+    return this.#firsts.get(entry);
+  }
+
+  #admits(entry: Entry, sid: string): boolean {
+    const { when, where, on } = entry.task;
+    if (!when && !where && !on) return true;
+    const scope = this.#scopeOf(entry, sid);
+    // One that needs no host guards the choice of hosts; any other is asked of the chosen ones only.
+    const isEarly = !when?.parsed.reads.some(({ path }) =>
+      /^(registers?|soulprint)$/.test(path[0])
+    );
+    if (isEarly && !holds(when, scope)) return false;
+    if (typeof on === "object") {
+      const covens = textsOf(renderCell(on, scope));
+      if (covens.includes(String(fieldOf(valueIn(scope, "incarnation"), "name")))) {
+        throw refusal(
+          on.node.place,
+          "on_incarnation_name",
+          'The name of the incarnation is no coven: leave "on" out for all members',
+        );
+      }
+      const carried = fieldOf(fieldOf(valueIn(scope, "soulprint"), "self"), "covens") ?? [];
+      if (!covens.every((coven) => isList(carried) && carried.includes(coven))) return false;
+    }
+    return holds(where, scope) && (isEarly || holds(when, scope));
+  }
+
+  #scopeOf(entry: Entry, sid: string, item: ValueMap = {}): Scope {
+    const outer = extend(this.#around(entry, sid), item);
+    const { vars } = entry.task;
+    if (vars.size === 0) return outer;
+    const own = lazyCells(vars, () => outer);
+    return extend(outer, {
+      vars: (keys) => ({
+        ...mapOf(valueIn(
+          outer,
+          "vars",
+          keys?.filter((key) => !vars.has(key)),
+        )),
+        ...own(keys),
+      }),
+    });
+  }
+
+  /** What the block or destiny around a task gives it. A destiny gets its input and one host. */
+  #around({ parent, registers }: Entry, sid: string): Scope {
+    if (parent === undefined) return this.topOf(sid);
+    const scopes = this.#insides.get(parent) ?? new Map<string, Scope>();
+    let scope = scopes.get(sid);
+    if (scope !== undefined) return scope;
+    scope = this.#scopeOf(parent, sid);
+    const { action, node: { place } } = parent.task;
+    if (action.kind === "apply" && action.destiny !== undefined) {
+      const values = {
+        input: checkInput(action.destiny.input, renderCells(action.input, overHosts(scope)), {
+          scope,
+          place,
+          origin: "made",
+        }),
+        soulprint: valueIn(scope, "soulprint", ["self"]),
+        register: viewOf(registers, (each) => this.results.own(each, sid)),
+      };
+      scope = withFileVars(action.destiny, { ...scope, values });
+    }
+    this.#insides.set(parent, scopes.set(sid, scope));
+    return scope;
+  }
+}
+
+/** Registers as a map that expressions read. */
+export function viewOf(
+  registers: Entry["registers"],
+  read: (entry: Entry) => ValueMap[string],
+): ReturnType<typeof lazyMap> {
+  return lazyMap(() => registers.keys(), (name) => {
+    const entry = registers.get(name);
+    return entry && read(entry);
+  });
+}

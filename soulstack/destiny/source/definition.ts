@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Reads the definition of a service: manifest, essence, migrations and all scenarios.
+ *
+ * @module
+ */
+
+import { join } from "node:path/posix";
+import type { Place } from "../finding.ts";
+import { readCustomModules, readTypes } from "./destiny.ts";
+import { type Essence, readEssence } from "./essence.ts";
+import { type Migrations, readMigrations } from "./migrations.ts";
+import { readScenario, type Scenario } from "./scenario.ts";
+import { FILES } from "./shapes.ts";
+import type { Sources } from "./sources.ts";
+import { type CheckState, readStateSchema } from "./state_schema.ts";
+import type { Destiny } from "./task.ts";
+import { checkRest } from "./unused.ts";
+
+/** A destiny as a service names it. */
+export interface Dependency {
+  readonly name: string;
+  readonly ref: string;
+  readonly git: string | undefined;
+}
+
+/** One kind of system. */
+export interface ServiceDefinition {
+  readonly name: string;
+  readonly place: Place;
+  readonly stateVersion: number;
+  readonly checkState: CheckState;
+  readonly essence: Essence;
+  readonly migrations: Migrations;
+  readonly scenarios: ReadonlyMap<string, Scenario>;
+}
+
+/** The destinies that have to be fetched before a service is read. */
+export function listDependencies(sources: Sources, folder: string): Dependency[] {
+  const names = new Set<string>();
+  return (sources.need(join(folder, "service.yml"), FILES.service)?.get("destiny")?.items ?? [])
+    .flatMap((node) => {
+      const [name = "", ref = "", git] = ["name", "ref", "git"].map((key) => node.get(key)?.text);
+      if (!/^[\w-]+$/.test(name)) return [];
+      if (names.has(name)) {
+        sources.findings.error(
+          node.place,
+          "section_key_conflict",
+          `Destiny "${name}" is listed twice: keep one`,
+        );
+      }
+      names.add(name);
+      return { name, ref, git };
+    });
+}
+
+/** What comes back can be run only if `sources.findings` has no error. */
+export function readDefinition(
+  sources: Sources,
+  folder: string,
+  findDestiny: (name: string) => Destiny | undefined,
+): ServiceDefinition | undefined {
+  const { findings } = sources;
+  const node = sources.need(join(folder, "service.yml"), FILES.service);
+  const [schema, version] = [node?.get("state_schema"), node?.get("state_schema_version")];
+  const surroundings = {
+    sources,
+    folder,
+    schema,
+    types: readTypes(sources, folder),
+    destinies: new Map(
+      listDependencies(sources, folder).map(({ name }) => [name, findDestiny(name)]),
+    ),
+    customModules: readCustomModules(
+      node?.get("modules")?.items.flatMap((each) => each.get("name") ?? []),
+      findings,
+    ),
+  };
+  const scenarios = sources.namesIn(join(folder, "scenario"))
+    .filter((name) => !sources.files.has(join(folder, "scenario", name)))
+    .flatMap((name) => readScenario(name, surroundings) ?? []);
+  sources.find(join(folder, "covenant.yml"), FILES.covenant);
+  for (const name of ["scenario", "templates"]) checkRest(sources, join(folder, name));
+  const essence = readEssence(sources, join(folder, "essence"));
+  const migrations = readMigrations(sources, join(folder, "migrations"), version);
+  return node && {
+    name: node.get("name")?.text ?? "",
+    place: node.place,
+    stateVersion: typeof version?.value === "bigint" ? Number(version.value) : 1,
+    checkState: readStateSchema(schema, findings),
+    essence,
+    migrations,
+    scenarios: new Map(scenarios.map((each) => [each.name, each])),
+  };
+}

@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Reads the folder of a destiny.
+ *
+ * @module
+ */
+
+import { join } from "node:path/posix";
+import type { Node } from "../document/node.ts";
+import { soulprintWith } from "../expression/names.ts";
+import { type Findings, startOf } from "../finding.ts";
+import { NamedTypes, readContract } from "../input/contract.ts";
+import { knownOf } from "../input/field.ts";
+import { Registers, resultWith } from "./registers.ts";
+import { FILES } from "./shapes.ts";
+import type { Sources } from "./sources.ts";
+import type { Destiny } from "./task.ts";
+import { readTasks } from "./tasks.ts";
+import { checkChoices, checkRest } from "./unused.ts";
+import { readVars } from "./vars.ts";
+
+/** What comes back can be run only if `sources.findings` has no error. */
+export function readDestiny(sources: Sources, folder: string): Destiny | undefined {
+  const { findings } = sources;
+  const file = join(folder, "destiny.yml");
+  const node = sources.need(file, FILES.destiny);
+  const types = readTypes(sources, folder);
+  const input = readContract(node?.get("input")?.entries, types, findings);
+  const output = readContract(node?.get("output")?.entries, types, findings);
+  const seen = { tasks: 0, reads: [], outputs: new Set<string>() };
+  // A manifest that cannot be read is one fault, not one for each use of its input.
+  const ofInput = node === undefined ? {} : knownOf(input);
+  const { vars, known } = readVars(sources, join(folder, "vars.yml"), ofInput, seen.reads);
+  const registers = new Registers(findings);
+  const tasks = readTasks(
+    sources.need(join(folder, "tasks/main.yml"), FILES.tasks, startOf(file)),
+    { input: ofInput, vars: known, register: registers.own, soulprint: soulprintWith("self") },
+    {
+      sources,
+      output,
+      vars,
+      registers,
+      seen,
+      includeFolders: [join(folder, "tasks")],
+      templateFolders: [folder],
+      customModules: readCustomModules(node?.get("required_modules")?.items, findings),
+    },
+  );
+  for (const [name, { isRequired, place }] of output) {
+    if (isRequired && !seen.outputs.has(name)) {
+      findings.error(
+        place,
+        "missing_required_field",
+        `No task fills "${name}": add it to the "output" of one`,
+      );
+    }
+    if (resultWith([]).keys?.get(name)) {
+      findings.error(
+        place,
+        "input_param_name_invalid",
+        `Every register has "${name}": choose another name`,
+      );
+    }
+  }
+  checkChoices(input, seen.reads, findings);
+  for (const name of ["tasks", "templates"]) checkRest(sources, join(folder, name));
+  return node &&
+    {
+      name: node.get("name")?.text ?? "",
+      place: node.get("input")?.keyPlace ?? node.place,
+      input,
+      output,
+      vars,
+      tasks,
+    };
+}
+
+/** The `types.yml` of a folder. */
+export function readTypes(sources: Sources, folder: string): NamedTypes {
+  return new NamedTypes(
+    sources.find(join(folder, "types.yml"), FILES.types)?.get("types"),
+    sources.findings,
+  );
+}
+
+/** The names of the modules that a manifest declares. */
+export function readCustomModules(
+  nodes: readonly Node[] | undefined,
+  findings: Findings,
+): string[] {
+  return (nodes ?? []).map(({ written, place }) => {
+    if (written.startsWith("core.")) {
+      findings.error(
+        place,
+        "core_module_in_modules_list",
+        `"${written}" is always there: remove it from the list`,
+      );
+    }
+    return written;
+  });
+}

@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Reads a task that calls a module, and checks what is written out of its parameters.
+ *
+ * @module
+ */
+
+import { join } from "node:path/posix";
+import type { Node } from "../document/node.ts";
+import { type Cell, type Cells, readCells } from "../expression/cell.ts";
+import { IMPURE, readExpression, type Setting } from "../expression/expression.ts";
+import { type Findings, refusal, suggest } from "../finding.ts";
+import { MODULE_STATES } from "../modules/catalogue.ts";
+import { parseDurationMs } from "../modules/forms.ts";
+import type { ModuleState } from "../modules/module_state.ts";
+import { checkParams } from "../modules/params.ts";
+import { resultWith } from "./registers.ts";
+import type { ModuleAction, UnitReading } from "./task.ts";
+
+/** The one state that is finished before it reaches a host. */
+export const RENDERED = "core.file.rendered";
+
+const PENDING = Symbol("an expression gives it");
+const USUAL_DELAY_MS = 5000;
+
+/** Timers end at 2^31 ms. */
+const MAX_DURATION_MS = 24 * 86_400_000;
+
+/** Reads the keys that only such a task has. */
+export function readModuleAction(node: Node, setting: Setting, unit: UnitReading): ModuleAction {
+  const { findings } = setting;
+  const module = node.get("module")?.text ?? "";
+  const state = MODULE_STATES.get(module);
+  const params = readCells(node.get("params"), setting);
+  if (state === undefined) checkCustom(module, node.get("module") ?? node, unit);
+  if (node.get("params") === undefined) {
+    findings.error(
+      node.place,
+      "missing_required_field",
+      'Add the key "params"; write "params: {}" for none',
+    );
+  } else if (state !== undefined) reportParams(state, writtenOf(params), node, findings);
+  const findTemplate = templateFinder(unit);
+  const named = module === RENDERED ? params.get("template") : undefined;
+  const found = named?.kind === "constant"
+    ? findings.attempt(() => findTemplate(named.node.written, named.node.place))
+    : undefined;
+  if (named !== undefined && found?.template?.fields.has("input") !== false) {
+    unit.seen.reads.push({ path: ["input"], offset: 0, namesSecret: false, comparedWith: [] });
+  }
+  const after = {
+    ...setting,
+    names: { ...setting.names, register: unit.registers.withSelf(resultWith(state?.result)) },
+  };
+  const verdict = (key: string) => {
+    const expression = readExpression(node.get(key), { ...after, without: IMPURE });
+    return expression?.text === "true" || expression?.text !== "false" && expression;
+  };
+  const retry = node.get("retry");
+  const count = retry?.get("count")?.value;
+  return {
+    kind: "module",
+    module,
+    state,
+    params,
+    findTemplate,
+    changedWhen: verdict("changed_when"),
+    failedWhen: verdict("failed_when"),
+    until: readExpression(retry?.get("until"), { ...after, without: IMPURE }),
+    attempts: typeof count === "bigint" ? Number(count) : 1,
+    delayMs: readDuration(retry?.get("delay"), 0, findings) ?? USUAL_DELAY_MS,
+    timeoutMs: readDuration(node.get("timeout"), 1, findings),
+    isUnlogged: node.get("no_log")?.value === true,
+    output: readOutput(node.get("output"), after, unit),
+  };
+}
+
+/** Reports what is wrong with parameters, each at its place in the task. */
+export function reportParams(
+  state: ModuleState,
+  given: Readonly<Record<string, unknown>>,
+  task: Node,
+  findings: Findings,
+): void {
+  const params = task.get("params") ?? task;
+  for (const { code, param, message } of checkParams(state, given, (value) => value === PENDING)) {
+    const at = params.entries.get(param);
+    const said = task.get("no_log")?.value === true
+      ? message.replace(/: current value.*/s, "")
+      : message;
+    findings.error(
+      at === undefined || code === "unknown_key" ? (at ?? params).keyPlace : at.place,
+      code === "mode_not_a_string" ? code : "module_param_invalid",
+      said,
+    );
+  }
+}
+
+function writtenOf(cells: Cells): Record<string, unknown> {
+  const written = (cell: Cell): unknown => {
+    if (cell.kind === "list") return cell.items.map(written);
+    if (cell.kind === "map") return writtenOf(cell.entries);
+    return cell.kind === "constant" ? cell.node.value : PENDING;
+  };
+  return Object.fromEntries([...cells].map(([name, cell]) => [name, written(cell)]));
+}
+
+function checkCustom(
+  module: string,
+  node: Node,
+  { sources, customModules, destinies }: UnitReading,
+): void {
+  const parts = module.split(".");
+  const name = parts.slice(0, 2).join(".");
+  if (parts.length !== 3 || parts[0] !== "core" && customModules.includes(name)) return;
+  const siblings = [...MODULE_STATES.keys()].filter((each) => each.startsWith(`${name}.`));
+  const hint = parts[0] === "core"
+    ? suggest(module, siblings.length > 0 ? siblings : MODULE_STATES.keys())
+    : `declare "${name}" under ${
+      destinies ? '"modules" of service.yml' : '"required_modules" of destiny.yml'
+    }`;
+  sources.findings.error(node.place, "module_unknown", `There is no module "${module}": ${hint}`);
+}
+
+function templateFinder({ sources, templateFolders }: UnitReading): ModuleAction["findTemplate"] {
+  return (name, from) => {
+    if (name.startsWith("/") || name.split("/").includes("..")) {
+      throw refusal(
+        from,
+        "module_param_invalid",
+        'A template is named from its folder, without "..": "templates/NAME.tmpl"',
+      );
+    }
+    const paths = templateFolders.map((folder) => join(folder, name));
+    const file = paths.find((path) => sources.files.has(path));
+    if (file !== undefined) return { file, template: sources.template(file) };
+    throw refusal(from, "io_error", `There is no template "${name}": create ${paths.join(" or ")}`);
+  };
+}
+
+function readDuration(
+  node: Node | undefined,
+  leastMs: number,
+  findings: Findings,
+): number | undefined {
+  if (node?.text === undefined) return undefined;
+  const ms = parseDurationMs(node.text);
+  if (ms !== undefined && ms >= leastMs && ms <= MAX_DURATION_MS) return Math.round(ms);
+  findings.error(
+    node.place,
+    "duration_invalid",
+    `"${node.text}" must be a duration from ${leastMs}ms to 24d, such as "30s" or "1h30m"`,
+  );
+  return undefined;
+}
+
+function readOutput(
+  node: Node | undefined,
+  setting: Setting,
+  { output, seen }: UnitReading,
+): Cells {
+  for (const [name, each] of node?.entries ?? []) {
+    seen.outputs.add(name);
+    if (output?.has(name)) continue;
+    const hint = output === undefined ? "only a destiny has one" : suggest(name, output.keys());
+    setting.findings.error(each.keyPlace, "unknown_key", `There is no output "${name}": ${hint}`);
+  }
+  return readCells(node, setting);
+}

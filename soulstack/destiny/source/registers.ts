@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The results that the tasks read so far will have, as later expressions may name them.
+ *
+ * @module
+ */
+
+import type { Node } from "../document/node.ts";
+import { type Known, withKeys } from "../expression/names.ts";
+import type { Read } from "../expression/parse.ts";
+import { type Findings, suggest } from "../finding.ts";
+
+const OF_EVERY_TASK = ["changed", "failed", "timed_out", "skipped", "ignored_error", "error"];
+const UNKNOWN = "unknown_register_reference";
+
+/** A result with the fields of its module, where those are known. */
+export function resultWith(fields: readonly string[] | undefined): Known {
+  return fields === undefined ? {} : withKeys([...OF_EVERY_TASK, ...fields]);
+}
+
+/** The registers of one scenario or destiny. */
+export class Registers {
+  readonly #own = new Map<string, Known>();
+  readonly #bySid = new Map<string, Known>();
+  readonly #addresses = new Map<string, Node>();
+  readonly #findings: Findings;
+
+  /** `register`: the results of one host. */
+  readonly own: Known = { keys: this.#own, code: UNKNOWN, isOfHost: true };
+  /** `registers`: maps from SID. */
+  readonly bySid: Known = { keys: this.#bySid, code: UNKNOWN, isOfHost: true };
+
+  constructor(findings: Findings) {
+    this.#findings = findings;
+  }
+
+  /** `register` with the task's own result as `self`. */
+  withSelf(self: Known): Known {
+    const get = (name: string) => name === "self" ? self : this.#own.get(name);
+    return { ...this.own, keys: { get, keys: () => ["self", ...this.#own.keys()].values() } };
+  }
+
+  /** Takes the `register` or `id` of a task. */
+  declare(task: Node, result: Known, isOnKeeper: boolean): void {
+    const address = task.get("register") ?? task.get("id");
+    const name = address?.text;
+    if (address === undefined || name === undefined) return;
+    const first = this.#addresses.get(name)?.place;
+    if (first !== undefined) {
+      this.#findings.error(
+        address.place,
+        "duplicate_task_address",
+        `"${name}" is taken at ${first.file}:${first.line}: choose another name`,
+      );
+    }
+    this.#addresses.set(name, address);
+    if (task.get("register") === undefined) return;
+    if (name === "self") {
+      this.#findings.error(
+        address.place,
+        "register_identifier_invalid",
+        '"self" is the result of the task at hand: choose another name',
+      );
+    }
+    const isUnlogged = task.get("no_log")?.value === true;
+    const own: Known = task.get("loop") === undefined ? { ...result, isUnlogged } : {
+      keys: new Map(),
+      hint: `a loop gives a list, write register.${name}.exists(r, r.changed)`,
+      isUnlogged,
+    };
+    this.#own.set(name, own);
+    this.#bySid.set(
+      name,
+      isOnKeeper ? own : {
+        keys: {
+          get: (key) => result.keys?.get(key) === undefined ? own : undefined,
+          keys: () => [].values(),
+        },
+        hint: `it is a map from SID, write registers.${name}[soulprint.self.sid]`,
+        isUnlogged,
+      },
+    );
+  }
+
+  /** The names of `onchanges` or `onfail`. */
+  readList(list: Node | undefined): string[] {
+    return (list?.items ?? []).flatMap((item) => {
+      const name = item.written;
+      if (this.#own.has(name)) return name;
+      this.#findings.error(
+        item.place,
+        UNKNOWN,
+        `No earlier task has "register: ${name}": ${suggest(name, this.#own.keys())}`,
+      );
+      return [];
+    });
+  }
+
+  /** The registers that some expressions depend on: all, where the name is computed. */
+  namedBy(reads: readonly Read[]): string[] {
+    return reads.filter(({ path }) => path[0] === "register" || path[0] === "registers")
+      .flatMap(({ path }) => path[1] ?? [...this.#own.keys()]).filter((name) => name !== "self");
+  }
+}

@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Reads the folder of a scenario, with the covenant that it extends.
+ *
+ * @module
+ */
+
+import { join } from "node:path/posix";
+import type { Node } from "../document/node.ts";
+import type { Cells } from "../expression/cell.ts";
+import { type Expression, IMPURE, readExpression } from "../expression/expression.ts";
+import { INCARNATION, type Known, soulprintWith } from "../expression/names.ts";
+import type { Findings } from "../finding.ts";
+import { type NamedTypes, readContract } from "../input/contract.ts";
+import { knownOf } from "../input/field.ts";
+import { Registers } from "./registers.ts";
+import { FILES } from "./shapes.ts";
+import type { Sources } from "./sources.ts";
+import { readStateChanges, type StateStep } from "./state_changes.ts";
+import type { Destiny, Unit } from "./task.ts";
+import { readTasks } from "./tasks.ts";
+import { checkChoices } from "./unused.ts";
+import { readTraced, readVars } from "./vars.ts";
+
+/** One operation of a service. */
+export interface Scenario extends Unit {
+  readonly creates: boolean;
+  readonly compute: Cells;
+  readonly validate: readonly { readonly that: Expression; readonly message: string }[];
+  readonly stateChanges: readonly StateStep[];
+}
+
+/** What a service gives its scenarios. */
+export interface Surroundings {
+  readonly sources: Sources;
+  readonly folder: string;
+  readonly types: NamedTypes;
+  readonly schema: Node | undefined;
+  readonly destinies: ReadonlyMap<string, Destiny | undefined>;
+  readonly customModules: readonly string[];
+}
+
+/** Reads `scenario/NAME/`. */
+export function readScenario(name: string, service: Surroundings): Scenario | undefined {
+  const { sources, sources: { findings } } = service;
+  const folder = join(service.folder, "scenario", name);
+  const node = sources.need(join(folder, "main.yml"), FILES.scenario);
+  if (node === undefined) return undefined;
+  const parts = readParts(name, node, service);
+  const input = readContract(
+    unite(parts.map((part) => part.get("input")?.entries), findings),
+    service.types,
+    findings,
+  );
+  const seen = { tasks: 0, reads: [], outputs: new Set<string>() };
+  const { vars, known } = readVars(sources, join(folder, "vars.yml"), knownOf(input), seen.reads);
+  const computed = new Map<string, Known>();
+  const ofRun = {
+    input: knownOf(input),
+    vars: known,
+    essence: {},
+    state: {},
+    incarnation: INCARNATION,
+    compute: { keys: computed },
+    soulprint: soulprintWith("hosts"),
+  };
+  const compute = new Map(
+    [...unite(parts.map((part) => part.get("compute")?.entries), findings)].map(([key, each]) => {
+      const traced = readTraced(each, { findings, names: ofRun, reads: seen.reads }, key);
+      computed.set(key, { ...traced.known, isOfHost: false });
+      return [key, traced.cell];
+    }),
+  );
+  const registers = new Registers(findings);
+  const names = {
+    ...ofRun,
+    soulprint: soulprintWith("self", "hosts"),
+    register: registers.own,
+    registers: registers.bySid,
+  };
+  const tasks = readTasks(node.get("tasks"), names, {
+    ...service,
+    vars,
+    registers,
+    seen,
+    includeFolders: [folder, join(service.folder, "scenario")],
+    templateFolders: [folder, service.folder],
+  });
+  const stateChanges = parts.flatMap((part) =>
+    readStateChanges(
+      part.get("state_changes"),
+      { findings, names, reads: seen.reads },
+      registers,
+      service.schema,
+    )
+  );
+  const validate = parts.flatMap((part) => part.get("validate")?.items ?? []).flatMap((rule) => {
+    const that = readExpression(rule.get("that"), {
+      findings,
+      names: { input: names.input },
+      without: IMPURE,
+    });
+    return that === undefined
+      ? []
+      : { that, message: rule.get("message")?.text ?? `The input must meet ${that.text}` };
+  });
+  // A field of the covenant may be there for another scenario.
+  checkChoices(
+    new Map([...input].filter(([key]) => node.get("input")?.get(key))),
+    seen.reads,
+    findings,
+  );
+  const place = node.get("input")?.keyPlace ?? node.place;
+  return {
+    name,
+    place,
+    creates: node.get("create")?.value === true,
+    input,
+    vars,
+    compute,
+    validate,
+    tasks,
+    stateChanges,
+  };
+}
+
+/** The documents that have its sections: the covenant first. */
+function readParts(name: string, node: Node, { sources, folder }: Surroundings): Node[] {
+  const [own, extension] = [node.get("name"), node.get("extends")];
+  if (own?.text !== undefined && own.text !== name) {
+    sources.findings.error(
+      own.place,
+      "name_invalid_format",
+      `A scenario has the name of its folder: write "${name}"`,
+    );
+  }
+  const covenant = extension &&
+    sources.need(join(folder, "covenant.yml"), FILES.covenant, extension.place);
+  const parts = covenant === undefined ? [node] : [covenant, node];
+  unite(
+    parts.map((part) =>
+      new Map(
+        part.get("state_changes")?.items.flatMap((each) => each.get("set") ?? []).map((
+          set,
+        ) => [set.written, set]),
+      )
+    ),
+    sources.findings,
+  );
+  return parts;
+}
+
+function unite(
+  sections: readonly (ReadonlyMap<string, Node> | undefined)[],
+  findings: Findings,
+): Map<string, Node> {
+  const all = new Map<string, Node>();
+  for (const [key, node] of sections.flatMap((section) => [...section ?? []])) {
+    if (all.has(key)) {
+      findings.error(
+        node.keyPlace,
+        "section_key_conflict",
+        `covenant.yml has "${key}" too: keep one of them`,
+      );
+    }
+    all.set(key, node);
+  }
+  return all;
+}

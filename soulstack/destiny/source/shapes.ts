@@ -1,0 +1,290 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The keys of every kind of source.
+ *
+ * @module
+ */
+
+import {
+  condition,
+  count,
+  flag,
+  type Form,
+  list,
+  map,
+  record,
+  type Shape,
+  text,
+} from "../document/shape.ts";
+
+function form(pattern: RegExp, advice: string, code = "name_invalid_format"): Form {
+  return { pattern, code, advice };
+}
+
+const NAME = form(/^[a-z][a-z0-9-]*$/, 'a name such as "web-cache"');
+
+/** Of scenarios, registers and variables of loops. */
+export const IDENTIFIER = form(/^[a-z][a-z0-9_]*$/, 'a name such as "add_user"');
+
+/** Of `vars` and `compute`. */
+export const VARIABLE = form(/^(?!__)[A-Za-z_]\w*$/, 'a name such as "data_dir"');
+
+/** A label of hosts. */
+export const COVEN = form(
+  /^(?=.{1,63}$)[a-z][a-z0-9]*(-[a-z0-9]+)*$/,
+  'a coven such as "eu-west", of at most 63 characters',
+);
+
+const CUSTOM_MODULE = text(
+  "a module that is not of the core",
+  form(
+    /^[a-z][a-z0-9-]*\.[a-z][a-z0-9-]*$/,
+    '"namespace.module"',
+    "required_module_invalid_format",
+  ),
+);
+const REF = text(
+  "a tag or a branch",
+  form(
+    /^(?![-=/])(?!.*\.\.)(?!v?[\d.]+\.[xX]$)[^\s~^<>*?:|,[\\]+$/,
+    'an exact tag or branch, such as "v1.2.0"',
+    "ref_range_not_allowed",
+  ),
+);
+const STATE_PATH = text(
+  "a path in the state",
+  form(/^state\../, 'a path that begins with "state."'),
+);
+const FIELD_PATH = form(/^[^.\s$]+(\.[^.\s$]+){0,31}$/, 'a field of the state, such as "users"');
+const NO_VERSION = { version: "the version is the git ref; remove the key and tag the commit" };
+const NEVER_RUN = "it was described but never shipped; tasks run in the order written";
+const IN_SCENARIO = "it belongs into scenario/NAME/main.yml";
+
+const description = text("what it is for");
+const input = map("the values that it takes", { ref: "field" });
+const tasks = list("what is done, in this order", { ref: "task" });
+const items: Shape = {
+  types: ["string", "array", "object"],
+  about: "a list, or a map in the order of its keys",
+};
+const as = text("the name of each item", IDENTIFIER);
+const value: Shape = { about: "the value" };
+
+/** One task; `tasks.ts` knows which keys go together. */
+export const TASK: Shape = {
+  ...record({
+    name: text("a sentence for people"),
+    module: text(
+      "the state to reach",
+      form(
+        /^[a-z][\w-]*(\.[a-z][\w-]*){2}$/,
+        '"namespace.module.state", such as "core.file.present"',
+        "module_format_invalid",
+      ),
+    ),
+    params: map("the parameters of the module"),
+    include: text(
+      "a file of tasks",
+      form(/^\w[\w.-]*\.ya?ml$/, 'a file of the same folder, such as "install.yml"'),
+    ),
+    block: tasks,
+    apply: record(
+      { destiny: text("a destiny of service.yml", NAME), input: map("its input") },
+      "destiny",
+    ),
+    assert: record({
+      that: list("what must hold", condition("a condition")),
+      message: text("said when it does not"),
+    }, "that"),
+    when: condition("skipped unless this holds"),
+    vars: map("values for this task"),
+    loop: record({
+      items,
+      as,
+      index_as: text("the name of the index or key", IDENTIFIER),
+      when: condition("for each item"),
+    }, "items"),
+    register: text("the name of the result", {
+      ...IDENTIFIER,
+      code: "register_identifier_invalid",
+    }),
+    id: text("an address for notices", { ...IDENTIFIER, code: "id_identifier_invalid" }),
+    onchanges: list("runs only if one of these changed", text("a register")),
+    onfail: list("runs only if one of these failed", text("a register")),
+    changed_when: condition("overrules whether it changed"),
+    failed_when: condition("overrules whether it failed"),
+    retry: record({
+      count: count("attempts in all", 1, 10_000),
+      delay: text("between attempts"),
+      until: condition("ends the attempts"),
+    }),
+    timeout: text("for one attempt"),
+    no_log: flag("parameters and result are shown nowhere"),
+    output: map("fills the output of the destiny"),
+    on: {
+      types: ["string", "array"],
+      choices: ["keeper"],
+      items: text("a coven"),
+      about: '"keeper", or covens that a host must all carry',
+    },
+    where: condition("chooses hosts"),
+    serial: {
+      types: ["integer", "string"],
+      about: "hosts at a time",
+      range: [1, 1_000_000],
+      form: form(/^(100|[1-9]\d?)%$/, 'a number, or "1%" to "100%"', "value_out_of_range"),
+    },
+    run_once: flag("only on the first host by SID"),
+  }),
+  refused: { parallel: NEVER_RUN, require: NEVER_RUN },
+};
+
+const field = text("a field of the state", FIELD_PATH);
+const match = condition("chooses by elem, or by key and value");
+const expect = { ...text("how many may match"), choices: ["any", "one", "at_most_one"] };
+
+/** The operations of `state_changes`, by the key that tells them apart. */
+export const STATE_CHANGES = {
+  set: record({ set: field, value }, "set", "value"),
+  add: record(
+    {
+      add: field,
+      value,
+      key: text("its key in a map"),
+      match,
+      on_conflict: { ...text("when it is there"), choices: ["skip", "replace", "error"] },
+    },
+    "add",
+    "value",
+  ),
+  modify: record({ modify: field, match, patch: map("values by path"), expect }, "modify", "patch"),
+  remove: record({ remove: field, match, expect }, "remove"),
+  foreach: record(
+    { foreach: items, as, do: list("operations", { ref: "state_change" }) },
+    "foreach",
+    "as",
+    "do",
+  ),
+};
+
+const move = record({ from: STATE_PATH, to: STATE_PATH }, "from", "to");
+
+/** The steps of a migration, likewise. */
+export const TRANSFORMS = {
+  rename: record({ rename: move }, "rename"),
+  move: record({ move }, "move"),
+  set: record({ set: record({ path: STATE_PATH, value }, "path", "value") }, "set"),
+  delete: record({ delete: record({ path: STATE_PATH }, "path") }, "delete"),
+  foreach: record(
+    { foreach: items, as, do: list("steps", { ref: "transform" }) },
+    "foreach",
+    "as",
+    "do",
+  ),
+};
+
+const SECTIONS = {
+  input,
+  compute: map("values made once a run"),
+  validate: list(
+    "rules over the input",
+    record({ that: condition("what must hold"), message: text("said when it does not") }, "that"),
+  ),
+  state_changes: {
+    ...list("what the state becomes", { ref: "state_change" }),
+    types: ["array", "object"],
+  },
+};
+
+/** Whole files. */
+export const FILES = {
+  service: {
+    ...record(
+      {
+        name: text("the name of the service", NAME),
+        description,
+        state_schema_version: count("1, and one more with each migration", 1, 999),
+        state_schema: map("the state, in JSON Schema draft 7"),
+        destiny: list(
+          "the destinies that it applies",
+          record(
+            { name: text("its name", NAME), ref: REF, git: text("its repository") },
+            "name",
+            "ref",
+          ),
+        ),
+        modules: list("custom modules", record({ name: CUSTOM_MODULE, ref: REF }, "name", "ref")),
+        lifecycle: record({
+          auto_create: flag("creation runs a scenario"),
+          auto_destroy: flag("removal runs a scenario"),
+        }),
+      },
+      "name",
+      "state_schema_version",
+      "state_schema",
+    ),
+    refused: {
+      ...NO_VERSION,
+      tasks: IN_SCENARIO,
+      steps: IN_SCENARIO,
+      input: IN_SCENARIO,
+      scenarios: "they are found in the folder scenario/",
+    },
+  },
+  destiny: {
+    ...record({
+      name: text("the name of the destiny", NAME),
+      description,
+      input,
+      output: map("the values that it gives", { ref: "field" }),
+      required_modules: list("custom modules", CUSTOM_MODULE),
+    }, "name"),
+    refused: { ...NO_VERSION, tasks: "they belong into tasks/main.yml" },
+  },
+  scenario: {
+    ...record(
+      {
+        name: text("the name of its folder", IDENTIFIER),
+        description,
+        create: flag("it may start an incarnation"),
+        extends: { ...text("takes the sections of covenant.yml"), choices: ["covenant"] },
+        ...SECTIONS,
+        tasks,
+      },
+      "name",
+      "tasks",
+    ),
+    refused: { ...NO_VERSION, vars: "they belong into vars.yml beside this file" },
+  },
+  covenant: {
+    ...record(SECTIONS),
+    refused: { tasks: IN_SCENARIO, extends: "a covenant extends nothing" },
+  },
+  tasks,
+  types: record({ types: map("fields by the name of their type", { ref: "field" }) }, "types"),
+  stack: record({
+    stack: list(
+      "the layers of the essence",
+      record({
+        file: text("a file of essence/"),
+        inline: map("values"),
+        when: condition("left out unless this holds"),
+        optional: flag("the file may be missing"),
+        foreach: items,
+        as,
+      }),
+    ),
+  }, "stack"),
+  migration: record(
+    {
+      from_version: count("the version that it takes", 1),
+      to_version: count("the next one", 2),
+      description,
+      transform: list("its steps", { ref: "transform" }),
+    },
+    "from_version",
+    "to_version",
+    "transform",
+  ),
+} satisfies Record<string, Shape>;

@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * A set of files, from a disk or from a commit, and what is found wrong while they are read.
+ *
+ * @module
+ */
+
+import { basename, dirname } from "node:path/posix";
+import { CodedError } from "../../../base/errors.ts";
+import { parseTemplate, type Template } from "../../../lang/template/template.ts";
+import { type Node, parseDocument } from "../document/node.ts";
+import { checkShape, type Shape } from "../document/shape.ts";
+import { Findings, type Place, refusal, type SourceError, startOf, suggest } from "../finding.ts";
+
+/** Texts by their normalized paths; an error stands for a file that is there and cannot be read. */
+export type Files = ReadonlyMap<string, string | Error>;
+
+const TEMPLATE_ROOT = ["vars", "self", "role", "essence", "input"];
+
+/** Reads each file once. */
+export class Sources {
+  readonly findings = new Findings();
+  readonly #folders = new Map<string, Set<string>>();
+  readonly #documents = new Map<string, Node | undefined>();
+  readonly #templates = new Map<string, Template | undefined>();
+
+  constructor(readonly files: Files) {
+    for (const file of files.keys()) {
+      for (let path = file; dirname(path) !== path; path = dirname(path)) {
+        const names = this.#folders.get(dirname(path));
+        this.#folders.set(dirname(path), (names ?? new Set<string>()).add(basename(path)));
+        if (names !== undefined) break;
+      }
+    }
+  }
+
+  /** The names in a folder, sorted. */
+  namesIn(folder: string): string[] {
+    return [...this.#folders.get(folder) ?? []].sort();
+  }
+
+  /** The paths of all files below a folder. */
+  filesBelow(folder: string): string[] {
+    return this.namesIn(folder).map((name) => folder === "." ? name : `${folder}/${name}`)
+      .flatMap((path) => this.files.has(path) ? path : this.filesBelow(path));
+  }
+
+  isRead(file: string): boolean {
+    return this.#documents.has(file);
+  }
+
+  /** A document that has to be there; `from` is what asks for it. */
+  need(file: string, shape: Shape, from: Place = startOf(file)): Node | undefined {
+    if (this.files.has(file)) return this.find(file, shape, true);
+    const names = this.namesIn(dirname(file));
+    this.findings.error(
+      from,
+      "io_error",
+      `There is no file "${file}": ${
+        names.length > 0 ? suggest(basename(file), names) : "create it"
+      }`,
+    );
+    return undefined;
+  }
+
+  /** A document that may be absent, checked against its shape. */
+  find(file: string, shape: Shape, needsContent = false): Node | undefined {
+    if (!this.files.has(file)) return undefined;
+    if (!this.isRead(file)) {
+      this.#documents.set(
+        file,
+        this.findings.attempt(() => {
+          const node = parseDocument(file, this.#text(file));
+          if (node !== undefined || !needsContent) return node;
+          throw refusal(
+            startOf(file),
+            "empty_document",
+            `The file is empty: write ${shape.required?.join(", ") ?? "a list, or []"}`,
+          );
+        }),
+      );
+    }
+    const node = this.#documents.get(file);
+    if (node !== undefined) checkShape(node, shape, "The document", this.findings);
+    return node;
+  }
+
+  /** A template; `undefined` when it has a fault. */
+  template(file: string): Template | undefined {
+    if (!this.#templates.has(file)) {
+      this.#templates.set(
+        file,
+        this.findings.attempt(() => this.#parse(file)),
+      );
+    }
+    return this.#templates.get(file);
+  }
+
+  #parse(file: string): Template {
+    const text = this.#text(file).replace(/^\ufeff/, "");
+    try {
+      const template = parseTemplate({ name: file, text });
+      for (const field of template.fields.difference(new Set(TEMPLATE_ROOT))) {
+        const before = text.slice(
+          0,
+          Math.max(0, text.search(new RegExp(`(?<!\\w)\\.${RegExp.escape(field)}`))),
+        ).split("\n");
+        const place = { file, line: before.length, column: (before.at(-1)?.length ?? 0) + 1 };
+        this.findings.error(
+          place,
+          "template_invalid",
+          `A template has no ".${field}": ${suggest(field, TEMPLATE_ROOT)}`,
+        );
+      }
+      return template;
+    } catch (error) {
+      throw templateRefusal(file, error);
+    }
+  }
+
+  #text(file: string): string {
+    const text = this.files.get(file) ?? "";
+    if (text instanceof Error) throw refusal(startOf(file), "io_error", text.message);
+    return text;
+  }
+}
+
+/** What the engine of templates threw, at its place in the file. */
+export function templateRefusal(file: string, error: unknown): SourceError {
+  if (error instanceof RangeError) {
+    return refusal(
+      startOf(file),
+      "limit_exceeded",
+      "The template nests too deeply or makes too long a text",
+    );
+  }
+  if (!(error instanceof CodedError)) throw error;
+  const { line, column, reason, phase } = error.details;
+  const code = String(reason).startsWith("there is no function")
+    ? "template_function_unknown"
+    : "template_invalid";
+  return refusal(
+    { file, line: Number(line), column: Number(column) },
+    code,
+    `Cannot ${phase === "parse" ? "read" : "fill"} the template: ${reason}`,
+  );
+}

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The JSON Schema that a service gives its state.
+ *
+ * @module
+ */
+
+import { Ajv } from "ajv";
+import { isMap, type ValueMap } from "../../../lang/template/values.ts";
+import type { Node } from "../document/node.ts";
+import { findPattern } from "../expression/pattern.ts";
+import { Findings } from "../finding.ts";
+import { FORMATS } from "../input/formats.ts";
+import { remembering } from "../remember.ts";
+import { toJson } from "../value.ts";
+
+/** The library compiles a schema to a function, whose size has to be bounded. */
+const MAX_LENGTH = 256 << 10;
+
+/** Patterns are RE2, as everywhere; the library tells them apart by their text. */
+function regExp(source: string): { test(text: string): boolean; toString(): string } {
+  const pattern = findPattern(source);
+  if (pattern === undefined) throw new Error(`pattern ${source} is not of RE2 syntax`);
+  return { test: (text) => pattern.matcher(text).find(), toString: () => source };
+}
+
+function createAjv(): Ajv {
+  return new Ajv({
+    strict: false,
+    allErrors: true,
+    logger: false,
+    validateSchema: false,
+    ownProperties: true,
+    inlineRefs: false,
+    // To JSON Schema a hostname may have dots, and a duration is ISO's.
+    formats: Object.fromEntries(
+      [...FORMATS].filter(([name]) => name !== "hostname" && name !== "duration").map((
+        [name, { test }],
+      ) => [name, test]),
+    ),
+    code: { optimize: false, regExp: Object.assign(regExp, { code: "regExp" }) },
+  });
+}
+
+let judge: Ajv | undefined;
+
+const compile = remembering(200, (text) => {
+  try {
+    if (text.length > MAX_LENGTH) throw new Error(`it may have ${MAX_LENGTH >> 10} KiB`);
+    const schema = { ...JSON.parse(text), $async: false };
+    judge ??= createAjv();
+    // An instance each, because one keeps every schema and `$id` that it has seen.
+    if (judge.validateSchema(schema)) return createAjv().compile(schema);
+    const [first] = judge.errors ?? [];
+    return {
+      path: first?.instancePath ?? "",
+      reason: `${first?.instancePath} ${first?.message} ${first?.params["allowedValues"] ?? ""}`
+        .trim(),
+    };
+  } catch (error) {
+    return { path: "", reason: (error as Error).message };
+  }
+});
+
+/** Throws a `SourceError` for a state that the schema refuses; `pending` fields are yet to be set. */
+export type CheckState = (state: ValueMap, pending?: ReadonlySet<string>) => void;
+
+/** Checks a schema and returns what checks states by it. */
+export function readStateSchema(node: Node | undefined, findings: Findings): CheckState {
+  if (node === undefined || !isMap(node.value)) return () => {};
+  if (node.get("type")?.value !== "object") {
+    findings.error(
+      node.place,
+      "state_schema_root_not_object",
+      'A state is a map: write "type: object"',
+    );
+  }
+  const validate = compile(JSON.stringify(toJson(node.value)));
+  if (typeof validate !== "function") {
+    findings.error(
+      below(node, validate.path).place,
+      "state_schema_invalid",
+      `This is no JSON Schema of draft 7: ${validate.reason}`,
+    );
+    return () => {};
+  }
+  return (state, pending) => {
+    const own = new Findings();
+    try {
+      validate(toJson(state));
+      for (const { schemaPath, instancePath, message, params } of validate.errors ?? []) {
+        const field = instancePath.split("/")[1] ?? "";
+        if (pending?.size && (pending.has(field) || !schemaPath.startsWith("#/properties/"))) {
+          continue;
+        }
+        const said = `state${instancePath.replaceAll("/", ".")} ${message} ${
+          params["additionalProperty"] ?? ""
+        }`;
+        own.error(below(node, schemaPath).place, "state_invalid", said.trim());
+      }
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error;
+      own.error(node.place, "state_schema_invalid", 'A "$ref" leads to itself without an end');
+    }
+    own.throwErrors();
+  };
+}
+
+function below(root: Node, pointer: string): Node {
+  return pointer.split("/").slice(1).reduce(
+    (node, key) => node.entries.get(key) ?? node.items[Number(key)] ?? node,
+    root,
+  );
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Tasks once they are read, and what a list of them is read with.
+ *
+ * @module
+ */
+
+import type { Template } from "../../../lang/template/template.ts";
+import type { Node } from "../document/node.ts";
+import type { Cell, Cells } from "../expression/cell.ts";
+import type { Expression } from "../expression/expression.ts";
+import type { Read } from "../expression/parse.ts";
+import type { Place } from "../finding.ts";
+import type { Contract } from "../input/field.ts";
+import type { ModuleState } from "../modules/module_state.ts";
+import type { Registers } from "./registers.ts";
+import type { Sources } from "./sources.ts";
+
+/** A call of a module. */
+export interface ModuleAction {
+  readonly kind: "module";
+  readonly module: string;
+  /** Absent for a custom module. */
+  readonly state: ModuleState | undefined;
+  readonly params: Cells;
+  readonly findTemplate: (
+    name: string,
+    from: Place,
+  ) => { file: string; template: Template | undefined };
+  readonly changedWhen: Expression | boolean | undefined;
+  readonly failedWhen: Expression | boolean | undefined;
+  readonly until: Expression | undefined;
+  readonly attempts: number;
+  readonly delayMs: number;
+  readonly timeoutMs: number | undefined;
+  readonly isUnlogged: boolean;
+  readonly output: Cells;
+}
+
+/** What a task does; an include has become a block. */
+export type Action =
+  | ModuleAction
+  | { readonly kind: "block"; readonly tasks: readonly Task[] }
+  | {
+    readonly kind: "apply";
+    readonly name: string;
+    readonly destiny: Destiny | undefined;
+    readonly input: Cells;
+  }
+  | {
+    readonly kind: "assert";
+    readonly that: readonly Expression[];
+    readonly message: Cell | undefined;
+  };
+
+/** One task for each item. */
+export interface Loop {
+  readonly items: Cell;
+  readonly as: string;
+  readonly indexAs: string | undefined;
+  readonly when: Expression | undefined;
+}
+
+/** A task. */
+export interface Task {
+  readonly node: Node;
+  readonly name: string;
+  readonly action: Action;
+  readonly when: Expression | undefined;
+  readonly vars: Cells;
+  readonly loop: Loop | undefined;
+  readonly register: string | undefined;
+  readonly onchanges: readonly string[];
+  readonly onfail: readonly string[];
+  readonly on: "keeper" | Cell | undefined;
+  readonly where: Expression | undefined;
+  /** A number, or one with `%`. */
+  readonly serial: string | undefined;
+  readonly runsOnce: boolean;
+  /** The registers that its own expressions read. */
+  readonly reads: readonly string[];
+}
+
+/** What scenarios and destinies have in common. */
+export interface Unit {
+  readonly name: string;
+  readonly place: Place;
+  readonly input: Contract;
+  readonly vars: Cells;
+  readonly tasks: readonly Task[];
+}
+
+/** What one host shall be like. */
+export interface Destiny extends Unit {
+  readonly output: Contract;
+}
+
+/** The scenario or destiny whose tasks are being read. */
+export interface UnitReading {
+  readonly sources: Sources;
+  /** Where includes and templates are looked for, in this order. */
+  readonly includeFolders: readonly string[];
+  readonly templateFolders: readonly string[];
+  readonly customModules: readonly string[];
+  /** Only in a scenario: the declared destinies, each where it is at hand. */
+  readonly destinies?: ReadonlyMap<string, Destiny | undefined>;
+  /** Only in a destiny. */
+  readonly output?: Contract;
+  readonly vars: Cells;
+  readonly registers: Registers;
+  /** Grows with each task. */
+  readonly seen: { tasks: number; readonly reads: Read[]; readonly outputs: Set<string> };
+}

@@ -1,0 +1,291 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Reads a list of tasks with its blocks and includes, in the order in which it runs.
+ *
+ * @module
+ */
+
+import { join } from "node:path/posix";
+import type { Node } from "../document/node.ts";
+import { checkForm } from "../document/shape.ts";
+import { type Cells, readCell, readCells } from "../expression/cell.ts";
+import { IMPURE, readExpression, type Setting } from "../expression/expression.ts";
+import { type Known, type Names, soulprintWith } from "../expression/names.ts";
+import type { Read } from "../expression/parse.ts";
+import { Findings, suggest } from "../finding.ts";
+import { violationsOf } from "../input/check.ts";
+import { readModuleAction } from "./module_task.ts";
+import { resultWith } from "./registers.ts";
+import { COVEN, FILES } from "./shapes.ts";
+import type { Action, Loop, Task, UnitReading } from "./task.ts";
+import { type Around, readAround, readKind, type TaskKind } from "./task_keys.ts";
+import { originOf, readBoundName, readTraced, type Traced } from "./vars.ts";
+
+/** Files that include each other twice would double with every level. */
+export const MAX_TASKS = 20_000;
+const MAX_LEVELS = 32;
+
+interface Level extends Around {
+  readonly unit: UnitReading;
+  readonly names: Names;
+  /** The file of each list on the way here. */
+  readonly way: readonly string[];
+}
+
+/** Reads the tasks of a scenario or a destiny. */
+export function readTasks(list: Node | undefined, names: Names, unit: UnitReading): Task[] {
+  return readList(list, {
+    unit,
+    names,
+    way: [],
+    isSerial: false,
+    runsOnce: false,
+    isOnKeeper: false,
+    choosesHosts: false,
+  });
+}
+
+function readList(list: Node | undefined, outer: Level): Task[] {
+  const { seen, sources: { findings }, destinies } = outer.unit;
+  if (list === undefined || seen.tasks > MAX_TASKS) return [];
+  seen.tasks += list.items.length;
+  if (seen.tasks > MAX_TASKS || outer.way.length > MAX_LEVELS) {
+    findings.error(
+      list.place,
+      "limit_exceeded",
+      `At most ${MAX_TASKS} tasks in ${MAX_LEVELS} levels of blocks and includes are allowed`,
+    );
+    return [];
+  }
+  const way = [...outer.way, list.place.file];
+  return list.items.flatMap((node) => {
+    const kind = readKind(node, destinies !== undefined, findings);
+    return kind === undefined
+      ? []
+      : readTask(node, kind, { ...outer, way, ...readAround(node, outer, findings) });
+  });
+}
+
+function readTask(node: Node, kind: TaskKind, level: Level): Task {
+  const { unit, isOnKeeper } = level;
+  const { registers, sources: { findings } } = unit;
+  const reads: Read[] = [];
+  const names = isOnKeeper ? { ...level.names, soulprint: soulprintWith("hosts") } : level.names;
+  const { vars, loop, outside, inside } = readBindings(node, { findings, names, reads }, unit);
+  const head = {
+    node,
+    vars,
+    loop,
+    when: readExpression(node.get("when"), { ...outside, without: IMPURE }),
+    where: readExpression(node.get("where"), outside),
+    on: readOn(node.get("on"), outside),
+    onchanges: registers.readList(node.get("onchanges")),
+    onfail: registers.readList(node.get("onfail")),
+    serial: node.get("serial")?.written,
+    runsOnce: node.get("run_once")?.value === true,
+    register: node.get("register")?.text,
+  };
+  if (kind === "include" && head.when && originOf(head.when.parsed.reads, outside.names).isOfHost) {
+    findings.error(
+      head.when.node.place,
+      "include_when_dynamic_unsupported",
+      'The "when" of an include cannot read "register" or "soulprint": put it on a block around the include',
+    );
+  }
+  const action = readAction(node, kind, inside, { ...level, names: inside.names });
+  const state = action.kind === "module" ? action.state : undefined;
+  if (
+    (state !== undefined || action.kind === "apply") && (state?.onKeeper ?? false) !== isOnKeeper &&
+    !state?.isOpen
+  ) {
+    findings.error(
+      node.place,
+      "keeper_target_conflict",
+      isOnKeeper
+        ? 'This runs on hosts: remove "on: keeper"'
+        : 'This module runs on the Keeper: add "on: keeper", in a scenario',
+    );
+  }
+  for (const read of reads) unit.seen.reads.push(read);
+  const usual = action.kind === "module" ? action.module : kind;
+  const task = {
+    ...head,
+    action,
+    name: node.get("name")?.text ?? usual,
+    reads: registers.namedBy(reads),
+  };
+  const fields = action.kind === "apply"
+    ? action.destiny && [...action.destiny.output.keys()]
+    : state?.result;
+  registers.declare(node, resultWith(fields), isOnKeeper);
+  return task;
+}
+
+/** In a scenario, what speaks for all hosts sees each register as a map from SID. */
+function overHosts(setting: Setting): Setting {
+  const { names } = setting;
+  return names["registers"]
+    ? { ...setting, names: { ...names, register: names["registers"] } }
+    : setting;
+}
+
+function withVars(setting: Setting, vars: readonly (readonly [string, Traced])[]): Setting {
+  if (vars.length === 0) return setting;
+  const [own, outer] = [new Map(vars), setting.names["vars"]];
+  const keys = {
+    get: (name: string) => own.get(name)?.known ?? outer?.keys?.get(name),
+    keys: () => [...own.keys(), ...outer?.keys?.keys() ?? []].values(),
+  };
+  return { ...setting, names: { ...setting.names, vars: { ...outer, keys } } };
+}
+
+/** Reads `vars` and `loop`. What stands outside of the loop sees the values that need no item. */
+function readBindings(
+  node: Node,
+  setting: Setting,
+  unit: UnitReading,
+): { vars: Cells; loop: Loop | undefined; outside: Setting; inside: Setting } {
+  const { findings } = setting;
+  const loop = node.get("loop");
+  const list = loop?.get("items");
+  const [as = "item", indexAs] = ["as", "index_as"].map((key) =>
+    readBoundName(loop?.get(key), findings)
+  );
+  if (loop !== undefined && as === indexAs) {
+    findings.error(loop.place, "name_invalid_format", '"as" and "index_as" need different names');
+  }
+  const bound = loop === undefined ? [] : [as, indexAs ?? as];
+  const withItem = (known: Known): Setting => ({
+    ...setting,
+    names: { ...setting.names, ...Object.fromEntries(bound.map((name) => [name, known])) },
+  });
+  const readOwn = (own: Setting) =>
+    [...node.get("vars")?.entries ?? []].map(([name, each]) =>
+      [name, readTraced(each, own, name)] as const
+    );
+  const free = readOwn({ names: withItem({}).names, findings: new Findings() })
+    .filter(([, { reads }]) => !reads.some(({ path }) => bound.includes(path[0])));
+  const outside = withVars(setting, free);
+  const soulprint = unit.destinies ? soulprintWith("hosts") : soulprintWith();
+  const items = list &&
+    readTraced(list, overHosts({ ...outside, names: { ...outside.names, soulprint } }));
+  if (items?.cell.kind === "constant" && list?.text !== undefined) {
+    findings.error(
+      list.place,
+      "type_mismatch",
+      `"items" must be a list or a map: write "\${ ${list.text} }"`,
+    );
+  }
+  const own = readOwn(withItem(items?.known ?? {}));
+  for (const [name, { cell }] of own.filter(([name]) => unit.vars.has(name))) {
+    findings.warn(
+      cell.node.keyPlace,
+      "vars_collision",
+      `"${name}" hides the value of vars.yml: rename one of them`,
+    );
+  }
+  const inside = withVars(withItem(items?.known ?? {}), own);
+  return {
+    outside,
+    inside,
+    vars: new Map(own.map(([name, { cell }]) => [name, cell])),
+    loop: items &&
+      {
+        items: items.cell,
+        as,
+        indexAs,
+        when: readExpression(loop?.get("when"), { ...inside, without: IMPURE }),
+      },
+  };
+}
+
+function readOn(node: Node | undefined, setting: Setting): Task["on"] {
+  if (node === undefined || node.value === "keeper") return node && "keeper";
+  for (const item of node.items) {
+    if (/^\$\{\s*incarnation\.name\s*\}$/.test(item.written)) {
+      setting.findings.error(
+        item.place,
+        "on_incarnation_name",
+        'The name of the incarnation is no coven: leave "on" out for all members',
+      );
+    } else if (item.text?.includes("${") === false) {
+      checkForm(item.text, COVEN, item, setting.findings);
+    }
+  }
+  return readCell(node, setting);
+}
+
+function readAction(node: Node, kind: TaskKind, setting: Setting, level: Level): Action {
+  const body = node.entries.get(kind) ?? node;
+  switch (kind) {
+    case "module":
+      return readModuleAction(node, setting, level.unit);
+    case "block":
+      return { kind, tasks: readList(body, level) };
+    case "include":
+      return { kind: "block", tasks: readList(findIncluded(body, level), level) };
+    case "apply":
+      return readApply(body, overHosts(setting), level.unit);
+    case "assert": {
+      const message = body.get("message");
+      const that =
+        body.get("that")?.items.flatMap((each) => readExpression(each, overHosts(setting)) ?? []) ??
+          [];
+      return { kind, that, message: message && readCell(message, overHosts(setting)) };
+    }
+  }
+}
+
+function findIncluded(
+  { text: name, place }: Node,
+  { unit: { sources, includeFolders }, way }: Level,
+): Node | undefined {
+  if (name === undefined || name.includes("/")) return undefined;
+  const paths = includeFolders.map((folder) => join(folder, name));
+  const file = paths.find((path) => sources.files.has(path)) ?? paths[0] ?? name;
+  if (!way.includes(file)) return sources.need(file, FILES.tasks, place);
+  sources.findings.error(
+    place,
+    "include_cycle",
+    `A file cannot include itself: ${[...new Set(way), file].join(" -> ")}`,
+  );
+  return undefined;
+}
+
+function readApply(node: Node, setting: Setting, { destinies }: UnitReading): Action {
+  const { findings } = setting;
+  const name = node.get("destiny")?.text ?? "";
+  const input = readCells(node.get("input"), setting);
+  const destiny = destinies?.get(name);
+  if (name !== "" && destinies?.has(name) === false) {
+    findings.error(
+      node.place,
+      "destiny_unknown",
+      `service.yml lists no destiny "${name}": ${suggest(name, destinies.keys())}`,
+    );
+  }
+  for (const [key, field] of destiny?.input ?? []) {
+    const cell = input.get(key);
+    if (cell === undefined && field.isRequired) {
+      findings.error(
+        node.place,
+        "missing_required_field",
+        `Destiny "${name}" needs "${key}": add it under "input"`,
+      );
+    }
+    if (cell?.kind !== "constant") continue;
+    for (const { code, message } of violationsOf(field, cell.node.value, `$.${key}`)) {
+      findings.error(cell.node.place, code, message);
+    }
+  }
+  for (const [key, cell] of input) {
+    if (destiny === undefined || destiny.input.has(key)) continue;
+    findings.error(
+      cell.node.keyPlace,
+      "unknown_key",
+      `Destiny "${name}" takes no "${key}": ${suggest(key, destiny.input.keys())}`,
+    );
+  }
+  return { kind: "apply", name, destiny, input };
+}

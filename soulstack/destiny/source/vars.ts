@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Named values: `vars.yml`, the `vars` of tasks, `compute`, and the names that loops bind.
+ *
+ * @module
+ */
+
+import type { Node } from "../document/node.ts";
+import { checkForm, map } from "../document/shape.ts";
+import { type Cell, type Cells, readCell } from "../expression/cell.ts";
+import type { Setting } from "../expression/expression.ts";
+import { follow, type Known, type Names, soulprintWith } from "../expression/names.ts";
+import type { Read } from "../expression/parse.ts";
+import type { Findings } from "../finding.ts";
+import { VARIABLE } from "./shapes.ts";
+import type { Sources } from "./sources.ts";
+
+const TAKEN =
+  "input vars register registers soulprint essence incarnation state compute type list map string int"
+    .split(" ");
+
+/** Values are evaluated by recursion, so a chain of them has to end. */
+const MAX_CHAIN = 64;
+
+/** A value has the origins of all that it reads. */
+export function originOf(reads: readonly Read[], names: Names): Known {
+  const way = reads.flatMap(({ path }) => follow(path, names).way);
+  return {
+    isFromInput: way.some((each) => each.isFromInput),
+    isOfHost: way.some((each) => each.isOfHost),
+  };
+}
+
+/** A value with what it reads. */
+export interface Traced {
+  readonly cell: Cell;
+  readonly reads: readonly Read[];
+  readonly known: Known;
+}
+
+/** Reads a value that gets a name. */
+export function readTraced(node: Node, setting: Setting, name?: string): Traced {
+  if (name !== undefined) checkForm(name, VARIABLE, node, setting.findings);
+  const reads: Read[] = [];
+  const cell = readCell(node, { ...setting, reads });
+  for (const read of reads) setting.reads?.push(read);
+  return { cell, reads, known: originOf(reads, setting.names) };
+}
+
+/** The name that `as` or `index_as` gives. */
+export function readBoundName(node: Node | undefined, findings: Findings): string | undefined {
+  if (node === undefined || !TAKEN.includes(node.written)) return node?.text;
+  findings.error(
+    node.place,
+    "name_invalid_format",
+    `"${node.written}" is a name of the language: choose another`,
+  );
+  return undefined;
+}
+
+/** Reads `vars.yml`, whose values use each other in any order. */
+export function readVars(
+  sources: Sources,
+  file: string,
+  input: Known,
+  reads: Read[],
+): { vars: Cells; known: Known } {
+  const { findings } = sources;
+  const nodes = sources.find(file, map("values"))?.entries ?? new Map<string, Node>();
+  const keys = new Map<string, Known>(nodes.keys().map((name) => [name, {}]));
+  const known = { keys, code: "var_unknown_ref" };
+  const names = { input, soulprint: soulprintWith("self"), vars: known };
+  const vars = new Map<string, Cell>();
+  const heights = new Map<string, number>();
+  const visit = (name: string, way: readonly string[]): number => {
+    const node = nodes.get(name);
+    if (node === undefined || heights.has(name)) return heights.get(name) ?? 0;
+    if (way.includes(name)) {
+      const circle = [...way.slice(way.indexOf(name)), name].join(" -> ");
+      findings.error(node.keyPlace, "var_cycle", `A value cannot be made of itself: ${circle}`);
+      return 0;
+    }
+    const used = readTraced(node, { findings, names }).reads.filter(({ path }) =>
+      path[0] === "vars"
+    );
+    const height = way.length > MAX_CHAIN ? Infinity : used.reduce(
+      (most, { path }) => Math.max(most, 1 + visit(path[1] ?? name, [...way, name])),
+      0,
+    );
+    if (height > MAX_CHAIN) {
+      findings.error(
+        node.keyPlace,
+        "limit_exceeded",
+        `Values may use each other ${MAX_CHAIN} levels deep`,
+      );
+    }
+    // Once more, now that the origins of what it uses are known.
+    const traced = readTraced(node, { findings, names, reads }, name);
+    keys.set(name, traced.known);
+    vars.set(name, traced.cell);
+    heights.set(name, height);
+    return height;
+  };
+  for (const name of nodes.keys()) visit(name, []);
+  return { vars, known };
+}

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Takes a state to the version of its service: forward only, all or nothing.
+ *
+ * @module
+ */
+
+import type { ValueMap } from "../../../lang/template/values.ts";
+import { type Cell, renderCell, renderItems } from "../expression/cell.ts";
+import { extend, type Scope } from "../expression/scope.ts";
+import { findingsOf, refusal, SourceError } from "../finding.ts";
+import { Secrets } from "../secrets.ts";
+import type { ServiceDefinition } from "../source/definition.ts";
+import type { Transform } from "../source/migrations.ts";
+import { countingTurns, findAt, storable, withValueAt } from "./paths.ts";
+
+/** @throws SourceError `migration_failed`. */
+export function migrateState(
+  service: ServiceDefinition,
+  before: ValueMap,
+  version: number,
+): ValueMap {
+  const { stateVersion, migrations, place } = service;
+  if (version > stateVersion) {
+    throw refusal(
+      place,
+      "migration_failed",
+      `The state has version ${version}, the service ${stateVersion}: use a newer service`,
+    );
+  }
+  try {
+    const scope = { values: {}, secrets: new Secrets(() => undefined), nowMs: 0 };
+    let state = before;
+    for (let from = version; from < stateVersion; from++) {
+      state = transform(state, migrations.get(from) ?? [], scope);
+    }
+    service.checkState(state);
+    return state;
+  } catch (error) {
+    throw new SourceError(
+      findingsOf(error).map((finding) => ({ ...finding, code: "migration_failed" })),
+    );
+  }
+}
+
+function transform(
+  before: ValueMap,
+  steps: readonly Transform[],
+  outer: Scope,
+  turn = countingTurns(),
+): ValueMap {
+  return steps.reduce((state, step) => {
+    const scope = extend(outer, { state });
+    if (step.kind === "foreach") {
+      return renderItems(step.items, scope).reduce((sofar, [, item]) => {
+        turn(step.items.node.place);
+        return transform(sofar, step.steps, extend(scope, { [step.as]: item }), turn);
+      }, state);
+    }
+    const [path, { place }] = [keysOf(step.path, scope), step.path.node];
+    if (step.kind === "set") {
+      return withValueAt(state, path, storable(renderCell(step.value, scope), place), place);
+    }
+    const value = findAt(state, path);
+    if (value === undefined) return state;
+    const rest = withValueAt(state, path, undefined, place);
+    if (step.kind === "delete") return rest;
+    const to = keysOf(step.to, scope);
+    if (findAt(rest, to) === undefined) return withValueAt(rest, to, value, place);
+    throw refusal(
+      step.to.node.place,
+      "migration_failed",
+      `state.${to.join(".")} is there already: delete it first`,
+    );
+  }, before);
+}
+
+/** Only the dots that the author wrote divide a path: a host's name from an expression is one key. */
+function keysOf(cell: Cell, scope: Scope): string[] {
+  const keys = [""];
+  for (const part of cell.kind === "text" ? cell.parts : [cell.node.written]) {
+    const [first, ...others] = typeof part === "string"
+      ? part.split(".")
+      : [String(renderCell({ ...cell, kind: "text", parts: ["", part] }, scope))];
+    keys.push(`${keys.pop()}${first}`, ...others);
+  }
+  return keys.slice(1);
+}

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Changes deep in a state. A state is never changed in place, so a failure leaves it as it was.
+ *
+ * @module
+ */
+
+import { isMap, type Value, type ValueMap } from "../../../lang/template/values.ts";
+import { type Place, refusal } from "../finding.ts";
+import { fieldOf, fitsJson, mapOf, typeOf } from "../value.ts";
+
+const MAX_KEYS = 64;
+const MAX_TURNS = 100_000;
+
+/** The value at the end of some keys. */
+export function findAt(root: Value, path: readonly string[]): Value | undefined {
+  return path.reduce<Value | undefined>(fieldOf, root);
+}
+
+/** The same with a value put in, and the maps on its way; `undefined` takes one out. */
+export function withValueAt(
+  root: Value,
+  [key = "", ...rest]: readonly string[],
+  value: Value | undefined,
+  place: Place,
+): ValueMap {
+  if (rest.length > MAX_KEYS) {
+    throw refusal(place, "limit_exceeded", `A path may have ${MAX_KEYS} keys`);
+  }
+  if (root !== null && !isMap(root)) {
+    throw refusal(
+      place,
+      "type_mismatch",
+      `"${key}" cannot be set in a value of type ${typeOf(root)}`,
+    );
+  }
+  const next = rest.length === 0
+    ? value
+    : withValueAt(fieldOf(root, key) ?? null, rest, value, place);
+  if (next !== undefined) return { ...mapOf(root), [key]: next };
+  return Object.fromEntries(Object.entries(mapOf(root)).filter(([name]) => name !== key));
+}
+
+/** A value that can be stored without loss. */
+export function storable(value: Value, place: Place): Value {
+  if (fitsJson(value)) return value;
+  throw refusal(
+    place,
+    "value_out_of_range",
+    "A number must be finite and, if whole, below 2^53: make a text of it",
+  );
+}
+
+/** Returns what counts the turns of loops, which multiply when they are nested. */
+export function countingTurns(): (place: Place) => void {
+  let turns = 0;
+  return (place) => {
+    if (++turns > MAX_TURNS) {
+      throw refusal(
+        place,
+        "limit_exceeded",
+        `Loops over a state may take ${MAX_TURNS} turns in all`,
+      );
+    }
+  };
+}

@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Small sources for tests, and runs of them over hosts that answer as a test says.
+ *
+ * @module
+ */
+
+import { deepStrictEqual, ok } from "node:assert";
+import { create, type JsonObject } from "@bufbuild/protobuf";
+import type { ValueMap } from "../../lang/template/values.ts";
+import {
+  type RenderedTask,
+  type TaskEvent,
+  TaskEventSchema,
+  TaskStatus,
+} from "../../proto/gen/soul/keeper_pb.ts";
+import { findingsOf, formatFinding } from "./finding.ts";
+import { lint } from "./lint/lint.ts";
+import type { HostRequest } from "./plan/lane.ts";
+import type { Member, Order } from "./plan/plan.ts";
+import { type Move, Run, type TaskReport } from "./plan/run.ts";
+import { Secrets } from "./secrets.ts";
+import { fieldOf } from "./value.ts";
+
+export type Texts = Readonly<Record<string, string>>;
+
+export const MAIN = "scenario/go/main.yml";
+export const MANIFEST = "name: app\nstate_schema_version: 1\nstate_schema: {type: object}\n";
+
+/** Set `SEED` to repeat a run of the tests that draw lots. */
+export const SEED = Number(Deno.env.get("SEED") ?? Math.floor(Math.random() * 2 ** 31));
+
+/** A task that does nothing with `params`. */
+export function noop(name: string, keys = "", params = ""): string {
+  return `{name: ${name}, module: core.noop.run, params: {${params}}, ${keys}}`;
+}
+
+/** A task whose register has `stdout` and `exit_code`. */
+export function exec(name: string, keys = ""): string {
+  return `{name: ${name}, module: core.exec.run, params: {cmd: ${name}}, ${keys}}`;
+}
+
+/** A service with the one scenario `go`; its first task stands on line 3. */
+export function scenario(tasks: readonly string[], sections = ""): Texts {
+  const list = tasks.map((task) => `\n- ${task}`).join("") || " []";
+  return {
+    "service.yml": `${MANIFEST}destiny: [{name: part, ref: v1}]`,
+    [MAIN]: `name: go\ntasks:${list}\n${sections}`,
+  };
+}
+
+/** The destiny `part`. */
+export function part(tasks: readonly string[], sections = ""): Texts {
+  return {
+    "part/destiny.yml": `name: part\n${sections}`,
+    "part/tasks/main.yml": `[${tasks.join(",\n")}]`,
+  };
+}
+
+export function member(sid: string, ...covens: string[]): Member {
+  return {
+    sid,
+    covens,
+    role: "",
+    traits: {},
+    facts: {
+      hostname: sid,
+      os: { family: "debian" },
+      cpu: { count: 2n },
+      memory: { total_mb: 1000n },
+    },
+  };
+}
+
+export interface Answer {
+  readonly status?: TaskStatus;
+  readonly registerData?: JsonObject;
+  readonly diff?: string;
+  readonly unpredictable?: string;
+}
+
+export interface Play extends Partial<Order> {
+  readonly state?: ValueMap;
+  readonly spec?: ValueMap;
+  readonly vault?: ValueMap;
+  readonly answer?: (task: RenderedTask, sid: string) => Answer;
+  /** Draws which host answers next; the one that was asked first by default. */
+  readonly random?: () => number;
+}
+
+export function orderOf(files: Texts, { state = {}, spec = {}, vault, ...rest }: Play = {}): Order {
+  const { findings, services } = lint(new Map(Object.entries(files)));
+  deepStrictEqual(findings.filter(({ severity }) => severity === "error").map(formatFinding), []);
+  const service = services.get(".");
+  const scenario = service?.scenarios.get("go");
+  ok(service && scenario);
+  return {
+    what: { service, scenario, state, incarnation: { name: "one", ref: "v1", spec } },
+    input: {},
+    hosts: [member("a")],
+    secrets: new Secrets((path) => fieldOf(vault, path)),
+    nowMs: 0,
+    isDry: false,
+    ...rest,
+  };
+}
+
+function eventsOf({ sid, passage, tasks }: HostRequest, answer: Play["answer"]): TaskEvent[] {
+  const events: TaskEvent[] = [];
+  const met = (indexes: number[], status: TaskStatus) =>
+    indexes.some((index) => events[index]?.status === status);
+  for (const [taskIdx, task] of tasks.entries()) {
+    const runs = (task.onchangesIdx.length === 0 || met(task.onchangesIdx, TaskStatus.CHANGED)) &&
+      (task.onfailIdx.length > 0
+        ? met(task.onfailIdx, TaskStatus.FAILED)
+        : !met([...events.keys()], TaskStatus.FAILED));
+    const told = runs
+      ? { status: TaskStatus.OK, ...answer?.(task, sid) }
+      : { status: TaskStatus.SKIPPED };
+    events.push(create(TaskEventSchema, { passage, taskIdx, ...told }));
+  }
+  return events;
+}
+
+export interface Played {
+  readonly end: Move;
+  readonly requests: HostRequest[];
+  readonly reports: TaskReport[];
+  /** `host:task,task` for each request, and `|` wherever all had answered. */
+  readonly trace: string;
+  readonly statuses: string;
+  readonly params: (JsonObject | undefined)[];
+}
+
+/** Drives a run to its end; every message arrives twice. */
+export function playOrder(order: Order, { answer, random }: Play = {}): Played {
+  const reports: TaskReport[] = [];
+  const [requests, out, trace]: [HostRequest[], HostRequest[], string[]] = [[], [], []];
+  const run = new Run(order, (report) => reports.push(report));
+  let move = run.next();
+  for (; move.kind === "request" || move.kind === "wait"; move = run.next()) {
+    if (move.kind === "request") {
+      if (out.length === 0 && trace.length > 0) trace.push("|");
+      trace.push(`${move.request.sid}:${move.request.tasks.map(({ name }) => name)}`);
+      requests.push(move.request);
+      out.push(move.request);
+      continue;
+    }
+    const [request] = out.splice(Math.floor((random?.() ?? 0) * out.length), 1);
+    ok(request, "the run waits for nobody");
+    for (const event of eventsOf(request, answer).flatMap((each) => [each, each])) {
+      run.record(request.sid, event);
+    }
+    for (let copy = 0; copy < 2; copy++) run.finish(request.sid, request.passage);
+  }
+  const params = requests.flatMap(({ tasks }) => tasks.map((task) => task.params));
+  return {
+    end: move,
+    requests,
+    reports,
+    params,
+    trace: trace.join(" "),
+    statuses: reports.map(({ status }) => status).join(" "),
+  };
+}
+
+export function play(files: Texts, options: Play = {}): Played {
+  return playOrder(orderOf(files, options), options);
+}
+
+/** The lines with which some work is refused. */
+export function refused(work: () => unknown): string {
+  try {
+    work();
+  } catch (error) {
+    return findingsOf(error).map(formatFinding).join("\n");
+  }
+  return "";
+}
