@@ -24,7 +24,31 @@ export function keyCommand(): Command {
       .requiredOption("--config <file>", "configuration document")
       .option("--from-unencrypted", "also read records that were written without a key")
       .action(rotate),
+  ).addCommand(
+    new Command("admin")
+      .description("print a one-time link that makes an Admin; on the server's host, while it runs")
+      .requiredOption("--config <file>", "configuration document")
+      .option("--email <address>", "for this person alone; without it the page asks")
+      .action(printAdminLink),
   );
+}
+
+async function printAdminLink(
+  options: { readonly config: string; readonly email?: string },
+): Promise<void> {
+  const config = await readConfig(options.config);
+  const { advertisedUrl, bindAddress: { port } } = config.api;
+  if (!config.auth.enabled || (port === 0 && advertisedUrl === undefined)) {
+    const reason = config.auth.enabled ? "api.bindAddress names no port" : "auth.enabled is false";
+    throw new CodedError("invalidArgument", `Cannot make a link for an Admin: ${reason}`);
+  }
+  const { apiDirectoryOf, apiUrlOf } = await import("../server/config/api_url.ts");
+  const { linkUrl, writeHostLink } = await import("../access/sign_in/host_link.ts");
+  const { parseEmail } = await import("../access/sign_in/email.ts");
+  const identity = options.email === undefined ? "" : parseEmail(options.email);
+  const token = writeHostLink(apiDirectoryOf(config), identity, Date.now());
+  console.error("Whoever opens this link within an hour becomes Admin:");
+  console.log(linkUrl(apiUrlOf(config, port), token));
 }
 
 async function rotate({ config: path, fromUnencrypted }: RotateOptions): Promise<void> {

@@ -23,7 +23,7 @@ const SERVE: readonly Permission[] = ["env", "net", "read", "sys", "write"];
 
 /**
  * What each subcommand keeps. Whoever may run programs or load code can do all that the process
- * itself may not, so `run` is kept only by the editor's subcommand, and by those that find out from
+ * itself may not, so `run` is kept only to open an editor or a browser, and by those that find out from
  * their configuration whether they need it; `ffi` only by the server, until its tunnel stands.
  */
 const KEPT: Readonly<Record<string, readonly Permission[]>> = {
@@ -31,6 +31,9 @@ const KEPT: Readonly<Record<string, readonly Permission[]>> = {
   lab: ["env", "net", "read", "run", "sys", "write"],
   ctl: ["env", "net", "read", "sys"],
   "ctl edit": ["env", "net", "read", "run", "sys", "write"],
+  "ctl login": ["env", "net", "read", "run", "sys", "write"],
+  "ctl logout": ["env", "net", "read", "sys", "write"],
+  "key admin": ["env", "read", "sys", "write"],
   dictionary: ["env", "net", "read", "sys", "write"],
   "key rotate": [...SERVE, "run"],
   "soul apply": [...SERVE, "run"],

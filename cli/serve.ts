@@ -7,6 +7,7 @@ import { missingEnvironment, SERVER_ENVIRONMENT, spareThreads } from "../base/en
 import { readConfig } from "./config_file.ts";
 import { keepPermissions, permissionsToServe, permissionsWhileServing } from "./permissions.ts";
 import { restartWith } from "./restart.ts";
+import { describeWayIn } from "./welcome.ts";
 
 interface ServeOptions {
   readonly config: string;
@@ -49,6 +50,7 @@ async function serve({ config: path, checkConfig }: ServeOptions): Promise<numbe
   try {
     const server = await startServer(config, { log, signal: stop.signal, mayDownload: true });
     keepPermissions(permissionsWhileServing(config));
+    if (config.auth.enabled) console.log(describeWayIn(server));
     await Promise.race([stopping, server.failed]);
     log.info("server stopping");
     const timer = setTimeout(() => Deno.exit(0), STOP_WITHIN_MS);

@@ -13,6 +13,7 @@ import type { ResourceType } from "../cosi/resource.ts";
 import { AccessPolicy } from "./auth/access_policy.ts";
 import { Identity } from "./auth/identity.ts";
 import { PublicKey } from "./auth/public_key.ts";
+import { SignIn } from "./auth/sign_in.ts";
 import { User } from "./auth/user.ts";
 import { CurrentUser } from "./auth/current_user.ts";
 import { Permission } from "./auth/permission.ts";
@@ -177,6 +178,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   AccessPolicy,
   Identity,
   PublicKey,
+  SignIn,
   User,
   CurrentUser,
   Permission,

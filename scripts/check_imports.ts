@@ -80,6 +80,9 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
       "resources/",
       "proto/gen/",
       "access/signature/",
+      "access/sign_in/authority.ts",
+      "access/sign_in/email.ts",
+      "access/sign_in/host_link.ts",
       "docs/examples/",
       "soulstack/destiny/",
       // From its sources the program starts its agent as npm starts the program.
@@ -112,7 +115,7 @@ const TEST_ADDITIONS: readonly (readonly [from: string, targets: readonly string
 ];
 
 /** Packages that exist for tests alone: peers to test against, never part of the program. */
-const TEST_PACKAGES = ["npm:@grpc/grpc-js"];
+const TEST_PACKAGES = ["npm:@grpc/grpc-js", "npm:oidc-provider", "npm:playwright-core"];
 
 /** What reads sources, expressions and templates. */
 const EVALUATING = /^(?:soulstack\/destiny\/(?!modules\/)|lang\/(?:cel|template)\/)/;

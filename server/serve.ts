@@ -7,6 +7,7 @@
  */
 
 import type { Logger } from "../base/log.ts";
+import type { Secret } from "../base/redact.ts";
 import { runtimeTelemetry } from "../base/telemetry.ts";
 import { VERSION } from "../base/version.ts";
 import { openState, type StateCore } from "../cosi/state/core.ts";
@@ -35,6 +36,8 @@ export interface Server extends Pick<ApiPort, "url" | "caPem"> {
   readonly provisionPort: number;
   /** The state itself, past the gate: for the program that runs the server. */
   readonly state: StateCore;
+  /** The one-time link that makes the first Admin of a server with accounts. */
+  readonly adminLink: Secret | undefined;
   /** Rejects when a part fails that the server cannot go on without. */
   readonly failed: Promise<never>;
   /** Stops within a few seconds: calls that run are finished, nothing acknowledged is lost. */
@@ -110,11 +113,18 @@ async function startParts(
   const machines = await startMachineChannel(context, state, material);
   const runtime = startControllers(context, { state, backend }, machines);
   const provisionPort = openProvision(context, state, material, machines);
-  await serveApi(context, apiPort, state, machines, runtime);
+  const { adminLink } = await serveApi(context, apiPort, state, machines, runtime);
   log.info("server started", {
     address: formatHostPort({ ...config.api.bindAddress, port: apiPort.port }),
   });
-  return { apiPort: apiPort.port, url: apiPort.url, caPem: apiPort.caPem, provisionPort, state };
+  return {
+    apiPort: apiPort.port,
+    url: apiPort.url,
+    caPem: apiPort.caPem,
+    adminLink,
+    provisionPort,
+    state,
+  };
 }
 
 async function startState(context: Context, apiPort: ApiPort): Promise<WatchedState> {

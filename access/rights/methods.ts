@@ -20,6 +20,7 @@ const SERVICES: Readonly<Record<string, Readonly<Record<string, Need>> | Need>> 
     ConfirmPublicKey: "nothing",
     RevokePublicKey: "None",
   },
+  "batuta.SignInService": { AwaitKey: "nothing", CreateLink: "Admin" },
   "management.ManagementService": {
     CreateJoinToken: "Operator",
     CreateSchematic: "Operator",
@@ -58,6 +59,7 @@ const TALOS_SERVICE = /^(?:machine|storage|cluster|inspect|time)\./;
 
 /** Pages by the first part of their path. Those that need nothing here have proofs of their own. */
 const PAGES: Readonly<Record<string, Need>> = {
+  "": "nothing",
   healthz: "nothing",
   readyz: "nothing",
   metrics: "Reader",

@@ -9,6 +9,8 @@
  */
 
 import type { Clock } from "../../base/clock.ts";
+import { CodedError } from "../../base/errors.ts";
+import { sourceOf } from "./limits.ts";
 import { Tickets } from "./tickets.ts";
 
 /** What the browser does after the answer; without either it says that the tab can be closed. */
@@ -34,6 +36,10 @@ export interface Question {
   decline?(): Outcome;
 }
 
+type OpenQuestion = Question & { readonly askedAtMs: number };
+
+const MAX_SHOWN = 300;
+
 /** How long a question waits. */
 export const QUESTION_LIFETIME_MS = 10 * 60_000;
 
@@ -41,7 +47,7 @@ export const QUESTION_LIFETIME_MS = 10 * 60_000;
 export interface Confirmations {
   /** Returns path and query of the page that asks. */
   ask(question: Question): string;
-  readonly open: Tickets<Question & { readonly askedAtMs: number }>;
+  readonly open: Tickets<OpenQuestion>;
 }
 
 /** Creates a place for questions. */
@@ -50,8 +56,36 @@ export function createConfirmations(clock: Clock): Confirmations {
   return {
     open,
     ask(question) {
-      const id = open.issue(question.remoteAddress, { ...question, askedAtMs: clock.nowMs() });
+      const facts = question.facts.map(([name, value]) => [name, legible(value)] as const);
+      const asked = {
+        ...question,
+        title: legible(question.title),
+        facts,
+        askedAtMs: clock.nowMs(),
+      };
+      const id = open.issue(sourceOf(question.remoteAddress), asked);
       return `/auth/?confirm=${id}`;
     },
   };
+}
+
+/** A stranger's text without what is invisible, turns text round, or pushes the rest off the page. */
+export function legible(text: string): string {
+  const cut = text.length > MAX_SHOWN ? `${text.slice(0, MAX_SHOWN)}…` : text;
+  return cut.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, "\ufffd");
+}
+
+/** The question that this person may answer. Throws `notFound` or `permissionDenied`. */
+export function getQuestion({ open }: Confirmations, id: string, identity: string): OpenQuestion {
+  const question = open.find(id);
+  if (question === undefined) {
+    const message = "This request was answered or is over 10 minutes old: run the command again";
+    throw new CodedError("notFound", message);
+  }
+  if ((question.identity ?? identity) === identity) return question;
+  throw new CodedError(
+    "permissionDenied",
+    `This request is for "${question.identity}", and you are "${identity}": sign out, or change ` +
+      "the identity in the configuration of the program",
+  );
 }

@@ -9,7 +9,7 @@
  * @module
  */
 
-import { randomBytes } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import type { Clock } from "../../base/clock.ts";
 
 const MAX_TICKETS = 1000;
@@ -23,6 +23,11 @@ interface Ticket<T> {
 /** 256 random bits, as text for a URL or a cookie. */
 export function newToken(): string {
   return randomBytes(32).toString("base64url");
+}
+
+/** What is kept of a token. It has too many bits to be found by trying, so a fast hash will do. */
+export function hashOf(token: string): string {
+  return createHash("sha256").update(token).digest("base64url");
 }
 
 /** Values of one kind and one lifetime. */

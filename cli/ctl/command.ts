@@ -11,6 +11,7 @@ import { Command, Option } from "commander";
 import { withConnection, withGlobalConnection } from "./connect.ts";
 import { clusterCommand, talosconfigCommand } from "./cluster.ts";
 import { logsCommand, machineCommand } from "./machine.ts";
+import { loginCommand, logoutCommand } from "./login_commands.ts";
 import { infraProviderCommand } from "./provider.ts";
 import { FORMATS } from "./output.ts";
 import { serviceAccountCommand } from "./service_account.ts";
@@ -152,6 +153,8 @@ function completeCommand(): Command {
 /** The command `ctl` with all that is under it. */
 export function ctlCommand(): Command {
   const command = withGlobalConnection(new Command("ctl").description("talk to a running server"));
+  command.addCommand(loginCommand());
+  command.addCommand(logoutCommand());
   command.addCommand(getCommand());
   command.addCommand(listCommand());
   command.addCommand(watchCommand());

@@ -7,7 +7,8 @@
  */
 
 import type { Command } from "commander";
-import { CodedError, codeOf } from "../../base/errors.ts";
+import type { Signer } from "../../access/signature/signer.ts";
+import { CodedError, codeOf, formatError } from "../../base/errors.ts";
 import { createRemoteState } from "../../cosi/remote/client.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { formatHostPort } from "../../lang/host_port.ts";
@@ -15,13 +16,17 @@ import { type Channel, createChannel } from "../../rpc/client.ts";
 import type { ByteStream } from "../../rpc/stream/stream.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
 import { usageError } from "../usage.ts";
+import { findKeyVariable, findSigner, type Login, readLogins } from "./logins.ts";
 
 /** Where the server of the same host listens unless told otherwise. */
 const DEFAULT_ENDPOINT = "http://127.0.0.1:8080";
 
+const ENDPOINT_HELP =
+  `address of the server's API (default: that of your login, or "${DEFAULT_ENDPOINT}")`;
+
 /** Which server to talk to. */
 export interface ConnectOptions {
-  readonly endpoint: string;
+  readonly endpoint?: string | undefined;
   /** File with the authorities that the server's certificate is checked against. */
   readonly ca?: string;
 }
@@ -29,7 +34,7 @@ export interface ConnectOptions {
 /** Adds the options that every command with a connection has. */
 export function withConnection(command: Command): Command {
   return command
-    .option("--endpoint <url>", "address of the server's API", DEFAULT_ENDPOINT)
+    .option("--endpoint <url>", ENDPOINT_HELP)
     .option("--ca <file>", "authorities to trust for an https endpoint, in PEM");
 }
 
@@ -39,7 +44,7 @@ export function withConnection(command: Command): Command {
  */
 export function withGlobalConnection(command: Command): Command {
   return command
-    .option("--endpoint <url>", `address of the server's API (default: "${DEFAULT_ENDPOINT}")`)
+    .option("--endpoint <url>", ENDPOINT_HELP)
     .option("--ca <file>", "authorities to trust for an https endpoint, in PEM")
     .hook("preAction", (_, action) => {
       for (const [name, value] of Object.entries(command.opts())) {
@@ -79,51 +84,84 @@ async function dial(endpoint: Endpoint, ca: string | undefined, signal: AbortSig
   const { isIP } = await import("node:net");
   return await wrapTlsClient(stream, {
     ...(isIP(hostname) === 0 ? { serverName: hostname } : { verifyAddress: hostname }),
-    ...(ca === undefined ? {} : { ca: await Deno.readTextFile(ca) }),
+    ...(ca === undefined ? {} : { ca }),
   });
 }
 
-/** Connects; the caller closes the channel. */
-export function openChannel({ endpoint, ca }: ConnectOptions): Channel {
-  const target = parseEndpoint(endpoint);
+/** The server that a command goes to, in the one spelling under which its login is kept. */
+export function serverOf({ endpoint }: ConnectOptions): string {
+  const named = endpoint ?? (Deno.env.get("BATUTA_ENDPOINT") || readLogins().current);
+  const { hostname, port, secure } = parseEndpoint(named ?? DEFAULT_ENDPOINT);
+  return `${secure ? "https" : "http"}://${formatHostPort({ host: hostname.toLowerCase(), port })}`;
+}
+
+/** What is remembered of a server; an authority that is named goes before the remembered one. */
+export async function loginOf(server: string, options: ConnectOptions): Promise<Login> {
+  const login = readLogins().servers[server] ?? {};
+  const path = options.ca ?? Deno.env.get("BATUTA_CA");
+  if (!path || !server.startsWith("https:")) return login;
+  const ca = await Deno.readTextFile(path).catch((cause) => {
+    throw new CodedError("notFound", `Cannot read the authorities in "${path}"`, { cause });
+  });
+  return { ...login, ca };
+}
+
+/**
+ * Connects with the authorities in `ca` (PEM); the caller closes the channel.
+ *
+ * @throws CodedError `unavailable` that says what to check when nobody answers at the endpoint.
+ */
+export async function connectTo(server: string, ca?: string, signer?: Signer): Promise<Channel> {
+  const target = parseEndpoint(server);
   const { hostname, port, secure } = target;
-  return createChannel({
+  const channel = createChannel({
     dial: (signal) => dial(target, ca, signal),
     authority: formatHostPort({ host: hostname, port }),
     scheme: secure ? "https" : "http",
     dialTimeoutMs: 5000,
     keepaliveMs: 30_000,
+    sign: signer?.sign,
   });
+  try {
+    await channel.connect();
+    return channel;
+  } catch (cause) {
+    channel.close();
+    throw codeOf(cause) === "unavailable" ? unreachable(server, cause) : cause;
+  }
 }
 
-/**
- * Runs a piece of work with the state of the server and closes the connection.
- *
- * @throws CodedError `unavailable` that says what to check when nobody answers at the endpoint.
- */
+/** Connects as the options, the environment and the logins say; see {@linkcode connectTo}. */
+export async function openChannel(options: ConnectOptions): Promise<Channel> {
+  const server = serverOf(options);
+  const login = await loginOf(server, options);
+  return await connectTo(server, login.ca, await findSigner(server, login));
+}
+
+/** Runs a piece of work with the state of the server and closes the connection. */
 export async function withState<T>(
   options: ConnectOptions,
   work: (state: State, channel: Channel) => Promise<T>,
 ): Promise<T> {
-  const channel = openChannel(options);
+  const channel = await openChannel(options);
   try {
-    try {
-      await channel.connect();
-    } catch (cause) {
-      if (codeOf(cause) !== "unavailable") throw cause;
-      throw unreachable(options.endpoint, cause);
-    }
     return await work(createRemoteState(channel), channel);
+  } catch (cause) {
+    if (codeOf(cause) !== "unauthenticated" || findKeyVariable() !== undefined) throw cause;
+    const message = `Not logged in; run "batuta ctl login ${serverOf(options)}"`;
+    throw new CodedError("unauthenticated", message, { cause });
   } finally {
     channel.close();
   }
 }
 
-function unreachable(endpoint: string, cause: unknown): CodedError {
-  return new CodedError(
-    "unavailable",
-    `Cannot reach the server at ${endpoint}; check that "batuta serve" or "batuta lab" runs ` +
-      `there and listens on this address (api.bindAddress), or name another with --endpoint`,
-    { cause },
-  );
+function unreachable(server: string, cause: unknown): CodedError {
+  const advice = formatError(cause).includes("TLS handshake")
+    ? 'for a server with its own authority use the "ctl login --fingerprint" that it printed, or --ca'
+    : 'check that "batuta serve" or "batuta lab" runs there and listens on this address ' +
+      "(api.bindAddress), or name another with --endpoint";
+  const why = readLogins().current === server ? ' (your login; "ctl logout" leaves it)' : "";
+  return new CodedError("unavailable", `Cannot reach the server at ${server}${why}; ${advice}`, {
+    cause,
+  });
 }

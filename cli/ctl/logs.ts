@@ -7,9 +7,8 @@
  */
 
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
-import { createRemoteState } from "../../cosi/remote/client.ts";
 import { createClient } from "../../rpc/client.ts";
-import { type ConnectOptions, openChannel } from "./connect.ts";
+import { type ConnectOptions, withState } from "./connect.ts";
 import { resolveMachine } from "./machine_name.ts";
 import { untilInterrupted } from "./signal.ts";
 import { usageError } from "../usage.ts";
@@ -26,9 +25,8 @@ interface LogsOptions extends ConnectOptions {
 export async function runLogs(machine: string, parsed: object): Promise<void> {
   const options = parsed as LogsOptions;
   const tailLines = readTail(options.tail);
-  const channel = openChannel(options);
-  try {
-    const machineId = await resolveMachine(createRemoteState(channel), machine);
+  await withState(options, async (state, channel) => {
+    const machineId = await resolveMachine(state, machine);
     const request = { machineId, follow: options.follow ?? false, tailLines };
     const client = createClient(ManagementService, channel);
     const decoder = new TextDecoder();
@@ -38,9 +36,7 @@ export async function runLogs(machine: string, parsed: object): Promise<void> {
         writeOutput(`${options.raw === true ? line : readableLine(line)}\n`);
       }
     });
-  } finally {
-    channel.close();
-  }
+  });
 }
 
 /** Zero stands for the whole log. */

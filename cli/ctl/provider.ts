@@ -4,7 +4,13 @@
 
 import { Command } from "commander";
 import { CodedError, codeOf, formatError } from "../../base/errors.ts";
-import { type ConnectOptions, parseEndpoint, withConnection, withState } from "./connect.ts";
+import {
+  type ConnectOptions,
+  parseEndpoint,
+  serverOf,
+  withConnection,
+  withState,
+} from "./connect.ts";
 import { usageError } from "../usage.ts";
 import { PROVIDER_PREFIX } from "../../resources/auth/names.ts";
 import { readTtl, ttlOption, withManagement } from "./accounts.ts";
@@ -34,7 +40,7 @@ async function runKey(id: string, options: KeyOptions): Promise<void> {
     throw usageError(`a provider's ID is a DNS-1123 label: current value is "${id}"`);
   }
   const seconds = readTtl(options.ttl);
-  const endpoint = options.advertisedEndpoint ?? options.endpoint;
+  const endpoint = options.advertisedEndpoint ?? serverOf(options);
   parseEndpoint(endpoint);
   const { findResource } = await import("../../cosi/typed.ts");
   const { CURRENT_USER_ID, CurrentUser } = await import("../../resources/auth/current_user.ts");

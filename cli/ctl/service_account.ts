@@ -21,7 +21,7 @@ import {
   ttlOption,
   withManagement,
 } from "./accounts.ts";
-import { type ConnectOptions, withConnection } from "./connect.ts";
+import { type ConnectOptions, serverOf, withConnection } from "./connect.ts";
 
 interface KeyOptions extends ConnectOptions {
   readonly ttl: string;
@@ -57,7 +57,7 @@ async function issue(
   const { publicKey, environment } = await makeServiceKey(
     name,
     readTtl(options.ttl),
-    options.endpoint,
+    serverOf(options),
   );
   const { publicKeyId } = await withManagement(
     options,

@@ -6,6 +6,7 @@ import { Command } from "commander";
 import { writeOutput } from "../output_write.ts";
 import { listCommand, readRole, roleOption, setRoleCommand, withManagement } from "./accounts.ts";
 import { type ConnectOptions, withConnection, withState } from "./connect.ts";
+import { userLinkCommand } from "./login_commands.ts";
 
 /** The command `user` with what is under it. */
 export function userCommand(): Command {
@@ -17,6 +18,9 @@ export function userCommand(): Command {
       const role = readRole(options.role);
       await withManagement(options, (management) => management.createUser({ email, role }));
       writeOutput(`user "${email}" created with the role ${role}\n`);
+      console.error(
+        `For a password or a passkey, send the link of "batuta ctl user link ${email}"`,
+      );
     });
   const list = listCommand(["email", "role", "lastActive", "labels"], async (management) => {
     const { users } = await management.listUsers({});
@@ -33,7 +37,9 @@ export function userCommand(): Command {
       writeOutput(`user "${email}" deleted\n`);
     });
   return new Command("user").description("work on the accounts of people")
-    .addCommand(create).addCommand(list).addCommand(setRoleCommand("<email>")).addCommand(remove);
+    .addCommand(create).addCommand(userLinkCommand()).addCommand(list).addCommand(
+      setRoleCommand("<email>"),
+    ).addCommand(remove);
 }
 
 /** The command that says whom the server takes the caller for. */

@@ -49,10 +49,11 @@ async function findDictionary(): Promise<string | undefined> {
 
 /** Prepares a directory and a configuration for it. */
 export async function prepareLab(
-  { state, apiBind, logLevel, download = true }: {
+  { state, apiBind, logLevel, download = true, auth = false }: {
     readonly state: string;
     /** False keeps the server from downloading the dictionary of compressed fields. */
     readonly download?: boolean;
+    readonly auth?: boolean;
     readonly apiBind?: string;
     readonly logLevel: string;
   },
@@ -70,6 +71,7 @@ export async function prepareLab(
       // Who names another address means it.
       allowPublicBind: apiBind !== undefined,
     },
+    auth: { enabled: auth },
     siderolink: { bindAddress: `127.0.0.1:${provision}`, allowLocalAdvertised: true },
     wireguard: { mode: "user", port: tunnel, advertisedEndpoint: `127.0.0.1:${tunnel}` },
     state: state === "memory" ? { kind: "memory" } : {
@@ -90,6 +92,8 @@ export async function prepareLab(
     talosVersions: TALOS_VERSIONS.map((version) => ({ version, kubernetes: KUBERNETES_VERSIONS })),
     log: { level: logLevel },
   });
+  // For `batuta key admin`, should the Admin of a kept lab be locked out.
+  if (auth) await Deno.writeTextFile(join(directory, "lab-server.yaml"), `${document}\n`);
   return { directory, isThrowAway, document, factoryPort: factory };
 }
 

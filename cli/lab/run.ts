@@ -15,7 +15,8 @@ import { createRemoteState } from "../../cosi/remote/client.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { ConnectionParam } from "../../resources/link/connection_param.ts";
 import { applyDraft } from "../ctl/apply.ts";
-import { openChannel } from "../ctl/connect.ts";
+import { connectTo } from "../ctl/connect.ts";
+import { describeWayIn } from "../welcome.ts";
 import { readDocuments } from "../ctl/document.ts";
 import { DEFAULT_API_BIND, type LabPlace, prepareLab, TALOS_VERSIONS } from "./config.ts";
 import { chooseKubernetes, type KubernetesPrograms } from "./kubernetes.ts";
@@ -45,6 +46,7 @@ export interface LabOptions {
   readonly state: string;
   /** Where the programs of Kubernetes are; false for `--no-kubernetes`. */
   readonly kubernetes?: string | false;
+  readonly auth?: true;
   readonly once?: true;
   /** In seconds. */
   readonly timeout: number;
@@ -55,6 +57,8 @@ export interface LabOptions {
 interface Lab {
   readonly state: State;
   readonly endpoint: string;
+  /** How to get into a lab with accounts. */
+  readonly wayIn: string;
   /** Rejects when the server fails. */
   readonly failed: Promise<never>;
 }
@@ -74,6 +78,7 @@ export async function runLab(options: LabOptions): Promise<number> {
   const lab = await startLab(options, place, programs, log, cleanup);
   screen.print(`server of the lab: ${lab.endpoint}, ${options.machines} emulated machines`);
   if (programs !== undefined) screen.print(`control planes run ${programs["kube-apiserver"]}`);
+  if (options.auth) screen.print(lab.wayIn);
   const outcome = await Promise.race([lab.failed, show(lab, options, screen, stop)]);
   // What is still being drained after this is not worth waiting for.
   const timer = setTimeout(() => {
@@ -123,10 +128,12 @@ async function startLab(
   });
   cleanup.defer(() => server.close());
   const { host } = config.api.bindAddress;
-  const endpoint = `http://${host.includes(":") ? `[${host}]` : host}:${server.apiPort}`;
-  const channel = openChannel({ endpoint });
-  cleanup.defer(() => channel.close());
-  const state = createRemoteState(channel);
+  const plain = `http://${host.includes(":") ? `[${host}]` : host}:${server.apiPort}`;
+  const endpoint = options.auth ? server.url : plain;
+  // The lab has no account of its own, and a kept state should not collect one at each start.
+  const state = options.auth
+    ? server.state
+    : createRemoteState(cleanup.adopt(await connectTo(endpoint), (channel) => channel.close()));
   const memory = place.isThrowAway ? undefined : await readMemory(place.directory);
   const fleet = await startFleetThread({
     count: options.machines,
@@ -147,7 +154,7 @@ async function startLab(
       await applyDraft(state, draft);
     }
   }
-  return { state, endpoint, failed: server.failed };
+  return { state, endpoint, wayIn: describeWayIn(server, ctlCommandLine()), failed: server.failed };
 }
 
 /** What the server tells machines to boot with. */
@@ -205,6 +212,14 @@ async function show(
   }
 }
 
+function isPacked(): boolean {
+  return Deno.build.standalone || Deno.mainModule.startsWith("file:///proc/self/fd/");
+}
+
+function ctlCommandLine(): string {
+  return isPacked() ? "batuta ctl" : "npx --yes deno@2.9.3 task ctl";
+}
+
 function whatNext(options: LabOptions, endpoint: string): string[] {
   const { cluster, machines, once, state } = options;
   const done = cluster
@@ -213,15 +228,14 @@ function whatNext(options: LabOptions, endpoint: string): string[] {
     ? "the server is up, without machines"
     : `${machines} machines have joined`;
   if (once) return [done];
-  const isPacked = Deno.build.standalone || Deno.mainModule.startsWith("file:///proc/self/fd/");
   return describeNextSteps({
     done,
     ...(cluster ? { cluster: CLUSTER } : {}),
     machines,
-    ctl: isPacked ? "batuta ctl" : "npx --yes deno@2.9.3 task ctl",
-    hasExamples: !isPacked,
+    ctl: ctlCommandLine(),
+    hasExamples: !isPacked(),
     // Where the client looks anyway need not be typed.
-    endpoint: endpoint === `http://${DEFAULT_API_BIND}` ? "" : endpoint,
+    endpoint: options.auth || endpoint === `http://${DEFAULT_API_BIND}` ? "" : endpoint,
     isThrowAway: state === "memory" || state === "sqlite",
   });
 }

@@ -51,3 +51,9 @@ function reachOfIpv6(address: string): HostReach {
   const [high, low] = [parseInt(mapped[1] ?? "0", 16), parseInt(mapped[2] ?? "0", 16)];
   return reachOfIpv4([high >> 8, high & 255, low >> 8, low & 255].join("."));
 }
+
+/** Whether nobody on the network reads what is sent to a URL. */
+export function isSafeUrl(url: string): boolean {
+  const { protocol, hostname } = new URL(url);
+  return protocol === "https:" || reachOf(hostname.replace(/^\[|\]$/g, "")) === "loopback";
+}

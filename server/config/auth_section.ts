@@ -2,6 +2,7 @@
 
 /** The keys under `auth`. @module */
 
+import { OIDC } from "./oidc_section.ts";
 import { key, section } from "./schema.ts";
 import { parseFlag, parseTimeSpan } from "./values.ts";
 
@@ -27,6 +28,13 @@ export const AUTH = section({
       "Lets Admins fetch certificates of a cluster that bypass the server and cannot be revoked.",
     parse: parseFlag,
   }),
+  localAccounts: key({
+    syntax: "true, false",
+    fallback: true,
+    doc: "Lets people sign in with a password or a passkey; `false` leaves only `auth.oidc`.",
+    parse: parseFlag,
+  }),
+  oidc: OIDC,
   publicMetrics: key({
     syntax: "true, false",
     fallback: false,

@@ -7,7 +7,7 @@
  */
 
 import { formatHostPort, type HostPort } from "../../lang/host_port.ts";
-import { reachOf } from "./address.ts";
+import { isSafeUrl, reachOf } from "./address.ts";
 import type { ConfigDocument } from "./document.ts";
 import type { Report } from "./schema.ts";
 import { hasIpHost } from "./values.ts";
@@ -210,6 +210,28 @@ function checkTls({ api, siderolink, state }: PartialDocument, report: Report): 
   checkPair("state.etcd", state?.etcd, report);
 }
 
+function checkSignIn({ api, auth }: PartialDocument, source: unknown, report: Report): void {
+  const oidc = child(child(source, "auth"), "oidc") ?? {};
+  if (Object.keys(oidc).length > 0) {
+    for (const name of ["issuer", "clientId"].filter((name) => !child(oidc, name))) {
+      report({ path: `auth.oidc.${name}`, value: undefined, rule: "is required with auth.oidc" });
+    }
+    if (auth?.enabled === false) {
+      report({ path: "auth.enabled", value: false, rule: "must be true with auth.oidc" });
+    }
+  } else if (auth?.localAccounts === false) {
+    const rule = "must be true without auth.oidc: nobody could sign in";
+    report({ path: "auth.localAccounts", value: false, rule });
+  }
+  const url = api?.advertisedUrl;
+  if (!url?.startsWith("http:")) return;
+  const hasTls = api?.tls?.enabled ?? (auth?.enabled || api?.tls?.certificate !== undefined);
+  if (hasTls || (auth?.enabled && !isSafeUrl(url))) {
+    const rule = 'must begin with "https://" where the API has TLS or other hosts sign in';
+    report({ path: "api.advertisedUrl", value: url, rule });
+  }
+}
+
 function checkFactory({ imageFactory }: PartialDocument, report: Report): void {
   const { baseUrl, pxeBaseUrl } = imageFactory ?? {};
   if (baseUrl === undefined || pxeBaseUrl !== "" || !hasIpHost(baseUrl)) return;
@@ -259,6 +281,7 @@ export function checkRules(document: PartialDocument, source: unknown, report: R
   checkState(document, report);
   checkScheme(document, report);
   checkTls(document, report);
+  checkSignIn(document, source, report);
   checkFactory(document, report);
   checkLists(document, report);
 }

@@ -42,6 +42,7 @@ import { closeRpc, type Context, inBackground } from "./context.ts";
 import type { MachineChannel } from "./machine_channel.ts";
 import { admissionMetrics } from "./metrics.ts";
 import { openTalosAccess } from "./talos_access.ts";
+import { type SignInApis, startSignIn } from "./sign_in.ts";
 
 /** Opens the provision port and returns its number. */
 export function openProvision(
@@ -98,7 +99,7 @@ export async function serveApi(
   state: StateCore,
   { logs, tunnel }: Pick<MachineChannel, "logs" | "tunnel">,
   runtime: Pick<Runtime, "isIdle">,
-): Promise<void> {
+): Promise<Pick<SignInApis, "adminLink">> {
   const { config, log, decompressor, registry } = context;
   const { gate } = apiPort;
   const checks = { gate, types: CATALOGUE, state, decompressor };
@@ -113,10 +114,12 @@ export async function serveApi(
   const factory = connectImageFactory({ baseUrl: config.factoryUrls.base });
   for (const reason of describeExposure(config, CATALOGUE)) log.warn("api is public", { reason });
   const talos = openTalosAccess(context, apiPort, state, tunnel.net);
+  const signIn = startSignIn(context, apiPort, state);
   await apiPort.handTo({
     divert: talos.divert,
     services: [
       service,
+      ...signIn.services,
       createTrialService({ ...checks, clock: systemClock }),
       ...createManagementServices({
         ...accountHandlers({
@@ -130,14 +133,18 @@ export async function serveApi(
         ...logHandlers(gate, logs, (machine) => knownTokens(state, machine)),
       }),
     ],
-    http: createHttpRoutes({
-      registry,
-      readiness: () => ({
-        problems: [],
-        notes: decompressor.note === undefined ? [] : [decompressor.note],
+    http: {
+      ...signIn.http,
+      ...createHttpRoutes({
+        registry,
+        readiness: () => ({
+          problems: [],
+          notes: decompressor.note === undefined ? [] : [decompressor.note],
+        }),
       }),
-    }),
+    },
   });
+  return signIn;
 }
 
 /** What cannot be read shows as empty: a reader of other resources must not fail for one. */

@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * How a client comes to trust a server's own authority: it fetches the certificate from anybody, and
+ * compares it with a fingerprint that the server's operator has passed on.
+ *
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+
+/** Where the API port serves it. */
+export const AUTHORITY_PATH = "/auth/ca.pem";
+
+/** Of the whole file, as `sha256sum` prints it: no further certificate can be slipped in. */
+export function fingerprintOf(caPem: string): string {
+  return createHash("sha256").update(caPem).digest("hex");
+}
+
+/** The arguments of `batuta ctl` that log in to a server. */
+export function loginArguments(url: string, caPem: string | undefined): string {
+  const word = url.includes("[") ? `'${url}'` : url;
+  return `login ${word}${caPem === undefined ? "" : ` --fingerprint ${fingerprintOf(caPem)}`}`;
+}

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The rules of talking to a browser: headers of every reply, cookies, and calls of the page.
+ *
+ * A call is a POST of JSON whose `Origin` is ours. No form can send that type and no script of another
+ * site that origin, so nobody acts with a person's cookie, or signs them in, from elsewhere.
+ *
+ * @module
+ */
+
+import { CodedError } from "../../base/errors.ts";
+import type { Caller } from "../../rpc/grpc/caller.ts";
+import type { HttpReply, HttpRequest } from "../../rpc/http1/routes.ts";
+
+const HEADERS = {
+  "content-security-policy": [
+    "default-src 'none'",
+    "script-src 'self'",
+    "style-src 'self'",
+    "connect-src 'self'",
+    "base-uri 'none'",
+    "form-action 'none'",
+    "frame-ancestors 'none'",
+    "require-trusted-types-for 'script'",
+    "trusted-types 'none'",
+  ].join("; "),
+  "cross-origin-opener-policy": "same-origin",
+  "cross-origin-resource-policy": "same-origin",
+  "referrer-policy": "same-origin",
+  "x-content-type-options": "nosniff",
+  "cache-control": "no-store",
+};
+
+/** A call of the page. */
+export interface Call {
+  readonly request: HttpRequest;
+  readonly fields: Readonly<Record<string, unknown>>;
+  /** A field that is text; empty when it is anything else. */
+  text(name: string): string;
+}
+
+/** What a call is answered with. */
+export interface Answer {
+  readonly json?: object;
+  readonly cookie?: string;
+}
+
+/** What the page can call, by name. */
+export type Actions = Readonly<Record<string, (call: Call) => Answer | Promise<Answer>>>;
+
+/** A reply with the headers that all have. */
+export function browserReply(
+  status: number,
+  type: string,
+  body: string,
+  headers: HttpReply["headers"] = {},
+): HttpReply {
+  return {
+    status,
+    contentType: `${type}; charset=utf-8`,
+    body,
+    headers: { ...HEADERS, ...headers },
+  };
+}
+
+/** Sends the browser on. */
+export function redirect(location: string, cookie?: string): HttpReply {
+  return browserReply(303, "text/plain", "", { location, "set-cookie": cookie ?? [] });
+}
+
+/** Reads a call. Throws `permissionDenied` unless the page at `url` has made it. */
+export function readCall(url: string, request: HttpRequest): Call {
+  const isJson = /^application\/json(?:;|$)/i.test(request.contentType);
+  if (!isJson || request.metadata.text("origin") !== url) {
+    const message = `Only the page at ${url}/auth/ may ask this (api.advertisedUrl)`;
+    throw new CodedError("permissionDenied", message);
+  }
+  try {
+    const fields: Record<string, unknown> = {
+      ...JSON.parse(new TextDecoder().decode(request.body)),
+    };
+    return {
+      request,
+      fields,
+      text: (name) => typeof fields[name] === "string" ? fields[name] : "",
+    };
+  } catch {
+    // The parser's message would quote the text, which may hold a password.
+    throw new CodedError("invalidArgument", "Cannot read the request: it is no JSON");
+  }
+}
+
+/** The prefix keeps other hosts of the domain from setting it; the port, servers of a host apart. */
+function cookieName(url: string, kind: string): string {
+  const { protocol, port } = new URL(url);
+  return `${protocol === "https:" ? "__Host-" : ""}batuta-${kind}${port && `-${port}`}`;
+}
+
+/** The value of `set-cookie`; a lifetime of 0 removes the cookie. */
+export function formatCookie(url: string, kind: string, value: string, lifetimeMs: number): string {
+  return `${cookieName(url, kind)}=${value}; Max-Age=${lifetimeMs / 1000}; Path=/; HttpOnly; ` +
+    `SameSite=Lax${url.startsWith("https:") ? "; Secure" : ""}`;
+}
+
+/** The value of a cookie. In HTTP/2 each may come in a header of its own. */
+export function findCookie(url: string, kind: string, { metadata }: Caller): string | undefined {
+  const start = `${cookieName(url, kind)}=`;
+  return metadata.getAll("cookie").join(";").split(/; */)
+    .find((cookie) => cookie.startsWith(start))?.slice(start.length);
+}

@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { CodedError } from "../../base/errors.ts";
+import { showText } from "../../lang/yaml/shown.ts";
+import { identityOf, isEmail, kindOf } from "../../resources/auth/names.ts";
+
+/** The identity of a person's address. Throws `invalidArgument`. */
+export function parseEmail(text: string): string {
+  const identity = identityOf(text);
+  if (isEmail(identity) && kindOf(identity) === "user") return identity;
+  const message = `An e-mail address of a person is needed, in ASCII: current value is "${
+    showText(text)
+  }"`;
+  throw new CodedError("invalidArgument", message);
+}

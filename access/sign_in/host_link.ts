@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The link of `batuta key admin`: its hash in a file of the server's private directory.
+ *
+ * Who can write there is the server's user or root, and has the state anyway. So the command needs
+ * neither a port nor the key of the state, and works whether the server runs or not.
+ *
+ * @module
+ */
+
+import {
+  closeSync,
+  existsSync,
+  fchmodSync,
+  lchownSync,
+  openSync,
+  rmSync,
+  writeSync,
+} from "node:fs";
+import { dirname, join } from "node:path";
+import { CodedError } from "../../base/errors.ts";
+import { makePrivateDirectory } from "../../base/private_directory.ts";
+import { hashOf, newToken } from "./tickets.ts";
+
+const FILE = "admin-link";
+
+/** How long a link lasts that makes an Admin. */
+export const ADMIN_LINK_MS = 3_600_000;
+
+/** The address of the page for a link's token. */
+export function linkUrl(url: string, token: string): string {
+  return `${url}/auth/#link=${token}`;
+}
+
+/** Makes the link, in place of an earlier one, and returns its token. The identity may be empty. */
+export function writeHostLink(directory: string, identity: string, nowMs: number): string {
+  const token = newToken();
+  try {
+    if (!existsSync(directory)) {
+      // Root may be running this, for a server whose user has the directory above.
+      const { uid, gid } = Deno.statSync(dirname(directory));
+      Deno.mkdirSync(directory, { mode: 0o700 });
+      if (Deno.statSync(directory).uid === 0) lchownSync(directory, uid ?? 0, gid ?? 0);
+    }
+    // Made anew, so that root follows no symbolic link.
+    rmSync(join(directory, FILE), { force: true });
+    const file = openSync(join(directory, FILE), "wx");
+    try {
+      fchmodSync(file, 0o644);
+      writeSync(file, `${hashOf(token)} ${nowMs + ADMIN_LINK_MS} ${identity}`);
+    } finally {
+      closeSync(file);
+    }
+    return token;
+  } catch (cause) {
+    const message = `Cannot write to "${directory}" (api.directory); run this on the server's ` +
+      "host, as its user or as root";
+    throw new CodedError("permissionDenied", message, { cause });
+  }
+}
+
+/** For whom a token is, empty for anybody; `undefined` when it is not the link's. */
+export async function findHostLink(
+  directory: string,
+  token: string,
+  nowMs: number,
+): Promise<string | undefined> {
+  const text = await Deno.readTextFile(join(directory, FILE)).catch(() => "");
+  const [hash, untilMs, identity] = text.split(" ");
+  if (hash !== hashOf(token) || !(nowMs < Number(untilMs))) return undefined;
+  const { mode } = await Deno.stat(directory);
+  if (((mode ?? 0) & 0o022) !== 0) {
+    const message = "Cannot trust this link: other users of the host can write to api.directory";
+    throw new CodedError("permissionDenied", message);
+  }
+  await makePrivateDirectory(directory);
+  return identity;
+}
+
+/** Uses the link up; `false` when somebody was faster. */
+export function spendHostLink(directory: string): Promise<boolean> {
+  return Deno.remove(join(directory, FILE)).then(() => true, () => false);
+}

@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * How a command line logs in: it registers a key, a person confirms that on the page, the key signs.
+ *
+ * Anybody may register, for any address, and is not told whether that has an account. Until it is
+ * confirmed a key is in memory only, so that strangers write nothing into the state.
+ *
+ * @module
+ */
+
+import { timestampMs } from "@bufbuild/protobuf/wkt";
+import { CodedError } from "../../base/errors.ts";
+import { peekResource } from "../../cosi/typed.ts";
+import type { RegisterPublicKeyRequest } from "../../proto/gen/omni/auth_pb.ts";
+import { PublicKey } from "../../resources/auth/public_key.ts";
+import { parseRole } from "../../resources/auth/roles.ts";
+import type { CallContext } from "../../rpc/grpc/service.ts";
+import { storeKey } from "../accounts/keys.ts";
+import {
+  type CheckedKey,
+  readPgpKey,
+  readPlainKey,
+  USER_KEY_LIFETIME_MS,
+} from "../signature/public_key.ts";
+import { type Confirmations, QUESTION_LIFETIME_MS } from "./confirmations.ts";
+import { createLimit, sourceOf } from "./limits.ts";
+import { parseEmail } from "./email.ts";
+import type { Site } from "./site.ts";
+import { Tickets } from "./tickets.ts";
+
+// One is what a client needs; the rest is for those whose connection broke unnoticed.
+const MAX_WAITS = 4;
+
+interface Pending {
+  readonly untilMs: number;
+  readonly waits: Set<AbortController>;
+  /** Who confirmed, or why nobody will. */
+  outcome?: string | CodedError;
+}
+
+async function readKey(
+  { publicKey }: RegisterPublicKeyRequest,
+  nowMs: number,
+  needsEmail: boolean,
+): Promise<CheckedKey> {
+  const rules = { nowMs, maxLifetimeMs: USER_KEY_LIFETIME_MS, needsEmail };
+  if (publicKey?.plainKey !== undefined) {
+    const { keyPem: pem, notBefore, notAfter } = publicKey.plainKey;
+    const notBeforeMs = notBefore === undefined ? nowMs : timestampMs(notBefore);
+    const notAfterMs = notAfter === undefined ? Infinity : timestampMs(notAfter);
+    return readPlainKey({ pem, notBeforeMs, notAfterMs }, rules);
+  }
+  if (publicKey?.webauthnData.length) {
+    throw new CodedError(
+      "unimplemented",
+      "Cannot register webauthn_data: send a PGP or a plain key",
+    );
+  }
+  return await readPgpKey(new TextDecoder().decode(publicKey?.pgpData), rules);
+}
+
+/** The logins that wait for a person. */
+export class KeyLogins {
+  readonly #site: Site;
+  readonly #confirmations: Confirmations;
+  readonly #pending: Tickets<Pending>;
+  readonly #limit: (source: string) => void;
+
+  constructor(site: Site, confirmations: Confirmations) {
+    this.#site = site;
+    this.#confirmations = confirmations;
+    this.#pending = new Tickets(site.clock, QUESTION_LIFETIME_MS);
+    this.#limit = createLimit(site.clock, "logins from this address", { burst: 30, everyMs: 2000 });
+  }
+
+  /** Asks for a key to be confirmed; without an address in the request, by whoever signs in. */
+  async register(
+    request: RegisterPublicKeyRequest,
+    { remoteAddress }: CallContext,
+  ): Promise<{ loginUrl: string; publicKeyId: string }> {
+    const { state, clock, url } = this.#site;
+    this.#limit(sourceOf(remoteAddress));
+    const owner = request.identity?.email ? { identity: parseEmail(request.identity.email) } : {};
+    const role = request.skipUserRole ? parseRole(request.role) : undefined;
+    const key = await readKey(request, clock.nowMs(), "identity" in owner);
+    if (this.#pending.find(key.id) ?? peekResource(state, PublicKey, key.id)) {
+      throw new CodedError("alreadyExists", "Cannot register a key twice: make a new one");
+    }
+    const pending: Pending = { untilMs: clock.nowMs() + QUESTION_LIFETIME_MS, waits: new Set() };
+    const settle = (outcome: string | CodedError) => {
+      pending.outcome = outcome;
+      for (const wait of pending.waits) wait.abort();
+      return {};
+    };
+    this.#pending.issue(sourceOf(remoteAddress), pending, key.id);
+    const minutes = Math.round((key.expiresMs - clock.nowMs()) / 60_000);
+    const path = this.#confirmations.ask({
+      ...owner,
+      title: "Let a program act as you?",
+      facts: [
+        ["Calls itself", key.userId.replace(/ ?<[^<>]*>$/, "") || "(no name)"],
+        ["Key", key.id],
+        ["Rights", role === undefined ? "all of yours" : `yours, at most ${role}`],
+        ["For", minutes % 60 === 0 ? `${minutes / 60} h` : `${minutes} min`],
+      ],
+      remoteAddress,
+      confirm: (identity) =>
+        storeKey(state, key, { identity, role, confirmed: true }).then(
+          () => settle(identity),
+          (error) => {
+            settle(new CodedError("unavailable", "The key could not be stored: log in again"));
+            throw error;
+          },
+        ),
+      decline: () =>
+        settle(new CodedError("permissionDenied", "The login was declined on the sign-in page")),
+    });
+    return { loginUrl: url + path, publicKeyId: key.id };
+  }
+
+  /** Waits for the answer, and returns who confirmed. */
+  async wait(keyId: string, call: CallContext): Promise<string> {
+    const { clock } = this.#site;
+    const pending = this.#pending.find(keyId);
+    if (pending === undefined) {
+      throw new CodedError("notFound", "No such key waits for confirmation: log in again");
+    }
+    if (pending.waits.size >= MAX_WAITS) {
+      throw new CodedError("resourceExhausted", "Too many calls wait for this key");
+    }
+    if (pending.outcome === undefined) {
+      const wait = new AbortController();
+      pending.waits.add(wait);
+      call.onCancel(() => wait.abort());
+      await clock.sleep(pending.untilMs - clock.nowMs(), wait.signal);
+      pending.waits.delete(wait);
+    }
+    if (typeof pending.outcome === "string") return pending.outcome;
+    throw pending.outcome ??
+      new CodedError("deadlineExceeded", "Nobody confirmed the login within 10 minutes: try again");
+  }
+}

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** How often those may ask who have proven nothing yet. @module */
+
+import { isIPv6 } from "node:net";
+import type { Clock } from "../../base/clock.ts";
+import { CodedError } from "../../base/errors.ts";
+import { createRateLimit } from "../../base/rate_limit.ts";
+
+/** What counts as one place: an IPv4 address, or the /64 that every IPv6 host can have for itself. */
+export function sourceOf(remoteAddress: string): string {
+  const address = remoteAddress.replace(/%.*/, "").replace(/^::ffff:(?=\d+\.)/, "");
+  if (!isIPv6(address)) return address;
+  const [head = [], tail = []] = address.split("::").map((half) => half.split(":").filter(Boolean));
+  const groups = [...head, ...Array(8 - head.length - tail.length).fill("0"), ...tail];
+  return `${groups.slice(0, 4).join(":")}::/64`;
+}
+
+/** Counts an attempt under a key; after `burst` of them it takes one in `everyMs`, or throws. */
+export function createLimit(
+  clock: Clock,
+  what: string,
+  { burst, everyMs }: { readonly burst: number; readonly everyMs: number },
+): (key: string) => void {
+  const may = createRateLimit({ burst, perSecond: 1000 / everyMs, sources: 10_000, clock });
+  return (key) => {
+    if (may(key)) return;
+    const seconds = Math.ceil(everyMs / 1000);
+    throw new CodedError("resourceExhausted", `Too many ${what}: try again in ${seconds} s`);
+  };
+}

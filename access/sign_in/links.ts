@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * One-time links: how the first Admin, a new user and whoever is locked out get in.
+ *
+ * Making one changes nothing. Using one ends every earlier way into the account, since what was lost
+ * may have been found by somebody.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import { CodedError } from "../../base/errors.ts";
+import { SignInSpec_LinkSchema } from "../../proto/gen/batuta/sign_in_pb.ts";
+import type { Caller } from "../../rpc/grpc/caller.ts";
+import {
+  type Account,
+  createAccount,
+  findAccount,
+  getAccount,
+  setRole,
+} from "../accounts/users.ts";
+import type { Principal } from "../rights/principal.ts";
+import { parseEmail } from "./email.ts";
+import { ADMIN_LINK_MS, findHostLink, linkUrl, spendHostLink } from "./host_link.ts";
+import {
+  type Change,
+  changePerson,
+  findPerson,
+  findPersonById,
+  hasAdmin,
+  revokeKeysOf,
+} from "./people.ts";
+import { identityProven } from "./sessions.ts";
+import { auditSignIn, type Site } from "./site.ts";
+import { hashOf, newToken } from "./tickets.ts";
+
+// It is sent to somebody, who may read it after a weekend.
+const USER_LINK_MS = 72 * 3_600_000;
+
+/** A link that is good. */
+export interface Link {
+  /** For whom; empty when who opens it says so. */
+  readonly identity: string;
+  readonly makesAdmin: boolean;
+}
+
+/** Why a link opens nothing. */
+export const LINK_ENDED =
+  "This link was used, replaced or is too old: ask an Admin for a new one, " +
+  'or run "batuta key admin" on the server\'s host';
+
+function ended(): CodedError {
+  return new CodedError("unauthenticated", LINK_ENDED);
+}
+
+/** The links of one server. */
+export class Links {
+  readonly #site: Site;
+  readonly #directory: string;
+  #first: { readonly hash: string; readonly untilMs: number } | undefined;
+
+  /** @param directory Where `batuta key admin` leaves its link. */
+  constructor(site: Site, directory: string) {
+    this.#site = site;
+    this.#directory = directory;
+  }
+
+  /** The link of a server without an Admin. It ends with the process, and once there is one. */
+  createFirst(): string | undefined {
+    const { state, clock, url } = this.#site;
+    if (hasAdmin(state)) return undefined;
+    const token = newToken();
+    this.#first = { hash: hashOf(token), untilMs: clock.nowMs() + ADMIN_LINK_MS };
+    return linkUrl(url, token);
+  }
+
+  /** The link for a user, in place of an earlier one. It ends when its maker is no Admin any more. */
+  async createFor(email: string, caller: Caller, maker: Principal): Promise<string> {
+    const { state, clock, url } = this.#site;
+    if (maker.role !== "Admin") {
+      const message = `Cannot make a link: it needs the role Admin, you have ${maker.role}`;
+      throw new CodedError("permissionDenied", message);
+    }
+    const identity = parseEmail(email);
+    const account = findPerson(state, identity)?.account;
+    if (account === undefined) {
+      const message = `There is no user "${identity}": make one with "batuta ctl user create"`;
+      throw new CodedError("notFound", message);
+    }
+    const token = `${account.userId}.${newToken()}`;
+    await changePerson(state, account, (record) => {
+      record.link = create(SignInSpec_LinkSchema, {
+        hash: hashOf(token),
+        untilMs: clock.nowMs() + USER_LINK_MS,
+        maker: maker.identity,
+        makerUserId: maker.userId,
+      });
+    });
+    auditSignIn(this.#site, caller, maker, { action: "make link", for: identity });
+    return linkUrl(url, token);
+  }
+
+  /** What a token opens. */
+  async find(token: string): Promise<Link | undefined> {
+    const invited = this.#findInvited(token);
+    if (invited !== undefined) return { identity: invited.identity, makesAdmin: false };
+    if (this.#isFirst(token)) return { identity: "", makesAdmin: true };
+    const identity = await findHostLink(this.#directory, token, this.#site.clock.nowMs());
+    return identity === undefined ? undefined : { identity, makesAdmin: true };
+  }
+
+  /** The identity that a token is good for, given this address. Throws where it is not. */
+  async identityFor(token: string, email: string): Promise<string> {
+    const link = await this.find(token);
+    if (link === undefined) throw ended();
+    const identity = parseEmail(email);
+    if (link.identity === "" || link.identity === identity) return identity;
+    const message = `This link is for "${link.identity}", not for "${identity}"`;
+    throw new CodedError("permissionDenied", message);
+  }
+
+  /** Uses a link up, gives the account its new way in, and returns the cookie of a session. */
+  async use(token: string, email: string, caller: Caller, giveWayIn: Change): Promise<string> {
+    const identity = await this.identityFor(token, email);
+    const invited = this.#findInvited(token);
+    const account = invited ?? await this.#makeAdmin(token, identity);
+    const cookie = await identityProven(this.#site, caller, {
+      account,
+      method: invited === undefined ? "link of the host, which makes Admin" : "link of an Admin",
+      change: (record) => {
+        if (invited !== undefined && this.#findInvited(token) === undefined) throw ended();
+        Object.assign(record, {
+          passwordHash: "",
+          passkeys: [],
+          subjects: {},
+          sessions: [],
+          sources: [],
+          link: undefined,
+        });
+        giveWayIn(record);
+      },
+    });
+    await revokeKeysOf(this.#site.state, account);
+    return cookie;
+  }
+
+  async #makeAdmin(token: string, identity: string): Promise<Account> {
+    const { state, clock } = this.#site;
+    if (this.#isFirst(token)) this.#first = undefined;
+    else {
+      const isOfHost = await findHostLink(this.#directory, token, clock.nowMs()) !== undefined;
+      if (!isOfHost || !await spendHostLink(this.#directory)) throw ended();
+    }
+    if (findAccount(state, identity) === undefined) {
+      return await createAccount(state, { identity, role: "Admin" });
+    }
+    await setRole(state, identity, "Admin");
+    return getAccount(state, identity);
+  }
+
+  #isFirst(token: string): boolean {
+    const { state, clock } = this.#site;
+    return this.#first?.hash === hashOf(token) && clock.nowMs() < this.#first.untilMs &&
+      !hasAdmin(state);
+  }
+
+  #findInvited(token: string): Account | undefined {
+    const { state, clock } = this.#site;
+    const person = findPersonById(state, token.split(".", 1)[0] ?? "");
+    const link = person?.record.link;
+    if (link?.hash !== hashOf(token) || clock.nowMs() >= link.untilMs) return undefined;
+    const maker = findAccount(state, link.maker);
+    return maker?.userId === link.makerUserId && maker.role === "Admin"
+      ? person?.account
+      : undefined;
+  }
+}

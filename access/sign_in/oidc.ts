@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * OpenID Connect as an identity provider: the code flow with PKCE, state and nonce.
+ *
+ * The provider is first asked when somebody signs in, so that a server starts while it is down.
+ *
+ * @module
+ */
+
+import type { Configuration } from "openid-client";
+import { CodedError } from "../../base/errors.ts";
+import type { Secret } from "../../base/redact.ts";
+import type { Assertion, IdentityProvider } from "./provider.ts";
+import type { Site } from "./site.ts";
+import { hashOf, newToken } from "./tickets.ts";
+
+/** How the server is registered at the provider. */
+export interface OidcSettings {
+  readonly issuer: string;
+  readonly clientId: string;
+  readonly clientSecret: Secret | undefined;
+  readonly name: string | undefined;
+  /** Beside `openid` and `email`. */
+  readonly scopes: readonly string[];
+  readonly labelClaims: readonly string[];
+  readonly allowUnverifiedEmail: boolean;
+  /** Reaches the provider, with the authorities that it needs. */
+  readonly client: Deno.HttpClient;
+}
+
+type Claims = Readonly<Record<string, unknown>>;
+
+const CALLBACK = "/oidc/consume";
+const LABEL_PREFIX = "oidc.batuta.altlinux.org/";
+const DISCOVERY_MS = 3_600_000;
+const TIMEOUT_S = 10;
+
+async function discover(settings: OidcSettings): Promise<Configuration> {
+  const oidc = await import("openid-client");
+  const { issuer, clientId, clientSecret, client } = settings;
+  const secret = clientSecret?.reveal();
+  return await oidc.discovery(new URL(issuer), clientId, undefined, (server, ...rest) => {
+    // Basic is what a provider takes that says nothing, and what clients are registered with.
+    const takesBasic = server.token_endpoint_auth_methods_supported?.includes(
+      "client_secret_basic",
+    );
+    const method = takesBasic === false ? oidc.ClientSecretPost : oidc.ClientSecretBasic;
+    (secret === undefined ? oidc.None() : method(secret))(server, ...rest);
+  }, {
+    timeout: TIMEOUT_S,
+    [oidc.customFetch]: (url, init) => fetch(url, { ...init as RequestInit, client }),
+    // The configuration allows http on loopback only.
+    execute: [
+      oidc.enableNonRepudiationChecks,
+      ...(issuer.startsWith("http:") ? [oidc.allowInsecureRequests] : []),
+    ],
+  });
+}
+
+/** Of the library's error only words are kept: its causes hold tokens. */
+function failed(action: string, error: unknown): CodedError {
+  const { message, error: code, status, cause } = error as Error & {
+    error?: string;
+    status?: number;
+  };
+  const reason = code ??
+    (status === 401
+      ? "it does not accept auth.oidc.clientId with this secret"
+      : cause instanceof Error
+      ? cause.message
+      : message);
+  return new CodedError("unavailable", `Cannot ${action}: ${reason}`);
+}
+
+/** Sets the protocol up for one provider. */
+export function createOidcProvider(
+  settings: OidcSettings,
+  { url, clock }: Pick<Site, "url" | "clock">,
+): IdentityProvider {
+  let known: { readonly found: Promise<Configuration>; readonly untilMs: number } | undefined;
+  const configuration = (): Promise<Configuration> => {
+    if (known !== undefined && clock.nowMs() < known.untilMs) return known.found;
+    const found = discover(settings).catch((error) => {
+      known = undefined;
+      throw failed(`use the identity provider at ${settings.issuer} (auth.oidc.issuer)`, error);
+    });
+    known = { found, untilMs: clock.nowMs() + DISCOVERY_MS };
+    return found;
+  };
+  return {
+    name: settings.name ?? new URL(settings.issuer).hostname,
+    route: CALLBACK,
+    stateParameter: "state",
+    async begin(state) {
+      const oidc = await import("openid-client");
+      const config = await configuration();
+      const checks = {
+        expectedState: state,
+        expectedNonce: newToken(),
+        pkceCodeVerifier: newToken(),
+      };
+      const readClaims = async (answer: URLSearchParams): Promise<Claims> => {
+        const tokens = await oidc.authorizationCodeGrant(
+          config,
+          new URL(`${url}${CALLBACK}?${answer}`),
+          checks,
+        );
+        const claims: Claims = tokens.claims() ?? {};
+        // Many providers keep the token small and tell the rest when asked.
+        const isWhole = ["email", "email_verified", ...settings.labelClaims].every((name) =>
+          name in claims
+        );
+        if (isWhole || config.serverMetadata().userinfo_endpoint === undefined) return claims;
+        const more = await oidc.fetchUserInfo(config, tokens.access_token, String(claims.sub));
+        // An address counts as verified only where both stand together.
+        const { email, email_verified } =
+          "email" in claims && (claims.email !== more.email || "email_verified" in claims)
+            ? claims
+            : more;
+        return { ...more, ...claims, email, email_verified };
+      };
+      const target = oidc.buildAuthorizationUrl(config, {
+        redirect_uri: url + CALLBACK,
+        scope: [...new Set(["openid", "email", ...settings.scopes])].join(" "),
+        state,
+        nonce: checks.expectedNonce,
+        code_challenge: hashOf(checks.pkceCodeVerifier),
+        code_challenge_method: "S256",
+      });
+      return {
+        url: target.href,
+        finish: (answer) =>
+          readClaims(answer).then((claims) => assertionOf(claims, settings), (error) => {
+            throw failed("sign in through the identity provider", error);
+          }),
+      };
+    },
+  };
+}
+
+function assertionOf(claims: Claims, settings: OidcSettings): Assertion {
+  const { iss, sub, email, email_verified: verified } = claims;
+  if (typeof email !== "string") {
+    const message = 'The identity provider tells no e-mail address: allow it the claim "email"';
+    throw new CodedError("permissionDenied", message);
+  }
+  // Some providers write the truth as text.
+  if (verified !== true && verified !== "true" && !settings.allowUnverifiedEmail) {
+    throw new CodedError(
+      "permissionDenied",
+      `The identity provider has not verified "${email}": verify it there; ` +
+        "for a provider that never says so there is auth.oidc.allowUnverifiedEmail",
+    );
+  }
+  const labels = settings.labelClaims.flatMap((claim) =>
+    [claims[claim]].flat()
+      .filter((value) => ["string", "number", "boolean"].includes(typeof value))
+      .map((value) => [`${LABEL_PREFIX}${claim}/${value}`, ""])
+  );
+  return { issuer: String(iss), subject: String(sub), email, labels: Object.fromEntries(labels) };
+}

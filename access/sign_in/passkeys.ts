@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Passkeys (WebAuthn). They are discoverable, so no address is typed and none is confirmed to a
+ * stranger, and their device must verify its user, because nothing else is asked.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import { isIP } from "node:net";
+import { create } from "@bufbuild/protobuf";
+import type { AuthenticationResponseJSON, RegistrationResponseJSON } from "@simplewebauthn/server";
+import { CodedError } from "../../base/errors.ts";
+import { listResources } from "../../cosi/typed.ts";
+import {
+  type SignInSpec_Passkey,
+  SignInSpec_PasskeySchema,
+} from "../../proto/gen/batuta/sign_in_pb.ts";
+import { SignIn } from "../../resources/auth/sign_in.ts";
+import type { Call } from "./browser.ts";
+import { sourceOf } from "./limits.ts";
+import { findPersonById, type Person } from "./people.ts";
+import type { Proof } from "./sessions.ts";
+import type { Site } from "./site.ts";
+import { hashOf, Tickets } from "./tickets.ts";
+
+const CHALLENGE_MS = 5 * 60_000;
+// ES256, EdDSA, RS256.
+const ALGORITHMS = [-7, -8, -257];
+
+/** Whether browsers keep passkeys for a server at this URL: they need a name. */
+export function allowsPasskeys(url: string): boolean {
+  const { hostname } = new URL(url);
+  return isIP(hostname) === 0 && !hostname.startsWith("[");
+}
+
+function refused(reason: string): CodedError {
+  return new CodedError("unauthenticated", `Cannot accept the passkey: ${reason}`);
+}
+
+function refuse(error: Error): never {
+  throw refused(error.message);
+}
+
+/** Both ceremonies; a challenge is good once, and for what it was made. */
+export class Passkeys {
+  readonly #site: Site;
+  readonly #host: string;
+  /** For whom a passkey is being made; empty for signing in. */
+  readonly #challenges: Tickets<string>;
+
+  constructor(site: Site) {
+    this.#site = site;
+    this.#host = new URL(site.url).hostname;
+    this.#challenges = new Tickets(site.clock, CHALLENGE_MS);
+  }
+
+  /** What the browser makes a passkey with. */
+  creationOptions(call: Call, identity: string, present: readonly SignInSpec_Passkey[]): object {
+    // A device keeps one passkey for each ID and host: servers on other ports must not replace it.
+    const id = hashOf(`${this.#site.url} ${identity}`);
+    return {
+      ...this.#challenge(call, identity),
+      rp: { id: this.#host, name: "Batuta" },
+      user: { id, name: identity, displayName: identity },
+      pubKeyCredParams: ALGORITHMS.map((alg) => ({ type: "public-key", alg })),
+      excludeCredentials: present.map(({ id }) => ({ type: "public-key", id })),
+      authenticatorSelection: { residentKey: "required", userVerification: "required" },
+      attestation: "none",
+    };
+  }
+
+  /** What is stored of the passkey that the browser made. */
+  async accept(call: Call, identity: string): Promise<SignInSpec_Passkey> {
+    const expected = this.#expected(call, identity);
+    const { verifyRegistrationResponse } = await import("@simplewebauthn/server");
+    const { registrationInfo: made } = await withoutAttestation(call.fields.passkey)
+      .then((response) =>
+        verifyRegistrationResponse({ ...expected, response, supportedAlgorithmIDs: ALGORITHMS })
+      )
+      .catch(refuse);
+    if (made === undefined) throw refused("it is damaged");
+    const { id, publicKey, counter } = made.credential;
+    if (this.#findOwner(id) !== undefined) throw refused("it is registered already");
+    return create(SignInSpec_PasskeySchema, {
+      id,
+      publicKey,
+      counter,
+      createdMs: this.#site.clock.nowMs(),
+    });
+  }
+
+  /** What the browser signs in with. */
+  requestOptions(call: Call): object {
+    return { ...this.#challenge(call, ""), rpId: this.#host, userVerification: "required" };
+  }
+
+  /** Whose passkey has signed the challenge. */
+  async prove(call: Call): Promise<Proof> {
+    const expected = this.#expected(call, "");
+    // The library checks its form.
+    const response = (call.fields.passkey ?? {}) as AuthenticationResponseJSON;
+    const person = this.#findOwner(response.id);
+    const stored = person?.record.passkeys.find(({ id }) => id === response.id);
+    const unknown = refused("it belongs to no account here; ask an Admin for a link");
+    if (person === undefined || stored === undefined) throw unknown;
+    const { verifyAuthenticationResponse } = await import("@simplewebauthn/server");
+    const credential = { ...stored, publicKey: new Uint8Array(stored.publicKey) };
+    const result = await verifyAuthenticationResponse({ ...expected, response, credential }).catch(
+      refuse,
+    );
+    if (!result.verified) throw refused("its signature is wrong");
+    return {
+      account: person.account,
+      method: "passkey",
+      change({ passkeys }) {
+        const passkey = passkeys.find(({ id }) => id === stored.id);
+        if (passkey === undefined) throw unknown;
+        passkey.counter = Math.max(passkey.counter, result.authenticationInfo.newCounter);
+      },
+    };
+  }
+
+  #findOwner(passkeyId: string): Person | undefined {
+    const { state } = this.#site;
+    const found = listResources(state, SignIn).find(({ spec }) =>
+      spec.passkeys.some(({ id }) => id === passkeyId)
+    );
+    return found && findPersonById(state, found.metadata.id);
+  }
+
+  #challenge({ request }: Call, purpose: string) {
+    const challenge = this.#challenges.issue(sourceOf(request.remoteAddress), purpose);
+    return { challenge, timeout: CHALLENGE_MS };
+  }
+
+  #expected(call: Call, purpose: string) {
+    const expectedChallenge = call.text("challenge");
+    if (this.#challenges.take(expectedChallenge) !== purpose) {
+      throw refused("its challenge was used or is too old; try again");
+    }
+    return {
+      expectedChallenge,
+      expectedOrigin: this.#site.url,
+      expectedRPID: this.#host,
+      requireUserVerification: true,
+    };
+  }
+}
+
+/**
+ * Drops what a device says of its maker. Nobody here asks for it, and to check such certificates the
+ * library would fetch the revocation lists that they name.
+ */
+async function withoutAttestation(sent: unknown): Promise<RegistrationResponseJSON> {
+  const { isoCBOR } = await import("@simplewebauthn/server/helpers");
+  const { response, ...rest } = sent as RegistrationResponseJSON;
+  const object = isoCBOR.decodeFirst<Map<string, string | Map<string, string>>>(
+    new Uint8Array(Buffer.from(String(response.attestationObject), "base64url")),
+  ).set("fmt", "none").set("attStmt", new Map());
+  const attestationObject = Buffer.from(isoCBOR.encode(object)).toString("base64url");
+  return { ...rest, response: { ...response, attestationObject } };
+}

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Passwords: which are taken, how they are kept, how often they may be tried.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import { randomBytes, scrypt, timingSafeEqual } from "node:crypto";
+import { CodedError } from "../../base/errors.ts";
+import { identityOf } from "../../resources/auth/names.ts";
+import { createLimit, sourceOf } from "./limits.ts";
+import { findPerson } from "./people.ts";
+import type { Proof } from "./sessions.ts";
+import type { Site } from "./site.ts";
+import { hashOf } from "./tickets.ts";
+
+/** In characters. */
+export const MIN_PASSWORD_LENGTH = 12;
+const MAX_PASSWORD_LENGTH = 1024;
+
+// 32 MiB, three times over. A hash names its costs, so that they can be raised.
+const COSTS = "scrypt$32768$8$3";
+// One hash at a time bounds memory and processor; so many may wait for it.
+const MAX_WAITING = 32;
+
+/** Passwords of one server. */
+export interface Passwords {
+  /** What is stored of a new password. Throws `invalidArgument` for one that is too weak. */
+  hash(password: string, email: string): Promise<string>;
+  /** Throws `unauthenticated`, with the same words and work whether or not the account exists. */
+  prove(email: string, password: string, remoteAddress: string): Promise<Proof>;
+}
+
+function derive(password: string, settings: string): Promise<Buffer> {
+  const [, N, r, p, salt = ""] = settings.split("$");
+  const costs = { N: Number(N), r: Number(r), p: Number(p), maxmem: 256 * 1024 * 1024 };
+  // Keyboards of different systems spell the same letter differently.
+  const bytes = Buffer.from(password.normalize("NFKC"));
+  return new Promise((resolve, reject) =>
+    scrypt(bytes, salt, 32, costs, (error, key) => error ? reject(error) : resolve(key))
+  );
+}
+
+function findWeakness(password: string, email: string): string | undefined {
+  const { length } = [...password];
+  if (length < MIN_PASSWORD_LENGTH || length > MAX_PASSWORD_LENGTH) {
+    return `it must have ${MIN_PASSWORD_LENGTH} to ${MAX_PASSWORD_LENGTH} characters`;
+  }
+  if (new Set(password).size < 5) return "it must have at least 5 different characters";
+  return identityOf(password) === identityOf(email) ? "it is the e-mail address" : undefined;
+}
+
+function wrong(): CodedError {
+  return new CodedError("unauthenticated", "The e-mail address or the password is wrong");
+}
+
+/** Creates the limits and the line in which hashes wait. */
+export function createPasswords({ state, clock }: Pick<Site, "state" | "clock">): Passwords {
+  const bySource = createLimit(clock, "attempts from this address", { burst: 20, everyMs: 3000 });
+  const perAccount = () =>
+    createLimit(clock, "attempts for this account", { burst: 10, everyMs: 60_000 });
+  // Apart, or made-up names would push the counts of real accounts out of memory.
+  const [byAccount, byMadeUpName] = [perAccount(), perAccount()];
+  let last: Promise<unknown> = Promise.resolve();
+  let waiting = 0;
+  const deriveInTurn = (password: string, settings: string): Promise<Buffer> => {
+    if (waiting >= MAX_WAITING) {
+      throw new CodedError("resourceExhausted", "Too many people sign in at once: try again");
+    }
+    waiting++;
+    const derived = last.then(() => derive(password, settings)).finally(() => waiting--);
+    last = derived.catch(() => {});
+    return derived;
+  };
+  return {
+    async hash(password, email) {
+      const weakness = findWeakness(password, email);
+      if (weakness !== undefined) {
+        throw new CodedError("invalidArgument", `Cannot take this password: ${weakness}`);
+      }
+      const settings = `${COSTS}$${randomBytes(16).toString("base64url")}`;
+      return `${settings}$${(await deriveInTurn(password, settings)).toString("base64url")}`;
+    },
+    async prove(email, password, remoteAddress) {
+      const source = sourceOf(remoteAddress);
+      bySource(source);
+      const person = findPerson(state, email);
+      // Places from which a person has signed in count apart: guessing elsewhere locks nobody out.
+      const place = person?.record.sources.includes(source) ? source : "";
+      (person === undefined ? byMadeUpName : byAccount)(hashOf(`${identityOf(email)} ${place}`));
+      const stored = person?.record.passwordHash || `${COSTS}$none$`;
+      const derived = await deriveInTurn(password, stored);
+      const wanted = Buffer.from(stored.slice(stored.lastIndexOf("$") + 1), "base64url");
+      const isRight = wanted.length === derived.length && timingSafeEqual(wanted, derived);
+      if (person === undefined || !isRight) throw wrong();
+      return {
+        account: person.account,
+        method: "password",
+        change({ passwordHash }) {
+          if (passwordHash !== stored) throw wrong();
+        },
+      };
+    },
+  };
+}

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * What is stored of how people sign in.
+ *
+ * All of one person is one resource under the ID of their User. So using a link, setting a password
+ * and ending the sessions is one write, and an address that is given again inherits nothing.
+ *
+ * @module
+ */
+
+import { clone, create } from "@bufbuild/protobuf";
+import { CodedError } from "../../base/errors.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import {
+  listResources,
+  peekResource,
+  putResource,
+  removeResource,
+  type StateView,
+} from "../../cosi/typed.ts";
+import type { SignInSpec } from "../../proto/gen/batuta/sign_in_pb.ts";
+import { PublicKey } from "../../resources/auth/public_key.ts";
+import { SignIn } from "../../resources/auth/sign_in.ts";
+import { LABEL_USER_ID, User } from "../../resources/auth/user.ts";
+import { revokeKey } from "../accounts/keys.ts";
+import { type Account, findAccount, inTurn, listAccounts } from "../accounts/users.ts";
+
+/** The account of a human being, with what is stored for signing in. */
+export interface Person {
+  readonly account: Account;
+  readonly record: Readonly<SignInSpec>;
+}
+
+/** A change to a record; it refuses by throwing. */
+export type Change = (record: SignInSpec) => void;
+
+/** The person of an e-mail address. Programs have accounts too, but never sign in. */
+export function findPerson(state: StateView, email: string): Person | undefined {
+  const account = findAccount(state, email);
+  if (account?.kind !== "user") return undefined;
+  const stored = peekResource(state, SignIn, account.userId)?.spec;
+  return { account, record: stored ?? create(SignIn.schema, { identity: account.identity }) };
+}
+
+/** The person whom a cookie, a link or a passkey names. */
+export function findPersonById(state: StateView, userId: string): Person | undefined {
+  const identity = peekResource(state, SignIn, userId)?.spec.identity;
+  const person = identity === undefined ? undefined : findPerson(state, identity);
+  return person?.account.userId === userId ? person : undefined;
+}
+
+/** Whether any person is Admin. */
+export function hasAdmin(state: StateView): boolean {
+  return listAccounts(state).some(({ kind, role }) => kind === "user" && role === "Admin");
+}
+
+/** Whether a person can sign in without an identity provider. */
+export function isLocal({ passwordHash, passkeys }: Readonly<SignInSpec>): boolean {
+  return passwordHash !== "" || passkeys.length > 0;
+}
+
+/** Changes a record as it is when its turn has come. */
+export function changePerson(state: StateCore, account: Account, change: Change): Promise<void> {
+  return inTurn(state, async () => {
+    const person = findPerson(state, account.identity);
+    if (person?.account.userId !== account.userId) {
+      throw new CodedError("unauthenticated", `The account "${account.identity}" was removed`);
+    }
+    const spec = clone(SignIn.schema, person.record);
+    change(spec);
+    await putResource(state, SignIn, { id: account.userId, spec });
+  });
+}
+
+/** Logs all command lines of an account out. */
+export async function revokeKeysOf(state: StateCore, { userId }: Account): Promise<void> {
+  const keys = listResources(state, PublicKey, { [LABEL_USER_ID]: userId });
+  await Promise.all(keys.map(({ metadata }) => revokeKey(state, metadata.id)));
+}
+
+/** Removes the records of removed users. They open nothing, but the hash of a password can be tried. */
+export async function forgetRemovedPeople(state: StateCore): Promise<void> {
+  for (const { metadata: { id } } of state.snapshot(SignIn, {})) {
+    if (peekResource(state, User, id) === undefined) await removeResource(state, SignIn, id);
+  }
+}

@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Signing in through an identity provider, whatever its protocol.
+ *
+ * A protocol is an {@linkcode IdentityProvider}: `oidc.ts` is one, SAML would be another. The answer
+ * may come back by a POST from the provider's site, with which browsers send no cookie. So it is only
+ * put aside, and a redirect later the browser that brought it shows that it is the one that set out.
+ *
+ * @module
+ */
+
+import { CodedError } from "../../base/errors.ts";
+import type { HttpReply, HttpRequest, HttpRoutes } from "../../rpc/http1/routes.ts";
+import { setLabels } from "../accounts/users.ts";
+import { type Actions, findCookie, formatCookie, redirect } from "./browser.ts";
+import { sourceOf } from "./limits.ts";
+import { parseEmail } from "./email.ts";
+import type { Links } from "./links.ts";
+import { type Change, findPerson } from "./people.ts";
+import { identityProven } from "./sessions.ts";
+import type { Site } from "./site.ts";
+import { newToken, Tickets } from "./tickets.ts";
+
+/** What a provider vouches for. */
+export interface Assertion {
+  readonly issuer: string;
+  /** The provider's own name for the person, which it never gives to another. */
+  readonly subject: string;
+  readonly email: string;
+  /** For the access policy. */
+  readonly labels: Readonly<Record<string, string>>;
+}
+
+/** One visit to a provider. */
+export interface Visit {
+  readonly url: string;
+  /** Checks what the browser brought back. Throws a `CodedError` whose message is for the person. */
+  finish(answer: URLSearchParams): Promise<Assertion>;
+}
+
+/** A protocol, set up for one provider. */
+export interface IdentityProvider {
+  /** On the button. */
+  readonly name: string;
+  /** Where the browser comes back, such as `/oidc/consume` or `POST /saml/acs`. */
+  readonly route: string;
+  /** The parameter that brings `state` back, such as `state` or `RelayState`. */
+  readonly stateParameter: string;
+  begin(state: string): Promise<Visit>;
+}
+
+interface Journey {
+  readonly visit: Visit;
+  /** The cookie of the browser that set out. */
+  readonly browser: string;
+  readonly confirm: string;
+  readonly link: string;
+}
+
+const JOURNEY_MS = 10 * 60_000;
+
+function parametersOf({ method, path, body }: HttpRequest): URLSearchParams {
+  const query = path.slice(path.indexOf("?") + 1);
+  return new URLSearchParams(method === "POST" ? new TextDecoder().decode(body) : query);
+}
+
+function lost(): CodedError {
+  const message = "This sign-in was begun in another browser, or over 10 minutes ago: try again";
+  return new CodedError("unauthenticated", message);
+}
+
+/**
+ * The button's action and the two pages on the way back.
+ *
+ * @param fail Takes note of an error and returns the name under which the page finds its text.
+ */
+export function providerFlow(
+  site: Site,
+  links: Links,
+  provider: IdentityProvider,
+  fail: (request: HttpRequest, error: unknown) => string,
+): { readonly actions: Actions; readonly routes: HttpRoutes } {
+  const away = new Tickets<Journey>(site.clock, JOURNEY_MS);
+  const back = new Tickets<Journey & { readonly answer: URLSearchParams }>(site.clock, 60_000);
+  const comeBack = (request: HttpRequest): HttpReply => {
+    const answer = parametersOf(request);
+    const journey = away.take(answer.get(provider.stateParameter) ?? "");
+    const id = journey && back.issue(sourceOf(request.remoteAddress), { ...journey, answer });
+    return redirect(`/auth/back?id=${id ?? ""}`);
+  };
+  const finish = async (request: HttpRequest): Promise<HttpReply> => {
+    const journey = back.take(parametersOf(request).get("id") ?? "");
+    if (journey === undefined || journey.browser !== findCookie(site.url, "visit", request)) {
+      return redirect(`/auth/?failure=${fail(request, lost())}`);
+    }
+    const { visit, answer, confirm, link } = journey;
+    try {
+      const cookie = await enter(site, links, request, await visit.finish(answer), link);
+      return redirect(`/auth/${confirm && `?confirm=${confirm}`}`, cookie);
+    } catch (error) {
+      const failure = fail(request, error);
+      return redirect(`/auth/?failure=${failure}&confirm=${confirm}${link && `#link=${link}`}`);
+    }
+  };
+  const actions: Actions = {
+    provider: async ({ request, text }) => {
+      const state = newToken();
+      const visit = await provider.begin(state);
+      // Tabs that sign in side by side share it.
+      const browser = asToken(findCookie(site.url, "visit", request) ?? "") || newToken();
+      const wanted = { confirm: asToken(text("confirm")), link: asToken(text("link")) };
+      away.issue(sourceOf(request.remoteAddress), { visit, browser, ...wanted }, state);
+      const cookie = formatCookie(site.url, "visit", browser, JOURNEY_MS);
+      return { json: { redirect: visit.url }, cookie };
+    },
+  };
+  return { actions, routes: { [provider.route]: comeBack, "/auth/back": finish } };
+}
+
+/** The text if it can be a token of ours, and so can stand in a URL or a cookie as it is. */
+function asToken(text: string): string {
+  return /^[\w.-]{43,100}$/.test(text) ? text : "";
+}
+
+/** Lets the person of an assertion in and returns the cookie. */
+async function enter(
+  site: Site,
+  links: Links,
+  request: HttpRequest,
+  { issuer, subject, email, labels }: Assertion,
+  link: string,
+): Promise<string> {
+  const identity = parseEmail(email);
+  // Providers give the address of somebody who left to somebody else, and let people change theirs.
+  const change: Change = ({ subjects }) => {
+    if ((subjects[issuer] ??= subject) === subject) return;
+    const message =
+      `"${identity}" was another person at the identity provider: ask an Admin for a link`;
+    throw new CodedError("permissionDenied", message);
+  };
+  const account = findPerson(site.state, identity)?.account;
+  let cookie: string;
+  if (link !== "") cookie = await links.use(link, identity, request, change);
+  else if (account !== undefined) {
+    cookie = await identityProven(site, request, { account, method: issuer, change });
+  } else {
+    const message = `"${identity}" has no account here: ask an Admin to create it`;
+    throw new CodedError("permissionDenied", message);
+  }
+  await setLabels(site.state, identity, labels);
+  return cookie;
+}

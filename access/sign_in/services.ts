@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Signing in over gRPC: the contract's `AuthService`, and what `batuta ctl` has beyond it. @module */
+
+import { CodedError } from "../../base/errors.ts";
+import { peekResource } from "../../cosi/typed.ts";
+import { SignInService } from "../../proto/gen/batuta/sign_in_pb.ts";
+import { AuthService } from "../../proto/gen/omni/auth_pb.ts";
+import { PublicKey } from "../../resources/auth/public_key.ts";
+import { LABEL_USER_ID } from "../../resources/auth/user.ts";
+import { type CallContext, implementService, type Service } from "../../rpc/grpc/service.ts";
+import { revokeKey } from "../accounts/keys.ts";
+import type { Confirmations } from "./confirmations.ts";
+import { KeyLogins } from "./key_logins.ts";
+import type { Links } from "./links.ts";
+import type { Site } from "./site.ts";
+
+/** A caller revokes their own keys, an Admin anybody's. */
+async function revoke({ state, gate }: Site, id: string, call: CallContext): Promise<void> {
+  const caller = gate.principalOf(call);
+  const owner = peekResource(state, PublicKey, id)?.metadata.labels[LABEL_USER_ID];
+  if (owner === undefined || (owner !== caller.userId && caller.role !== "Admin")) {
+    throw new CodedError("notFound", "Cannot revoke the key: you have none with this ID");
+  }
+  await revokeKey(state, id);
+  gate.audit(call, caller, { type: "destroy", resourceType: PublicKey.type, resourceId: id });
+}
+
+/** Creates both services. */
+export function createSignInServices(
+  site: Site,
+  links: Links,
+  confirmations: Confirmations,
+): Service[] {
+  const logins = new KeyLogins(site, confirmations);
+  return [
+    implementService(AuthService, {
+      registerPublicKey: (request, call) => logins.register(request, call),
+      awaitPublicKeyConfirmation: ({ publicKeyId }, call) =>
+        logins.wait(publicKeyId, call).then(() => ({})),
+      // A key that could confirm the next one would never expire.
+      confirmPublicKey: () => {
+        const message = "Cannot confirm a key by a call: a person does that at its login_url";
+        throw new CodedError("permissionDenied", message);
+      },
+      revokePublicKey: ({ publicKeyId }, call) => revoke(site, publicKeyId, call).then(() => ({})),
+    }),
+    implementService(SignInService, {
+      awaitKey: async ({ publicKeyId }, call) => ({
+        identity: await logins.wait(publicKeyId, call),
+      }),
+      createLink: async ({ identity }, call) => ({
+        url: await links.createFor(identity, call, site.gate.principalOf(call)),
+      }),
+    }),
+  ];
+}

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Sessions of browsers. Every way of signing in ends in {@linkcode identityProven}.
+ *
+ * The state has only hashes of what cookies hold, and is asked at every request.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import { CodedError } from "../../base/errors.ts";
+import { SignInSpec_SessionSchema } from "../../proto/gen/batuta/sign_in_pb.ts";
+import type { Caller } from "../../rpc/grpc/caller.ts";
+import type { Account } from "../accounts/users.ts";
+import { findCookie, formatCookie } from "./browser.ts";
+import { sourceOf } from "./limits.ts";
+import { type Change, changePerson, findPersonById, type Person } from "./people.ts";
+import { auditSignIn, type Site } from "./site.ts";
+import { hashOf, newToken } from "./tickets.ts";
+
+const LIFETIME_MS = 8 * 3_600_000;
+/** For so long after signing in, a session may change how somebody signs in. */
+const FRESH_MS = 10 * 60_000;
+/** Of sessions and of places; the oldest goes. */
+const MOST_KEPT = 20;
+
+/** A person who is signed in. */
+export interface Session extends Person {
+  readonly hash: string;
+  readonly createdMs: number;
+}
+
+/** How a person was recognised. */
+export interface Proof {
+  readonly account: Account;
+  /** For the audit log. */
+  readonly method: string;
+  /** Written together with the session. It throws if the proof has ceased to hold while checked. */
+  readonly change: Change;
+}
+
+/** Opens a session and returns its cookie. */
+export async function identityProven(
+  site: Site,
+  caller: Caller,
+  { account, method, change }: Proof,
+): Promise<string> {
+  const token = `${account.userId}.${newToken()}`;
+  const nowMs = site.clock.nowMs();
+  const session = create(SignInSpec_SessionSchema, { hash: hashOf(token), createdMs: nowMs });
+  const source = sourceOf(caller.remoteAddress);
+  await changePerson(site.state, account, (record) => {
+    change(record);
+    const living = record.sessions.filter(({ createdMs }) => nowMs - createdMs < LIFETIME_MS);
+    record.sessions = [session, ...living].slice(0, MOST_KEPT);
+    record.sources = [...new Set([source, ...record.sources])].slice(0, MOST_KEPT);
+  });
+  auditSignIn(site, caller, account, { action: "sign in", method });
+  return formatCookie(site.url, "session", token, LIFETIME_MS);
+}
+
+/** The session of a request. */
+export function findSession({ state, clock, url }: Site, caller: Caller): Session | undefined {
+  const token = findCookie(url, "session", caller) ?? "";
+  const person = findPersonById(state, token.split(".", 1)[0] ?? "");
+  const hash = hashOf(token);
+  const createdMs = person?.record.sessions.find((each) => each.hash === hash)?.createdMs;
+  if (createdMs === undefined || clock.nowMs() - createdMs >= LIFETIME_MS) return undefined;
+  return person && { ...person, hash, createdMs };
+}
+
+/** The session of a request. Throws `unauthenticated`. */
+export function getSession(site: Site, caller: Caller): Session {
+  const session = findSession(site, caller);
+  if (session !== undefined) return session;
+  throw new CodedError("unauthenticated", "You are not signed in: reload the page and sign in");
+}
+
+/** The same for what outlasts a session: a browser that was left open must not be enough for that. */
+export function getFreshSession(site: Site, caller: Caller): Session {
+  const session = getSession(site, caller);
+  if (site.clock.nowMs() - session.createdMs < FRESH_MS) return session;
+  const message = "This needs a sign-in within the last 10 minutes: sign out and in again";
+  throw new CodedError("permissionDenied", message);
+}

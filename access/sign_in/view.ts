@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What the page shows. Who is not signed in learns no more than the ways to do so. @module */
+
+import { CodedError } from "../../base/errors.ts";
+import type { Call } from "./browser.ts";
+import { type Confirmations, getQuestion, type Question } from "./confirmations.ts";
+import { sourceOf } from "./limits.ts";
+import { type Link, LINK_ENDED, type Links } from "./links.ts";
+import { MIN_PASSWORD_LENGTH } from "./passwords.ts";
+import { hasAdmin, isLocal } from "./people.ts";
+import { findSession } from "./sessions.ts";
+import type { Site } from "./site.ts";
+import type { Tickets } from "./tickets.ts";
+
+/** All that `page/page.js` is told. */
+export interface View {
+  readonly ways: {
+    readonly password: boolean;
+    readonly passkey: boolean;
+    readonly provider: string | undefined;
+  };
+  readonly hasAdmin: boolean;
+  readonly minPasswordLength: number;
+  readonly problem: string | undefined;
+  readonly link: Link | undefined;
+  readonly person?: {
+    readonly identity: string;
+    readonly role: string;
+    readonly isLocal: boolean;
+    readonly passkeys: readonly { readonly id: string; readonly createdMs: number }[];
+    readonly loginCommand: string;
+  };
+  readonly question?: Pick<Question, "title" | "facts" | "remoteAddress"> & {
+    readonly askedAtMs: number;
+    readonly isFromHere: boolean;
+  };
+}
+
+/** What a view is made of. */
+export interface ViewSources {
+  readonly ways: View["ways"];
+  readonly loginCommand: string;
+  readonly links: Links;
+  readonly confirmations: Confirmations;
+  /** Texts of failures. The URL has only their names, so nobody can put words on the page. */
+  readonly failures: Tickets<string>;
+}
+
+/** The view for the address and the cookie of a browser. */
+export async function viewOf(
+  site: Site,
+  sources: ViewSources,
+  { request, text }: Call,
+): Promise<View> {
+  const { ways, loginCommand, links, confirmations, failures } = sources;
+  const link = text("link") === "" ? undefined : await links.find(text("link"));
+  const forAll = {
+    ways,
+    hasAdmin: hasAdmin(site.state),
+    minPasswordLength: MIN_PASSWORD_LENGTH,
+    link,
+    problem: text("link") !== "" && link === undefined
+      ? LINK_ENDED
+      : failures.take(text("failure")),
+  };
+  const session = findSession(site, request);
+  if (session === undefined) return forAll;
+  const { account: { identity, role }, record } = session;
+  const passkeys = record.passkeys.map(({ id, createdMs }) => ({ id, createdMs }));
+  const person = {
+    identity,
+    role,
+    passkeys,
+    loginCommand,
+    isLocal: ways.password && isLocal(record),
+  };
+  if (text("confirm") === "") return { ...forAll, person };
+  try {
+    const { title, facts, remoteAddress, askedAtMs } = getQuestion(
+      confirmations,
+      text("confirm"),
+      identity,
+    );
+    const isFromHere = sourceOf(remoteAddress) === sourceOf(request.remoteAddress);
+    return { ...forAll, person, question: { title, facts, remoteAddress, askedAtMs, isFromHere } };
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    return { ...forAll, person, problem: error.message };
+  }
+}

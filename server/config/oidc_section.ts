@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The keys under `auth.oidc`. @module */
+
+import { isSafeUrl } from "./address.ts";
+import { key, list, optionalKey, type Parsed, requiredKey, section } from "./schema.ts";
+import { parseFlag, parseText, parseWebUrl } from "./values.ts";
+
+/** As written: with and without a slash at the end are two issuers. */
+function parseIssuer(value: unknown): Parsed<string> {
+  const parsed = parseWebUrl(value);
+  if (!("ok" in parsed)) return parsed;
+  return isSafeUrl(parsed.ok) ? { ok: String(value) } : { rule: 'must begin with "https://"' };
+}
+
+function text(syntax: string, doc: string) {
+  return { syntax, doc, parse: parseText };
+}
+
+/** The identity provider. */
+export const OIDC = section({
+  issuer: optionalKey({
+    syntax: "https URL",
+    doc:
+      "The OpenID Connect provider. Its redirect URI for this server is `<API's URL>/oidc/consume`.",
+    parse: parseIssuer,
+  }),
+  clientId: optionalKey(text("text", "The server's name at the provider.")),
+  clientSecretFile: optionalKey({
+    ...text("path", "File with the client's secret; a public client has none."),
+    secret: true,
+  }),
+  certificateAuthority: optionalKey(text("path", "File with a private authority of the provider.")),
+  name: optionalKey(text("text", "What the button calls the provider; without it: its host.")),
+  scopes: list(requiredKey(text("text", "Scopes to ask for beside `openid` and `email`."))),
+  labelClaims: list(
+    requiredKey(
+      text("text", "Claims, such as `groups`, that become labels for the access policy."),
+    ),
+  ),
+  allowUnverifiedEmail: key({
+    syntax: "true, false",
+    fallback: false,
+    doc:
+      "Takes addresses that the provider does not call verified. Only where people cannot choose theirs.",
+    parse: parseFlag,
+  }),
+}, { providerURL: "issuer", providerUrl: "issuer", clientSecret: "clientSecretFile" });

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Puts signing in together as the configuration asks. @module */
+
+import { AUTHORITY_PATH, loginArguments } from "../../access/sign_in/authority.ts";
+import { browserReply } from "../../access/sign_in/browser.ts";
+import { Links } from "../../access/sign_in/links.ts";
+import { createOidcProvider } from "../../access/sign_in/oidc.ts";
+import { createPages } from "../../access/sign_in/pages.ts";
+import { forgetRemovedPeople } from "../../access/sign_in/people.ts";
+import type { IdentityProvider } from "../../access/sign_in/provider.ts";
+import { createSignInServices } from "../../access/sign_in/services.ts";
+import type { Site } from "../../access/sign_in/site.ts";
+import { systemClock } from "../../base/clock.ts";
+import { CodedError } from "../../base/errors.ts";
+import { Secret } from "../../base/redact.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import { AuthService } from "../../proto/gen/omni/auth_pb.ts";
+import { SignInService } from "../../proto/gen/batuta/sign_in_pb.ts";
+import { rawService, type Service } from "../../rpc/grpc/service.ts";
+import type { HttpRoutes } from "../../rpc/http1/routes.ts";
+import { apiDirectoryOf } from "../config/api_url.ts";
+import type { ApiPort } from "./api_port.ts";
+import { type Context, inBackground } from "./context.ts";
+
+const SWEEP_EVERY_MS = 10 * 60_000;
+
+/** What signing in adds to the API port. */
+export interface SignInApis {
+  readonly services: readonly Service[];
+  readonly http: HttpRoutes;
+  /** The link that makes the first Admin, while there is none. */
+  readonly adminLink: Secret | undefined;
+}
+
+/** Starts it. Throws `invalidArgument` for a file of `auth.oidc` that cannot be read. */
+export function startSignIn(context: Context, apiPort: ApiPort, state: StateCore): SignInApis {
+  const { config, log } = context;
+  const { url, caPem, gate, confirmations } = apiPort;
+  const authority = caPem === undefined
+    ? {}
+    : { [AUTHORITY_PATH]: () => browserReply(200, "application/x-pem-file", caPem) };
+  if (!config.auth.enabled) {
+    return { services: refusingServices(), http: authority, adminLink: undefined };
+  }
+  const site: Site = { state, url, gate, clock: systemClock };
+  const links = new Links(site, apiDirectoryOf(config));
+  const pages = createPages(site, {
+    links,
+    confirmations,
+    localAccounts: config.auth.localAccounts,
+    provider: providerOf(context, site),
+    loginCommand: `batuta ctl ${loginArguments(url, caPem)}`,
+    log,
+  });
+  inBackground(context, sweep(context, state));
+  const first = links.createFirst();
+  return {
+    services: createSignInServices(site, links, confirmations),
+    http: { ...pages, ...authority },
+    adminLink: first === undefined ? undefined : new Secret(first),
+  };
+}
+
+async function sweep({ signal, log }: Context, state: StateCore): Promise<void> {
+  while (!signal.aborted) {
+    await forgetRemovedPeople(state).catch((error) => log.warn("sign-ins not swept", { error }));
+    await systemClock.sleep(SWEEP_EVERY_MS, signal);
+  }
+}
+
+function refusingServices(): Service[] {
+  const unary = (): never => {
+    throw new CodedError(
+      "failedPrecondition",
+      "This server has no accounts (auth.enabled is false): call it without a login or an identity",
+    );
+  };
+  return [AuthService, SignInService].map(({ typeName, methods }) =>
+    rawService(typeName, Object.fromEntries(methods.map(({ name }) => [name, { unary }])))
+  );
+}
+
+function providerOf({ config, cleanup }: Context, site: Site): IdentityProvider | undefined {
+  const { oidc } = config.auth;
+  const { issuer, clientId } = oidc;
+  if (issuer === undefined || clientId === undefined) return undefined;
+  const read = (key: "clientSecretFile" | "certificateAuthority"): string | undefined => {
+    try {
+      return oidc[key] && Deno.readTextFileSync(oidc[key]).trim();
+    } catch (error) {
+      // Not the path: it may be the secret itself, written under the wrong key.
+      const message = `Cannot read the file of auth.oidc.${key}: ${(error as Error).name}`;
+      throw new CodedError("invalidArgument", message);
+    }
+  };
+  const [secret, ca] = [read("clientSecretFile"), read("certificateAuthority")];
+  const client = cleanup.use(Deno.createHttpClient({ caCerts: ca === undefined ? [] : [ca] }));
+  const clientSecret = secret === undefined ? undefined : new Secret(secret);
+  return createOidcProvider({ ...oidc, issuer, clientId, clientSecret, client }, site);
+}

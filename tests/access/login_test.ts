@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// The program's own commands as processes: from an empty state to a command line that is logged in.
+
+import { doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { PASSWORD, Visitor } from "../../access/sign_in/testing.ts";
+import { ANN, batutaIn, makeHome, type Program, QUESTION } from "./sign_in_server.ts";
+
+const LINK = /https:\S+#link=\S+(?=\n)/;
+const LOGIN = /login https:\S+ --fingerprint \w{64}/;
+
+async function succeeds({ ended }: Program): Promise<string> {
+  const { code, out, errors } = await ended;
+  strictEqual(code, 0, errors);
+  return out;
+}
+
+async function fails({ ended }: Program, pattern: RegExp): Promise<void> {
+  const { code, errors } = await ended;
+  match(errors, pattern);
+  ok(code !== 0);
+}
+
+function writeConfig(home: string, port: string): Promise<void> {
+  return Deno.writeTextFile(
+    `${home}/batuta.yaml`,
+    JSON.stringify({
+      machineApiAdvertisedUrl: "grpc://127.0.0.1:8090",
+      wireguard: { enabled: false, advertisedEndpoint: "127.0.0.1:50180" },
+      siderolink: { bindAddress: "127.0.0.1:0", allowLocalAdvertised: true },
+      imageFactory: { baseUrl: "http://localhost:1" },
+      compression: { download: false },
+      state: { kind: "sqlite", sqlite: { path: `${home}/state.sqlite` }, key: { env: "KEY" } },
+      machineStore: { path: `${home}/machines.sqlite` },
+      api: { bindAddress: `127.0.0.1:${port}` },
+      auth: { enabled: true },
+    }),
+  );
+}
+
+Deno.test("serve, ctl login and key admin lead in, across a restart and after a lock-out", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const home = await makeHome(cleanup);
+  const batuta = batutaIn(cleanup, home);
+  const config = ["--config", `${home}/batuta.yaml`];
+  const serve = () => batutaIn(cleanup, home, { KEY: btoa("k".repeat(32)) })("serve", ...config);
+  await writeConfig(home, "0");
+  const first = serve();
+  const link = await first.prints(LINK);
+  const { origin: url, port } = new URL(link);
+  const site = { url, caPem: await Deno.readTextFile(`${home}/api/ca.pem`) };
+  using ann = new Visitor(site);
+  await ann.useLink(link, ANN);
+
+  await fails(batuta("ctl", "login", url), /own authority use the "ctl login --fingerprint"/);
+  await fails(batuta("ctl", "login", url, "--fingerprint", "0".repeat(64)), /another fingerprint/);
+  const login = batuta("ctl", ...(await first.prints(LOGIN)).split(" "));
+  await ann.answer(await login.prints(QUESTION));
+  match(await succeeds(login), /logged in to .* as ann@example.org/);
+  strictEqual(((await Deno.stat(`${home}/batuta/logins.json`)).mode ?? 0) & 0o777, 0o600);
+  const { errors: log } = await first.stop();
+  for (const secret of [link.slice(-43), PASSWORD]) ok(!log.includes(secret));
+
+  await writeConfig(home, port);
+  const second = serve();
+  await second.prints(LOGIN);
+  match(await succeeds(batuta("ctl", "list", "identities")), /ann@example.org/);
+  strictEqual((await ann.view()).person?.role, "Admin");
+
+  const rescue = (await succeeds(batuta("key", "admin", ...config, "--email", "Ann@Example.org")))
+    .trim();
+  using again = new Visitor(site);
+  await rejects(again.useLink(rescue, "bob@example.org"), /link is for "ann@example.org"/);
+  await again.useLink(rescue, ANN, "another long password");
+  await rejects(again.useLink(rescue, ANN), /link was used/);
+  strictEqual((await ann.view()).person, undefined);
+  await fails(batuta("ctl", "list", "identities"), /Not logged in; run "batuta ctl login https/);
+
+  // Server and authority are remembered.
+  const reader = batuta("ctl", "login", "--role", "reader");
+  await again.answer(await reader.prints(QUESTION));
+  await succeeds(reader);
+  await fails(batuta("ctl", "list", "identities"), /Admin/);
+  const kept = await Deno.readTextFile(`${home}/batuta/logins.json`);
+  await succeeds(batuta("ctl", "logout"));
+  await Deno.writeTextFile(`${home}/batuta/logins.json`, kept);
+  await fails(batuta("ctl", "list", "machines"), /Not logged in/);
+  doesNotMatch((await second.stop()).out, LINK);
+});
+
+Deno.test("lab --auth runs its cluster behind TLS and accounts", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const home = await makeHome(cleanup);
+  const batuta = batutaIn(cleanup, home);
+  const place = ["--api-bind", "127.0.0.1:0", "--state", home, "--no-download"];
+  const lab = batuta("lab", "--auth", "--no-kubernetes", "--machines", "1", ...place);
+  const link = await lab.prints(LINK);
+  const site = { url: new URL(link).origin, caPem: await Deno.readTextFile(`${home}/api/ca.pem`) };
+  using ann = new Visitor(site);
+  await ann.useLink(link, ANN);
+  const login = batuta("ctl", ...(await lab.prints(LOGIN)).split(" "));
+  await ann.answer(await login.prints(QUESTION));
+  await succeeds(login);
+  await lab.prints(/cluster "lab" is running/);
+  match(await succeeds(batuta("ctl", "list", "clusters")), /\blab\b/);
+});
