@@ -198,7 +198,7 @@ export type ControllerSpec_Input = Message<"batuta.ControllerSpec.Input"> & {
   kind?: ControllerSpec_Kind | undefined;
 
   /**
-   * Which primaries a change concerns: sameId, byLabel, bySharedLabel, byPrimaryLabel, ids, all or
+   * Which primaries a change concerns: sameId, byLabel, bySharedLabel, byPrimaryLabel, all or
    * none.
    *
    * @generated from field: string rule = 2;
