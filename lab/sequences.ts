@@ -40,6 +40,9 @@ export async function runSequences(boot: Boot, spawn: Spawn): Promise<void> {
   if (core.disk.installation === undefined && !isRecentTalos(boot.version)) {
     try {
       await inSequence(boot, "install", () => install(boot));
+    } catch (error) {
+      await tellFailure(boot);
+      throw error;
     } finally {
       // Up or down, what follows is a boot from whatever is on the disk now.
       if (!boot.signal.aborted) await restart(boot);
@@ -105,6 +108,14 @@ function installDiskOf({ core }: Boot, { facts }: MachineConfig): string {
     throw new CodedError("notFound", `install disk "${wanted ?? ""}" does not exist`);
   }
   return wanted;
+}
+
+/** A machine that failed counts ten seconds before it reboots; here only until its events are out. */
+async function tellFailure({ core: { clock }, events, signal }: Boot): Promise<void> {
+  const endMs = clock.nowMs() + 10_000;
+  while (events.size() > 0 && clock.nowMs() < endMs && !signal.aborted) {
+    await clock.sleep(20, signal);
+  }
 }
 
 async function restart(boot: Boot): Promise<void> {
