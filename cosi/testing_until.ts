@@ -8,7 +8,7 @@
 
 import type { Ref } from "./resource.ts";
 import type { RawResource } from "./state/raw_resource.ts";
-import type { State } from "./state/state.ts";
+import type { State, StateEvent } from "./state/state.ts";
 
 /** How long a condition may take to come true; generous, because it is only a bound. */
 const DEADLINE_MS = 60_000;
@@ -16,8 +16,8 @@ const DEADLINE_MS = 60_000;
 const LOOK_MS = 2;
 
 /**
- * Tries at every change of a resource until `attempt` does not throw; at the deadline with what it
- * threw last.
+ * Tries until `attempt` does not throw; at the deadline with what it threw last. It tries at every
+ * change of the resource, and in between, because a check may also look at a fake beside the state.
  */
 export async function untilChanged<R>(
   state: State,
@@ -26,24 +26,33 @@ export async function untilChanged<R>(
 ): Promise<R> {
   const abort = new AbortController();
   let failure: unknown = new Error("nothing was seen of it");
-  const timer = setTimeout(() => abort.abort(), DEADLINE_MS);
+  let success: { readonly value: R } | undefined;
+  let last: StateEvent | undefined;
+  const look = (): void => {
+    if (last === undefined || success !== undefined) return;
+    try {
+      success = { value: attempt(last.type === "destroyed" ? undefined : last.resource) };
+      abort.abort();
+    } catch (error) {
+      failure = error;
+    }
+  };
+  const deadline = setTimeout(() => abort.abort(), DEADLINE_MS);
+  const looks = setInterval(look, LOOK_MS);
   try {
     for await (const events of await state.watch(ref, { signal: abort.signal })) {
-      const last = events.at(-1);
-      if (last === undefined) continue;
-      try {
-        return attempt(last.type === "destroyed" ? undefined : last.resource);
-      } catch (error) {
-        failure = error;
-      }
+      last = events.at(-1);
+      look();
     }
   } catch (error) {
     if (!abort.signal.aborted) throw error;
   } finally {
-    clearTimeout(timer);
+    clearTimeout(deadline);
+    clearInterval(looks);
     abort.abort();
   }
-  throw failure;
+  if (success === undefined) throw failure;
+  return success.value;
 }
 
 /** Tries again and again until `attempt` does not throw; at the deadline with what it threw last. */
