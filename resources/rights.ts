@@ -16,8 +16,8 @@ export interface Rights {
   readonly write: Role;
   /** Lets a role on one cluster count for the resources of that cluster. */
   readonly cluster?: {
-    /** What names it: the ID, the label, the machine of the ID, or the item that a wait is about. */
-    readonly by: "id" | "label" | "machine" | "item";
+    /** What names it: the ID, the label, the machine or the set of the ID, or the item of a wait. */
+    readonly by: "id" | "label" | "machine" | "set" | "item";
     readonly may: "read" | "write";
   };
   /** Lets an infrastructure provider at its own resources; roles do not count for providers. */
@@ -56,6 +56,9 @@ export const OF_CLUSTER: Rights = { ...OF_SERVER, cluster: { by: "id", may: "wri
 
 /** A label names the cluster. */
 export const IN_CLUSTER: Rights = { ...OF_SERVER, cluster: { by: "label", may: "write" } };
+
+/** The ID names a machine set. */
+export const OF_SET: Rights = { ...OF_SERVER, cluster: { by: "set", may: "read" } };
 
 /** Patches and what is made of them: people put passwords there. */
 export const SECRET_IN_CLUSTER: Rights = { ...IN_CLUSTER, read: "Operator" };

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+/** Accounts with keys, for tests. @module */
+
 import type { StateCore } from "../../cosi/state/core.ts";
 import { identityOf } from "../../resources/auth/names.ts";
 import type { Role } from "../../resources/auth/roles.ts";
@@ -29,6 +31,6 @@ export async function enrol(
     lifetimeMs,
   });
   const key = await readPgpKey(publicKey, { nowMs: Date.now(), maxLifetimeMs: lifetimeMs });
-  await storeKey(state, key, { identity, confirmed: true, role: keyRole });
+  await storeKey(state, key, { identity, role: keyRole });
   return { ...await openSigner(name, privateKey), serviceKey: encodeServiceKey(name, privateKey) };
 }

@@ -17,6 +17,7 @@ import {
   LABEL_MACHINE,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
+import { TALOS_MIRROR_NAMESPACE } from "../../resources/namespaces.ts";
 import { type Rights, rightsOf } from "../../resources/rights.ts";
 import { LABEL_ITEM_ID, LABEL_ITEM_TYPE } from "../../resources/system/controller_wait.ts";
 import { grantsOf, lacksRole, rightsOn } from "./cluster_rights.ts";
@@ -39,8 +40,11 @@ export function clusterOf(
     case "machine": {
       // The label counts only where the server has written it.
       const isTrue = types.get(metadata.type)?.writer === "controller";
-      return (isTrue ? labels[LABEL_CLUSTER] : undefined) ?? clusterOfMachine(state, metadata);
+      return (isTrue ? labels[LABEL_CLUSTER] : undefined) ??
+        clusterOfParent(state, ClusterMachine, metadata);
     }
+    case "set":
+      return clusterOfParent(state, MachineSet, metadata);
     case "item": {
       const type = types.get(labels[LABEL_ITEM_TYPE] ?? "");
       const item = type && state.peek(refOf(type, labels[LABEL_ITEM_ID] ?? ""));
@@ -58,11 +62,18 @@ export function clusterOf(
   }
 }
 
-function clusterOfMachine(state: StateView, metadata: Metadata): string | undefined {
-  const member = state.peek(refOf(ClusterMachine, metadata.id.split("/")[0] ?? ""))?.metadata;
-  return member && !isFromBefore(state, metadata, member)
-    ? member.labels[LABEL_CLUSTER]
-    : undefined;
+function clusterOfParent(
+  state: StateView,
+  type: ResourceType,
+  metadata: Metadata,
+): string | undefined {
+  // The ID of a copy is `<machine>/<ID on the machine>`.
+  const id = metadata.namespace === TALOS_MIRROR_NAMESPACE
+    ? metadata.id.split("/")[0]
+    : metadata.id;
+  const parent = state.peek(refOf(type, id ?? ""))?.metadata;
+  if (parent === undefined || isFromBefore(state, metadata, parent)) return undefined;
+  return parent.labels[LABEL_CLUSTER];
 }
 
 /** Watches replay past versions, and those from before a machine came tell of its earlier cluster. */

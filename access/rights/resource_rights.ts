@@ -10,7 +10,7 @@
  */
 
 import { CodedError } from "../../base/errors.ts";
-import type { AccessTarget, AccessVerb } from "../../cosi/remote/service.ts";
+import type { AccessTarget, AccessVerb } from "../../cosi/remote/access_policy.ts";
 import { type Kind, type Metadata, refOf, type ResourceType } from "../../cosi/resource.ts";
 import { notFound, versionConflict } from "../../cosi/state/rules.ts";
 import type { ResourceDraft } from "../../cosi/state/state.ts";

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+/** What the shares of clusters and of providers have in common. @module */
+
 import type { CodedError } from "../../base/errors.ts";
 import type { Metadata } from "../../cosi/resource.ts";
 import type { ResourceDraft } from "../../cosi/state/state.ts";

@@ -106,7 +106,7 @@ export class KeyLogins {
       ],
       remoteAddress,
       confirm: (identity) =>
-        storeKey(state, key, { identity, role, confirmed: true }).then(
+        storeKey(state, key, { identity, role }).then(
           () => settle(identity),
           (error) => {
             settle(new CodedError("unavailable", "The key could not be stored: log in again"));

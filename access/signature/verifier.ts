@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+/** Checks signatures, by the fastest way that a key allows. @module */
+
 import { Buffer } from "node:buffer";
 import { createPublicKey, verify } from "node:crypto";
 import { findEd25519Key, verifyPacket } from "./ed25519_packets.ts";

@@ -7,10 +7,10 @@ import { parseDuration } from "../../lang/duration.ts";
 import type { ManagementService } from "../../proto/gen/omni/management_pb.ts";
 import { findRole, type Role, ROLES } from "../../resources/auth/roles.ts";
 import { type Client, createClient } from "../../rpc/client.ts";
-import { isFancy, writeOutput } from "../output_write.ts";
+import { writeOutput } from "../output_write.ts";
 import { usageError } from "../usage.ts";
 import { type ConnectOptions, withConnection, withState } from "./connect.ts";
-import { createTable } from "./output_table.ts";
+import { type Format, FORMATS } from "./output.ts";
 
 /** A client of the management service. */
 export type Management = Client<typeof ManagementService>;
@@ -73,22 +73,18 @@ export function setRoleCommand(argument: string): Command {
     });
 }
 
-/** The command that shows rows of accounts as a table or as JSON. */
-export function listCommand<Column extends string>(
-  columns: readonly Column[],
-  rowsOf: (management: Management) => Promise<Record<Column, string>[]>,
+/** The command that shows rows of accounts; `key` is the column with their names. */
+export function listCommand(
+  key: string,
+  rowsOf: (management: Management) => Promise<Record<string, string>[]>,
 ): Command {
   return withConnection(new Command("list"))
     .addOption(
-      new Option("-o, --output <format>", "how to show them").choices(["table", "json"]).default(
-        "table",
-      ),
+      new Option("-o, --output <format>", "how to show them").choices(FORMATS).default("table"),
     )
-    .action(async (options: ConnectOptions & { output: string }) => {
+    .action(async (options: ConnectOptions & { output: Format }) => {
+      const { printRows } = await import("./output_rows.ts");
       const rows = await withManagement(options, rowsOf);
-      if (options.output === "json") return writeOutput(`${JSON.stringify(rows, null, 2)}\n`);
-      const titles = columns.map((name) => name.replace(/[A-Z]/g, " $&").toUpperCase());
-      const cells = rows.map((row) => columns.map((name) => row[name] || "-"));
-      writeOutput(createTable(titles, { bold: isFancy() }).render(cells));
+      printRows(rows, options.output, { key, wide: [], empty: "No such accounts yet" });
     });
 }

@@ -74,12 +74,12 @@ async function listKeys(management: Management) {
   const { serviceAccounts } = await management.listServiceAccounts({});
   return serviceAccounts.flatMap(({ name, role, pgpPublicKeys }) => {
     if (pgpPublicKeys.length === 0) {
-      return { name, role, key: "", state: "no key", expires: "", lastUsed: "" };
+      return { name, role, key: "", state: "no key", expires: "", used: "" };
     }
     return pgpPublicKeys.map(({ id, expiration, lastUsed }) => {
       const expires = showTime(expiration);
       const state = Date.parse(expires) > Date.now() ? "valid" : "expired";
-      return { name, role, key: id, state, expires, lastUsed: showTime(lastUsed) };
+      return { name, role, key: id, state, expires, used: showTime(lastUsed) };
     });
   });
 }
@@ -112,7 +112,7 @@ export function serviceAccountCommand(): Command {
           management.renewServiceAccount({ name, armoredPgpPublicKey }),
       )
     );
-  const list = listCommand(["name", "role", "key", "state", "expires", "lastUsed"], listKeys)
+  const list = listCommand("name", listKeys)
     .description("show the keys of all service accounts and providers");
   const remove = withConnection(new Command("delete")).alias("destroy")
     .description("remove an account; its keys, tokens and open streams end with it")

@@ -22,11 +22,11 @@ export function userCommand(): Command {
         `For a password or a passkey, send the link of "batuta ctl user link ${email}"`,
       );
     });
-  const list = listCommand(["email", "role", "lastActive", "labels"], async (management) => {
+  const list = listCommand("email", async (management) => {
     const { users } = await management.listUsers({});
     return users.map(({ email, role, lastActive, samlLabels }) => {
       const labels = Object.entries(samlLabels).map((label) => label.join("=")).join(",");
-      return { email, role, lastActive, labels };
+      return { email, role, seen: lastActive, labels };
     });
   }).description("show all users");
   const remove = withConnection(new Command("delete"))

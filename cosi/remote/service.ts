@@ -36,8 +36,6 @@ import { filterEvents } from "./watch_filter.ts";
 import { streamWatch } from "./watch_stream.ts";
 import type { Watcher } from "../state/watcher.ts";
 
-export type { AccessPolicy, AccessTarget, AccessVerb } from "./access_policy.ts";
-
 /** A removal that means another resource than the one that a client names. */
 export interface Removal {
   /** Marks it; true when nothing holds it any more. */

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+/** Rights on single clusters. @module */
+
 import { defineResource } from "../../cosi/resource.ts";
 import { AccessPolicySpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+/** What tells a caller who it is. @module */
+
 import { defineResource } from "../../cosi/resource.ts";
 import { CurrentUserSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { FOR_EVERYBODY } from "../rights.ts";

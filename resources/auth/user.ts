@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+/** The half of an account that has its role. @module */
+
 import { defineResource } from "../../cosi/resource.ts";
 import { UserSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { OF_ACCOUNTS } from "../rights.ts";

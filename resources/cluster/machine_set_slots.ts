@@ -2,7 +2,7 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineSetSlotsSpecSchema } from "../../proto/gen/batuta/rollout_pb.ts";
-import { IN_CLUSTER } from "../rights.ts";
+import { OF_SET } from "../rights.ts";
 
 /**
  * Which machines of a set may be changed at this moment; the ID is the machine set's. A machine that
@@ -13,6 +13,6 @@ export const MachineSetSlots = defineResource({
   namespace: "default",
   schema: MachineSetSlotsSpecSchema,
   writer: "controller",
-  rights: IN_CLUSTER,
+  rights: OF_SET,
   access: "readOnly",
 });

@@ -19,6 +19,7 @@ import { type HeaderBlock, Known } from "../http2/hpack_decoder.ts";
 import type { HeaderTemplate } from "../http2/hpack_encoder.ts";
 import type { MessageFault } from "./message_reader.ts";
 import { appendField, Metadata, type MetadataValue } from "./metadata.ts";
+import { refuseCall, REPLY_HEADERS } from "./reply_headers.ts";
 import { type IntakeEvents, RequestIntake } from "./request_intake.ts";
 import type { CallContext, MessageSink, ServiceMethod } from "./service.ts";
 import { Code, encodeStatusMessage, statusOfError } from "./status.ts";
@@ -26,26 +27,7 @@ import type { Timer } from "../../base/timers.ts";
 import { fineTimers } from "../stream/timers.ts";
 import { parseTimeout } from "./timeouts.ts";
 
-const REPLY_HEADERS: HeaderTemplate = {
-  fields: [":status", "200", "content-type", "application/grpc"],
-};
 const OK_TRAILERS: HeaderTemplate = { fields: ["grpc-status", "0"] };
-
-/** Answers a stream without a call, by trailers only. */
-export function refuseCall(
-  stream: H2Stream,
-  code: Code,
-  message: string,
-  fields: readonly string[] = [],
-): void {
-  stream.sendTrailers(REPLY_HEADERS, [
-    "grpc-status",
-    String(code),
-    "grpc-message",
-    encodeStatusMessage(message),
-    ...fields,
-  ]);
-}
 
 /** A running call. It is its handler's context, its stream's user and its own sink. */
 export class ServerCall implements CallContext, StreamEvents, MessageSink, IntakeEvents {

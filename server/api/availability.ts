@@ -4,7 +4,7 @@
 
 import { isRead } from "../../access/rights/resource_rights.ts";
 import { CodedError } from "../../base/errors.ts";
-import type { AccessTarget, AccessVerb } from "../../cosi/remote/service.ts";
+import type { AccessTarget, AccessVerb } from "../../cosi/remote/access_policy.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
 import {
   TALOS_MIRROR_NAMESPACE,

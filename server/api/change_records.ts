@@ -3,7 +3,7 @@
 /** What the audit log is told of the changes that clients make to the state. @module */
 
 import { fromBinary, toJson } from "@bufbuild/protobuf";
-import type { AccessPolicy } from "../../cosi/remote/service.ts";
+import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
 import type { ResourceDraft } from "../../cosi/state/state.ts";
 import type { StateView } from "../../cosi/typed.ts";

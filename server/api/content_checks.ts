@@ -9,7 +9,7 @@
 import { fromBinary, type Message } from "@bufbuild/protobuf";
 import { checkPolicy } from "../../access/rights/policy.ts";
 import { CodedError, formatError } from "../../base/errors.ts";
-import type { AccessTarget } from "../../cosi/remote/service.ts";
+import type { AccessTarget } from "../../cosi/remote/access_policy.ts";
 import type { Change, Ref, ResourceType } from "../../cosi/resource.ts";
 import { parseSelector } from "../../cosi/state/label_selector.ts";
 import type { ResourceDraft } from "../../cosi/state/state.ts";

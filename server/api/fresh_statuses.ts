@@ -12,7 +12,7 @@
 
 import { isRead } from "../../access/rights/resource_rights.ts";
 import type { Clock } from "../../base/clock.ts";
-import type { AccessPolicy } from "../../cosi/remote/service.ts";
+import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";

@@ -32,7 +32,7 @@ import {
 } from "../../access/signature/signed_call.ts";
 import { type Clock, systemClock } from "../../base/clock.ts";
 import { CodedError, codeOf } from "../../base/errors.ts";
-import type { AccessTarget, AccessVerb } from "../../cosi/remote/service.ts";
+import type { AccessTarget, AccessVerb } from "../../cosi/remote/access_policy.ts";
 import type { Kind, Metadata, ResourceType } from "../../cosi/resource.ts";
 import type { ResourceDraft } from "../../cosi/state/state.ts";
 import type { StateView } from "../../cosi/typed.ts";

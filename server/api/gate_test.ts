@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { CodedError } from "../../base/errors.ts";
-import type { AccessVerb } from "../../cosi/remote/service.ts";
+import type { AccessVerb } from "../../cosi/remote/access_policy.ts";
 import type { Ref, ResourceType } from "../../cosi/resource.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { createGate } from "./gate.ts";

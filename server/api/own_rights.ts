@@ -2,7 +2,7 @@
 
 /** The resources that tell a caller who it is and what it may; they are made for each request. @module */
 
-import type { AccessPolicy, AccessTarget } from "../../cosi/remote/service.ts";
+import type { AccessPolicy, AccessTarget } from "../../cosi/remote/access_policy.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
 import { createState } from "../../cosi/state/core.ts";
 import { RawResource } from "../../cosi/state/raw_resource.ts";

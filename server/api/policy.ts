@@ -8,7 +8,7 @@
  */
 
 import { isRead } from "../../access/rights/resource_rights.ts";
-import type { AccessPolicy } from "../../cosi/remote/service.ts";
+import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
 import type { StateView } from "../../cosi/typed.ts";
 import type { Decompressor } from "../compression/dictionary.ts";

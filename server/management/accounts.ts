@@ -144,7 +144,7 @@ function programHandlers(options: AccountOptions): ManagementHandlers {
     record(gate, call, "create", await createAccount(state, { identity: name, role }));
   };
   const addKey = async (call: Caller, name: string, key: CheckedKey) => {
-    await storeKey(state, key, { identity: name, confirmed: true });
+    await storeKey(state, key, { identity: name });
     gate.audit(call, gate.principalOf(call), {
       type: "create",
       resourceType: PublicKey.type,

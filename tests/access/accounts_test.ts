@@ -1,8 +1,17 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepEqual, rejects } from "node:assert/strict";
+import { deepEqual, doesNotMatch, equal, fail, match, ok, rejects } from "node:assert/strict";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { startSecured } from "./secured_server.ts";
+import { decodeServiceKey, generateKey, openSigner } from "../../access/signature/signer.ts";
+import { refOf } from "../../cosi/resource.ts";
+import { poll } from "../../cosi/testing_until.ts";
+import { listResources, peekResource, putResource } from "../../cosi/typed.ts";
+import { IdentityStatus } from "../../resources/auth/identity_status.ts";
+import { PublicKey } from "../../resources/auth/public_key.ts";
+import { ServiceAccountStatus } from "../../resources/auth/service_account_status.ts";
+import { ProviderJoinConfig } from "../../resources/link/provider_join_config.ts";
+import { outcomeOf } from "../../server/api/testing_gate.ts";
 
 Deno.test("a server with accounts answers signed calls alone", async () => {
   await using server = await startSecured();
@@ -10,4 +19,146 @@ Deno.test("a server with accounts answers signed calls alone", async () => {
   deepEqual(await reader.state.list(Cluster), []);
   await rejects(server.connect().state.list(Cluster), { code: "unauthenticated" });
   await rejects(reader.management.listUsers({}), /needs the role Admin.* has Reader/);
+});
+
+Deno.test("users are made, changed and removed, and one Admin always stays", async () => {
+  await using server = await startSecured();
+  const { management } = await server.as("ci", "Admin");
+  const emails = ["a@example.com", "b@example.com"];
+  for (const email of emails) {
+    await management.createUser({ email: ` ${email.toUpperCase()}`, role: "admin" });
+  }
+  await rejects(management.createUser({ email: "a@example.com", role: "None" }), {
+    code: "alreadyExists",
+  });
+  await rejects(management.createUser({ email: "c@example.com", role: "Boss" }), /one of None/);
+  await rejects(
+    management.createUser({ email: "c@example.com", role: "InfraProvider" }),
+    /only they/,
+  );
+  for (
+    const email of [
+      "",
+      "c",
+      "c d@example.com",
+      "\u212a@example.com",
+      "c@serviceaccount.omni.sidero.dev",
+    ]
+  ) {
+    await rejects(management.createUser({ email, role: "None" }), { code: "invalidArgument" });
+  }
+  const removals = emails.map((email) => outcomeOf(management.destroyUser({ email })));
+  deepEqual(await Promise.all(removals), ["ok", "failedPrecondition"]);
+  await rejects(management.updateUser({ email: "b@example.com", role: "Reader" }), /last Admin/);
+  await rejects(management.updateUser({ email: "a@example.com", role: "Reader" }), {
+    code: "notFound",
+  });
+  deepEqual((await management.listUsers({})).users.map(({ email, role }) => [email, role]), [[
+    "b@example.com",
+    "Admin",
+  ]]);
+  await poll(() =>
+    equal(peekResource(server.state, IdentityStatus, "b@example.com")?.spec.role, "Admin")
+  );
+});
+
+Deno.test("a service account has keys that are listed with their use, and revoked one by one", async () => {
+  await using server = await startSecured({ auth: { enabled: true, maxServiceKeyLifetime: "2h" } });
+  const { management, state } = await server.as("admin@example.com", "Admin");
+  const newKey = async (hours: number) => {
+    const { publicKey, privateKey } = await generateKey({
+      name: "ci",
+      email: "ci@example.com",
+      lifetimeMs: hours * 3_600_000,
+    });
+    const client = server.connect(await openSigner("ci", privateKey));
+    return {
+      name: "ci",
+      role: "Reader",
+      armoredPgpPublicKey: publicKey,
+      use: () => outcomeOf(client.state.list(Cluster)),
+    };
+  };
+  const [first, second] = [await newKey(1), await newKey(2)];
+  await rejects(management.createServiceAccount(await newKey(3)), /the most is 2h/);
+  await rejects(management.createServiceAccount({ ...first, name: "C I" }), /small letters/);
+  await rejects(management.renewServiceAccount(first), { code: "notFound" });
+  await rejects(
+    management.renewServiceAccount({ ...first, name: "infra-provider:x" }),
+    /infraProviders/,
+  );
+  const { publicKeyId } = await management.createServiceAccount({ ...first, useUserRole: true });
+  await rejects(management.createServiceAccount({ ...first, name: "other" }), {
+    code: "alreadyExists",
+  });
+  await management.renewServiceAccount(second);
+  equal(await first.use(), "ok");
+  await poll(() =>
+    ok(listResources(server.state, ServiceAccountStatus)[0]?.spec.publicKeys[0]?.lastUsed)
+  );
+  const { serviceAccounts } = await management.listServiceAccounts({});
+  deepEqual(
+    serviceAccounts.map((
+      { name, role, pgpPublicKeys },
+    ) => [name, role, pgpPublicKeys.map(({ lastUsed }) => lastUsed !== undefined)]),
+    [["ci", "Reader", [true, false]]],
+  );
+  await state.teardownAndDestroy(refOf(PublicKey, publicKeyId));
+  deepEqual([await first.use(), await second.use()], ["unauthenticated", "ok"]);
+  await management.destroyServiceAccount({ name: "ci" });
+  equal(await second.use(), "unauthenticated");
+  await poll(() => deepEqual(listResources(server.state, ServiceAccountStatus), []));
+});
+
+Deno.test("batuta ctl makes accounts, keys and the policy of the manual, which all work", async () => {
+  await using server = await startSecured({ infraProviders: [{ id: "p" }] });
+  await using cleanup = new AsyncDisposableStack();
+  const home = cleanup.adopt(
+    await Deno.makeTempDir(),
+    (path) => Deno.remove(path, { recursive: true }),
+  );
+  const { serviceKey } = await server.as("admin@example.com", "Admin");
+  const ctl = async (line: string, key = serviceKey): Promise<string> => {
+    const { code, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
+      args: ["run", "-A", "main.ts", "ctl", "--endpoint", server.endpoint, ...line.split(" ")],
+      cwd: new URL("../..", import.meta.url),
+      env: { OMNI_SERVICE_ACCOUNT_KEY: key, XDG_CONFIG_HOME: home, NO_COLOR: "1" },
+    }).output();
+    return `${code} ${new TextDecoder().decode(stdout)}${new TextDecoder().decode(stderr)}`;
+  };
+  const keyIn = (output: string): string => /_KEY=(.*)/.exec(output)?.[1] ?? fail(output);
+  match(await ctl("user create dev@example.com --role none"), /^0 /);
+  match(await ctl("user set-role dev@example.com --role Auditor"), /^0 /);
+  match(await ctl("user list"), /dev@example.com +Auditor/);
+  match(await ctl("apply -f docs/examples/access_policy.yaml"), /^0 .*created/);
+  const key = keyIn(await ctl("serviceaccount create ci --role Reader --ttl 1h"));
+  match(await ctl("whoami", key), /^0 ci@.* \(Reader\)/);
+  match(
+    await ctl("user delete dev@example.com", key),
+    /^1 .*needs the role Admin, and "ci" has Reader/,
+  );
+  match(await ctl("infraprovider key p", key), /^1 .*needs the role Admin/);
+  match(await ctl("serviceaccount set-role ci --role None"), /^0 /);
+  for (const id of ["production", "foreign"]) {
+    await putResource(server.state, Cluster, { id, spec: {} });
+  }
+  for (
+    const line of [
+      "cluster list",
+      "cluster status production",
+      "explain cluster production",
+      "machine list",
+    ]
+  ) {
+    const output = await ctl(line, key);
+    match(output, line.includes("cluster") ? /production/ : /^0 /);
+    doesNotMatch(output, /foreign|needs the role/);
+  }
+  const { name, privateKey } = decodeServiceKey(keyIn(await ctl("infraprovider key p"))) ?? fail();
+  const signer = await openSigner(name, privateKey);
+  const provider = server.connect(signer).state;
+  equal((await provider.list(ProviderJoinConfig)).length, 1);
+  match(await ctl("serviceaccount list"), /infra-provider:p +InfraProvider +\w{40} +valid/);
+  match(await ctl(`delete publickey ${signer.keyId}`), /^0 /);
+  await rejects(provider.list(ProviderJoinConfig), { code: "unauthenticated" });
 });

@@ -37,6 +37,8 @@ export async function startSecured(document: Record<string, unknown> = {}): Prom
     wireguard: { enabled: false, advertisedEndpoint: "127.0.0.1:50180" },
     api: { bindAddress: "127.0.0.1:0", tls: { enabled: false } },
     siderolink: { bindAddress: "127.0.0.1:0", allowLocalAdvertised: true },
+    // No test asks the public factory.
+    imageFactory: { baseUrl: "http://127.0.0.1:1", pxeBaseUrl: "http://127.0.0.1:1" },
     state: { kind: "memory" },
     auth: { enabled: true },
     ...document,

@@ -9,6 +9,7 @@ import { parseConfig } from "../../server/config/parse_config.ts";
 import { startServer } from "../../server/serve.ts";
 import { endChild } from "../child_process.ts";
 import { buildGo, hasProgram, type LabServer, startLab } from "./lab_server.ts";
+import { managesAccounts } from "./omnictl_accounts.ts";
 
 const TEMPLATE = new URL("omnictl/template.yaml", import.meta.url).pathname;
 const CLIENT = new URL("omnictl/", import.meta.url).pathname;
@@ -293,6 +294,8 @@ Deno.test({
       await buildGo("omnictl", binary);
       await test.step("large fields need the dictionary, and are read with it", () =>
         compressesFields(binary, home));
+      await test.step("accounts, keys and rights on one cluster, with signed calls", () =>
+        managesAccounts(clientOf(binary, { endpoint: "" }, home), home));
       // One of its patches is large enough to be compressed.
       await test.step({
         name: "a cluster of a whole site follows its template",

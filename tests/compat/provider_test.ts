@@ -3,19 +3,14 @@
 // A provider on the public SDK against a server: it starts, serves a machine request, and lets go.
 
 import { fromBinary } from "@bufbuild/protobuf";
-import { match, ok, strictEqual } from "node:assert/strict";
-import { silentLogger } from "../../base/log.ts";
-import { createRemoteState } from "../../cosi/remote/client.ts";
+import { doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import type { State } from "../../cosi/state/state.ts";
 import { putResource } from "../../cosi/typed.ts";
 import { ConfigPatchRequest } from "../../resources/provider/config_patch_request.ts";
 import { InfraProviderStatus } from "../../resources/provider/infra_provider_status.ts";
 import { MachineRequest } from "../../resources/provider/machine_request.ts";
 import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";
-import { createChannel } from "../../rpc/client.ts";
-import { dialTcp } from "../../rpc/stream/tcp.ts";
-import { parseConfig } from "../../server/config/parse_config.ts";
-import { startServer } from "../../server/serve.ts";
+import { startSecured } from "../access/secured_server.ts";
 import { endChild } from "../child_process.ts";
 import { buildGo, hasProgram } from "./lab_server.ts";
 
@@ -44,7 +39,8 @@ async function until(
 
 /** Runs a test with a server that declares the provider, and a factory that takes every schematic. */
 async function withServer(
-  body: (endpoint: string, state: State, schematics: readonly string[]) => Promise<void>,
+  hasAccounts: boolean,
+  body: (args: string[], state: State, schematics: readonly string[]) => Promise<void>,
 ): Promise<void> {
   const schematics: string[] = [];
   const listening = { hostname: "127.0.0.1", port: 0, onListen: () => {} };
@@ -53,29 +49,21 @@ async function withServer(
     return Response.json({ id: SCHEMATIC }, { status: 201 });
   });
   const factoryUrl = `http://127.0.0.1:${factory.addr.port}`;
-  const server = await startServer(
-    parseConfig(JSON.stringify({
-      machineApiAdvertisedUrl: "grpc://127.0.0.1:1",
-      api: { bindAddress: "127.0.0.1:0" },
-      siderolink: { bindAddress: "127.0.0.1:0", allowLocalAdvertised: true },
-      wireguard: { enabled: false, advertisedEndpoint: "127.0.0.1:1" },
-      state: { kind: "memory" },
+  try {
+    await using server = await startSecured({
+      auth: { enabled: hasAccounts },
       imageFactory: { baseUrl: factoryUrl, pxeBaseUrl: factoryUrl },
       compression: { dictionaryPath: DICTIONARY },
       infraProviders: [{ id: "test" }],
-    })),
-    { log: silentLogger },
-  );
-  const channel = createChannel({
-    dial: (signal) => dialTcp({ hostname: "127.0.0.1", port: server.apiPort, signal }),
-    authority: "test",
-  });
-  try {
-    const state = createRemoteState(channel);
-    await body(`http://127.0.0.1:${server.apiPort}`, state, schematics);
+    });
+    if (!hasAccounts) return await body([server.endpoint], server.connect().state, schematics);
+    const { serviceKey } = await server.as("infra-provider:test", "InfraProvider");
+    await body(
+      [server.endpoint, serviceKey],
+      (await server.as("ci", "Operator")).state,
+      schematics,
+    );
   } finally {
-    channel.close();
-    await server.close();
     await factory.shutdown();
   }
 }
@@ -134,41 +122,49 @@ function hasDictionary(): boolean {
 }
 
 Deno.test({
-  name: `a provider on the public SDK makes a machine and takes it away${missing}`,
+  name:
+    `a provider on the public SDK makes a machine and takes it away, unsigned and signed${missing}`,
   ignore: missing !== "",
   async fn() {
     const home = await Deno.makeTempDir();
     try {
       const binary = `${home}/provider`;
       await buildGo("provider", binary);
-      await withServer(async (endpoint, state, schematics) => {
-        const child = new Deno.Command(binary, {
-          args: [endpoint],
-          stdout: "piped",
-          stderr: "piped",
-          signal: AbortSignal.timeout(150_000),
-        }).spawn();
-        let log = "";
-        const logging = (async () => {
-          for await (const part of child.stderr.pipeThrough(new TextDecoderStream())) log += part;
-        })();
-        const output = child.stdout.pipeThrough(new TextDecoderStream())[Symbol.asyncIterator]();
-        let text = "";
-        const said = async (line: string): Promise<void> => {
-          while (!text.includes(`${line}\n`)) {
-            const { value, done } = await output.next();
-            if (done) throw new Error(`the provider ended: ${log}`);
-            text += value;
+      for (const hasAccounts of [false, true]) {
+        await withServer(hasAccounts, async (args, state, schematics) => {
+          const child = new Deno.Command(binary, {
+            args,
+            stdout: "piped",
+            stderr: "piped",
+            signal: AbortSignal.timeout(150_000),
+          }).spawn();
+          let log = "";
+          const logging = (async () => {
+            for await (const part of child.stderr.pipeThrough(new TextDecoderStream())) {
+              log += part;
+            }
+          })();
+          const output = child.stdout.pipeThrough(new TextDecoderStream())[Symbol.asyncIterator]();
+          let text = "";
+          const said = async (line: string): Promise<void> => {
+            while (!text.includes(`${line}\n`)) {
+              const { value, done } = await output.next();
+              if (done) {
+                throw new Error(`the provider ended: ${log}`);
+              }
+              text += value;
+            }
+          };
+          try {
+            await servesRequests(state, said, schematics);
+            doesNotMatch(log, /PermissionDenied|Unauthenticated/);
+          } finally {
+            await endChild(child, "SIGKILL");
+            await logging;
+            await output.return?.();
           }
-        };
-        try {
-          await servesRequests(state, said, schematics);
-        } finally {
-          await endChild(child, "SIGKILL");
-          await logging;
-          await output.return?.();
-        }
-      });
+        });
+      }
     } finally {
       await Deno.remove(home, { recursive: true });
     }

@@ -20,6 +20,13 @@ import { TalosConfig } from "../../resources/talos/talos_config.ts";
 import { createChannel } from "../../rpc/client.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
 import { startLab } from "../compat/lab_server.ts";
+import { describeRef } from "../../cosi/state/rules.ts";
+import { putResource } from "../../cosi/typed.ts";
+import type { Role } from "../../resources/auth/roles.ts";
+import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { ProviderJoinConfig } from "../../resources/link/provider_join_config.ts";
+import { grant, startGated } from "../../server/api/testing_gate.ts";
 
 /** Something that must not be found, except where it may. */
 interface Needle {
@@ -70,31 +77,85 @@ async function listAll(state: State, kind: Kind): Promise<readonly RawResource[]
   }
 }
 
+async function listEverything(state: State): Promise<RawResource[]> {
+  const kinds: readonly Kind[] = [
+    ...CATALOGUE.map(({ namespace, type }) => ({ namespace, type })),
+    { namespace: "talos-mirror-types", type: "ResourceDefinitions.meta.cosi.dev" },
+  ];
+  const resources: RawResource[] = [];
+  for (const kind of kinds) resources.push(...await listAll(state, kind));
+  return resources;
+}
+
+function asGiven({ metadata, wire, protoSpec, yamlSpec }: RawResource): Given {
+  const text = `${new TextDecoder("latin1").decode(wire)}\n${yamlSpec}\n${protoSpec.toHex()}`;
+  return { where: `${metadata.type} ${metadata.id}`, text };
+}
+
+/** Serves the same resources, the hidden ones too, with accounts, and reads them with every role. */
+async function readWithEveryRole(
+  resources: readonly RawResource[],
+  needles: readonly Needle[],
+): Promise<void> {
+  const distinct = new Map(resources.map((each) => [describeRef(each.metadata), each]));
+  await using server = startGated({ resources: distinct.values() });
+  const [provider, patch] = ["secret of a provider", "password in a patch"];
+  await putResource(server.state, ProviderJoinConfig, {
+    id: "other",
+    spec: { joinToken: provider },
+  });
+  await putResource(server.state, ConfigPatch, {
+    id: "p",
+    spec: { data: patch },
+    labels: { [LABEL_CLUSTER]: "lab" },
+  });
+  await grant(server.state, ["lab-reader", "Reader", "lab"], ["lab-admin", "Admin", "lab"], [
+    "neighbour",
+    "Admin",
+    "other",
+  ]);
+  const all = [...needles, ...[provider, patch].map((text) => ({ what: text, text }))];
+  const callers: readonly [name: string, role: Role, secrets: string[]][] = [
+    ["none", "None", []],
+    ["infra-provider:p", "InfraProvider", []],
+    ["neighbour", "None", []],
+    ["lab-reader", "None", []],
+    ["lab-admin", "None", [patch]],
+    ["reader", "Reader", []],
+    ["auditor", "Auditor", []],
+    ["operator", "Operator", ["join token", patch]],
+    ["admin", "Admin", ["join token", provider, patch]],
+  ];
+  const seen = new Map<string, Set<string>>();
+  for (const [name, role, secrets] of callers) {
+    const given = (await listEverything((await server.as(name, role)).state)).map(asGiven);
+    const haystack = given.map(({ text }) => text).join("\n");
+    const found = all.filter(({ text }) => haystack.includes(text)).map(({ what }) => what);
+    deepStrictEqual(new Set(found), new Set(secrets), `${name} reads: ${found}`);
+    seen.set(name, new Set(given.map(({ where }) => where)));
+  }
+  deepStrictEqual(seen.get("neighbour"), seen.get("none"));
+  // Whatever the controllers write of a cluster is found to belong to it.
+  const missed = [...seen.get("reader") ?? []].filter((where) =>
+    /^Cluster| lab\b/.test(where) && !seen.get("lab-reader")?.has(where)
+  );
+  deepStrictEqual(missed, []);
+}
+
 /** Everything that clients get. */
-async function readApi(endpoint: string): Promise<Given[]> {
+async function readApi(endpoint: string): Promise<{ given: Given[]; resources: RawResource[] }> {
   const port = Number(new URL(endpoint).port);
   const channel = createChannel({
     dial: (signal) => dialTcp({ hostname: "127.0.0.1", port, signal }),
     authority: "lab",
   });
   try {
-    const state = createRemoteState(channel);
-    const kinds: readonly Kind[] = [
-      ...CATALOGUE.map(({ namespace, type }) => ({ namespace, type })),
-      { namespace: "talos-mirror-types", type: "ResourceDefinitions.meta.cosi.dev" },
-    ];
-    const given: Given[] = [];
-    const decoder = new TextDecoder("latin1");
-    for (const kind of kinds) {
-      for (const { metadata, wire, protoSpec, yamlSpec } of await listAll(state, kind)) {
-        const where = `${metadata.type} ${metadata.id}`;
-        given.push({ where, text: `${decoder.decode(wire)}\n${yamlSpec}\n${protoSpec.toHex()}` });
-      }
-    }
+    const resources = await listEverything(createRemoteState(channel));
+    const given = resources.map(asGiven);
     for (const path of ["/metrics", "/readyz", "/healthz"]) {
       given.push({ where: path, text: await (await fetch(`${endpoint}${path}`)).text() });
     }
-    return given;
+    return { given, resources };
   } finally {
     channel.close();
   }
@@ -105,7 +166,9 @@ function document(text: Uint8Array | string): unknown {
 }
 
 /** What the stored state holds that nobody may see. */
-async function readSecrets(directory: string): Promise<Needle[]> {
+async function readSecrets(
+  directory: string,
+): Promise<{ needles: Needle[]; stored: RawResource[] }> {
   const key = Uint8Array.fromBase64((await Deno.readTextFile(`${directory}/state.key`)).trim());
   const store = await openSqliteStore({
     path: `${directory}/state.sqlite`,
@@ -132,23 +195,24 @@ async function readSecrets(directory: string): Promise<Needle[]> {
       (await all(ClusterSecret)).flatMap(({ spec }) => secretsIn(document(spec.data))),
     );
     add("key of the Talos API", (await all(TalosConfig)).map(({ spec }) => spec.key));
-    return needles;
+    return { needles, stored: await listEverything(state) };
   } finally {
     await state.close();
   }
 }
 
-Deno.test("the API of a populated server gives out no secret in any spelling", async () => {
+Deno.test("the API of a populated server gives out no secret in any spelling, to any role", async () => {
   const directory = await Deno.makeTempDir();
   try {
     let given: Given[];
+    let resources: RawResource[];
     {
       await using lab = await startLab(["--state", directory, "--log-level", "debug"]);
       await lab.waitFor('cluster "lab" is running', 120_000);
-      given = await readApi(lab.endpoint);
+      ({ given, resources } = await readApi(lab.endpoint));
       given.push({ where: "the log", text: lab.log() });
     }
-    const needles = await readSecrets(directory);
+    const { needles, stored } = await readSecrets(directory);
     ok(given.length > 250, `only ${given.length} texts`);
     const found = needles.flatMap(({ what, text, allowedIn }) =>
       given.filter(({ where, text: haystack }) =>
@@ -163,6 +227,7 @@ Deno.test("the API of a populated server gives out no secret in any spelling", a
       )
     );
     ok(shown, "the default join token is in ConnectionParams");
+    await readWithEveryRole([...stored, ...resources], needles);
   } finally {
     await Deno.remove(directory, { recursive: true });
   }

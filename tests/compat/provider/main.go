@@ -17,6 +17,7 @@ import (
 	"github.com/cosi-project/runtime/pkg/resource/protobuf"
 	"github.com/cosi-project/runtime/pkg/resource/typed"
 	"github.com/siderolabs/omni/client/api/omni/specs"
+	"github.com/siderolabs/omni/client/pkg/client"
 	"github.com/siderolabs/omni/client/pkg/infra"
 	"github.com/siderolabs/omni/client/pkg/infra/provision"
 	infrares "github.com/siderolabs/omni/client/pkg/omni/resources/infra"
@@ -94,9 +95,15 @@ func run(ctx context.Context) error {
 		return err
 	}
 
-	if len(os.Args) != 2 {
-		return fmt.Errorf("usage: provider ENDPOINT")
+	if len(os.Args) < 2 {
+		return fmt.Errorf("usage: provider ENDPOINT [KEY]")
 	}
 
-	return provider.Run(ctx, zap.Must(zap.NewProduction()), infra.WithOmniEndpoint(os.Args[1]), infra.WithEncodeRequestIDsIntoTokens())
+	var options []client.Option
+
+	if len(os.Args) > 2 {
+		options = append(options, client.WithServiceAccount(os.Args[2]))
+	}
+
+	return provider.Run(ctx, zap.Must(zap.NewProduction()), infra.WithOmniEndpoint(os.Args[1]), infra.WithEncodeRequestIDsIntoTokens(), infra.WithClientOptions(options...))
 }

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { equal, ok, rejects, throws } from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import * as pgp from "openpgp";
+import { Metadata } from "../../rpc/grpc/metadata.ts";
+import { readPgpKey, readPlainKey } from "./public_key.ts";
+import { type Claim, claimOfCall, ENTRIES } from "./signed_call.ts";
+import { generateKey, openSigner } from "./signer.ts";
+import { createVerifier } from "./verifier.ts";
+
+const HOUR = 3_600_000;
+const rules = () => ({ nowMs: Date.now(), maxLifetimeMs: HOUR });
+const pair = await generateKey({ name: "test", email: "a@example.com", lifetimeMs: HOUR });
+const { sign } = await openSigner("a@example.com", pair.privateKey);
+const verify = createVerifier(await readPgpKey(pair.publicKey, rules()));
+
+function claimOf(path: string): Claim {
+  return claimOfCall(
+    { path, metadata: sign(path, Metadata.from({ nodes: ["a", "b"] })) },
+    Date.now(),
+  );
+}
+
+Deno.test("a signature with a leading zero is right for us and for an OpenPGP library", async () => {
+  const full = Math.max(...["a", "b", "c", "d"].map((path) => claimOf(path).signature.length));
+  let claim = claimOf("/0");
+  for (let count = 1; claim.signature.length === full; count++) claim = claimOf(`/${count}`);
+  for (const { text, signature } of [claim, claimOf("/any")]) {
+    equal(verify(text, signature), true);
+    await pgp.verify({
+      message: await pgp.createMessage({ binary: text }),
+      signature: await pgp.readSignature({ binarySignature: signature }),
+      verificationKeys: await pgp.readKey({ armoredKey: pair.publicKey }),
+      expectSigned: true,
+    });
+  }
+});
+
+Deno.test("createVerifier() says no to every cut and every changed byte of a signature", async () => {
+  const { text, signature } = claimOf("/a/b");
+  const hint = 10 + signature.readUInt16BE(6);
+  for (let at = 0; at < signature.length; at++) {
+    equal(await verify(text, signature.subarray(0, at)), false, `cut at ${at}`);
+    // The two bytes that repeat the digest are not signed.
+    if (at === hint || at === hint + 1) continue;
+    const changed = Buffer.from(signature.map((byte, index) => index === at ? byte ^ 0x10 : byte));
+    equal(await verify(text, changed), false, `changed at ${at}`);
+  }
+});
+
+Deno.test("createVerifier() takes other algorithms and signing subkeys, and no other key", async () => {
+  const { text } = claimOf("/a/b");
+  const kinds = [{ curve: "nistP256" as const }, { type: "curve25519" as const }, {
+    subkeys: [{ sign: true }],
+  }, {}];
+  for (const kind of kinds) {
+    const { publicKey, privateKey } = await pgp.generateKey({
+      ...kind,
+      userIDs: [{ name: "a" }],
+      keyExpirationTime: 3600,
+      format: "object",
+    });
+    const message = await pgp.createMessage({ binary: text });
+    const signature = Buffer.from(
+      await pgp.sign({ message, signingKeys: privateKey, detached: true, format: "binary" }),
+    );
+    const own = createVerifier(await readPgpKey(publicKey.armor(), rules()));
+    ok(await own(text, signature), JSON.stringify(kind));
+    equal(await own(text.subarray(1), signature), false);
+    equal(await verify(text, signature), false);
+  }
+});
+
+Deno.test("readPgpKey() and readPlainKey() say what is wrong with a key", async () => {
+  const at = (offsetMs: number) => ({ ...rules(), nowMs: Date.now() + offsetMs });
+  await readPgpKey(pair.publicKey.replaceAll("\n", "\r\n"), at(-240_000));
+  await rejects(readPgpKey(pair.publicKey, at(-HOUR)), /not valid yet/);
+  await rejects(readPgpKey(pair.publicKey, at(HOUR)), /has expired/);
+  await rejects(readPgpKey(pair.privateKey, rules()), /is a private key/);
+  await rejects(
+    readPgpKey(pair.privateKey.replaceAll("PRIVATE", "PUBLIC"), rules()),
+    /is a private key/,
+  );
+  await rejects(readPgpKey("ssh-ed25519 AAAA", rules()), /no PGP key/);
+  await rejects(readPgpKey("a".repeat(20_000), rules()), /the most is 16384/);
+  const revoked = await pgp.revokeKey({
+    key: await pgp.readPrivateKey({ armoredKey: pair.privateKey }),
+  });
+  await rejects(readPgpKey(revoked.publicKey, rules()), /revoked/);
+  throws(() => readPlainKey({ pem: "x", notBeforeMs: 0, notAfterMs: 1 }, rules()), /P-256/);
+});
+
+Deno.test("claimOfCall() names a wrong clock, and refuses any payload but the call's", () => {
+  const metadata = sign("/a", new Metadata());
+  throws(() => claimOfCall({ path: "/a", metadata }, Date.now() + 420_000), /differs by 7 minutes/);
+  for (
+    const payload of ["", "null", "1", "[]", '{"method":"/a"}', '{"method":"/a","headers":"x"}']
+  ) {
+    const changed = Metadata.from({ ...Object.fromEntries(metadata), [ENTRIES.payload]: payload });
+    throws(() => claimOfCall({ path: "/a", metadata: changed }, Date.now()), {
+      code: "unauthenticated",
+    });
+  }
+  const twice = new Metadata([...metadata.toFields(), ...metadata.toFields()]);
+  throws(() => claimOfCall({ path: "/a", metadata: twice }, Date.now()), /one entry/);
+});

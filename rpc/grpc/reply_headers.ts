@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** How a reply begins, and the reply that is nothing but headers. @module */
+
+import type { H2Stream } from "../http2/h2_stream.ts";
+import type { HeaderTemplate } from "../http2/hpack_encoder.ts";
+import { type Code, encodeStatusMessage } from "./status.ts";
+
+/** The headers of every reply. */
+export const REPLY_HEADERS: HeaderTemplate = {
+  fields: [":status", "200", "content-type", "application/grpc"],
+};
+
+/** Answers a stream without a call, by trailers only. */
+export function refuseCall(
+  stream: H2Stream,
+  code: Code,
+  message: string,
+  fields: readonly string[] = [],
+): void {
+  stream.sendTrailers(REPLY_HEADERS, [
+    "grpc-status",
+    String(code),
+    "grpc-message",
+    encodeStatusMessage(message),
+    ...fields,
+  ]);
+}

@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The state behind its gate on a loopback port, without controllers: it stays as a test puts it. @module */
+
+import { enrol, type Enrolled } from "../../access/accounts/testing.ts";
+import type { AuditEvent } from "../../access/audit/event.ts";
+import { systemClock } from "../../base/clock.ts";
+import { codeOf } from "../../base/errors.ts";
+import { silentLogger } from "../../base/log.ts";
+import { createRemoteState } from "../../cosi/remote/client.ts";
+import { createStateService } from "../../cosi/remote/service.ts";
+import { createState, type StateCore } from "../../cosi/state/core.ts";
+import type { RawResource } from "../../cosi/state/raw_resource.ts";
+import type { State } from "../../cosi/state/state.ts";
+import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { putResource } from "../../cosi/typed.ts";
+import { ACCESS_POLICY_ID, AccessPolicy } from "../../resources/auth/access_policy.ts";
+import type { Role } from "../../resources/auth/roles.ts";
+import { CATALOGUE } from "../../resources/catalogue.ts";
+import { type Channel, createChannel } from "../../rpc/client.ts";
+import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
+import { createDecompressor, type Decompressor } from "../compression/dictionary.ts";
+import { createGate, type Gate, type GateOptions } from "./gate.ts";
+import { createGatedServer } from "./gated_server.ts";
+import { textReply } from "./http.ts";
+import { createManagementServices } from "./management.ts";
+import { createPolicy } from "./policy.ts";
+import { createRemovals } from "./removals.ts";
+import { createTrialService } from "./trial.ts";
+import { createYamlSpecOf } from "./yaml.ts";
+
+/** A client. */
+export interface Visitor {
+  readonly channel: Channel;
+  readonly state: State;
+}
+
+/** The server; disposing of it closes its clients too. */
+export interface Gated extends AsyncDisposable {
+  readonly state: StateCore;
+  readonly gate: Gate;
+  readonly port: number;
+  readonly events: readonly AuditEvent[];
+  connect(signer?: Enrolled): Visitor;
+  as(name: string, role: Role, key?: Parameters<typeof enrol>[3]): Promise<Visitor & Enrolled>;
+}
+
+/** Starts it, by default with accounts. */
+export function startGated(
+  options: GateOptions & { resources?: Iterable<RawResource>; decompressor?: Decompressor } = {},
+): Gated {
+  const { resources = [], decompressor = createDecompressor() } = options;
+  const state = createState({ store: openMemoryStore() }, resources);
+  const gate = createGate(CATALOGUE, { mode: "accounts", ...options });
+  const events: AuditEvent[] = [];
+  gate.recordTo((event) => events.push(event));
+  const checks = { gate, types: CATALOGUE, state, decompressor };
+  const page = () => textReply(200, ["ok"]);
+  const server = createGatedServer(gate, {
+    services: [
+      createStateService(state, {
+        policy: createPolicy(checks),
+        removalOf: createRemovals(state),
+        yamlSpecOf: createYamlSpecOf(CATALOGUE, () => undefined),
+      }),
+      createTrialService({ ...checks, clock: systemClock }),
+      ...createManagementServices({}),
+    ],
+    http: { "/healthz": page, "/metrics": page, "/unlisted": page },
+    log: silentLogger,
+  });
+  const listener = listenTcp({ hostname: "127.0.0.1", port: 0 });
+  const { port } = listener;
+  const stop = new AbortController();
+  const running = Promise.all([gate.run(state, stop.signal), server.serve(listener)]);
+  const channels: Channel[] = [];
+  const connect = (signer?: Enrolled): Visitor => {
+    const dial = (signal: AbortSignal) => dialTcp({ hostname: "127.0.0.1", port, signal });
+    const channel = createChannel({ dial, authority: "test", sign: signer?.sign });
+    channels.push(channel);
+    return { channel, state: createRemoteState(channel) };
+  };
+  return {
+    state,
+    gate,
+    port,
+    events,
+    connect,
+    async as(name, role, key) {
+      const enrolled = await enrol(state, name, role, key);
+      return { ...enrolled, ...connect(enrolled) };
+    },
+    async [Symbol.asyncDispose]() {
+      for (const channel of channels) channel.close();
+      stop.abort();
+      server.close();
+      await running;
+      await state.close();
+    },
+  };
+}
+
+/** Replaces the access policy by rules of one user, one role and one cluster each. */
+export function grant(state: State, ...rules: [string, Role, string][]): Promise<void> {
+  const spec = {
+    rules: rules.map(([user, role, cluster]) => ({ users: [user], role, clusters: [cluster] })),
+  };
+  return putResource(state, AccessPolicy, { id: ACCESS_POLICY_ID, spec });
+}
+
+/** How a call ends: "ok", or the code of its error. */
+export function outcomeOf(call: Promise<unknown>): Promise<string> {
+  return call.then(() => "ok", (error) => {
+    // On a write the client takes the status PermissionDenied for a wrong owner.
+    const code = codeOf(error) ?? String(error);
+    return code === "ownerConflict" && !/owner/.test(error.message) ? "permissionDenied" : code;
+  });
+}

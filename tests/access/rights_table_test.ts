@@ -1,0 +1,220 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// Walks every type, verb, role and kind of port over the wire, and every method of a whole server.
+
+import { deepEqual, equal, ok } from "node:assert/strict";
+import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
+import { State as StateService } from "../../proto/gen/cosi/resource_pb.ts";
+import { refOf, type ResourceType } from "../../cosi/resource.ts";
+import { draftOf, newMetadata, putResource } from "../../cosi/typed.ts";
+import { type Role, ROLES } from "../../resources/auth/roles.ts";
+import { CATALOGUE } from "../../resources/catalogue.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { Machine } from "../../resources/machine/machine.ts";
+import { rightsOf } from "../../resources/rights.ts";
+import { type Channel, createChannel, createClient } from "../../rpc/client.ts";
+import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { isRemovable } from "../../server/api/removals.ts";
+import { grant, outcomeOf, startGated, type Visitor } from "../../server/api/testing_gate.ts";
+import { type Connection, startSecured } from "./secured_server.ts";
+
+const nameOf = (role: Role) =>
+  role === "InfraProvider" ? "infra-provider:p" : `${role}@example.com`;
+const reaches = (held: Role, wanted: Role) => ROLES.indexOf(held) >= ROLES.indexOf(wanted);
+const shortName = ({ type }: ResourceType) => type.replace(/\.(omni|system|meta)\..*/, "");
+const words = (text: string) => text.trim().split(/\s+/);
+
+async function firstOf(replies: AsyncIterable<unknown>): Promise<void> {
+  for await (const _ of replies) return;
+}
+
+/** Each verb on a resource "x" that is nobody's. */
+function attempts({ state, channel }: Visitor, type: ResourceType) {
+  const ref = refOf(type, "x");
+  const draft = draftOf(type, newMetadata(type, "x"), { spec: {} });
+  return {
+    get: () => state.get(ref),
+    list: () => state.list(type),
+    watch: () =>
+      firstOf(
+        createClient(StateService, channel).watch({ namespace: type.namespace, type: type.type }),
+      ),
+    create: () => state.create(draft),
+    update: () => state.update(draft),
+    teardown: () => state.teardown(ref),
+    destroy: () => state.destroy(ref),
+    teardownAndDestroy: () => state.teardownAndDestroy(ref),
+  };
+}
+
+const isRead = (verb: string) => ["get", "list", "watch"].includes(verb);
+
+function isServed(type: ResourceType, verb: string): boolean {
+  if (isRead(verb)) return type.access !== "hidden";
+  return typeof type.access === "object" ||
+    isRemovable(type) && !["create", "update"].includes(verb);
+}
+
+async function walk(
+  visitor: Visitor,
+  refusal: string,
+  may: (type: ResourceType, verb: string) => boolean | undefined,
+): Promise<void> {
+  const wrong: string[] = [];
+  for (const type of CATALOGUE) {
+    for (const [verb, attempt] of Object.entries(attempts(visitor, type))) {
+      const outcome = await outcomeOf(attempt());
+      const isAllowed = isServed(type, verb) && may(type, verb);
+      const expected = isAllowed === undefined
+        ? [refusal, "notFound"]
+        : isAllowed
+        ? ["ok", "notFound", "invalidArgument", "phaseConflict", "conflict"]
+        : [refusal];
+      if (!expected.includes(outcome)) wrong.push(`${verb} ${type.type}: ${outcome}`);
+    }
+  }
+  deepEqual(wrong, []);
+}
+
+for (const role of ROLES.filter((each) => each !== "InfraProvider")) {
+  Deno.test(`${role} does to each type what the type declares, and no more`, async () => {
+    await using server = startGated();
+    const visitor = await server.as(nameOf(role), role);
+    await walk(
+      visitor,
+      "permissionDenied",
+      (type, verb) => reaches(role, rightsOf(type)[isRead(verb) ? "read" : "write"]),
+    );
+  });
+}
+
+Deno.test("a provider lists the types of its contract, and writes nothing that is not its own", async () => {
+  const contract = words(
+    `ConfigPatchRequests InfraMachineRegistrations InfraMachineStatuses InfraMachines
+    InfraProviderHealthStatuses InfraProviderStatuses InfraProviders MachineRequestStatuses
+    MachineRequests ProviderJoinConfigs SiderolinkAPIConfigs`,
+  );
+  await using server = startGated();
+  await grant(server.state, ["infra-provider:p", "Admin", "x"]);
+  const visitor = await server.as("infra-provider:p", "InfraProvider");
+  await walk(visitor, "permissionDenied", (type, verb) => {
+    if (contract.includes(shortName(type))) return verb === "list" || verb === "watch" || undefined;
+    return isRead(verb) && rightsOf(type).read === "None" && rightsOf(type).provider !== undefined;
+  });
+});
+
+Deno.test("without a signature: nothing with accounts, all on loopback, less for strangers", async () => {
+  for (const mode of ["accounts", "loopback", "exposed"] as const) {
+    await using server = startGated({ mode });
+    await walk(
+      server.connect(),
+      mode === "accounts" ? "unauthenticated" : "permissionDenied",
+      (type) => mode === "loopback" || mode === "exposed" && !rightsOf(type).notForStrangers,
+    );
+  }
+});
+
+Deno.test("the types that matter most declare what the manual says", () => {
+  const table = {
+    "Admin Admin":
+      "Users Identities PublicKeys AccessPolicies ServiceAccountStatuses ProviderJoinConfigs EtcdBackupS3Configs",
+    "Operator Operator":
+      "ConfigPatches ClusterMachineConfigPatches ConnectionParams InstallationMediaConfigs",
+    "Reader Operator": "Clusters MachineSets MachineSetNodes MachineClasses MachineStatuses Links",
+  };
+  for (const [roles, names] of Object.entries(table)) {
+    const types = CATALOGUE.filter((type) => words(names).includes(shortName(type)));
+    deepEqual(
+      types.map(rightsOf).map(({ read, write }) => `${read} ${write}`),
+      words(names).map(() => roles),
+    );
+  }
+});
+
+/** Who gets past the gate to a method; those that are not named are for Operators. */
+const CALLERS: readonly [RegExp, readonly Role[]][] = [
+  [/User|ServiceAccount/, ["Admin"]],
+  [/^ReadAuditLog$/, ["Auditor", "Admin"]],
+  [/FromRaw$|URL$/, ["InfraProvider", "Operator", "Admin"]],
+  [/^ValidateJSONSchema$/, ["Reader", "Auditor", "Operator", "Admin"]],
+  [/^(\w+config|GetSupportBundle|Machine\w+|ValidateConfig)$/, [
+    "None",
+    "Reader",
+    "Auditor",
+    "Operator",
+    "Admin",
+  ]],
+];
+
+/** Calls with bytes that are no request: whoever passes the gate hears that, and nothing is done. */
+function knock(channel: Channel, path: string): Promise<string> {
+  return outcomeOf(channel.rawCall(path, Uint8Array.of(0xff)));
+}
+
+Deno.test("each method of management, under both names, lets the roles of the table in", async () => {
+  await using server = await startSecured({ infraProviders: [{ id: "p" }] });
+  await using exposed = startGated({ mode: "exposed" });
+  const [unsigned, stranger] = [server.connect(), exposed.connect()];
+  const clients = new Map<Role, Connection>();
+  for (const role of ROLES) clients.set(role, await server.as(nameOf(role), role));
+  for (const service of [ManagementService.typeName, "batuta.management.v1.ManagementService"]) {
+    for (const { name } of ManagementService.methods) {
+      const path = `/${service}/${name}`;
+      const roles = CALLERS.find(([pattern]) => pattern.test(name))?.[1] ?? ["Operator", "Admin"];
+      const expected = (isLetIn: boolean) => isLetIn ? "invalidArgument" : "permissionDenied";
+      for (const [role, { channel }] of clients) {
+        equal(await knock(channel, path), expected(roles.includes(role)), `${role} ${path}`);
+      }
+      equal(await knock(unsigned.channel, path), "unauthenticated", path);
+      equal(
+        await knock(stranger.channel, path),
+        expected(/FromRaw$|URL$|^MachineLogs$/.test(name)),
+        path,
+      );
+    }
+  }
+});
+
+Deno.test("the methods that any account reaches give nothing of a cluster to one without rights", async () => {
+  await using server = await startSecured();
+  await putResource(server.state, Cluster, { id: "a", spec: {} });
+  await grant(server.state, ["ci", "Admin", "b"]);
+  const { management } = await server.as("ci", "None");
+  const options = { metadata: { context: "a" } };
+  const machine = { machineId: "1d4f0c6e-0000-4000-8000-000000000001" };
+  await putResource(server.state, Machine, { id: machine.machineId, spec: {} });
+  const calls = [
+    () => management.kubeconfig({}, options),
+    () =>
+      management.kubeconfig({
+        serviceAccount: true,
+        serviceAccountUser: "u",
+        serviceAccountTtl: { seconds: 60n },
+      }, options),
+    () => management.kubeconfig({ breakGlass: true }, options),
+    () => management.talosconfig({}, options),
+    () => management.talosconfig({ breakGlass: true }, options),
+    () => firstOf(management.getSupportBundle({ cluster: "a" })),
+    () => firstOf(management.machineLogs(machine)),
+    () => management.machinePowerOff(machine),
+  ];
+  for (const call of calls) {
+    const outcome = await outcomeOf(call());
+    ok(["permissionDenied", "notFound", "unimplemented"].includes(outcome), `${call}: ${outcome}`);
+  }
+});
+
+Deno.test("the port of the machines serves neither state nor management, not even to an Admin", async () => {
+  await using server = await startSecured();
+  const { sign } = await server.as("admin@example.com", "Admin");
+  const dial = (signal: AbortSignal) =>
+    dialTcp({ hostname: "127.0.0.1", port: server.provisionPort, signal });
+  const channel = createChannel({ dial, authority: "test", sign });
+  try {
+    for (const { parent, name } of [...StateService.methods, ...ManagementService.methods]) {
+      equal(await knock(channel, `/${parent.typeName}/${name}`), "unimplemented");
+    }
+  } finally {
+    channel.close();
+  }
+});

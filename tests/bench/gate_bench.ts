@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * What the gate adds to a call, in CPU time of this process. Every call has a signature of its own.
+ *
+ * @module
+ */
+
+import process from "node:process";
+import { enrol } from "../../access/accounts/testing.ts";
+import { refOf } from "../../cosi/resource.ts";
+import { putResource } from "../../cosi/typed.ts";
+import type { Role } from "../../resources/auth/roles.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { Metadata } from "../../rpc/grpc/metadata.ts";
+import type { CallContext } from "../../rpc/grpc/service.ts";
+import type { GateMode } from "../../server/api/gate.ts";
+import { ANYBODY } from "../../server/api/testing.ts";
+import { grant, startGated } from "../../server/api/testing_gate.ts";
+import { median, report, sized } from "./figures.ts";
+
+const path = "/cosi.resource.State/Get";
+const CALLS = sized(2000, 200);
+
+async function measure(name: string, mode: GateMode, role: Role, repeats = 1): Promise<void> {
+  await using server = startGated({ mode });
+  const { state, gate } = server;
+  await putResource(state, Cluster, { id: "c0", spec: {} });
+  await grant(
+    state,
+    ...Array.from(
+      { length: 1000 },
+      (_, at): [string, Role, string] => [`u${at % 100}`, "Reader", `c${at}`],
+    ),
+  );
+  const { sign } = await enrol(state, "u0", role);
+  const ref = refOf(Cluster, "c0");
+  const signed = Array.from(
+    { length: CALLS },
+    (_, at) => sign(path, Metadata.from({ uid: `${at}` })).toFields(),
+  );
+  const rounds = Array.from({ length: 7 }, () => {
+    const calls = signed.map((fields) =>
+      ({ ...ANYBODY, path, metadata: new Metadata(fields) }) as CallContext
+    );
+    const start = process.cpuUsage();
+    for (let count = 0; count < repeats; count++) {
+      for (const call of calls) {
+        if (gate.admit(call) !== undefined) throw new Error("The gate made a call wait");
+        gate.allow(call, "get", ref);
+      }
+    }
+    const { user, system } = process.cpuUsage(start);
+    return (user + system) / CALLS / repeats;
+  });
+  report(name, median(rounds), "µs");
+}
+
+await measure("anonymous call: admitted and allowed", "loopback", "None", 200);
+await measure("signed call: verified and allowed by role", "accounts", "Reader");
+await measure("signed call: verified and allowed by a policy of 1000 rules", "accounts", "None");
+
+/** One of the four rounds in a second that ask again for every open stream. */
+async function measureReview(name: string, role: Role): Promise<void> {
+  await using server = startGated();
+  const { state, gate } = server;
+  await grant(state, ["u", "Reader", "a"], ["u", "Operator", "b"]);
+  const metadata = (await enrol(state, "u", role)).sign(path, new Metadata());
+  for (let count = 0; count < 1000; count++) {
+    const call = { ...ANYBODY, path, metadata } as CallContext;
+    await gate.admit(call, true);
+    gate.allow(call, "watch", Cluster);
+    gate.filterOf(call, Cluster);
+  }
+  const stop = new AbortController();
+  const start = process.cpuUsage();
+  // Each run begins with a round.
+  const runs = Array.from({ length: 200 }, () => gate.run(state, stop.signal));
+  const { user, system } = process.cpuUsage(start);
+  stop.abort();
+  await Promise.all(runs);
+  report(name, (user + system) / runs.length / 1000, "ms");
+}
+
+await measureReview("1000 open watches checked again, by role", "Reader");
+await measureReview("1000 open watches checked again, by policy", "None");
