@@ -10,8 +10,18 @@
  */
 
 import { CodedError } from "../../base/errors.ts";
+import { FrameReader } from "../http2/frame_reader.ts";
 import type { ByteStream } from "../stream/stream.ts";
 import { writeAll } from "../stream/write_all.ts";
+import { readBody } from "./body.ts";
+import {
+  findField,
+  formatHead,
+  malformed,
+  parseReplyHead,
+  readHead,
+  type ReplyHead,
+} from "./head.ts";
 
 /** A request. */
 export interface HttpRequest {
@@ -44,15 +54,22 @@ export interface HttpConnection {
   close(): void;
 }
 
-const MAX_LINE_BYTES = 16 * 1024;
+const MAX_HEAD_BYTES = 64 * 1024;
 const MAX_HEADERS = 100;
-const CHUNK_BYTES = 16 * 1024;
-const LF = 0x0a;
 
 /** Speaks HTTP on a stream. */
 export function openHttpConnection(stream: ByteStream, host: string): HttpConnection {
-  const reader = createByteReader(stream);
+  const reader = new FrameReader(stream);
   let isFree = true;
+  async function* bodyOf({ framing, keepAlive }: ReplyHead): AsyncGenerator<Uint8Array> {
+    try {
+      // Copies, because callers keep them.
+      for await (const part of readBody(reader, framing)) yield new Uint8Array(part);
+    } catch (error) {
+      blameServer(error);
+    }
+    isFree = keepAlive;
+  }
   return {
     get isReusable() {
       return isFree;
@@ -60,19 +77,14 @@ export function openHttpConnection(stream: ByteStream, host: string): HttpConnec
     send: async ({ method, target, headers = {}, body }) => {
       isFree = false;
       const bytes = body === undefined ? undefined : new TextEncoder().encode(body);
-      const lines = Object.entries({
-        host,
-        ...headers,
-        ...(bytes === undefined ? {} : { "content-length": String(bytes.length) }),
-      }).map(([name, value]) => `${name}: ${value}\r\n`);
-      const head = `${method} ${target} HTTP/1.1\r\n${lines.join("")}\r\n`;
-      await writeAll(stream, new TextEncoder().encode(head));
+      const length = bytes === undefined ? {} : { "content-length": String(bytes.length) };
+      const sent = Object.entries({ host, ...headers, ...length }).flat();
+      await writeAll(stream, formatHead(`${method} ${target} HTTP/1.1`, sent));
       if (bytes !== undefined) await writeAll(stream, bytes);
-      const reply = await readHead(reader);
-      const free = (): void => {
-        isFree = reply.headers.get("connection")?.toLowerCase() !== "close";
-      };
-      return { ...reply, body: readBody(reader, method, reply, free) };
+      const head = await readReplyHead(reader, method).catch(blameServer);
+      const names = head.fields.filter((_, at) => at % 2 === 0);
+      const received = new Map(names.map((name) => [name, findField(head.fields, name) ?? ""]));
+      return { status: head.status, headers: received, body: bodyOf(head) };
     },
     close: () => stream.close(),
   };
@@ -93,136 +105,26 @@ export async function readText({ body }: HttpResponse, maxBytes: number): Promis
   return text + decoder.decode();
 }
 
-/** Splits what a stream brings into lines and blocks. */
-interface ByteReader {
-  /** A line without its end. */
-  line(): Promise<string>;
-  /** At least one byte and at most `most`, or `null` at the end of the stream. */
-  some(most: number): Promise<Uint8Array | null>;
-}
-
-function createByteReader(stream: ByteStream): ByteReader {
-  let held: Uint8Array = new Uint8Array(0);
-  const fill = async (): Promise<boolean> => {
-    const buffer = new Uint8Array(CHUNK_BYTES);
-    const count = await stream.read(buffer);
-    if (count === null) return false;
-    const joined = new Uint8Array(held.length + count);
-    joined.set(held);
-    joined.set(buffer.subarray(0, count), held.length);
-    held = joined;
-    return true;
-  };
-  return {
-    line: async () => {
-      for (;;) {
-        const end = held.indexOf(LF);
-        if (end > MAX_LINE_BYTES || (end < 0 && held.length > MAX_LINE_BYTES)) {
-          throw malformed("a line is too long");
-        }
-        if (end >= 0) {
-          const text = new TextDecoder("latin1").decode(held.subarray(0, end));
-          held = held.subarray(end + 1);
-          if (!text.endsWith("\r")) throw malformed("a line does not end as HTTP wants");
-          return text.slice(0, -1);
-        }
-        if (!await fill()) throw closedEarly();
-      }
-    },
-    some: async (most) => {
-      if (held.length === 0 && !await fill()) return null;
-      const part = held.subarray(0, most);
-      held = held.subarray(part.length);
-      return part;
-    },
-  };
-}
-
-async function readHead(reader: ByteReader): Promise<HttpHead> {
+async function readReplyHead(reader: FrameReader, method: string): Promise<ReplyHead> {
   for (;;) {
-    const match = /^HTTP\/1\.1 (\d{3})(?: |$)/.exec(await reader.line());
-    if (match === null) throw malformed("it is not HTTP/1.1");
-    const status = Number(match[1]);
-    const headers = await readHeaders(reader);
-    // What only announces the reply is passed over.
-    if (status >= 200) return { status, headers };
-    if (status === 101) throw malformed("it changes the protocol unasked");
-  }
-}
-
-async function readHeaders(reader: ByteReader): Promise<Map<string, string>> {
-  const headers = new Map<string, string>();
-  for (let count = 0; count <= MAX_HEADERS; count++) {
-    const line = await reader.line();
-    if (line === "") return headers;
-    const match = /^([!#$%&'*+.^_`|~0-9A-Za-z-]+):[ \t]*(.*?)[ \t]*$/.exec(line);
-    if (match === null) throw malformed("a header is damaged");
-    const name = (match[1] ?? "").toLowerCase();
-    const before = headers.get(name);
-    headers.set(name, before === undefined ? match[2] ?? "" : `${before}, ${match[2] ?? ""}`);
-  }
-  throw malformed("it has too many headers");
-}
-
-async function* readBody(
-  reader: ByteReader,
-  method: string,
-  { status, headers }: HttpHead,
-  free: () => void,
-): AsyncGenerator<Uint8Array, void, undefined> {
-  const encoding = headers.get("transfer-encoding")?.toLowerCase();
-  const length = headers.get("content-length");
-  if (method === "HEAD" || status === 204 || status === 304) return free();
-  if (encoding !== undefined) {
-    if (encoding !== "chunked" || length !== undefined) throw malformed("its length is unclear");
-    yield* readChunks(reader);
-    return free();
-  }
-  // Without a length the body ends with the connection, which is of no more use then.
-  if (length === undefined) return yield* readUntilEnd(reader);
-  if (!/^\d{1,15}$/.test(length)) throw malformed("its length is unclear");
-  yield* readExactly(reader, Number(length));
-  free();
-}
-
-async function* readChunks(reader: ByteReader): AsyncGenerator<Uint8Array, void, undefined> {
-  for (;;) {
-    const match = /^([0-9a-fA-F]{1,12})(?:;.*)?$/.exec(await reader.line());
-    if (match === null) throw malformed("a chunk has no size");
-    const size = parseInt(match[1] ?? "", 16);
-    if (size === 0) {
-      await readHeaders(reader);
-      return;
+    const text = await readHead(reader, MAX_HEAD_BYTES);
+    if (text === undefined) {
+      throw new CodedError(
+        "unavailable",
+        "The server closed the connection before it had answered",
+      );
     }
-    yield* readExactly(reader, size);
-    if (await reader.line() !== "") throw malformed("a chunk is longer than it says");
+    const head = parseReplyHead(text, method);
+    if (head.fields.length > 2 * MAX_HEADERS) throw malformed("it has too many headers");
+    if (head.status === 101) throw malformed("it changes the protocol unasked");
+    // What only announces the reply is passed over.
+    if (head.status >= 200) return head;
   }
 }
 
-async function* readExactly(
-  reader: ByteReader,
-  length: number,
-): AsyncGenerator<Uint8Array, void, undefined> {
-  for (let left = length; left > 0;) {
-    const part = await reader.some(left);
-    if (part === null) throw closedEarly();
-    left -= part.length;
-    yield part;
-  }
-}
-
-async function* readUntilEnd(reader: ByteReader): AsyncGenerator<Uint8Array, void, undefined> {
-  for (;;) {
-    const part = await reader.some(CHUNK_BYTES);
-    if (part === null) return;
-    yield part;
-  }
-}
-
-function malformed(reason: string): CodedError {
-  return new CodedError("unavailable", `The reply is malformed: ${reason}`);
-}
-
-function closedEarly(): CodedError {
-  return new CodedError("unavailable", "The server closed the connection before it had answered");
+/** A reply that breaks the rules is the server's fault, not the caller's. */
+function blameServer(error: unknown): never {
+  const isBroken = error instanceof CodedError &&
+    ["invalidArgument", "resourceExhausted"].includes(error.code);
+  throw isBroken ? new CodedError("unavailable", error.message) : error;
 }
