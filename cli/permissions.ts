@@ -38,6 +38,8 @@ const KEPT: Readonly<Record<string, readonly Permission[]>> = {
   "key rotate": [...SERVE, "run"],
   "soul apply": [...SERVE, "run"],
   "soul facts": ["env", "read", "run", "sys"],
+  "ctl kubeconfig": ["env", "net", "read", "sys", "write"],
+  "ctl kubetoken": ["env", "net", "read", "sys", "write"],
   "ctl talosconfig": ["env", "net", "read", "sys", "write"],
   "soulctl apply": ["env", "read", "run", "sys", "write"],
   state: ["env", "read", "sys", "write"],

@@ -66,6 +66,11 @@ export interface KubernetesCaller {
     request: HttpRequest,
     options: { readonly signal: AbortSignal },
   ): Promise<HttpResponse>;
+  /** An encrypted connection of the caller's own, to the first control plane that takes one. */
+  connect(
+    target: KubernetesTarget,
+    options: CallOptions,
+  ): Promise<{ readonly stream: ByteStream; readonly endpoint: string }>;
   close(): void;
 }
 
@@ -103,7 +108,10 @@ export function createKubernetesCaller(options: KubernetesCallerOptions): Kubern
     stream: (target, request, { signal }) =>
       eachEndpoint(target, signal, async (endpoint) => {
         const answered = deadline(signal, answerMs);
-        const connection = await pool.dial(target, endpoint, answered);
+        const connection = openHttpConnection(
+          await pool.dial(target, endpoint, answered),
+          endpoint,
+        );
         const close = (): void => connection.close();
         try {
           const response = await until(answered, close, () => connection.send(request));
@@ -113,6 +121,11 @@ export function createKubernetesCaller(options: KubernetesCallerOptions): Kubern
           throw error;
         }
       }),
+    connect: (target, { signal }) =>
+      eachEndpoint(target, signal, async (endpoint) => ({
+        endpoint,
+        stream: await pool.dial(target, endpoint, deadline(signal, answerMs)),
+      })),
     close: () => pool.close(),
   };
 }
@@ -169,7 +182,7 @@ interface Pool {
     signal: AbortSignal,
     exchange: (connection: HttpConnection) => Promise<T>,
   ): Promise<T>;
-  dial(target: KubernetesTarget, endpoint: string, signal: AbortSignal): Promise<HttpConnection>;
+  dial(target: KubernetesTarget, endpoint: string, signal: AbortSignal): Promise<ByteStream>;
   close(): void;
 }
 
@@ -192,14 +205,13 @@ function createPool({ net, clock, issueClientCertificate }: KubernetesCallerOpti
       stream = await net.dial(host, port, { signal });
       // Nobody is left to use a connection that came about too late.
       if (signal.aborted) stream.close();
-      const secure = await wrapTlsClient(stream, {
+      return await wrapTlsClient(stream, {
         ca: authority.crt,
         cert: client.crt,
         key: client.key.reveal(),
         verifyAddress: SERVER_NAME,
         alpn: ["http/1.1"],
       });
-      return openHttpConnection(secure, endpoint);
     });
   };
   return {
@@ -228,7 +240,7 @@ function createPool({ net, clock, issueClientCertificate }: KubernetesCallerOpti
           if (signal.aborted) throw error;
         }
       }
-      return await run(await dial(target, endpoint, signal));
+      return await run(openHttpConnection(await dial(target, endpoint, signal), endpoint));
     },
     close: () => {
       for (const { connection } of idle.values()) connection.close();

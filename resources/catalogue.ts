@@ -52,6 +52,7 @@ import { ConfigPatch } from "./config/config_patch.ts";
 import { MachineConfigGenOption } from "./config/machine_config_gen_option.ts";
 import { MachinePendingUpdate } from "./config/machine_pending_update.ts";
 import { UNWRITTEN_CONFIG } from "./config/unwritten.ts";
+import { KubernetesToken } from "./kubernetes/kubernetes_token.ts";
 import { UNWRITTEN_KUBERNETES } from "./kubernetes/unwritten.ts";
 import { Config } from "./link/config.ts";
 import { ConnectionParam } from "./link/connection_param.ts";
@@ -191,6 +192,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   ...UNWRITTEN_BACKUP,
   ...UNWRITTEN_CLUSTER,
   ...UNWRITTEN_CONFIG,
+  KubernetesToken,
   ...UNWRITTEN_KUBERNETES,
   ...UNWRITTEN_LINK,
   ...UNWRITTEN_MACHINE,

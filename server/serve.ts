@@ -22,6 +22,7 @@ import { type ApiPort, openApiPort } from "./start/api_port.ts";
 import { formatHostPort } from "../lang/host_port.ts";
 import type { Config } from "./config/parse_config.ts";
 import type { Context } from "./start/context.ts";
+import { openKubernetesAccess } from "./start/kubernetes_access.ts";
 import { startMachineChannel } from "./start/machine_channel.ts";
 import { createRegistry, stateMetrics } from "./start/metrics.ts";
 import { openProvision, serveApi } from "./start/ports.ts";
@@ -111,9 +112,10 @@ async function startParts(
   const material = await seedState(state, config, { version: VERSION, random: secureRandom });
   startAccess(context, apiPort.gate, state);
   const machines = await startMachineChannel(context, state, material);
-  const runtime = startControllers(context, { state, backend }, machines);
+  const kubernetes = openKubernetesAccess(context, state, machines.tunnel.net);
+  const runtime = startControllers(context, { state, backend }, machines, kubernetes);
   const provisionPort = openProvision(context, state, material, machines);
-  const { adminLink } = await serveApi(context, apiPort, state, machines, runtime);
+  const { adminLink } = await serveApi(context, apiPort, state, machines, kubernetes, runtime);
   log.info("server started", {
     address: formatHostPort({ ...config.api.bindAddress, port: apiPort.port }),
   });

@@ -12,6 +12,7 @@ import { withConnection, withGlobalConnection } from "./connect.ts";
 import { clusterCommand, talosconfigCommand } from "./cluster.ts";
 import { logsCommand, machineCommand } from "./machine.ts";
 import { loginCommand, logoutCommand } from "./login_commands.ts";
+import { kubeconfigCommand, kubetokenCommand } from "./kube.ts";
 import { infraProviderCommand } from "./provider.ts";
 import { FORMATS } from "./output.ts";
 import { serviceAccountCommand } from "./service_account.ts";
@@ -164,6 +165,8 @@ export function ctlCommand(): Command {
   command.addCommand(explainCommand());
   command.addCommand(clusterCommand());
   command.addCommand(talosconfigCommand());
+  command.addCommand(kubeconfigCommand());
+  command.addCommand(kubetokenCommand());
   command.addCommand(logsCommand());
   command.addCommand(machineCommand());
   command.addCommand(typesCommand());

@@ -16,6 +16,7 @@ import type { State } from "../../cosi/state/state.ts";
 import { ConnectionParam } from "../../resources/link/connection_param.ts";
 import { applyDraft } from "../ctl/apply.ts";
 import { connectTo } from "../ctl/connect.ts";
+import { isPacked } from "../packed.ts";
 import { describeWayIn } from "../welcome.ts";
 import { readDocuments } from "../ctl/document.ts";
 import { DEFAULT_API_BIND, type LabPlace, prepareLab, TALOS_VERSIONS } from "./config.ts";
@@ -210,10 +211,6 @@ async function show(
     clearTimeout(timer);
     watching.abort();
   }
-}
-
-function isPacked(): boolean {
-  return Deno.build.standalone || Deno.mainModule.startsWith("file:///proc/self/fd/");
 }
 
 function ctlCommandLine(): string {

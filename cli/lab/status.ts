@@ -122,6 +122,7 @@ export function describeNextSteps(steps: NextSteps): string[] {
     `  ${ctl} ${text}${endpoint === "" ? "" : ` --endpoint ${endpoint}`}`;
   const apply = (file: string): string => command(`apply -f docs/examples/${file}`);
   const more = cluster === undefined ? hasExamples ? [apply("cluster.yaml")] : [] : [
+    `${command(`kubeconfig ${cluster}`)} && kubectl get nodes`,
     command(`get clusterstatuses ${cluster} --watch`),
     ...(hasExamples && machines >= 3 ? [apply("workers.yaml")] : []),
     command(`delete cluster ${cluster}`),

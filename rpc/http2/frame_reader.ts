@@ -41,13 +41,13 @@ const LARGEST_BYTES = 256 * 1024;
 
 /** Reads from a stream and remembers what has not been used yet. */
 export class FrameReader {
-  readonly #stream: ByteStream;
+  readonly #stream: Pick<ByteStream, "read">;
   #buffer: Uint8Array;
   #start = 0;
   #end = 0;
   #wanted = SMALL_BYTES;
 
-  constructor(stream: ByteStream) {
+  constructor(stream: Pick<ByteStream, "read">) {
     this.#stream = stream;
     this.#buffer = takeBuffer(SMALL_BYTES);
   }

@@ -11,6 +11,7 @@
 import { PEER_DOWN_MS } from "../../link/wireguard/messages.ts";
 import type { HostPort } from "../../lang/host_port.ts";
 import { AUTH } from "./auth_section.ts";
+import { KUBERNETES_PROXY } from "./kubernetes_proxy_section.ts";
 import { DICTIONARY_URL } from "./dictionary_file.ts";
 import { parseInstallerTemplate } from "./installer_template.ts";
 import {
@@ -198,6 +199,7 @@ export const DOCUMENT = section({
       ),
     }),
   }),
+  kubernetesProxy: KUBERNETES_PROXY,
   siderolink: section({
     bindAddress: bind("0.0.0.0:8090", "Where machines ask to join."),
     initialJoinToken: key({

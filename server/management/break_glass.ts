@@ -4,11 +4,15 @@
 
 import { CodedError, codeOf } from "../../base/errors.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
-import { createResource, peekResource } from "../../cosi/typed.ts";
+import { createResource, listResources, peekResource } from "../../cosi/typed.ts";
+import { ipv6Bytes, isTunnelAddress } from "../../link/addresses.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
 import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
-import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
+import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import type { Caller } from "../../rpc/grpc/caller.ts";
 import { type Bundle, bundleFromJson } from "../../talos/config/bundle.ts";
 import type { Gate } from "../api/gate.ts";
@@ -58,4 +62,21 @@ export async function breakGlass(
     details: { break_glass: { full_method_name: call.path } },
   });
   return bundleFromJson(new TextDecoder().decode(secret.spec.data));
+}
+
+/** An address of each control plane of a cluster that needs no server. */
+export function directAddresses(state: StateCore, cluster: string): string[] {
+  return listResources(state, ClusterMachine, { [LABEL_CLUSTER]: cluster })
+    .filter(({ metadata }) => LABEL_CONTROL_PLANE_ROLE in metadata.labels)
+    .flatMap(({ metadata: { id } }) =>
+      [
+        ...peekResource(state, ClusterMachineIdentity, id)?.spec.nodeIps ?? [],
+        ...peekResource(state, MachineStatus, id)?.spec.network?.addresses ?? [],
+      ].map((address) => address.replace(/\/\d+$/, "")).find(isOutsideTunnel) ?? []
+    );
+}
+
+/** The tunnel is gone with the server. */
+function isOutsideTunnel(address: string): boolean {
+  return !address.includes(":") || !isTunnelAddress(ipv6Bytes(address));
 }

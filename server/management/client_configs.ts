@@ -3,14 +3,9 @@
 /** The files by which `talosctl` and `omnictl` find the server. @module */
 
 import { CodedError } from "../../base/errors.ts";
-import { listResources, peekResource } from "../../cosi/typed.ts";
+import { peekResource } from "../../cosi/typed.ts";
 import { writeYaml } from "../../lang/yaml/write.ts";
-import { ipv6Bytes, isTunnelAddress } from "../../link/addresses.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
-import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import type { Caller } from "../../rpc/grpc/caller.ts";
 import {
   CLIENT_LIFETIME_MS,
@@ -18,7 +13,7 @@ import {
 } from "../../talos/config/certificates.ts";
 import { type TalosContext, writeTalosconfig } from "../../talos/config/talosconfig.ts";
 import type { ManagementHandlers } from "../api/management.ts";
-import { breakGlass, type BreakGlassOptions } from "./break_glass.ts";
+import { breakGlass, type BreakGlassOptions, directAddresses } from "./break_glass.ts";
 import { instanceNameOf } from "./instance_name.ts";
 
 /** Options of {@linkcode clientConfigHandlers}. */
@@ -106,19 +101,6 @@ async function directContext(
     nowMs: Date.now() - LEEWAY_MS,
     lifetimeMs: CLIENT_LIFETIME_MS,
   });
-  const { state } = options;
-  const endpoints = listResources(state, ClusterMachine, { [LABEL_CLUSTER]: cluster })
-    .filter(({ metadata }) => LABEL_CONTROL_PLANE_ROLE in metadata.labels)
-    .flatMap(({ metadata: { id } }) =>
-      [
-        ...peekResource(state, ClusterMachineIdentity, id)?.spec.nodeIps ?? [],
-        ...peekResource(state, MachineStatus, id)?.spec.network?.addresses ?? [],
-      ].map((address) => address.replace(/\/\d+$/, "")).find(isOutsideTunnel) ?? []
-    );
+  const endpoints = directAddresses(options.state, cluster);
   return { endpoints, ca: os.crt, client };
-}
-
-/** The tunnel is gone with the server. */
-function isOutsideTunnel(address: string): boolean {
-  return !address.includes(":") || !isTunnelAddress(ipv6Bytes(address));
 }

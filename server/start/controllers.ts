@@ -23,7 +23,7 @@ import {
 } from "../../resources/system/controller_wait.ts";
 import { connectImageFactory } from "../api/schematics.ts";
 import type { Context } from "./context.ts";
-import { checkControlPlane, openKubernetesAccess } from "./kubernetes_access.ts";
+import type { KubernetesAccess } from "./kubernetes_access.ts";
 import type { MachineChannel } from "./machine_channel.ts";
 import { assignmentMetrics, engineMetrics } from "./metrics.ts";
 import { encodeToken } from "../seed/tokens.ts";
@@ -35,13 +35,11 @@ export function startControllers(
   context: Context,
   { state, backend }: WatchedState,
   { tunnel, talos, mirror }: MachineChannel,
+  kubernetes: KubernetesAccess,
 ): Pick<Runtime, "isIdle"> {
   const { config, log, telemetry, decompressor, cleanup, registry, fail } = context;
   const clock = systemClock;
-  const kubernetes = openKubernetesAccess(tunnel.net, clock);
-  cleanup.defer(() => kubernetes.close());
-  const check = checkControlPlane(state, kubernetes.api);
-  const balancers = createBalancers({ net: tunnel.net, clock, log, check });
+  const balancers = createBalancers({ net: tunnel.net, clock, log, check: kubernetes.check });
   cleanup.defer(() => balancers.close());
   const controllers = controllerCatalogue({
     clock,

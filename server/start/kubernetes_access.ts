@@ -8,7 +8,7 @@
  */
 
 import type { UpstreamCheck } from "../../balancer/upstreams.ts";
-import type { Clock } from "../../base/clock.ts";
+import { systemClock } from "../../base/clock.ts";
 import { Secret } from "../../base/redact.ts";
 import { findKubernetesTarget } from "../../controllers/cluster/kubernetes_target.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
@@ -18,6 +18,8 @@ import { createKubernetesCaller, type KubernetesDialer } from "../../kubernetes/
 import type { IssueClientCertificate } from "../../kubernetes/target.ts";
 import { issueKubernetesAdminCertificate } from "../../talos/config/certificates.ts";
 import { peekResource } from "../../cosi/typed.ts";
+import type { ControlPlanes } from "../proxy/kubernetes/upstreams.ts";
+import type { Context } from "./context.ts";
 
 /** The name under which the server appears in the audit logs of clusters. */
 const COMMON_NAME = "batuta";
@@ -25,16 +27,45 @@ const COMMON_NAME = "batuta";
 /** Clocks of machines may run behind by this much, in ms, and still take our certificates. */
 const CLOCK_LEEWAY_MS = 5 * 60_000;
 
-/** The calls, and what ends their connections. */
-export interface KubernetesAccess {
+/** What controllers, balancers and the proxy use. */
+export interface KubernetesAccess extends ControlPlanes {
   readonly api: KubernetesApi;
-  close(): void;
+  /** Asks a control plane whether it is ready: that it takes connections says nothing. */
+  readonly check: UpstreamCheck;
 }
 
 /** Opens the way through the tunnel. */
-export function openKubernetesAccess(net: KubernetesDialer, clock: Clock): KubernetesAccess {
+export function openKubernetesAccess(
+  { cleanup }: Context,
+  state: StateCore,
+  net: KubernetesDialer,
+): KubernetesAccess {
+  const clock = systemClock;
   const caller = createKubernetesCaller({ net, clock, issueClientCertificate });
-  return { api: createKubernetesApi(caller, clock), close: () => caller.close() };
+  cleanup.defer(() => caller.close());
+  const api = createKubernetesApi(caller, clock);
+  const reader = {
+    find: <T extends ResourceType>(type: T, id: string) =>
+      Promise.resolve(peekResource(state, type, id)),
+  };
+  const findTarget = (cluster: string) => findKubernetesTarget(cluster, reader);
+  const failing = new Map<string, number>();
+  return {
+    api,
+    findTarget,
+    connect: caller.connect,
+    failingSinceMs: (endpoint) => failing.get(endpoint),
+    check: async (cluster, upstream, { signal }) => {
+      const target = await findTarget(cluster);
+      if (target === undefined) return "the cluster has no secrets or no control planes";
+      const { isReady, reason } = await api.health({ ...target, endpoints: [upstream] }, {
+        signal,
+      });
+      if (isReady) failing.delete(upstream);
+      else if (!failing.has(upstream)) failing.set(upstream, clock.nowMs());
+      return reason;
+    },
+  };
 }
 
 const issueClientCertificate: IssueClientCertificate = async (
@@ -48,19 +79,3 @@ const issueClientCertificate: IssueClientCertificate = async (
   });
   return { crt: issued.crt, key: new Secret(issued.key) };
 };
-
-/** Asks a control plane whether it is ready: that it takes connections says nothing. */
-export function checkControlPlane(
-  state: StateCore,
-  api: Pick<KubernetesApi, "health">,
-): UpstreamCheck {
-  const reader = {
-    find: <T extends ResourceType>(type: T, id: string) =>
-      Promise.resolve(peekResource(state, type, id)),
-  };
-  return async (cluster, upstream, { signal }) => {
-    const target = await findKubernetesTarget(cluster, reader);
-    if (target === undefined) return "the cluster has no secrets or no control planes";
-    return (await api.health({ ...target, endpoints: [upstream] }, { signal })).reason;
-  };
-}

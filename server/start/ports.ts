@@ -36,9 +36,11 @@ import { knownTokens } from "../join/known_tokens.ts";
 import { removeLeftovers } from "../join/leftovers.ts";
 import { createJoinRefusals } from "../join/refusals.ts";
 import { accountHandlers } from "../management/accounts.ts";
+import type { ControlPlanes } from "../proxy/kubernetes/upstreams.ts";
 import type { ServerMaterial } from "../seed/seed.ts";
 import { type ApiPort, listenConfigured } from "./api_port.ts";
 import { closeRpc, type Context, inBackground } from "./context.ts";
+import { startKubernetesProxy } from "./kubernetes_proxy.ts";
 import type { MachineChannel } from "./machine_channel.ts";
 import { admissionMetrics } from "./metrics.ts";
 import { openTalosAccess } from "./talos_access.ts";
@@ -98,6 +100,7 @@ export async function serveApi(
   apiPort: ApiPort,
   state: StateCore,
   { logs, tunnel }: Pick<MachineChannel, "logs" | "tunnel">,
+  planes: ControlPlanes,
   runtime: Pick<Runtime, "isIdle">,
 ): Promise<Pick<SignInApis, "adminLink">> {
   const { config, log, decompressor, registry } = context;
@@ -115,11 +118,13 @@ export async function serveApi(
   for (const reason of describeExposure(config, CATALOGUE)) log.warn("api is public", { reason });
   const talos = openTalosAccess(context, apiPort, state, tunnel.net);
   const signIn = startSignIn(context, apiPort, state);
+  const kubernetes = await startKubernetesProxy(context, apiPort, state, planes);
   await apiPort.handTo({
     divert: talos.divert,
     services: [
       service,
       ...signIn.services,
+      kubernetes.service,
       createTrialService({ ...checks, clock: systemClock }),
       ...createManagementServices({
         ...accountHandlers({
@@ -130,11 +135,13 @@ export async function serveApi(
         }),
         ...schematicHandlers(factory),
         ...talos.handlers,
+        ...kubernetes.handlers,
         ...logHandlers(gate, logs, (machine) => knownTokens(state, machine)),
       }),
     ],
     http: {
       ...signIn.http,
+      ...kubernetes.http,
       ...createHttpRoutes({
         registry,
         readiness: () => ({

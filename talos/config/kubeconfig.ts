@@ -15,7 +15,13 @@ export type KubeUser =
   | { readonly kind: "certificate"; readonly client: CertificateAndKey }
   | { readonly kind: "token"; readonly token: string }
   /** `kubectl` asks an OIDC issuer for a token each time. */
-  | { readonly kind: "oidc"; readonly issuerUrl: string; readonly extraArgs?: readonly string[] };
+  | {
+    readonly kind: "oidc";
+    readonly issuerUrl: string;
+    /** Its name at the issuer, where that is another. */
+    readonly cluster?: string;
+    readonly extraArgs?: readonly string[];
+  };
 
 /** Parts of a configuration with one cluster and one user. */
 export interface KubeconfigInput {
@@ -26,12 +32,15 @@ export interface KubeconfigInput {
   readonly ca?: string;
   /** Name of user and context; `admin@<cluster>` unless said otherwise. */
   readonly contextName?: string;
+  /** Name of the user, where that is another. */
+  readonly userName?: string;
   readonly user: KubeUser;
 }
 
 /** Writes a configuration with its one context selected. */
 export function writeKubeconfig(input: KubeconfigInput): string {
   const { clusterName, server, ca, user, contextName = `admin@${clusterName}` } = input;
+  const { userName = contextName } = input;
   return writeYaml({
     apiVersion: "v1",
     kind: "Config",
@@ -42,10 +51,10 @@ export function writeKubeconfig(input: KubeconfigInput): string {
         "certificate-authority-data": ca === undefined ? undefined : pemToBase64(ca),
       },
     }],
-    users: [{ name: contextName, user: storedUser(user, clusterName) }],
+    users: [{ name: userName, user: storedUser(user, clusterName) }],
     contexts: [{
       name: contextName,
-      context: { cluster: clusterName, namespace: "default", user: contextName },
+      context: { cluster: clusterName, namespace: "default", user: userName },
     }],
     "current-context": contextName,
   });
@@ -69,7 +78,7 @@ function storedUser(user: KubeUser, clusterName: string): YamlValue {
             "get-token",
             `--oidc-issuer-url=${user.issuerUrl}`,
             "--oidc-client-id=native",
-            `--oidc-extra-scope=cluster:${clusterName}`,
+            `--oidc-extra-scope=cluster:${user.cluster ?? clusterName}`,
             ...user.extraArgs ?? [],
           ],
           command: "kubectl",

@@ -11,6 +11,7 @@ import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
 import type { Role } from "../../resources/auth/roles.ts";
 import { type Channel, type Client, createChannel, createClient } from "../../rpc/client.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { wrapTlsClient } from "../../rpc/stream/tls.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { type Server, startServer } from "../../server/serve.ts";
 
@@ -48,7 +49,11 @@ export async function startSecured(document: Record<string, unknown> = {}): Prom
   const channels: Channel[] = [];
   const connect = (signer?: Pick<Signer, "sign">): Connection => {
     const channel = createChannel({
-      dial: (signal) => dialTcp({ hostname: "127.0.0.1", port: server.apiPort, signal }),
+      dial: async (signal) => {
+        const stream = await dialTcp({ hostname: "127.0.0.1", port: server.apiPort, signal });
+        const ca = server.caPem;
+        return ca === undefined ? stream : wrapTlsClient(stream, { ca, serverName: "localhost" });
+      },
       authority,
       sign: signer?.sign,
     });

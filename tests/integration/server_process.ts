@@ -237,7 +237,8 @@ export function freeTcpPort(): number {
   return freePort((port) => Deno.listen({ hostname: "127.0.0.1", port }));
 }
 
-function freeUdpPort(): number {
+/** The same for UDP. */
+export function freeUdpPort(): number {
   return freePort((port) => Deno.listenDatagram({ transport: "udp", hostname: "127.0.0.1", port }));
 }
 

@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The OIDC provider that `kubectl oidc-login` gets tokens from: one public client, the code flow
+ * with PKCE, and a person who confirms on the sign-in page.
+ *
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+import type { Clock } from "../../base/clock.ts";
+import { codeOf, formatError } from "../../base/errors.ts";
+import type { Caller } from "../../rpc/grpc/caller.ts";
+import type { HttpReply, HttpRequest, HttpRoutes } from "../../rpc/http1/routes.ts";
+import type { Principal } from "../rights/principal.ts";
+import type { Confirmations, Outcome } from "../sign_in/confirmations.ts";
+import { Tickets } from "../sign_in/tickets.ts";
+import type { SigningKey } from "./signing_key.ts";
+import { CLIENT_ID, PERSONAL_LIFETIME_MS, type TokenOrder } from "./tokens.ts";
+
+/** The redirect of a client that has the code typed in. */
+export const OUT_OF_BAND = "urn:ietf:wg:oauth:2.0:oob";
+
+/** Options of {@linkcode createIssuerRoutes}. */
+export interface IssuerOptions {
+  /** The API's URL with `/oidc`. */
+  readonly issuerUrl: string;
+  readonly clock: Clock;
+  readonly key: SigningKey;
+  readonly confirmations: Pick<Confirmations, "ask">;
+  /** Throws when the person may not use the cluster. */
+  readonly admit: (identity: string, cluster: string) => Principal;
+  readonly issue: (caller: Caller, order: TokenOrder) => Promise<string>;
+}
+
+/** What a code is exchanged for, and what its client has to know. */
+interface Grant extends TokenOrder {
+  readonly redirect: string;
+  readonly challenge: string;
+}
+
+/** As long as the client waits. */
+const CODE_LIFETIME_MS = 3 * 60_000;
+
+const LOOPBACK = /^https?:\/\/(?:localhost|127\.0\.0\.1|\[::1\])(?::\d{1,5})?(?:\/[\w./-]*)?$/;
+
+/** The pages under `/oidc`. */
+export function createIssuerRoutes(options: IssuerOptions): HttpRoutes {
+  const { issuerUrl, clock, key } = options;
+  const codes = new Tickets<Grant>(clock, CODE_LIFETIME_MS);
+  return {
+    "/oidc/.well-known/openid-configuration": () =>
+      json(200, {
+        issuer: issuerUrl,
+        authorization_endpoint: `${issuerUrl}/authorize`,
+        token_endpoint: `${issuerUrl}/token`,
+        jwks_uri: `${issuerUrl}/keys`,
+        response_types_supported: ["code"],
+        grant_types_supported: ["authorization_code"],
+        subject_types_supported: ["public"],
+        id_token_signing_alg_values_supported: ["RS256"],
+        token_endpoint_auth_methods_supported: ["none"],
+        code_challenge_methods_supported: ["S256"],
+      }),
+    "/oidc/keys": async () => json(200, { keys: [await key.jwk()] }),
+    "/oidc/authorize": (request) => authorize(request, codes, options),
+    "POST /oidc/token": (request) => exchange(request, codes, options),
+  };
+}
+
+function authorize(
+  { path, remoteAddress }: HttpRequest,
+  codes: Tickets<Grant>,
+  { issuerUrl, confirmations, admit }: IssuerOptions,
+): HttpReply {
+  const query = Object.fromEntries(new URL(path, issuerUrl).searchParams);
+  const { redirect_uri: redirect = "", code_challenge: challenge = "", scope = "", state, nonce } =
+    query;
+  const [cluster = "", ...more] = scope.split(" ").flatMap((word) =>
+    /^cluster:(.+)/.exec(word)?.[1] ?? []
+  );
+  const rules = {
+    [`client_id must be "${CLIENT_ID}"`]: query.client_id === CLIENT_ID,
+    'response_type must be "code"': query.response_type === "code",
+    [`redirect_uri must be on localhost or ${OUT_OF_BAND}`]: redirect === OUT_OF_BAND ||
+      LOOPBACK.test(redirect) && URL.canParse(redirect),
+    "code_challenge must be given, with the method S256": query.code_challenge_method === "S256" &&
+      challenge.length === 43,
+    'scope must have one "cluster:NAME"': cluster !== "" && more.length === 0,
+  };
+  const broken = Object.entries(rules).flatMap(([rule, holds]) => holds ? [] : rule);
+  if (broken.length > 0) return refusal("invalid_request", broken.join("; "));
+  const back = (result: Record<string, string>): Outcome => ({
+    redirect: `${redirect}?${new URLSearchParams({ ...result, ...(state && { state }) })}`,
+  });
+  const isTyped = redirect === OUT_OF_BAND;
+  const location = confirmations.ask({
+    title: "Let kubectl use a cluster as you?",
+    facts: [
+      ["Cluster", cluster],
+      ["For", `${PERSONAL_LIFETIME_MS / 3_600_000} hours`],
+      ["Program", isTyped ? "the one into which you type the code" : `at ${redirect}`],
+    ],
+    remoteAddress,
+    confirm: (identity) => {
+      const principal = admit(identity, cluster);
+      const code = codes.issue(identity, { principal, cluster, nonce, redirect, challenge });
+      return isTyped ? { code } : back({ code });
+    },
+    decline: () => isTyped ? {} : back({ error: "access_denied" }),
+  });
+  return { status: 303, contentType: "text/plain", headers: { location }, body: "" };
+}
+
+async function exchange(
+  request: HttpRequest,
+  codes: Tickets<Grant>,
+  { issue }: IssuerOptions,
+): Promise<HttpReply> {
+  const form = new URLSearchParams(new TextDecoder().decode(request.body));
+  if (form.get("grant_type") !== "authorization_code") {
+    return refusal("unsupported_grant_type", 'grant_type must be "authorization_code"');
+  }
+  const grant = codes.take(form.get("code")?.trim() ?? "");
+  const challenge = createHash("sha256").update(form.get("code_verifier") ?? "").digest(
+    "base64url",
+  );
+  if (grant?.challenge !== challenge || grant.redirect !== form.get("redirect_uri")) {
+    return refusal("invalid_grant", "the code is wrong, used up, expired or another client's");
+  }
+  try {
+    const token = await issue(request, grant);
+    return json(200, {
+      id_token: token,
+      access_token: token,
+      token_type: "Bearer",
+      expires_in: PERSONAL_LIFETIME_MS / 1_000,
+    });
+  } catch (error) {
+    if (codeOf(error) === undefined) throw error;
+    return refusal("invalid_grant", formatError(error));
+  }
+}
+
+function refusal(error: string, description: string): HttpReply {
+  return json(400, { error, error_description: description });
+}
+
+function json(status: number, value: unknown): HttpReply {
+  return {
+    status,
+    contentType: "application/json",
+    headers: { "cache-control": "no-store" },
+    body: JSON.stringify(value),
+  };
+}

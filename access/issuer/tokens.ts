@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Tokens for the Kubernetes proxy. Each has a resource under its hash and is worth exactly what that
+ * says: it can be listed and revoked alone, and nothing in the state lets anybody make one.
+ *
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
+import type { Clock } from "../../base/clock.ts";
+import { CodedError, codeOf } from "../../base/errors.ts";
+import type { Resource } from "../../cosi/resource.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import { createResource, listResources, peekResource, removeResource } from "../../cosi/typed.ts";
+import type { KubernetesTokenSpec } from "../../proto/gen/batuta/kubernetes_pb.ts";
+import { LABEL_USER_ID } from "../../resources/auth/user.ts";
+import { ClusterUUID } from "../../resources/cluster/cluster_uuid.ts";
+import { KubernetesToken } from "../../resources/kubernetes/kubernetes_token.ts";
+import { type Principal, refreshed } from "../rights/principal.ts";
+import { createSigningKey, type SigningKey } from "./signing_key.ts";
+
+/** The one OIDC client, by the name that kubeconfigs give it. */
+export const CLIENT_ID = "native";
+
+/** The longest life of a token that acts as its account. */
+export const PERSONAL_LIFETIME_MS = 8 * 3_600_000;
+
+/** A script that asks in a loop must not fill the state. */
+const MAX_TOKENS_PER_ACCOUNT = 5_000;
+
+/** What a token is asked for. */
+export interface TokenOrder {
+  readonly principal: Principal;
+  readonly cluster: string;
+  /** Another user than the account; such a token outlives the key that asked for it. */
+  readonly as?: { readonly user: string; readonly groups: string[]; readonly lifetimeMs: number };
+  /** What an OIDC client wants to find in it. */
+  readonly nonce?: string | undefined;
+}
+
+/** Options of {@linkcode Tokens}. */
+export interface TokensOptions {
+  readonly state: StateCore;
+  readonly clock: Clock;
+  readonly issuerUrl: string;
+  readonly findPrincipal: (identity: string) => Principal | undefined;
+}
+
+/** The ID of a token's resource: 128 bits of its hash. */
+export function tokenIdOf(token: string): string {
+  return createHash("sha256").update(token).digest("hex").slice(0, 32);
+}
+
+/** The tokens of one server. Whoever calls has asked the gate. */
+export class Tokens {
+  readonly key: SigningKey = createSigningKey();
+  readonly #options: TokensOptions;
+
+  constructor(options: TokensOptions) {
+    this.#options = options;
+  }
+
+  /** The UUID of a cluster. Throws `notFound`. */
+  uuidOf(cluster: string): string {
+    const uuid = peekResource(this.#options.state, ClusterUUID, cluster)?.spec.uuid;
+    if (uuid !== undefined) return uuid;
+    throw new CodedError("notFound", `There is no cluster ${JSON.stringify(cluster)}`);
+  }
+
+  /** Makes a token. */
+  async issue({ principal, cluster, as, nonce }: TokenOrder): Promise<string> {
+    const { state, clock, issuerUrl } = this.#options;
+    const { identity, userId, keyId = "", keyExpiresMs = Infinity } = principal;
+    const clusterUuid = this.uuidOf(cluster);
+    const labels = { [LABEL_USER_ID]: userId };
+    if (listResources(state, KubernetesToken, labels).length >= MAX_TOKENS_PER_ACCOUNT) {
+      throw new CodedError(
+        "resourceExhausted",
+        `Cannot issue a token: "${identity}" has ${MAX_TOKENS_PER_ACCOUNT} already; ` +
+          'revoke some with "batuta ctl kubetoken revoke"',
+      );
+    }
+    const nowMs = clock.nowMs();
+    const expiresMs = as === undefined
+      ? Math.min(nowMs + PERSONAL_LIFETIME_MS, keyExpiresMs)
+      : nowMs + as.lifetimeMs;
+    const token = await this.key.sign({
+      iss: issuerUrl,
+      aud: CLIENT_ID,
+      sub: as?.user ?? identity,
+      jti: crypto.randomUUID(),
+      iat: Math.floor(nowMs / 1_000),
+      exp: Math.floor(expiresMs / 1_000),
+      nonce,
+      cluster,
+    });
+    const subject = as === undefined ? { keyId } : { user: as.user, groups: as.groups };
+    const spec = {
+      cluster,
+      clusterUuid,
+      identity,
+      userId,
+      ...subject,
+      expiration: timestampFromMs(expiresMs),
+    };
+    await createResource(state, KubernetesToken, tokenIdOf(token), { spec, labels });
+    return token;
+  }
+
+  /** What a token stands for at this moment. Throws `unauthenticated` with why it has ended. */
+  get(id: string): { readonly spec: KubernetesTokenSpec; readonly principal: Principal } {
+    const { state, clock, findPrincipal } = this.#options;
+    const token = peekResource(state, KubernetesToken, id);
+    if (token?.metadata.phase !== "running") throw ended("is unknown, expired or revoked");
+    const { spec } = token;
+    const nowMs = clock.nowMs();
+    const expiresMs = expiryOf(spec);
+    if (expiresMs <= nowMs) throw ended(`expired at ${new Date(expiresMs).toISOString()}`);
+    if (!this.#hasCluster(spec)) {
+      throw ended(`is for a cluster "${spec.cluster}" that was removed`);
+    }
+    const account = findPrincipal(spec.identity);
+    if (account?.userId !== spec.userId) throw ended("belongs to an account that was removed");
+    const { keyId } = spec;
+    return {
+      spec,
+      principal: keyId === "" ? account : refreshed(state, { ...account, keyId }, nowMs),
+    };
+  }
+
+  /** Those that have not ended. */
+  list(): readonly Resource<typeof KubernetesToken>[] {
+    return listResources(this.#options.state, KubernetesToken).filter(({ metadata }) =>
+      !this.#hasEnded(metadata.id)
+    );
+  }
+
+  /** Ends a token, if it is there. */
+  revoke(id: string): Promise<void> {
+    return removeResource(this.#options.state, KubernetesToken, id);
+  }
+
+  /**
+   * Removes expired tokens and those of removed clusters. Not by their accounts: one start without
+   * accounts would cost everybody's tokens.
+   */
+  async prune(): Promise<void> {
+    const { state, clock } = this.#options;
+    for (const { metadata, spec } of listResources(state, KubernetesToken)) {
+      if (expiryOf(spec) <= clock.nowMs() || !this.#hasCluster(spec)) {
+        await this.revoke(metadata.id);
+      }
+    }
+  }
+
+  #hasCluster({ cluster, clusterUuid }: KubernetesTokenSpec): boolean {
+    return peekResource(this.#options.state, ClusterUUID, cluster)?.spec.uuid === clusterUuid;
+  }
+
+  #hasEnded(id: string): boolean {
+    try {
+      this.get(id);
+      return false;
+    } catch (error) {
+      if (codeOf(error) === "unauthenticated") return true;
+      throw error;
+    }
+  }
+}
+
+function expiryOf({ expiration }: KubernetesTokenSpec): number {
+  return expiration === undefined ? 0 : timestampMs(expiration);
+}
+
+function ended(reason: string): CodedError {
+  return new CodedError("unauthenticated", `The token ${reason}`);
+}

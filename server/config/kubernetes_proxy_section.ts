@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The keys under `kubernetesProxy`. @module */
+
+import { key, optionalKey, section } from "./schema.ts";
+import { parseBind, parseOrigin, parseWhole } from "./values.ts";
+
+/** The port through which `kubectl` reaches all clusters. */
+export const KUBERNETES_PROXY = section({
+  bindAddress: optionalKey({
+    syntax: "host:port",
+    doc: "Where `kubectl` reaches all clusters, always with TLS and the API's certificate. " +
+      "Without it: port 8095 on the host of `api.bindAddress`.",
+    parse: parseBind,
+  }),
+  advertisedUrl: optionalKey<string>({
+    syntax: "https://host:port",
+    doc: "The server that kubeconfigs name. Without it: the API's host with the proxy's port.",
+    parse: (value) => {
+      const parsed = parseOrigin(value);
+      if ("ok" in parsed && parsed.ok.startsWith("https:")) return parsed;
+      return { rule: "must be https://host:port: kubectl sends no token without TLS" };
+    },
+  }),
+  maxRequests: key({
+    syntax: "number",
+    fallback: 4000,
+    doc: "How many requests, watches included, one account may have open in all clusters.",
+    parse: parseWhole(1, 20_000),
+  }),
+});

@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The file by which `kubectl` finds a cluster. @module */
+
+import { durationMs } from "@bufbuild/protobuf/wkt";
+import { type IssuerOptions, OUT_OF_BAND } from "../../access/issuer/oidc.ts";
+import type { TokenOrder, Tokens } from "../../access/issuer/tokens.ts";
+import { CodedError } from "../../base/errors.ts";
+import { formatHostPort } from "../../lang/host_port.ts";
+import type { KubeconfigRequest } from "../../proto/gen/omni/management_pb.ts";
+import type { Caller } from "../../rpc/grpc/caller.ts";
+import { issueKubernetesAdminCertificate } from "../../talos/config/certificates.ts";
+import {
+  type KubeconfigInput,
+  type KubeUser,
+  writeKubeconfig,
+} from "../../talos/config/kubeconfig.ts";
+import { pemToBase64 } from "../../talos/config/pem.ts";
+import type { ManagementHandlers } from "../api/management.ts";
+import { requireGroups } from "../proxy/kubernetes/admission.ts";
+import { breakGlass, type BreakGlassOptions, directAddresses } from "./break_glass.ts";
+import { instanceNameOf } from "./instance_name.ts";
+
+/** Where clients reach a port, and the authority that they need for it. */
+export interface Destination {
+  readonly url: string;
+  readonly caPem: string | undefined;
+}
+
+/** Options of {@linkcode kubeconfigHandlers}. */
+export interface KubeconfigOptions
+  extends BreakGlassOptions, Pick<IssuerOptions, "issue" | "issuerUrl"> {
+  readonly tokens: Pick<Tokens, "uuidOf">;
+  readonly api: Destination;
+  readonly openProxy: () => Promise<Destination>;
+}
+
+/** Those of `kubectl oidc-login`, and our own `token`: the caller's token stands in the file. */
+const GRANT_TYPES = ["auto", "authcode", "authcode-keyboard", "token"];
+
+const MAX_TTL_HOURS = 87_600;
+const MAX_GROUPS = 100;
+
+/** What stays the same in an HTTP header. */
+const NAME = /^(?! )[^\p{C}]{1,253}(?<! )$/u;
+
+/** The handler of Kubeconfig. Names are the same from call to call, for clients merge by them. */
+export function kubeconfigHandlers(options: KubeconfigOptions): ManagementHandlers {
+  return {
+    kubeconfig: async (request, call) => {
+      const cluster = call.metadata.text("context") ?? "";
+      checkRequest(request, cluster);
+      const name = `${instanceNameOf(options.api.url)}-${cluster}`;
+      const input = request.breakGlass
+        ? await direct(options, call, cluster, `${name}-break-glass`)
+        : await proxied(options, call, cluster, name, request);
+      return { kubeconfig: new TextEncoder().encode(writeKubeconfig(input)) };
+    },
+  };
+}
+
+function lifetimeOf({ serviceAccountTtl }: KubeconfigRequest): number {
+  return serviceAccountTtl === undefined ? 0 : durationMs(serviceAccountTtl);
+}
+
+function checkRequest(request: KubeconfigRequest, cluster: string): void {
+  const { grantType, serviceAccountUser: user, serviceAccountGroups: groups } = request;
+  const faults: string[] = [];
+  const check = (holds: boolean, rule: string, value: string | number): void => {
+    if (!holds) faults.push(`${rule}: current value is ${JSON.stringify(value).slice(0, 80)}`);
+  };
+  check(cluster !== "", "a cluster must be named", cluster);
+  check(
+    GRANT_TYPES.includes(grantType || "auto"),
+    `the grant type must be one of ${GRANT_TYPES.join(", ")}`,
+    grantType,
+  );
+  if (request.serviceAccount) {
+    const form = "must be 1 to 253 printable characters without spaces at the ends";
+    const hours = lifetimeOf(request) / 3_600_000;
+    if (request.breakGlass) faults.push("it is either for a service account or break-glass");
+    check(NAME.test(user), `the user ${form}`, user);
+    check(!user.startsWith("system:"), 'the user must not begin with "system:"', user);
+    check(groups.length <= MAX_GROUPS, `there must be at most ${MAX_GROUPS} groups`, groups.length);
+    for (const group of groups.slice(0, MAX_GROUPS)) {
+      check(NAME.test(group), `a group ${form}`, group);
+    }
+    check(
+      hours > 0 && hours <= MAX_TTL_HOURS,
+      `the ttl must be above 0 and at most ${MAX_TTL_HOURS}h`,
+      `${hours}h`,
+    );
+  }
+  if (faults.length === 0) return;
+  throw new CodedError("invalidArgument", `Cannot make a kubeconfig: ${faults.join("; ")}`);
+}
+
+async function proxied(
+  options: KubeconfigOptions,
+  call: Caller,
+  cluster: string,
+  name: string,
+  request: KubeconfigRequest,
+): Promise<KubeconfigInput> {
+  const { gate, tokens, issue, openProxy } = options;
+  const { serviceAccount, serviceAccountUser: user, serviceAccountGroups: groups } = request;
+  const principal = gate.principalOf(call);
+  requireGroups(gate, principal, cluster);
+  tokens.uuidOf(cluster);
+  const { url, caPem } = await openProxy();
+  const userName = `${name}-${serviceAccount ? user : principal.identity}`;
+  const order: TokenOrder = {
+    principal,
+    cluster,
+    ...(serviceAccount && { as: { user, groups, lifetimeMs: lifetimeOf(request) } }),
+  };
+  // Only a person can sign in with a browser.
+  const signsIn = principal.kind === "user" && !serviceAccount && request.grantType !== "token";
+  return {
+    clusterName: name,
+    contextName: serviceAccount ? userName : name,
+    userName,
+    server: url,
+    ...(caPem !== undefined && { ca: caPem }),
+    user: signsIn
+      ? oidcUser(options, cluster, userName, request)
+      : { kind: "token", token: await issue(call, order) },
+  };
+}
+
+function oidcUser(
+  { issuerUrl, api: { caPem } }: KubeconfigOptions,
+  cluster: string,
+  userName: string,
+  { grantType, oidcCacheBaseDir, oidcCacheIsolation }: KubeconfigRequest,
+): KubeUser {
+  const folder = userName.replace(/[^\w.@-]/g, "_");
+  const flags = {
+    "certificate-authority-data": caPem && pemToBase64(caPem),
+    "grant-type": grantType,
+    "oidc-redirect-url": grantType === "authcode-keyboard" && OUT_OF_BAND,
+    "token-cache-dir": oidcCacheIsolation
+      ? `${oidcCacheBaseDir || "~/.kube/cache/oidc-login"}/${folder}`
+      : oidcCacheBaseDir,
+  };
+  const extraArgs = Object.entries(flags).flatMap(([flag, value]) =>
+    value ? `--${flag}=${value}` : []
+  );
+  return { kind: "oidc", issuerUrl, cluster, extraArgs };
+}
+
+async function direct(
+  options: KubeconfigOptions,
+  call: Caller,
+  cluster: string,
+  name: string,
+): Promise<KubeconfigInput> {
+  const { certs: { k8s } } = await breakGlass(options, call, cluster);
+  // Every control plane's certificate has "localhost", for a tunnel of the user's own.
+  const [host = "localhost"] = directAddresses(options.state, cluster);
+  const client = await issueKubernetesAdminCertificate(k8s, {
+    commonName: `break-glass:${options.gate.principalOf(call).identity}`,
+    nowMs: Date.now(),
+  });
+  return {
+    clusterName: name,
+    contextName: name,
+    server: `https://${formatHostPort({ host, port: 6443 })}`,
+    ca: k8s.crt,
+    user: { kind: "certificate", client },
+  };
+}

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Who may get, see and revoke the tokens of the Kubernetes proxy. @module */
+
+import { tokenIdOf, type TokenOrder, type Tokens } from "../../access/issuer/tokens.ts";
+import { CodedError } from "../../base/errors.ts";
+import {
+  KubernetesTokenService,
+  type KubernetesTokenSpec,
+} from "../../proto/gen/batuta/kubernetes_pb.ts";
+import { satisfies } from "../../resources/auth/roles.ts";
+import { KubernetesToken } from "../../resources/kubernetes/kubernetes_token.ts";
+import type { Caller } from "../../rpc/grpc/caller.ts";
+import { implementService, type Service } from "../../rpc/grpc/service.ts";
+import type { Gate } from "../api/gate.ts";
+import { requireGroups } from "../proxy/kubernetes/admission.ts";
+
+const resourceType = KubernetesToken.type;
+
+/** Issues a token to who may have it, and tells the audit log. */
+export async function issueToken(
+  gate: Gate,
+  tokens: Tokens,
+  caller: Caller,
+  order: TokenOrder,
+): Promise<string> {
+  const { principal, cluster, as } = order;
+  if (as === undefined) requireGroups(gate, principal, cluster);
+  else gate.require(principal, "Operator", cluster);
+  const token = await tokens.issue(order);
+  const details = as && { kube_user: as.user, kube_groups: as.groups };
+  gate.audit(caller, principal, {
+    type: "create",
+    resourceType,
+    resourceId: tokenIdOf(token),
+    cluster,
+    details,
+  });
+  return token;
+}
+
+/** Creates the service that lists and revokes. */
+export function createTokenService(gate: Gate, tokens: Tokens): Service {
+  const managedBy = (call: Caller): Map<string, KubernetesTokenSpec> => {
+    const principal = gate.principalOf(call);
+    // A key that only reads must not end what its account has lent to others.
+    const managed = tokens.list().filter(({ spec }) =>
+      spec.userId === principal.userId && spec.user === "" ||
+      satisfies(gate.rightsOn(principal, spec.cluster).role, "Operator")
+    );
+    return new Map(managed.map(({ metadata, spec }) => [metadata.id, spec]));
+  };
+  return implementService(KubernetesTokenService, {
+    list: ({ cluster }, call) => {
+      const found = [...managedBy(call)].filter(([, spec]) =>
+        cluster === "" || spec.cluster === cluster
+      );
+      if (cluster !== "" && found.length === 0) {
+        // A mistyped name must not read as "there are none".
+        requireGroups(gate, gate.principalOf(call), cluster);
+        tokens.uuidOf(cluster);
+      }
+      return { tokens: Object.fromEntries(found) };
+    },
+    revoke: async ({ ids }, call) => {
+      const managed = managedBy(call);
+      // Cut, for somebody may give a token in place of its ID.
+      const unknown = ids.filter((id) => !managed.has(id)).slice(0, 10).map((id) =>
+        JSON.stringify(id.slice(0, 32))
+      );
+      if (unknown.length > 0) {
+        throw new CodedError(
+          "notFound",
+          `Cannot revoke ${unknown.join(", ")}: not among the IDs of "batuta ctl kubetoken list"`,
+        );
+      }
+      await Promise.all([...new Set(ids)].map(async (resourceId) => {
+        await tokens.revoke(resourceId);
+        const cluster = managed.get(resourceId)?.cluster;
+        gate.audit(call, gate.principalOf(call), {
+          type: "destroy",
+          resourceType,
+          resourceId,
+          cluster,
+        });
+      }));
+      return {};
+    },
+  });
+}

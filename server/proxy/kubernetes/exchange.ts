@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** One admitted request and its reply, carried between a client and an API server. @module */
+
+import { Buffer } from "node:buffer";
+import { CodedError } from "../../../base/errors.ts";
+import { parseReplyHead, readHead, type RequestHead } from "../../../rpc/http1/head.ts";
+import { upgradeOf } from "./headers.ts";
+import type { Peer } from "./peer.ts";
+
+/** Applications behind `kubectl proxy` paths send large cookies and policies. */
+const MAX_REPLY_HEAD_BYTES = 256 * 1024;
+
+const NOTHING = new Uint8Array();
+
+/**
+ * Carries both, and returns whether the two connections can be used again. Throws `unavailable`
+ * when no reply began; the client has been sent nothing then.
+ *
+ * @param forwarded The head for the server, as it goes on the wire.
+ */
+export async function exchange(
+  client: Peer,
+  server: Peer,
+  request: RequestHead,
+  forwarded: Uint8Array,
+): Promise<boolean> {
+  let isOver = false;
+  let isSent = false;
+  // Beside the reply, for a server may refuse a body without reading it.
+  const sending = server.pass(forwarded, client, request.framing).then(async () => {
+    isSent = true;
+    // A watch may be silent for hours; only the client's side shows that nobody waits for it.
+    if (!await client.hasMore() && !isOver) server.stream.close();
+  }, () => server.stream.close());
+  const { head, reply } = await readReply(server, request);
+  try {
+    if (reply.status !== 101) {
+      await client.pass(head, server, reply.framing);
+      // After an upgrade that failed, what is behind the API server may still hold the line.
+      return isSent && reply.keepAlive && upgradeOf(request) === undefined;
+    }
+    await Promise.race([
+      client.pass(head, server, "close"),
+      sending.then(() => isOver ? undefined : server.pass(NOTHING, client, "close")),
+    ]);
+    return false;
+  } catch {
+    // In the middle of a reply only the end of the connection can say that it broke.
+    return false;
+  } finally {
+    isOver = true;
+  }
+}
+
+async function readReply(server: Peer, request: RequestHead) {
+  let cause: unknown;
+  try {
+    while (await server.hasMore()) {
+      const text = await readHead(server.reader, MAX_REPLY_HEAD_BYTES) ?? "";
+      const reply = parseReplyHead(text, request.method);
+      if (reply.status === 101 && upgradeOf(request) === undefined) break;
+      if (reply.status >= 200 || reply.status === 101) {
+        return { reply, head: Buffer.from(`${text}\r\n\r\n`, "latin1") };
+      }
+    }
+  } catch (error) {
+    cause = error;
+  }
+  throw new CodedError("unavailable", "The Kubernetes API ended the request without an answer", {
+    cause,
+  });
+}

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What of a request's headers reaches the cluster, and what the proxy adds. @module */
+
+import { Buffer } from "node:buffer";
+import { CodedError } from "../../../base/errors.ts";
+import { findField, hasToken, type RequestHead } from "../../../rpc/http1/head.ts";
+import type { Admission } from "./admission.ts";
+
+/** Whatever says who calls, and whatever is about one connection only. */
+const DROPPED = new Set([
+  "authorization",
+  "connection",
+  "cookie",
+  "expect",
+  "forwarded",
+  "http2-settings",
+  "keep-alive",
+  "te",
+  "trailer",
+  "upgrade",
+  "x-real-ip",
+]);
+const DROPPED_FAMILIES = /^(?:x-remote-|x-forwarded-|x-sidero-|proxy-)/;
+
+/** The protocol that a request wants to change to, if it is one that Kubernetes speaks. */
+export function upgradeOf({ fields }: RequestHead): string | undefined {
+  const protocol = findField(fields, "upgrade") ?? "";
+  const isKnown = /^(?:websocket|spdy\/3\.1)$/i.test(protocol);
+  return isKnown && hasToken(fields, "connection", "upgrade") ? protocol : undefined;
+}
+
+/**
+ * The headers for the API server. They always name a user: without one the request would have the
+ * rights of the proxy's own certificate.
+ */
+export function forwardedFields(
+  head: RequestHead,
+  admission: Admission,
+  remoteAddress: string,
+): string[] {
+  const { user, groups } = admission;
+  const fields = ["x-forwarded-for", remoteAddress];
+  let isImpersonating = false;
+  for (let at = 0; at < head.fields.length; at += 2) {
+    const name = head.fields[at] ?? "";
+    if (DROPPED.has(name) || DROPPED_FAMILIES.test(name)) continue;
+    isImpersonating ||= name.startsWith("impersonate-");
+    fields.push(name, head.fields[at + 1] ?? "");
+  }
+  const upgrade = upgradeOf(head);
+  if (upgrade !== undefined) fields.push("connection", "Upgrade", "upgrade", upgrade);
+  if (!isImpersonating) {
+    fields.push("impersonate-user", asBytes(user));
+    for (const group of [...groups, "system:authenticated"]) {
+      fields.push("impersonate-group", asBytes(group));
+    }
+  } else if (!groups.includes("system:masters")) {
+    throw new CodedError(
+      "permissionDenied",
+      `Cannot act as another user (--as): "${user}" is not in the group system:masters`,
+    );
+  } else if (!/^[^,]/.test(findField(fields, "impersonate-user") ?? "")) {
+    throw new CodedError("invalidArgument", "Cannot act as another user: name one with --as");
+  }
+  return fields;
+}
+
+/** Kubernetes reads headers as UTF-8, and a head is written a byte for each character. */
+function asBytes(text: string): string {
+  return /^[ -~]*$/.test(text) ? text : Buffer.from(text).toString("latin1");
+}

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * One side of the proxy: the connection of a client, or one to an API server.
+ *
+ * What is sent waits until its source has to wait too. So a head and its body share one TLS record,
+ * an event of a watch goes out at once, and never more is held than one read has brought.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import { readBody } from "../../../rpc/http1/body.ts";
+import type { Framing } from "../../../rpc/http1/head.ts";
+import { FrameReader } from "../../../rpc/http2/frame_reader.ts";
+import type { ByteStream } from "../../../rpc/stream/stream.ts";
+import { writeAll } from "../../../rpc/stream/write_all.ts";
+
+/** More than the 3 MiB that an API server takes in one request. */
+const MAX_DROPPED_BYTES = 4 * 1024 * 1024;
+
+const LINE_END = Buffer.from("\r\n");
+const LAST_CHUNK = Buffer.from("0\r\n\r\n");
+
+/** A connection that speaks HTTP/1.1. */
+export class Peer {
+  readonly stream: ByteStream;
+  readonly reader: FrameReader;
+  readonly #unsent: Uint8Array[] = [];
+  /** Who gets the body that is being read. */
+  #sink: Peer | undefined;
+  #onPassed: (() => void) | undefined;
+  #ahead: Promise<boolean> | undefined;
+
+  constructor(stream: ByteStream) {
+    this.stream = stream;
+    this.reader = new FrameReader({
+      read: async (buffer) => {
+        if (this.#sink !== undefined) await this.#sink.#flush();
+        return await stream.read(buffer);
+      },
+    });
+  }
+
+  /**
+   * Waits until the peer has sent something (true) or is gone (false). Several may wait; nobody may
+   * use the reader meanwhile.
+   */
+  hasMore(): Promise<boolean> {
+    if (this.#ahead === undefined && this.reader.unreadBytes > 0) return Promise.resolve(true);
+    return this.#ahead ??= this.reader.read().catch(() => null).then((count) => {
+      this.#ahead = undefined;
+      return count !== null;
+    });
+  }
+
+  /** Sends a head, and after it the body that another peer is sending. */
+  async pass(head: Uint8Array, source: Peer, framing: Framing): Promise<void> {
+    this.#unsent.push(head);
+    source.#sink = this;
+    try {
+      for await (const part of readBody(source.reader, framing)) {
+        // A copy: the reader moves its bytes before it waits.
+        if (framing !== "chunked") this.#unsent.push(part.slice());
+        else {this.#unsent.push(
+            Buffer.from(`${part.length.toString(16)}\r\n`),
+            part.slice(),
+            LINE_END,
+          );}
+      }
+    } finally {
+      source.#sink = undefined;
+      source.#onPassed?.();
+    }
+    if (framing === "chunked") this.#unsent.push(LAST_CHUNK);
+    await this.#flush();
+  }
+
+  /** Sends the end, and drops what the peer still sends until its own. */
+  async finish(): Promise<void> {
+    void this.stream.closeWrite().catch(() => {});
+    // A body that is still being read has the reader until it finds that its sink is gone.
+    if (this.#sink !== undefined) await new Promise<void>((resolve) => this.#onPassed = resolve);
+    for (let dropped = 0; dropped < MAX_DROPPED_BYTES && await this.hasMore();) {
+      dropped += this.reader.unreadBytes;
+      this.reader.skip(this.reader.unreadBytes);
+    }
+  }
+
+  #flush(): Promise<void> {
+    return writeAll(this.stream, Buffer.concat(this.#unsent.splice(0)));
+  }
+}

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Starts the way of `kubectl` into the clusters: tokens, their issuer and the proxy. @module */
+
+import { createIssuerRoutes, type IssuerOptions } from "../../access/issuer/oidc.ts";
+import { Tokens } from "../../access/issuer/tokens.ts";
+import { systemClock as clock } from "../../base/clock.ts";
+import { CodedError, formatError } from "../../base/errors.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import { formatHostPort } from "../../lang/host_port.ts";
+import type { Service } from "../../rpc/grpc/service.ts";
+import type { HttpRoutes } from "../../rpc/http1/routes.ts";
+import type { ManagementHandlers } from "../api/management.ts";
+import { apiHostOf, hasApiTls } from "../config/api_url.ts";
+import { type Destination, kubeconfigHandlers } from "../management/kubeconfig.ts";
+import { createTokenService, issueToken } from "../management/kubernetes_tokens.ts";
+import { admitToken, requireGroups } from "../proxy/kubernetes/admission.ts";
+import { serveKubernetesProxy } from "../proxy/kubernetes/proxy.ts";
+import type { ControlPlanes } from "../proxy/kubernetes/upstreams.ts";
+import { type ApiPort, listenConfigured } from "./api_port.ts";
+import { type Context, inBackground } from "./context.ts";
+
+/** What the API port serves for it. */
+export interface KubernetesApis {
+  readonly handlers: ManagementHandlers;
+  readonly service: Service;
+  readonly http: HttpRoutes;
+}
+
+const DEFAULT_PORT = 8095;
+const PRUNE_EVERY_MS = 10 * 60_000;
+
+/**
+ * Starts them. A server that nobody asked for the proxy opens no port and makes no certificate until
+ * the first kubeconfig; only an address that the configuration names can keep it from starting.
+ */
+export async function startKubernetesProxy(
+  context: Context,
+  apiPort: ApiPort,
+  state: StateCore,
+  planes: ControlPlanes,
+): Promise<KubernetesApis> {
+  const { config, log } = context;
+  const { gate, confirmations } = apiPort;
+  const issuerUrl = `${apiPort.url}/oidc`;
+  const tokens = new Tokens({
+    state,
+    clock,
+    issuerUrl,
+    findPrincipal: (name) => gate.findPrincipal(name),
+  });
+  inBackground(context, keepPruned(context, tokens));
+  let opened: Promise<Destination> | undefined;
+  const openProxy = (): Promise<Destination> =>
+    opened ??= openPort(context, apiPort, tokens, planes).catch((error) => {
+      opened = undefined;
+      // Clients are told the message alone.
+      throw new CodedError(
+        "failedPrecondition",
+        `Cannot open the Kubernetes proxy (kubernetesProxy.bindAddress): ${formatError(error)}`,
+      );
+    });
+  if (config.kubernetesProxy.bindAddress !== undefined) await openProxy();
+  else if (gate.mode === "accounts" && hasApiTls(config) || tokens.list().length > 0) {
+    await openProxy().catch((error) => log.warn("kubernetes proxy not opened", { error }));
+  }
+  const issue: IssuerOptions["issue"] = async (caller, order) => {
+    await openProxy();
+    return await issueToken(gate, tokens, caller, order);
+  };
+  const admit: IssuerOptions["admit"] = (identity, cluster) => {
+    const principal = gate.findPrincipal(identity);
+    if (principal === undefined) throw new CodedError("unauthenticated", "The account was removed");
+    requireGroups(gate, principal, cluster);
+    tokens.uuidOf(cluster);
+    return principal;
+  };
+  const isAllowed = config.auth.breakGlass;
+  return {
+    handlers: kubeconfigHandlers({
+      state,
+      gate,
+      isAllowed,
+      tokens,
+      api: apiPort,
+      issuerUrl,
+      issue,
+      openProxy,
+    }),
+    service: createTokenService(gate, tokens),
+    http: gate.mode === "accounts"
+      ? createIssuerRoutes({ issuerUrl, clock, key: tokens.key, confirmations, admit, issue })
+      : {},
+  };
+}
+
+async function openPort(
+  context: Context,
+  { gate, certificate }: ApiPort,
+  tokens: Tokens,
+  planes: ControlPlanes,
+): Promise<Destination> {
+  const { config, log, signal } = context;
+  const { bindAddress, advertisedUrl, maxRequests } = config.kubernetesProxy;
+  const api = config.api.bindAddress;
+  const { host: hostname, port } = bindAddress ??
+    { host: api.host, port: api.port === 0 ? 0 : DEFAULT_PORT };
+  const tls = await certificate();
+  const listener = listenConfigured({ hostname, port, log, alpn: ["http/1.1"] }, tls);
+  const admit = (id: string) => admitToken(gate, tokens, id);
+  inBackground(
+    context,
+    serveKubernetesProxy(listener, { admit, gate, planes, maxRequests, clock, log, signal }),
+  );
+  const url = advertisedUrl ??
+    `https://${formatHostPort({ host: apiHostOf(config), port: listener.port })}`;
+  log.info("kubernetes proxy started", { address: url });
+  return { url, caPem: tls.caPem };
+}
+
+async function keepPruned({ signal, log }: Context, tokens: Tokens): Promise<void> {
+  while (!signal.aborted) {
+    await tokens.prune().catch((error) => log.warn("kubernetes tokens not pruned", { error }));
+    await clock.sleep(PRUNE_EVERY_MS, signal);
+  }
+}

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** From nothing to `kubectl get nodes`, by the commands as they stand in the README. */
+
+import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
+import { Visitor } from "../../access/sign_in/testing.ts";
+import { DEADLINE_MS } from "../integration/emulated_cluster.ts";
+import { within } from "../integration/server_process.ts";
+import { hasProgram } from "./lab_server.ts";
+import { openTerminal } from "./terminal.ts";
+
+const README = Deno.readTextFileSync(new URL("../../README.md", import.meta.url));
+const COMMANDS =
+  /```sh\n([^`]*kubectl get nodes)\n```/.exec(README)?.[1]?.split("\n").map((line) =>
+    line.replace(/ +#.*/, "")
+  ) ?? [];
+
+/** A test takes no fixed port, fetches nothing, and has to find the lab's authority. */
+const CONTAINED = "--api-bind 127.0.0.1:0 --no-download --state lab";
+
+const RUNNING = /cluster "lab" is running/;
+const NODE = /^talos-\S+ +Ready +control-plane +\S+ +v1\.34\.1$/m;
+
+const ignore = !hasProgram("kubectl", "version", "--client");
+const NOTE = ignore ? " (skipped: kubectl not installed)" : "";
+
+function makeHome(cleanup: DisposableStack): string {
+  return cleanup.adopt(
+    Deno.makeTempDirSync(),
+    (path) => Deno.removeSync(path, { recursive: true }),
+  );
+}
+
+Deno.test(
+  `five commands lead to the nodes, with TLS and an account${NOTE}`,
+  { ignore },
+  async () => {
+    using cleanup = new DisposableStack();
+    const home = makeHome(cleanup);
+    const { start, run, fail } = openTerminal(home);
+    const [install, lab, login = "", kubeconfig = "", nodes = "", ...more] = COMMANDS;
+    // That one is run by tests/install/npm_test.ts.
+    deepStrictEqual([install, more], ["npm install -g git+file://$PWD", []]);
+    await using server = start(`${lab} ${CONTAINED}`);
+    const link = await server.sees(/become the first:\s+(\S+)\n/);
+    const [url, sum] = [
+      await server.sees(/login (https:\S+) /),
+      await server.sees(/--fingerprint (\S+)\n/),
+    ];
+    using browser = new Visitor({ url, caPem: await Deno.readTextFile(`${home}/lab/api/ca.pem`) });
+    await browser.useLink(link, "ann@example.org");
+    const logIn = async (): Promise<void> => {
+      await using asking = start(login.replace("URL", url).replace("SUM", sum));
+      await browser.answer(await asking.sees(/(https:\S+confirm=\S+)\n/));
+      strictEqual((await asking.ended).code, 0);
+    };
+    await logIn();
+    await server.sees(RUNNING);
+    await run(kubeconfig);
+    await within(DEADLINE_MS, "the node is ready", async () => NODE.test(await run(nodes)));
+    doesNotMatch(await Deno.readTextFile(`${home}/.kube/config`), /token:|eyJ/);
+    await run("batuta ctl logout");
+    match(await fail("kubectl auth whoami"), /batuta ctl login/);
+    await logIn();
+    match(await run("kubectl auth whoami"), /ann@example.org/);
+  },
+);
+
+Deno.test(
+  `kubectl uses the emulated API of a lab without accounts${NOTE}`,
+  { ignore },
+  async () => {
+    using cleanup = new DisposableStack();
+    const { start, run } = openTerminal(makeHome(cleanup));
+    const lab = `batuta lab --no-kubernetes --machines 1 --log-level info ${CONTAINED}`;
+    {
+      await using server = start(lab);
+      await server.sees(RUNNING);
+      await run(`batuta ctl kubeconfig lab --endpoint ${await server.sees(/of the lab: (\S+),/)}`);
+      match(await run("kubectl get nodes"), NODE);
+      match(await run("kubectl get pods -A"), /kube-system +coredns\S+ +Running/);
+      await run(`kubectl cordon ${(await run("kubectl get nodes -o name")).trim()}`);
+      match(await run("kubectl get nodes"), /Ready,SchedulingDisabled/);
+    }
+    // Token and authority outlive the server; only its free port is another.
+    await using again = start(lab);
+    const url = await again.sees(/"(https:[^"]+)"[^\n]*kubernetes proxy started/);
+    await within(
+      DEADLINE_MS,
+      "it answers",
+      async () => /anonymous/.test((await start(`kubectl auth whoami --server ${url}`).ended).text),
+    );
+  },
+);
