@@ -144,6 +144,8 @@ async function startState(context: Context, apiPort: ApiPort): Promise<WatchedSt
     store,
     isEphemeral: (type) => ephemeral.has(type),
     log,
+    // Two versions of the statuses of 10,000 machines, for three clients that are behind at once.
+    backlogBytes: 128 << 20,
     onFailure: fail,
   });
   cleanup.defer(() => state.close());

@@ -4,8 +4,8 @@
  * Sends the events of one watch to one client.
  *
  * It sends what is pending whenever the client can take it. While the client cannot, the watch's
- * position stands still and nothing is buffered for it; when the history has moved on too far, the
- * client is told and the stream ends.
+ * position stands still; when what it has missed fits no backlog (`cosi/state/backlog.ts`), the client
+ * is told and the stream ends.
  *
  * @module
  */

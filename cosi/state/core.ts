@@ -14,6 +14,7 @@ import { CodedError, codeOf } from "../../base/errors.ts";
 import { type Logger, silentLogger } from "../../base/log.ts";
 import type { Instant, Kind, Ref } from "../resource.ts";
 import type { Store, StoreImage } from "./store.ts";
+import type { BacklogBudget } from "./backlog.ts";
 import { type Epoch, EPOCHS_KEPT, newCookie } from "./bookmark.ts";
 import { type Change, CommitQueue } from "./commit_queue.ts";
 import { type HistoryLimits, KindEvent } from "./history.ts";
@@ -52,6 +53,8 @@ export interface StateOptions {
   readonly log?: Logger;
   /** Bounds of the events kept for each kind. */
   readonly history?: Partial<HistoryLimits>;
+  /** Bytes for what slow watches have missed; beyond them, and by default, such a watch fails. */
+  readonly backlogBytes?: number;
   /** Is told once when the store is broken: the process should end and start again. */
   readonly onFailure?: (error: unknown) => void;
 }
@@ -123,6 +126,7 @@ class Core implements StateCore {
   readonly #epochs: readonly Epoch[];
   readonly #cookie: bigint;
   readonly #queue: CommitQueue;
+  readonly #budget: BacklogBudget;
   #closed = false;
   readonly #tables: Tables;
 
@@ -135,6 +139,7 @@ class Core implements StateCore {
     this.#now = createStamp(options.clock ?? systemClock);
     const limits = { ...HISTORY, ...options.history };
     this.#tables = new Tables(options.isEphemeral ?? (() => false), limits);
+    this.#budget = { freeBytes: options.backlogBytes ?? 0 };
     this.#epochs = epochs;
     this.#cookie = epochs[epochs.length - 1]?.cookie ?? 0n;
     for (const kind of image.kinds) this.#tables.obtain(kind, kind.revision);
@@ -366,7 +371,13 @@ class Core implements StateCore {
       if (this.#closed) throw new CodedError("unavailable", "Cannot watch: the state is closed");
       if (start === undefined) onNow?.();
       const position = start ?? table.history.head;
-      return new Watcher({ table, ...watched, position, signal: options.signal });
+      return new Watcher({
+        table,
+        ...watched,
+        position,
+        budget: this.#budget,
+        signal: options.signal,
+      });
     } catch (error) {
       // A refused watch must not leave behind the table that was made for it.
       table.releaseIfUnused();

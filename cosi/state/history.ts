@@ -3,8 +3,8 @@
 /**
  * The last events of one kind, shared by all its watches.
  *
- * A watch is a position in here: it keeps no events of its own, so a reader that has stopped costs
- * nothing but its position, and is told of an overrun when that has fallen out.
+ * A watch is a position in here. Only what falls out before it was read goes into a backlog of the
+ * watch (`backlog.ts`).
  *
  * @module
  */
@@ -41,6 +41,11 @@ export class KindEvent implements StateEvent {
     return this.#bookmark ??= encodeBookmark(this.#cookie, this.revision);
   }
 
+  /** This update and the change before it as one event. */
+  including({ type, old }: KindEvent): KindEvent {
+    return new KindEvent(type, this.resource, old, this.revision, this.#cookie);
+  }
+
   /** What a filtered watch sees of this event when the resource enters or leaves its filter. */
   as(type: "created" | "destroyed"): KindEvent {
     return new KindEvent(type, this.resource, undefined, this.revision, this.#cookie);
@@ -53,6 +58,11 @@ export interface HistoryLimits {
   readonly events: number;
   /** The most bytes that the resources of the events may take. */
   readonly bytes: number;
+}
+
+/** Is told of the events that a history drops. */
+export interface DropListener {
+  onDropped(event: KindEvent, position: number): void;
 }
 
 /** Fewer events than this are never dropped for their bytes, so that tails and bookmarks work. */
@@ -103,7 +113,7 @@ export class EventHistory {
   }
 
   /** Adds the newest event and drops the oldest ones over the limits. */
-  push(event: KindEvent): void {
+  push(event: KindEvent, listener: DropListener): void {
     const size = this.#ring.length;
     if (this.#head - this.#first === size) this.#grow(Math.max(16, size * 2));
     this.#ring[this.#head % this.#ring.length] = event;
@@ -113,10 +123,10 @@ export class EventHistory {
     while (
       this.#head - this.#first > this.#limits.events ||
       (this.#bytes > this.#limits.bytes && this.#head - this.#first > EVENTS_KEPT_ALWAYS)
-    ) this.#dropOldest();
+    ) this.#dropOldest(listener);
   }
 
-  #dropOldest(): void {
+  #dropOldest(listener: DropListener): void {
     const index = this.#first % this.#ring.length;
     const oldest = this.#ring[index];
     this.#ring[index] = undefined;
@@ -124,6 +134,7 @@ export class EventHistory {
     if (oldest === undefined) return;
     this.#bytes -= eventBytes(oldest);
     this.#floorRevision = oldest.revision;
+    listener.onDropped(oldest, this.#first - 1);
   }
 
   #grow(size: number): void {

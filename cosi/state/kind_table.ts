@@ -7,7 +7,7 @@
  */
 
 import { StringTable } from "../../base/string_table.ts";
-import { EventHistory, type HistoryLimits, type KindEvent } from "./history.ts";
+import { type DropListener, EventHistory, type HistoryLimits, type KindEvent } from "./history.ts";
 import { LabelIndex } from "./label_index.ts";
 import { compareCodePoints, type LabelQuery } from "./label_query.ts";
 import type { RawResource } from "./raw_resource.ts";
@@ -15,7 +15,7 @@ import { sameRecord } from "./same_record.ts";
 import { type Slot, SortedSlots } from "./sorted_slots.ts";
 
 /** Is told that events were published. */
-export interface EventListener {
+export interface EventListener extends DropListener {
   /** @param position Where the events are in the history; those of the listener may be later. */
   wake(position: number): void;
   /** Is told that there will be no more events. */
@@ -23,7 +23,7 @@ export interface EventListener {
 }
 
 /** The resources, their indexes, events and watchers of one kind. */
-export class KindTable {
+export class KindTable implements DropListener {
   readonly namespace: string;
   readonly type: string;
   /** Whether the resources live in memory only. */
@@ -151,10 +151,18 @@ export class KindTable {
     }
   }
 
+  onDropped(event: KindEvent, position: number): void {
+    for (const listener of this.#listeners) listener.onDropped(event, position);
+    if (this.#listenersById.size === 0) return;
+    for (const listener of this.#listenersById.get(event.resource.metadata.id) ?? []) {
+      listener.onDropped(event, position);
+    }
+  }
+
   /** Appends events that have become visible and wakes those who wait for them. */
   publish(events: readonly KindEvent[]): void {
     const start = this.history.head;
-    for (const event of events) this.history.push(event);
+    for (const event of events) this.history.push(event, this);
     for (const listener of this.#listeners) listener.wake(start);
     if (this.#listenersById.size === 0) return;
     let position = start;

@@ -6,6 +6,7 @@
  * @module
  */
 
+import { Backlog, type BacklogBudget } from "./backlog.ts";
 import type { KindEvent } from "./history.ts";
 import type { EventListener, KindTable } from "./kind_table.ts";
 import { RawResource } from "./raw_resource.ts";
@@ -15,6 +16,7 @@ import type { StateEvent } from "./state.ts";
 /** Options of {@linkcode Watcher}. */
 export interface WatcherOptions {
   readonly table: KindTable;
+  readonly budget: BacklogBudget;
   /** The only ID to watch. */
   readonly id: string | undefined;
   /** Which resources to watch; all when absent. */
@@ -42,6 +44,9 @@ export class Watcher implements EventListener, AsyncIterableIterator<readonly St
   /** Everything up to now is taken: the next event sets the position. */
   #parked = false;
   #closed = false;
+  readonly #budget: BacklogBudget;
+  #backlog: Backlog | undefined;
+  #isOverrun = false;
   #waiting: ((result: Result) => void) | undefined;
   readonly #onAbort: (() => void) | undefined;
   /**
@@ -51,6 +56,7 @@ export class Watcher implements EventListener, AsyncIterableIterator<readonly St
 
   constructor(options: WatcherOptions) {
     this.#table = options.table;
+    this.#budget = options.budget;
     this.#id = options.id;
     this.#matcher = options.matcher;
     this.#initial = options.initial;
@@ -73,6 +79,7 @@ export class Watcher implements EventListener, AsyncIterableIterator<readonly St
     if (this.#closed) return;
     this.#closed = true;
     this.#initial = [];
+    this.#takeBacklog();
     if (this.#onAbort !== undefined) this.#signal?.removeEventListener("abort", this.#onAbort);
     this.#table.unlisten(this, this.#id);
     this.#waiting?.(DONE);
@@ -87,7 +94,21 @@ export class Watcher implements EventListener, AsyncIterableIterator<readonly St
 
   /** Whether events were lost because they were not taken in time. */
   get overrun(): boolean {
-    return !this.#parked && this.#position < this.#table.history.first;
+    return this.#isOverrun;
+  }
+
+  onDropped(event: KindEvent, position: number): void {
+    if (position < this.#position || this.#isOverrun) return;
+    const seen = this.#seen(event);
+    if (seen === undefined || (this.#backlog ??= new Backlog(this.#budget)).add(seen)) return;
+    this.#isOverrun = true;
+    this.#takeBacklog();
+  }
+
+  #takeBacklog(): StateEvent[] {
+    const events = this.#backlog?.release() ?? [];
+    this.#backlog = undefined;
+    return events;
   }
 
   /** Is called by the table when there are events. */
@@ -121,8 +142,9 @@ export class Watcher implements EventListener, AsyncIterableIterator<readonly St
         error: "Watch overrun: the reader was too slow, and events are lost; watch again",
       }];
     }
-    const events: StateEvent[] = [];
-    for (let position = this.#position; position < history.head; position++) {
+    const events = this.#takeBacklog();
+    const first = Math.max(this.#position, history.first);
+    for (let position = first; position < history.head; position++) {
       const event = history.at(position);
       const seen = event && this.#seen(event);
       if (seen !== undefined) events.push(seen);
@@ -133,7 +155,7 @@ export class Watcher implements EventListener, AsyncIterableIterator<readonly St
   }
 
   /** The event as this watch sees it. */
-  #seen(event: KindEvent): StateEvent | undefined {
+  #seen(event: KindEvent): KindEvent | undefined {
     if (this.#id !== undefined && event.resource.metadata.id !== this.#id) return undefined;
     const matcher = this.#matcher;
     if (matcher === undefined) return event;
