@@ -12,7 +12,7 @@ import { type Logger, silentLogger } from "../base/log.ts";
 import { backoffMs } from "../base/retry.ts";
 import type { BufferBudget } from "./http2/buffer_account.ts";
 import type { BeginSpan } from "./grpc/call_tracing.ts";
-import { type CallOptions, ClientCall } from "./grpc/client_call.ts";
+import { type CallEvents, type CallOptions, ClientCall } from "./grpc/client_call.ts";
 import { ClientStream, type RawStream } from "./grpc/client_stream.ts";
 import { FrameReader } from "./http2/frame_reader.ts";
 import { Http2Code } from "./http2/frames.ts";
@@ -41,6 +41,8 @@ export interface ChannelOptions {
    * often than once in five minutes. Any answer will do, a refusal too.
    */
   readonly probe?: { readonly path: string; readonly request: Uint8Array };
+  /** Puts a probe off beyond `keepaliveMs` for as long as it says no. */
+  readonly isProbeDue?: ((silentMs: number) => boolean) | undefined;
   readonly limits?: Partial<Limits>;
   readonly userAgent?: string;
   readonly log?: Logger;
@@ -57,6 +59,9 @@ export interface ChannelOptions {
 /** How a channel stands to its target. */
 export type ChannelState = "idle" | "connecting" | "ready" | "failing" | "closed";
 
+/** A call of {@linkcode Channel.subscribe}. */
+export type Subscription = Pick<ClientCall, "pause" | "resume" | "cancel">;
+
 /** Calls to one target. */
 export interface Channel {
   readonly authority: string;
@@ -71,6 +76,8 @@ export interface Channel {
   rawCall(path: string, request: Uint8Array, options?: CallOptions): Promise<Uint8Array>;
   /** Any number of requests and replies. */
   rawStream(path: string, options?: CallOptions): RawStream;
+  /** One request, whose replies are handed over as they come: for calls that wait in thousands. */
+  subscribe(path: string, request: Uint8Array, events: CallEvents): Subscription;
   /** Ends all calls and the session. */
   close(): void;
 }
@@ -172,6 +179,17 @@ class LazyChannel implements Channel {
     );
     this.#start(stream.call, path, options, () => stream.opened());
     return stream;
+  }
+
+  subscribe(path: string, request: Uint8Array, events: CallEvents): Subscription {
+    const call = new ClientCall(
+      path,
+      this.#signed(path, NO_OPTIONS),
+      events,
+      this.#options.beginSpan,
+    );
+    this.#start(call, path, NO_OPTIONS, () => void call.send(request, true));
+    return call;
   }
 
   close(): void {
@@ -318,6 +336,7 @@ class LazyChannel implements Channel {
           }
           this.#wakeOne();
         },
+        isProbeDue: this.#options.isProbeDue,
         onSilent: () => this.#probe(session),
         onGoaway: (lastStreamId, code, text) => {
           this.#log.debug("rpc session is going away", { reason: text, count: code });

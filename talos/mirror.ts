@@ -3,17 +3,24 @@
 /**
  * Follows the resources of a machine: what it is made of and what it is doing.
  *
+ * Talos has no watch over several kinds, so there is a stream for each. A large fleet has hundreds of
+ * thousands of them: each is one small object, without a promise, a signal or a queue of its own.
+ *
  * @module
  */
 
+import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { CodedError } from "../base/errors.ts";
-import type {
-  Event as WireEvent,
-  Resource as WireResource,
+import {
+  type Event as WireEvent,
+  EventType,
+  type Resource as WireResource,
   State,
+  WatchRequestSchema,
+  WatchResponseSchema,
 } from "../proto/gen/cosi/resource_pb.ts";
-import { EventType } from "../proto/gen/cosi/resource_pb.ts";
-import type { Client } from "../rpc/client.ts";
+import type { Channel, Subscription } from "../rpc/channel.ts";
+import type { CallEvents } from "../rpc/grpc/client_call.ts";
 
 /** A kind of resource on a machine. */
 export interface MirroredKind {
@@ -42,13 +49,15 @@ export type MirrorEvent =
   | { readonly kind: "put"; readonly resource: MirroredResource }
   | { readonly kind: "gone"; readonly of: MirroredKind; readonly id: string }
   /** The machine does not know this kind. */
-  | { readonly kind: "absent"; readonly of: MirroredKind }
-  /** Every kind has given its `snapshot` or `absent`. */
-  | { readonly kind: "complete" };
+  | { readonly kind: "absent"; readonly of: MirroredKind };
 
-type StateClient = Client<typeof State>;
+/** Takes news; no more come before it has settled. */
+export type TakeNews = (events: readonly MirrorEvent[]) => Promise<void>;
 
-const DEFINITIONS = { namespace: "meta", type: "ResourceDefinitions.meta.cosi.dev" } as const;
+const WATCH_PATH = `/${State.typeName}/${State.method.watch.name}`;
+
+/** Time for a machine to tell all that it has, in ms. */
+const FIRST_NEWS_MS = 60_000;
 
 /** News that wait to be taken; a machine is not read on while there are more. */
 const WAITING_EVENTS = 1_000;
@@ -57,107 +66,147 @@ const WAITING_EVENTS = 1_000;
 const RESOURCES_OF_A_KIND = 10_000;
 
 /**
- * Follows several kinds until the signal aborts. Every kind gives one `snapshot` or `absent` first;
- * after the last of them comes one `complete`.
+ * Follows several kinds until the signal aborts. The first news hold a `snapshot` or `absent` of every
+ * kind, so that nothing is derived from half a machine. It never settles while news are being taken.
  *
  * @throws CodedError of the first stream that ends: the caller opens all of them again, since the
  *   copies may be behind; `resourceExhausted` for a machine that lists without end.
  */
-export async function* mirrorMachine(
-  state: StateClient,
+export async function mirrorMachine(
+  channel: Pick<Channel, "subscribe">,
   kinds: readonly MirroredKind[],
-  signal: AbortSignal,
-): AsyncGenerator<readonly MirrorEvent[]> {
-  const known = await registeredTypes(state, signal);
-  const queue: MirrorEvent[] = [];
-  const stop = new AbortController();
-  const combined = AbortSignal.any([signal, stop.signal]);
-  let wake = Promise.withResolvers<void>();
-  let room = Promise.withResolvers<void>();
-  let failure: unknown;
-  let missing = kinds.length;
-  const take = (): MirrorEvent[] => {
-    room.resolve();
-    room = Promise.withResolvers();
-    return queue.splice(0);
-  };
-  const push = (event: MirrorEvent): Promise<void> | undefined => {
-    queue.push(event);
-    if (event.kind === "snapshot" || event.kind === "absent") missing -= 1;
-    if (missing === 0 && event.kind !== "put" && event.kind !== "gone") {
-      queue.push({ kind: "complete" });
-    }
-    wake.resolve();
-    return queue.length < WAITING_EVENTS ? undefined : room.promise;
-  };
-  const follow = async (kind: MirroredKind): Promise<void> => {
-    try {
-      await followKind(state, kind, push, combined);
-    } catch (error) {
-      failure ??= error;
-    }
-    wake.resolve();
-  };
-  const tasks = kinds.map((kind) => {
-    if (known.has(kind.type.toLowerCase())) return follow(kind);
-    void push({ kind: "absent", of: kind });
-    return Promise.resolve();
-  });
-  // A machine that knows none of the kinds has no stream whose end would be noticed.
-  const onAbort = (): void => wake.resolve();
-  signal.addEventListener("abort", onAbort);
-  try {
-    while (!signal.aborted) {
-      if (queue.length > 0) yield take();
-      else if (failure !== undefined) throw failure;
-      else await wake.promise;
-      wake = Promise.withResolvers<void>();
-      if (queue.length > 0 || failure !== undefined) wake.resolve();
-    }
-  } finally {
-    signal.removeEventListener("abort", onAbort);
-    stop.abort();
-    room.resolve();
-    await Promise.all(tasks);
-  }
-}
-
-/** The lower-case types that a machine has at all; it refuses to watch any other. */
-async function registeredTypes(state: StateClient, signal: AbortSignal): Promise<Set<string>> {
-  const types = new Set<string>();
-  const timeout = AbortSignal.any([signal, AbortSignal.timeout(30_000)]);
-  for await (const { resource } of state.list(DEFINITIONS, { signal: timeout })) {
-    const id = resource?.metadata?.id;
-    if (id !== undefined) types.add(id);
-    if (types.size > RESOURCES_OF_A_KIND) throw endless("types");
-  }
-  return types;
-}
-
-async function followKind(
-  state: StateClient,
-  kind: MirroredKind,
-  push: (event: MirrorEvent) => Promise<void> | undefined,
+  take: TakeNews,
   signal: AbortSignal,
 ): Promise<void> {
-  const request = { ...kind, apiVersion: 1, options: { bootstrapContents: true } };
-  let bootstrap: MirroredResource[] | undefined = [];
-  for await (const { event: events } of state.watch(request, { signal })) {
-    for (const event of events) {
-      if (event.eventType === EventType.ERRORED) throw brokenWatch(kind, event);
-      if (event.eventType === EventType.BOOTSTRAPPED) {
-        await push({ kind: "snapshot", of: kind, resources: bootstrap ?? [] });
-        bootstrap = undefined;
-        continue;
-      }
-      const change = mirrorEvent(kind, event);
-      if (change === undefined) continue;
-      if (bootstrap === undefined) await push(change);
-      else if (change.kind === "put") bootstrap.push(change.resource);
-      if ((bootstrap?.length ?? 0) > RESOURCES_OF_A_KIND) throw endless(kind.type);
+  if (signal.aborted) return;
+  const news = new News(kinds.length, take);
+  const watches = kinds.map((kind) => new KindWatch(channel, kind, news));
+  const onAbort = (): void => news.end.resolve();
+  signal.addEventListener("abort", onAbort);
+  try {
+    await news.end.promise;
+  } finally {
+    signal.removeEventListener("abort", onAbort);
+    for (const { call } of watches) call.cancel("cancelled", "The machine is no longer followed");
+    await news.close();
+  }
+}
+
+/** What the watches of one machine have told and nobody has taken yet. */
+class News {
+  readonly end = Promise.withResolvers<void>();
+  readonly #take: TakeNews;
+  #events: MirrorEvent[] = [];
+  #paused: Set<Subscription> | undefined;
+  #missingKinds: number;
+  #deadline: ReturnType<typeof setTimeout> | undefined;
+  #taking: Promise<void> | undefined;
+
+  constructor(kinds: number, take: TakeNews) {
+    this.#take = take;
+    this.#missingKinds = kinds;
+    this.#deadline = setTimeout(() => {
+      const text = `The machine has not told of ${this.#missingKinds} kinds in ${FIRST_NEWS_MS} ms`;
+      this.end.reject(new CodedError("deadlineExceeded", text));
+    }, FIRST_NEWS_MS);
+  }
+
+  add(event: MirrorEvent, call: Subscription): void {
+    this.#events.push(event);
+    if (event.kind === "snapshot" || event.kind === "absent") this.#missingKinds--;
+    else if (this.#events.length >= WAITING_EVENTS) {
+      call.pause();
+      (this.#paused ??= new Set()).add(call);
+    }
+    if (this.#missingKinds === 0) this.#taking ??= this.#handOver().catch(this.end.reject);
+  }
+
+  async close(): Promise<void> {
+    clearTimeout(this.#deadline);
+    await this.#taking;
+  }
+
+  async #handOver(): Promise<void> {
+    clearTimeout(this.#deadline);
+    this.#deadline = undefined;
+    // What came in one read is taken together.
+    await undefined;
+    while (this.#events.length > 0) {
+      const events = this.#events;
+      this.#events = [];
+      for (const call of this.#paused ?? []) call.resume();
+      this.#paused = undefined;
+      await this.#take(events);
+    }
+    this.#taking = undefined;
+  }
+}
+
+/** The watch of one kind. */
+class KindWatch implements CallEvents {
+  readonly call: Subscription;
+  readonly #kind: MirroredKind;
+  readonly #news: News;
+  /** What exists, until the machine has told all of it. */
+  #bootstrap: MirroredResource[] | undefined = [];
+
+  constructor(channel: Pick<Channel, "subscribe">, kind: MirroredKind, news: News) {
+    this.#kind = kind;
+    this.#news = news;
+    this.call = channel.subscribe(WATCH_PATH, requestOf(kind), this);
+  }
+
+  onMessage(message: Uint8Array): void {
+    if (message.length === 0) return;
+    try {
+      for (const event of fromBinary(WatchResponseSchema, message).event) this.#onEvent(event);
+    } catch (error) {
+      this.#news.end.reject(error);
+      this.call.cancel("cancelled", "The watch is broken");
     }
   }
-  if (!signal.aborted) throw new CodedError("unavailable", `Watch of ${kind.type} ended`);
+
+  onEnd(error: CodedError | undefined): void {
+    const of = this.#kind;
+    if (this.#bootstrap !== undefined && isUnknownKind(error)) {
+      return this.#news.add({ kind: "absent", of }, this.call);
+    }
+    this.#news.end.reject(error ?? new CodedError("unavailable", `Watch of ${of.type} ended`));
+  }
+
+  #onEvent(event: WireEvent): void {
+    const of = this.#kind;
+    const resources = this.#bootstrap;
+    if (event.eventType === EventType.ERRORED) throw brokenWatch(of, event);
+    if (event.eventType === EventType.BOOTSTRAPPED && resources !== undefined) {
+      this.#bootstrap = undefined;
+      return this.#news.add({ kind: "snapshot", of, resources }, this.call);
+    }
+    const change = mirrorEvent(of, event);
+    if (change === undefined) return;
+    if (resources === undefined) return this.#news.add(change, this.call);
+    if (change.kind === "put") resources.push(change.resource);
+    if (resources.length > RESOURCES_OF_A_KIND) throw endless(of.type);
+  }
+}
+
+/** All machines are asked in the same words. */
+const requests = new WeakMap<MirroredKind, Uint8Array>();
+
+function requestOf(kind: MirroredKind): Uint8Array {
+  const options = { bootstrapContents: true, aggregated: true };
+  const request = requests.get(kind) ??
+    toBinary(WatchRequestSchema, create(WatchRequestSchema, { ...kind, apiVersion: 1, options }));
+  requests.set(kind, request);
+  return request;
+}
+
+/**
+ * How Talos refuses a type or a namespace that its version lacks. To be refused costs less than the
+ * list of all its definitions, which is longer than all that is copied.
+ */
+function isUnknownKind(error: CodedError | undefined): boolean {
+  return error?.code === "permissionDenied" && error.message.includes("is not supported");
 }
 
 function endless(what: string): CodedError {
@@ -178,7 +227,7 @@ function mirrorEvent(of: MirroredKind, event: WireEvent): MirrorEvent | undefine
   switch (event.eventType) {
     case EventType.CREATED:
     case EventType.UPDATED:
-      return { kind: "put", resource: mirroredResource(resource) };
+      return { kind: "put", resource: mirroredResource(of, resource) };
     case EventType.DESTROYED:
       return { kind: "gone", of, id: resource.metadata.id };
     default:
@@ -186,10 +235,11 @@ function mirrorEvent(of: MirroredKind, event: WireEvent): MirrorEvent | undefine
   }
 }
 
-function mirroredResource({ metadata, spec }: WireResource): MirroredResource {
+/** Its kind is the one that was asked for, whatever the machine calls it. */
+function mirroredResource(of: MirroredKind, { metadata, spec }: WireResource): MirroredResource {
   return {
-    namespace: metadata?.namespace ?? "",
-    type: metadata?.type ?? "",
+    namespace: of.namespace,
+    type: of.type,
     id: metadata?.id ?? "",
     labels: metadata?.labels ?? {},
     protoSpec: spec?.protoSpec ?? new Uint8Array(),

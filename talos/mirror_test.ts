@@ -1,70 +1,92 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
-import { create } from "@bufbuild/protobuf";
-import { codeOf } from "../base/errors.ts";
-import {
-  EventSchema,
-  EventType,
-  ListResponseSchema,
-  MetadataSchema,
-  ResourceSchema,
-  WatchResponseSchema,
-} from "../proto/gen/cosi/resource_pb.ts";
+import { create, toBinary } from "@bufbuild/protobuf";
+import { CodedError } from "../base/errors.ts";
+import { loopTurn } from "../base/turn.ts";
+import { EventType, WatchResponseSchema } from "../proto/gen/cosi/resource_pb.ts";
+import type { CallEvents } from "../rpc/grpc/client_call.ts";
 import { type MirrorEvent, mirrorMachine } from "./mirror.ts";
 
-type StateClient = Parameters<typeof mirrorMachine>[0];
-
-const KIND = { namespace: "runtime", type: "Things.talos.dev" };
-
-function resourceOf(type: string, id: string) {
-  return create(ResourceSchema, { metadata: create(MetadataSchema, { ...KIND, type, id }) });
+/** Follows a machine whose watches tell what the test gives them. */
+function follow(...types: string[]) {
+  const watches: { events: CallEvents; state: string }[] = [];
+  const subscribe = (_path: string, _request: Uint8Array, events: CallEvents) => {
+    const watch = { events, state: "open" };
+    watches.push(watch);
+    const set = (state: string) => () => void (watch.state = state);
+    return { pause: set("paused"), resume: set("open"), cancel: set("cancelled") };
+  };
+  const stop = new AbortController();
+  const taken: (readonly MirrorEvent[])[] = [];
+  const writing = Promise.withResolvers<void>();
+  const kinds = types.map((type) => ({ namespace: "runtime", type }));
+  const ended = mirrorMachine({ subscribe }, kinds, (events) => {
+    taken.push(events);
+    return writing.promise;
+  }, stop.signal);
+  const tell = (index: number, eventType: EventType, count = 1): void => {
+    const event = Array.from(
+      { length: count },
+      (_, id) => ({ eventType, resource: { metadata: { type: "Other", id: `${id}` } } }),
+    );
+    watches[index]?.events.onMessage(
+      toBinary(WatchResponseSchema, create(WatchResponseSchema, { event })),
+    );
+  };
+  const refuse = (index: number, text: string) =>
+    watches[index]?.events.onEnd(new CodedError("permissionDenied", text));
+  return { watches, taken, writing, stop, ended, tell, refuse };
 }
 
-/** A machine with one kind, whose watch tells what it is given. */
-function machineWith(
-  watch: (signal: AbortSignal) => AsyncGenerator<{ type: EventType; id: string }>,
-): StateClient {
-  return {
-    list: async function* () {
-      yield create(ListResponseSchema, { resource: resourceOf("x", "things.talos.dev") });
-    },
-    watch: async function* (_request: unknown, { signal }: { signal: AbortSignal }) {
-      for await (const { type, id } of watch(signal)) {
-        const event = create(EventSchema, {
-          eventType: type,
-          resource: resourceOf(KIND.type, id),
-        });
-        yield create(WatchResponseSchema, { event: [event] });
-      }
-    },
-  } as unknown as StateClient;
-}
+Deno.test("mirrorMachine() hands a machine over whole, under the kinds that it asked for", async () => {
+  const { taken, writing, stop, ended, tell, refuse } = follow("Known", "Unknown");
+  writing.resolve();
+  tell(0, EventType.CREATED);
+  tell(0, EventType.BOOTSTRAPPED);
+  await loopTurn();
+  strictEqual(taken.length, 0);
+  refuse(1, 'resource type "Unknown" is not supported');
+  await loopTurn();
+  deepStrictEqual(
+    taken[0]?.map((event) => event.kind === "snapshot" ? event.resources[0]?.type : event.kind),
+    ["Known", "absent"],
+  );
+  stop.abort();
+  await ended;
+});
+
+Deno.test("mirrorMachine() does not take a kind that it may not read for an absent one", async () => {
+  const { watches, ended, refuse } = follow("Open", "Secret");
+  refuse(1, "not authorized");
+  await rejects(ended, { code: "permissionDenied" });
+  strictEqual(watches[0]?.state, "cancelled");
+});
 
 Deno.test("mirrorMachine() does not read on while nobody takes what was read", async () => {
-  const stop = new AbortController();
-  let told = 0;
-  const machine = machineWith(async function* (signal) {
-    yield { type: EventType.BOOTSTRAPPED, id: "" };
-    while (!signal.aborted) yield { type: EventType.UPDATED, id: String(told++) };
-  });
-  const mirror = mirrorMachine(machine, [KIND], stop.signal);
-  const seen: MirrorEvent[] = [];
-  seen.push(...(await mirror.next()).value ?? []);
-  for (let turn = 0; turn < 50_000; turn++) await Promise.resolve();
-  strictEqual(told <= 2_000, true);
-  while (seen.length < 5_000) seen.push(...(await mirror.next()).value ?? []);
+  const { watches, taken, writing, stop, ended, tell } = follow("Things");
+  tell(0, EventType.BOOTSTRAPPED);
+  await loopTurn();
+  tell(0, EventType.UPDATED, 2_000);
+  await loopTurn();
+  strictEqual(watches[0]?.state, "paused");
+  writing.resolve();
+  await loopTurn();
+  deepStrictEqual([watches[0]?.state, taken[1]?.length], ["open", 2_000]);
   stop.abort();
-  await mirror.return(undefined);
-  deepStrictEqual(seen.slice(0, 2).map(({ kind }) => kind), ["snapshot", "complete"]);
+  await ended;
 });
 
 Deno.test("mirrorMachine() gives up a machine that lists without end", async () => {
-  const machine = machineWith(async function* (signal) {
-    for (let number = 0; !signal.aborted; number++) {
-      yield { type: EventType.CREATED, id: String(number) };
-    }
-  });
-  const mirror = mirrorMachine(machine, [KIND], new AbortController().signal);
-  await rejects(mirror.next(), (error) => codeOf(error) === "resourceExhausted");
+  const { ended, tell } = follow("Things");
+  tell(0, EventType.CREATED, 10_001);
+  await rejects(ended, { code: "resourceExhausted" });
+});
+
+Deno.test("mirrorMachine() ends when the machine says that a watch was overrun", async () => {
+  const { ended, tell, writing } = follow("Things");
+  writing.resolve();
+  tell(0, EventType.BOOTSTRAPPED);
+  tell(0, EventType.ERRORED);
+  await rejects(ended, { code: "unavailable" });
 });

@@ -17,6 +17,7 @@ import { servesTarget, TALOS_API_PORT, type TalosTarget } from "./target.ts";
 
 /** The clients of one machine's services; all share one connection. */
 export interface TalosSession {
+  readonly channel: Channel;
   readonly machine: Client<typeof MachineService>;
   readonly state: Client<typeof State>;
   readonly images: Client<typeof ImageService>;
@@ -41,7 +42,7 @@ export interface TalosSessions {
 export interface TalosSessionsOptions {
   readonly net: TunnelDialer;
   readonly log: Logger;
-  /** How often an idle session is probed, in ms; a dead machine is noticed after twice that. */
+  /** After how long a silent session is probed, in ms; later in a large fleet. */
   readonly keepaliveMs?: number;
   /** Where the spans of calls go; without it there are none. */
   readonly telemetry?: Telemetry | undefined;
@@ -53,18 +54,25 @@ export const VERSION_CALL = {
   request: new Uint8Array(),
 };
 
+/**
+ * Probes of all machines together. They only find a connection that broke without a word while its
+ * machine lives on: one that is gone falls silent in the tunnel, which ends its session anyway.
+ */
+const PROBES_PER_SECOND = 20;
+
 interface Entry {
   /** The last one that was asked for: it has the newest credentials. */
   target: TalosTarget;
-  readonly channel: Channel;
   readonly session: TalosSession;
 }
 
 /** Creates the table of sessions; nothing is dialled before the first call. */
 export function createTalosSessions(options: TalosSessionsOptions): TalosSessions {
   const entries = new Map<string, Entry>();
+  const isProbeDue = (silentMs: number): boolean =>
+    silentMs > entries.size * 1000 / PROBES_PER_SECOND;
   const close = (machineId: string): void => {
-    entries.get(machineId)?.channel.close();
+    entries.get(machineId)?.session.channel.close();
     entries.delete(machineId);
   };
   return {
@@ -75,7 +83,7 @@ export function createTalosSessions(options: TalosSessionsOptions): TalosSession
         return present.session;
       }
       close(target.machineId);
-      const entry = openEntry(target, options);
+      const entry = openEntry(target, options, isProbeDue);
       entries.set(target.machineId, entry);
       return entry.session;
     },
@@ -84,17 +92,30 @@ export function createTalosSessions(options: TalosSessionsOptions): TalosSession
   };
 }
 
-/** The clients of a machine's services over one connection. */
+/** The clients of a machine's services over one connection; made for each use, as they are seldom used. */
 export function machineClients(channel: Channel): Omit<TalosSession, "isAuthenticated"> {
   return {
-    machine: createClient(MachineService, channel),
-    state: createClient(State, channel),
-    images: createClient(ImageService, channel),
-    lifecycle: createClient(LifecycleService, channel),
+    channel,
+    get machine() {
+      return createClient(MachineService, channel);
+    },
+    get state() {
+      return createClient(State, channel);
+    },
+    get images() {
+      return createClient(ImageService, channel);
+    },
+    get lifecycle() {
+      return createClient(LifecycleService, channel);
+    },
   };
 }
 
-function openEntry(target: TalosTarget, options: TalosSessionsOptions): Entry {
+function openEntry(
+  target: TalosTarget,
+  options: TalosSessionsOptions,
+  isProbeDue: (silentMs: number) => boolean,
+): Entry {
   let isAuthenticated = false;
   const channel = createChannel({
     dial: async (signal) => {
@@ -106,13 +127,13 @@ function openEntry(target: TalosTarget, options: TalosSessionsOptions): Entry {
     keepaliveMs: options.keepaliveMs ?? 20_000,
     // The API of a machine ends connections that probe it by PING.
     probe: VERSION_CALL,
+    isProbeDue,
     log: options.log,
     beginSpan: clientSpans(options.telemetry, { address: target.address, port: TALOS_API_PORT }),
   });
-  const session = {
-    ...machineClients(channel),
+  const session = Object.assign(machineClients(channel), {
     isAuthenticated: () => isAuthenticated,
-  };
-  const entry: Entry = { target, channel, session };
+  });
+  const entry: Entry = { target, session };
   return entry;
 }

@@ -187,6 +187,8 @@ export class ClientCall implements StreamEvents, MessageTarget {
     if (!this.#sawHeaders) return this.#broken("A reply without headers");
     const reader = this.#reader ??= new MessageReader(stream.session);
     const fault = reader.feed(buffer, start, end, this);
+    // Watches wait in hundreds of thousands, nearly always between two messages.
+    if (!reader.isPartial) this.#reader = undefined;
     if (this.#paused) this.#owedBytes += end - start;
     else stream.consume(end - start);
     if (fault !== undefined) {

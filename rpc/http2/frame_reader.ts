@@ -4,7 +4,7 @@
  * The receiving side of a connection: reads bytes and cuts them into frames, without copying them.
  *
  * A silent connection waits with a small buffer. A read that fills its buffer makes the next one
- * large, a small read makes it small again.
+ * large, one that leaves much of that unused makes it small again.
  *
  * @module
  */
@@ -75,7 +75,7 @@ export class FrameReader {
     if (count === null) return null;
     this.#end += count;
     if (count === room) this.#wanted = room < LARGE_BYTES / 2 ? LARGE_BYTES : LARGEST_BYTES;
-    else if (count < SMALL_BYTES / 2) this.#wanted = SMALL_BYTES;
+    else if (count < LARGE_BYTES / 2) this.#wanted = SMALL_BYTES;
     return count;
   }
 

@@ -17,6 +17,8 @@ export interface SessionEvents {
   onStream?(stream: H2Stream, block: HeaderBlock, endStream: boolean): void;
   /** The peer's settings arrived or changed, or a stream ended: there may be room for another. */
   onRoom?(): void;
+  /** Whether a peer that is silent beyond the limit is asked already; it is by default. */
+  readonly isProbeDue?: ((silentMs: number) => boolean) | undefined;
   /** Asks a peer that has long been silent for a sign of life; `false` leaves that to a PING. */
   onSilent?(): boolean;
   /** The peer ends the connection; streams above `lastStreamId` were not processed. */

@@ -41,6 +41,7 @@ export interface SessionOptions {
 }
 
 const NO_EVENTS: StreamEvents = { onHeaders: () => {}, onData: () => {}, onReset: () => {} };
+const REST_AFTER_MS = 25_000;
 const KEEPALIVE_PING = 0xba7;
 const DRAIN_PING = 0xd7a;
 
@@ -339,16 +340,21 @@ export class Session implements ReceivingSession {
     const { prefaceTimeoutMs, writeStallMs, keepaliveMs, keepaliveTimeoutMs, idleMs } = this.limits;
     const times = [prefaceTimeoutMs, writeStallMs, keepaliveMs, keepaliveTimeoutMs, idleMs];
     const period = Math.min(5000, Math.max(100, Math.min(...times.filter((ms) => ms > 0)) / 4));
-    const check = (): void => {
+    const check = (nowMs: number): void => {
       this.protect(() => this.#runChecks(performance.now()));
-      if (!this.closed) this.#check = coarseTimers.after(period, check);
+      // Thousands of connections at rest would take a few percent of a core for their checks.
+      const isAtRest = performance.now() - this.lastReadMs > REST_AFTER_MS &&
+        this.#askedMs < this.lastReadMs;
+      if (!this.closed) this.#check?.set(nowMs + (isAtRest ? 8 * period : period));
     };
     if (!this.closed) this.#check = coarseTimers.after(period, check);
   }
 
   /** Servers of this field end the connection of a client that probes without a call. */
-  get #mayProbe(): boolean {
-    return this.isServer || this.streams.size > 0;
+  #mayProbe(silentMs: number): boolean {
+    const { keepaliveMs } = this.limits;
+    if (keepaliveMs === 0 || silentMs <= keepaliveMs) return false;
+    return (this.isServer || this.streams.size > 0) && this.events.isProbeDue?.(silentMs) !== false;
   }
 
   #runChecks(nowMs: number): void {
@@ -364,7 +370,7 @@ export class Session implements ReceivingSession {
       if (nowMs - this.#askedMs > limits.keepaliveTimeoutMs) {
         return this.close(new Error("The peer does not answer"));
       }
-    } else if (limits.keepaliveMs > 0 && silentMs > limits.keepaliveMs && this.#mayProbe) {
+    } else if (this.#mayProbe(silentMs)) {
       this.#askedMs = nowMs;
       if (this.events.onSilent?.() !== true) this.writer.ping(KEEPALIVE_PING);
     }

@@ -22,7 +22,7 @@ import { MIRRORED } from "../../resources/mirror/mirrored.ts";
 import { TalosVersion } from "../../resources/mirror/version.ts";
 import { TALOS_MIRROR_NAMESPACE } from "../../resources/namespaces.ts";
 import type { TalosVersionAnswer } from "../../talos/api.ts";
-import type { MirroredKind, MirroredResource, MirrorEvent } from "../../talos/mirror.ts";
+import type { MirroredResource, MirrorEvent } from "../../talos/mirror.ts";
 import { newMetadata, selectionOf } from "../../cosi/typed.ts";
 
 /** Owns all copies. Stored: a rename is a migration. */
@@ -41,40 +41,29 @@ export interface MirrorCopies {
 
 /** Creates a writer; events of one machine are applied one batch after the other. */
 export function createMirrorCopies(state: StateCore): MirrorCopies {
-  const put = (machine: string, resource: MirroredResource): Promise<void> =>
-    putCopy(state, machine, resource);
   const remove = (ref: Ref): Promise<void> => removeCopy(state, ref);
   const idsOf = (machine: string, type: string): readonly string[] =>
     state.snapshot(
       { namespace: TALOS_MIRROR_NAMESPACE, type },
       selectionOf({ [LABEL_MIRROR_MACHINE]: machine }),
     ).map(({ metadata }) => metadata.id);
-  const applySnapshot = async (
-    machine: string,
-    { type }: MirroredKind,
-    resources: readonly MirroredResource[],
-  ): Promise<void> => {
-    const present = new Set(resources.map(({ id }) => `${machine}/${id}`));
-    const gone = idsOf(machine, type).filter((id) => !present.has(id));
-    await Promise.all([
-      ...resources.map((resource) => put(machine, resource)),
-      ...gone.map((id) => remove({ namespace: TALOS_MIRROR_NAMESPACE, type, id })),
-    ]);
-  };
   return {
     apply: async (machine, events, askVersion) => {
-      for (const event of events) {
-        if (event.kind === "put") await put(machine, event.resource);
-        else if (event.kind === "snapshot") {
-          await applySnapshot(machine, event.of, event.resources);
-        } else if (event.kind === "gone") {
-          const { type } = event.of;
-          const id = `${machine}/${event.id}`;
-          await remove({ namespace: TALOS_MIRROR_NAMESPACE, type, id });
-        } else if (event.kind === "absent" && event.of.type === TalosVersion.type) {
-          await put(machine, versionResource(await askVersion()));
-        } else if (event.kind === "absent") await applySnapshot(machine, event.of, []);
+      const wanted = newestOf(machine, events, (type) => idsOf(machine, type));
+      if (events.some(lacksVersion)) {
+        const version = versionResource(await askVersion());
+        wanted.get(version.type)?.set(copyId(machine, version.id), version);
       }
+      const labels = { [LABEL_MIRROR_MACHINE]: machine };
+      const writes = [...wanted].flatMap(([type, copies]) =>
+        Array.from(copies, ([id, resource]) => {
+          const ref = { namespace: TALOS_MIRROR_NAMESPACE, type, id };
+          return resource === undefined ? remove(ref) : putCopy(state, ref, labels, resource);
+        })
+      );
+      // After a failure too, nothing may be on its way when the next session begins.
+      await Promise.allSettled(writes);
+      await Promise.all(writes);
     },
     removeMachine: async (machine) => {
       await Promise.all(
@@ -86,17 +75,53 @@ export function createMirrorCopies(state: StateCore): MirrorCopies {
   };
 }
 
-async function putCopy(state: StateCore, machine: string, source: MirroredResource): Promise<void> {
-  const resource = withoutKeys(source);
-  const ref = {
-    namespace: TALOS_MIRROR_NAMESPACE,
-    type: resource.type,
-    id: `${machine}/${resource.id}`,
-  };
+/** Joined, because a sum of texts is kept as a tree of its parts. */
+function copyId(machine: string, id: string): string {
+  return [machine, id].join("/");
+}
+
+/** Copies by their ID; `undefined` for one that has to go. */
+type Wanted = Map<string, MirroredResource | undefined>;
+
+/** What events come to, by type: each copy is written once, and all of them in one commit. */
+function newestOf(
+  machine: string,
+  events: readonly MirrorEvent[],
+  storedIds: (type: string) => readonly string[],
+): Map<string, Wanted> {
+  const byType = new Map<string, Wanted>();
+  for (const event of events) {
+    const { type } = event.kind === "put" ? event.resource : event.of;
+    const wanted: Wanted = byType.get(type) ?? new Map();
+    byType.set(type, wanted);
+    if (event.kind === "put") wanted.set(copyId(machine, event.resource.id), event.resource);
+    else if (event.kind === "gone") wanted.set(copyId(machine, event.id), undefined);
+    else {
+      wanted.clear();
+      for (const id of storedIds(type)) wanted.set(id, undefined);
+      if (event.kind === "absent") continue;
+      for (const resource of event.resources) wanted.set(copyId(machine, resource.id), resource);
+    }
+  }
+  return byType;
+}
+
+function lacksVersion(event: MirrorEvent): boolean {
+  const isEmpty = event.kind === "absent" ||
+    event.kind === "snapshot" && event.resources.length === 0;
+  return isEmpty && event.of.type === TalosVersion.type;
+}
+
+async function putCopy(
+  state: StateCore,
+  ref: Ref,
+  labels: Readonly<Record<string, string>>,
+  source: MirroredResource,
+): Promise<void> {
   const stored = state.peek(ref);
-  const { protoSpec, yamlSpec } = resource;
+  const { protoSpec, yamlSpec } = withoutKeys(source);
   if (stored === undefined) {
-    const metadata = { ...newMetadata(ref, ref.id), labels: { [LABEL_MIRROR_MACHINE]: machine } };
+    const metadata = { ...newMetadata(ref, ref.id), labels };
     await state.create({ metadata, protoSpec, yamlSpec }, { owner: OWNER });
     return;
   }

@@ -23,6 +23,7 @@ import type { TalosApi } from "../../talos/api.ts";
 import type { TalosSessions } from "../../talos/session.ts";
 import { hasSameCredentials, servesTarget, type TalosTarget } from "../../talos/target.ts";
 import { createMirrorCopies } from "./copies.ts";
+import { type BeginStart, createStarts } from "./starts.ts";
 
 /** Options of {@linkcode createTalosMirror}. */
 export interface TalosMirrorOptions {
@@ -47,6 +48,9 @@ interface Following {
   ended: Promise<void>;
 }
 
+/** A start is four round trips: over 100 ms these are as many a second as one core can take. */
+const STARTS = { atOnce: 128, patienceMs: 5_000 };
+
 const BACKOFF = { initialMs: 1_000, maximumMs: 60_000 };
 
 /** Creates a mirror that follows nobody yet. */
@@ -55,6 +59,7 @@ export function createTalosMirror(options: TalosMirrorOptions): TalosMirror {
   const ending = new Map<string, Promise<void>>();
   const copies = createMirrorCopies(options.state);
   const health = createHealthBoard();
+  const beginStart = createStarts({ ...STARTS, clock: options.clock });
   const end = (machineId: string): Promise<void> => {
     const entry = following.get(machineId);
     if (entry === undefined) return ending.get(machineId) ?? Promise.resolve();
@@ -86,7 +91,7 @@ export function createTalosMirror(options: TalosMirrorOptions): TalosMirror {
       const stop = new AbortController();
       const entry: Following = { target, stop, ended: Promise.resolve() };
       // One session after the other, so that an old one cannot write after the new one began.
-      entry.ended = before.then(() => followMachine(entry, options, copies, health));
+      entry.ended = before.then(() => followMachine(entry, options, copies, health, beginStart));
       following.set(target.machineId, entry);
     },
     pause: (machineId) => {
@@ -115,35 +120,42 @@ async function followMachine(
   { sessions, talos, kinds, clock, log }: TalosMirrorOptions,
   copies: Copies,
   health: HealthBoard,
+  beginStart: BeginStart,
 ): Promise<void> {
   const { signal } = following.stop;
   for (let attempt = 1; !signal.aborted; attempt++) {
+    const endStart = await beginStart(signal);
     const { target } = following;
     const { machineId } = target;
     try {
-      const { state, isAuthenticated } = sessions.open(target);
-      let version: ReturnType<TalosApi["version"]> | undefined;
-      const askVersion = () => version ??= talos.version(target, { signal });
-      for await (const events of mirrorMachine(state, kinds, signal)) {
-        attempt = 0;
-        await copies.apply(machineId, events, askVersion);
+      signal.throwIfAborted();
+      const { channel, isAuthenticated } = sessions.open(target);
+      const version = talos.version(target, { signal });
+      // No resource tells it; a machine that answers no such call may do without.
+      const told = version.then(({ arch }) => arch, () => "");
+      await mirrorMachine(channel, kinds, async (events) => {
         if (signal.aborted) return;
+        await copies.apply(machineId, events, () => version);
+        const architecture = await told;
+        if (signal.aborted || attempt === 0) return;
+        attempt = 0;
+        endStart();
         // From here on the copies are as the machine is, not as it was before.
-        if (!events.some(({ kind }) => kind === "complete")) continue;
         health.put(machineId, {
           ...unknownOf(target),
           connected: true,
           isAuthenticated: isAuthenticated(),
-          // No resource tells it; a machine that answers no such call may do without.
-          architecture: await askVersion().then(({ arch }) => arch, () => ""),
+          architecture,
         });
-      }
+      }, signal);
     } catch (error) {
       if (signal.aborted) return;
       const credentialsRefused = isRefusal(error);
       const lastError = formatError(error);
       health.put(machineId, { ...unknownOf(target), lastError, credentialsRefused });
       log.debug("machine session ended", { machine: machineId, attempt, error });
+    } finally {
+      endStart();
     }
     await clock.sleep(backoffMs(Math.max(attempt, 1), BACKOFF), signal);
   }

@@ -2,6 +2,7 @@
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../base/clock.ts";
+import { CodedError } from "../../base/errors.ts";
 import { silentLogger } from "../../base/log.ts";
 import { openState } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
@@ -24,7 +25,13 @@ async function startFixture() {
     news.arrived.resolve();
     news.arrived = Promise.withResolvers();
   };
-  const machineState = { list: async function* () {} } as unknown as TalosSession["state"];
+  const refusal = new CodedError("permissionDenied", "resource type is not supported");
+  const channel = {
+    subscribe: (_path, _request, events) => {
+      events.onEnd(refusal);
+      return { pause: () => {}, resume: () => {}, cancel: () => {} };
+    },
+  } as TalosSession["channel"];
   const mirror = createTalosMirror({
     state,
     sessions: {
@@ -34,7 +41,8 @@ async function startFixture() {
           machine: {} as TalosSession["machine"],
           images: {} as TalosSession["images"],
           lifecycle: {} as TalosSession["lifecycle"],
-          state: machineState,
+          state: {} as TalosSession["state"],
+          channel,
           isAuthenticated: () => false,
         };
       },
