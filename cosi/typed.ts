@@ -9,7 +9,8 @@
  * @module
  */
 
-import { create, equals, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
+import { create, equals, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
+import { isSameBytes } from "../base/bytes.ts";
 import { systemClock } from "../base/clock.ts";
 import { codeOf } from "../base/errors.ts";
 import {
@@ -60,15 +61,18 @@ export function decoded<T extends ResourceType>(type: T, raw: RawResource): Reso
   return { metadata: raw.metadata, spec: raw.decode<T["schema"]>(type.schema) };
 }
 
-/** Whether writing the content would change nothing. */
-export function hasContent<T extends ResourceType>(
-  { schema }: T,
+/** Whether writing the draft would change nothing. */
+export function hasContent(
+  { schema }: ResourceType,
   stored: RawResource,
-  { spec, labels, annotations }: Required<Content<T>>,
+  { metadata: { labels, annotations }, protoSpec }: ResourceDraft,
 ): boolean {
-  return sameRecord(stored.metadata.labels, labels) &&
-    sameRecord(stored.metadata.annotations, annotations) &&
-    equals(schema, stored.decode(schema), create(schema, spec));
+  if (!sameRecord(stored.metadata.labels, labels)) return false;
+  if (!sameRecord(stored.metadata.annotations, annotations)) return false;
+  if (stored.protoSpec.length !== protoSpec.length) return false;
+  // The entries of a map may stand in any order.
+  return isSameBytes(stored.protoSpec, protoSpec) ||
+    equals(schema, stored.decode(schema), fromBinary(schema, protoSpec));
 }
 
 /** Selects what has all of these labels and meets the further terms; everything without any. */
@@ -178,8 +182,8 @@ export async function putResource<T extends ResourceType>(
   const content = { spec, labels, annotations };
   const stored = await findRaw(state, refOf(type, id));
   if (stored?.metadata.phase === "running") {
-    if (hasContent(type, stored, content)) return;
-    await state.update(draftOf(type, stored.metadata, content), { owner });
+    const draft = draftOf(type, stored.metadata, content);
+    if (!hasContent(type, stored, draft)) await state.update(draft, { owner });
     return;
   }
   // Its removal was begun earlier; the resource is wanted again and starts afresh.

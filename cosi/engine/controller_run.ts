@@ -12,6 +12,8 @@ import type { Logger } from "../../base/log.ts";
 import { backoffMs } from "../../base/retry.ts";
 import type { Controller } from "../controller.ts";
 import type { State } from "../state/state.ts";
+import { refOf } from "../resource.ts";
+import type { StateView } from "../typed.ts";
 import { collectInto } from "./collect.ts";
 import type { DerivingController } from "./declaration.ts";
 import { deriveFrom } from "./derive.ts";
@@ -91,6 +93,9 @@ export class ControllerRun {
     });
     this.#wakes = {
       item: (id, later) => this.#queue.add(id, later),
+      concerned: (id) => {
+        if (this.#mayExist(id)) this.#queue.add(id);
+      },
       labelled: (label, value) => this.#mappings.add(`${label}\0${value}`),
       everything: () => this.#mappings.add(EVERYTHING),
     };
@@ -132,6 +137,14 @@ export class ControllerRun {
   /** Waits for the items in work; the shared signal must have aborted. */
   async stop(): Promise<void> {
     await Promise.all([this.#queue.close(), this.#mappings.close(), this.#background]);
+  }
+
+  /** Most machines are in no cluster: their news must not queue an item for each of its controllers. */
+  #mayExist(id: string): boolean {
+    const controller = this.#controller;
+    const state: State & Partial<StateView> = this.#shared.state;
+    if (controller.shape === "collector" || state.peek === undefined) return true;
+    return state.peek(refOf(controller.primary, id)) !== undefined;
   }
 
   async #map(key: string): Promise<number | undefined> {

@@ -50,8 +50,9 @@ export class StateWriter {
     const owner = this.#name;
     if (stored === undefined) {
       await this.#attempt(() => createResource(this.#state, type, id, content, owner));
-    } else if (!hasContent(type, stored, content)) {
+    } else {
       const draft = draftOf(type, stored.metadata, content);
+      if (hasContent(type, stored, draft)) return;
       await this.#attempt(() => this.#state.update(draft, { owner, expectedPhase: "running" }));
     }
   }

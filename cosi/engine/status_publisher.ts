@@ -38,6 +38,9 @@ export interface StatusTypes {
 
 /** Waits that end within this time are not shown. */
 const SETTLE_MS = 200;
+/** While so many begin at once, a turn takes longer, and to show them all would add to that. */
+const RUSH = { waits: 100, settleMs: 10_000 };
+
 const CONCURRENCY = 8;
 /** The key of the look at what was shown before; IDs and names are not empty. */
 const SWEEP = "\0";
@@ -112,7 +115,13 @@ export class StatusPublisher {
   #flush(): void {
     const keys = this.#dirty;
     this.#dirty = new Set();
-    for (const key of keys) this.#queue.add(key);
+    const { waits, clock } = this.#shared;
+    const isRush = keys.size > RUSH.waits;
+    for (const key of keys) {
+      const ageMs = clock.nowMs() - (waits.get(key)?.sinceMs ?? -Infinity);
+      if (isRush && ageMs < RUSH.settleMs) this.onWaitChanged(key);
+      else this.#queue.add(key);
+    }
   }
 
   async #publish(key: string): Promise<number | undefined> {

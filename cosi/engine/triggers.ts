@@ -17,6 +17,8 @@ import type { Mapped } from "../inputs.ts";
 export interface Wakes {
   /** `later` lets all others go first. */
   item(id: string, later?: boolean): void;
+  /** The item, if it has a primary: one that comes or goes later wakes it by itself. */
+  concerned(id: string): void;
   /** All primaries that carry the label with this value. */
   labelled(label: string, value: string): void;
   everything(): void;
@@ -37,16 +39,18 @@ export function isMaterial({ type, resource, old }: StateEvent): boolean {
 }
 
 /** Wakes the items that a changed input concerns, by its present and its former content. */
-export function wakeByInput({ rule }: Mapped, event: StateEvent, wakes: Wakes): void {
+export function wakeByInput({ rule, held }: Mapped, event: StateEvent, wakes: Wakes): void {
   const versions = event.old === undefined ? [event.resource] : [event.resource, event.old];
   for (const { metadata } of versions) {
     switch (rule.kind) {
       case "sameId":
-        wakes.item(metadata.id);
+        // A finalizer may be left on the input of a primary that is gone.
+        if (held) wakes.item(metadata.id);
+        else wakes.concerned(metadata.id);
         break;
       case "byLabel": {
         const id = metadata.labels[rule.label];
-        if (id !== undefined) wakes.item(id);
+        if (id !== undefined) wakes.concerned(id);
         break;
       }
       case "bySharedLabel": {

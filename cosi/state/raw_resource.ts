@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * A stored resource: metadata and opaque spec, with everything derived from them computed once.
+ * A stored resource: metadata and opaque spec, kept as the bytes of the wire.
  *
  * @module
  */
@@ -18,8 +18,7 @@ const NOTHING = new Uint8Array(0);
 /** One version of one resource. Immutable; shared by all readers and watchers. */
 export class RawResource {
   readonly metadata: Metadata;
-  /** Text that came with an undeclared type; empty otherwise. */
-  readonly yamlSpec: string;
+  readonly #hasText: boolean;
   /** Where the message is; a view on it for each of very many resources would cost more than this. */
   readonly #memory: Uint8Array;
   readonly #messageStart: number;
@@ -27,13 +26,13 @@ export class RawResource {
   readonly #start: number;
   readonly #specStart: number;
   readonly #specEnd: number;
-  #decoded: unknown;
+  #decoded: WeakRef<object> | undefined;
 
   /** The bytes of the spec are copied, unless they come encoded with all the rest. */
   constructor(metadata: Metadata, protoSpec: Uint8Array, yamlSpec = "", encoded?: ResourceWire) {
     const wire = encoded ?? encodeResource(metadata, protoSpec, yamlSpec);
     this.metadata = metadata;
-    this.yamlSpec = yamlSpec;
+    this.#hasText = yamlSpec !== "";
     this.#memory = wire.memory;
     this.#messageStart = wire.messageStart;
     this.#messageEnd = wire.messageEnd;
@@ -91,9 +90,21 @@ export class RawResource {
     return this.#memory.subarray(this.#specStart, this.#specEnd);
   }
 
-  /** The spec as a message, decoded at the first call. A kind has one schema, so one slot serves. */
+  /** Text that came with an undeclared type or a copy, read anew at each call; empty otherwise. */
+  get yamlSpec(): string {
+    if (!this.#hasText) return "";
+    return readResource(new ProtoReader(this.#memory, this.#start, this.#messageEnd)).yamlSpec;
+  }
+
+  /**
+   * The spec as a message. A kind has one schema, so one slot serves. The message takes several times
+   * the memory of its bytes, so it is kept only until the next full collection.
+   */
   decode<S extends DescMessage>(schema: S): MessageShape<S> {
-    this.#decoded ??= fromBinary(schema, this.protoSpec);
-    return this.#decoded as MessageShape<S>;
+    const known = this.#decoded?.deref();
+    if (known !== undefined) return known as MessageShape<S>;
+    const spec = fromBinary(schema, this.protoSpec);
+    this.#decoded = new WeakRef(spec);
+    return spec;
   }
 }

@@ -22,8 +22,21 @@ export function createRegistry(): Registry {
 export function engineMetrics(registry: Registry): EngineMetrics {
   const registers = [registry];
   const labelNames = ["controller"];
-  const counter = (what: string, help: string): Counter =>
-    new Counter({ name: `batuta_controller_${what}_total`, help, labelNames, registers });
+  // Counted apart and added at a look: a counter with labels costs more than a read of the state.
+  const counter = (what: string, help: string): (controller: string) => void => {
+    const counts = new Map<string, number>();
+    new Counter({
+      name: `batuta_controller_${what}_total`,
+      help,
+      labelNames,
+      registers,
+      collect() {
+        for (const [controller, count] of counts) this.inc({ controller }, count);
+        counts.clear();
+      },
+    });
+    return (controller) => void counts.set(controller, (counts.get(controller) ?? 0) + 1);
+  };
   const crashes = counter("crashes", "Broken invariants and failed streams of controllers");
   const wakeups = counter("wakeups", "Reconciles begun");
   const reads = counter("reads", "Reads of the state");
@@ -43,10 +56,10 @@ export function engineMetrics(registry: Registry): EngineMetrics {
     buckets: [0.0005, 0.002, 0.01, 0.05, 0.25, 1, 5, 30, 300],
   });
   return {
-    countCrash: (controller) => crashes.inc({ controller }),
-    countWakeup: (controller) => wakeups.inc({ controller }),
-    countRead: (controller) => reads.inc({ controller }),
-    countWrite: (controller) => writes.inc({ controller }),
+    countCrash: crashes,
+    countWakeup: wakeups,
+    countRead: reads,
+    countWrite: writes,
     observeQueueDepth: (controller, count) => depth.observe({ controller }, count),
     observeReconcile: (controller, outcome, seconds) =>
       duration.observe({ controller, outcome }, seconds),
