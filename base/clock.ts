@@ -12,6 +12,8 @@ export interface Clock {
   nowMs(): number;
   /** Resolves after `ms` milliseconds, or at once when `signal` aborts. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
+  /** Calls back after `ms` unless the result is called first; far cheaper than an aborted sleep. */
+  alarm?(ms: number, ring: () => void): () => void;
 }
 
 /** The clock of the machine. */

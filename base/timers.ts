@@ -21,6 +21,10 @@ const REARMED = "armed anew";
 export const steadyClock: Clock = {
   nowMs: () => performance.timeOrigin + performance.now(),
   sleep: systemClock.sleep,
+  alarm: (ms, ring) => {
+    const timer = setTimeout(ring, ms);
+    return () => clearTimeout(timer);
+  },
 };
 
 /** The platform's timers take 31 bits of milliseconds and fire at once beyond. */
@@ -76,7 +80,7 @@ export class TimerQueue {
   #cleared = 0;
   #holders: number;
   #sleepingUntilMs = NEVER;
-  #sleep = new AbortController();
+  #endSleep: (() => void) | undefined;
   #sleeping: Promise<void> = Promise.resolve();
   #isClosed = false;
   #isRunning = false;
@@ -120,7 +124,7 @@ export class TimerQueue {
   close(): Promise<void> {
     this.#isClosed = true;
     this.#heap.length = 0;
-    this.#sleep.abort();
+    this.#endSleep?.();
     return this.#sleeping;
   }
 
@@ -152,7 +156,7 @@ export class TimerQueue {
     }
     this.#cleared = 0;
     this.#sleepingUntilMs = NEVER;
-    this.#sleep.abort(REARMED);
+    this.#endSleep?.();
   }
 
   /** Puts a timer where its `atMs` belongs; called by the timer. */
@@ -180,21 +184,23 @@ export class TimerQueue {
   #arm(): void {
     const first = this.#heap[0];
     if (this.#isRunning || first === undefined || first.dueMs >= this.#sleepingUntilMs) return;
-    this.#sleep.abort(REARMED);
-    const sleep = new AbortController();
-    this.#sleep = sleep;
+    this.#endSleep?.();
     this.#sleepingUntilMs = first.dueMs;
     const waitMs = Math.max(0, Math.ceil(first.dueMs - this.#clock.nowMs()));
-    this.#sleeping = this.#clock.sleep(Math.min(waitMs, LONGEST_SLEEP_MS), sleep.signal).then(
-      () => {
-        if (sleep !== this.#sleep || this.#isClosed) return;
-        this.#sleepingUntilMs = NEVER;
-        this.#run();
-      },
-    );
+    const ms = Math.min(waitMs, LONGEST_SLEEP_MS);
+    this.#endSleep = this.#clock.alarm?.(ms, () => this.#run()) ?? this.#sleep(ms);
+  }
+
+  #sleep(ms: number): () => void {
+    const sleep = new AbortController();
+    this.#sleeping = this.#clock.sleep(ms, sleep.signal).then(() => {
+      if (!sleep.signal.aborted) this.#run();
+    });
+    return () => sleep.abort(REARMED);
   }
 
   #run(): void {
+    this.#sleepingUntilMs = NEVER;
     const nowMs = this.#clock.nowMs();
     this.#runningMs = nowMs;
     this.#isRunning = true;

@@ -63,13 +63,11 @@ export function permissionsOf(args: readonly string[]): readonly Permission[] {
 
 /**
  * What a server keeps once its configuration is read, before anything else of it is loaded: `run`
- * when it starts an etcd, `ffi` when its tunnel may meet the kernel, whose interface and sockets are
+ * when it starts an etcd, `ffi` when it has a tunnel, whose interface and sockets are
  * opened through the C library.
  */
 export function permissionsToServe(config: Config): readonly Permission[] {
-  const { wireguard } = config;
-  const usesLibrary = wireguard.enabled && wireguard.mode !== "user";
-  return [...permissionsToRotate(config), ...(usesLibrary ? ["ffi" as const] : [])];
+  return [...permissionsToRotate(config), ...(config.wireguard.enabled ? ["ffi" as const] : [])];
 }
 
 /**

@@ -51,7 +51,7 @@ Deno.test("permissionsOf() knows the subcommand, and the one of its subcommands 
 });
 
 /** A configuration with a store and a tunnel. */
-function document(store: string, wireguard = ", mode: user"): string {
+function document(store: string, wireguard = ", enabled: false"): string {
   return `
 machineApiAdvertisedUrl: grpc://batuta.example.org:8090
 wireguard: { advertisedEndpoint: "batuta.example.org:50180"${wireguard} }
@@ -78,14 +78,14 @@ Deno.test("a server keeps run where it starts its own etcd, and nowhere else", a
   }
 });
 
-Deno.test("permissionsToServe() keeps the C library for a tunnel that may meet the kernel", async () => {
+Deno.test("permissionsToServe() keeps the C library for a tunnel", async () => {
   const { parseConfig } = await import("../server/config/parse_config.ts");
   const configOf = (wireguard: string) => parseConfig(document("kind: sqlite", wireguard));
-  for (const wireguard of ["", ", mode: auto", ", mode: tun", ", mode: kernel"]) {
+  for (const wireguard of ["", ", mode: auto", ", mode: tun", ", mode: kernel", ", mode: user"]) {
     deepStrictEqual(permissionsToServe(configOf(wireguard)), [...SERVING, "ffi"]);
     deepStrictEqual(permissionsWhileServing(configOf(wireguard)), SERVING);
   }
-  for (const wireguard of [", mode: user", ", enabled: false", ", mode: tun, enabled: false"]) {
+  for (const wireguard of [", enabled: false", ", mode: tun, enabled: false"]) {
     deepStrictEqual(permissionsToServe(configOf(wireguard)), SERVING);
     deepStrictEqual(permissionsWhileServing(configOf(wireguard)), SERVING);
   }

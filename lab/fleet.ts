@@ -25,6 +25,7 @@ export interface FleetOptions extends
     | "schematic"
     | "extensions"
     | "pace"
+    | "startsOff"
     | "quirks"
     | "latencyMs"
     | "bindAddress"

@@ -109,11 +109,12 @@ async function store(
   }
 }
 
-const FIRST_BUFFER_BYTES = 4096;
+const decoder = new TextDecoder();
+
+const FIRST_BUFFER_BYTES = 1024;
 
 /** Splits a stream into its non-empty lines; throws when one exceeds `maximumBytes`. */
 export async function* readLines(stream: ByteStream, maximumBytes: number): AsyncGenerator<string> {
-  const decoder = new TextDecoder();
   // Most machines log short lines and rarely, so an idle connection holds a small buffer.
   let buffer = new Uint8Array(Math.min(FIRST_BUFFER_BYTES, maximumBytes + 1));
   let filled = 0;

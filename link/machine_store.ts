@@ -13,7 +13,7 @@ import type { Clock } from "../base/clock.ts";
 import { CodedError } from "../base/errors.ts";
 import type { Secret } from "../base/redact.ts";
 import { createLineFeeds, type LogLine } from "./line_feeds.ts";
-import { openMachineFile } from "./machine_file.ts";
+import { type MachineFile, openMachineFile } from "./machine_file.ts";
 import { createRecordCipher } from "./record_cipher.ts";
 
 /** Why a record was removed. */
@@ -80,6 +80,7 @@ export function openMachineStore(options: MachineStoreOptions): MachineStore {
   const file = openMachineFile(options.path);
   const cipher = createRecordCipher(options.key, options.previous);
   const feeds = createLineFeeds();
+  const write = sharedTransactions(file);
   let isClosed = false;
   const trim = (machine: string): void => {
     const ofMachine = file.trim(options.bytesPerMachine, machine);
@@ -90,22 +91,17 @@ export function openMachineStore(options: MachineStoreOptions): MachineStore {
   return {
     hasEvent: (machine, id) => Promise.try(() => file.hasEvent(machine, id)),
     putEvent: (machine, id, typeUrl, value) =>
-      Promise.try(() =>
-        file.atomically(() => {
-          const record = cipher.seal(value);
-          if (file.insertEvent(machine, clock.nowMs(), id, typeUrl, record)) trim(machine);
-        })
-      ),
+      write(() => {
+        const record = cipher.seal(value);
+        if (file.insertEvent(machine, clock.nowMs(), id, typeUrl, record)) trim(machine);
+      }),
     putLogLine: (machine, line) =>
-      Promise.try(() => {
+      write(() => {
         const receivedMs = clock.nowMs();
-        const isNew = file.atomically(() => {
-          const record = cipher.seal(encoder.encode(line));
-          const isInserted = file.insertLine(machine, receivedMs, lineKey(line), record);
-          if (isInserted) trim(machine);
-          return isInserted;
-        });
-        if (isNew) feeds.offer(machine, { text: line, receivedMs });
+        const record = cipher.seal(encoder.encode(line));
+        if (!file.insertLine(machine, receivedMs, lineKey(line), record)) return;
+        trim(machine);
+        return () => feeds.offer(machine, { text: line, receivedMs });
       }),
     readLog: async function* (machine, { tailLines, follow, signal }) {
       // The feed opens first: a line that comes while the file is read is in the one or the other.
@@ -135,6 +131,29 @@ export function openMachineStore(options: MachineStoreOptions): MachineStore {
       isClosed = true;
       file.close();
     },
+  };
+}
+
+/** Changes the file; what it returns is run in one step with the commit. */
+type Change = () => (() => void) | void;
+
+/** Changes of one transaction: a few milliseconds of the thread. */
+const CHANGES_AT_ONCE = 200;
+
+/** Lets the changes of one turn share a transaction, whose commit costs more than a change does. */
+function sharedTransactions(file: MachineFile): (change: Change) => Promise<void> {
+  let open: Change[] | undefined;
+  let last = Promise.resolve();
+  return (change) => {
+    if (open === undefined || open.length >= CHANGES_AT_ONCE) {
+      const changes: Change[] = open = [];
+      last = last.then(loopTurn, loopTurn).then(() => {
+        if (open === changes) open = undefined;
+        for (const after of file.atomically(() => changes.map((each) => each()))) after?.();
+      });
+    }
+    open.push(change);
+    return last;
   };
 }
 

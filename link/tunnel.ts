@@ -16,6 +16,7 @@ import type { PeerStats, PeerTable } from "./peers.ts";
 import {
   errorOf,
   type FromThread,
+  inBatches,
   type InnerKind,
   type Reply,
   type Request,
@@ -153,9 +154,9 @@ function createClient(worker: Worker): Client {
   let nextId = 1;
   let stopped: CodedError | undefined;
 
-  const post = (message: ToThread, transfer: Transferable[]): void => {
-    if (stopped === undefined) worker.postMessage(message, transfer);
-  };
+  const post = inBatches<ToThread>((batch, transfer) => {
+    if (stopped === undefined) worker.postMessage(batch, transfer);
+  });
   const stop = (error: CodedError): void => {
     if (stopped !== undefined) return;
     stopped = error;
@@ -192,7 +193,7 @@ function createClient(worker: Worker): Client {
     streams.set(handle, stream);
     return stream;
   };
-  worker.onmessage = ({ data }: MessageEvent<FromThread>) => {
+  const handle = (data: FromThread): void => {
     switch (data.kind) {
       case "reply":
       case "error": {
@@ -228,6 +229,7 @@ function createClient(worker: Worker): Client {
         return fail(errorOf(data.error));
     }
   };
+  worker.onmessage = ({ data }: MessageEvent<FromThread[]>) => data.forEach(handle);
   worker.onerror = (event) => {
     event.preventDefault();
     fail(new CodedError("internal", `Cannot go on with the tunnel: ${event.message}`));
@@ -244,7 +246,7 @@ function createClient(worker: Worker): Client {
 
 function threadNet(
   ask: Ask,
-  post: (message: ToThread, transfer: Transferable[]) => void,
+  post: (message: ToThread, transfer: ArrayBuffer[]) => void,
   addStream: (handle: number) => ByteStream,
   queues: Map<number, AcceptQueue>,
 ): TunnelNet {
@@ -264,7 +266,7 @@ function threadNet(
 }
 
 function threadPackets(
-  post: (message: ToThread, transfer: Transferable[]) => void,
+  post: (message: ToThread, transfer: ArrayBuffer[]) => void,
   sinks: Map<number, PacketSink>,
 ): PacketStreams {
   let nextWay = 1;

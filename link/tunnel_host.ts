@@ -19,6 +19,7 @@ import { startTunDevice, type TunDevice } from "./tun_device.ts";
 import { bindServerUdp } from "./udp_library.ts";
 import {
   CHUNK_SIZE,
+  CREDIT_STEP,
   errorMessage,
   type FromThread,
   type InnerKind,
@@ -185,6 +186,7 @@ function hostStream(
 ): HostedStream {
   const outgoing: Uint8Array[] = [];
   let credit = STREAM_CREDIT;
+  let unreported = 0;
   let onCredit = (): void => {};
   let isWriteClosing = false;
   let isWriting = false;
@@ -215,7 +217,10 @@ function hostStream(
       const bytes = outgoing.shift();
       if (bytes !== undefined) {
         await writeAll(stream, bytes);
-        if (!isClosed) post({ kind: "credit", stream: handle, bytes: bytes.length }, []);
+        unreported += bytes.length;
+        if (isClosed || unreported < CREDIT_STEP) continue;
+        post({ kind: "credit", stream: handle, bytes: unreported }, []);
+        unreported = 0;
       } else if (isWriteClosing) {
         isWriteClosing = false;
         await stream.closeWrite();

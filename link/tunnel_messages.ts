@@ -3,18 +3,25 @@
 /**
  * What the program and the thread of the tunnel say to each other.
  *
- * Bytes of streams move by transfer. Each side may have as many on the way as the other has given
+ * Messages cross in batches. Each side may have as many bytes on the way as the other has given
  * credit for, so a slow reader holds back the peer instead of filling memory.
  *
  * @module
  */
 
+import { setImmediate } from "node:timers";
 import { CodedError, codeOf, type ErrorCode } from "../base/errors.ts";
 import type { PortRange } from "../base/port_range.ts";
 import type { PeerConfig, PeerStats } from "./peers.ts";
 
 /** Bytes of a stream that may be on the way to each side at first. */
 export const STREAM_CREDIT = 256 * 1024;
+/** Credit is given back in steps of this size, not for every read or write. */
+export const CREDIT_STEP = STREAM_CREDIT / 4;
+
+/** Less than this is copied faster than it is moved. */
+const MOVED_FROM_BYTES = 8 * 1024;
+
 /** The most that one message carries. */
 export const CHUNK_SIZE = 64 * 1024;
 
@@ -91,6 +98,21 @@ export type FromThread =
   | { readonly kind: "packet"; readonly way: number; readonly bytes: Uint8Array }
   | { readonly kind: "detached"; readonly way: number; readonly error: ErrorMessage }
   | { readonly kind: "failed"; readonly error: ErrorMessage };
+
+/** Gathers the messages of one turn: to cross costs more than most of them do. */
+export function inBatches<M>(
+  send: (messages: M[], transfer: ArrayBuffer[]) => void,
+): (message: M, transfer: ArrayBuffer[]) => void {
+  const messages: M[] = [];
+  const flush = (moved: ArrayBuffer[] = []): void => {
+    if (messages.length > 0) send(messages.splice(0), moved);
+  };
+  return (message, transfer) => {
+    messages.push(message);
+    if (transfer.some(({ byteLength }) => byteLength >= MOVED_FROM_BYTES)) flush(transfer);
+    else if (messages.length === 1) setImmediate(flush);
+  };
+}
 
 /** Makes an error fit to cross. */
 export function errorMessage(error: unknown): ErrorMessage {

@@ -8,7 +8,7 @@
 
 import { CodedError } from "../base/errors.ts";
 import type { ByteStream } from "../rpc/stream/stream.ts";
-import { CHUNK_SIZE, STREAM_CREDIT, type ToThread } from "./tunnel_messages.ts";
+import { CHUNK_SIZE, CREDIT_STEP, STREAM_CREDIT, type ToThread } from "./tunnel_messages.ts";
 
 /** A stream and what the thread reports about it. */
 export interface ThreadStream extends ByteStream {
@@ -23,9 +23,6 @@ interface Waiting<T> {
   readonly resolve: (value: T) => void;
   readonly reject: (error: Error) => void;
 }
-
-/** Credit is given back in steps of this size, not for every read. */
-const CREDIT_STEP = STREAM_CREDIT / 4;
 
 /** Makes the program's side of a stream; `onClosed` runs once, when the program closes it. */
 export function createThreadStream(

@@ -8,17 +8,17 @@
 
 import { WORKER_READY } from "../base/worker.ts";
 import { createTunnelHost } from "./tunnel_host.ts";
-import type { FromThread, ToThread } from "./tunnel_messages.ts";
+import { type FromThread, inBatches, type ToThread } from "./tunnel_messages.ts";
 
 interface WorkerScope {
-  onmessage: ((event: MessageEvent<ToThread>) => void) | null;
-  postMessage(message: FromThread | typeof WORKER_READY, transfer?: Transferable[]): void;
+  onmessage: ((event: MessageEvent<ToThread[]>) => void) | null;
+  postMessage(message: FromThread[] | typeof WORKER_READY, transfer?: Transferable[]): void;
 }
 
 /** Serves the program until the worker is terminated. */
 function runTunnelWorker(scope: WorkerScope): void {
-  const host = createTunnelHost((message, transfer) => scope.postMessage(message, transfer));
-  scope.onmessage = ({ data }) => host.handle(data);
+  const host = createTunnelHost(inBatches((batch, transfer) => scope.postMessage(batch, transfer)));
+  scope.onmessage = ({ data }) => data.forEach(host.handle);
   scope.postMessage(WORKER_READY);
 }
 

@@ -17,7 +17,8 @@ const RETRANSMIT_ATTEMPTS = 10;
 const MAX_PERSIST_MS = 60_000;
 /** A closed window of a peer that says nothing at all any more. */
 const SILENT_PEER_MS = 120_000;
-const KEEPALIVE_IDLE_MS = 60_000;
+/** Long, because each machine has three connections at rest; they end with its key anyway. */
+const KEEPALIVE_IDLE_MS = 600_000;
 const KEEPALIVE_INTERVAL_MS = 15_000;
 const KEEPALIVE_PROBES = 4;
 /** How long a peer may hold back an acknowledgement, and a little more. */

@@ -85,7 +85,7 @@ export class TcpStack implements TcpHost {
   readonly #options: TcpStackOptions;
   readonly #secret: Uint8Array;
   readonly #entries = new Map<string, Entry>();
-  readonly #perPeer = new Map<string, number>();
+  readonly #perPeer = new Map<string, readonly TcpConnection[]>();
   readonly #listeners = new Map<number, Listener>();
   readonly #deferred: (() => void)[] = [];
   #challengeSecond = 0;
@@ -188,10 +188,7 @@ export class TcpStack implements TcpHost {
 
   /** Ends all connections with an address. */
   dropPeer(remoteKey: string): void {
-    if (!this.#perPeer.has(remoteKey)) return;
-    for (const { connection } of [...this.#entries.values()]) {
-      if (connection.path.remoteKey === remoteKey) connection.abort("timedOut");
-    }
+    for (const connection of this.#ofPeer(remoteKey)) connection.abort("timedOut");
   }
 
   /** Ends all listeners and connections. */
@@ -250,7 +247,7 @@ export class TcpStack implements TcpHost {
     if (listener === undefined || this.#isClosed) return false;
     // A full backlog stays silent: the peer tries again, and a refusal would be wrong.
     if (listener.halfOpen + listener.queue.length >= BACKLOG) return true;
-    if ((this.#perPeer.get(path.remoteKey) ?? 0) >= MAX_CONNECTIONS_PER_PEER) return true;
+    if (this.#ofPeer(path.remoteKey).length >= MAX_CONNECTIONS_PER_PEER) return true;
     listener.halfOpen++;
     let isHalfOpen = true;
     const settle = (): void => {
@@ -276,12 +273,14 @@ export class TcpStack implements TcpHost {
   ): Entry {
     const key = keyOf(path.remoteKey, path.remotePort, path.localPort);
     const state: { entry?: Entry } = {};
-    const connection = new TcpConnection(this, path, this.#initialSeq(path), {
+    const connection: TcpConnection = new TcpConnection(this, path, this.#initialSeq(path), {
       onEstablished,
       onProgress: () => state.entry?.stream.progress(),
       onClosed: (failure) => {
         if (this.#entries.get(key) === state.entry) this.#entries.delete(key);
-        this.#countPeer(path.remoteKey, -1);
+        const others = this.#ofPeer(path.remoteKey).filter((each) => each !== connection);
+        if (others.length > 0) this.#perPeer.set(path.remoteKey, others);
+        else this.#perPeer.delete(path.remoteKey);
         onFailed(failure ?? "aborted");
         state.entry?.stream.ended(failure);
       },
@@ -289,14 +288,12 @@ export class TcpStack implements TcpHost {
     const entry: Entry = { connection, stream: createTcpStream(connection) };
     state.entry = entry;
     this.#entries.set(key, entry);
-    this.#countPeer(path.remoteKey, 1);
+    this.#perPeer.set(path.remoteKey, this.#ofPeer(path.remoteKey).concat(connection));
     return entry;
   }
 
-  #countPeer(remoteKey: string, change: number): void {
-    const count = (this.#perPeer.get(remoteKey) ?? 0) + change;
-    if (count > 0) this.#perPeer.set(remoteKey, count);
-    else this.#perPeer.delete(remoteKey);
+  #ofPeer(remoteKey: string): readonly TcpConnection[] {
+    return this.#perPeer.get(remoteKey) ?? [];
   }
 
   /** A new SYN may take the place of a connection that only waits for stragglers (RFC 6191). */
@@ -330,7 +327,7 @@ export class TcpStack implements TcpHost {
 
   #newPath(remoteAddress: Uint8Array, remotePort: number): TcpPath | undefined {
     const remoteKey = addressKey(remoteAddress);
-    if ((this.#perPeer.get(remoteKey) ?? 0) >= MAX_CONNECTIONS_PER_PEER) return undefined;
+    if (this.#ofPeer(remoteKey).length >= MAX_CONNECTIONS_PER_PEER) return undefined;
     const localPort = this.#freePort((port) =>
       !this.#entries.has(keyOf(remoteKey, remotePort, port)) && !this.#listeners.has(port)
     );

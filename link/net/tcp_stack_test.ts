@@ -135,7 +135,7 @@ Deno.test("TcpStack gives up a peer that is silent, whether it has to send or no
     const idle = assert.rejects(first.near.read(new Uint8Array(1)), /does not answer/);
     await second.near.write(new Uint8Array(1));
     const busy = assert.rejects(second.near.read(new Uint8Array(1)), /does not answer/);
-    await clock.until(Promise.all([idle, busy]), 600_000);
+    await clock.until(Promise.all([idle, busy]), 700_000);
     for (const { near, far } of [first, second]) {
       near.close();
       far.close();

@@ -62,14 +62,18 @@ export interface JoinOptions {
   readonly log: Logger;
 }
 
-/** A site of hundreds of machines behind one address may start all of them at once. */
-const RATE = { burst: 1_000, perSecond: 50, sources: 10_000 } as const;
+/** A whole fleet may start at once behind one router or proxy, and each machine asks twice. */
+const RATE = { burst: 20_000, perSecond: 50, sources: 10_000 } as const;
+
+/** Requests of one source with one UUID wait for each other, so they have to be fewer. */
+const RATE_OF_A_MACHINE = { ...RATE, burst: 1_000 } as const;
 
 /** Creates the port behind the provision service. */
 export function createJoinPort(options: JoinOptions): JoinPort & Pick<WaitingLine, "run"> {
   const { state, monitor, metrics, log, rules, clock, newcomers } = options;
   const turns = new Map<string, Promise<unknown>>();
   const mayAsk = createRateLimit({ ...RATE, clock });
+  const mayAskFor = createRateLimit({ ...RATE_OF_A_MACHINE, clock });
   const take = (request: JoinRequest, findings: Findings): Promise<Outcome> =>
     inTurn(turns, request.machineId, async () => {
       const outcome = await admit(request, findings, () => void takeAgain(request), options);
@@ -118,7 +122,8 @@ export function createJoinPort(options: JoinOptions): JoinPort & Pick<WaitingLin
     run: line.run,
     join: async (request, { signal }) => {
       // Before the turn is taken: a flood with one UUID must not queue.
-      if (!mayAsk(request.remoteAddress)) {
+      const { remoteAddress, machineId } = request;
+      if (!mayAskFor(`${remoteAddress} ${machineId}`) || !mayAsk(remoteAddress)) {
         metrics.countRefusal("rate");
         throw new CodedError("resourceExhausted", "Cannot join: too many requests, try later");
       }

@@ -27,6 +27,9 @@ const LOOK_EVERY_MS = 10_000;
 /** Between two looks while a machine that was just admitted has not shaken hands, in ms. */
 const LOOK_SOON_MS = 200;
 
+/** A look costs some 10 µs a peer: in a large fleet they are rarer, and take a few percent. */
+const PAUSE_PER_PEER_MS = 0.25;
+
 /** For how long such a machine is looked for that often, in ms. */
 const EXPECT_FOR_MS = 30_000;
 
@@ -93,7 +96,7 @@ export function createLinkMonitor({ state, peers, clock }: LinkMonitorOptions): 
       while (!signal.aborted) {
         await look();
         if (expected.size > 0) {
-          await clock.sleep(LOOK_SOON_MS, signal);
+          await clock.sleep(Math.max(LOOK_SOON_MS, stats.size * PAUSE_PER_PEER_MS), signal);
           continue;
         }
         nap = new AbortController();

@@ -112,6 +112,8 @@ async function openSinks(
   const reports = createMachineReports(state, store);
   const events = createRpcServer({
     services: [eventSinkService(reports)],
+    // Every machine holds one such connection, and the tunnel tells whether it is there.
+    limits: { keepaliveMs: 600_000 },
     log,
     observer,
   });
