@@ -11,7 +11,7 @@ import { CodedError } from "../base/errors.ts";
 import { type Logger, silentLogger } from "../base/log.ts";
 import { backoffMs } from "../base/retry.ts";
 import type { BufferBudget } from "./http2/buffer_account.ts";
-import type { BeginSpan } from "./grpc/call_tracing.ts";
+import type { ChannelOptions } from "./channel_options.ts";
 import { type CallEvents, type CallOptions, ClientCall } from "./grpc/client_call.ts";
 import { ClientStream, type RawStream } from "./grpc/client_stream.ts";
 import { FrameReader } from "./http2/frame_reader.ts";
@@ -22,39 +22,6 @@ import { requestTemplate } from "./grpc/request_template.ts";
 import { Session } from "./http2/session.ts";
 import type { ByteStream } from "./stream/stream.ts";
 import { Metadata } from "./grpc/metadata.ts";
-
-/** Options of {@linkcode createChannel}. */
-export interface ChannelOptions {
-  /** Makes a connection to the target. */
-  readonly dial: (signal: AbortSignal) => Promise<ByteStream>;
-  /** What the target is called, for example `10.0.0.1:50000`. */
-  readonly authority: string;
-  /** `https` when the stream is encrypted; only told to the peer. */
-  readonly scheme?: "http" | "https";
-  /**
-   * Probes a connection with calls on it that is silent for this long; without it never. A peer that
-   * finds this too often gets probed half as often from then on.
-   */
-  readonly keepaliveMs?: number;
-  /**
-   * A cheap call that probes instead of a PING: many servers end a connection that sends a PING more
-   * often than once in five minutes. Any answer will do, a refusal too.
-   */
-  readonly probe?: { readonly path: string; readonly request: Uint8Array };
-  /** Puts a probe off beyond `keepaliveMs` for as long as it says no. */
-  readonly isProbeDue?: ((silentMs: number) => boolean) | undefined;
-  readonly limits?: Partial<Limits>;
-  readonly userAgent?: string;
-  readonly log?: Logger;
-  /** Time that dialling and the first exchange may take, in milliseconds. */
-  readonly dialTimeoutMs?: number;
-  /** First and longest wait between failed dials, in milliseconds. */
-  readonly backoff?: { readonly initialMs: number; readonly maximumMs: number };
-  /** Makes the metadata that a call is sent with of that which it was given. */
-  readonly sign?: ((path: string, metadata: Metadata) => Metadata) | undefined;
-  /** Begins a span around each call; without it calls have none. */
-  readonly beginSpan?: BeginSpan | undefined;
-}
 
 /** How a channel stands to its target. */
 export type ChannelState = "idle" | "connecting" | "ready" | "failing" | "closed";

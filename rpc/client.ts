@@ -19,7 +19,8 @@ import type { CallOptions } from "./grpc/client_call.ts";
 import type { RawStream } from "./grpc/client_stream.ts";
 import { decodeMessage, encodeMessage, mapStream } from "./grpc/service.ts";
 
-export { type Channel, type ChannelOptions, type ChannelState, createChannel } from "./channel.ts";
+export { type Channel, type ChannelState, createChannel } from "./channel.ts";
+export type { ChannelOptions } from "./channel_options.ts";
 export type { RawStream } from "./grpc/client_stream.ts";
 export type { CallOptions } from "./grpc/client_call.ts";
 

@@ -24,7 +24,7 @@ const ROOMS: Readonly<Record<string, Floors>> = {
     ["stream/"],
     ["http2/"],
     ["grpc/"],
-    ["http1/"],
+    ["http1/", "channel_options.ts"],
     ["channel.ts", "server.ts"],
     ["client.ts"],
   ],

@@ -26,12 +26,12 @@ async function startFixture() {
     news.arrived = Promise.withResolvers();
   };
   const refusal = new CodedError("permissionDenied", "resource type is not supported");
-  const channel = {
+  const channel: Pick<TalosSession["channel"], "subscribe"> = {
     subscribe: (_path, _request, events) => {
       events.onEnd(refusal);
       return { pause: () => {}, resume: () => {}, cancel: () => {} };
     },
-  } as TalosSession["channel"];
+  };
   const mirror = createTalosMirror({
     state,
     sessions: {
@@ -42,7 +42,7 @@ async function startFixture() {
           images: {} as TalosSession["images"],
           lifecycle: {} as TalosSession["lifecycle"],
           state: {} as TalosSession["state"],
-          channel,
+          channel: channel as TalosSession["channel"],
           isAuthenticated: () => false,
         };
       },

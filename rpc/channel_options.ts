@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What a channel is told about its target. @module */
+
+import type { Logger } from "../base/log.ts";
+import type { BeginSpan } from "./grpc/call_tracing.ts";
+import type { Metadata } from "./grpc/metadata.ts";
+import type { Limits } from "./http2/limits.ts";
+import type { ByteStream } from "./stream/stream.ts";
+
+/** Options of `createChannel`. */
+export interface ChannelOptions {
+  /** Makes a connection to the target. */
+  readonly dial: (signal: AbortSignal) => Promise<ByteStream>;
+  /** What the target is called, for example `10.0.0.1:50000`. */
+  readonly authority: string;
+  /** `https` when the stream is encrypted; only told to the peer. */
+  readonly scheme?: "http" | "https";
+  /**
+   * Probes a connection with calls on it that is silent for this long; without it never. A peer that
+   * finds this too often gets probed half as often from then on.
+   */
+  readonly keepaliveMs?: number;
+  /**
+   * A cheap call that probes instead of a PING: many servers end a connection that sends a PING more
+   * often than once in five minutes. Any answer will do, a refusal too.
+   */
+  readonly probe?: { readonly path: string; readonly request: Uint8Array };
+  /** Puts a probe off beyond `keepaliveMs` for as long as it says no. */
+  readonly isProbeDue?: ((silentMs: number) => boolean) | undefined;
+  readonly limits?: Partial<Limits>;
+  readonly userAgent?: string;
+  readonly log?: Logger;
+  /** Time that dialling and the first exchange may take, in milliseconds. */
+  readonly dialTimeoutMs?: number;
+  /** First and longest wait between failed dials, in milliseconds. */
+  readonly backoff?: { readonly initialMs: number; readonly maximumMs: number };
+  /** Makes the metadata that a call is sent with of that which it was given. */
+  readonly sign?: ((path: string, metadata: Metadata) => Metadata) | undefined;
+  /** Begins a span around each call; without it calls have none. */
+  readonly beginSpan?: BeginSpan | undefined;
+}
