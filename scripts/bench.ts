@@ -4,7 +4,8 @@
  * Runs the benchmarks of `tests/bench/` one after the other and writes their figures into the table of
  * `docs/performance.md`.
  *
- * Usage: `bench.ts [--quick] [--json FILE] [NAME…]`. A part is a module `NAME_bench.ts`; what is no name
+ * Usage: `bench.ts [--quick] [--json FILE] [NAME…] [SIZE…]`; what begins with a digit is handed to the
+ * parts.]`. A part is a module `NAME_bench.ts`; what is no name
  * of a part picks all whose names hold it. `--quick` measures for a shorter time and only prints: its figures say
  * whether something works, not how fast it is.
  *
@@ -24,10 +25,13 @@ import { listFiles, ROOT } from "./tree.ts";
 const PAGE = join(ROOT, "docs/performance.md");
 
 /** Ends a part that hangs: none takes as long. */
-const PART_MS = 240_000;
+const PART_MS = 360_000;
+
+/** The same for sizes that were asked for. */
+const SIZED_PART_MS = 3_600_000;
 
 /** After this time no other part begins, so that a run ends when people expect it. */
-const ALL_MS = 660_000;
+const ALL_MS = 1_020_000;
 
 /** What figures depend on, in the words of the page. */
 async function describeMachine(): Promise<string> {
@@ -39,10 +43,21 @@ async function describeMachine(): Promise<string> {
 }
 
 /** Runs one part and returns its figures; none when it failed. */
-async function runPart(part: string, isQuick: boolean): Promise<PartFigure[]> {
+async function runPart(
+  part: string,
+  isQuick: boolean,
+  sizes: readonly string[],
+): Promise<PartFigure[]> {
   await using run = await beginTestRun((line) => console.error(line));
   const { success, stdout } = await new Deno.Command(Deno.execPath(), {
-    args: ["run", "--allow-all", "--no-check", "--no-prompt", `tests/bench/${part}_bench.ts`],
+    args: [
+      "run",
+      "--allow-all",
+      "--no-check",
+      "--no-prompt",
+      `tests/bench/${part}_bench.ts`,
+      ...sizes,
+    ],
     cwd: ROOT,
     env: {
       DENO_NO_UPDATE_CHECK: "1",
@@ -52,7 +67,7 @@ async function runPart(part: string, isQuick: boolean): Promise<PartFigure[]> {
     },
     stdin: "null",
     stderr: "inherit",
-    signal: AbortSignal.timeout(PART_MS),
+    signal: AbortSignal.timeout(sizes.length > 0 ? SIZED_PART_MS : PART_MS),
   }).output();
   const figures: PartFigure[] = [];
   for (const line of new TextDecoder().decode(stdout).split("\n")) {
@@ -75,6 +90,7 @@ async function main(): Promise<number> {
     options: { json: { type: "string" }, quick: { type: "boolean", default: false } },
     allowPositionals: true,
   });
+  const sizes = positionals.filter((word) => /^\d/.test(word));
   const all = listFiles().flatMap((file) => /^tests\/bench\/(.+)_bench\.ts$/.exec(file)?.[1] ?? []);
   const parts = positionals.length === 0
     ? all
@@ -91,7 +107,7 @@ async function main(): Promise<number> {
   for (const part of parts) {
     const isLate = performance.now() - startMs > ALL_MS;
     console.error(`== ${part}${isLate ? ": left out, the time is over" : ""}`);
-    const result = isLate ? [] : await runPart(part, values.quick);
+    const result = isLate ? [] : await runPart(part, values.quick, sizes);
     if (result.length === 0) missing.push(part);
     figures.push(...result);
   }

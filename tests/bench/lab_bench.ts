@@ -12,24 +12,15 @@
 import { systemClock } from "../../base/clock.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { type Fleet, startFleet } from "../../lab/fleet.ts";
-import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import {
-  LABEL_CLUSTER,
-  LABEL_CONTROL_PLANE_ROLE,
-  LABEL_MACHINE_SET,
-} from "../../resources/labels.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import {
-  createResource,
   listResources,
   type ServerProcess,
   startServerProcess,
-  TALOS_VERSION,
 } from "../integration/server_process.ts";
 import { report, residentKib, sized } from "./figures.ts";
+import { createCluster } from "./fleet_client.ts";
 
 /** How often the state is looked at, in ms: the resolution of the times. */
 const LOOK_EVERY_MS = 20;
@@ -57,19 +48,6 @@ async function countInventoried(state: State): Promise<number> {
   ).length;
 }
 
-async function createCluster(state: State, machineId: string): Promise<void> {
-  const labels = { [LABEL_CLUSTER]: "bench", [LABEL_CONTROL_PLANE_ROLE]: "" };
-  await createResource(state, Cluster, "bench", {
-    talosVersion: TALOS_VERSION,
-    kubernetesVersion: "1.34.1",
-  });
-  await createResource(state, MachineSet, "bench-control-planes", {}, labels);
-  await createResource(state, MachineSetNode, machineId, {}, {
-    ...labels,
-    [LABEL_MACHINE_SET]: "bench-control-planes",
-  });
-}
-
 /** Runs a measurement with a server and a fleet of its own. */
 async function withFleet(
   count: number,
@@ -94,7 +72,7 @@ async function measureCluster(
   const joined = await secondsUntil(start, async () => await countInventoried(state) === 1);
   report("first machine joined and looked over", joined, "s");
   const created = performance.now();
-  await createCluster(state, fleet.machines[0]?.uuid ?? "");
+  await createCluster(state, "bench", fleet.machines.map(({ uuid }) => uuid));
   const running = await secondsUntil(created, async () => {
     const statuses = await listResources(state, ClusterStatus);
     return statuses.some(({ spec }) => spec.ready);

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The client of `fleet_bench.ts`: it waits for states of a fleet by watches, and makes clusters of it.
+ *
+ * @module
+ */
+
+import { systemClock } from "../../base/clock.ts";
+import type { ResourceType } from "../../cosi/resource.ts";
+import type { RawResource } from "../../cosi/state/raw_resource.ts";
+import type { State } from "../../cosi/state/state.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
+  LABEL_WORKER_ROLE,
+} from "../../resources/labels.ts";
+import { MIRRORED } from "../../resources/mirror/mirrored.ts";
+import { createResource, TALOS_VERSION } from "../integration/server_process.ts";
+
+/** What to wait for. */
+export interface Goal {
+  readonly type: ResourceType;
+  readonly holds: (resource: RawResource) => boolean;
+}
+
+/** Watches until so many resources meet the goal, reading 1,000 events a second at most. */
+export async function untilAll(
+  state: State,
+  { type, holds }: Goal,
+  count: number,
+  signal: AbortSignal,
+): Promise<void> {
+  const done = new Set<string>();
+  let readUntilMs = 0;
+  for await (const events of await state.watchKind(type, { bootstrapContents: true, signal })) {
+    for (const { type: change, resource, error, bookmark } of events) {
+      if (change === "errored") throw new Error(`The watch of ${type.type} was cut off: ${error}`);
+      const exists = change === "created" || change === "updated";
+      if (exists && holds(resource)) done.add(resource.metadata.id);
+      else done.delete(resource.metadata.id);
+      if (bookmark !== undefined) readUntilMs = Math.max(readUntilMs, performance.now()) + 1;
+    }
+    if (done.size === count) return;
+    const aheadMs = readUntilMs - performance.now();
+    if (aheadMs > 50) await systemClock.sleep(aheadMs, signal);
+  }
+  throw new Error(`Only ${done.size} of ${count} ${type.type} came about in time`);
+}
+
+/** Changes of copies since the server started, as far as its histories reach and clients may read. */
+export async function countCopyWrites(state: State): Promise<number> {
+  const signal = AbortSignal.timeout(1_000);
+  let count = 0;
+  await Promise.all(
+    MIRRORED.filter(({ access }) => access === "readOnly").map(async (type) => {
+      for await (const events of await state.watchKind(type, { tailEvents: 4096, signal })) {
+        count += events.length;
+      }
+    }),
+  );
+  return count;
+}
+
+/** Makes a cluster of machines: three control planes where there are as many, and workers. */
+export async function createCluster(
+  state: State,
+  name: string,
+  machines: readonly string[],
+): Promise<void> {
+  await createResource(state, Cluster, name, {
+    talosVersion: TALOS_VERSION,
+    kubernetesVersion: "1.34.1",
+  });
+  const planes = machines.length < 3 ? 1 : 3;
+  const sets = [
+    [`${name}-control-planes`, LABEL_CONTROL_PLANE_ROLE, machines.slice(0, planes)],
+    [`${name}-workers`, LABEL_WORKER_ROLE, machines.slice(planes)],
+  ] as const;
+  for (const [set, role, members] of sets) {
+    if (members.length === 0) continue;
+    const labels = { [LABEL_CLUSTER]: name, [role]: "" };
+    await createResource(state, MachineSet, set, {}, labels);
+    for (const id of members) {
+      await createResource(state, MachineSetNode, id, {}, { ...labels, [LABEL_MACHINE_SET]: set });
+    }
+  }
+}
