@@ -20,6 +20,11 @@ export interface Budget {
   /** Its length after {@linkcode Slicer.shorten}. */
   readonly shortSliceMs?: number;
   /**
+   * Up to this length a slice of the line grows with what others have taken since the last one, so
+   * that a thread which is busy for long does not starve it. By default it never grows.
+   */
+  readonly longSliceMs?: number;
+  /**
    * What brings a new slice without anybody having waited for it: a new turn of the event loop, or so
    * many milliseconds in which nobody asked, which costs less to notice. By default nothing does.
    */
@@ -36,10 +41,14 @@ export interface Budget {
 /** Steps of a loop between two looks at the clock. */
 const STRIDE = 64;
 
+/** A turn of the event loop that takes longer than this is that of a busy thread. */
+const BUSY_TURN_MS = 3;
+
 /** The slices of one kind of work; times are those of `performance.now()`. */
 export class Slicer {
   readonly #sliceMs: number;
   readonly #shortSliceMs: number;
+  readonly #longSliceMs: number;
   readonly #gapMs: number;
   readonly #between: () => Promise<void>;
   readonly #atOnce: number;
@@ -50,9 +59,10 @@ export class Slicer {
   #askedMs = 0;
   #shortUntilMs = 0;
 
-  constructor({ sliceMs, shortSliceMs, renewal, between, atOnce }: Budget) {
+  constructor({ sliceMs, shortSliceMs, longSliceMs = 0, renewal, between, atOnce }: Budget) {
     this.#sliceMs = sliceMs;
     this.#shortSliceMs = shortSliceMs ?? sliceMs;
+    this.#longSliceMs = longSliceMs;
     this.#gapMs = typeof renewal === "number" ? renewal : Infinity;
     this.#isNewTurn = renewal === "turn";
     this.#between = between ?? loopTurn;
@@ -127,9 +137,12 @@ export class Slicer {
 
   async #serve(start: Promise<void> | undefined): Promise<void> {
     this.#isServing = true;
+    let leftMs = performance.now();
     await start;
     for (;;) {
       this.begin();
+      const owedMs = Math.min(this.#longSliceMs, this.#startMs - leftMs - BUSY_TURN_MS);
+      const owedUntilMs = this.#startMs + owedMs;
       // Who comes in the meantime is at the end of the same list.
       const line = this.#line;
       let done = 0;
@@ -137,10 +150,12 @@ export class Slicer {
         line[done++]?.();
         if (this.#atOnce === 1) await undefined;
       } while (
-        done < line.length && (done % this.#atOnce !== 0 || performance.now() < this.#endMs)
+        done < line.length &&
+        (done % this.#atOnce !== 0 || performance.now() < Math.max(this.#endMs, owedUntilMs))
       );
       this.#line = line.slice(done);
       if (this.#line.length === 0) break;
+      leftMs = performance.now();
       await this.#between();
     }
     if (this.#gapMs !== Infinity) this.#askedMs = performance.now();

@@ -203,13 +203,17 @@ function hostStream(
       // What comes in during one turn goes over in one message, not in one for each packet.
       await loopTurn();
       if (isClosed) return;
-      const bytes = new Uint8Array(Math.min(stream.available, credit, CHUNK_SIZE));
-      if (bytes.length === 0 && credit > 0) return post({ kind: "end", stream: handle }, []);
-      // Credit may come in while this waits.
-      const count = await stream.read(bytes) ?? 0;
-      credit -= count;
-      if (bytes.length > 0) post({ kind: "data", stream: handle, bytes }, [bytes.buffer]);
+      if (stream.available === 0 && credit > 0) return post({ kind: "end", stream: handle }, []);
+      await passOn();
     }
+  };
+  // Apart from the loop, which would hold the last bytes for as long as it waits.
+  const passOn = async (): Promise<void> => {
+    const bytes = new Uint8Array(Math.min(stream.available, credit, CHUNK_SIZE));
+    // Credit may come in while this waits.
+    const count = await stream.read(bytes) ?? 0;
+    credit -= count;
+    if (bytes.length > 0) post({ kind: "data", stream: handle, bytes }, [bytes.buffer]);
   };
   const pumpOut = async (): Promise<void> => {
     isWriting = true;

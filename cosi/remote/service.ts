@@ -103,6 +103,8 @@ class Handlers {
   readonly #watchesPerConnection: number;
   readonly #watches = new Map<string, number>();
   readonly #yaml = new ByteCache<RawResource>(YAML_CACHE_BYTES);
+  /** Versions that events carry are needed once more at most, as the `old` of the next. */
+  readonly #passing = new ByteCache<RawResource>(EVENT_CACHE_BYTES);
   readonly #events = new ByteCache<StateEvent>(EVENT_CACHE_BYTES);
 
   constructor(state: StateCore, options: StateServiceOptions) {
@@ -116,9 +118,8 @@ class Handlers {
   }
 
   /** The reply that carries a resource, with YAML where that is ours to fill in. */
-  #message(resource: RawResource): Uint8Array {
-    if (this.#yamlSpecOf === undefined) return resource.message;
-    return this.#yaml.get(resource, this.#withYaml);
+  #message(resource: RawResource, cache = this.#yaml): Uint8Array {
+    return this.#yamlSpecOf === undefined ? resource.message : cache.get(resource, this.#withYaml);
   }
 
   readonly #withYaml = (resource: RawResource): Uint8Array => {
@@ -131,8 +132,8 @@ class Handlers {
     const { type, resource, old, bookmark, error } = event;
     return encodeEvent({
       type,
-      resource: this.#message(resource),
-      old: old && this.#message(old),
+      resource: this.#message(resource, this.#passing),
+      old: old && this.#message(old, this.#passing),
       bookmark,
       error,
     });

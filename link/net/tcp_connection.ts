@@ -292,7 +292,7 @@ export class TcpConnection {
     const received = this.#parts.receiver.accept(segment.seq, segment.payload, isFin);
     const ageMs = this.#parts.agreement.echoAgeMs(segment, nowMs);
     if (ageMs !== undefined) this.#tuner.noteRtt(ageMs);
-    this.#output.noteReceived(received, hadGap || isFin, nowMs);
+    this.#output.noteReceived(received, segment.payload.length, hadGap || isFin, nowMs);
     if (this.#parts.receiver.isFinished) this.#finReceived(nowMs);
     if (received === "inOrder") this.#events.onProgress();
   }

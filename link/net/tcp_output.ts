@@ -15,8 +15,10 @@ import { ACK, FIN, PSH, seqAdd, seqDiff, SYN, type TcpOptions } from "./tcp_segm
 import type { Piece, TcpSender } from "./tcp_sender.ts";
 
 const DELAYED_ACK_MS = 40;
-/** The first segments are acknowledged at once, which lets the peer find its rate sooner. */
+/** The first segments are acknowledged in their turn, which lets the peer find its rate sooner. */
 const QUICK_ACKS = 16;
+/** Who sends less is not looking for a rate: the answer to its call carries the acknowledgement. */
+const QUICK_FROM_BYTES = 1000;
 /** The most segments that one acknowledgement covers; more would stop the peer's clock. */
 const MAX_UNACKED = 16;
 
@@ -95,13 +97,14 @@ export class TcpOutput {
   }
 
   /** Decides when a segment with payload is acknowledged. */
-  noteReceived(received: Received, isUrgent: boolean, nowMs: number): void {
+  noteReceived(received: Received, bytes: number, isUrgent: boolean, nowMs: number): void {
     const { deadlines } = this.#parts;
     this.#segmentsToAck++;
-    if (this.#quickAcks > 0) this.#quickAcks--;
-    const isNow = received !== "inOrder" || isUrgent || this.#quickAcks > 0;
+    const isQuick = bytes >= QUICK_FROM_BYTES && this.#quickAcks > 0;
+    if (isQuick) this.#quickAcks--;
+    const isNow = received !== "inOrder" || isUrgent;
     if (isNow || this.#segmentsToAck >= MAX_UNACKED) this.isAckDue = true;
-    else if (this.#segmentsToAck >= 2) this.#ackAfterTurn();
+    else if (isQuick || this.#segmentsToAck >= 2) this.#ackAfterTurn();
     else if (deadlines.delayedAck === NEVER) deadlines.delayedAck = nowMs + DELAYED_ACK_MS;
   }
 
@@ -111,7 +114,7 @@ export class TcpOutput {
     this.#isDeferred = true;
     this.#parts.host.defer(() => {
       this.#isDeferred = false;
-      if (this.#segmentsToAck >= 2 && !this.isClosed) this.sendAck();
+      if (this.#segmentsToAck > 0 && !this.isClosed) this.sendAck();
     });
   }
 

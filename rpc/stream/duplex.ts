@@ -14,19 +14,21 @@ import { writeAll } from "./write_all.ts";
 // A record of TLS has at most 16 KiB; a silent connection should not hold room for a whole one.
 const READ_BYTES = 2048;
 const LARGE_READ_BYTES = 16 * 1024;
+// The runtime keeps room for the largest piece that it was ever given: only bulk gets large ones.
+const BULK_BYTES = 32 * 1024;
 
 /** A `node:stream` over a byte stream. Destroying it closes the byte stream. */
 export function duplexOf(stream: ByteStream): Duplex {
-  let size = READ_BYTES;
+  let bulkBytes = 0;
   const pull = async (): Promise<void> => {
-    const buffer = takeBuffer(size);
+    const buffer = takeBuffer(bulkBytes < BULK_BYTES ? READ_BYTES : LARGE_READ_BYTES);
     try {
       const count = await stream.read(buffer);
       if (count === null) {
         duplex.push(null);
         return;
       }
-      size = count === buffer.length ? LARGE_READ_BYTES : READ_BYTES;
+      bulkBytes = count === buffer.length ? bulkBytes + count : 0;
       // A copy, because the reader may keep what it gets.
       duplex.push(buffer.slice(0, count));
     } catch (error) {

@@ -30,10 +30,17 @@ const SLICE_MS = 2;
 const SHARED_SLICE_MS = 0.05;
 const SHARED_FOR_MS = 5;
 
+// In a rush of machines turns are long, and a line that moved by one in each would time out.
+const LONG_SLICE_MS = 10;
 // After so long without work a slice is over.
 const GAP_MS = 1;
 
-const line = new Slicer({ sliceMs: SLICE_MS, shortSliceMs: SHARED_SLICE_MS, renewal: GAP_MS });
+const line = new Slicer({
+  sliceMs: SLICE_MS,
+  shortSliceMs: SHARED_SLICE_MS,
+  longSliceMs: LONG_SLICE_MS,
+  renewal: GAP_MS,
+});
 
 /**
  * To be called before work that is in no hurry: a promise to wait for, or `undefined` when it may go
