@@ -18,7 +18,7 @@ import { ClusterMachineConfig } from "../../resources/config/cluster_machine_con
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineInstallation } from "../../resources/machine/machine_installation.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { PRESENT_STATUS } from "../machine/present_status.ts";
 import type { ConfigDocument } from "../../talos/config/documents.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import { leaveCluster, type RemovalPorts } from "../removal/leave_cluster.ts";
@@ -53,7 +53,7 @@ export interface ConfigStatusPorts {
 const INPUTS = {
   config: one(ClusterMachineConfig),
   current: one(ClusterMachineConfigStatus),
-  status: one(MachineStatus),
+  status: PRESENT_STATUS,
   installation: one(MachineInstallation),
   wishes: quiet(group(DISK_WISH_INPUTS)),
   leaving: unread(group(REMOVAL_INPUTS)),

@@ -18,7 +18,7 @@ import { MachineConfigGenOption } from "../../resources/config/machine_config_ge
 import { ANNOTATION_LAST_FAILURE, LABEL_CLUSTER } from "../../resources/labels.ts";
 import { MachineInstallDiskStatus } from "../../resources/machine/machine_install_disk_status.ts";
 import { MachineInstallation } from "../../resources/machine/machine_installation.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { PRESENT_STATUS } from "../machine/present_status.ts";
 import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import { clusterLockOf } from "../rollout/turn.ts";
@@ -43,7 +43,7 @@ function inputsOf(installImages: InstallImageSource, clock: Clock) {
       { current: one(MachineInstallation) },
       ({ current }) => Number(current?.metadata.updated?.seconds ?? 0n) * 1000,
     ),
-    status: one(MachineStatus),
+    status: PRESENT_STATUS,
     words: derived(
       { snapshot: one(MachineStatusSnapshot) },
       ({ snapshot }) => snapshot?.metadata.annotations[ANNOTATION_LAST_FAILURE] ?? "",

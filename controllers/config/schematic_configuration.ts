@@ -23,7 +23,7 @@ import {
   LABEL_MIRROR_MACHINE,
 } from "../../resources/labels.ts";
 import { MachineJoinConfig } from "../../resources/link/machine_join_config.ts";
-import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { PRESENT_STATUS } from "../machine/present_status.ts";
 import { TalosExtensionStatus } from "../../resources/mirror/extension_status.ts";
 import { ClusterMachineTalosVersion } from "../../resources/talos/cluster_machine_talos_version.ts";
 import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
@@ -41,7 +41,7 @@ export interface SchematicPort {
 
 const INPUTS = {
   cluster: parent(Cluster, LABEL_CLUSTER),
-  status: one(MachineStatus),
+  status: PRESENT_STATUS,
   joinConfig: one(MachineJoinConfig),
   /** The text of the schematic that the machine runs; absent when it tells none. */
   running: derived(

@@ -9,6 +9,7 @@ import { LABEL_CLUSTER, LABEL_MIRROR_MACHINE } from "../../resources/labels.ts";
 import { MachineJoinConfig } from "../../resources/link/machine_join_config.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { TalosExtensionStatus } from "../../resources/mirror/extension_status.ts";
+import { TalosVersion } from "../../resources/mirror/version.ts";
 import { ClusterMachineTalosVersion } from "../../resources/talos/cluster_machine_talos_version.ts";
 import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
 import {
@@ -89,6 +90,18 @@ Deno.test("a schematic of which a machine tells only the ID is read from the fac
   await using harness = await startWith(factory, "");
   await harness.eventually(SchematicConfiguration, ID);
   match(factory.uploads[0] ?? "", /rpi_generic/);
+});
+
+Deno.test("a machine keeps its image while its status is still that of the boot before", async () => {
+  const factory = fakeFactory();
+  await using harness = await startWith(factory, "customization: {}");
+  await harness.eventually(SchematicConfiguration, ID);
+  const copy = { labels: { [LABEL_MIRROR_MACHINE]: ID } };
+  await harness.create(TalosVersion, `${ID}/version`, { version: "v1.12.11" }, copy);
+  const metadata = { name: "schematic", version: MADE, extraInfo: factory.uploads[0] ?? "" };
+  await harness.update(TalosExtensionStatus, `${ID}/0`, { metadata }, copy);
+  await harness.settled();
+  strictEqual((await harness.find(SchematicConfiguration, ID))?.spec.schematicId, MADE);
 });
 
 /** An uninstalled machine of a cluster, unless changed. */

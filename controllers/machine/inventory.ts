@@ -82,8 +82,8 @@ export function localId(copyId: string): string {
   return copyId.slice(copyId.indexOf("/") + 1);
 }
 
-function hardwareOf({ processors, memoryModules, disks, systemDisks }: MachineCopies) {
-  const systemDisk = systemDisks[0]?.spec.devPath;
+function hardwareOf(copies: MachineCopies) {
+  const { processors, memoryModules } = copies;
   return {
     processors: processors.filter(({ spec }) => spec.coreCount > 0).map(({ spec }) => ({
       coreCount: spec.coreCount,
@@ -96,9 +96,16 @@ function hardwareOf({ processors, memoryModules, disks, systemDisks }: MachineCo
       sizeMb: spec.size,
       description: `${spec.manufacturer} ${spec.productName}`.trim(),
     })),
-    blockdevices: disks.filter(({ spec }) => !isVirtualDisk(spec.devPath))
-      .map(({ metadata, spec }) => blockDevice(metadata.id, spec, systemDisk)),
+    blockdevices: blockDevicesOf(copies),
   };
+}
+
+/** The disks of a machine as MachineStatus has them. */
+export function blockDevicesOf(
+  { disks, systemDisks }: Pick<MachineCopies, "disks" | "systemDisks">,
+) {
+  return disks.filter(({ spec }) => !isVirtualDisk(spec.devPath))
+    .map(({ metadata, spec }) => blockDevice(metadata.id, spec, systemDisks[0]?.spec.devPath));
 }
 
 /** Whether the kernel made the disk, which holds nothing over a restart: loop, RAM, compressed RAM. */
@@ -206,7 +213,10 @@ function platformOf({ platformMetadatas, securityStates, kernelCmdlines }: Machi
 /** The extension by which an image says from which schematic it was made. */
 const SCHEMATIC_EXTENSION = "schematic";
 
-function schematicOf({ extensions, versions }: MachineCopies): Pick<StatusInit, "schematic"> {
+/** The image that a machine runs, as MachineStatus has it. */
+export function schematicOf(
+  { extensions, versions }: Pick<MachineCopies, "extensions" | "versions">,
+): Pick<StatusInit, "schematic"> {
   const names = extensions.map(({ spec }) => spec.metadata?.name ?? "");
   const schematic = extensions.find(({ spec }) => spec.metadata?.name === SCHEMATIC_EXTENSION);
   // A machine tells its version together with its extensions, and an image may have none of these.

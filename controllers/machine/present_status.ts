@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The MachineStatus with version, image and disks as the copies have them at this moment.
+ *
+ * The stored status follows the copies later, in a busy server by seconds. Whoever reads it beside a
+ * copy or a session would mix two boots: an installed machine would seem to need an installation.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import { derived, type Found, group, one, quiet } from "../../cosi/inputs.ts";
+import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { blockDevicesOf, COPY_INPUTS, schematicOf } from "./inventory.ts";
+
+const { disks, systemDisks, extensions, versions } = COPY_INPUTS;
+
+/** The status of the machine with the primary's ID. */
+export const PRESENT_STATUS = derived({
+  status: one(MachineStatus),
+  copies: quiet(group({ disks, systemDisks, extensions, versions })),
+}, ({ status, copies }): Found<typeof MachineStatus> => {
+  const talosVersion = copies.versions[0]?.spec.version;
+  if (status === undefined || talosVersion === undefined) return status;
+  const { hardware, schematic } = create(MachineStatus.schema, {
+    hardware: { blockdevices: blockDevicesOf(copies) },
+    ...schematicOf(copies),
+  });
+  const spec = { ...status.spec, talosVersion };
+  if (hardware) {
+    spec.hardware = { ...spec.hardware ?? hardware, blockdevices: hardware.blockdevices };
+  }
+  if (schematic) {
+    spec.schematic = { ...schematic, initialSchematic: spec.schematic?.initialSchematic ?? "" };
+  }
+  return { metadata: status.metadata, spec };
+});
