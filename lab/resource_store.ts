@@ -23,13 +23,23 @@ export interface EncodedSpec {
   readonly yamlSpec: string;
 }
 
+/** Texts by type and bytes: most are the same on all machines, and cost more than the bytes. */
+const texts = new Map<string, string>();
+const TEXTS_KEPT = 2_000;
+
 /** Encodes a spec. */
 export function encodeSpec<S extends DescMessage>(
   schema: S,
   spec: MessageShape<S>,
   yaml?: string,
 ): EncodedSpec {
-  return { protoSpec: toBinary(schema, spec), yamlSpec: yaml ?? specYaml(schema, spec) };
+  const protoSpec = toBinary(schema, spec);
+  if (yaml !== undefined) return { protoSpec, yamlSpec: yaml };
+  const key = `${schema.typeName} ${protoSpec.toBase64()}`;
+  const yamlSpec = texts.get(key) ?? specYaml(schema, spec);
+  if (texts.size >= TEXTS_KEPT) texts.clear();
+  texts.set(key, yamlSpec);
+  return { protoSpec, yamlSpec };
 }
 
 /** Options of {@linkcode ResourceStore.put}. */

@@ -11,6 +11,8 @@ interface NodeTokenValue {
 
 /** Reads a value that may come from anybody. */
 export function readNodeToken(value: string): NodeTokenValue {
+  // Asked for each line of a kernel log; an exception costs more than the line.
+  if (value === "") return { fingerprint: "", token: "" };
   try {
     const { Fingerprint, Token } = JSON.parse(value) as Record<string, unknown>;
     return { fingerprint: textOf(Fingerprint), token: textOf(Token) };
