@@ -154,8 +154,6 @@ function completeCommand(): Command {
 /** The command `ctl` with all that is under it. */
 export function ctlCommand(): Command {
   const command = withGlobalConnection(new Command("ctl").description("talk to a running server"));
-  command.addCommand(loginCommand());
-  command.addCommand(logoutCommand());
   command.addCommand(getCommand());
   command.addCommand(listCommand());
   command.addCommand(watchCommand());
@@ -174,6 +172,8 @@ export function ctlCommand(): Command {
   command.addCommand(userCommand());
   command.addCommand(serviceAccountCommand());
   command.addCommand(whoamiCommand());
+  command.addCommand(loginCommand());
+  command.addCommand(logoutCommand());
   command.addCommand(completionCommand());
   command.addCommand(completeCommand(), { hidden: true });
   return command;

@@ -156,8 +156,11 @@ export async function withState<T>(
 }
 
 function unreachable(server: string, cause: unknown): CodedError {
-  const advice = formatError(cause).includes("TLS handshake")
+  const reason = formatError(cause);
+  const advice = reason.includes("TLS handshake")
     ? 'for a server with its own authority use the "ctl login --fingerprint" that it printed, or --ca'
+    : server.startsWith("http:") && reason.includes("peer closed")
+    ? 'a server with accounts speaks only TLS: run the "ctl login" that it printed'
     : 'check that "batuta serve" or "batuta lab" runs there and listens on this address ' +
       "(api.bindAddress), or name another with --endpoint";
   const why = readLogins().current === server ? ' (your login; "ctl logout" leaves it)' : "";

@@ -103,4 +103,19 @@ Deno.test("lab --auth runs its cluster behind TLS and accounts", async () => {
   await succeeds(login);
   await lab.prints(/cluster "lab" is running/);
   match(await succeeds(batuta("ctl", "list", "clusters")), /\blab\b/);
+
+  // A program with a key, and no login, brings the next person in.
+  const made = await succeeds(batuta("ctl", "serviceaccount", "create", "ci", "--role", "Admin"));
+  const program = batutaIn(cleanup, `${home}/none`, {
+    OMNI_SERVICE_ACCOUNT_KEY: /ACCOUNT_KEY=(\S+)/.exec(made)?.[1] ?? "",
+    BATUTA_ENDPOINT: site.url,
+    BATUTA_CA: `${home}/api/ca.pem`,
+  });
+  await succeeds(program("ctl", "user", "create", "bob@example.org", "--role", "Reader"));
+  using bob = new Visitor(site);
+  await bob.useLink(
+    await program("ctl", "user", "link", "bob@example.org").prints(LINK),
+    "bob@example.org",
+  );
+  strictEqual((await bob.view()).person?.role, "Reader");
 });

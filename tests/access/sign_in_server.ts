@@ -3,6 +3,7 @@
 /** A whole server with TLS and accounts, and programs that log in to it. @module */
 
 import { fileURLToPath } from "node:url";
+import { PERMISSIONS } from "../../scripts/npm/flags.js";
 import { endChild } from "../child_process.ts";
 import { type Secured, startSecured } from "./secured_server.ts";
 
@@ -83,7 +84,7 @@ export function batutaIn(
   env: Record<string, string> = {},
 ) {
   return (...args: string[]): Program =>
-    startProgram(cleanup, [Deno.execPath(), "run", "-A", MAIN, ...args], {
+    startProgram(cleanup, [Deno.execPath(), "run", ...PERMISSIONS, MAIN, ...args], {
       XDG_CONFIG_HOME: home,
       ...env,
     });

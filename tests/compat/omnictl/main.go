@@ -13,6 +13,8 @@ import (
 func main() {
 	// Releases refuse a server with another API version; a build that names none does not look.
 	version.API = 2
+	// A build without a name refuses the key that it has stored, and logs in for every command.
+	version.Name = "omnictl"
 
 	if err := omnictl.RootCmd.Execute(); err != nil {
 		os.Exit(1)

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** A real OpenID provider on loopback, and a server that trusts it. @module */
+
+import { generateKeyPairSync } from "node:crypto";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import Provider from "oidc-provider";
+import { ANN, makeHome, startWithTls } from "./sign_in_server.ts";
+
+const SECRET = "a secret: with+odd/characters";
+
+/** Who sits at the provider's page; without claims they say no. */
+interface Desk {
+  claims?: { readonly sub: string } & Readonly<Record<string, unknown>> | undefined;
+}
+
+/** Ann as the provider knows her. */
+export const ANN_CLAIMS = { sub: "1", email: ANN, email_verified: true };
+
+/** Starts both. The provider asks nothing: it takes the person from `desk`. */
+export async function startWithProvider(
+  cleanup: AsyncDisposableStack,
+  { localAccounts = true, secret = SECRET, ...settings }: Readonly<Record<string, unknown>> = {},
+) {
+  const http = createServer().listen(0, "127.0.0.1");
+  await once(http, "listening");
+  const stop = () =>
+    new Promise<void>((resolve) => http.close(() => resolve()).closeAllConnections());
+  cleanup.defer(stop);
+  const issuer = `http://127.0.0.1:${(http.address() as AddressInfo).port}`;
+  const clientSecretFile = `${await makeHome(cleanup)}/secret`;
+  await Deno.writeTextFile(clientSecretFile, `${secret}\r\n`);
+  const oidc = { issuer, clientId: "batuta", clientSecretFile, name: "Example", ...settings };
+  const server = await startWithTls(cleanup, { localAccounts, oidc });
+  const desk: Desk = { claims: ANN_CLAIMS };
+  const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
+  const provider = new Provider(issuer, {
+    clients: [{
+      client_id: "batuta",
+      client_secret: SECRET,
+      redirect_uris: [`${server.url}/oidc/consume`],
+    }],
+    jwks: { keys: [privateKey.export({ format: "jwk" })] },
+    pkce: { required: () => true },
+    claims: { email: ["email", "email_verified"], groups: ["groups"] },
+    features: { devInteractions: { enabled: false } },
+    ttl: { Interaction: 600, Session: 600, Grant: 600, AccessToken: 600, IdToken: 600 },
+    findAccount: (_: unknown, accountId: string) => ({ accountId, claims: () => desk.claims }),
+  });
+  const decide = async () => {
+    if (desk.claims === undefined) return { error: "access_denied" };
+    const login = { accountId: desk.claims.sub };
+    const grant = new provider.Grant({ ...login, clientId: "batuta" });
+    grant.addOIDCScope("openid email groups");
+    return { login, consent: { grantId: await grant.save() } };
+  };
+  const serve = provider.callback();
+  http.on("request", async (request, reply) => {
+    if (!request.url?.startsWith("/interaction/")) return serve(request, reply);
+    await provider.interactionFinished(request, reply, await decide());
+  });
+  return { server, desk, stop };
+}

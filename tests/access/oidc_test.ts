@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
+import { createAccount, getAccount } from "../../access/accounts/users.ts";
+import { fieldsOf, PASSWORD, Visitor } from "../../access/sign_in/testing.ts";
+import { ANN_CLAIMS, startWithProvider } from "./oidc_provider.ts";
+import { ANN } from "./sign_in_server.ts";
+
+async function follow(visitor: Visitor, start: string, until: RegExp): Promise<string> {
+  let address = start;
+  while (!until.test(address)) {
+    const { headers, status, text } = await visitor.fetch(address);
+    strictEqual(status, 303, text);
+    address = new URL(headers.get("location") ?? "", address).href;
+  }
+  return address;
+}
+
+/** Goes to the provider, and returns the address that it sends the browser back to. */
+async function setOut(visitor: Visitor, page = ""): Promise<string> {
+  visitor.cookies.clear();
+  const { redirect = "" } = await visitor.call("provider", fieldsOf(page));
+  return await follow(visitor, redirect, /\/oidc\/consume\?/);
+}
+
+/** What the page says in the end: who is signed in, or what went wrong. */
+async function comeBack(visitor: Visitor, address: string): Promise<string> {
+  const { person, problem } = await visitor.view(await follow(visitor, address, /\/auth\/(\?|$)/));
+  return problem ?? `${person?.identity} ${person?.role}`;
+}
+
+async function signIn(visitor: Visitor, page = ""): Promise<string> {
+  return await comeBack(visitor, await setOut(visitor, page));
+}
+
+Deno.test("OIDC lets in who has an account, a verified address and the same subject as before", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const { server, desk } = await startWithProvider(cleanup, {
+    scopes: ["groups"],
+    labelClaims: ["groups"],
+  });
+  using ann = new Visitor(server);
+  match(await signIn(ann), /has no account here/);
+  strictEqual(await signIn(ann, server.link), `${ANN} Admin`);
+  await rejects(ann.call("set-password", { password: PASSWORD }), /needs a link from an Admin/);
+  for (const groups of [["dev", "ops"], ["ops"]]) {
+    desk.claims = { ...ANN_CLAIMS, email: "Ann@Example.org", groups };
+    strictEqual(await signIn(ann), `${ANN} Admin`);
+    deepStrictEqual(
+      Object.keys(getAccount(server.state, ANN).labels).filter((key) => key.startsWith("oidc.")),
+      groups.map((group) => `oidc.batuta.altlinux.org/groups/${group}`),
+    );
+  }
+  const refused = [
+    [{ ...ANN_CLAIMS, email_verified: false }, /has not verified/],
+    [{ ...ANN_CLAIMS, sub: "2" }, /was another person/],
+    [{ ...ANN_CLAIMS, email: "ci@serviceaccount.omni.sidero.dev" }, /address of a person/],
+    [{ sub: "1" }, /tells no e-mail address/],
+    [undefined, /access_denied/],
+  ] as const;
+  for (const [claims, pattern] of refused) {
+    desk.claims = claims;
+    match(await signIn(ann), pattern);
+    strictEqual((await ann.view()).person, undefined);
+  }
+});
+
+Deno.test("OIDC takes an answer once, in the browser and for the visit that asked for it", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const { server, desk } = await startWithProvider(cleanup, {
+    localAccounts: false,
+    allowUnverifiedEmail: true,
+  });
+  desk.claims = { sub: "1", email: ANN };
+  await createAccount(server.state, { identity: ANN, role: "Reader" });
+  using ann = new Visitor(server);
+  using other = new Visitor(server);
+  await rejects(ann.signIn(ANN), /Error: 4(04|15)/);
+  const foreign = await setOut(ann);
+  match(await comeBack(other, foreign), /another browser/);
+  const mixed = new URL(await setOut(other));
+  mixed.searchParams.set("code", fieldsOf(foreign).code ?? "");
+  match(await comeBack(other, mixed.href), /invalid_grant/);
+  const answer = await setOut(ann);
+  strictEqual(await comeBack(ann, answer), `${ANN} Reader`);
+  match(await comeBack(ann, answer), /try again/);
+});
+
+Deno.test("OIDC names a wrong secret and a provider that is down; passwords go on working", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const wrong = await startWithProvider(cleanup, { secret: "wrong" });
+  match(await signIn(cleanup.use(new Visitor(wrong.server))), /clientId with this secret/);
+  const { server, stop } = await startWithProvider(cleanup);
+  await stop();
+  using ann = new Visitor(server);
+  await rejects(ann.call("provider"), /503 .*auth.oidc.issuer/);
+  await ann.useLink(server.link, ANN);
+});

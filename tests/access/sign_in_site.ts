@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Pages and services of signing in behind the real gate, on a clock that a test can put forward. @module */
+
+import { enrol } from "../../access/accounts/testing.ts";
+import { createAccount, findAccount } from "../../access/accounts/users.ts";
+import type { AuditEvent } from "../../access/audit/event.ts";
+import { createConfirmations } from "../../access/sign_in/confirmations.ts";
+import { Links } from "../../access/sign_in/links.ts";
+import { createPages } from "../../access/sign_in/pages.ts";
+import type { IdentityProvider } from "../../access/sign_in/provider.ts";
+import { createSignInServices } from "../../access/sign_in/services.ts";
+import { Visitor } from "../../access/sign_in/testing.ts";
+import type { Signer } from "../../access/signature/signer.ts";
+import { systemClock } from "../../base/clock.ts";
+import { silentLogger as log } from "../../base/log.ts";
+import { openState } from "../../cosi/state/core.ts";
+import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { SignInService } from "../../proto/gen/batuta/sign_in_pb.ts";
+import { CATALOGUE } from "../../resources/catalogue.ts";
+import { createChannel, createClient } from "../../rpc/client.ts";
+import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
+import { createGate } from "../../server/api/gate.ts";
+import { createGatedServer } from "../../server/api/gated_server.ts";
+import { makeHome } from "./sign_in_server.ts";
+
+/** Starts them; the clock of the pages stands still until `pass` is called. */
+export async function startSite(cleanup: AsyncDisposableStack, provider?: IdentityProvider) {
+  let nowMs = Date.now();
+  const clock = { ...systemClock, nowMs: () => nowMs };
+  const state = cleanup.adopt(await openState({ store: openMemoryStore() }), (it) => it.close());
+  const directory = `${await makeHome(cleanup)}/api`;
+  const gate = createGate(CATALOGUE, { mode: "accounts" });
+  await gate.run(state, AbortSignal.abort());
+  const events: AuditEvent[] = [];
+  gate.recordTo((event) => events.push(event));
+  const listener = listenTcp({ hostname: "127.0.0.1", port: 0 });
+  const site = { state, clock, gate, url: `http://127.0.0.1:${listener.port}` };
+  const [links, confirmations] = [new Links(site, directory), createConfirmations(clock)];
+  const options = { links, confirmations, provider, log, localAccounts: true, loginCommand: "" };
+  const services = createSignInServices(site, links, confirmations);
+  const server = createGatedServer(gate, { services, http: createPages(site, options), log });
+  const serving = server.serve(listener);
+  cleanup.defer(() => (server.close(), serving));
+  const connect = (signer?: Pick<Signer, "sign">) => {
+    const dial = () => dialTcp({ hostname: "127.0.0.1", port: listener.port });
+    const channel = createChannel({ dial, authority: "test", sign: signer?.sign });
+    return cleanup.adopt(channel, () => channel.close());
+  };
+  const visitor = (options?: Deno.CreateHttpClientOptions) =>
+    cleanup.use(new Visitor(site, options));
+  /** The link that the service account `boss` makes for a Reader. */
+  const invite = async (identity: string): Promise<string> => {
+    if (!findAccount(state, identity)) await createAccount(state, { identity, role: "Reader" });
+    const boss = createClient(SignInService, connect(await enrol(state, "boss", "Admin")));
+    return (await boss.createLink({ identity })).url;
+  };
+  const signedIn = async (identity: string): Promise<Visitor> => {
+    const person = visitor();
+    await person.useLink(await invite(identity), identity);
+    return person;
+  };
+  const pass = (minutes: number): void => void (nowMs += minutes * 60_000);
+  return { ...site, directory, events, links, connect, visitor, invite, signedIn, pass };
+}

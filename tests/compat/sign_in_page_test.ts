@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// The sign-in page in Chromium. BATUTA_SCREENSHOTS names a directory for a picture of each screen.
+
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { createHash, X509Certificate } from "node:crypto";
+import type { Page } from "playwright-core";
+import { createAccount } from "../../access/accounts/users.ts";
+import { PASSWORD } from "../../access/sign_in/testing.ts";
+import { generateKey } from "../../access/signature/signer.ts";
+import { connectTo } from "../../cli/ctl/connect.ts";
+import { AuthService } from "../../proto/gen/omni/auth_pb.ts";
+import { createClient } from "../../rpc/client.ts";
+import { startWithProvider } from "../access/oidc_provider.ts";
+import { ANN } from "../access/sign_in_server.ts";
+import { hasProgram } from "./lab_server.ts";
+
+const CHROMIUM = "/usr/bin/chromium";
+const BOB = "bob@example.org";
+const MARKUP = '<img src=x onerror="document.title=1"> tool';
+
+/** A page that trusts the server's certificate, reaches no other host, and has a device for passkeys. */
+async function openPage(cleanup: AsyncDisposableStack, home: string): Promise<Page> {
+  const { chromium } = await import("playwright-core");
+  const { publicKey } = new X509Certificate(await Deno.readTextFile(`${home}/api/server.pem`));
+  const pin = createHash("sha256").update(publicKey.export({ type: "spki", format: "der" }));
+  const browser = await chromium.launch({
+    executablePath: CHROMIUM,
+    args: [
+      "--disable-gpu",
+      "--disable-quic",
+      "--no-proxy-server",
+      "--host-resolver-rules=MAP localhost 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+      `--ignore-certificate-errors-spki-list=${pin.digest("base64")}`,
+    ],
+  });
+  cleanup.defer(() => browser.close());
+  const page = await browser.newPage({ viewport: { width: 720, height: 600 } });
+  page.setDefaultTimeout(60_000);
+  const devtools = await page.context().newCDPSession(page);
+  await devtools.send("WebAuthn.enable");
+  await devtools.send("WebAuthn.addVirtualAuthenticator", {
+    options: {
+      protocol: "ctap2",
+      transport: "internal",
+      hasResidentKey: true,
+      hasUserVerification: true,
+      isUserVerified: true,
+    },
+  });
+  return page;
+}
+
+/** What a person does, and the errors of script and policy meanwhile. */
+function personAt(page: Page) {
+  const faults: string[] = [];
+  page.on("pageerror", ({ message }) => faults.push(message));
+  page.on("console", (line) => /Policy|Trusted/.test(line.text()) && faults.push(line.text()));
+  return {
+    faults,
+    click: (name: string) => page.getByRole("button", { name, exact: true }).click(),
+    type: (label: string, text: string) => page.getByLabel(label).fill(text),
+    async see(text: string, picture?: string): Promise<void> {
+      await page.getByText(text).waitFor().catch(async (cause) => {
+        throw new Error(`"${text}" is not in: ${await page.innerText("body")} ${faults}`, {
+          cause,
+        });
+      });
+      const folder = Deno.env.get("BATUTA_SCREENSHOTS");
+      if (!folder || picture === undefined) return;
+      await page.screenshot({ path: `${folder}/${picture}.png`, fullPage: true, caret: "initial" });
+    },
+  };
+}
+
+Deno.test({
+  name: "people set up, sign in and confirm in a browser: by passkey, password and OIDC",
+  ignore: !hasProgram(CHROMIUM, "--version"),
+  async fn() {
+    await using cleanup = new AsyncDisposableStack();
+    const { server } = await startWithProvider(cleanup);
+    const page = await openPage(cleanup, server.home);
+    const { click, type, see, faults } = personAt(page);
+
+    // Under another name of the server the page moves to the advertised one.
+    await page.goto(server.link.replace("localhost", "127.0.0.1"), { waitUntil: "commit" });
+    await see("Set up an Admin", "link");
+    strictEqual(
+      await page.evaluate("performance.getEntriesByType('navigation')[0].nextHopProtocol"),
+      "h2",
+    );
+    await type("E-mail address", ANN);
+    await click("Use a passkey instead");
+    await see(`${ANN} · Admin`);
+    deepStrictEqual([page.url(), await page.evaluate("document.cookie")], [
+      `${server.url}/auth/`,
+      "",
+    ]);
+    await click("Remove");
+    await see("Cannot remove your last way");
+    await createAccount(server.state, { identity: BOB, role: "Reader" });
+    await type("E-mail address", BOB);
+    await click("Make a link");
+    await see("#link=", "account");
+    const link = await page.getByText("#link=").innerText();
+
+    const channel = cleanup.adopt(await connectTo(server.url, server.caPem), (it) => it.close());
+    const auth = createClient(AuthService, channel);
+    for (const way of ["Sign in with a passkey", "Continue with Example"]) {
+      await click("Sign out");
+      await see("New here");
+      const key = await generateKey({ name: MARKUP, email: ANN, lifetimeMs: 4 * 3_600_000 });
+      const publicKey = { pgpData: new TextEncoder().encode(key.publicKey) };
+      const { loginUrl, publicKeyId } = await auth.registerPublicKey({
+        publicKey,
+        identity: { email: ANN },
+      });
+      await page.goto(loginUrl);
+      await click(way);
+      await see(MARKUP, "question");
+      strictEqual(await page.locator("img").count(), 0);
+      await click("Confirm");
+      await see("You can close this tab");
+      await auth.awaitPublicKeyConfirmation({ publicKeyId });
+    }
+
+    await page.emulateMedia({ colorScheme: "dark" });
+    await page.setViewportSize({ width: 360, height: 600 });
+    await page.goto(link);
+    await type("New password", PASSWORD);
+    await page.keyboard.press("Enter");
+    await click("Add a passkey");
+    await see("Passkey added");
+    await click("Sign out");
+    await see("New here");
+    await type("E-mail address", BOB);
+    await type("Password", "not the password");
+    await click("Sign in");
+    await see("password is wrong", "sign_in");
+    await type("Password", PASSWORD);
+    await click("Sign in");
+    await see(`${BOB} · Reader`);
+    deepStrictEqual(faults, []);
+    const refusal = await page.evaluate("document.body.innerHTML = '<b>'").catch(String);
+    match(String(refusal), /TrustedHTML/);
+  },
+});
