@@ -26,10 +26,10 @@ import { ADMIN_LINK_MS, findHostLink, linkUrl, spendHostLink } from "./host_link
 import {
   type Change,
   changePerson,
+  endLoginsOf,
   findPerson,
   findPersonById,
   hasAdmin,
-  revokeKeysOf,
 } from "./people.ts";
 import { identityProven } from "./sessions.ts";
 import { auditSignIn, type Site } from "./site.ts";
@@ -141,7 +141,7 @@ export class Links {
         giveWayIn(record);
       },
     });
-    await revokeKeysOf(this.#site.state, account);
+    await endLoginsOf(this.#site.state, account);
     return cookie;
   }
 

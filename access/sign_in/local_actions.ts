@@ -7,7 +7,7 @@ import type { Actions, Answer, Call } from "./browser.ts";
 import type { Links } from "./links.ts";
 import { Passkeys } from "./passkeys.ts";
 import { createPasswords } from "./passwords.ts";
-import { type Change, changePerson, isLocal, revokeKeysOf } from "./people.ts";
+import { type Change, changePerson, endLoginsOf, isLocal } from "./people.ts";
 import { getFreshSession, identityProven, type Proof, type Session } from "./sessions.ts";
 import { auditSignIn, type Site } from "./site.ts";
 
@@ -86,7 +86,7 @@ export function localActions(site: Site, links: Links): Actions {
         record.passwordHash = passwordHash;
         record.sessions = record.sessions.filter((session) => session.hash === hash);
       });
-      await revokeKeysOf(site.state, account);
+      await endLoginsOf(site.state, account);
       return {};
     },
   };

@@ -23,6 +23,7 @@ import type { SignInSpec } from "../../proto/gen/batuta/sign_in_pb.ts";
 import { PublicKey } from "../../resources/auth/public_key.ts";
 import { SignIn } from "../../resources/auth/sign_in.ts";
 import { LABEL_USER_ID, User } from "../../resources/auth/user.ts";
+import { KubernetesToken } from "../../resources/kubernetes/kubernetes_token.ts";
 import { revokeKey } from "../accounts/keys.ts";
 import { type Account, findAccount, inTurn, listAccounts } from "../accounts/users.ts";
 
@@ -73,10 +74,17 @@ export function changePerson(state: StateCore, account: Account, change: Change)
   });
 }
 
-/** Logs all command lines of an account out. */
-export async function revokeKeysOf(state: StateCore, { userId }: Account): Promise<void> {
+/** Logs all command lines of an account out. Tokens that it made for programs are no logins. */
+export async function endLoginsOf(state: StateCore, { userId }: Account): Promise<void> {
   const keys = listResources(state, PublicKey, { [LABEL_USER_ID]: userId });
   await Promise.all(keys.map(({ metadata }) => revokeKey(state, metadata.id)));
+  // One that was confirmed on the page hangs on no key.
+  const tokens = listResources(state, KubernetesToken, { [LABEL_USER_ID]: userId }).filter((
+    { spec },
+  ) => spec.user === "");
+  await Promise.all(
+    tokens.map(({ metadata }) => removeResource(state, KubernetesToken, metadata.id)),
+  );
 }
 
 /** Removes the records of removed users. They open nothing, but the hash of a password can be tried. */

@@ -6,7 +6,7 @@ import { CodedError } from "../../base/errors.ts";
 import { type Actions, type Answer, type Call, formatCookie } from "./browser.ts";
 import { type Confirmations, getQuestion, type Outcome, type Question } from "./confirmations.ts";
 import type { Links } from "./links.ts";
-import { changePerson, revokeKeysOf } from "./people.ts";
+import { changePerson, endLoginsOf } from "./people.ts";
 import { findSession, getFreshSession, getSession } from "./sessions.ts";
 import { auditSignIn, type Site } from "./site.ts";
 
@@ -49,7 +49,7 @@ export function sessionActions(site: Site, links: Links, confirmations: Confirma
     "sign-out-everywhere": async ({ request }) => {
       const { account } = getSession(site, request);
       await changePerson(site.state, account, (record) => record.sessions = []);
-      await revokeKeysOf(site.state, account);
+      await endLoginsOf(site.state, account);
       auditSignIn(site, request, account, { action: "sign out everywhere" });
       return signedOut;
     },

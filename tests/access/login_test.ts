@@ -33,6 +33,7 @@ function writeConfig(home: string, port: string): Promise<void> {
       state: { kind: "sqlite", sqlite: { path: `${home}/state.sqlite` }, key: { env: "KEY" } },
       machineStore: { path: `${home}/machines.sqlite` },
       api: { bindAddress: `127.0.0.1:${port}` },
+      kubernetesProxy: { bindAddress: "127.0.0.1:0" },
       auth: { enabled: true },
     }),
   );

@@ -8,8 +8,10 @@ import { linkUrl, writeHostLink } from "../../access/sign_in/host_link.ts";
 import { createPasswords } from "../../access/sign_in/passwords.ts";
 import { findPerson, forgetRemovedPeople } from "../../access/sign_in/people.ts";
 import { PASSWORD, Visitor } from "../../access/sign_in/testing.ts";
-import { listResources } from "../../cosi/typed.ts";
+import { createResource, listResources } from "../../cosi/typed.ts";
 import { SignIn } from "../../resources/auth/sign_in.ts";
+import { LABEL_USER_ID } from "../../resources/auth/user.ts";
+import { KubernetesToken } from "../../resources/kubernetes/kubernetes_token.ts";
 import { ANN, startWithTls } from "./sign_in_server.ts";
 import { startSite } from "./sign_in_site.ts";
 
@@ -212,4 +214,19 @@ Deno.test("a provider may answer as SAML does: by a POST that carries no cookie"
   const { headers } = await site.visitor().fetch("/auth/acs", { method: "POST", body });
   await bob.fetch(headers.get("location") ?? "");
   strictEqual(await whoIs(bob), BOB);
+});
+
+Deno.test("signing out everywhere ends a person's own Kubernetes tokens, and no others", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const { state, signedIn } = await startSite(cleanup);
+  const bob = await signedIn(BOB);
+  const own = findPerson(state, BOB)?.account.userId ?? "";
+  const tokens = [["ann", "other", ""], ["bob", own, ""], ["pipeline", own, "ci"]] as const;
+  for (const [id, userId, user] of tokens) {
+    const labels = { [LABEL_USER_ID]: userId };
+    await createResource(state, KubernetesToken, id, { labels, spec: { userId, user } });
+  }
+  await bob.call("sign-out-everywhere");
+  const left = listResources(state, KubernetesToken).map(({ metadata }) => metadata.id);
+  deepStrictEqual(left, ["ann", "pipeline"]);
 });
