@@ -28,6 +28,7 @@ import {
 import { MemberSpecSchema as EtcdMemberSpecSchema } from "../proto/gen/talos/resource/etcd_pb.ts";
 import { NodenameSpecSchema, NodeStatusSpecSchema } from "../proto/gen/talos/resource/k8s_pb.ts";
 import {
+  AddressStatusSpecSchema,
   HostnameStatusSpecSchema,
   LinkStatusSpecSchema,
   NodeAddressSpecSchema,
@@ -90,6 +91,7 @@ export function publishNetwork(boot: Boot): void {
       }),
     );
   }
+  publishAddress(boot);
   publishRoute(boot);
   // Only "accumulative" keeps the addresses of the tunnel.
   const shown: Readonly<Record<string, NetIPPrefix[]>> = {
@@ -106,6 +108,20 @@ export function publishNetwork(boot: Boot): void {
       create(NodeAddressSpecSchema, { addresses: list }),
     );
   }
+}
+
+function publishAddress(boot: Boot): void {
+  const { address } = boot.core.hardware;
+  boot.resources.put(
+    "AddressStatuses.net.talos.dev",
+    `eth0/${address}/24`,
+    AddressStatusSpecSchema,
+    create(AddressStatusSpecSchema, {
+      address: prefix(address, 24),
+      linkIndex: 1,
+      linkName: "eth0",
+    }),
+  );
 }
 
 function publishRoute(boot: Boot): void {

@@ -2,6 +2,7 @@
 
 /** The names by which people call a machine. @module */
 
+import { BlockList, isIP } from "node:net";
 import type { MachineStatusSpec } from "../../proto/gen/omni/specs_pb.ts";
 
 /** A name in the one spelling in which names are compared. */
@@ -21,4 +22,27 @@ export function namesOfMachine({ network, managementAddress }: MachineStatusSpec
     ...addresses.map((prefix) => prefix.replace(/\/\d+$/, "")),
   ]
     .map(plainName).filter((name) => name !== "");
+}
+
+/**
+ * The address by which its neighbours know it. A machine also lists those of its loopback, its pods
+ * and its tunnel; the one in the network of a default gateway is preferred.
+ */
+export function findMainAddress(
+  { network, managementAddress }: MachineStatusSpec,
+): string | undefined {
+  const usable = (network?.addresses ?? []).map((prefix) => prefix.split("/"))
+    .filter(([address = ""]) =>
+      address !== managementAddress && !/^(?:127\.|169\.254\.|fe80:|::1$)/.test(address)
+    );
+  const routed = usable.find(([address = "", length = ""]) => {
+    const [family, most] = isIP(address) === 4 ? ["ipv4", 32] as const : ["ipv6", 128] as const;
+    if (isIP(address) === 0 || !/^\d+$/.test(length) || Number(length) > most) return false;
+    const subnet = new BlockList();
+    subnet.addSubnet(address, Number(length), family);
+    return network?.defaultGateways.some((gateway) =>
+      isIP(gateway) === isIP(address) && subnet.check(gateway, family)
+    );
+  });
+  return (routed ?? usable[0])?.[0];
 }

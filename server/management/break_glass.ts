@@ -5,13 +5,12 @@
 import { CodedError, codeOf } from "../../base/errors.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { createResource, listResources, peekResource } from "../../cosi/typed.ts";
-import { ipv6Bytes, isTunnelAddress } from "../../link/addresses.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
 import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
+import { findMainAddress } from "../../resources/machine/machine_names.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import type { Caller } from "../../rpc/grpc/caller.ts";
 import { type Bundle, bundleFromJson } from "../../talos/config/bundle.ts";
@@ -68,15 +67,6 @@ export async function breakGlass(
 export function directAddresses(state: StateCore, cluster: string): string[] {
   return listResources(state, ClusterMachine, { [LABEL_CLUSTER]: cluster })
     .filter(({ metadata }) => LABEL_CONTROL_PLANE_ROLE in metadata.labels)
-    .flatMap(({ metadata: { id } }) =>
-      [
-        ...peekResource(state, ClusterMachineIdentity, id)?.spec.nodeIps ?? [],
-        ...peekResource(state, MachineStatus, id)?.spec.network?.addresses ?? [],
-      ].map((address) => address.replace(/\/\d+$/, "")).find(isOutsideTunnel) ?? []
-    );
-}
-
-/** The tunnel is gone with the server. */
-function isOutsideTunnel(address: string): boolean {
-  return !address.includes(":") || !isTunnelAddress(ipv6Bytes(address));
+    .flatMap(({ metadata }) => peekResource(state, MachineStatus, metadata.id) ?? [])
+    .flatMap(({ spec }) => findMainAddress(spec) ?? []);
 }

@@ -78,6 +78,8 @@ export function createMachineConnections(state: StateView, net: TunnelDialer): M
         return (await dialMachine(target, net, signal)).stream;
       },
       authority: `[${address}]:${TALOS_API_PORT}`,
+      // Each open stream may hold this much for a reader that stalls, and as much again under way.
+      limits: { streamWindowBytes: 256 * 1024 },
       // A person waits, and tries again by hand.
       dialTimeoutMs: 10_000,
       backoff: { initialMs: 100, maximumMs: 500 },

@@ -50,6 +50,8 @@ export async function* redactLog(
 function redactLines(parts: readonly Uint8Array[], known: readonly string[]): Uint8Array {
   const bytes = Buffer.concat(parts);
   const text = bytes.toString();
-  const clean = text.split("\n").map((line) => redactLogLine(line, known)).join("\n");
+  // A fleet may have a token for each machine; hardly any is in a log.
+  const present = known.filter((token) => text.includes(token));
+  const clean = text.split("\n").map((line) => redactLogLine(line, present)).join("\n");
   return clean === text ? bytes : Buffer.from(clean);
 }

@@ -41,7 +41,7 @@ interface Order {
   readonly call: CallContext;
 }
 
-/** Calls to machines that one account may have open; each holds at most one window of replies. */
+/** Calls to machines that one account may have open. */
 export const MAX_OPEN_CALLS = 2_000;
 /** No client of machines takes a larger message. */
 const MAX_JOINED_BYTES = 32 * 1024 * 1024;
