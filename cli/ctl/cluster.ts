@@ -33,11 +33,12 @@ export function talosconfigCommand(): Command {
   return withConnection(new Command("talosconfig"))
     .description("add a context for talosctl that leads through the server")
     .argument("[cluster]", "its name; all machines when left out")
-    .option("--file <path>", '"-" prints it (default: $TALOSCONFIG or ~/.talos/config)')
+    .argument("[file]", 'where to; "-" prints it (default: $TALOSCONFIG, else ~/.talos/config)')
+    .option("--file <path>", "the same, where no cluster is named")
     .option("--force", "replace a context of the same name that leads elsewhere")
     .option("--break-glass", "a certificate that bypasses the server; taints the cluster")
-    .action(async (cluster: string | undefined, options: object) => {
+    .action(async (cluster: string | undefined, file: string | undefined, options: object) => {
       const { runTalosconfig } = await import("./talosconfig.ts");
-      await runTalosconfig(cluster, options);
+      await runTalosconfig(cluster, { file, ...options });
     });
 }

@@ -71,7 +71,7 @@ export function renderCluster(view: LiveView, cluster: string, isBrief = false):
   }
   const waits = Map.groupBy(
     view(ControllerWait).values().map(({ spec }) => spec).filter(({ state }) =>
-      state !== "declined"
+      state !== "declined" && state !== "acting"
     ),
     ({ itemId }) => itemId,
   );

@@ -147,7 +147,7 @@ function completeCommand(): Command {
   return command.action(async (words: readonly string[], options: object) => {
     const { runComplete } = await import("./completion.ts");
     const siblings = command.parent?.commands.filter((other) => other !== command) ?? [];
-    await runComplete(words, siblings.map((other) => other.name()), options);
+    await runComplete(words, siblings, options);
   });
 }
 

@@ -9,7 +9,9 @@
  * @module
  */
 
+import type { Command } from "commander";
 import type { State } from "../../cosi/state/state.ts";
+import { findResources } from "../../cosi/typed.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
 import { listDefinitions, matchType } from "./type_names.ts";
 import { usageError } from "../usage.ts";
@@ -64,18 +66,48 @@ async function completeId(state: State, word: string): Promise<readonly string[]
   return (await state.list({ namespace, type })).map(({ metadata }) => metadata.id);
 }
 
+function printNames(commands: readonly Command[]): void {
+  console.log(commands.map((command) => command.name()).join("\n"));
+}
+
+/** Subcommands, and the names of machines and clusters for arguments that are called so. */
+async function completeUnder(
+  command: Command | undefined,
+  words: readonly string[],
+  options: ConnectOptions,
+): Promise<void> {
+  if (command === undefined) return;
+  if (words.length > 1) {
+    const next = command.commands.find((each) => each.name() === words[0]);
+    return await completeUnder(next, words.slice(1), options);
+  }
+  if (command.commands.length > 0) return printNames(command.commands);
+  const wanted = command.registeredArguments[0]?.name();
+  if (wanted !== "machine" && wanted !== "cluster") return;
+  const names = await withState(options, async (state) => {
+    if (wanted === "cluster") return await completeId(state, "clusters");
+    const { MachineStatus } = await import("../../resources/machine/machine_status.ts");
+    // A shell expands what it is offered, and a machine chooses its own name.
+    return (await findResources(state, MachineStatus)).map(({ metadata, spec }) =>
+      spec.network?.hostname.match(/^\w[\w.-]*$/)?.[0] ?? metadata.id
+    );
+  });
+  if (names.length > 0) console.log(names.join("\n"));
+}
+
 /** Prints what the last of the words after `ctl` may become, one a line. */
 export async function runComplete(
   words: readonly string[],
-  commands: readonly string[],
+  commands: readonly Command[],
   options: object,
 ): Promise<void> {
   const [command = "", ...rest] = words.filter((word, index) =>
     !word.startsWith("-") || index === words.length - 1
   );
-  if (words.length < 2) return console.log(commands.join("\n"));
+  if (words.length < 2) return printNames(commands);
+  const chosen = commands.find((each) => each.name() === command);
   const hasIds = TYPED.get(command);
-  if (hasIds === undefined) return;
+  if (hasIds === undefined) return await completeUnder(chosen, rest, options as ConnectOptions);
   const [word = ""] = rest;
   if (rest.length > 1 && !hasIds) return;
   const found = await withState(

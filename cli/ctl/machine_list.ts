@@ -6,6 +6,7 @@ import type { Resource } from "../../cosi/resource.ts";
 import { findResources } from "../../cosi/typed.ts";
 import { MachineStatusSpec_Role as Role } from "../../proto/gen/omni/specs_pb.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { findMainAddress } from "../../resources/machine/machine_names.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { getCluster } from "./cluster_list.ts";
 import { reasonsOfMember, stageOfMember } from "./cluster_tree.ts";
@@ -54,7 +55,6 @@ function rowOf(
   const { processors = [], memoryModules = [], blockdevices = [], arch = "" } = spec.hardware ?? {};
   const memoryMib = memoryModules.reduce((sum, { sizeMb }) => sum + sizeMb, 0);
   const stage = member ? stageOfMember(member) : spec.maintenance ? "maintenance" : "unknown";
-  const addresses = spec.network?.addresses.map((prefix) => prefix.replace(/\/\d+$/, ""));
   return {
     name: spec.network?.hostname ?? "",
     uuid: metadata.id,
@@ -62,7 +62,7 @@ function rowOf(
     role: spec.role === Role.NONE ? "" : wordsOf(Role[spec.role]).replace(" ", "-"),
     status: spec.connected ? stage.replaceAll(" ", "-") : "disconnected",
     talos: spec.talosVersion,
-    address: addresses?.find((address) => address !== spec.managementAddress) ?? "",
+    address: findMainAddress(spec) ?? "",
     arch,
     cores: processors.reduce((sum, { coreCount }) => sum + coreCount, 0),
     memory: `${Number((memoryMib / 1024).toFixed(1))}GiB`,

@@ -123,7 +123,7 @@ export function describeNextSteps(steps: NextSteps): string[] {
   const apply = (file: string): string => command(`apply -f docs/examples/${file}`);
   const more = cluster === undefined ? hasExamples ? [apply("cluster.yaml")] : [] : [
     `${command(`kubeconfig ${cluster}`)} && kubectl get nodes`,
-    command(`get clusterstatuses ${cluster} --watch`),
+    command(`cluster status ${cluster} --watch`),
     ...(hasExamples && machines >= 3 ? [apply("workers.yaml")] : []),
     command(`delete cluster ${cluster}`),
   ];
@@ -132,7 +132,7 @@ export function describeNextSteps(steps: NextSteps): string[] {
     done,
     "",
     "Look around from another terminal:",
-    command("list machines"),
+    command("machine list"),
     command("get machinestatuses -o yaml"),
     ...more,
     "",

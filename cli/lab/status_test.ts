@@ -111,7 +111,7 @@ Deno.test("describeNextSteps() gives commands that fit the lab", () => {
     isThrowAway: true,
   };
   const lines = describeNextSteps(steps);
-  assert.ok(lines.includes("  batuta ctl list machines --endpoint http://127.0.0.1:9"));
+  assert.ok(lines.includes("  batuta ctl machine list --endpoint http://127.0.0.1:9"));
   assert.ok(lines.some((line) => line.includes("workers.yaml")));
   assert.ok(lines.includes("Ctrl-C ends the lab and throws its state away."));
   const packed = describeNextSteps({ ...steps, hasExamples: false, endpoint: "" });
