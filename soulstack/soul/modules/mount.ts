@@ -158,7 +158,7 @@ export const mountModule: Module<"mount"> = {
   async "core.mount.present"(wanted, host) {
     const { steps, before } = await editFstab(host, wanted.path, wanted);
     return planOf(wanted.path, [
-      ...await mountSteps(host, wanted, before?.opts !== wanted.opts),
+      ...await mountSteps(host, wanted, (before?.opts ?? "defaults") !== wanted.opts),
       ...steps,
     ], { mounted: true, in_fstab: true });
   },

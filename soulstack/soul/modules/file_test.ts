@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { seededRandom } from "../../../base/testing_random.ts";
+import { type TaskEvent, Verdict } from "../../../proto/gen/soul/keeper_pb.ts";
+import { findOnDisk } from "../host/disk.ts";
+import { converge, expect, openFolder, refuse, task } from "../testing.ts";
+
+Deno.test("core.file creates, changes and removes a file, and keeps what a task does not name", async () => {
+  using host = openFolder();
+  const path = host.at("a b");
+  await converge(host, task("file.present", { path, content: "one\ntwo\n" }));
+  strictEqual(findOnDisk(path)?.mode, 0o644);
+  await converge(host, task("file.present", { path, mode: "0755" }));
+  const { diff } = await converge(host, task("file.present", { path, content: "one\nдва\n" }));
+  strictEqual(diff, `--- ${path}\n+++ ${path}\n@@ -1,2 +1,2 @@\n one\n-two\n+два\n`);
+  deepStrictEqual([findOnDisk(path)?.mode, Deno.readTextFileSync(path)], [0o755, "one\nдва\n"]);
+  await converge(host, task("file.absent", { path }));
+  strictEqual(await host.sh("ls -A"), "");
+});
+
+Deno.test("core.file copies a large private file as a private one, and shows nothing of it", async () => {
+  using host = openFolder();
+  await host.sh("head -c 3000000 /dev/urandom >key; chmod 600 key");
+  const { diff } = await converge(
+    host,
+    task("file.present", { path: host.at("copy"), src: host.at("key") }),
+  );
+  match(diff, /not shown: not everybody/);
+  strictEqual(findOnDisk(host.at("copy"))?.mode, 0o600);
+  await host.sh("cmp key copy");
+});
+
+Deno.test("no module writes through a symbolic link at its path", async () => {
+  using host = openFolder();
+  await host.sh("mkdir d; echo kept >d/f; ln -s d/f link; ln -s d dirlink");
+  const path = host.at("link");
+  await refuse(host, task("line.present", { path, line: "x" }), /name its target "d\/f"/);
+  await refuse(host, task("file.present", { path, mode: "0777" }), /wrong_kind/);
+  await refuse(
+    host,
+    task("directory.absent", { path: host.at("dirlink/"), recursive: true }),
+    /wrong_kind/,
+  );
+  await converge(host, task("file.present", { path, content: "new" }));
+  await converge(host, task("file.absent", { path: host.at("dirlink") }));
+  strictEqual(await host.sh("cat d/f link"), "kept\nnew");
+});
+
+Deno.test("core.directory makes parents and removes content only when told", async () => {
+  using host = openFolder();
+  const path = host.at("a/b/c/");
+  await refuse(host, task("directory.present", { path }), /set parents/);
+  await refuse(host, task("file.present", { path: `${path}f` }), /directory_missing/);
+  await converge(host, task("directory.present", { path, parents: true, mode: "0700" }));
+  await converge(host, task("directory.present", { path, mode: "1770" }));
+  deepStrictEqual([findOnDisk(host.at("a"))?.mode, findOnDisk(path)?.mode], [0o755, 0o1770]);
+  await refuse(host, task("file.absent", { path: host.at("a") }), /it is a directory/);
+  await refuse(host, task("directory.absent", { path: host.at("a") }), /set recursive/);
+  await converge(host, task("directory.absent", { path: host.at("a"), recursive: true }));
+  strictEqual(await host.sh("ls -A"), "");
+});
+
+Deno.test("a dry run of random tasks on the same paths says what the run then does", async () => {
+  const seed = Number(Deno.env.get("SEED") ?? Date.now() % 2 ** 31);
+  const random = seededRandom(seed);
+  const pick = <T>(...items: T[]) => items[Math.floor(random() * items.length)] as T;
+  using host = openFolder();
+  const somewhere = () => host.at(pick("a", "b", "a/a", "a/b", "a/a/a", "b/../a"));
+  const told = (event: TaskEvent) => [event.status, event.changes, event.diff, event.registerData];
+  for (let round = 0; round < 10; round++) {
+    const tasks = Array.from({ length: 20 }, () => {
+      const [path, line, mode, flag] = [
+        somewhere(),
+        pick("x", "y"),
+        pick(null, "0755", "0700"),
+        pick(true, false),
+      ];
+      return {
+        ...pick(
+          task("file.present", { path, content: line, mode }),
+          task("file.present", { path, src: somewhere() }),
+          task("file.absent", { path }),
+          task("directory.present", { path, mode, parents: flag }),
+          task("directory.absent", { path, recursive: flag }),
+          task("line.present", { path, line, create: flag }),
+          task("line.absent", { path, line }),
+        ),
+        failedVerdict: Verdict.NEVER,
+      };
+    });
+    const dry = await host.apply(tasks, true);
+    for (const [index, event] of (await host.apply(tasks)).entries()) {
+      deepStrictEqual({ SEED: seed, told: told(dry[index] as TaskEvent) }, {
+        SEED: seed,
+        told: told(event),
+      });
+    }
+  }
+});
+
+Deno.test("a dry run says that it cannot tell what follows from a command", async () => {
+  using host = openFolder();
+  await expect(host, "unknown unknown unknown unknown changed", [
+    task("exec.run", { cmd: "mkdir", args: [host.at("d")] }),
+    task("file.present", { path: host.at("d/f") }),
+    task("directory.absent", { path: host.at("d") }),
+    task("noop.run", {}, { onchangesIdx: [0] }),
+    task("file.present", { path: host.at("f") }),
+  ], true);
+  strictEqual(await host.sh("ls -A"), "");
+});
