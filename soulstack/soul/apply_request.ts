@@ -35,6 +35,8 @@ function judge(task: RenderedTask, outcome: Outcome): Outcome {
     outcome.isMalformed ||
     ![TaskStatus.OK, TaskStatus.CHANGED, TaskStatus.FAILED].includes(outcome.status)
   ) return outcome;
+  // A command that its guard held back has not run.
+  if (outcome.result.skipped) return outcome;
   if (error && task.failedVerdict !== Verdict.NEVER) return outcome;
   if (task.failedVerdict === Verdict.ALWAYS) {
     return {

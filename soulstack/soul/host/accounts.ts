@@ -28,7 +28,7 @@ export async function getAccountId(host: Host, kind: AccountKind, name: string):
   if (/^\d+$/.test(name) && Number(name) < 2 ** 32 - 1) return Number(name);
   const id = host.memory.accounts.get(`${kind} ${name}`) ??
     (await findAccount(host, kind, name))?.[2];
-  if (id !== undefined) return Number(id);
+  if (id !== undefined && !host.memory.removedAccounts.has(`${kind} ${name}`)) return Number(id);
   throw missing(
     `${kind}_missing`,
     `Cannot find the ${kind} "${name}": create it with core.${kind}.present first`,

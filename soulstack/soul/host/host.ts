@@ -18,6 +18,8 @@ export class RunMemory {
   readonly subjects = new Set<string>();
   /** Numbers of the accounts that a dry run would have made; below 0 where the system chooses. */
   readonly accounts = new Map<string, number>();
+  /** Accounts that a dry run would have removed. */
+  readonly removedAccounts = new Set<string>();
   /** Directories that a dry run has found writable. */
   readonly writable = new Set<string>();
   /** The last task of a dry run whose effects on the host are not all known. */

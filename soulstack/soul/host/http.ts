@@ -8,8 +8,7 @@
  */
 
 import { lookup } from "node:dns/promises";
-import { type IncomingMessage, request as requestPlain } from "node:http";
-import { request as requestTls } from "node:https";
+import type { IncomingMessage } from "node:http";
 import { BlockList, isIP } from "node:net";
 import { CodedError, formatError } from "../../../base/errors.ts";
 import { redactUrl } from "../../../base/redact.ts";
@@ -97,7 +96,7 @@ function readAuthorities(): string | undefined {
   );
 }
 
-function dial(
+async function dial(
   host: Host,
   request: Request,
   url: URL,
@@ -107,8 +106,10 @@ function dial(
   const first = new URL(request.url);
   const isOwnOrigin = url.origin === first.origin;
   const isTls = url.protocol === "https:";
-  return new Promise((resolve, reject) => {
-    const call = (isTls ? requestTls : requestPlain)({
+  // In the executable a static import of these would slow the start of every subcommand.
+  const client = await (isTls ? import("node:https") : import("node:http"));
+  return await new Promise((resolve, reject) => {
+    const call = client.request({
       host: address,
       port: url.port || (isTls ? 443 : 80),
       path: url.pathname + url.search,

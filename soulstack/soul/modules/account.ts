@@ -105,8 +105,11 @@ async function planRemoval(kind: AccountKind, name: string, host: Host): Promise
   if (account && kind === "group") await refuseGroupInUse(host, account);
   const step = {
     ...programStep(host, `remove the ${kind} ${name}`, [`${kind}del`, "--", name]),
-    // A user's own group may go with the user.
-    foresee: () => host.memory.subjects.add(`group "${name}"`),
+    foresee() {
+      host.memory.removedAccounts.add(`${kind} ${name}`);
+      // A user's own group may go with the user.
+      host.memory.subjects.add(`group "${name}"`);
+    },
   };
   return { subject: `${kind} "${name}"`, steps: account ? [step] : [], result: { name } };
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { Verdict } from "../../../proto/gen/soul/keeper_pb.ts";
 import { converge, expect, openFolder, refuse, task } from "../testing.ts";
 
 Deno.test("core.exec hands over arguments and input as they are, and none of the agent's variables", async () => {
@@ -37,7 +38,9 @@ Deno.test("each guard makes a command run once", async () => {
   await expect(
     host,
     "ok",
-    [task("cmd.shell", { cmd: "touch c", cwd, creates: host.at("a") })],
+    [task("cmd.shell", { cmd: "touch c", cwd, creates: host.at("a") }, {
+      changedVerdict: Verdict.ALWAYS,
+    })],
     true,
   );
 });

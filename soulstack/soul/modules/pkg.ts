@@ -37,15 +37,20 @@ function packageStep(
   summary: string,
   command: readonly string[],
 ): Step {
-  const warnOfRemovals = (output: unknown) => {
+  const noteRemovals = (output: unknown) => {
     const removed = String(output).match(/(?<=^Remv |^Removing )\S+(?= [[(])/gm) ?? [];
+    if (host.isDryRun) {
+      for (const name of removed) {
+        host.memory.subjects.add(`package "${name}"`);
+      }
+    }
     if (removed.length > 1) host.warnings.add(`These packages go together: ${removed.join(", ")}`);
   };
   const step = programStep(host, summary, command, tool.options);
   return {
     ...step,
     hasSideEffects: true,
-    act: async () => warnOfRemovals(await step.act()),
+    act: async () => noteRemovals(await step.act()),
     async foresee() {
       if (tool.trialFlag === undefined) return;
       const exit = await ask(host, command.toSpliced(1, 0, tool.trialFlag), tool.options);
@@ -54,7 +59,7 @@ function packageStep(
           `With the present packages and lists it would fail: ${describeExit(command[0], exit)}`,
         );
       }
-      warnOfRemovals(exit.stdout);
+      noteRemovals(exit.stdout);
     },
   };
 }
