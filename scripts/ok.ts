@@ -41,6 +41,11 @@ const CHECKS: readonly Step[] = [
     args: script("config_docs.ts", "--check"),
     hint: "deno task generate:config-docs",
   },
+  {
+    name: "modules",
+    args: script("module_docs.ts", "--check"),
+    hint: "deno task generate:module-docs",
+  },
   { name: "tidy", args: script("tidy.ts") },
 ];
 

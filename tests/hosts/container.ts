@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * A Debian with a running systemd, in namespaces and a control group of its own and without a
+ * network. Nothing that is done in it outlives it.
+ *
+ * @module
+ */
+
+import { ok } from "node:assert/strict";
+import { fileURLToPath } from "node:url";
+import {
+  FromKeeperSchema,
+  FromSoulSchema,
+  type TaskEvent,
+} from "../../proto/gen/soul/keeper_pb.ts";
+import { formatLine, readMessages } from "../../soulstack/destiny/modules/wire.ts";
+import { outputOf, type Target } from "../../soulstack/soul/testing.ts";
+import { endChild } from "../child_process.ts";
+
+const BOOT = fileURLToPath(new URL("boot.sh", import.meta.url));
+
+export interface Container extends Target, AsyncDisposable {
+  /** The same with another agent, started through these words. An agent reads its facts at its first task. */
+  through(...prefix: string[]): Target;
+}
+
+/** A step of `hosts_test.ts`, which gets a new container. */
+export type Cases = Readonly<Record<string, (host: Container) => Promise<void>>>;
+
+/** Runs a script until it succeeds. */
+function until(script: string): Promise<string> {
+  return outputOf(["timeout", "120", "sh", "-c", `until ${script}; do sleep 0.1; done`]);
+}
+
+/** Below the group of this process, whose limits go on holding. */
+async function makeControlGroup(): Promise<string> {
+  const top = await outputOf(["findmnt", "-nf", "-t", "cgroup2", "-o", "TARGET"]);
+  const own = /^0::(.*)/m.exec(await Deno.readTextFile("/proc/self/cgroup"))?.[1];
+  return await Deno.makeTempDir({ dir: `${top}${own}`, prefix: "batuta-" });
+}
+
+function startAgent(
+  [program = "", ...args]: readonly string[],
+  cleanup: AsyncDisposableStack,
+): Target["apply"] {
+  const child = new Deno.Command(program, {
+    args: [...args, "batuta", "soul", "apply"],
+    stdin: "piped",
+    stdout: "piped",
+  }).spawn();
+  const input = child.stdin.getWriter();
+  const messages = readMessages(FromSoulSchema, child.stdout);
+  cleanup.defer(async () =>
+    void await Promise.all([input.close(), Array.fromAsync(messages), child.status])
+  );
+  return async (tasks, dryRun = false) => {
+    const value = { applyId: crypto.randomUUID(), tasks, dryRun };
+    await input.write(
+      new TextEncoder().encode(
+        formatLine(FromKeeperSchema, { payload: { case: "applyRequest", value } }),
+      ),
+    );
+    const events: TaskEvent[] = [];
+    while (true) {
+      const next = await messages.next();
+      ok(!next.done, "The agent has ended");
+      const { payload } = next.value;
+      if (payload.case === "runResult") return events;
+      if (payload.case === "taskEvent") events.push(payload.value);
+    }
+  };
+}
+
+export async function startContainer(root: string, executable: string): Promise<Container> {
+  await using starting = new AsyncDisposableStack();
+  const folder = starting.adopt(await Deno.makeTempDir(), (path) => Deno.remove(path));
+  const group = starting.adopt(
+    await makeControlGroup(),
+    async (path) => void await until(`find '${path}' -type d -delete`),
+  );
+  await Deno.chmod(group, 0o755);
+  const unshare =
+    "setpriv --pdeathsig KILL unshare --mount --pid --net --uts --ipc --cgroup --kill-child";
+  const keeper = new Deno.Command("sh", {
+    args: [
+      "-ec",
+      `echo $$ >"$0/cgroup.procs"; exec ${unshare} sh "$@"`,
+      group,
+      BOOT,
+      root,
+      folder,
+      executable,
+    ],
+    stdin: "null",
+  }).spawn();
+  starting.defer(async () => void await endChild(keeper, "SIGKILL"));
+  // Only the container's own systemd makes this file, so nothing is entered before its root is changed.
+  const pid = await until(
+    `kill -0 ${keeper.pid} || exit; pid=$(pgrep -x -P ${keeper.pid} systemd) && [ -e "/proc/$pid/root/run/ready" ] && echo $pid`,
+  );
+  const enter = [
+    "nsenter",
+    "--all",
+    "--root",
+    "--wd",
+    "--target",
+    pid,
+    "/usr/bin/env",
+    "-i",
+    "HOME=/root",
+    "PATH=/usr/local/bin:/usr/sbin:/usr/bin",
+  ];
+  const cleanup = starting.move();
+  const sh = (script: string) => outputOf([...enter, "sh", "-ec", script]);
+  const through = (...prefix: string[]): Target => {
+    let agent: Target["apply"] | undefined;
+    return {
+      apply: (tasks, dryRun) =>
+        (agent ??= startAgent([...enter, ...prefix], cleanup))(tasks, dryRun),
+      sh,
+      snapshot: () =>
+        sh(
+          "find /etc /srv /var/lib/dpkg/status ! -type d -printf '%p %C@\\n' | sort; cat /proc/mounts",
+        ),
+    };
+  };
+  return { ...through(), through, [Symbol.asyncDispose]: () => cleanup.disposeAsync() };
+}

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The executable as the agent of a real system. `CASE=PATTERN` picks cases by their
+ * name.
+ *
+ * @module
+ */
+
+import { compile } from "../../scripts/compile.ts";
+import { findProgram, runProgram } from "../../soulstack/soul/host/programs.ts";
+import { openFolder } from "../../soulstack/soul/testing.ts";
+import { startContainer } from "./container.ts";
+import { prepareDebianRoot } from "./debian_root.ts";
+import { PACKAGE_CASES } from "./package_cases.ts";
+import { SERVICE_CASES } from "./service_cases.ts";
+import { SYSTEM_CASES } from "./system_cases.ts";
+
+const canRun = Deno.uid() === 0 && findProgram("debootstrap") !== undefined &&
+  (await runProgram([
+      "unshare",
+      "--mount",
+      "--net",
+      "--cgroup",
+      "findmnt",
+      "-t",
+      "cgroup2",
+      "-O",
+      "rw",
+    ])).code === 0;
+
+Deno.test("modules on a Debian with systemd (needs root, namespaces and debootstrap)", {
+  ignore: !canRun,
+}, async (t) => {
+  using folder = openFolder();
+  const out = folder.at("batuta");
+  const [root] = await Promise.all([
+    prepareDebianRoot(),
+    compile({ main: "main.ts", out, way: "pack" }),
+  ]);
+  for (
+    const [name, check] of Object.entries({ ...SYSTEM_CASES, ...SERVICE_CASES, ...PACKAGE_CASES })
+  ) {
+    if (!new RegExp(Deno.env.get("CASE") ?? "").test(name)) continue;
+    await t.step(name, async () => {
+      await using host = await startContainer(root, out);
+      await check(host);
+    });
+  }
+});

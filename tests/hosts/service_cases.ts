@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Services under three init systems, and jobs of cron, in a container.
+ *
+ * @module
+ */
+
+import { strictEqual } from "node:assert/strict";
+import { converge, expect, refuse, type Target, task } from "../../soulstack/soul/testing.ts";
+import type { Cases } from "./container.ts";
+
+const name = "app";
+
+function unitFile(lines: string): ReturnType<typeof task> {
+  const content =
+    `[Service]\n${lines}\n[Install]\nWantedBy=multi-user.target\nAlias=nick.service\n`;
+  return task("file.present", { path: "/usr/lib/systemd/system/app.service", content });
+}
+
+/** Takes a script that keeps /run/app while it runs through all states. */
+async function checkScript(host: Target, content: string, link: string): Promise<void> {
+  await converge(host, task("file.present", { path: "/etc/init.d/app", content, mode: "0755" }));
+  await converge(host, task("service.running", { name, enabled: true }));
+  await host.sh(`test -e /run/app; test -L ${link}`);
+  await converge(host, task("service.disabled", { name }));
+  await converge(host, task("service.stopped", { name }));
+  await host.sh(`test ! -e /run/app; test ! -L ${link}`);
+  await refuse(host, task("service.masked", { name }), /without systemd/);
+}
+
+export const SERVICE_CASES: Cases = {
+  async "core.service drives systemd, and restarts with the new definition"(host) {
+    const running = task("service.running", { name, enabled: true });
+    const sleeping = (seconds: number) => unitFile(`Type=exec\nExecStart=/bin/sleep ${seconds}`);
+    const state = () =>
+      host.sh(
+        "echo $(set +e; systemctl is-active app; systemctl is-enabled app; ps -o args= -C sleep)",
+      );
+    await refuse(host, running, /not_found/);
+    await expect(host, "changed unknown", [sleeping(1000), running], true);
+    await converge(host, sleeping(1000));
+    await converge(host, running);
+    const update = [sleeping(2000), task("service.restarted", { name }, { onchangesIdx: [0] })];
+    await expect(host, "changed changed", update, true);
+    await expect(host, "changed unknown", [task("service.stopped", { name }), running], true);
+    strictEqual(await state(), "active enabled /bin/sleep 1000");
+    await expect(host, "changed changed", update);
+    await expect(host, "ok skipped ok", [...update, task("service.enabled", { name: "nick" })]);
+    strictEqual(await state(), "active enabled /bin/sleep 2000");
+    for (const wish of ["disabled", "stopped"]) {
+      await converge(host, task(`service.${wish}`, { name }));
+    }
+    strictEqual(await state(), "inactive disabled");
+    for (const wish of ["enabled", "masked"]) {
+      await converge(host, task(`service.${wish}`, { name }));
+    }
+    strictEqual(await state(), "inactive masked");
+    await refuse(host, running, /is masked/);
+    await refuse(host, task("service.disabled", { name: "dbus" }), /mask it instead/);
+  },
+
+  async "core.service fails where systemd says yes and nothing runs"(host) {
+    await converge(host, unitFile("ExecCondition=/bin/false\nExecStart=/bin/sleep 1000"));
+    await refuse(host, task("service.running", { name }), /not_reached/, "changed");
+    await converge(host, unitFile("Type=exec\nExecStart=/nowhere"));
+    await refuse(host, task("service.running", { name }), /program_failed/, "changed");
+  },
+
+  async "core.service drives scripts of System V"(host) {
+    await host.sh("rm -rf /run/systemd/system /run/openrc /sbin/openrc");
+    await checkScript(
+      host,
+      `#!/bin/sh
+### BEGIN INIT INFO
+# Provides: app
+# Required-Start:
+# Required-Stop:
+# Default-Start: 2 3 4 5
+# Default-Stop: 0 1 6
+### END INIT INFO
+case $1 in start) touch /run/app;; stop) rm /run/app;; status) test -e /run/app;; esac
+`,
+      "/etc/rc2.d/S??app",
+    );
+  },
+
+  async "core.service drives OpenRC"(host) {
+    await host.sh(
+      `rm -r /run/systemd/system /etc/init.d/*; mkdir -p /run/openrc; echo default >/run/openrc/softlevel
+      echo rc_cgroup_mode=none >>/etc/rc.conf; rc-update --update`,
+    );
+    await checkScript(
+      host,
+      "#!/sbin/openrc-run\nstart() { touch /run/app; }\nstop() { rm /run/app; }\n",
+      "/etc/runlevels/default/app",
+    );
+  },
+
+  async "core.cron writes a job that cron runs"(host) {
+    const job = {
+      name,
+      schedule: "@reboot",
+      user: "nobody",
+      command: "echo 1% 2\\% $(id -un) >/opt/pipe",
+    };
+    await refuse(host, task("cron.present", { ...job, user: "ghost" }), /user_missing/);
+    await converge(host, task("cron.present", job));
+    strictEqual(
+      await host.sh("mkfifo -m 666 /opt/pipe; systemctl start cron; timeout 60 cat /opt/pipe"),
+      "1% 2% nobody",
+    );
+    await converge(host, task("cron.absent", { name }));
+  },
+};
