@@ -91,20 +91,20 @@ async function findScript(
 }
 
 function openrc(host: Host): InitSystem {
+  // rc-update fails when it is to take a service out of a runlevel that lacks it.
+  let runlevels: string[] = [];
   return {
     async find(name) {
-      const lines = (await demand(host, ["rc-update", "show"])).split("\n");
-      return await findScript(
-        host,
-        "rc-service",
-        name,
-        lines.some((line) => line.split("|")[0]?.trim() === name),
+      const rows = (await demand(host, ["rc-update", "show"])).split("\n").map((line) =>
+        line.trim().split(/[\s|]+/)
       );
+      runlevels = rows.find(([first]) => first === name)?.slice(1) ?? [];
+      return await findScript(host, "rc-service", name, runlevels.length > 0);
     },
     commands(verb, name) {
       if (verb === "enable") return [["rc-update", "add", name, "default"]];
       return [
-        verb === "disable" ? ["rc-update", "--all", "del", name] : ["rc-service", name, verb],
+        verb === "disable" ? ["rc-update", "del", name, ...runlevels] : ["rc-service", name, verb],
       ];
     },
   };
