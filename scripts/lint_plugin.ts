@@ -294,9 +294,38 @@ function commentForm(context: Context): Visitor {
   };
 }
 
+/** The minifier puts the value of such a variable in the place of its use, and nothing disposes of it. */
+function noInlinedUsing(context: Context): Deno.lint.LintVisitor {
+  if (/^(?:tests|scripts)\/|_test\.ts$|\/(?:testing|conformance)/.test(pathOf(context))) return {};
+  const names: Deno.lint.Identifier[] = [];
+  return {
+    Identifier: (node) => void names.push(node),
+    "BlockStatement:exit"({ body }) {
+      for (const [index, node] of body.entries()) {
+        if (node.type !== "VariableDeclaration" || !node.kind.endsWith("using")) continue;
+        const id = node.declarations.at(-1)?.id;
+        const next = body[index + 1];
+        if (id?.type !== "Identifier" || !next || /^(?:For|While|Try)/.test(next.type)) continue;
+        const [use, ...more] = new Set(
+          names.filter(({ name, range }) => name === id.name && range[0] >= node.range[1]).map((
+            { range },
+          ) => range[0]),
+        );
+        if (use === undefined || more.length > 0 || use >= next.range[1]) continue;
+        context.report({
+          node,
+          message:
+            `The executable may never dispose of "${id.name}", which only the next statement uses: write try and finally`,
+        });
+      }
+    },
+  };
+}
+
 const plugin: Deno.lint.Plugin = {
   name: "batuta",
   rules: {
+    "no-inlined-using": { create: noInlinedUsing },
     "comment-form": { create: commentForm },
     "file-name": { create: fileName },
     "function-declaration": { create: functionDeclaration },

@@ -30,6 +30,7 @@ const VIOLATIONS: readonly (readonly [rule: string, file: string, body: string])
   ["no-hierarchy", "link/a.ts", "export class B extends A {}\nclass A {}"],
   ["no-hierarchy", "link/a.ts", 'import { A } from "./b.ts";\nexport class B extends A {}'],
   ["no-hierarchy", "link/a.ts", "export abstract class A {}"],
+  ["no-inlined-using", "link/a.ts", "export function a() { using b = open(); b.sync(); }"],
   ["no-side-effect-import", "link/a.ts", 'import "./b.ts";'],
   ["no-sleep", "link/a_test.ts", "setTimeout(() => {}, 10);"],
   ["no-sleep", "tests/integration/a_test.ts", "await delay(10);"],

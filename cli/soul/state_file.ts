@@ -87,6 +87,10 @@ export function writeState(
 }
 
 function sync(path: string): void {
-  using file = Deno.openSync(path);
-  file.syncSync();
+  const file = Deno.openSync(path);
+  try {
+    file.syncSync();
+  } finally {
+    file.close();
+  }
 }

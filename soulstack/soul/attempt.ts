@@ -161,14 +161,9 @@ export async function attempt(task: RenderedTask, run: Run): Promise<Outcome> {
     outcome.error = { code: `${task.module.split(".")[1] ?? "task"}.${what}`, message };
   };
   try {
-    using cleanup = new DisposableStack();
-    await carryOut(task, {
-      ...run,
-      files: run.memory.files,
-      signal: limit.signal,
-      cleanup,
-      warnings,
-    }, outcome);
+    const cleanup = new DisposableStack();
+    const host = { ...run, files: run.memory.files, signal: limit.signal, cleanup, warnings };
+    await carryOut(task, host, outcome).finally(() => cleanup.dispose());
   } catch (error) {
     const code = codeOf(error);
     const earlier = code === "notFound" ? run.memory.unforeseenTask : undefined;

@@ -117,7 +117,10 @@ export const SYSTEM_CASES: Cases = {
     await converge(host, task("mount.mounted", { ...mount, path: "/dev/shm" }));
     await host.sh("touch /srv/bound; mount --bind /srv/from/f /srv/bound");
     await converge(host, task("file.present", { path: "/srv/bound", content: "new" }));
-    strictEqual(await host.sh("cat /etc/fstab /srv/from/f"), "# kept\nnew");
+    strictEqual(
+      await host.sh("find /srv -name '.soul-*'; cat /etc/fstab /srv/from/f"),
+      "# kept\nnew",
+    );
   },
 
   async "core.sysctl sets and stores values, and stores none that the kernel refuses"(host) {

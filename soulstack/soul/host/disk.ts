@@ -110,9 +110,13 @@ function giveAttributes(descriptor: number, wanted: Attributes): void {
 }
 
 export function setAttributes(path: string, wanted: Attributes): void {
-  using cleanup = new DisposableStack();
   const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
-  giveAttributes(cleanup.adopt(openSync(path, flags), closeSync), wanted);
+  const descriptor = openSync(path, flags);
+  try {
+    giveAttributes(descriptor, wanted);
+  } finally {
+    closeSync(descriptor);
+  }
 }
 
 /** A free name in the same directory. Programs that read whole directories pass over such names. */
@@ -132,13 +136,18 @@ export async function writeNewFile(
   attributes: Attributes,
   isSynced = true,
 ): Promise<void> {
-  using cleanup = new DisposableStack();
-  const descriptor = cleanup.adopt(openSync(path, "wx", 0o600), closeSync);
-  for await (const chunk of chunks) {
-    for (let at = 0; at < chunk.length;) at += writeSync(descriptor, chunk, at, chunk.length - at);
+  const descriptor = openSync(path, "wx", 0o600);
+  try {
+    for await (const chunk of chunks) {
+      for (let at = 0; at < chunk.length;) {
+        at += writeSync(descriptor, chunk, at, chunk.length - at);
+      }
+    }
+    giveAttributes(descriptor, attributes);
+    if (isSynced) await promisify(fsync)(descriptor);
+  } finally {
+    closeSync(descriptor);
   }
-  giveAttributes(descriptor, attributes);
-  if (isSynced) await promisify(fsync)(descriptor);
 }
 
 /** Puts a file in place at once: a reader sees the old or the new one, never a part. */
@@ -153,11 +162,11 @@ export async function replaceFile(
     await writeNewFile(temporary, chunks, attributes, isSynced);
     Deno.renameSync(temporary, path);
   } catch (error) {
-    using cleanup = new DisposableStack();
-    cleanup.adopt(temporary, discard);
     if ((error as { code?: string }).code !== "EBUSY") throw error;
     // A file that is a mount point, as /etc/hosts in a container, can only be written over.
     setAttributes(path, attributes);
     await Deno.writeFile(path, Deno.openSync(temporary).readable);
+  } finally {
+    discard(temporary);
   }
 }
