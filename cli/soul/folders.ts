@@ -8,13 +8,11 @@
 
 import { basename, dirname, isAbsolute, join, relative, resolve } from "node:path";
 import { formatError } from "../../base/errors.ts";
+import { isRoot, MANIFESTS } from "../../soulstack/destiny/lint/lint.ts";
 import { listDependencies } from "../../soulstack/destiny/source/definition.ts";
 import { type Files, Sources } from "../../soulstack/destiny/source/sources.ts";
 import { readText } from "../input_file.ts";
 import { usageError } from "../usage.ts";
-
-/** The files that make a folder a service or a destiny. */
-export const MANIFESTS = ["service.yml", "destiny.yml"];
 
 const MAX_ENTRIES = 200_000;
 const MAX_FILE_MIB = 4;
@@ -38,7 +36,7 @@ export function tidyPath(path: string): string {
 /** The service or destiny that a path lies in. */
 export function findRoot(path: string): string | undefined {
   for (let folder = path;; folder = join(folder, "..")) {
-    if (MANIFESTS.some((name) => findEntry(join(folder, name)))) return tidyPath(folder);
+    if (isRoot(resolve(folder), (file) => findEntry(file) !== undefined)) return tidyPath(folder);
     if (resolve(folder) === "/") return undefined;
   }
 }

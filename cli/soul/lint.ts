@@ -9,14 +9,14 @@
 import { basename, dirname, join, relative } from "node:path";
 import { Argument, Command, Option } from "commander";
 import type { Finding } from "../../soulstack/destiny/finding.ts";
-import { lint } from "../../soulstack/destiny/lint/lint.ts";
+import { lint, MANIFESTS } from "../../soulstack/destiny/lint/lint.ts";
 import { OUTPUTS } from "../../soulstack/destiny/lint/output.ts";
 import { schemaOf } from "../../soulstack/destiny/lint/schema.ts";
 import { FILES } from "../../soulstack/destiny/source/shapes.ts";
 import { writeOutput } from "../output_write.ts";
 import { usageError } from "../usage.ts";
 import { collect } from "../repeated_option.ts";
-import { findEntry, findRoot, MANIFESTS, readFolders, tidyPath } from "./folders.ts";
+import { findEntry, findRoot, readFolders, tidyPath } from "./folders.ts";
 
 interface LintOptions {
   readonly output: keyof typeof OUTPUTS;

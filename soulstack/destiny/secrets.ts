@@ -11,9 +11,9 @@
 
 import { Buffer } from "node:buffer";
 import { REDACTED } from "../../base/redact.ts";
-import type { Value } from "../../lang/template/values.ts";
+import { isList, isMap, type Value } from "../../lang/template/values.ts";
 import { type Place, refusal } from "./finding.ts";
-import { fieldOf, mapScalars, textsOf } from "./value.ts";
+import { fieldOf, textsOf } from "./value.ts";
 
 /** What begins a reference. */
 export const VAULT_PREFIX = "vault:";
@@ -24,6 +24,8 @@ export const REFERENCE_FORM =
 
 /** Shorter pieces of secrets tell nothing, and masking them would hit every other word. */
 const MIN_DERIVED_LENGTH = 4;
+
+const START_LENGTH = 4;
 
 /** Gives the fields at `mount/path`, or `undefined`. */
 export type ReadSecret = (path: string) => Value | undefined;
@@ -41,6 +43,11 @@ export function parseReference(
 export class Secrets {
   readonly #read: ReadSecret;
   readonly #texts = new Set<string>();
+  /** Their lengths by how they start, so that masking does not slow down with their number. */
+  readonly #lengths = new Map<string, Set<number>>();
+  readonly #startLengths = new Set<number>();
+  /** A value cannot have been made of a secret that is met later, so one look at it is enough. */
+  readonly #masked = new WeakMap<object, Value>();
 
   constructor(read: ReadSecret) {
     this.#read = read;
@@ -67,7 +74,7 @@ export class Secrets {
   hide(value: Value): void {
     for (const text of textsOf(value)) {
       if (text.trim() === "") continue;
-      this.#texts.add(text);
+      this.#add(text);
       this.hideDerived([
         text,
         encodeURIComponent(text.toWellFormed()),
@@ -83,39 +90,54 @@ export class Secrets {
     const harmless = new Set(linesOf(ofMasked));
     for (const line of linesOf(result)) {
       if (line.length < MIN_DERIVED_LENGTH || harmless.has(line)) continue;
-      this.#texts.add(line).add(JSON.stringify(line).slice(1, -1));
+      this.#add(line);
+      this.#add(JSON.stringify(line).slice(1, -1));
     }
+  }
+
+  #add(text: string): void {
+    const start = text.slice(0, START_LENGTH);
+    this.#texts.add(text);
+    this.#startLengths.add(start.length);
+    this.#lengths.set(start, (this.#lengths.get(start) ?? new Set<number>()).add(text.length));
   }
 
   /** Whether a secret stands anywhere in a value. */
   areIn(value: Value): boolean {
-    if (this.#texts.size === 0) return false;
-    return textsOf(value).some((text) =>
-      this.#texts.has(text) || this.#texts.values().some((secret) => text.includes(secret))
-    );
+    return !Object.is(this.maskValue(value), value);
   }
 
   /** A text without the secrets in it; those that overlap go as one. */
   mask(text: string): string {
-    const spans: (readonly [number, number])[] = [];
-    for (const secret of this.#texts) {
-      for (let at = text.indexOf(secret); at >= 0; at = text.indexOf(secret, at + 1)) {
-        spans.push([at, at + secret.length]);
-      }
-    }
+    if (this.#texts.size === 0) return text;
     let [masked, done] = ["", 0];
-    for (const [start, end] of spans.sort((a, b) => a[0] - b[0])) {
-      if (start >= done) masked += text.slice(done, start) + REDACTED;
-      done = Math.max(done, end);
+    for (let at = 0; at < text.length; at++) {
+      for (const size of this.#startLengths) {
+        for (const length of this.#lengths.get(text.slice(at, at + size)) ?? []) {
+          if (!this.#texts.has(text.slice(at, at + length))) continue;
+          if (at >= done) masked += text.slice(done, at) + REDACTED;
+          done = Math.max(done, at + length);
+        }
+      }
     }
     return masked + text.slice(done);
   }
 
-  /** A value without the secrets in it. */
+  /** A value without the secrets in it: the very same where it has none. */
   maskValue(value: Value): Value {
-    return mapScalars(value, (each) => {
-      if (this.#texts.has(String(each))) return REDACTED;
-      return typeof each === "string" ? this.mask(each) : each;
-    });
+    if (this.#texts.size === 0) return value;
+    if (typeof value === "string") return this.mask(value);
+    if (!isList(value) && !isMap(value)) return this.#texts.has(String(value)) ? REDACTED : value;
+    let masked = this.#masked.get(value);
+    if (masked !== undefined) return masked;
+    const entries = Object.entries(value).map(([key, item]) =>
+      [key, this.maskValue(item), item] as const
+    );
+    if (entries.every(([, after, before]) => Object.is(after, before))) masked = value;
+    else {masked = isList(value)
+        ? entries.map(([, after]) => after)
+        : Object.fromEntries(entries.map(([key, after]) => [key, after]));}
+    this.#masked.set(value, masked);
+    return masked;
   }
 }

@@ -58,6 +58,14 @@ export function readExpression(
   const parsed = parseOnce(text);
   const { findings, names } = setting;
   const at = ({ offset }: { readonly offset: number }) => node.placeAt(start + offset);
+  if (to !== undefined && /^[A-Z][A-Z\d_]*(?:$|[:#%])/.test(text)) {
+    findings.error(
+      node.placeAt(start),
+      "unknown_name",
+      `There is no "${text}" here: a variable of the shell is written \\\${${text}}`,
+    );
+    return undefined;
+  }
   if ("reason" in parsed) {
     const reason = /^(\$\{|\{\{)/.test(text)
       ? "this key is an expression as a whole, write it without the braces"

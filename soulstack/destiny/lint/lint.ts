@@ -7,7 +7,7 @@
  * @module
  */
 
-import { basename, dirname, relative } from "node:path/posix";
+import { basename, dirname, join, relative } from "node:path/posix";
 import type { Finding } from "../finding.ts";
 import { readDefinition, type ServiceDefinition } from "../source/definition.ts";
 import { readDestiny } from "../source/destiny.ts";
@@ -21,11 +21,28 @@ export interface Linted {
   readonly destinies: ReadonlyMap<string, Destiny | undefined>;
 }
 
+/** The files that make a folder a service or a destiny. */
+export const MANIFESTS = ["service.yml", "destiny.yml"];
+
+/** The folders in which a manifest's name means nothing: `tasks/service.yml` is a list of tasks. */
+const PARTS = ["tasks", "scenario", "essence", "templates"];
+
+/** Whether a folder is that of a service or a destiny. */
+export function isRoot(folder: string, hasFile: (path: string) => boolean): boolean {
+  const hasManifest = (path: string) => MANIFESTS.some((name) => hasFile(join(path, name)));
+  for (let path = folder; dirname(path) !== path; path = dirname(path)) {
+    if (PARTS.includes(basename(path)) && hasManifest(dirname(path))) return false;
+  }
+  return hasManifest(folder);
+}
+
 /** Of several destinies with one name a service gets the one in a `preferred` folder, else the nearest. */
 export function lint(files: Files, preferred: readonly string[] = []): Linted {
   const sources = new Sources(files);
   const foldersWith = (name: string) =>
-    [...files.keys()].filter((file) => basename(file) === name).map(dirname).sort();
+    [...files.keys()].filter((file) => basename(file) === name).map(dirname).filter((folder) =>
+      isRoot(folder, (path) => files.has(path))
+    ).sort();
   const destinies = new Map(
     foldersWith("destiny.yml").map((folder) => [folder, readDestiny(sources, folder)]),
   );

@@ -141,6 +141,14 @@ const CASES: readonly (readonly [string, Texts])[] = [
       "state_changes: [{set: a, value: '${ register.r }'}]",
     ),
   ],
+  ["no_log_in_state", {
+    ...scenario(
+      ["{register: r, apply: {destiny: part}}"],
+      "state_changes: [{set: a, value: '${ register.r.a }'}]",
+    ),
+    ...part([exec("t", "no_log: true, output: {a: b}")], "output: {a: {type: string}}"),
+  }],
+  ["unknown_name", task("", "a: 'cd ${HOME:-/}'")],
   ["migration_gap", manifest("1", "2")],
   ...["^1", "~1", ">=1", "1.x", "*"].map((ref) =>
     ["ref_range_not_allowed", manifest("", `destiny: [{name: a, ref: '${ref}'}]\n`)] as const
@@ -214,4 +222,11 @@ Deno.test("lint() refuses small sources that would grow without bounds", () => {
       );
     }
   }
+});
+
+Deno.test("lint() does not take a file of tasks named service.yml for a manifest", () => {
+  deepStrictEqual(
+    findingsIn({ ...part(["{include: service.yml}"]), "part/tasks/service.yml": "[]" }),
+    [],
+  );
 });

@@ -126,6 +126,11 @@ export class Lane {
       !this.awaits(event.passage) || job?.sent === undefined || job.result ||
       this.#ahead.at(-1) === job
     ) return;
+    if (
+      event.status === TaskStatus.CANCELLED && this.#isRescuing && job.entry.onfail.length === 0
+    ) {
+      return this.#settle(job, SKIPPED);
+    }
     const { action, isDry } = job.sent;
     const last = judge(event, job.sent);
     job.hasChanged ||= event.status === TaskStatus.CHANGED && action.changedWhen === undefined;

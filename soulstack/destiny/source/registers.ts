@@ -11,7 +11,7 @@ import { type Known, withKeys } from "../expression/names.ts";
 import type { Read } from "../expression/parse.ts";
 import { type Findings, suggest } from "../finding.ts";
 
-const OF_EVERY_TASK = ["changed", "failed", "timed_out", "skipped", "ignored_error", "error"];
+const OF_EVERY_TASK = ["changed", "failed", "timed_out", "skipped", "ignored_error"];
 const UNKNOWN = "unknown_register_reference";
 
 /** A result with the fields of its module, where those are known. */
@@ -63,7 +63,7 @@ export class Registers {
         '"self" is the result of the task at hand: choose another name',
       );
     }
-    const isUnlogged = task.get("no_log")?.value === true;
+    const isUnlogged = task.get("no_log")?.value === true || result.isUnlogged === true;
     const own: Known = task.get("loop") === undefined ? { ...result, isUnlogged } : {
       keys: new Map(),
       hint: `a loop gives a list, write register.${name}.exists(r, r.changed)`,

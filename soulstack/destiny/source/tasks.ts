@@ -118,8 +118,18 @@ function readTask(node: Node, kind: TaskKind, level: Level): Task {
   const fields = action.kind === "apply"
     ? action.destiny && [...action.destiny.output.keys()]
     : state?.result;
-  registers.declare(node, resultWith(fields), isOnKeeper);
+  registers.declare(
+    node,
+    { ...resultWith(fields), isUnlogged: hasUnloggedOutput(task) },
+    isOnKeeper,
+  );
   return task;
+}
+
+function hasUnloggedOutput({ action }: Task): boolean {
+  if (action.kind === "module") return action.isUnlogged && action.output.size > 0;
+  if (action.kind === "apply") return action.destiny?.tasks.some(hasUnloggedOutput) ?? false;
+  return action.kind === "block" && action.tasks.some(hasUnloggedOutput);
 }
 
 /** In a scenario, what speaks for all hosts sees each register as a map from SID. */

@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Soul Stack as the packed program, from its start to its end: twenty tasks beside Ansible, the
+ * linter on 1,000 files, and plans for 1,000 hosts.
+ *
+ * Ansible runs at its best: local connection, pipelining, no gathering of facts. Both have to leave
+ * the same files, and to change nothing in their second run.
+ *
+ * @module
+ */
+
+import { deepStrictEqual, match, strictEqual } from "node:assert";
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { compile } from "../../scripts/compile.ts";
+import { ROOT } from "../../scripts/tree.ts";
+import { MANIFEST, member, noop, play, scenario } from "../../soulstack/destiny/testing.ts";
+import { runProgram } from "../install/run_program.ts";
+import { writeFiles } from "../write_files.ts";
+import { median, report, sized } from "./figures.ts";
+
+const ANSIBLE = "2.19.15";
+const ROUNDS = sized(5, 1);
+
+/** Each task as we write it and as Ansible does; `@` is the folder that they work in. */
+const TASKS = [1, 2, 3, 4].flatMap((n) => [
+  [
+    `core.directory.present, params: {path: "@/${n}", mode: "0750"}`,
+    `file: {path: "@/${n}", state: directory, mode: "0750"}`,
+  ],
+  [
+    `core.file.present, params: {path: "@/${n}/file", content: text, mode: "0644"}`,
+    `copy: {dest: "@/${n}/file", content: text, mode: "0644"}`,
+  ],
+  [
+    `core.file.rendered, params: {path: "@/${n}/conf", template: templates/a.tmpl, mode: "0644"}`,
+    `template: {dest: "@/${n}/conf", src: a.j2, mode: "0644"}`,
+  ],
+  [
+    `core.line.present, params: {path: "@/${n}/list", line: one, create: true, mode: "0644"}`,
+    `lineinfile: {path: "@/${n}/list", line: one, create: true, mode: "0644"}`,
+  ],
+  [
+    `core.exec.run, params: {cmd: touch, args: ["@/${n}/made"], creates: "@/${n}/made"}`,
+    `command: {argv: [touch, "@/${n}/made"], creates: "@/${n}/made"}`,
+  ],
+]);
+
+const SOURCES = {
+  "twenty/destiny.yml":
+    "name: twenty\ninput: {root: {type: string}, port: {type: integer, default: 80}}",
+  "twenty/tasks/main.yml": TASKS.map(([ours]) => `- {module: ${ours}}\n`).join("").replaceAll(
+    "@",
+    "${ input.root }",
+  ),
+  "twenty/templates/a.tmpl": "port = {{ .input.port }}\n",
+  "play.yml": `- hosts: all\n  gather_facts: false\n  vars: {number: 80}\n  tasks:\n${
+    TASKS.map(([, theirs]) => `  - ${theirs}\n`).join("").replaceAll("@", "{{ root }}")
+  }`,
+  "a.j2": "port = {{ number }}\n",
+};
+
+async function timed(work: () => Promise<string>, expected: RegExp): Promise<number> {
+  const startMs = performance.now();
+  match(await work(), expected);
+  return performance.now() - startMs;
+}
+
+async function medianOf(measure: () => Promise<number>): Promise<number> {
+  const values = [];
+  for (let round = 0; round < ROUNDS; round++) values.push(await measure());
+  return median(values);
+}
+
+function contentOf(folder: string): unknown[] {
+  return readdirSync(folder, { recursive: true, encoding: "utf8" }).sort().map((name) => {
+    const { mode, isFile } = Deno.statSync(join(folder, name));
+    return [name, mode, isFile && Deno.readTextFileSync(join(folder, name))];
+  });
+}
+
+async function installAnsible(): Promise<string> {
+  const home = join(ROOT, `dist/ansible-${ANSIBLE}`);
+  if (!existsSync(`${home}/bin/ansible-playbook`)) {
+    await runProgram("python3", ["-m", "venv", home]);
+    await runProgram(`${home}/bin/pip`, ["install", "--quiet", `ansible-core==${ANSIBLE}`]);
+  }
+  return `${home}/bin`;
+}
+
+async function measureApply(program: string, ansible: string, cwd: string): Promise<void> {
+  writeFiles(cwd, SOURCES);
+  const env = {
+    LC_ALL: "C.UTF-8",
+    ANSIBLE_PIPELINING: "1",
+    ANSIBLE_HOME: `${cwd}/ansible`,
+    ANSIBLE_REMOTE_TMP: `${cwd}/ansible/remote`,
+    ANSIBLE_PYTHON_INTERPRETER: `${ansible}/python`,
+  };
+  const theirs = Deno.makeTempDirSync({ dir: cwd });
+  const args = ["-i", "localhost,", "-c", "local", "-e", `root=${theirs}`, "play.yml"];
+  await runProgram(`${ansible}/ansible-playbook`, [...args, "--syntax-check"], { cwd, env });
+  let ours = "";
+  for (const [which, changes] of [["first", 20], ["second", 0]] as const) {
+    const value = await medianOf(() => {
+      if (which === "first") ours = Deno.makeTempDirSync({ dir: cwd });
+      return timed(
+        () => runProgram(program, ["soulctl", "apply", "twenty", "-i", `root=${ours}`], { cwd }),
+        new RegExp(`^${changes} changed`, "m"),
+      );
+    });
+    const peerValue = await timed(
+      () => runProgram(`${ansible}/ansible-playbook`, args, { cwd, env }),
+      new RegExp(`changed=${changes} `),
+    );
+    deepStrictEqual(contentOf(ours), contentOf(theirs));
+    report(`twenty tasks on this host, ${which} run`, value, "ms", {
+      peer: "Ansible 2.19",
+      peerValue,
+    });
+  }
+}
+
+/** 20 services of 50 files. No two files share a condition or a schema, which would be read once. */
+async function measureLint(program: string, cwd: string): Promise<void> {
+  for (let service = 0; service < 20; service++) {
+    const folder = `${cwd}/many/${service}`;
+    writeFiles(folder, {
+      "service.yml": MANIFEST.replace(
+        "object",
+        `object, properties: {f${service}: {type: string}}`,
+      ),
+      "essence/_default.yaml": "port: 80",
+    });
+    for (let n = service * 16; n < (service + 1) * 16; n++) {
+      const tasks = (name: string) =>
+        TASKS.slice(0, 5).map(([ours], index) =>
+          `- {module: ${ours}${
+            index === 0 ? `, when: "input.port > ${n} && input.root != '${name}'"` : ""
+          }}\n`
+        ).join("").replaceAll("@", "${ input.root }");
+      writeFiles(`${folder}/scenario/s${n}`, {
+        "main.yml":
+          `name: s${n}\ninput: {root: {type: string}, port: {type: integer, min: 1}}\ntasks:\n${
+            tasks("main")
+          }- include: more.yml`,
+        "more.yml": tasks("more"),
+        "templates/a.tmpl": `port_${n} = {{ .input.port | quote }}\n`.repeat(10),
+      });
+    }
+  }
+  const value = await medianOf(() =>
+    timed(() => runProgram(program, ["soul-lint", "many"], { cwd }), /^$/)
+  );
+  report("linting 1,000 files with 3,200 tasks", value, "ms");
+}
+
+function measurePlanning(): void {
+  const hosts = Array.from({ length: 1000 }, (_, n) => member(`host-${n}.example.org`));
+  const files = scenario(TASKS.map((_, n) => noop(`t${n}`, "", "a: '${ soulprint.self.sid }'")));
+  const startMs = performance.now();
+  strictEqual(play(files, { hosts }).reports.length, 20_000);
+  report("rendering and judging twenty tasks for 1,000 hosts", performance.now() - startMs, "ms");
+}
+
+const folder = await Deno.makeTempDir();
+try {
+  const program = join(folder, "batuta");
+  const [ansible] = await Promise.all([
+    installAnsible(),
+    compile({ main: join(ROOT, "main.ts"), out: program, way: "pack" }),
+  ]);
+  await measureApply(program, ansible, folder);
+  await measureLint(program, folder);
+  measurePlanning();
+} finally {
+  await Deno.remove(folder, { recursive: true });
+}

@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { ok, strictEqual } from "node:assert";
+import { SEED } from "../../soulstack/destiny/testing.ts";
+import { fateOf, tryDamaged, WHOLE } from "../../soulstack/destiny/testing_damage.ts";
+
+Deno.test("10,000 damaged sources are refused with a place, or run to their end", () => {
+  strictEqual(fateOf(WHOLE), "ran");
+  const fates = tryDamaged(10_000, SEED);
+  ok(
+    fates.linted > 5000 && fates.refused > 10 && fates.ran > 100,
+    `SEED=${SEED} ${JSON.stringify(fates)}`,
+  );
+});
