@@ -79,6 +79,7 @@ function execOf(cluster: string, user: string, options: ConnectOptions): unknown
       ...words,
       ...(ca === undefined ? [] : [`--ca=${resolve(ca)}`]),
     ],
+    env: [{ name: "DENO_NO_UPDATE_CHECK", value: "1" }],
     interactiveMode: "Never",
     installHint: `Batuta has moved; run "batuta ctl kubeconfig ${cluster}" again`,
   };
