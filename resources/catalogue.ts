@@ -58,15 +58,21 @@ import { Config } from "./link/config.ts";
 import { ConnectionParam } from "./link/connection_param.ts";
 import { DefaultJoinToken } from "./link/default_join_token.ts";
 import { GRPCTunnelConfig } from "./link/grpc_tunnel_config.ts";
+import { IssuedJoinToken } from "./link/issued_join_token.ts";
 import { JoinRefusal } from "./link/join_refusal.ts";
 import { JoinToken } from "./link/join_token.ts";
+import { JoinTokenStatus } from "./link/join_token_status.ts";
+import { JoinTokenUsage } from "./link/join_token_usage.ts";
+import { JoinTokenUse } from "./link/join_token_use.ts";
 import { Link } from "./link/link.ts";
 import { LinkStatus } from "./link/link_status.ts";
 import { MachineJoinConfig } from "./link/machine_join_config.ts";
 import { MachineReadmission } from "./link/machine_readmission.ts";
+import { MachineRevocation } from "./link/machine_revocation.ts";
 import { NodeUniqueToken } from "./link/node_unique_token.ts";
 import { NodeUniqueTokenStatus } from "./link/node_unique_token_status.ts";
 import { ProviderJoinConfig } from "./link/provider_join_config.ts";
+import { SharedUUID } from "./link/shared_uuid.ts";
 import { SiderolinkAPIConfig } from "./link/siderolink_api_config.ts";
 import { UNWRITTEN_LINK } from "./link/unwritten.ts";
 import { Machine } from "./machine/machine.ts";
@@ -139,6 +145,12 @@ export const CATALOGUE: readonly ResourceType[] = [
   GRPCTunnelConfig,
   JoinRefusal,
   JoinToken,
+  JoinTokenStatus,
+  JoinTokenUsage,
+  JoinTokenUse,
+  IssuedJoinToken,
+  MachineRevocation,
+  SharedUUID,
   Link,
   LinkStatus,
   MachineJoinConfig,

@@ -100,6 +100,22 @@ export const ANNOTATION_RECLAIMED_WITHOUT_NODE_TOKEN =
   "batuta.altlinux.org/reclaimed-without-node-token";
 /** On a TalosVersion: the version of Talos inside the image that is offered under this version. */
 export const ANNOTATION_TALOS_VERSION = "batuta.altlinux.org/talos-version";
+/** On a Link: the WireGuard key that an operator has revoked. */
+export const ANNOTATION_REVOKED_KEY = "batuta.altlinux.org/revoked-key";
+/** On a Link: an operator has reset the node token, which opens the place no more. */
+export const ANNOTATION_NODE_TOKEN_RESET = "batuta.altlinux.org/node-token-reset";
+/** On a join token and its status: how many machines it lets in. */
+export const ANNOTATION_MAX_USES = "batuta.altlinux.org/max-uses";
+/** On a join token and its status: the only UUIDs that it lets in, with commas between them. */
+export const ANNOTATION_FOR_MACHINES = "batuta.altlinux.org/for-machines";
+/** On the status of a join token with a number of uses: how many of them are taken. */
+export const ANNOTATION_USES = "batuta.altlinux.org/uses";
+/** On the status of a join token: how many machines depend on it; its warnings name the first. */
+export const ANNOTATION_DEPENDENTS = "batuta.altlinux.org/dependents";
+/** On the use of a join token: the fingerprint of that token. */
+export const LABEL_JOIN_TOKEN = "batuta.altlinux.org/join-token";
+/** On an issued join token: it is or was the default, so that providers may have signed with it. */
+export const LABEL_WAS_DEFAULT = "batuta.altlinux.org/was-default";
 /** On a node token and its status: the WireGuard key of the boot that it was assigned to. */
 export const ANNOTATION_NODE_TOKEN_KEY = "batuta.altlinux.org/node-token-key";
 /** On a configuration status: the WireGuard key of the boot in which the machine got it. */

@@ -45,6 +45,9 @@ export const OF_SERVER: Rights = { read: "Reader", write: "Operator" };
 /** What lets machines join. */
 export const FOR_OPERATORS: Rights = { read: "Operator", write: "Operator" };
 
+/** Join tokens, and what names one. */
+export const OF_JOIN_TOKENS: Rights = { ...FOR_OPERATORS, notForStrangers: true };
+
 /** Credentials of other systems. */
 export const FOR_ADMINS: Rights = { read: "Admin", write: "Admin" };
 

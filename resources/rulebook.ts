@@ -14,7 +14,9 @@ import { machineSetNodeRules, machineSetRules } from "./cluster/machine_set_rule
 import { nodeForceDestroyRequestRules } from "./cluster/node_force_destroy_rules.ts";
 import { configPatchRequestRules, configPatchRules } from "./config/config_patch_rules.ts";
 import { grpcTunnelConfigRules } from "./link/grpc_tunnel_config_rules.ts";
+import { defaultJoinTokenRules, joinTokenRules } from "./link/join_token_rules.ts";
 import { machineReadmissionRules } from "./link/machine_readmission_rules.ts";
+import { machineRevocationRules, sharedUuidRules } from "./link/place_rules.ts";
 import {
   machineClassRules,
   machineInstallDiskConfigRules,
@@ -32,7 +34,11 @@ const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
   configPatchRules,
   configPatchRequestRules,
   grpcTunnelConfigRules,
+  joinTokenRules,
+  defaultJoinTokenRules,
   machineReadmissionRules,
+  machineRevocationRules,
+  sharedUuidRules,
   machineClassRules,
   machineInstallDiskConfigRules,
   machineLabelRules,

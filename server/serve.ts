@@ -24,6 +24,7 @@ import type { Config } from "./config/parse_config.ts";
 import type { Context } from "./start/context.ts";
 import { openKubernetesAccess } from "./start/kubernetes_access.ts";
 import { startMachineChannel } from "./start/machine_channel.ts";
+import { startMachineTokens } from "./start/machine_tokens.ts";
 import { createRegistry, stateMetrics } from "./start/metrics.ts";
 import { openProvision, serveApi } from "./start/ports.ts";
 import { seedState } from "./seed/seed.ts";
@@ -111,6 +112,7 @@ async function startParts(
   const { state, backend } = await startState(context, apiPort);
   const material = await seedState(state, config, { version: VERSION, random: secureRandom });
   startAccess(context, apiPort.gate, state);
+  await startMachineTokens(context, state);
   const machines = await startMachineChannel(context, state, material);
   const kubernetes = openKubernetesAccess(context, state, machines.tunnel.net);
   const runtime = startControllers(context, { state, backend }, machines, kubernetes);

@@ -13,6 +13,7 @@ import { clusterCommand, talosconfigCommand } from "./cluster.ts";
 import { logsCommand, machineCommand } from "./machine.ts";
 import { loginCommand, logoutCommand } from "./login_commands.ts";
 import { kubeconfigCommand, kubetokenCommand } from "./kube.ts";
+import { joinTokenCommand } from "./join_token.ts";
 import { infraProviderCommand } from "./provider.ts";
 import { FORMATS } from "./output.ts";
 import { serviceAccountCommand } from "./service_account.ts";
@@ -167,6 +168,7 @@ export function ctlCommand(): Command {
   command.addCommand(kubetokenCommand());
   command.addCommand(logsCommand());
   command.addCommand(machineCommand());
+  command.addCommand(joinTokenCommand());
   command.addCommand(typesCommand());
   command.addCommand(infraProviderCommand());
   command.addCommand(userCommand());

@@ -96,6 +96,31 @@ function releaseCommand(): Command {
     });
 }
 
+function revokeCommand(): Command {
+  return onMachine("revoke", "cut a machine off at once, and keep it out until it is readmitted")
+    .option("--reason <text>", "why, for those who list machinerevocations")
+    .action(async (machine, options) => {
+      const { runMachineRevoke } = await import("./machine_identity.ts");
+      await runMachineRevoke(machine, options);
+    });
+}
+
+function resetTokenCommand(): Command {
+  return onMachine("reset-token", "void the node token of a machine that is off")
+    .action(async (machine, options) => {
+      const { runMachineResetToken } = await import("./machine_identity.ts");
+      await runMachineResetToken(machine, options);
+    });
+}
+
+function splitCommand(): Command {
+  return onMachine("split", "give further boards with this machine's UUID one of their own")
+    .action(async (machine, options) => {
+      const { runMachineSplit } = await import("./machine_identity.ts");
+      await runMachineSplit(machine, options);
+    });
+}
+
 /** The command `machine` with what is under it. */
 export function machineCommand(): Command {
   return new Command("machine").description("work on a machine")
@@ -104,5 +129,8 @@ export function machineCommand(): Command {
     )
     .addCommand(removeCommand())
     .addCommand(releaseCommand())
-    .addCommand(readmitCommand());
+    .addCommand(readmitCommand())
+    .addCommand(revokeCommand())
+    .addCommand(resetTokenCommand())
+    .addCommand(splitCommand());
 }

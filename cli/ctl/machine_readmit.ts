@@ -7,6 +7,7 @@ import { refOf } from "../../cosi/resource.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { Link } from "../../resources/link/link.ts";
 import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
+import { MachineRevocation } from "../../resources/link/machine_revocation.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
 import { resolveMachine } from "./machine_name.ts";
 import { usageError } from "../usage.ts";
@@ -25,6 +26,13 @@ export async function runMachineReadmit(word: string, parsed: object): Promise<v
   }
   await withState(options, async (state) => {
     const id = await resolveMachine(state, word);
+    if (await findResource(state, MachineRevocation, id) !== undefined) {
+      await state.teardownAndDestroy(refOf(MachineRevocation, id));
+      console.log(
+        `machine ${id} is no longer revoked; it needs another key, which a restart makes`,
+      );
+      if (await findResource(state, Link, id) === undefined) return;
+    }
     const isConnected = await findConnected(state, id);
     const ref = refOf(MachineReadmission, id);
     // One that stands already would end sooner than asked for.

@@ -8,6 +8,7 @@ import { type Plan, wait } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { DefaultJoinToken } from "../../resources/link/default_join_token.ts";
 import { GRPCTunnelConfig } from "../../resources/link/grpc_tunnel_config.ts";
+import { JoinTokenUsage } from "../../resources/link/join_token_usage.ts";
 import { MachineJoinConfig } from "../../resources/link/machine_join_config.ts";
 import { SiderolinkAPIConfig } from "../../resources/link/siderolink_api_config.ts";
 import { Machine } from "../../resources/machine/machine.ts";
@@ -17,6 +18,11 @@ const INPUTS = {
   // There is one of each, whatever its ID.
   api: first(every(SiderolinkAPIConfig)),
   token: first(every(DefaultJoinToken)),
+  /**
+   * A machine keeps the token that it came with: one that was let in by a limited token learns no
+   * better one, and another default changes no configuration.
+   */
+  usage: one(JoinTokenUsage),
   /** The user's choice of the machine's way; without one it stays on the way that it came by. */
   tunnel: one(GRPCTunnelConfig),
 };
@@ -38,13 +44,13 @@ export function machineJoinConfigController(): Controller {
 /** Derives the documents. */
 export function planMachineJoinConfig(
   machine: Resource<typeof Machine>,
-  { api, token, tunnel }: JoinConfigFacts,
+  { api, token, usage, tunnel }: JoinConfigFacts,
 ): Plan<typeof MachineJoinConfig> {
   if (api === undefined) return wait("the server's own address is not known yet");
   if (token === undefined) return wait("there is no default join token yet");
   const { kernelArgs, config } = makeJoinConfig({
     apiUrl: api.spec.machineApiAdvertisedUrl,
-    joinToken: token.spec.tokenId,
+    joinToken: (usage ?? token).spec.tokenId,
     useGrpcTunnel: tunnel?.spec.enabled ?? machine.spec.useGrpcTunnel,
     eventSinkPort: api.spec.eventsPort,
     logServerPort: api.spec.logsPort,

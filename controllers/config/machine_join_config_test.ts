@@ -18,6 +18,7 @@ function goesOverGrpc(useGrpcTunnel: boolean, enabled?: boolean): boolean {
       eventsPort: 8091,
       logsPort: 8092,
     }),
+    usage: undefined,
     token: fakeResource(DefaultJoinToken, "default", { tokenId: "token" }),
     tunnel: enabled === undefined ? undefined : fakeResource(GRPCTunnelConfig, ID, { enabled }),
   });

@@ -12,7 +12,7 @@ import { type Controller, defineController } from "../../cosi/controller.ts";
 import type { Plan } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import type { PeerConfig, PeerTable } from "../../link/peers.ts";
-import { Link } from "../../resources/link/link.ts";
+import { hasRevokedKey, Link } from "../../resources/link/link.ts";
 import { LinkStatus } from "../../resources/link/link_status.ts";
 
 /** Creates the controller; the peer is removed before its Link may be destroyed. */
@@ -33,6 +33,7 @@ export function planLinkPeer(
 ): Plan<typeof LinkStatus, PeerConfig> {
   const { nodePublicKey, nodeSubnet, virtualAddrport, lastEndpoint } = spec;
   if (nodePublicKey === "") return { kind: "destroy", reason: "the machine has no public key yet" };
+  if (hasRevokedKey({ metadata, spec })) return { kind: "destroy", reason: "the key is revoked" };
   return {
     kind: "write",
     action: {

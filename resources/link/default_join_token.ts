@@ -2,12 +2,22 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { DefaultJoinTokenSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { writable } from "../access.ts";
+import { readBy } from "../fates.ts";
+import { OF_JOIN_TOKENS } from "../rights.ts";
 
-/** Names the join token that is given out by default; one resource. */
+/** The ID of the one resource. */
+export const DEFAULT_JOIN_TOKEN_ID = "default";
+
+/** Names the join token that is given out by default; the server makes it, clients change it. */
 export const DefaultJoinToken = defineResource({
   type: "DefaultJoinTokens.omni.sidero.dev",
   namespace: "default",
   schema: DefaultJoinTokenSpecSchema,
-  writer: "server/seed/seed.ts",
-  access: "hidden",
+  writer: "clients",
+  rights: OF_JOIN_TOKENS,
+  access: writable(DefaultJoinTokenSpecSchema, {
+    reader: readBy("server/join/tokens.ts"),
+    fields: { tokenId: readBy("server/join/tokens.ts") },
+  }),
 });

@@ -2,12 +2,26 @@
 
 import { defineResource } from "../../cosi/resource.ts";
 import { JoinTokenSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { writable } from "../access.ts";
+import { readBy } from "../fates.ts";
+import { OF_JOIN_TOKENS } from "../rights.ts";
 
-/** A secret with which machines join; the ID is the secret itself. */
+/**
+ * A secret with which machines join; the ID is the secret itself. The server makes the first one.
+ * Limits that the contract has no fields for stand in annotations: `join_token_terms.ts`.
+ */
 export const JoinToken = defineResource({
   type: "JoinTokens.omni.sidero.dev",
   namespace: "default",
   schema: JoinTokenSpecSchema,
-  writer: "server/seed/seed.ts",
-  access: "hidden",
+  writer: "clients",
+  rights: { ...OF_JOIN_TOKENS, hasSecretId: true },
+  access: writable(JoinTokenSpecSchema, {
+    reader: readBy("server/join/tokens.ts"),
+    fields: {
+      expirationTime: readBy("server/join/tokens.ts"),
+      revoked: readBy("server/join/tokens.ts"),
+      name: readBy("server/join/token_statuses.ts"),
+    },
+  }),
 });

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { defineResource } from "../../cosi/resource.ts";
+import { defineResource, type Resource } from "../../cosi/resource.ts";
 import { SiderolinkSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { OF_MACHINE } from "../rights.ts";
+import { ANNOTATION_REVOKED_KEY } from "../labels.ts";
 
 /** A machine's side of the tunnel; the ID is the machine's UUID. */
 export const Link = defineResource({
@@ -19,3 +20,8 @@ export const Link = defineResource({
     }],
   },
 });
+
+/** Whether the key that a Link has was revoked: the machine has no peer then. */
+export function hasRevokedKey({ metadata, spec }: Resource<typeof Link>): boolean {
+  return metadata.annotations[ANNOTATION_REVOKED_KEY] === spec.nodePublicKey;
+}

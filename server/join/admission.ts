@@ -37,6 +37,10 @@
  * - Boards that share a UUID are never let in by silence without a card of the place: two of them that
  *   take turns would become one machine.
  *
+ * Operators come before all that. A revoked machine is not let in, and its key never again. Where they
+ * say that a UUID is shared, each newcomer without the token is looked at, and one with other cards is
+ * given a UUID of its own.
+ *
  * @module
  */
 
@@ -49,7 +53,7 @@ export type TokenVerdict =
   | {
     readonly kind: "invalid";
     readonly reason: string;
-    /** The token was good once, and was revoked or has expired. */
+    /** The server gave the token out: it is revoked, expired, deleted, used up or for others. */
     readonly hasEnded?: boolean;
   };
 
@@ -67,6 +71,12 @@ export interface MachinePlace {
   readonly isMember: boolean;
   /** An operator lets the next machine in. */
   readonly isOpened: boolean;
+  /** The key that an operator revoked last. */
+  readonly revokedKey?: string | undefined;
+  /** An operator has reset the node token. */
+  readonly isTokenReset?: boolean;
+  /** An operator says that several boards have this UUID. */
+  readonly isShared?: boolean;
 }
 
 /**
@@ -78,6 +88,8 @@ export type NewcomerLook = "same" | "member" | "other" | "hidden";
 /** What is known when a machine asks to join. */
 export interface AdmissionFacts {
   readonly tokenVerdict: TokenVerdict;
+  /** An operator keeps this UUID out. */
+  readonly isRevoked?: boolean;
   /** Absent for a machine that was never seen. */
   readonly link?: MachinePlace;
   /** The node token that the server assigned to this machine, absent when it assigned none. */
@@ -113,6 +125,7 @@ export interface AdmissionRules {
 /** Why a machine was refused: a label of a metric, so a closed list. */
 export type RefusalReason =
   | "joinToken"
+  | "revoked"
   | "commonUuid"
   | "tearingDown"
   | "nodeTokenAbsent"
@@ -140,6 +153,8 @@ export type Admission =
     readonly reclaimed: boolean;
   }
   | { readonly kind: "refuse"; readonly reason: RefusalReason; readonly message: string }
+  /** The machine is another board with the same UUID, and gets one of its own. */
+  | { readonly kind: "rename" }
   /** The decision needs one more fact, which takes time to find out. */
   | { readonly kind: "ask"; readonly fact: "isAlive" | "look" };
 
@@ -156,13 +171,32 @@ export function decideAdmission(
       request.nodeToken === nodeToken;
     if (tokenVerdict.hasEnded !== true || !isKnown) return refuse("joinToken", tokenVerdict.reason);
   }
+  if (facts.isRevoked === true) return refuseRevoked(request.machineId);
   if (link === undefined) return admit("new");
   if (link.tearingDown) {
     return refuse("tearingDown", "the machine is being removed: try again later");
   }
+  if (link.revokedKey === request.publicKey) {
+    return refuse("revoked", "the key of this boot is revoked: restart the machine for another");
+  }
+  // Whoever had the key has the node token, and the certificate of the cluster.
+  if (link.revokedKey === link.publicKey) {
+    return link.isOpened ? admit("readmitted") : refuseRevoked(request.machineId);
+  }
   // The key of the present boot: a token may have been assigned to it and not yet have arrived.
   if (link.publicKey === request.publicKey) return admit("sameKey");
-  if (nodeToken !== undefined && request.nodeToken === nodeToken) return admit("nodeToken");
+  if (request.nodeToken === nodeToken && link.isTokenReset !== true) return admit("nodeToken");
+  if (link.isShared === true) {
+    if (link.isSeen && facts.look === undefined) return { kind: "ask", fact: "look" };
+    if (link.isSeen && facts.look === "other") return { kind: "rename" };
+    // Boards that start together would push each other out before any has shown its cards.
+    if (!link.isSeen && (facts.silentMs ?? 0) < rules.reclaimAfterMs) {
+      return refuse(
+        "keyAlive",
+        "the first machine with this UUID has not shown its network cards yet: try again later",
+      );
+    }
+  }
   if (facts.silentMs === undefined) return refuseTwin(request.machineId);
   if (facts.isAlive === undefined) return { kind: "ask", fact: "isAlive" };
   if (facts.isAlive) return refuseTwin(request.machineId);
@@ -212,11 +246,20 @@ function decideByLook(
 }
 
 /** How a machine gets a UUID of its own; Talos goes by it instead of the board's from then on. */
-const OWN_UUID = "a UUID of its own: key UUIDOverride of its META, " +
-  '"talosctl meta write 0xf NEW-UUID --insecure --nodes ADDRESS"';
+function ownUuidAdvice(machineId: string): string {
+  return `a UUID of its own: "batuta ctl machine split ${machineId}" has the server write key ` +
+    'UUIDOverride of its META, as does "talosctl meta write 0xf NEW-UUID --insecure --nodes ADDRESS"';
+}
+
+function refuseRevoked(machineId: string): Admission {
+  return refuse(
+    "revoked",
+    `the machine is revoked: if it is safe again, ${readmission(machineId)}`,
+  );
+}
 
 function refuseTwin(machineId: string): Admission {
-  const advice = `if both are yours, give one ${OWN_UUID}`;
+  const advice = `if both are yours, give one ${ownUuidAdvice(machineId)}`;
   return COMMON_UUIDS.has(machineId)
     ? refuse("commonUuid", `many boards share this UUID, and another one is connected: ${advice}`)
     : refuse("keyAlive", `another machine with this UUID is connected: ${advice}`);
@@ -226,7 +269,7 @@ function refuseTwin(machineId: string): Admission {
 function refuseHardware(machineId: string, soon?: string): Admission {
   const exchange = soon === undefined ? "" : `${soon}; sooner, `;
   const message = "the place of this UUID belongs to a machine with other network cards: " +
-    `if there are two, give this one ${OWN_UUID}; ` +
+    `if there are two, give this one ${ownUuidAdvice(machineId)}; ` +
     `if its cards were exchanged, ${exchange}${readmission(machineId)}`;
   return refuse(COMMON_UUIDS.has(machineId) ? "commonUuid" : "otherHardware", message);
 }

@@ -31,10 +31,12 @@ import type { LinkMonitor } from "./link_monitor.ts";
 import { writeLink } from "./link_record.ts";
 import type { Newcomers, Visit } from "./newcomers.ts";
 import { tokenInside } from "./node_token_value.ts";
+import { ownUuid } from "./own_uuid.ts";
 import { clusterCredentials, compareHardware, isOpened, placeOf } from "./place.ts";
 import { createRateLimit } from "../../base/rate_limit.ts";
 import type { JoinRefusals } from "./refusals.ts";
-import { judgeToken } from "./tokens.ts";
+import { isRevoked } from "./revocations.ts";
+import { createTokenUses, type TokenUses } from "./token_uses.ts";
 import { createWaitingLine, type WaitingLine } from "./waiting_line.ts";
 
 /** Counts decisions; neither token nor machine is told. */
@@ -72,15 +74,19 @@ const RATE_OF_A_MACHINE = { ...RATE, burst: 1_000 } as const;
 export function createJoinPort(options: JoinOptions): JoinPort & Pick<WaitingLine, "run"> {
   const { state, monitor, metrics, log, rules, clock, newcomers } = options;
   const turns = new Map<string, Promise<unknown>>();
+  const books = { ...options, uses: createTokenUses(state) };
   const mayAsk = createRateLimit({ ...RATE, clock });
   const mayAskFor = createRateLimit({ ...RATE_OF_A_MACHINE, clock });
   const take = (request: JoinRequest, findings: Findings): Promise<Outcome> =>
     inTurn(turns, request.machineId, async () => {
-      const outcome = await admit(request, findings, () => void takeAgain(request), options);
+      const outcome = await admit(request, findings, () => void takeAgain(request), books);
       if (outcome.kind === "refused") {
         if (isPatient(outcome)) line.add(request);
-        else await newcomers.dismiss(request.publicKey);
-        throw await refusal(request, outcome.refusal, options);
+        else {
+          line.leave(request.publicKey);
+          await newcomers.dismiss(request.publicKey);
+        }
+        throw await refusal(request, outcome, options);
       }
       if (outcome.kind !== "admitted") return outcome;
       line.leave(request.publicKey);
@@ -112,7 +118,9 @@ export function createJoinPort(options: JoinOptions): JoinPort & Pick<WaitingLin
   const line = createWaitingLine({
     situation: (machineId) => {
       const hasWaited = (monitor.silentMs(machineId) ?? 0) >= rules.reclaimAfterMs;
-      return `${isOpened(state, machineId, clock.nowMs())} ${hasWaited}`;
+      return `${isOpened(state, machineId, clock.nowMs())} ${hasWaited} ${
+        isRevoked(state, machineId)
+      }`;
     },
     take: takeAgain,
     dismiss: newcomers.dismiss,
@@ -159,7 +167,13 @@ type Outcome =
   /** The machine is in the tunnel, apart from the place that it asks for. */
   | { readonly kind: "visiting"; readonly address: Address }
   | { readonly kind: "ask" }
-  | { readonly kind: "refused"; readonly refusal: Refusal; readonly visit: Visit | undefined };
+  | {
+    readonly kind: "refused";
+    readonly refusal: Refusal;
+    readonly visit: Visit | undefined;
+    /** The machine has no token that the server ever gave out. */
+    readonly isStranger: boolean;
+  };
 
 type Refusal = Admission & { readonly kind: "refuse" };
 
@@ -182,18 +196,28 @@ async function admit(
   request: JoinRequest,
   findings: Findings,
   onSeen: () => void,
-  options: JoinOptions,
+  options: JoinOptions & { readonly uses: TokenUses },
 ): Promise<Outcome> {
-  const { state, newcomers } = options;
+  const { state, newcomers, uses } = options;
   const { machineId, publicKey } = request;
   let visit: Visit | undefined;
   for (let attempt = 1;; attempt++) {
-    const verdict = judgeToken(state, request.joinToken, options.clock.nowMs());
+    const verdict = uses.judge(request, options.clock.nowMs());
     const link = peekResource(state, Link, machineId);
     const admission = decide(request, verdict, link, { ...findings, visit }, options);
     switch (admission.kind) {
-      case "refuse":
-        return { kind: "refused", refusal: admission, visit };
+      case "refuse": {
+        const isStranger = verdict.kind === "invalid" && verdict.hasEnded !== true;
+        return { kind: "refused", refusal: admission, visit, isStranger };
+      }
+      case "rename": {
+        if (visit?.seen === undefined) return { kind: "ask" };
+        const id = ownUuid(machineId, visit.seen.cards);
+        options.log.info("machine gets a uuid of its own", { machine: machineId, id });
+        await newcomers.rename(publicKey, id);
+        await options.refusals.clear(machineId);
+        return { kind: "visiting", address: visit.address };
+      }
       case "ask":
         if (admission.fact === "isAlive") return { kind: "ask" };
         visit = await newcomers.visit({
@@ -207,6 +231,8 @@ async function admit(
         continue;
       case "admit":
     }
+    // A machine that shows its key or its node token is not let in by the join token.
+    if (admission.verdict === "new" || admission.reclaimed) await uses.record(request, verdict);
     // Where the machine is already, it need not be told another address.
     const before = newcomers.find(publicKey) ?? (link && {
       subnet: link.spec.nodeSubnet,
@@ -226,12 +252,12 @@ async function admit(
 
 async function refusal(
   { machineId, remoteAddress }: JoinRequest,
-  { reason, message }: Refusal,
+  { refusal: { reason, message }, isStranger }: Outcome & { readonly kind: "refused" },
   { metrics, log, refusals }: JoinOptions,
 ): Promise<CodedError> {
   metrics.countRefusal(reason);
   log.info("machine refused", { machine: machineId, reason });
-  if (reason !== "joinToken") await refusals.record(machineId, message, remoteAddress);
+  if (!isStranger) await refusals.record(machineId, message, remoteAddress);
   return new CodedError("permissionDenied", `Cannot join: ${message}`);
 }
 
@@ -252,6 +278,7 @@ function decide(
     { machineId, publicKey, nodeToken: tokenInside(request.nodeToken.reveal()) },
     {
       tokenVerdict,
+      isRevoked: isRevoked(state, machineId),
       silentMs,
       ...(alive === undefined ? {} : { isAlive: alive }),
       ...(stored === undefined ? {} : { nodeToken: tokenInside(stored) }),

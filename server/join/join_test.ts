@@ -94,6 +94,7 @@ async function startFixture(): Promise<Fixture> {
         },
         find: (publicKey) => visits.get(publicKey)?.address,
         endpointOf: (publicKey) => Promise.resolve(visits.has(publicKey) ? "198.51.100.7:5" : ""),
+        rename: () => Promise.resolve(),
         hasEndpoint: () => false,
         machineAt: () => undefined,
         release: (publicKey) => void visits.delete(publicKey),

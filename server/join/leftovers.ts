@@ -18,6 +18,7 @@ import type { StateCore } from "../../cosi/state/core.ts";
 import { longLoops } from "../../cosi/state/slices.ts";
 import { listResources, peekResource, removeResource } from "../../cosi/typed.ts";
 import { LABEL_MACHINE_REQUEST } from "../../resources/labels.ts";
+import { JoinTokenUsage } from "../../resources/link/join_token_usage.ts";
 import { Link } from "../../resources/link/link.ts";
 import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
 import { readmissionEndMs } from "../../resources/link/machine_readmission_rules.ts";
@@ -110,6 +111,13 @@ export async function removeOnce(options: LeftoversOptions): Promise<void> {
     if (peekResource(state, Link, id)?.spec.connected === true) continue;
     log.info("link of no more use removed", { machine: id });
     await tearDown(state, id);
+  }
+  for (const { metadata: { id } } of state.snapshot(JoinTokenUsage)) {
+    if (state.peek(refOf(Link, id)) !== undefined) continue;
+    // A usage is written just before its Link.
+    const written = state.peek(refOf(JoinTokenUsage, id))?.metadata.updated;
+    if (nowMs - Number(written?.seconds ?? 0n) * 1000 < ROUND_MS) continue;
+    await removeResource(state, JoinTokenUsage, id);
   }
   // What a machine last said would be taken for the word of the next one with its UUID.
   for (const { metadata: { id } } of listResources(state, MachineStatusSnapshot)) {

@@ -12,7 +12,7 @@ import { refOf } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import type { PeerStats, PeerTable } from "../../link/peers.ts";
 import { PEER_DOWN_MS } from "../../link/wireguard/messages.ts";
-import { Link } from "../../resources/link/link.ts";
+import { hasRevokedKey, Link } from "../../resources/link/link.ts";
 import { peekResource, replaceResource } from "../../cosi/typed.ts";
 
 /**
@@ -130,7 +130,7 @@ async function writeChange(
   connected: boolean,
 ): Promise<void> {
   const link = peekResource(state, Link, id);
-  if (link === undefined || link.metadata.phase === "tearingDown") return;
+  if (link === undefined || link.metadata.phase === "tearingDown" || hasRevokedKey(link)) return;
   // The machine joined under a new key that the device has not been told yet.
   if (link.spec.nodePublicKey !== peer.publicKey) return;
   const lastEndpoint = peer.endpoint === "" ? link.spec.lastEndpoint : peer.endpoint;

@@ -8,6 +8,7 @@ import { createResource, peekResource, removeResource, replaceResource } from ".
 import type { JoinRequest } from "../../link/provision.ts";
 import {
   ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN,
+  ANNOTATION_NODE_TOKEN_RESET,
   ANNOTATION_RECLAIMED_WITHOUT_NODE_TOKEN,
   LABEL_INFRA_PROVIDER_ID,
   LABEL_MACHINE_REQUEST,
@@ -89,6 +90,7 @@ function annotationsOf({ request, admission, link }: LinkRecord): Record<string,
   if (admission.reclaimed) {
     // What the machine before has proven does not hold for this one.
     delete annotations[ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN];
+    delete annotations[ANNOTATION_NODE_TOKEN_RESET];
     annotations[ANNOTATION_RECLAIMED_WITHOUT_NODE_TOKEN] = request.publicKey;
   }
   return annotations;

@@ -50,6 +50,8 @@ export interface VisitRequest {
 export interface Newcomers {
   /** Takes a boot in and begins to look at it, or tells what a look showed before. */
   visit(request: VisitRequest): Promise<Visit>;
+  /** Begins to write another UUID into a newcomer in maintenance, which then joins with that. */
+  rename(publicKey: string, uuid: string): Promise<void>;
   /** The machine whose place a newcomer asks for that has this address in the tunnel. */
   machineAt(address: string): string | undefined;
   /** The address of a boot that is in the tunnel, apart. */
@@ -67,7 +69,7 @@ export interface Newcomers {
 /** Options of {@linkcode createNewcomers}. */
 export interface NewcomersOptions {
   readonly peers: PeerTable;
-  readonly talos: Pick<TalosApi, "links">;
+  readonly talos: Pick<TalosApi, "links" | "metaWrite">;
   /** Ends the session that the calls on a newcomer have opened. */
   readonly closeSession: (machineId: string) => void;
   readonly clock: Clock;
@@ -95,6 +97,7 @@ interface Entry extends Visit {
   seen: SeenNewcomer | undefined;
   endedMs: number;
   isDismissed: boolean;
+  isRenaming?: boolean;
 }
 
 /** Creates the room for newcomers; nobody is in it. */
@@ -112,6 +115,12 @@ export function createNewcomers(options: NewcomersOptions): Newcomers {
     if (entries.size < VISITS) return;
     throw new CodedError("resourceExhausted", "Cannot join: too many machines ask, try later");
   };
+  const dismiss = async (publicKey: string): Promise<void> => {
+    const entry = entries.get(publicKey);
+    if (entry === undefined || entry.isDismissed) return;
+    entry.isDismissed = true;
+    await peers.remove(peerId(publicKey));
+  };
   return {
     visit: async (request) => {
       const { publicKey } = request;
@@ -128,19 +137,34 @@ export function createNewcomers(options: NewcomersOptions): Newcomers {
         isDismissed: false,
       };
       entries.set(publicKey, entry);
-      await peers.put(peerId(publicKey), {
-        publicKey,
-        allowedIp: hostOf(entry.address),
-        ...(entry.address.virtualEndpoint === "" ? {} : {
-          endpoint: entry.address.virtualEndpoint,
-        }),
-      }, { signal });
+      await putPeer(publicKey, entry.address, options);
       void lookAt(request, entry.address, options).then((seen) => {
         entry.seen = seen;
         entry.endedMs = clock.nowMs();
         if (!signal.aborted) request.onSeen();
       });
       return entry;
+    },
+    rename: async (publicKey, uuid) => {
+      const entry = entries.get(publicKey);
+      if (entry === undefined || entry.isRenaming === true) return;
+      if (entry.isDismissed) await putPeer(publicKey, entry.address, options);
+      entry.isDismissed = false;
+      entry.isRenaming = true;
+      const target = {
+        machineId: peerId(publicKey),
+        address: hostOf(entry.address),
+        boot: publicKey,
+      };
+      writeUuid(target, uuid, () => entries.get(publicKey) === entry, options).then(
+        async (isWritten) => {
+          entry.isRenaming = false;
+          // A machine that is cut off asks again.
+          if (!isWritten && !signal.aborted) await dismiss(publicKey);
+        },
+      ).catch(() => {
+        // Only a tunnel that has failed removes no peer, and that ends the server.
+      });
     },
     machineAt: (address) =>
       [...entries.values()].find((entry) => !entry.isDismissed && hostOf(entry.address) === address)
@@ -156,13 +180,44 @@ export function createNewcomers(options: NewcomersOptions): Newcomers {
     hasEndpoint: (virtualEndpoint) =>
       [...entries.values()].some(({ address }) => address.virtualEndpoint === virtualEndpoint),
     release: (publicKey) => void entries.delete(publicKey),
-    dismiss: async (publicKey) => {
-      const entry = entries.get(publicKey);
-      if (entry === undefined || entry.isDismissed) return;
-      entry.isDismissed = true;
-      await peers.remove(peerId(publicKey));
-    },
+    dismiss,
   };
+}
+
+async function putPeer(
+  publicKey: string,
+  address: Address,
+  { peers, signal }: NewcomersOptions,
+): Promise<void> {
+  await peers.put(peerId(publicKey), {
+    publicKey,
+    allowedIp: hostOf(address),
+    ...(address.virtualEndpoint === "" ? {} : { endpoint: address.virtualEndpoint }),
+  }, { signal });
+}
+
+/** The key of META by which Talos goes instead of the board's UUID. */
+const META_UUID_OVERRIDE = 0x0f;
+
+/** Tries while the machine is apart: it joins anew as soon as it hears, which may lose the answer. */
+async function writeUuid(
+  target: TalosTarget,
+  uuid: string,
+  isApart: () => boolean,
+  { talos, closeSession, clock, signal }: NewcomersOptions,
+): Promise<boolean> {
+  const endMs = clock.nowMs() + LOOK_MS;
+  let isWritten = false;
+  while (!isWritten && !signal.aborted && isApart() && clock.nowMs() < endMs) {
+    try {
+      await talos.metaWrite(target, META_UUID_OVERRIDE, new TextEncoder().encode(uuid), { signal });
+      isWritten = true;
+    } catch {
+      await clock.sleep(RETRY_MS, signal);
+    }
+  }
+  closeSession(target.machineId);
+  return isWritten;
 }
 
 /** Machines that are admitted together share one look at all peers, begun after they asked. */

@@ -35,7 +35,7 @@ function openRoom(links: TalosApi["links"]): Fixture {
         remove: (id) => Promise.resolve(void peers.delete(id)),
         stats: () => Promise.resolve(new Map()),
       },
-      talos: { links },
+      talos: { links, metaWrite: () => Promise.resolve() },
       closeSession: (id) => fixture.closed.push(id),
       clock: {
         nowMs: () => fixture.nowMs,

@@ -15,6 +15,8 @@ import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import {
   ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN,
+  ANNOTATION_NODE_TOKEN_RESET,
+  ANNOTATION_REVOKED_KEY,
   LABEL_CLUSTER,
   LABEL_MIRROR_MACHINE,
 } from "../../resources/labels.ts";
@@ -22,6 +24,7 @@ import type { Link } from "../../resources/link/link.ts";
 import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
 import { readmissionEndMs } from "../../resources/link/machine_readmission_rules.ts";
 import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
+import { SharedUUID } from "../../resources/link/shared_uuid.ts";
 import { TalosLinkStatus } from "../../resources/mirror/link_status.ts";
 import { TalosSystemDisk } from "../../resources/mirror/system_disk.ts";
 import { TalosConfig } from "../../resources/talos/talos_config.ts";
@@ -40,6 +43,11 @@ export function placeOf(
   return {
     publicKey: spec.nodePublicKey,
     tearingDown: phase === "tearingDown",
+    revokedKey: annotations[ANNOTATION_REVOKED_KEY],
+    isTokenReset: ANNOTATION_NODE_TOKEN_RESET in annotations,
+    get isShared() {
+      return peekResource(state, SharedUUID, id)?.metadata.phase === "running";
+    },
     get isSeen() {
       return fingerprintOfToken(state, id) !== "" || storedCards(state, id).length > 0;
     },

@@ -5,8 +5,14 @@
 import { codeOf } from "../../base/errors.ts";
 import type { Secret } from "../../base/redact.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
-import { DefaultJoinToken } from "../../resources/link/default_join_token.ts";
+import { LABEL_WAS_DEFAULT } from "../../resources/labels.ts";
+import {
+  DEFAULT_JOIN_TOKEN_ID,
+  DefaultJoinToken,
+} from "../../resources/link/default_join_token.ts";
+import { IssuedJoinToken } from "../../resources/link/issued_join_token.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
+import { endOf, limitsOf } from "../../resources/link/join_token_terms.ts";
 import { ProviderJoinConfig } from "../../resources/link/provider_join_config.ts";
 import {
   INFRA_PROVIDER_KEY,
@@ -29,37 +35,58 @@ export function judgeToken(state: StateCore, presented: Secret, nowMs: number): 
     if (codeOf(error) !== "invalidArgument") throw error;
     return invalid("the join token is malformed");
   }
-  return token.version === "plain" ? judgePlain(state, token, nowMs) : judgeSigned(state, token);
+  return token.version === "plain"
+    ? judgePlain(state, text, nowMs)
+    : judgeSigned(state, token, nowMs);
 }
 
-function judgePlain(state: StateCore, token: ParsedToken, nowMs: number): TokenVerdict {
-  // Every token is compared, so that the time taken does not tell which one came close.
-  const matching = listResources(state, JoinToken)
-    .filter(({ metadata }) => isJoinTokenValid(token, metadata.id));
-  const found = matching[0];
-  if (found === undefined) return invalid("the join token is not known");
-  if (found.spec.revoked) return ended("the join token is revoked");
-  const { expirationTime } = found.spec;
-  const isExpired = expirationTime !== undefined && Number(expirationTime.seconds) * 1000 <= nowMs;
-  return isExpired ? ended("the join token has expired") : { kind: "plain" };
+/** The token that is given out where nobody names one; empty in a state that is not seeded. */
+export function defaultToken(state: StateCore): string {
+  return peekResource(state, DefaultJoinToken, DEFAULT_JOIN_TOKEN_ID)?.spec.tokenId ?? "";
 }
 
-function judgeSigned(state: StateCore, token: ParsedToken): TokenVerdict {
+function judgePlain(state: StateCore, text: string, nowMs: number): TokenVerdict {
+  // There may be a token for each machine. It is found by the hash of the whole text, so the time
+  // taken does not tell how much of a guess was right.
+  const found = peekResource(state, JoinToken, text);
+  if (found?.metadata.phase !== "running") {
+    return (found ?? peekResource(state, IssuedJoinToken, text)) === undefined
+      ? invalid("the join token is not known")
+      : ended("the join token was deleted");
+  }
+  const end = endOf(found.spec, nowMs);
+  return end === undefined ? { kind: "plain" } : ended(`the join token ${end}`);
+}
+
+/** Images keep what was signed with the default of their day. */
+function defaultsEver(state: StateCore): readonly string[] {
+  const earlier = listResources(state, IssuedJoinToken, { [LABEL_WAS_DEFAULT]: "" });
+  return [defaultToken(state), ...earlier.map(({ metadata }) => metadata.id)];
+}
+
+function judgeSigned(state: StateCore, token: ParsedToken, nowMs: number): TokenVerdict {
   const providerId = token.extraData[INFRA_PROVIDER_KEY] ?? "";
   const provider = peekResource(state, ProviderJoinConfig, providerId);
   if (provider === undefined) {
     return invalid("the join token names an infrastructure provider that is not declared");
   }
-  const secret = token.version === "1"
-    ? peekResource(state, DefaultJoinToken, "default")?.spec.tokenId ?? ""
-    : provider.spec.joinToken;
-  if (secret === "" || !isJoinTokenValid(token, secret)) {
-    return invalid("the signature of the join token is wrong");
+  const secret = (token.version === "1" ? defaultsEver(state) : [provider.spec.joinToken])
+    .find((each) => each !== "" && isJoinTokenValid(token, each));
+  if (secret === undefined) return invalid("the signature of the join token is wrong");
+  if (token.version === "1") {
+    // Whoever knows a token can sign with it: a signature is worth no more than the token.
+    const verdict = judgePlain(state, secret, nowMs);
+    if (verdict.kind === "invalid") return verdict;
+    const signer = peekResource(state, JoinToken, secret);
+    if (signer && limitsOf(signer.metadata).machines !== undefined) {
+      return ended("the join token is signed with one that is bound to machines");
+    }
   }
   return { kind: "provider", providerId, requestId: token.extraData[MACHINE_REQUEST_KEY] ?? "" };
 }
 
-function ended(reason: string): TokenVerdict {
+/** The verdict on a token that the server gave out, and that lets this machine in no more. */
+export function ended(reason: string): TokenVerdict {
   return { kind: "invalid", reason, hasEnded: true };
 }
 

@@ -15,7 +15,10 @@ import { type RandomBytes, SERVER_ADDRESS, TUNNEL_PREFIX } from "../../link/addr
 import { generateKey, publicKeyOf } from "../../link/keys.ts";
 import { Config as ServerIdentity } from "../../resources/link/config.ts";
 import { ConnectionParam } from "../../resources/link/connection_param.ts";
-import { DefaultJoinToken } from "../../resources/link/default_join_token.ts";
+import {
+  DEFAULT_JOIN_TOKEN_ID,
+  DefaultJoinToken,
+} from "../../resources/link/default_join_token.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
 import { SiderolinkAPIConfig } from "../../resources/link/siderolink_api_config.ts";
 import { FeaturesConfig } from "../../resources/system/features_config.ts";
@@ -28,7 +31,7 @@ import { checkRemovedProviders, seedProviders } from "./providers.ts";
 import { encodeToken } from "./tokens.ts";
 import { seedTalosVersions } from "./versions.ts";
 import { EVENTS_PORT, LOGS_PORT } from "../config/tunnel_ports.ts";
-import { peekResource, putResource } from "../../cosi/typed.ts";
+import { listResources, peekResource, putResource } from "../../cosi/typed.ts";
 
 /** The resource that holds the identity, and others that there is one of. */
 const SIDEROLINK_ID = "siderolink-config";
@@ -65,9 +68,9 @@ export async function seedState(
   options: SeedOptions,
 ): Promise<ServerMaterial> {
   await checkRemovedProviders(state, config);
-  const joinToken = await seedJoinToken(state, config, options.random);
-  const keys = await seedIdentity(state, config, joinToken, options.random);
-  await seedConnection(state, config, joinToken);
+  const { initial, current } = await seedJoinToken(state, config, options.random);
+  const keys = await seedIdentity(state, config, initial, options.random);
+  await seedConnection(state, config, current);
   await putResource(state, FeaturesConfig, {
     id: "features-config",
     spec: {
@@ -88,20 +91,33 @@ export async function seedState(
   return keys;
 }
 
-/** Earlier tokens stay valid; a configured one becomes the default. */
+/**
+ * Earlier tokens stay valid. A configured one becomes the default when it is seen for the first time:
+ * what users did with it since, by revoking, deleting or choosing another, outlasts a start.
+ */
 async function seedJoinToken(
   state: StateCore,
   config: Config,
   random: RandomBytes,
-): Promise<Secret> {
-  const storedToken = peekResource(state, DefaultJoinToken, "default")?.spec.tokenId ?? "";
-  const configured = config.siderolink.initialJoinToken?.reveal();
-  const token = configured ?? (storedToken === "" ? encodeToken(random(32)) : storedToken);
-  if (peekResource(state, JoinToken, token) === undefined) {
-    await putResource(state, JoinToken, { id: token, spec: { name: "initial" } });
+): Promise<{ readonly initial: Secret; readonly current: Secret }> {
+  const stored = peekResource(state, DefaultJoinToken, DEFAULT_JOIN_TOKEN_ID)?.spec.tokenId ?? "";
+  const seeded = peekResource(state, ServerIdentity, SIDEROLINK_ID)?.spec.initialJoinToken;
+  const initial = config.siderolink.initialJoinToken?.reveal() ??
+    (seeded || stored || encodeToken(random(32)));
+  if (initial === seeded && stored !== "") {
+    return { initial: new Secret(initial), current: new Secret(stored) };
   }
-  await putResource(state, DefaultJoinToken, { id: "default", spec: { tokenId: token } });
-  return new Secret(token);
+  if (peekResource(state, JoinToken, initial) === undefined) {
+    const names = new Set(listResources(state, JoinToken).map(({ spec }) => spec.name));
+    let name = "initial";
+    for (let number = 2; names.has(name); number++) name = `initial-${number}`;
+    await putResource(state, JoinToken, { id: initial, spec: { name } });
+  }
+  await putResource(state, DefaultJoinToken, {
+    id: DEFAULT_JOIN_TOKEN_ID,
+    spec: { tokenId: initial },
+  });
+  return { initial: new Secret(initial), current: new Secret(initial) };
 }
 
 async function seedIdentity(
@@ -132,7 +148,12 @@ function advertisedEndpoints(config: Config): string {
   return config.wireguardEndpoints.map(formatHostPort).join(",");
 }
 
-async function seedConnection(state: StateCore, config: Config, joinToken: Secret): Promise<void> {
+/** Writes how machines reach the server, with the default join token. */
+export async function seedConnection(
+  state: StateCore,
+  config: Config,
+  joinToken: Secret,
+): Promise<void> {
   const apiUrl = formatMachineApiUrl(config.machineApiAdvertisedUrl);
   const { kernelArgs } = makeJoinConfig({
     apiUrl,

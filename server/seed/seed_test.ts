@@ -81,6 +81,18 @@ Deno.test("seedState() makes a configured token the default and keeps earlier on
     deepStrictEqual(tokens.toSorted(), [made, "secret-a"].toSorted());
   }));
 
+Deno.test("seedState() does not bring back a configured token that users have replaced", () =>
+  withState(async (state) => {
+    await seed(state, "siderolink: { initialJoinToken: leaked }");
+    await putResource(state, JoinToken, { id: "chosen", spec: { name: "chosen" } });
+    await putResource(state, DefaultJoinToken, { id: "default", spec: { tokenId: "chosen" } });
+    await state.destroy({ ...JoinToken, id: "leaked" });
+    await seed(state, "siderolink: { initialJoinToken: leaked }");
+    strictEqual(await tokenOf(state), "chosen");
+    strictEqual(await specOf(state, JoinToken, "leaked"), undefined);
+    strictEqual((await specOf(state, ConnectionParam, "siderolink-config"))?.joinToken, "chosen");
+  }));
+
 Deno.test("seedState() writes the connection parameters over changes made by hand", () =>
   withState(async (state) => {
     await seed(state, "siderolink: { initialJoinToken: a b& }");

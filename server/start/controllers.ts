@@ -14,6 +14,7 @@ import { createTracer } from "../../cosi/engine/tracing.ts";
 import { secureRandom, SERVER_ADDRESS } from "../../link/addresses.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
+import { JoinToken } from "../../resources/link/join_token.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Controller } from "../../resources/system/controller.ts";
 import {
@@ -79,8 +80,10 @@ export function startControllers(
       itemTypeLabel: LABEL_ITEM_TYPE,
       itemIdLabel: LABEL_ITEM_ID,
     },
-    // A client that gives a machine up need not stay until it is gone.
-    destroys: [...CATALOGUE.filter(({ access }) => typeof access === "object"), Link, ClusterTaint],
+    // A client that gives a machine up need not stay until it is gone. The engine logs the IDs of what
+    // it removes, and that of a join token is the secret.
+    destroys: [...CATALOGUE.filter(({ access }) => typeof access === "object"), Link, ClusterTaint]
+      .filter((type) => type !== JoinToken),
     logger: log,
     metrics,
     tracer: createTracer(telemetry),

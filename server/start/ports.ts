@@ -37,6 +37,7 @@ import { removeLeftovers } from "../join/leftovers.ts";
 import { createJoinRefusals } from "../join/refusals.ts";
 import { accountHandlers } from "../management/accounts.ts";
 import type { ControlPlanes } from "../proxy/kubernetes/upstreams.ts";
+import { joinTokenHandlers } from "../management/join_tokens.ts";
 import type { ServerMaterial } from "../seed/seed.ts";
 import { type ApiPort, listenConfigured } from "./api_port.ts";
 import { closeRpc, type Context, inBackground } from "./context.ts";
@@ -133,6 +134,7 @@ export async function serveApi(
           clock: systemClock,
           maxKeyLifetimeMs: config.auth.maxServiceKeyLifetime,
         }),
+        ...joinTokenHandlers({ state, gate, policy, clock: systemClock }),
         ...schematicHandlers(factory),
         ...talos.handlers,
         ...kubernetes.handlers,

@@ -7,7 +7,7 @@ import { parseMachineId } from "../../base/ids.ts";
 import { refOf } from "../../cosi/resource.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
-import { META_UUID_OVERRIDE } from "../../lab/status.ts";
+import { META_UNIQUE_TOKEN, META_UUID_OVERRIDE } from "../../lab/status.ts";
 import { createWorld } from "../../lab/world.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
@@ -25,6 +25,7 @@ import {
 } from "../integration/emulated_cluster.ts";
 import {
   ctl,
+  JOIN_TOKEN,
   kernelArgs,
   listResources,
   startServerProcess,
@@ -193,4 +194,86 @@ Deno.test("a machine whose board maker gave all the same UUID joins, a second on
   second.powerOn();
   await settledKey(state, own);
   strictEqual((await listResources(state, Link)).length, 2);
+});
+
+Deno.test("boards with one UUID get their own once it is split, and keep them over reboots", async () => {
+  await using server = await startServerProcess();
+  await using first = startTestMachine(server);
+  const { state } = server;
+  const uuid = parseMachineId(first.uuid);
+  if (uuid === undefined) throw new Error("The UUID is malformed");
+  const key = await settledKey(state, uuid);
+  await using second = startTestMachine(server, undefined, {
+    hardware: hardwareOf("second", 1, { uuid }),
+  });
+  match(await refusalOf(state, uuid), /batuta ctl machine split/);
+  strictEqual((await ctl(server, "machine", "split", uuid))[0], 0);
+  const ids = async () => (await listResources(state, Link)).map(({ metadata }) => metadata.id);
+  await within(DEADLINE_MS, "there are two", async () => (await ids()).length === 2);
+  const own = (await ids()).find((id) => id !== uuid) ?? "";
+  const ownKey = await settledKey(state, own);
+  strictEqual(await settledKey(state, uuid), key);
+  first.reboot();
+  second.reboot();
+  await settledKey(state, own, ownKey);
+  await settledKey(state, uuid, key);
+  strictEqual((await ids()).length, 2);
+});
+
+Deno.test("an installed machine outlives its join token, but not a reset or a revocation", async () => {
+  await using server = await startServerProcess();
+  const { state } = server;
+  const say = async (line: string) => (await ctl(server, ...line.split(" ")))[1];
+  const secret = (await say("jointoken create edge --uses 1 --ttl 1h")).trim();
+  const options = { kernelArgs: kernelArgs(server.provisionPort).replace(JOIN_TOKEN, secret) };
+  await using machine = startTestMachine(server, undefined, options);
+  const { uuid } = machine;
+  await settledKey(state, uuid);
+  await server.end("SIGKILL");
+  await server.start();
+  await using late = startTestMachine(server, undefined, options);
+  match(await refusalOf(state, late.uuid), /used up/);
+  match(await say("jointoken list"), /^edge +\w{16} +used up +\S+Z +1\/1 +1 +1 +any$/m);
+  match(await say("jointoken revoke edge"), new RegExp(`without --force.*${uuid}`, "s"));
+  await makeCluster(state, uuid);
+  await within(
+    DEADLINE_MS,
+    "it needs no join token",
+    async () => / one +no$/m.test(await say("jointoken machines edge")),
+  );
+  match(await say("jointoken delete edge"), /"edge" is deleted/);
+  let key = await settledKey(state, uuid);
+  machine.reboot();
+  key = await settledKey(state, uuid, key);
+
+  const nodeToken = () => machine.disk.meta.get(META_UNIQUE_TOKEN);
+  const getsAnotherToken = async (): Promise<void> => {
+    const before = nodeToken();
+    machine.powerOn();
+    key = await settledKey(state, uuid, key);
+    await within(
+      DEADLINE_MS,
+      "it has another node token",
+      () => Promise.resolve(nodeToken() !== before),
+    );
+  };
+  match(await say(`machine revoke ${uuid}`), /is cut off.*cluster "one"/s);
+  strictEqual((await listResources(state, Link))[0]?.spec.connected, false);
+  machine.reboot();
+  match(await refusalOf(state, uuid), /is revoked/);
+  await machine.powerOff();
+  match(await say(`machine readmit ${uuid}`), /no longer revoked/);
+  await getsAnotherToken();
+
+  match(await say(`machine reset-token ${uuid}`), /it is connected/);
+  // A server that starts knows at once who is away.
+  await Promise.all([server.end("SIGKILL"), machine.powerOff()]);
+  await server.start();
+  await within(
+    DEADLINE_MS,
+    "it is away",
+    async () => (await listResources(state, Link))[0]?.spec.connected === false,
+  );
+  match(await say(`machine reset-token ${uuid}`), /is void/);
+  await getsAnotherToken();
 });

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/join.proto.
  */
 export const file_batuta_join: GenFile = /*@__PURE__*/
-  fileDesc("ChFiYXR1dGEvam9pbi5wcm90bxIGYmF0dXRhImgKD0pvaW5SZWZ1c2FsU3BlYxIOCgZyZWFzb24YASABKAkSFgoOcmVtb3RlX2FkZHJlc3MYAiABKAkSLQoJbGFzdF9zZWVuGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCJGChZNYWNoaW5lUmVhZG1pc3Npb25TcGVjEiwKCXZhbGlkX2ZvchgBIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbmIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
+  fileDesc("ChFiYXR1dGEvam9pbi5wcm90bxIGYmF0dXRhImgKD0pvaW5SZWZ1c2FsU3BlYxIOCgZyZWFzb24YASABKAkSFgoOcmVtb3RlX2FkZHJlc3MYAiABKAkSLQoJbGFzdF9zZWVuGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCJGChZNYWNoaW5lUmVhZG1pc3Npb25TcGVjEiwKCXZhbGlkX2ZvchgBIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiInChVNYWNoaW5lUmV2b2NhdGlvblNwZWMSDgoGcmVhc29uGAEgASgJIhAKDlNoYXJlZFVVSURTcGVjIhUKE0lzc3VlZEpvaW5Ub2tlblNwZWMiEgoQSm9pblRva2VuVXNlU3BlY2IGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
 
 /**
  * Why a machine that presents a valid join token is not let in.
@@ -75,4 +75,70 @@ export type MachineReadmissionSpec = Message<"batuta.MachineReadmissionSpec"> & 
  */
 export const MachineReadmissionSpecSchema: GenMessage<MachineReadmissionSpec> = /*@__PURE__*/
   messageDesc(file_batuta_join, 1);
+
+/**
+ * An operator cuts one machine off.
+ *
+ * @generated from message batuta.MachineRevocationSpec
+ */
+export type MachineRevocationSpec = Message<"batuta.MachineRevocationSpec"> & {
+  /**
+   * For people.
+   *
+   * @generated from field: string reason = 1;
+   */
+  reason: string;
+};
+
+/**
+ * Describes the message batuta.MachineRevocationSpec.
+ * Use `create(MachineRevocationSpecSchema)` to create a new message.
+ */
+export const MachineRevocationSpecSchema: GenMessage<MachineRevocationSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_join, 2);
+
+/**
+ * An operator says that several boards have one UUID.
+ *
+ * @generated from message batuta.SharedUUIDSpec
+ */
+export type SharedUUIDSpec = Message<"batuta.SharedUUIDSpec"> & {
+};
+
+/**
+ * Describes the message batuta.SharedUUIDSpec.
+ * Use `create(SharedUUIDSpecSchema)` to create a new message.
+ */
+export const SharedUUIDSpecSchema: GenMessage<SharedUUIDSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_join, 3);
+
+/**
+ * A join token exists, or did.
+ *
+ * @generated from message batuta.IssuedJoinTokenSpec
+ */
+export type IssuedJoinTokenSpec = Message<"batuta.IssuedJoinTokenSpec"> & {
+};
+
+/**
+ * Describes the message batuta.IssuedJoinTokenSpec.
+ * Use `create(IssuedJoinTokenSpecSchema)` to create a new message.
+ */
+export const IssuedJoinTokenSpecSchema: GenMessage<IssuedJoinTokenSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_join, 4);
+
+/**
+ * A machine took one of the uses of a join token.
+ *
+ * @generated from message batuta.JoinTokenUseSpec
+ */
+export type JoinTokenUseSpec = Message<"batuta.JoinTokenUseSpec"> & {
+};
+
+/**
+ * Describes the message batuta.JoinTokenUseSpec.
+ * Use `create(JoinTokenUseSpecSchema)` to create a new message.
+ */
+export const JoinTokenUseSpecSchema: GenMessage<JoinTokenUseSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_join, 5);
 

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Until when a join token lets machines in, how many, and which. @module */
+
+import { createHash } from "node:crypto";
+import { timestampMs } from "@bufbuild/protobuf/wkt";
+import type { Metadata } from "../../cosi/resource.ts";
+import type { JoinTokenSpec } from "../../proto/gen/omni/specs_pb.ts";
+import { ANNOTATION_FOR_MACHINES, ANNOTATION_MAX_USES } from "../labels.ts";
+
+/** What a token is limited to; `undefined` where it is not. */
+export interface TokenLimits {
+  readonly maxUses: number | undefined;
+  /** In lower case. */
+  readonly machines: readonly string[] | undefined;
+}
+
+/** Reads the limits of a token, or of its status. */
+export function limitsOf({ annotations }: Pick<Metadata, "annotations">): TokenLimits {
+  const uses = annotations[ANNOTATION_MAX_USES];
+  return {
+    maxUses: uses === undefined ? undefined : Number(uses),
+    machines: annotations[ANNOTATION_FOR_MACHINES]?.toLowerCase().split(/[\s,;]+/).filter(Boolean),
+  };
+}
+
+/** When a token expires, in ms since the epoch; infinite for one that does not. */
+export function expiryMs({ expirationTime }: Pick<JoinTokenSpec, "expirationTime">): number {
+  return expirationTime === undefined ? Infinity : timestampMs(expirationTime);
+}
+
+/** Why a token lets nobody in, to be read after "the join token"; `undefined` while it does. */
+export function endOf(spec: JoinTokenSpec, nowMs: number): string | undefined {
+  if (spec.revoked) return "is revoked";
+  return expiryMs(spec) <= nowMs ? "has expired" : undefined;
+}
+
+/** Names a token where the secret must not stand. */
+export function tokenFingerprint(token: string): string {
+  return createHash("sha256").update(token).digest("hex").slice(0, 16);
+}

@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { MachineRevocationSpecSchema } from "../../proto/gen/batuta/join_pb.ts";
+import { writable } from "../access.ts";
+import { readBy, relayedTo } from "../fates.ts";
+import { OF_MACHINE } from "../rights.ts";
+
+/** Cuts a machine off at once, and keeps out whoever comes with its UUID, which is the ID. */
+export const MachineRevocation = defineResource({
+  type: "MachineRevocations.batuta.altlinux.org",
+  namespace: "default",
+  schema: MachineRevocationSpecSchema,
+  writer: "clients",
+  rights: { ...OF_MACHINE, notForStrangers: true },
+  access: writable(MachineRevocationSpecSchema, {
+    reader: readBy("server/join/revocations.ts"),
+    fields: { reason: relayedTo("people who list the revocations") },
+  }),
+  display: { printColumns: [{ name: "Reason", jsonPath: "{.reason}" }] },
+});

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Rules of what operators say about a UUID, which need not have joined yet. @module */
+
+import { defineRules, requireMachineId } from "../rules.ts";
+import { MachineRevocation } from "./machine_revocation.ts";
+import { SharedUUID } from "./shared_uuid.ts";
+
+/** Rules of a MachineRevocation. */
+export const machineRevocationRules = defineRules({
+  type: MachineRevocation,
+  form: [requireMachineId()],
+});
+
+/** Rules of a SharedUUID. */
+export const sharedUuidRules = defineRules({ type: SharedUUID, form: [requireMachineId()] });

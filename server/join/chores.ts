@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Work by ID that is done soon, once however often it was asked for, and again if it fails. @module */
+
+import type { Clock } from "../../base/clock.ts";
+import { codeOf } from "../../base/errors.ts";
+import type { Logger } from "../../base/log.ts";
+import { longLoops } from "../../cosi/state/slices.ts";
+
+/** Between two rounds that nobody hurries, in ms. */
+const ROUND_MS = 1_000;
+
+/** What is to be done. */
+export interface Chores {
+  /** Has it done in the next round. */
+  add(id: string): void;
+  /** Has it done now. */
+  hurry(id: string): void;
+  run(signal: AbortSignal): Promise<void>;
+}
+
+/** Options of {@linkcode createChores}. */
+export interface ChoresOptions {
+  /** The type that the log names; IDs and the texts of errors may be secrets. */
+  readonly type: string;
+  readonly work: (id: string) => Promise<void>;
+  /** What time alone has made due. */
+  readonly due?: () => Iterable<string>;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** Creates an empty list. */
+export function createChores({ type, work, due = () => [], clock, log }: ChoresOptions): Chores {
+  const pending = new Set<string>();
+  let nap = new AbortController();
+  return {
+    add: (id) => void pending.add(id),
+    hurry: (id) => {
+      pending.add(id);
+      nap.abort();
+    },
+    run: async (signal) => {
+      signal.addEventListener("abort", () => nap.abort(), { once: true });
+      while (!signal.aborted) {
+        nap = new AbortController();
+        for (const [step, id] of [...pending, ...due()].entries()) {
+          if (signal.aborted) return;
+          pending.delete(id);
+          try {
+            await work(id);
+          } catch (error) {
+            pending.add(id);
+            const reason = codeOf(error);
+            if (reason === undefined) throw error;
+            if (reason !== "conflict" && !signal.aborted) {
+              log.warn("reconcile failed", { type, reason });
+            }
+          }
+          await longLoops.step(step);
+        }
+        await clock.sleep(ROUND_MS, nap.signal);
+      }
+    },
+  };
+}

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Takes from single machines what they prove themselves by.
+ *
+ * Both marks stand in the Link, so that a join that was decided before is void by its version.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../base/clock.ts";
+import { CodedError } from "../../base/errors.ts";
+import type { Logger } from "../../base/log.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import { peekResource, putResource, removeResource, replaceResource } from "../../cosi/typed.ts";
+import { ANNOTATION_NODE_TOKEN_RESET, ANNOTATION_REVOKED_KEY } from "../../resources/labels.ts";
+import { hasRevokedKey, Link } from "../../resources/link/link.ts";
+import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
+import { MachineRevocation } from "../../resources/link/machine_revocation.ts";
+import { followChanges } from "./changes.ts";
+import { createChores } from "./chores.ts";
+
+/** Whether an operator keeps this UUID out. */
+export function isRevoked(state: StateCore, machineId: string): boolean {
+  return peekResource(state, MachineRevocation, machineId)?.metadata.phase === "running";
+}
+
+/** Marks the keys of revoked machines, which takes their peers off the device, until the signal aborts. */
+export async function cutRevokedOff(
+  { state, clock, log }: { readonly state: StateCore; readonly clock: Clock; readonly log: Logger },
+  signal: AbortSignal,
+): Promise<void> {
+  const work = async (id: string): Promise<void> => {
+    const link = peekResource(state, Link, id);
+    if (link === undefined || hasRevokedKey(link) || !isRevoked(state, id)) return;
+    await replaceResource(state, Link, link, {
+      annotations: {
+        ...link.metadata.annotations,
+        [ANNOTATION_REVOKED_KEY]: link.spec.nodePublicKey,
+      },
+      spec: { ...link.spec, connected: false },
+    });
+    log.info("key of machine revoked", { machine: id });
+  };
+  const chores = createChores({ type: MachineRevocation.type, work, clock, log });
+  const tell = (id: string): void => {
+    if (isRevoked(state, id)) chores.hurry(id);
+  };
+  await Promise.all([
+    chores.run(signal),
+    followChanges(state, MachineRevocation, { signal, tell }),
+    // A first join may have been on its way to the store.
+    followChanges(state, Link, { signal, tell }),
+  ]);
+}
+
+/** Voids the node token of a machine that is away and opens its place; its next boot gets another. */
+export async function resetNodeToken(state: StateCore, id: string): Promise<void> {
+  const link = peekResource(state, Link, id);
+  const doing = `Cannot reset the node token of machine "${id}"`;
+  if (link === undefined) throw new CodedError("notFound", `${doing}: it has not joined`);
+  if (isRevoked(state, id)) {
+    throw new CodedError(
+      "failedPrecondition",
+      `${doing}: it is revoked; "batuta ctl machine readmit ${id}" lets it in with another token`,
+    );
+  }
+  if (link.spec.connected) {
+    throw new CodedError(
+      "failedPrecondition",
+      `${doing}: it is connected; shut it down first, or cut it off by "batuta ctl machine revoke ${id}"`,
+    );
+  }
+  const annotations = { ...link.metadata.annotations, [ANNOTATION_NODE_TOKEN_RESET]: "" };
+  await replaceResource(state, Link, link, { annotations, spec: link.spec });
+  // One that stands already would end sooner.
+  await removeResource(state, MachineReadmission, id);
+  await putResource(state, MachineReadmission, { id, spec: {} });
+}

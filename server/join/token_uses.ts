@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Which machine came with which join token, and how many more a token lets in.
+ *
+ * A use belongs to a UUID for good: the machine may reboot, be wiped or be removed, and come again.
+ *
+ * @module
+ */
+
+import type { StateCore } from "../../cosi/state/core.ts";
+import { listResources, peekResource, putResource } from "../../cosi/typed.ts";
+import type { JoinRequest } from "../../link/provision.ts";
+import { LABEL_JOIN_TOKEN } from "../../resources/labels.ts";
+import { JoinToken } from "../../resources/link/join_token.ts";
+import { JoinTokenUsage } from "../../resources/link/join_token_usage.ts";
+import { JoinTokenUse } from "../../resources/link/join_token_use.ts";
+import { Link } from "../../resources/link/link.ts";
+import { limitsOf, tokenFingerprint } from "../../resources/link/join_token_terms.ts";
+import type { TokenVerdict } from "./admission.ts";
+import { defaultToken, ended, judgeToken } from "./tokens.ts";
+
+type Presented = Pick<JoinRequest, "machineId" | "joinToken">;
+
+/** The books of all tokens. */
+export interface TokenUses {
+  /** What a token is worth for this machine. */
+  judge(request: Presented, nowMs: number): TokenVerdict;
+  /**
+   * Notes that the token lets the machine in. To be called in the turn of `judge`: the use is taken
+   * before anything is waited for, so that two machines never both get the last one.
+   */
+  record(request: Presented, verdict: TokenVerdict): Promise<void>;
+}
+
+/** Opens the books. */
+export function createTokenUses(state: StateCore): TokenUses {
+  /** By fingerprint: the IDs of the uses that are stored or about to be. */
+  const taken = new Map<string, Set<string>>();
+  const bookOf = ({ machineId, joinToken }: Presented) => {
+    const token = peekResource(state, JoinToken, joinToken.reveal());
+    const { maxUses, machines } = limitsOf(token?.metadata ?? { annotations: {} });
+    if (maxUses === undefined) return { machines };
+    const fingerprint = tokenFingerprint(joinToken.reveal());
+    const labels = { [LABEL_JOIN_TOKEN]: fingerprint };
+    const uses = taken.get(fingerprint) ??
+      new Set(listResources(state, JoinTokenUse, labels).map(({ metadata }) => metadata.id));
+    taken.set(fingerprint, uses);
+    return { machines, counted: { maxUses, uses, labels, id: `${fingerprint}/${machineId}` } };
+  };
+  return {
+    judge: (request, nowMs) => {
+      const verdict = judgeToken(state, request.joinToken, nowMs);
+      if (verdict.kind !== "plain") return verdict;
+      const { machines, counted } = bookOf(request);
+      if (machines?.includes(request.machineId) === false) {
+        return ended("the join token is for other machines");
+      }
+      if (counted === undefined || counted.uses.has(counted.id)) return verdict;
+      return counted.uses.size < counted.maxUses ? verdict : ended("the join token is used up");
+    },
+    record: async (request, verdict) => {
+      if (verdict.kind === "invalid") return;
+      const { counted } = bookOf(request);
+      if (counted !== undefined) {
+        // After a write that failed the use stays this machine's, which will ask again.
+        const { uses, id, labels } = counted;
+        uses.add(id);
+        await putResource(state, JoinTokenUse, { id, labels, spec: {} });
+      }
+      // The secret of a provider goes with the provider; its machines are configured with the default.
+      const tokenId = verdict.kind === "plain" ? request.joinToken.reveal() : defaultToken(state);
+      await putResource(state, JoinTokenUsage, { id: request.machineId, spec: { tokenId } });
+    },
+  };
+}
+
+/** So many writes share a transaction. */
+const BATCH = 256;
+
+/** Machines of a state that kept no usage were configured with the default token. */
+export async function adoptMachines(state: StateCore): Promise<void> {
+  const spec = { tokenId: defaultToken(state) };
+  const ids = state.snapshot(Link).map(({ metadata }) => metadata.id)
+    .filter((id) => peekResource(state, JoinTokenUsage, id) === undefined);
+  for (let at = 0; at < ids.length; at += BATCH) {
+    await Promise.all(
+      ids.slice(at, at + BATCH).map((id) => putResource(state, JoinTokenUsage, { id, spec })),
+    );
+  }
+}

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The calls on the tokens of machines. @module */
+
+import { create } from "@bufbuild/protobuf";
+import type { Clock } from "../../base/clock.ts";
+import { CodedError } from "../../base/errors.ts";
+import { parseMachineId } from "../../base/ids.ts";
+import type { AccessPolicy } from "../../cosi/remote/service.ts";
+import { refOf } from "../../cosi/resource.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import { draftOf, listResources, newMetadata, peekResource } from "../../cosi/typed.ts";
+import { secureRandom } from "../../link/addresses.ts";
+import { JoinTokenSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { JoinToken } from "../../resources/link/join_token.ts";
+import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
+import { SiderolinkAPIConfig } from "../../resources/link/siderolink_api_config.ts";
+import { endOf } from "../../resources/link/join_token_terms.ts";
+import { type JoinConfig, makeJoinConfig } from "../../talos/config/join_config.ts";
+import type { Gate } from "../api/gate.ts";
+import type { ManagementHandlers } from "../api/management.ts";
+import { resetNodeToken } from "../join/revocations.ts";
+import { defaultToken } from "../join/tokens.ts";
+import { encodeToken } from "../seed/tokens.ts";
+
+/** Options of {@linkcode joinTokenHandlers}. */
+export interface JoinTokenOptions {
+  readonly state: StateCore;
+  readonly gate: Gate;
+  /** A token that the server makes passes the rules of one that a client writes. */
+  readonly policy: Pick<AccessPolicy, "check">;
+  readonly clock: Clock;
+}
+
+/** Creates the handlers. */
+export function joinTokenHandlers(
+  { state, gate, policy, clock }: JoinTokenOptions,
+): ManagementHandlers {
+  // One after the other, so that each sees the names of those before.
+  let creating: Promise<unknown> = Promise.resolve();
+  return {
+    createJoinToken: async ({ name, expirationTime }, call) => {
+      const spec = create(JoinTokenSpecSchema, {
+        name: name.trim(),
+        ...(expirationTime && { expirationTime }),
+      });
+      if (endOf(spec, clock.nowMs()) !== undefined) {
+        throw new CodedError(
+          "invalidArgument",
+          "Cannot create the join token: its expiry is in the past",
+        );
+      }
+      const id = encodeToken(secureRandom(32));
+      const draft = draftOf(JoinToken, newMetadata(JoinToken, id), { spec });
+      const created = creating.then(() => {
+        policy.check("create", refOf(JoinToken, id), call, draft);
+        return state.create(draft);
+      });
+      creating = created.catch(() => {});
+      await created;
+      gate.audit(call, gate.principalOf(call), {
+        type: "create",
+        resourceType: JoinToken.type,
+        resourceId: id,
+        details: { name: spec.name },
+      });
+      return { id };
+    },
+    getMachineJoinConfig: (request, call) => {
+      const { kernelArgs, config, token } = joinConfigOf(state, request, clock.nowMs());
+      gate.audit(call, gate.principalOf(call), {
+        type: "management_access",
+        resourceType: JoinToken.type,
+        resourceId: token,
+        details: { management_access: { full_method_name: call.path } },
+      });
+      return { kernelArgs: [...kernelArgs], config };
+    },
+    resetNodeUniqueToken: async (request, call) => {
+      const id = parseMachineId(request.id.trim());
+      if (id === undefined) {
+        throw new CodedError(
+          "invalidArgument",
+          `Cannot reset the node token: id must be a machine's UUID: current value is "${request.id}"`,
+        );
+      }
+      await resetNodeToken(state, id);
+      gate.audit(call, gate.principalOf(call), {
+        type: "destroy",
+        resourceType: NodeUniqueToken.type,
+        resourceId: id,
+      });
+      return {};
+    },
+  };
+}
+
+/**
+ * How a machine joins with a token; an empty one stands for the default.
+ *
+ * @throws CodedError for a token with which no machine would get in.
+ */
+export function joinConfigOf(
+  state: StateCore,
+  { joinToken, useGrpcTunnel }: { readonly joinToken: string; readonly useGrpcTunnel: boolean },
+  nowMs: number,
+): JoinConfig & { readonly token: string } {
+  const token = joinToken || defaultToken(state);
+  const found = peekResource(state, JoinToken, token);
+  const doing = "Cannot make a join configuration";
+  if (found?.metadata.phase !== "running") {
+    throw new CodedError(
+      "notFound",
+      `${doing}: the join token is not known; give its ID, not its name`,
+    );
+  }
+  const end = endOf(found.spec, nowMs);
+  if (end !== undefined) {
+    throw new CodedError(
+      "failedPrecondition",
+      `${doing}: join token "${found.spec.name}" ${end}; name another one`,
+    );
+  }
+  const api = listResources(state, SiderolinkAPIConfig)[0]?.spec;
+  if (api === undefined) throw new CodedError("unavailable", `${doing}: the server starts`);
+  return {
+    token,
+    ...makeJoinConfig({
+      apiUrl: api.machineApiAdvertisedUrl,
+      joinToken: token,
+      useGrpcTunnel,
+      eventSinkPort: api.eventsPort,
+      logServerPort: api.logsPort,
+    }),
+  };
+}

@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Starts what follows from join tokens and revocations. @module */
+
+import { systemClock } from "../../base/clock.ts";
+import { Secret } from "../../base/redact.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import { cutRevokedOff } from "../join/revocations.ts";
+import { keepTokenStatuses } from "../join/token_statuses.ts";
+import { adoptMachines } from "../join/token_uses.ts";
+import { seedConnection } from "../seed/seed.ts";
+import { type Context, inBackground } from "./context.ts";
+
+/** Starts it; before the controllers, which configure each machine with its own token. */
+export async function startMachineTokens(context: Context, state: StateCore): Promise<void> {
+  const { config, log, signal } = context;
+  await adoptMachines(state);
+  const parts = { state, log, clock: systemClock };
+  const onDefault = (token: string) => seedConnection(state, config, new Secret(token));
+  inBackground(context, keepTokenStatuses({ ...parts, onDefault }, signal));
+  inBackground(context, cutRevokedOff(parts, signal));
+}
