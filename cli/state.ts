@@ -18,7 +18,9 @@ interface StateOptions {
 export function stateCommand(): Command {
   return new Command("state").description("back up and restore the state").addCommand(
     new Command("backup")
-      .description("copy the state and the machine store, while the server runs or not")
+      .description(
+        "copy the state, the machine store and the audit log, while the server runs or not",
+      )
       .argument("<directory>", "where the backup goes; it is made, and must not exist")
       .requiredOption("--config <file>", "configuration document of the server")
       .action(backUpState),
@@ -36,7 +38,7 @@ async function backUpState(directory: string, { config: path }: StateOptions): P
   const files = filesOf(config, "back up");
   const { keys, note } = await readKeys(config.state);
   const { backUp } = await import("../cosi/store/backup/back_up.ts");
-  const { resources, state, machineStore } = await backUp({
+  const { resources, state, machineStore, auditLog } = await backUp({
     files,
     keys,
     directory,
@@ -45,6 +47,7 @@ async function backUpState(directory: string, { config: path }: StateOptions): P
   const parts = [`${resources} resources (${sizeOf(state.bytes)})`];
   if (machineStore !== undefined) parts.push(`the machine store (${sizeOf(machineStore.bytes)})`);
   console.log(`Backed up ${parts.join(" and ")} to ${directory}: ${note}`);
+  if (auditLog !== undefined) console.log(`The audit log (${sizeOf(auditLog.bytes)}) is in it too`);
 }
 
 async function restoreState(directory: string, { config: path }: StateOptions): Promise<void> {
@@ -58,6 +61,7 @@ async function restoreState(directory: string, { config: path }: StateOptions): 
     machineStore === undefined ? "" : " and the machine store"
   }`;
   console.log(`Restored ${what} as of ${createdAt}, backed up by version ${version}: ${note}`);
+  if (manifest.auditLog && files.auditLog) console.log("The audit log is restored too");
   for (const file of kept) console.log(`What was there before is kept as ${file}`);
 }
 
@@ -78,14 +82,15 @@ async function readKeys(
   }
 }
 
-function filesOf({ state, machineStore }: Config, doing: string): StateFiles {
+function filesOf({ state, machineStore, auditPath }: Config, doing: string): StateFiles {
   const machines = machineStore.path === ":memory:" ? undefined : machineStore.path;
+  const auditLog = auditPath === ":memory:" ? undefined : auditPath;
   switch (state.kind) {
     case "sqlite":
-      return { kind: "sqlite", path: state.sqlite.path, machineStore: machines };
+      return { kind: "sqlite", path: state.sqlite.path, machineStore: machines, auditLog };
     case "kv":
       if (state.kv.path !== "") {
-        return { kind: "kv", path: state.kv.path, machineStore: machines };
+        return { kind: "kv", path: state.kv.path, machineStore: machines, auditLog };
       }
       throw refuse(doing, "the runtime chooses where it is; name a file in state.kv.path");
     case "etcd":

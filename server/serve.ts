@@ -21,6 +21,7 @@ import { startAccess } from "./start/access.ts";
 import { type ApiPort, openApiPort } from "./start/api_port.ts";
 import { formatHostPort } from "../lang/host_port.ts";
 import type { Config } from "./config/parse_config.ts";
+import { openAuditLog } from "./start/audit_log.ts";
 import type { Context } from "./start/context.ts";
 import { openKubernetesAccess } from "./start/kubernetes_access.ts";
 import { startMachineChannel } from "./start/machine_channel.ts";
@@ -110,6 +111,7 @@ async function startParts(
   const { config, log } = context;
   const apiPort = await openApiPort(context);
   const { state, backend } = await startState(context, apiPort);
+  const audit = openAuditLog(context, apiPort.gate);
   const material = await seedState(state, config, { version: VERSION, random: secureRandom });
   startAccess(context, apiPort.gate, state);
   await startMachineTokens(context, state);
@@ -117,7 +119,7 @@ async function startParts(
   const kubernetes = openKubernetesAccess(context, state, machines.tunnel.net);
   const runtime = startControllers(context, { state, backend }, machines, kubernetes);
   const provisionPort = openProvision(context, state, material, machines);
-  const { adminLink } = await serveApi(context, apiPort, state, machines, kubernetes, runtime);
+  const { adminLink } = await serveApi(context, apiPort, state, machines, kubernetes, runtime, audit);
   log.info("server started", {
     address: formatHostPort({ ...config.api.bindAddress, port: apiPort.port }),
   });

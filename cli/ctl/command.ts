@@ -8,6 +8,7 @@
  */
 
 import { Command, Option } from "commander";
+import { auditCommand } from "./audit.ts";
 import { withConnection, withGlobalConnection } from "./connect.ts";
 import { clusterCommand, talosconfigCommand } from "./cluster.ts";
 import { logsCommand, machineCommand } from "./machine.ts";
@@ -168,6 +169,7 @@ export function ctlCommand(): Command {
   command.addCommand(kubetokenCommand());
   command.addCommand(logsCommand());
   command.addCommand(machineCommand());
+  command.addCommand(auditCommand());
   command.addCommand(joinTokenCommand());
   command.addCommand(typesCommand());
   command.addCommand(infraProviderCommand());

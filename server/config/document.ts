@@ -10,6 +10,7 @@
 
 import { PEER_DOWN_MS } from "../../link/wireguard/messages.ts";
 import type { HostPort } from "../../lang/host_port.ts";
+import { AUDIT } from "./audit_section.ts";
 import { AUTH } from "./auth_section.ts";
 import { KUBERNETES_PROXY } from "./kubernetes_proxy_section.ts";
 import { DICTIONARY_URL } from "./dictionary_file.ts";
@@ -344,6 +345,7 @@ export const DOCUMENT = section({
       parse: parseDnsLabel,
     }),
   })),
+  audit: AUDIT,
   log: section({
     level: key({
       syntax: "debug, info, warn, error",

@@ -33,6 +33,8 @@ export interface Config extends Omit<ConfigDocument, "talosVersions"> {
   readonly factoryUrls: { readonly base: string; readonly pxe: string };
   /** Where the dictionary of compressed fields is looked for. */
   readonly dictionaryPath: string;
+  /** The file of the audit log, or `:memory:`. */
+  readonly auditPath: string;
 }
 
 /**
@@ -107,10 +109,18 @@ function complete(document: ConfigDocument): Config {
       ...advertisedEndpoints,
     ],
     factoryUrls: { base: baseUrl, pxe: pxeBaseUrl === "" ? pxeUrlOf(baseUrl) : pxeBaseUrl },
+    auditPath: document.audit.path ?? auditPathOf(document),
     dictionaryPath: document.compression.dictionaryPath !== ""
       ? document.compression.dictionaryPath
       : join(dirname(document.state.sqlite.path), "config.1.zdict"),
   };
+}
+
+/** Beside a file that the server writes anyway, and named after it: servers may share a directory. */
+function auditPathOf({ state, machineStore, wireguard }: ConfigDocument): string {
+  const ofState = { sqlite: state.sqlite.path, kv: state.kv.path, etcd: "", memory: ":memory:" };
+  const beside = ofState[state.kind] || (wireguard.enabled ? machineStore.path : ":memory:");
+  return beside === ":memory:" ? beside : `${beside.replace(/\.sqlite$/, "")}-audit.sqlite`;
 }
 
 function pxeUrlOf(baseUrl: string): string {

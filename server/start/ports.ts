@@ -6,6 +6,7 @@
  * @module
  */
 
+import type { AuditLog } from "../../access/audit/log.ts";
 import { systemClock } from "../../base/clock.ts";
 import { codeOf } from "../../base/errors.ts";
 import type { Runtime } from "../../cosi/engine/runtime.ts";
@@ -37,6 +38,7 @@ import { removeLeftovers } from "../join/leftovers.ts";
 import { createJoinRefusals } from "../join/refusals.ts";
 import { accountHandlers } from "../management/accounts.ts";
 import type { ControlPlanes } from "../proxy/kubernetes/upstreams.ts";
+import { auditLogHandlers } from "../management/audit_log.ts";
 import { joinTokenHandlers } from "../management/join_tokens.ts";
 import type { ServerMaterial } from "../seed/seed.ts";
 import { type ApiPort, listenConfigured } from "./api_port.ts";
@@ -103,6 +105,7 @@ export async function serveApi(
   { logs, tunnel }: Pick<MachineChannel, "logs" | "tunnel">,
   planes: ControlPlanes,
   runtime: Pick<Runtime, "isIdle">,
+  audit: AuditLog | undefined,
 ): Promise<Pick<SignInApis, "adminLink">> {
   const { config, log, decompressor, registry } = context;
   const { gate } = apiPort;
@@ -134,6 +137,7 @@ export async function serveApi(
           clock: systemClock,
           maxKeyLifetimeMs: config.auth.maxServiceKeyLifetime,
         }),
+        ...auditLogHandlers({ gate, audit, clock: systemClock }),
         ...joinTokenHandlers({ state, gate, policy, clock: systemClock }),
         ...schematicHandlers(factory),
         ...talos.handlers,

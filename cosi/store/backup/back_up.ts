@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Copies a state and the machine store, while their server runs or not, into a directory of their own.
+ * Copies a state and the files beside it, while their server runs or not, into a directory of their own.
  *
  * The copy is made under another name, read from end to end, and named when it is complete: a backup
  * that has its name can be restored.
@@ -13,7 +13,13 @@ import { join } from "node:path";
 import { CodedError } from "../../../base/errors.ts";
 import { checkDatabase, checkState, type KeyAccess } from "./check_state.ts";
 import { copyOwnedDatabase, copySharedDatabase } from "./copy_database.ts";
-import { describeFile, type FileStoreKind, type Manifest, writeManifest } from "./manifest.ts";
+import {
+  type BackupFile,
+  describeFile,
+  type FileStoreKind,
+  type Manifest,
+  writeManifest,
+} from "./manifest.ts";
 
 /** The files of a server. */
 export interface StateFiles {
@@ -21,6 +27,7 @@ export interface StateFiles {
   readonly path: string;
   /** Events and kernel logs of machines; absent where none are kept. */
   readonly machineStore: string | undefined;
+  readonly auditLog?: string | undefined;
 }
 
 /** Options of {@linkcode backUp}. */
@@ -56,19 +63,16 @@ export async function backUp(options: BackupOptions): Promise<Manifest> {
 
 async function fill(
   draft: string,
-  { files: { kind, path, machineStore }, keys, version }: BackupOptions,
+  { files: { kind, path, machineStore, auditLog }, keys, version }: BackupOptions,
 ): Promise<Manifest> {
   const createdAt = new Date().toISOString();
   const name = `state.${kind}`;
   const copy = join(draft, name);
   await (kind === "sqlite" ? copyOwnedDatabase : copySharedDatabase)(path, copy);
   const resources = await checkState(kind, copy, keys);
-  const hasMachineStore = machineStore !== undefined && await exists(machineStore);
-  if (hasMachineStore) {
-    const machines = join(draft, MACHINES);
-    await copySharedDatabase(machineStore, machines);
-    checkDatabase(machines);
-  }
+  const machines = await copyBeside(machineStore, draft, "machines.sqlite");
+  // After the state, so that it tells of every change that the state has.
+  const audit = await copyBeside(auditLog, draft, "audit.sqlite");
   for await (const { name } of Deno.readDir(draft)) await settle(join(draft, name));
   const manifest = await writeManifest(draft, {
     createdAt,
@@ -76,13 +80,24 @@ async function fill(
     kind,
     resources,
     state: await describeFile(draft, name),
-    machineStore: hasMachineStore ? await describeFile(draft, MACHINES) : undefined,
+    machineStore: machines,
+    auditLog: audit,
   });
   await settle(draft);
   return manifest;
 }
 
-const MACHINES = "machines.sqlite";
+/** Copies a SQLite file that a server keeps beside its state, if it has one. */
+async function copyBeside(
+  path: string | undefined,
+  draft: string,
+  name: string,
+): Promise<BackupFile | undefined> {
+  if (path === undefined || !await exists(path)) return undefined;
+  await copySharedDatabase(path, join(draft, name));
+  checkDatabase(join(draft, name));
+  return await describeFile(draft, name);
+}
 
 /** Has a file, or the names in a directory, on the disk; readable for their owner alone. */
 async function settle(path: string): Promise<void> {

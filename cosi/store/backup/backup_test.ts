@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
 import { changed, draft, KIND, specText } from "../../state/conformance.ts";
 import { openState } from "../../state/core.ts";
 import { openKvStore } from "../kv/store.ts";
@@ -23,7 +24,12 @@ interface World {
 
 async function withFiles(kind: FileStoreKind, run: (world: World) => Promise<void>): Promise<void> {
   const directory = await Deno.makeTempDir();
-  const files = { kind, path: `${directory}/state`, machineStore: undefined };
+  const files = {
+    kind,
+    path: `${directory}/state`,
+    machineStore: undefined,
+    auditLog: `${directory}/audit`,
+  };
   try {
     await run({
       directory,
@@ -152,4 +158,23 @@ Deno.test("restore() changes nothing when the backup or the key is wrong", () =>
     const again = await world.open();
     strictEqual((await again.list(KIND)).length, 1);
     await again.close();
+  }));
+
+Deno.test("the audit log is copied while it is open, and a restore keeps the newer one", () =>
+  withFiles("sqlite", async (world) => {
+    await (await world.open()).close();
+    const path = `${world.directory}/audit`;
+    const audit = new DatabaseSync(path);
+    audit.exec(
+      "PRAGMA journal_mode = WAL; CREATE TABLE events (id); INSERT INTO events VALUES (1)",
+    );
+    await world.backUp("backup");
+    audit.exec("INSERT INTO events VALUES (2)");
+    audit.close();
+    const { kept } = await world.restore("backup");
+    const counts = [path, ...kept.filter((file) => file.includes("/audit."))].map((file) => {
+      using database = new DatabaseSync(file);
+      return database.prepare("SELECT id FROM events").all().length;
+    });
+    deepStrictEqual(counts, [1, 2]);
   }));

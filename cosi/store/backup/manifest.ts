@@ -33,6 +33,7 @@ export interface Manifest {
   readonly state: BackupFile;
   /** Events and kernel logs of machines; absent where none were kept. */
   readonly machineStore?: BackupFile | undefined;
+  readonly auditLog?: BackupFile | undefined;
 }
 
 const FORMAT = 1;
@@ -68,7 +69,7 @@ export async function writeManifest(
  */
 export async function readManifest(directory: string): Promise<Manifest> {
   const manifest = parseManifest(directory, await readText(directory));
-  for (const expected of [manifest.state, manifest.machineStore]) {
+  for (const expected of [manifest.state, manifest.machineStore, manifest.auditLog]) {
     if (expected === undefined) continue;
     const found = await describeFile(directory, expected.name).catch(() => undefined);
     if (found?.bytes === expected.bytes && found.sha256 === expected.sha256) continue;
@@ -123,7 +124,7 @@ function isManifest(value: unknown): value is Manifest {
   return isRecord(value) && value.format === FORMAT && typeof value.createdAt === "string" &&
     typeof value.version === "string" && typeof value.resources === "number" &&
     (value.kind === "sqlite" || value.kind === "kv") && isFile(value.state) &&
-    (value.machineStore === undefined || isFile(value.machineStore));
+    [value.machineStore, value.auditLog].every((file) => file === undefined || isFile(file));
 }
 
 function isFile(value: unknown): value is BackupFile {

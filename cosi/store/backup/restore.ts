@@ -48,11 +48,12 @@ const COMPANIONS = ["-wal", "-shm", "-journal"];
  *   one, and while the state is in use; nothing was changed then.
  */
 export async function restore({ keys, directory, ...options }: RestoreOptions): Promise<Restored> {
-  const { kind, path, machineStore: machines } = options.files;
+  const { kind, path, machineStore: machines, auditLog } = options.files;
   const files: StateFiles = {
     kind,
     path: realPathOf(path),
     machineStore: machines && realPathOf(machines),
+    auditLog: auditLog && realPathOf(auditLog),
   };
   const manifest = await readManifest(directory);
   if (manifest.kind !== files.kind) {
@@ -67,15 +68,11 @@ export async function restore({ keys, directory, ...options }: RestoreOptions): 
   try {
     const target = await prepare(join(directory, manifest.state.name), files.path, prepared);
     await checkState(manifest.kind, target.draft, keys);
-    const { machineStore } = manifest;
-    if (machineStore !== undefined && files.machineStore !== undefined) {
-      using _machines = lockUnused(files.machineStore);
-      const machines = await prepare(
-        join(directory, machineStore.name),
-        files.machineStore,
-        prepared,
-      );
-      checkDatabase(machines.draft);
+    for (const part of ["machineStore", "auditLog"] as const) {
+      const [copy, place] = [manifest[part], files[part]];
+      if (copy === undefined || place === undefined) continue;
+      using _place = lockUnused(place);
+      checkDatabase((await prepare(join(directory, copy.name), place, prepared)).draft);
     }
     const suffix = `.replaced-${new Date().toISOString().replaceAll(/[-:]|\.\d+/g, "")}`;
     // Last the state: a server finds either the old one or the new one complete.

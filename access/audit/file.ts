@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The SQLite file of the audit log. IDs grow by one and are never used again, and only the oldest
+ * records go: what is kept is one range of IDs, and every statement works on a small part of it.
+ *
+ * @module
+ */
+
+import { DatabaseSync, type StatementSync } from "node:sqlite";
+import { CodedError } from "../../base/errors.ts";
+import type { AuditRecord } from "./record.ts";
+
+/** The path of a log that ends with its process. */
+export const IN_MEMORY = ":memory:";
+
+// A commit waits for no disk: it outlasts the process at once, and a loss of power after `sync`.
+const SCHEMA = `
+  PRAGMA auto_vacuum = INCREMENTAL;
+  PRAGMA journal_mode = WAL;
+  PRAGMA synchronous = NORMAL;
+  PRAGMA journal_size_limit = 4194304;
+  CREATE TABLE IF NOT EXISTS events (
+    id INTEGER PRIMARY KEY AUTOINCREMENT, timeMs INTEGER NOT NULL, type TEXT NOT NULL,
+    resourceType TEXT NOT NULL, resourceId TEXT NOT NULL, cluster TEXT NOT NULL,
+    actor TEXT NOT NULL, line TEXT NOT NULL
+  ) STRICT;
+  CREATE INDEX IF NOT EXISTS events_by_time ON events (timeMs);`;
+
+/** What records must have; an empty text asks for nothing. */
+export interface AuditFilter extends Partial<Omit<AuditRecord, "line" | "timeMs">> {
+  readonly fromMs?: number;
+  /** Exclusive. */
+  readonly untilMs?: number;
+}
+
+/** A record with its ID. */
+export interface StoredRecord extends AuditRecord {
+  readonly id: number;
+}
+
+const ANY = {
+  fromMs: 0,
+  untilMs: Number.MAX_SAFE_INTEGER,
+  type: "",
+  resourceType: "",
+  resourceId: "",
+  cluster: "",
+  actor: "",
+};
+
+/** So many entries of the index are read to find where a recent time begins. */
+const RECENT = 50_000;
+
+/** The open file. */
+export class AuditFile {
+  readonly #path: string;
+  readonly #database: DatabaseSync;
+  readonly #statements = new Map<string, StatementSync>();
+
+  /** Opens the file and creates it, readable for its owner alone, where there is none. */
+  constructor(path: string) {
+    this.#path = path;
+    let database: DatabaseSync | undefined;
+    try {
+      if (path !== IN_MEMORY) {
+        Deno.openSync(path, { append: true, create: true, mode: 0o600 }).close();
+      }
+      this.#database = database = new DatabaseSync(path);
+      database.exec(SCHEMA);
+    } catch (cause) {
+      database?.close();
+      const advice = "check audit.path and its permissions, or move a damaged file away";
+      throw new CodedError("unavailable", `Cannot open audit log "${path}": ${advice}`, { cause });
+    }
+  }
+
+  #prepare(sql: string): StatementSync {
+    if (!this.#database.isOpen) throw new CodedError("unavailable", "The audit log is closed");
+    if (!this.#statements.has(sql)) this.#statements.set(sql, this.#database.prepare(sql));
+    return this.#statements.get(sql) as StatementSync;
+  }
+
+  #number(sql: string, ...values: number[]): number | undefined {
+    const [value] = Object.values(this.#prepare(sql).get(...values) ?? {});
+    return typeof value === "number" ? value : undefined;
+  }
+
+  /** The last ID that was given out; 0 before the first. */
+  lastId(): number {
+    return this.#number("SELECT seq FROM sqlite_sequence") ?? 0;
+  }
+
+  /** The oldest ID that is kept; the next one in an empty log. */
+  firstId(): number {
+    return this.#number("SELECT MIN(id) FROM events") ?? this.lastId() + 1;
+  }
+
+  /** An ID before which no record is as late as this time, however the clock was set meanwhile. */
+  firstIdSince(timeMs: number): number {
+    const sql = `SELECT IIF(COUNT(*) < ${RECENT}, MIN(id), 0)
+      FROM (SELECT id FROM events WHERE timeMs >= ? LIMIT ${RECENT})`;
+    return Math.max(this.#number(sql, timeMs) ?? this.lastId() + 1, this.firstId());
+  }
+
+  /** The bytes of the pages in use. */
+  sizeBytes(): number {
+    const of = (name: string): number => this.#number(`PRAGMA ${name}`) ?? 0;
+    return (of("page_count") - of("freelist_count")) * of("page_size");
+  }
+
+  /** Writes all of the records, or none. */
+  append(records: readonly AuditRecord[]): void {
+    const insert = this.#prepare("INSERT INTO events VALUES (NULL, ?, ?, ?, ?, ?, ?, ?)");
+    this.#database.exec("BEGIN IMMEDIATE");
+    try {
+      for (const { timeMs, type, resourceType, resourceId, cluster, actor, line } of records) {
+        insert.run(Math.floor(timeMs), type, resourceType, resourceId, cluster, actor, line);
+      }
+      this.#database.exec("COMMIT");
+    } finally {
+      if (this.#database.isTransaction) this.#database.exec("ROLLBACK");
+    }
+  }
+
+  /** The records from one ID to another that pass a filter, oldest first. */
+  read(first: number, last: number, filter: AuditFilter = {}): StoredRecord[] {
+    return this.#prepare(`SELECT * FROM events NOT INDEXED
+      WHERE id BETWEEN :first AND :last AND timeMs >= :fromMs AND timeMs < :untilMs
+        AND :type IN ('', type) AND :resourceId IN ('', resourceId) AND :cluster IN ('', cluster)
+        AND :resourceType COLLATE NOCASE IN ('', resourceType) AND :actor COLLATE NOCASE IN ('', actor)
+      ORDER BY id`).all({ ...ANY, ...filter, first, last }) as unknown as StoredRecord[];
+  }
+
+  /** Removes up to so many of the oldest records, as far as they are from before a time. */
+  removeOldest(count: number, beforeMs = ANY.untilMs): number {
+    const first = this.firstId();
+    const kept = "SELECT MIN(id) FROM events NOT INDEXED WHERE id < ? AND timeMs >= ?";
+    const end = this.#number(kept, first + count, beforeMs) ??
+      Math.min(first + count, this.lastId() + 1);
+    if (end === first) return 0;
+    const { changes } = this.#prepare("DELETE FROM events WHERE id < ?").run(end);
+    // Each step of it frees one page.
+    this.#prepare("PRAGMA incremental_vacuum").all();
+    return Number(changes);
+  }
+
+  /** Has all that is written on the disk, without holding up the thread. */
+  async sync(): Promise<void> {
+    if (this.#path === IN_MEMORY) return;
+    // SQLite has no lock on this file that closing it here would give up.
+    using journal = await Deno.open(`${await Deno.realPath(this.#path)}-wal`, { write: true });
+    await journal.syncData();
+  }
+
+  close(): void {
+    this.#database.close();
+  }
+}

@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Writes the audit log and keeps it within its limits.
+ *
+ * A change is written before its caller hears of it. Accesses come in thousands and share a
+ * transaction. A file that cannot be written stops no work on the clusters: events wait in memory, and
+ * where that is full too the log later says how many are missing.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../base/clock.ts";
+import type { Logger } from "../../base/log.ts";
+import { loopTurn } from "../../base/turn.ts";
+import type { AuditEvent } from "./event.ts";
+import { AuditFile } from "./file.ts";
+import { type AuditRecord, gapRecord, recordOf } from "./record.ts";
+
+/** Options of {@linkcode AuditLog}. */
+export interface AuditLogOptions {
+  readonly path: string;
+  readonly retentionMs: number;
+  readonly maximumBytes: number;
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** Counts events by what became of them. */
+  readonly count: (fate: "written" | "lost" | "expired" | "displaced", events: number) => void;
+}
+
+const FREQUENT: ReadonlySet<AuditEvent["type"]> = new Set([
+  "k8s_access",
+  "talos_access",
+  "refusal",
+]);
+
+/** Between two rounds of writing, syncing and trimming, in ms. */
+const ROUND_MS = 500;
+
+/** Records in one transaction. */
+const BATCH = 128;
+
+/** So much waits for a file that cannot be written, in characters. */
+const MAX_WAITING = 8 << 20;
+
+/** The open log. */
+export class AuditLog {
+  readonly file: AuditFile;
+  readonly #options: AuditLogOptions;
+  readonly #followers = new Set<() => void>();
+  #waiting: AuditRecord[] = [];
+  #waitingLength = 0;
+  #lost = 0;
+  #isSynced = true;
+  #isFailing = false;
+
+  constructor(options: AuditLogOptions) {
+    this.#options = options;
+    this.file = new AuditFile(options.path);
+  }
+
+  /** Takes an event; it neither waits nor throws. */
+  write(event: AuditEvent): void {
+    if (this.#waitingLength >= MAX_WAITING && this.#isFailing) {
+      this.#lost++;
+      return this.#options.count("lost", 1);
+    }
+    const record = recordOf(event);
+    this.#waiting.push(record);
+    this.#waitingLength += record.line.length;
+    if (this.#isFailing) return;
+    if (!FREQUENT.has(event.type) || this.#waiting.length >= BATCH) this.flush();
+  }
+
+  /** Writes what waits, if the file takes it. */
+  flush(): void {
+    if (this.#waiting.length === 0) return;
+    const { clock, count, log } = this.#options;
+    const gap = this.#lost === 0 ? [] : [gapRecord(this.#lost, clock.nowMs())];
+    try {
+      this.file.append([...this.#waiting, ...gap]);
+    } catch (error) {
+      return this.#fail(error);
+    }
+    if (this.#isFailing) log.info("audit log is written again");
+    count("written", this.#waiting.length);
+    this.#waiting = [];
+    this.#waitingLength = this.#lost = 0;
+    this.#isSynced = this.#isFailing = false;
+    for (const wake of this.#followers) wake();
+  }
+
+  #fail(error: unknown): void {
+    if (!this.#isFailing) this.#options.log.error("audit log cannot be written", { error });
+    this.#isFailing = true;
+  }
+
+  /** Resolves when more is written, or the signal aborts. */
+  grown(signal: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        this.#followers.delete(wake);
+        signal.removeEventListener("abort", wake);
+        resolve();
+      };
+      this.#followers.add(wake);
+      signal.addEventListener("abort", wake);
+      if (signal.aborted) wake();
+    });
+  }
+
+  /** Writes, syncs, and removes what is too old or too much, for a round's time at the most. */
+  async tend(): Promise<void> {
+    const { clock, retentionMs, maximumBytes, count } = this.#options;
+    this.flush();
+    try {
+      if (!this.#isSynced) {
+        this.#isSynced = true;
+        await this.file.sync();
+      }
+      for (const endMs = clock.nowMs() + ROUND_MS; clock.nowMs() < endMs; await loopTurn()) {
+        const expired = this.file.removeOldest(4 * BATCH, clock.nowMs() - retentionMs);
+        const excess = expired > 0 ? 0 : this.file.sizeBytes() - maximumBytes;
+        // A record has some hundred bytes as a rule, so this nears the limit from above.
+        const displaced = excess > 0
+          ? this.file.removeOldest(Math.min(16 * BATCH, Math.ceil(excess / 2048)))
+          : 0;
+        if (expired + displaced === 0) return;
+        count(expired > 0 ? "expired" : "displaced", expired + displaced);
+      }
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  /** Tends the log until the signal aborts. */
+  async run(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await this.tend();
+      await this.#options.clock.sleep(ROUND_MS, signal);
+    }
+  }
+
+  /** Writes what waits and closes the file. */
+  close(): void {
+    this.flush();
+    this.file.close();
+  }
+}

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Searches and follows the audit log, a page in each turn of the thread. @module */
+
+import { CodedError } from "../../base/errors.ts";
+import { loopTurn } from "../../base/turn.ts";
+import type { AuditFilter, StoredRecord } from "./file.ts";
+import type { AuditLog } from "./log.ts";
+
+/** What to read. */
+export interface AuditQuery extends AuditFilter {
+  /** Stands somewhere in the line, in any case. */
+  readonly search?: string;
+  /** The order in which they were written when absent, and among equals. */
+  readonly orderBy?: "type" | "resourceType" | "resourceId" | "cluster" | "actor" | undefined;
+  readonly isDescending?: boolean;
+}
+
+/** IDs that are looked at in one turn. */
+const PAGE = 500;
+
+/** So many events are put in another order than that of time; their IDs are held for it. */
+const MAX_ORDERED = 500_000;
+
+/** The events that are written by now and match. */
+export async function* searchLog(
+  log: AuditLog,
+  { orderBy, ...query }: AuditQuery,
+  signal: AbortSignal,
+): AsyncGenerator<StoredRecord> {
+  log.flush();
+  if (orderBy === undefined) return yield* scan(log, query, signal);
+  const groups = new Map<string, number[]>();
+  let count = 0;
+  for await (const record of scan(log, query, signal)) {
+    if (++count > MAX_ORDERED) {
+      throw new CodedError(
+        "resourceExhausted",
+        `Cannot order more than ${MAX_ORDERED} events but by time: name fewer days, or a filter`,
+      );
+    }
+    const ids = groups.get(record[orderBy]) ?? [];
+    if (ids.push(record.id) === 1) groups.set(record[orderBy], ids);
+  }
+  const keys = [...groups.keys()].sort();
+  for (const key of query.isDescending ? keys.reverse() : keys) {
+    for (const id of groups.get(key) ?? []) {
+      if (signal.aborted) return;
+      yield* log.file.read(id, id);
+      if (--count % PAGE === 0) await loopTurn();
+    }
+  }
+}
+
+async function* scan(
+  { file }: AuditLog,
+  { search = "", isDescending = false, ...filter }: Omit<AuditQuery, "orderBy">,
+  signal: AbortSignal,
+): AsyncGenerator<StoredRecord> {
+  // People search for a value, whose quotes the line has escaped, or for a piece of the line.
+  const needles = [search, JSON.stringify(search).slice(1, -1)].map((text) => text.toLowerCase());
+  const isFound = (line: string): boolean => needles.some((needle) => line.includes(needle));
+  const first = filter.fromMs ? file.firstIdSince(filter.fromMs) : file.firstId();
+  const last = file.lastId();
+  for (let done = 0; done <= last - first && !signal.aborted; done += PAGE) {
+    const page = isDescending
+      ? file.read(last - done - PAGE + 1, last - done, filter).reverse()
+      : file.read(first + done, Math.min(first + done + PAGE - 1, last), filter);
+    yield* search === "" ? page : page.filter(({ line }) => isFound(line.toLowerCase()));
+    await loopTurn();
+  }
+}
+
+/**
+ * The ID at which following begins: the one that is named, else the first since a time, else the next.
+ *
+ * @throws CodedError `outOfRange` for an ID from which events would be missing unnoticed.
+ */
+export async function followStart(
+  log: AuditLog,
+  { fromId, fromMs }: { readonly fromId: number; readonly fromMs: number },
+  signal: AbortSignal,
+): Promise<number> {
+  log.flush();
+  if (fromId !== 0) return kept(log, fromId);
+  const next = log.file.lastId() + 1;
+  if (fromMs !== 0) { for await (const { id } of scan(log, { fromMs }, signal)) return id; }
+  return next;
+}
+
+function kept({ file }: AuditLog, id: number): number {
+  const [first, last] = [file.firstId(), file.lastId()];
+  if (id >= first && id <= last + 1) return id;
+  const why = id < first
+    ? `the oldest one that is kept is ${first}`
+    : `the last one is ${last}, so this is another log or a restored one`;
+  throw new CodedError("outOfRange", `Cannot follow the audit log from event ${id}: ${why}`);
+}
+
+/** Every event from an ID on, until the signal aborts. Nothing is held for a slow reader. */
+export async function* followLog(
+  log: AuditLog,
+  id: number,
+  signal: AbortSignal,
+): AsyncGenerator<StoredRecord> {
+  for (let next = id; !signal.aborted;) {
+    const page = log.file.read(kept(log, next), next + PAGE - 1);
+    const last = page.at(-1);
+    if (last === undefined) await log.grown(signal);
+    else {
+      yield* page;
+      next = last.id + 1;
+      await loopTurn();
+    }
+  }
+}

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** An event as it is kept: one line of JSON in the contract's form, bounded and without secrets. @module */
+
+import { redactParameters } from "../../base/redact.ts";
+import { redactTree } from "../../base/redact_tree.ts";
+import { JoinToken } from "../../resources/link/join_token.ts";
+import { JoinTokenStatus } from "../../resources/link/join_token_status.ts";
+import { tokenFingerprint } from "../../resources/link/join_token_terms.ts";
+import type { AuditEvent } from "./event.ts";
+
+/** A line with what it is searched by. */
+export interface AuditRecord {
+  readonly timeMs: number;
+  readonly type: string;
+  readonly resourceType: string;
+  readonly resourceId: string;
+  readonly cluster: string;
+  readonly actor: string;
+  /** Without a line feed. */
+  readonly line: string;
+}
+
+/** Callers choose user agents, paths and IDs: none of them may push others out of the log. */
+const MAX_TEXT = 2_048;
+const MAX_DETAILS = 65_536;
+
+function clean(text: string): string {
+  const kept = redactParameters(text.slice(0, MAX_TEXT)).toWellFormed();
+  return text.length > MAX_TEXT ? `${kept}…` : kept;
+}
+
+/** Makes the record of an event. */
+export function recordOf(event: AuditEvent): AuditRecord {
+  const { timeMs, type, principal, resourceId: id = "" } = event;
+  const isToken = id !== "" &&
+    [JoinToken, JoinTokenStatus].some(({ type }) => type === event.resourceType);
+  const resourceId = isToken ? tokenFingerprint(id) : clean(id);
+  const [resourceType, cluster] = [clean(event.resourceType ?? ""), clean(event.cluster ?? "")];
+  const details = redactTree(event.details ?? {}, {
+    text: (text) => clean(isToken ? text.replaceAll(id, resourceId) : text),
+  }) as object;
+  const { length } = JSON.stringify(details);
+  const line = JSON.stringify({
+    event_type: type,
+    resource_type: resourceType || undefined,
+    resource_id: resourceId || undefined,
+    cluster_id: cluster || undefined,
+    event_ts: timeMs,
+    event_data: {
+      ...(length > MAX_DETAILS ? { omitted: `details of ${length} characters` } : details),
+      session: {
+        user_agent: clean(event.userAgent),
+        ip_address: event.address,
+        user_id: principal?.userId || undefined,
+        role: principal?.role,
+        email: principal?.identity,
+        fingerprint: principal?.keyId,
+        public_key_expiration: principal?.keyExpiresMs && Math.floor(principal.keyExpiresMs / 1000),
+      },
+    },
+  });
+  return {
+    timeMs,
+    type,
+    resourceType,
+    resourceId,
+    cluster,
+    actor: principal?.identity ?? "",
+    line,
+  };
+}
+
+/** Stands where events could not be written. */
+export function gapRecord(lost: number, timeMs: number): AuditRecord {
+  const type = "audit_log_gap";
+  const line = JSON.stringify({
+    event_type: type,
+    event_ts: timeMs,
+    event_data: { lost_events: lost, session: { user_agent: "batuta" } },
+  });
+  return { timeMs, type, resourceType: "", resourceId: "", cluster: "", actor: "", line };
+}

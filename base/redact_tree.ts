@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Takes secrets out of values of any shape, by the names under which they stand. @module */
+
+import { REDACTED } from "./redact.ts";
+
+/** Ends of names, in any case and without separators. A bare `key` is a secret in what Talos writes. */
+const SECRET_NAME =
+  /(?:token|tokenid|secret|password|passwd|passphrase|authorization|credentials?|(?:private|preshared|access|secret|api)key)$|^key$/;
+
+/** Nothing that this program writes is deeper. */
+const MAX_DEPTH = 64;
+
+/** Options of {@linkcode redactTree}. */
+export interface RedactTreeOptions {
+  /** Redacts each text that stays. */
+  readonly text: (text: string) => string;
+  /** Further names, in lower case and without separators, below which every text goes. */
+  readonly names?: RegExp;
+}
+
+/** A copy that `JSON.stringify` takes, in which no text stands below the name of a secret. */
+export function redactTree(tree: unknown, { text, names }: RedactTreeOptions): unknown {
+  const copy = (value: unknown, isSecret: boolean, depth: number): unknown => {
+    if (depth > MAX_DEPTH || value instanceof Uint8Array) return REDACTED;
+    if (typeof value === "string") return isSecret && value !== "" ? REDACTED : text(value);
+    if (typeof value === "number" || typeof value === "bigint") {
+      return isSecret ? REDACTED : typeof value === "bigint" ? String(value) : value;
+    }
+    if (typeof value !== "object" || value === null) return value;
+    if ("toJSON" in value && typeof value.toJSON === "function") {
+      return copy(value.toJSON(), isSecret, depth + 1);
+    }
+    if (Array.isArray(value)) return value.map((item) => copy(item, isSecret, depth + 1));
+    const entries = value instanceof Map ? [...value] : Object.entries(value);
+    return Object.fromEntries(entries.map(([key, item]) => {
+      const name = String(key).toLowerCase().replace(/[-_]/g, "");
+      return [
+        key,
+        copy(item, isSecret || SECRET_NAME.test(name) || names?.test(name) === true, depth + 1),
+      ];
+    }));
+  };
+  return copy(tree, false, 0);
+}

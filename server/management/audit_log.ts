@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Gives the audit log to those who may read it, and records that it did. @module */
+
+import { toJson } from "@bufbuild/protobuf";
+import type { AuditLog } from "../../access/audit/log.ts";
+import { type AuditQuery, followLog, followStart, searchLog } from "../../access/audit/read.ts";
+import { ANONYMOUS } from "../../access/rights/principal.ts";
+import type { Clock } from "../../base/clock.ts";
+import { CodedError } from "../../base/errors.ts";
+import {
+  AuditLogEventType,
+  AuditLogOrderByDir,
+  AuditLogOrderByField as Field,
+  type ReadAuditLogRequest,
+  ReadAuditLogRequestSchema,
+} from "../../proto/gen/omni/management_pb.ts";
+import { identityOf } from "../../resources/auth/names.ts";
+import type { Gate } from "../api/gate.ts";
+import type { ManagementHandlers } from "../api/management.ts";
+
+/** A stream that follows ends cleanly after this long, in ms; the client goes on from its last ID. */
+const FOLLOW_MS = 600_000;
+
+const ORDERS: Readonly<Partial<Record<Field, AuditQuery["orderBy"]>>> = {
+  [Field.EVENT_TYPE]: "type",
+  [Field.RESOURCE_TYPE]: "resourceType",
+  [Field.RESOURCE_ID]: "resourceId",
+  [Field.CLUSTER_ID]: "cluster",
+  [Field.ACTOR]: "actor",
+};
+
+/** The fields of a request that follows. */
+const OF_FOLLOW = ["follow", "start_ts_ms", "from_id"];
+
+const encoder = new TextEncoder();
+
+/** Creates the handler; the gate lets only Auditors and Admins to it. */
+export function auditLogHandlers(
+  { gate, audit, clock }: {
+    readonly gate: Gate;
+    readonly audit: AuditLog | undefined;
+    readonly clock: Clock;
+  },
+): ManagementHandlers {
+  return {
+    readAuditLog: async function* (request, call) {
+      if (audit === undefined) {
+        throw new CodedError(
+          "failedPrecondition",
+          "Cannot read the audit log: audit.enabled is false",
+        );
+      }
+      const asked = toJson(ReadAuditLogRequestSchema, request, {
+        useProtoFieldName: true,
+      }) as object;
+      const misplaced = Object.keys(asked).filter((name) =>
+        OF_FOLLOW.includes(name) !== request.follow
+      );
+      if (misplaced.length > 0) {
+        throw invalid(
+          `${misplaced.join(", ")} cannot be given ${request.follow ? "with" : "without"} follow`,
+        );
+      }
+      const query = queryOf(request);
+      // Whoever looks for a leaked secret must not write it into the log by that.
+      const access = {
+        ...asked,
+        search: request.search !== "",
+        resource_id: request.resourceId !== "",
+      };
+      gate.audit(call, gate.principalOf(call), {
+        type: "audit_log_access",
+        details: { audit_log_access: access },
+      });
+      const over = new AbortController();
+      const signal = AbortSignal.any([call.signal, over.signal]);
+      try {
+        let records = searchLog(audit, query, signal);
+        if (request.follow) {
+          const from = { fromId: Number(request.fromId), fromMs: Number(request.startTsMs) };
+          const first = await followStart(audit, from, signal);
+          yield { id: BigInt(first - 1) };
+          void clock.sleep(FOLLOW_MS, signal).then(() => over.abort());
+          records = followLog(audit, first, signal);
+        }
+        for await (const { id, line } of records) {
+          yield { id: BigInt(id), auditLog: encoder.encode(`${line}\n`) };
+        }
+      } finally {
+        over.abort();
+      }
+    },
+  };
+}
+
+function invalid(why: string): CodedError {
+  return new CodedError("invalidArgument", `Cannot read the audit log: ${why}`);
+}
+
+function queryOf(request: ReadAuditLogRequest): AuditQuery {
+  const { startTime, endTime, eventType, orderByField, orderByDir } = request;
+  const fromMs = startTime === "" ? 0 : midnightMs("start", startTime, 0);
+  const untilMs = endTime === "" ? Number.MAX_SAFE_INTEGER : midnightMs("end", endTime, 1);
+  if (fromMs >= untilMs) throw invalid(`the start ${startTime} is after the end ${endTime}`);
+  if (
+    !(eventType in AuditLogEventType && orderByField in Field && orderByDir in AuditLogOrderByDir)
+  ) {
+    throw invalid("the event type or the order is none that this server knows");
+  }
+  const actor = request.actor.trim();
+  return {
+    fromMs,
+    untilMs,
+    type: eventType === AuditLogEventType.UNSPECIFIED
+      ? ""
+      : AuditLogEventType[eventType].toLowerCase(),
+    resourceType: request.resourceType.trim(),
+    resourceId: request.resourceId.trim(),
+    cluster: request.clusterId.trim(),
+    actor: actor === "" || actor === ANONYMOUS.identity ? actor : identityOf(actor),
+    search: request.search,
+    orderBy: ORDERS[orderByField],
+    isDescending: orderByDir === AuditLogOrderByDir.DESC,
+  };
+}
+
+/** When a day, or one after it, begins in the server's time zone. */
+function midnightMs(name: string, text: string, daysLater: number): number {
+  const [year = NaN, month = NaN, day = NaN] =
+    /^(\d{4})-(\d\d)-(\d\d)$/.exec(text.trim())?.slice(1).map(Number) ?? [];
+  if (new Date(year, month - 1, day).getMonth() !== month - 1) {
+    throw invalid(`the ${name} must be a day as YYYY-MM-DD: current value is "${text}"`);
+  }
+  return new Date(year, month - 1, day + daysLater).getTime();
+}

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Opens the audit log and has the gate write to it. @module */
+
+import { Counter } from "prom-client";
+import { IN_MEMORY } from "../../access/audit/file.ts";
+import { AuditLog } from "../../access/audit/log.ts";
+import { systemClock } from "../../base/clock.ts";
+import type { Gate } from "../api/gate.ts";
+import type { Context } from "./context.ts";
+
+/** The configured size is one for a disk. */
+const IN_MEMORY_BYTES = 16 << 20;
+
+/** Opens it, unless the configuration wants none. */
+export function openAuditLog(
+  { config, log, registry, cleanup, signal }: Context,
+  gate: Gate,
+): AuditLog | undefined {
+  if (!config.audit.enabled) return undefined;
+  if (config.auditPath === IN_MEMORY && config.state.kind !== "memory") {
+    log.warn("audit log ends with the process", { reason: "name a file in audit.path" });
+  }
+  const events = new Counter({
+    name: "batuta_audit_events_total",
+    help:
+      "Events of the audit log that were written, lost, expired, or displaced for lack of room.",
+    labelNames: ["fate"],
+    registers: [registry],
+  });
+  const audit = new AuditLog({
+    path: config.auditPath,
+    retentionMs: config.audit.retention,
+    maximumBytes: Math.min(
+      config.audit.maximumSize,
+      config.auditPath === IN_MEMORY ? IN_MEMORY_BYTES : Infinity,
+    ),
+    clock: systemClock,
+    log,
+    count: (fate, count) => events.inc({ fate }, count),
+  });
+  const running = audit.run(signal);
+  gate.recordTo((event) => audit.write(event));
+  cleanup.defer(async () => {
+    await running;
+    gate.recordTo(() => {});
+    audit.close();
+  });
+  return audit;
+}
