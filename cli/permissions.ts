@@ -34,6 +34,7 @@ const KEPT: Readonly<Record<string, readonly Permission[]>> = {
   "ctl login": ["env", "net", "read", "run", "sys", "write"],
   "ctl logout": ["env", "net", "read", "sys", "write"],
   "key admin": ["env", "read", "sys", "write"],
+  "ctl support": ["env", "net", "read", "sys", "write"],
   dictionary: ["env", "net", "read", "sys", "write"],
   "key rotate": [...SERVE, "run"],
   "soul apply": [...SERVE, "run"],

@@ -89,6 +89,10 @@ async function answer(
       return new Response(formatError(error), { status: 400, headers });
     }
   }
+  if (/^\/version\/v[^/]+\/extensions\/official$/.test(pathname)) {
+    const names = ["siderolabs/iscsi-tools", "siderolabs/qemu-guest-agent"];
+    return Response.json(names.map((name) => ({ name, ref: `${name}:v1.0.0` })), { headers });
+  }
   const schematic = known.get(/^\/schematics\/([0-9a-f]{64})$/.exec(pathname)?.[1] ?? "");
   return request.method === "GET" && schematic !== undefined
     ? new Response(schematic.text, { headers: { ...headers, "content-type": "application/yaml" } })

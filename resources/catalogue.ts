@@ -84,7 +84,13 @@ import { MachineLabel } from "./machine/machine_label.ts";
 import { MachineStatus } from "./machine/machine_status.ts";
 import { MachineStatusSnapshot } from "./machine/machine_status_snapshot.ts";
 import { UNWRITTEN_MACHINE } from "./machine/unwritten.ts";
+import { CloudPlatformConfig } from "./media/cloud_platform_config.ts";
+import { InstallationMedia } from "./media/installation_media.ts";
 import { InstallationMediaConfig } from "./media/installation_media_config.ts";
+import { MetalPlatformConfig } from "./media/metal_platform_config.ts";
+import { Quirks } from "./media/quirks.ts";
+import { SBCConfig } from "./media/sbc_config.ts";
+import { TalosExtensions } from "./media/talos_extensions.ts";
 import { UNWRITTEN_MEDIA } from "./media/unwritten.ts";
 import { MIRRORED } from "./mirror/mirrored.ts";
 import { ClusterMachineRequestStatus } from "./provider/cluster_machine_request_status.ts";
@@ -168,6 +174,12 @@ export const CATALOGUE: readonly ResourceType[] = [
   MachineStatus,
   MachineStatusSnapshot,
   InstallationMediaConfig,
+  TalosExtensions,
+  Quirks,
+  InstallationMedia,
+  SBCConfig,
+  MetalPlatformConfig,
+  CloudPlatformConfig,
   ClusterMachineRequestStatus,
   ConfigPatchRequest,
   InfraProvider,

@@ -70,7 +70,7 @@ const ROOMS: Readonly<Record<string, Floors>> = {
     ["compression/", "seed/"],
     ["join/"],
     ["mirror/", "api/"],
-    ["proxy/"],
+    ["proxy/", "support/"],
     ["management/"],
     ["start/"],
     ["serve.ts"],

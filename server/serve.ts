@@ -119,7 +119,15 @@ async function startParts(
   const kubernetes = openKubernetesAccess(context, state, machines.tunnel.net);
   const runtime = startControllers(context, { state, backend }, machines, kubernetes);
   const provisionPort = openProvision(context, state, material, machines);
-  const { adminLink } = await serveApi(context, apiPort, state, machines, kubernetes, runtime, audit);
+  const { adminLink } = await serveApi(
+    context,
+    apiPort,
+    state,
+    machines,
+    kubernetes,
+    runtime,
+    audit,
+  );
   log.info("server started", {
     address: formatHostPort({ ...config.api.bindAddress, port: apiPort.port }),
   });

@@ -37,9 +37,16 @@ export function recordOf(event: AuditEvent): AuditRecord {
     [JoinToken, JoinTokenStatus].some(({ type }) => type === event.resourceType);
   const resourceId = isToken ? tokenFingerprint(id) : clean(id);
   const [resourceType, cluster] = [clean(event.resourceType ?? ""), clean(event.cluster ?? "")];
-  const details = redactTree(event.details ?? {}, {
-    text: (text) => clean(isToken ? text.replaceAll(id, resourceId) : text),
-  }) as object;
+  const text = (each: string): string => clean(isToken ? each.replaceAll(id, resourceId) : each);
+  // A detail is called after its subject, which may be a token without being the secret.
+  const details: object = Object.assign(
+    {},
+    ...Object.entries(event.details ?? {}).map(([name, value]) =>
+      typeof value === "object"
+        ? { [name]: redactTree(value, { text }) }
+        : redactTree({ [name]: value }, { text })
+    ),
+  );
   const { length } = JSON.stringify(details);
   const line = JSON.stringify({
     event_type: type,

@@ -15,10 +15,12 @@ import { logsCommand, machineCommand } from "./machine.ts";
 import { loginCommand, logoutCommand } from "./login_commands.ts";
 import { kubeconfigCommand, kubetokenCommand } from "./kube.ts";
 import { joinTokenCommand } from "./join_token.ts";
+import { mediaCommand } from "./media.ts";
 import { infraProviderCommand } from "./provider.ts";
 import { FORMATS } from "./output.ts";
 import { serviceAccountCommand } from "./service_account.ts";
 import { userCommand, whoamiCommand } from "./user.ts";
+import { supportCommand } from "./support.ts";
 
 function withOutput(command: Command): Command {
   return command
@@ -169,6 +171,8 @@ export function ctlCommand(): Command {
   command.addCommand(kubetokenCommand());
   command.addCommand(logsCommand());
   command.addCommand(machineCommand());
+  command.addCommand(mediaCommand());
+  command.addCommand(supportCommand());
   command.addCommand(auditCommand());
   command.addCommand(joinTokenCommand());
   command.addCommand(typesCommand());

@@ -5,7 +5,9 @@
 import { Command } from "commander";
 import { withConnection } from "./connect.ts";
 
-const load = () => import("./join_token_run.ts");
+function load() {
+  return import("./join_token_run.ts");
+}
 
 function onToken(name: string, description: string): Command {
   return withConnection(new Command(name)).description(description)

@@ -7,7 +7,7 @@ import { CodedError } from "../../base/errors.ts";
  * Writes a file that only its owner reads. Whatever happens meanwhile, it has its old or its new text:
  * it may hold the only keys to other clusters. A symbolic link stays one.
  */
-export function replacePrivateFile(path: string, text: string): void {
+export function replacePrivateFile(path: string, text: string | Uint8Array): void {
   let temporary: string | undefined;
   try {
     const target = followLinks(path);
@@ -15,7 +15,7 @@ export function replacePrivateFile(path: string, text: string): void {
     const name = join(dirname(target), `.${basename(target)}.${crypto.randomUUID()}`);
     using file = Deno.openSync(name, { write: true, createNew: true, mode: 0o600 });
     temporary = name;
-    const bytes = new TextEncoder().encode(text);
+    const bytes = typeof text === "string" ? new TextEncoder().encode(text) : text;
     for (let at = 0; at < bytes.length;) at += file.writeSync(bytes.subarray(at));
     file.syncSync();
     Deno.renameSync(temporary, target);

@@ -22,6 +22,7 @@ import { MachineLabel } from "../../resources/machine/machine_label.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { imageLabelsOf } from "./image_labels.ts";
 import { COPY_INPUTS, inventoryOf } from "./inventory.ts";
 import { labelsOf } from "./machine_labels.ts";
 
@@ -58,6 +59,7 @@ export function planMachineStatus(
 ): Plan<typeof MachineStatus> {
   const { snapshot, clusterMachine, session, refusal, current, copies } = facts;
   const inventory = inventoryOf(copies);
+  const imageLabels = imageLabelsOf(inventory.schematic?.raw ?? "");
   const { hardware } = inventory;
   const arch = session?.spec.architecture || current?.spec.hardware?.arch || "";
   const cluster = clusterMachine?.metadata.labels[LABEL_CLUSTER] ?? "";
@@ -82,9 +84,14 @@ export function planMachineStatus(
       connected: machine.spec.connected,
       maintenance: snapshot?.spec.machineStatus?.stage === Stage.MAINTENANCE,
       cluster,
+      imageLabels,
       role: roleOf(clusterMachine),
     },
-    labels: { ...facts.given?.metadata.labels, ...labelsOf(machine, inventory, arch, facts) },
+    labels: {
+      ...imageLabels,
+      ...facts.given?.metadata.labels,
+      ...labelsOf(machine, inventory, arch, facts),
+    },
   };
 }
 

@@ -26,7 +26,7 @@ export interface AccessPolicy {
     caller: Caller,
   ): Promise<void> | undefined;
   /** What a read of a type has to wait for; nothing as a rule. */
-  settle?(type: string): Promise<void> | undefined;
+  settle?(type: string, id?: string): Promise<void> | undefined;
   /** Which resources of a kind a caller sees that has passed the check; all as a rule. */
   filterOf?(kind: Kind, caller: Caller): ((metadata: Metadata) => boolean) | undefined;
   /** A state to read instead, for a kind that is made for each caller. */

@@ -164,7 +164,7 @@ class Handlers {
   get(request: Uint8Array, context: CallContext): Uint8Array | Promise<Uint8Array> {
     const ref = this.#readRef(request);
     this.#policy?.check("get", ref, context);
-    const settling = this.#policy?.settle?.(ref.type);
+    const settling = this.#policy?.settle?.(ref.type, ref.id);
     if (settling === undefined) return this.#get(ref, context);
     return settling.then(() => {
       // It may have changed hands meanwhile.

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+/** The default among the join tokens. @module */
+
 import { defineResource } from "../../cosi/resource.ts";
 import { DefaultJoinTokenSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+/** Machines in the tunnel. @module */
+
 import { defineResource, type Resource } from "../../cosi/resource.ts";
 import { SiderolinkSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { OF_MACHINE } from "../rights.ts";

@@ -7,7 +7,6 @@ import {
   DBVersionSpecSchema,
   LabelsCompletionSpecSchema,
   NotificationSpecSchema,
-  QuirksSpecSchema,
   SupportSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { FOR_EVERYBODY, OF_SERVER } from "../rights.ts";
@@ -61,16 +60,6 @@ export const UNWRITTEN_SYSTEM: readonly ResourceType[] = [
     type: "Notifications.omni.sidero.dev",
     namespace: "ephemeral",
     schema: NotificationSpecSchema,
-    writer: "nobody",
-    rights: FOR_EVERYBODY,
-    access: "readOnly",
-    ephemeral: true,
-  }),
-  // What depends on a version; the ID is the version.
-  defineResource({
-    type: "Quirks.omni.sidero.dev",
-    namespace: "virtual",
-    schema: QuirksSpecSchema,
     writer: "nobody",
     rights: FOR_EVERYBODY,
     access: "readOnly",

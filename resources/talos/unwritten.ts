@@ -7,12 +7,11 @@ import {
   KernelArgsStatusSpecSchema,
   MachineExtensionsSpecSchema,
   MachineExtensionsStatusSpecSchema,
-  TalosExtensionsSpecSchema,
   TalosUpgradeStatusSpecSchema,
   UpgradeRolloutSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { refusedType } from "../access.ts";
-import { FOR_EVERYBODY, FOR_OPERATORS, IN_CLUSTER, OF_CLUSTER, OF_MACHINE } from "../rights.ts";
+import { FOR_OPERATORS, IN_CLUSTER, OF_CLUSTER, OF_MACHINE } from "../rights.ts";
 
 /** Types about upgrades and extensions of Talos that clients may ask for and nobody writes yet. */
 export const UNWRITTEN_TALOS: readonly ResourceType[] = [
@@ -83,15 +82,6 @@ export const UNWRITTEN_TALOS: readonly ResourceType[] = [
       displayType: "MachineExtensionsStatus",
       printColumns: [{ name: "Extensions", jsonPath: "{.extensions}" }],
     },
-  }),
-  // The system extensions that exist for a version; the ID is the version.
-  defineResource({
-    type: "TalosExtensions.omni.sidero.dev",
-    namespace: "default",
-    schema: TalosExtensionsSpecSchema,
-    writer: "nobody",
-    rights: FOR_EVERYBODY,
-    access: "readOnly",
   }),
   // How far the upgrade of the operating system is; the ID is the cluster's name.
   defineResource({

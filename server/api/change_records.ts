@@ -17,7 +17,9 @@ const MAX_SPEC_BYTES = 16_384;
 
 function specOf(type: ResourceType, { protoSpec }: ResourceDraft): unknown {
   // An Auditor is a Reader: the log must not be its way to what only Operators read.
-  const isOpen = type.access !== "hidden" && satisfies("Reader", rightsOf(type).read);
+  // Of a join token that is the ID, which the log replaces.
+  const { read, hasSecretId } = rightsOf(type);
+  const isOpen = type.access !== "hidden" && (hasSecretId || satisfies("Reader", read));
   if (!(isOpen || type.type === Policy.type) || protoSpec.length > MAX_SPEC_BYTES) return undefined;
   try {
     return toJson(type.schema, fromBinary(type.schema, protoSpec), { useProtoFieldName: true });

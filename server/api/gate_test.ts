@@ -29,9 +29,11 @@ const HIDDEN = [
   "KernelCmdlines.runtime.talos.dev",
   "Kubeconfigs.omni.sidero.dev",
   "KubernetesResources.omni.sidero.dev",
+  "KubernetesTokens.batuta.altlinux.org",
   "MachineJoinConfigs.omni.sidero.dev",
   "NodeUniqueTokens.omni.sidero.dev",
   "SecretRotations.omni.sidero.dev",
+  "SignIns.batuta.altlinux.org",
   "TalosConfigs.omni.sidero.dev",
 ];
 

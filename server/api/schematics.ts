@@ -19,6 +19,8 @@ export interface ImageFactory {
   upload(schematic: Uint8Array, signal: AbortSignal): Promise<string>;
   /** The text of a schematic; throws as {@linkcode ImageFactory.upload} does. */
   read(id: string, signal: AbortSignal): Promise<string>;
+  /** The JSON that lists the system extensions for a version of Talos. */
+  extensions(version: string, signal: AbortSignal): Promise<string>;
 }
 
 /** Options of {@linkcode connectImageFactory}. */
@@ -61,10 +63,10 @@ function readId(text: string): string {
   throw new CodedError("unavailable", "The reply of the image factory holds no schematic ID");
 }
 
-function refusal(status: number, text: string): CodedError {
+function refusal(what: string, status: number, text: string): CodedError {
   const words = text.replace(/\s+/g, " ").trim().slice(0, MAX_ERROR_LENGTH);
   const reason = words === "" ? "" : `: ${words}`;
-  const message = `The image factory refused the schematic with status ${status}${reason}`;
+  const message = `The image factory refused ${what} with status ${status}${reason}`;
   return new CodedError(status >= 400 && status < 500 ? "invalidArgument" : "unavailable", message);
 }
 
@@ -90,7 +92,8 @@ export function connectImageFactory(
       const why = timeout.aborted ? `did not answer within ${timeoutMs} ms` : "cannot be reached";
       throw new CodedError("unavailable", `The image factory at ${baseUrl} ${why}`, { cause });
     }
-    if (!response.ok) throw refusal(response.status, text);
+    const what = path.startsWith("/schematics") ? "the schematic" : "the list of extensions";
+    if (!response.ok) throw refusal(what, response.status, text);
     return text;
   };
   return {
@@ -106,6 +109,7 @@ export function connectImageFactory(
       const headers = { "content-type": "application/yaml" };
       return readId(await call("/schematics", { method: "POST", body, headers }, signal));
     },
+    extensions: (version, signal) => call(`/version/v${version}/extensions/official`, {}, signal),
     read: (id, signal) => call(`/schematics/${id}`, {}, signal),
   };
 }

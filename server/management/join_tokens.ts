@@ -2,11 +2,11 @@
 
 /** The calls on the tokens of machines. @module */
 
-import { create } from "@bufbuild/protobuf";
+import { create, toJson } from "@bufbuild/protobuf";
 import type { Clock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
 import { parseMachineId } from "../../base/ids.ts";
-import type { AccessPolicy } from "../../cosi/remote/service.ts";
+import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
 import { refOf } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { draftOf, listResources, newMetadata, peekResource } from "../../cosi/typed.ts";
@@ -62,7 +62,9 @@ export function joinTokenHandlers(
         type: "create",
         resourceType: JoinToken.type,
         resourceId: id,
-        details: { name: spec.name },
+        details: {
+          join_token: { spec: toJson(JoinTokenSpecSchema, spec, { useProtoFieldName: true }) },
+        },
       });
       return { id };
     },

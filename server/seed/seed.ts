@@ -27,6 +27,7 @@ import { makeJoinConfig } from "../../talos/config/join_config.ts";
 import { formatHostPort } from "../../lang/host_port.ts";
 import { formatMachineApiUrl } from "../config/address.ts";
 import type { Config } from "../config/parse_config.ts";
+import { seedMedia } from "./media.ts";
 import { checkRemovedProviders, seedProviders } from "./providers.ts";
 import { encodeToken } from "./tokens.ts";
 import { seedTalosVersions } from "./versions.ts";
@@ -87,6 +88,7 @@ export async function seedState(
     },
   });
   await seedTalosVersions(state, config);
+  await seedMedia(state, config);
   await seedProviders(state, config, options.random);
   return keys;
 }

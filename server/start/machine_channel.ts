@@ -18,7 +18,7 @@ import { TRUSTD_PORT } from "../../link/trustd.ts";
 import { type PacketTunnel, startTunnel, type Tunnel } from "../../link/tunnel.ts";
 import { createRpcServer } from "../../rpc/server.ts";
 import { createTalosApi, type TalosApi } from "../../talos/api.ts";
-import { createTalosSessions } from "../../talos/session.ts";
+import { createTalosSessions, type TalosSessions } from "../../talos/session.ts";
 import { readStateKeys } from "../config/state_key.ts";
 import { closeRpc, type Context, inBackground } from "./context.ts";
 import { createLinkMonitor, type LinkMonitor } from "../join/link_monitor.ts";
@@ -40,6 +40,7 @@ export interface MachineChannel {
   /** Whether a machine answers when it is called. */
   readonly answers: (machineId: string) => Promise<boolean>;
   readonly talos: TalosApi;
+  readonly sessions: Pick<TalosSessions, "open">;
   readonly mirror: TalosMirror;
   readonly logs: Pick<MachineStore, "readLog">;
 }
@@ -90,7 +91,7 @@ export async function startMachineChannel(
     );
     cleanup.defer(() => listener.close());
   }
-  return { tunnel, monitor, newcomers, answers, talos, mirror, logs };
+  return { tunnel, monitor, newcomers, answers, talos, sessions, mirror, logs };
 }
 
 /** Where machines have business: the ports of the server, and those of the clusters' balancers. */

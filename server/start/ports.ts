@@ -23,6 +23,7 @@ import { Link } from "../../resources/link/link.ts";
 import type { Decompress } from "../../resources/yaml_spec.ts";
 import { createRpcServer } from "../../rpc/server.ts";
 import { describeExposure } from "../api/exposure.ts";
+import { withExtensionLists } from "../api/extension_lists.ts";
 import { withFreshStatuses } from "../api/fresh_statuses.ts";
 import { createHttpRoutes } from "../api/http.ts";
 import { logHandlers } from "../api/machine_logs.ts";
@@ -40,6 +41,9 @@ import { accountHandlers } from "../management/accounts.ts";
 import type { ControlPlanes } from "../proxy/kubernetes/upstreams.ts";
 import { auditLogHandlers } from "../management/audit_log.ts";
 import { joinTokenHandlers } from "../management/join_tokens.ts";
+import { mediaHandlers } from "../management/media.ts";
+import { supportBundleHandlers } from "../management/support_bundle.ts";
+import { validationHandlers } from "../management/validation.ts";
 import type { ServerMaterial } from "../seed/seed.ts";
 import { type ApiPort, listenConfigured } from "./api_port.ts";
 import { closeRpc, type Context, inBackground } from "./context.ts";
@@ -102,7 +106,7 @@ export async function serveApi(
   context: Context,
   apiPort: ApiPort,
   state: StateCore,
-  { logs, tunnel }: Pick<MachineChannel, "logs" | "tunnel">,
+  { logs, tunnel, sessions }: MachineChannel,
   planes: ControlPlanes,
   runtime: Pick<Runtime, "isIdle">,
   audit: AuditLog | undefined,
@@ -112,13 +116,14 @@ export async function serveApi(
   const checks = { gate, types: CATALOGUE, state, decompressor };
   const policy = createPolicy(checks);
   const declared = new Set(CATALOGUE.map(({ type }) => type));
+  const factory = connectImageFactory({ baseUrl: config.factoryUrls.base });
+  const fresh = withFreshStatuses(policy, { isIdle: () => runtime.isIdle, clock: systemClock });
   const service = createStateService(state, {
-    policy: withFreshStatuses(policy, { isIdle: () => runtime.isIdle, clock: systemClock }),
+    policy: withExtensionLists(fresh, { ...context, state, factory, clock: systemClock }),
     yamlSpecOf: createYamlSpecOf(CATALOGUE, readable(decompressor.decompress)),
     isDeclared: (type) => declared.has(type),
     removalOf: createRemovals(state),
   });
-  const factory = connectImageFactory({ baseUrl: config.factoryUrls.base });
   for (const reason of describeExposure(config, CATALOGUE)) log.warn("api is public", { reason });
   const talos = openTalosAccess(context, apiPort, state, tunnel.net);
   const signIn = startSignIn(context, apiPort, state);
@@ -138,6 +143,9 @@ export async function serveApi(
           maxKeyLifetimeMs: config.auth.maxServiceKeyLifetime,
         }),
         ...auditLogHandlers({ gate, audit, clock: systemClock }),
+        ...mediaHandlers({ state, gate, factory, urls: config.factoryUrls, clock: systemClock }),
+        ...supportBundleHandlers(gate, { state, sessions, logs, decompressor, audit, config }),
+        ...validationHandlers(),
         ...joinTokenHandlers({ state, gate, policy, clock: systemClock }),
         ...schematicHandlers(factory),
         ...talos.handlers,

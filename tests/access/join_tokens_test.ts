@@ -57,6 +57,12 @@ function until(what: string, holds: () => boolean): Promise<unknown> {
   return within(60_000, what, () => Promise.resolve(holds()));
 }
 
+async function joinDocuments({ state }: Secured, id: string): Promise<string> {
+  const read = () => peekResource(state, MachineJoinConfig, id)?.spec.config?.config ?? "";
+  await until("the machine has its documents", () => read() !== "");
+  return read();
+}
+
 Deno.test("of many machines at once, as many get in as the token has uses", async () => {
   await using server = await startSecured();
   const { state } = await server.as("operator@example.org", "Operator");
@@ -72,7 +78,7 @@ Deno.test("of many machines at once, as many get in as the token has uses", asyn
   await until("all are counted", () => status()?.spec.warnings.length === 3);
 
   const first = ids[answers.indexOf("in")] ?? "";
-  ok(peekResource(server.state, MachineJoinConfig, first)?.spec.config?.config.includes(SECRET));
+  ok((await joinDocuments(server, first)).includes(SECRET));
   await state.teardownAndDestroy(refOf(Link, first));
   await until("one is gone", () => status()?.spec.useCount === 2n);
   strictEqual(status()?.metadata.annotations[ANNOTATION_USES], "3");
@@ -120,7 +126,7 @@ Deno.test("another default changes no machine, and signatures end with their tok
     extraData: { [INFRA_PROVIDER_KEY]: "cloud" },
   });
   strictEqual(await join(server, signed), "in");
-  ok(peekResource(server.state, MachineJoinConfig, machine)?.spec.config?.config.includes(first));
+  ok((await joinDocuments(server, machine)).includes(first));
   await state.teardown(refOf(JoinToken, first));
   await until("it is gone", () => peekResource(server.state, JoinToken, first) === undefined);
   match(await join(server, signed), /was deleted/);

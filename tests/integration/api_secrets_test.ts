@@ -3,6 +3,7 @@
 // Reads everything that the API of a populated server gives out and looks for what it must not.
 
 import { deepStrictEqual, ok } from "node:assert/strict";
+import { unzipSync } from "fflate";
 import { parse } from "yaml";
 import { codeOf } from "../../base/errors.ts";
 import type { Kind, ResourceType } from "../../cosi/resource.ts";
@@ -11,13 +12,14 @@ import { createRemoteState } from "../../cosi/remote/client.ts";
 import type { RawResource } from "../../cosi/state/raw_resource.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { openSqliteStore } from "../../cosi/store/sqlite/store.ts";
+import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
 import { Config } from "../../resources/link/config.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
 import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
 import { TalosConfig } from "../../resources/talos/talos_config.ts";
-import { createChannel } from "../../rpc/client.ts";
+import { type Channel, createChannel, createClient } from "../../rpc/client.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
 import { startLab } from "../compat/lab_server.ts";
 import { describeRef } from "../../cosi/state/rules.ts";
@@ -152,6 +154,7 @@ async function readApi(endpoint: string): Promise<{ given: Given[]; resources: R
   try {
     const resources = await listEverything(createRemoteState(channel));
     const given = resources.map(asGiven);
+    given.push(...await readManagement(channel));
     for (const path of ["/metrics", "/readyz", "/healthz"]) {
       given.push({ where: path, text: await (await fetch(`${endpoint}${path}`)).text() });
     }
@@ -159,6 +162,23 @@ async function readApi(endpoint: string): Promise<{ given: Given[]; resources: R
   } finally {
     channel.close();
   }
+}
+
+/** The support bundle, and the audit log after a call that gives a join token out. */
+async function readManagement(channel: Channel): Promise<Given[]> {
+  const client = createClient(ManagementService, channel);
+  await client.getMachineJoinConfig({});
+  const replies = await Array.fromAsync(client.getSupportBundle({ cluster: "lab" }));
+  const files = Object.entries(unzipSync(replies.at(-1)?.bundleData ?? new Uint8Array()));
+  ok(files.some(([name]) => /^machines.*config.yaml$/.test(name)), "the bundle has configurations");
+  const events = await Array.fromAsync(
+    client.readAuditLog({}),
+    ({ auditLog }) => ["the audit log", auditLog] as const,
+  );
+  return [...files, ...events].map(([where, bytes]) => ({
+    where,
+    text: new TextDecoder().decode(bytes),
+  }));
 }
 
 function document(text: Uint8Array | string): unknown {
@@ -187,7 +207,13 @@ async function readSecrets(
     add(
       "join token",
       (await all(JoinToken)).map(({ raw }) => raw.metadata.id),
-      ["ConnectionParams.omni.sidero.dev siderolink-config"],
+      [
+        "ConnectionParams",
+        "DefaultJoinTokens",
+        "JoinTokens",
+        "JoinTokenStatuses",
+        "JoinTokenUsages",
+      ].map((name) => `${name}.omni.sidero.dev`),
     );
     add("node token", (await all(NodeUniqueToken)).map(({ spec }) => spec.token));
     add(
@@ -216,14 +242,14 @@ Deno.test("the API of a populated server gives out no secret in any spelling, to
     ok(given.length > 250, `only ${given.length} texts`);
     const found = needles.flatMap(({ what, text, allowedIn }) =>
       given.filter(({ where, text: haystack }) =>
-        haystack.includes(text) && !allowedIn.includes(where)
+        haystack.includes(text) && !allowedIn.includes(where.split(" ")[0] ?? "")
       ).map(({ where }) => `${what} in ${where}`)
     );
     deepStrictEqual([...new Set(found)], []);
     // The one place where a secret is meant to be shows that the search finds one.
     const shown = needles.some(({ text, allowedIn }) =>
       given.some(({ where, text: haystack }) =>
-        allowedIn.includes(where) && haystack.includes(text)
+        allowedIn.includes(where.split(" ")[0] ?? "") && haystack.includes(text)
       )
     );
     ok(shown, "the default join token is in ConnectionParams");

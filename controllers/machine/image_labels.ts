@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The labels that a user had built into the image of a machine. @module */
+
+import { codeOf } from "../../base/errors.ts";
+import { parseSimpleYaml } from "../../talos/config/yaml_read.ts";
+
+/** The key of META in which clients put them. */
+const META_LABELS = 12;
+
+/** Labels of the system say which cluster has a machine: the machine must not say that itself. */
+const OF_SYSTEM = /^(?:[^/]*\.)?(?:sidero\.dev|batuta\.altlinux\.org)\//;
+
+/** What a machine sends is bounded: the number of labels, and the length of each with its value. */
+const MAX_LABELS = 100;
+const MAX_LENGTH = 512;
+
+function field(tree: unknown, name: string): unknown {
+  return typeof tree === "object" && tree !== null ? Reflect.get(tree, name) : undefined;
+}
+
+/** Reads them from the schematic that the machine shows; one that cannot be read has none. */
+export function imageLabelsOf(schematic: string): Record<string, string> {
+  if (!schematic.includes("machineLabels")) return {};
+  try {
+    const meta = field(field(parseSimpleYaml(schematic), "customization"), "meta");
+    const entry = Array.isArray(meta) &&
+      meta.find((each) =>
+        [META_LABELS, BigInt(META_LABELS)].some((key) => key === field(each, "key"))
+      );
+    const text = field(entry, "value");
+    const labels = typeof text === "string" && field(parseSimpleYaml(text), "machineLabels");
+    if (typeof labels !== "object" || labels === null || Array.isArray(labels)) return {};
+    return Object.fromEntries(
+      Object.entries(labels).filter(([, value]) => value === null || typeof value !== "object")
+        .map(([name, value]) => [name, String(value ?? "")] as const)
+        .filter(([name, value]) =>
+          name !== "" && !OF_SYSTEM.test(name) && name.length + value.length <= MAX_LENGTH
+        )
+        .slice(0, MAX_LABELS),
+    );
+  } catch (error) {
+    if (codeOf(error) === undefined) throw error;
+    return {};
+  }
+}

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { PlatformConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { FOR_EVERYBODY } from "../rights.ts";
+
+/** A cloud for which installation media exist. */
+export const CloudPlatformConfig = defineResource({
+  type: "CloudPlatformConfigs.omni.sidero.dev",
+  namespace: "virtual",
+  schema: PlatformConfigSpecSchema,
+  writer: "server/seed/media.ts",
+  rights: FOR_EVERYBODY,
+  access: "readOnly",
+  ephemeral: true,
+});

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Fetches the system extensions of an offered version when a client gets them by its ID: a server that
+ * nobody asks for media does not call the image factory for this.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../base/clock.ts";
+import { CodedError } from "../../base/errors.ts";
+import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import { peekResource, putResource } from "../../cosi/typed.ts";
+import { TalosExtensions } from "../../resources/media/talos_extensions.ts";
+import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
+import type { ImageFactory } from "./schematics.ts";
+
+/** For how long an answer of the factory is used, and for how long its failure, in ms. */
+const FRESH_MS = 3_600_000;
+const FAILED_MS = 5_000;
+
+/** Options of {@linkcode withExtensionLists}. */
+export interface ExtensionListsOptions {
+  readonly state: StateCore;
+  readonly factory: Pick<ImageFactory, "extensions">;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+}
+
+/** A policy that also makes such reads wait for the list; a stored one stands in for a factory that is away. */
+export function withExtensionLists(
+  policy: AccessPolicy,
+  { state, factory, clock, signal }: ExtensionListsOptions,
+): AccessPolicy {
+  const asked = new Map<string, Promise<void>>();
+  const untilMs = new Map<string, number>();
+  const fetchList = async (id: string): Promise<void> => {
+    untilMs.set(id, clock.nowMs() + FRESH_MS);
+    try {
+      const items = readItems(await factory.extensions(id, signal));
+      await putResource(state, TalosExtensions, { id, spec: { items } });
+    } catch (error) {
+      untilMs.set(id, clock.nowMs() + FAILED_MS);
+      if (peekResource(state, TalosExtensions, id) === undefined) throw error;
+    }
+  };
+  return {
+    ...policy,
+    settle: (type, id) => {
+      if (type !== TalosExtensions.type || id === undefined) return policy.settle?.(type, id);
+      if (peekResource(state, OfferedTalosVersion, id) === undefined) return undefined;
+      if (clock.nowMs() >= (untilMs.get(id) ?? 0)) asked.set(id, fetchList(id));
+      return asked.get(id);
+    },
+  };
+}
+
+function readItems(text: string): Record<string, string>[] {
+  try {
+    return (JSON.parse(text) as Record<string, unknown>[] | null ?? []).map((item) => ({
+      ...Object.fromEntries(
+        ["name", "author", "description", "ref", "digest"].map((
+          name,
+        ) => [name, String(item[name] ?? "")]),
+      ),
+      version: String(item.ref ?? "").split(":").at(-1) ?? "",
+    }));
+  } catch (cause) {
+    throw new CodedError("unavailable", "The reply of the image factory is no list of extensions", {
+      cause,
+    });
+  }
+}

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Checks of texts that clients ask for before they write them. @module */
+
+import { systemClock } from "../../base/clock.ts";
+import { CodedError } from "../../base/errors.ts";
+import { checkUserPatch } from "../../talos/config/forbidden.ts";
+import type { ManagementHandlers } from "../api/management.ts";
+
+/** A check that has held the thread for longer than this makes the next ones wait, in ms. */
+const LONG_MS = 200;
+
+/** Creates the handlers. */
+export function validationHandlers(): ManagementHandlers {
+  let busyUntilMs = 0;
+  return {
+    validateConfig: ({ config }) => {
+      checkUserPatch(config);
+      return {};
+    },
+    validateJSONSchema: async ({ data, schema }, { signal }) => {
+      const { checkBySchema } = await import("./json_schema.ts");
+      while (performance.now() < busyUntilMs) {
+        await systemClock.sleep(busyUntilMs - performance.now(), signal);
+        if (signal.aborted) throw new CodedError("cancelled", "The call was cancelled");
+      }
+      const startMs = performance.now();
+      try {
+        return { errors: checkBySchema(schema, data) };
+      } finally {
+        const tookMs = performance.now() - startMs;
+        if (tookMs > LONG_MS) busyUntilMs = startMs + 5 * tookMs;
+      }
+    },
+  };
+}

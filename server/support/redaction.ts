@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What is taken out of a support bundle, which leaves the site. @module */
+
+import { parseAllDocuments, stringify } from "yaml";
+import { REDACTED } from "../../base/redact.ts";
+import { redactTree } from "../../base/redact_tree.ts";
+import { redactLogLine } from "../../link/log_secrets.ts";
+
+/** Each has one group: what stands in front of the secret. */
+const PATTERNS: readonly RegExp[] = [
+  /(-----BEGIN [A-Z0-9 ]{0,30}PRIVATE KEY-----)[^-]+/g,
+  // PEM in base64, as Talos writes keys, and JSON web tokens.
+  /()\b(?:LS0tLS1CRUdJTi|eyJ)[\w+/=.-]{20,}/g,
+  /(:\/\/)[^\s/"]{1,512}(?=@)/g,
+  /(\b(?:Bearer|Basic) )[\w+/=.~-]{8,}/g,
+  /((?:password|passwd|passphrase|secret|token|(?:auth|api|access|private)[-_]?key)\\?"?[=:] ?\\?")[^"\\\n]+/gi,
+  /((?:password|passwd|passphrase|secret|token|(?:auth|api|access|private)[-_]?key)(?:=|: (?=\S{8})))[^\s"\\&]+/gi,
+  // By the whole ID of a schematic the image factory gives the join token in it to anybody.
+  /\b([0-9a-f]{12})[0-9a-f]{52}\b/g,
+];
+
+/**
+ * Where people put what they like: files, manifests, variables, headers, values of JSON patches, and
+ * whole configurations.
+ */
+const FREE_TEXT =
+  /^(?:contents?|env|environment|variables|auth|value|(?:string)?data|manifest|\w*headers|embedded\w+)$/;
+
+/** Redacts any text. */
+export function redactText(text: string, known: readonly string[]): string {
+  return PATTERNS.reduce(
+    (rest, pattern) => rest.replace(pattern, `$1${REDACTED}`),
+    redactLogLine(text, known),
+  );
+}
+
+/** Redacts YAML by the names in it, and drops its comments. What cannot be read is left out. */
+export function redactDocuments(text: string): string {
+  return parseAllDocuments(text, { uniqueKeys: false, logLevel: "error" }).map((document) => {
+    if (document.errors.length > 0) return "# Left out: no YAML.\n";
+    const tree = redactTree(document.toJS(), { text: (each) => each, names: FREE_TEXT });
+    return stringify(tree, { lineWidth: 0 });
+  }).join("---\n");
+}
+
+/** The tokens and keys in the secrets of a cluster: all texts that redaction would take from them. */
+export function secretsIn(text: string): readonly string[] {
+  const textsOf = (value: unknown): string[] => {
+    if (typeof value === "string") return [value];
+    return typeof value === "object" && value !== null ? Object.values(value).flatMap(textsOf) : [];
+  };
+  const tree = parseAllDocuments(text).map((document) => document.toJS());
+  const open = new Set(textsOf(redactTree(tree, { text: (each) => each })));
+  return textsOf(tree).filter((each) => !open.has(each));
+}
