@@ -46,15 +46,14 @@ export async function startLab(args: readonly string[]): Promise<LabServer> {
       wake.resolve();
       wake = Promise.withResolvers();
     }
-    wake.resolve();
   })();
   const find = async (text: string, deadlineMs: number): Promise<string> => {
     const deadline = AbortSignal.timeout(deadlineMs);
-    deadline.addEventListener("abort", () => wake.resolve(), { once: true });
+    const over = new Promise((resolve) => deadline.addEventListener("abort", resolve));
     while (!deadline.aborted) {
       const line = lines.find((candidate) => candidate.includes(text));
       if (line !== undefined) return line;
-      await wake.promise;
+      await Promise.race([wake.promise, over]);
     }
     throw new Error(`The lab did not say "${text}":\n${[...lines, ...errors].join("\n")}`);
   };
