@@ -41,7 +41,7 @@ function decide(
   const known = { ...PLAIN, nodeToken: "T", link: { ...PLACE, ...place }, ...facts };
   const got = decideAdmission({ ...NEW_KEY, ...request }, known, rules);
   if (got.kind === "ask") return got.fact;
-  if (got.kind === "rename") return got.kind;
+  if (got.kind === "rename") throw new Error("No UUID is shared here");
   return got.kind === "refuse" ? got.reason : got.verdict;
 }
 
