@@ -149,8 +149,12 @@ export class AuditFile {
   async sync(): Promise<void> {
     if (this.#path === IN_MEMORY) return;
     // SQLite has no lock on this file that closing it here would give up.
-    using journal = await Deno.open(`${await Deno.realPath(this.#path)}-wal`, { write: true });
-    await journal.syncData();
+    const journal = await Deno.open(`${await Deno.realPath(this.#path)}-wal`, { write: true });
+    try {
+      await journal.syncData();
+    } finally {
+      journal.close();
+    }
   }
 
   close(): void {
