@@ -7,7 +7,7 @@ import { delimiter, join } from "node:path";
 import { type Document, isMap, isSeq, parseDocument, YAMLSeq } from "yaml";
 import { CodedError } from "../../base/errors.ts";
 import { readText } from "../input_file.ts";
-import { replacePrivateFile } from "./replace_file.ts";
+import { replacePrivateFile } from "../replace_file.ts";
 
 /** A kubeconfig as the server makes it. */
 export interface Kubeconfig {

@@ -21,7 +21,7 @@ import { type ConnectOptions, serverOf, withState } from "./connect.ts";
 import { inKubeHome, type Kubeconfig } from "./kubeconfig_file.ts";
 import { readLogins } from "./logins.ts";
 import { createTable } from "./output_table.ts";
-import { replacePrivateFile } from "./replace_file.ts";
+import { replacePrivateFile } from "../replace_file.ts";
 
 /** Whose token: the name of a kubeconfig's user has cluster and identity in it. */
 interface Holder extends ConnectOptions {

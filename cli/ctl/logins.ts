@@ -9,7 +9,7 @@
 import { join } from "node:path";
 import type { Signer } from "../../access/signature/signer.ts";
 import { CodedError } from "../../base/errors.ts";
-import { replacePrivateFile } from "./replace_file.ts";
+import { replacePrivateFile } from "../replace_file.ts";
 
 /** What is remembered of one server. */
 export interface Login {

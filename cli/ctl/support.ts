@@ -6,7 +6,7 @@ import { Command } from "commander";
 import { CodedError } from "../../base/errors.ts";
 import { createClient } from "../../rpc/client.ts";
 import { type ConnectOptions, withConnection, withState } from "./connect.ts";
-import { replacePrivateFile } from "./replace_file.ts";
+import { replacePrivateFile } from "../replace_file.ts";
 
 interface SupportOptions extends ConnectOptions {
   readonly output?: string;

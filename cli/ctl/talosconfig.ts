@@ -16,7 +16,7 @@ import { writeOutput } from "../output_write.ts";
 import { usageError } from "../usage.ts";
 import { getCluster } from "./cluster_list.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
-import { replacePrivateFile } from "./replace_file.ts";
+import { replacePrivateFile } from "../replace_file.ts";
 
 interface TalosconfigOptions extends ConnectOptions {
   readonly breakGlass?: boolean;

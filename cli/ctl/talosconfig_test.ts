@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
 import { writeYaml } from "../../lang/yaml/write.ts";
-import { replacePrivateFile } from "./replace_file.ts";
+import { replacePrivateFile } from "../replace_file.ts";
 import { mergeTalosconfig, readTalosconfig } from "./talosconfig.ts";
 
 const OURS = { endpoints: ["https://here"], cluster: "one" };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { basename, dirname, join } from "node:path";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../base/errors.ts";
 
 /**
  * Writes a file that only its owner reads. Whatever happens meanwhile, it has its old or its new text:
