@@ -59,7 +59,8 @@ export class Secrets {
     if (reference === undefined) throw refusal(place, "vault_ref_invalid_format", REFERENCE_FORM);
     const fields = this.#read(reference.path);
     const value = reference.field === undefined ? fields : fieldOf(fields, reference.field);
-    if (value === undefined) {
+    // YAML reads a password that begins with "#" or "&" as null, which a module takes for absence.
+    if (value === undefined || value === null) {
       throw refusal(
         place,
         "secret_missing",

@@ -58,7 +58,7 @@ export class Node {
     } else if (yaml.kind === "seq") {
       this.items = yaml.items.map((item) => new Node(origin, item, depth + 1));
       this.value = this.items.map(({ value }) => value);
-    } else if (yaml.tag !== undefined && !/^!!(str|int|float|bool|null)$/.test(yaml.tag)) {
+    } else if (hasOwnTag(yaml, origin.text)) {
       // `when: !input.loud` would otherwise lose its first word in silence.
       throw refusal(
         this.keyPlace,
@@ -103,6 +103,12 @@ export class Node {
   #placeOf(offset: number): Place {
     return { file: this.#origin.file, ...this.#origin.yaml.position(offset) };
   }
+}
+
+/** A lone "!" leaves one trace: a text that counts as quoted and is not. */
+function hasOwnTag({ tag, isPlain, offset }: ScalarNode, source: string): boolean {
+  if (tag !== undefined) return !/^!!(str|int|float|bool|null)$/.test(tag);
+  return !isPlain && !/["'|>*&]/.test(source.charAt(offset));
 }
 
 /** By YAML 1.2 alone: `0644` is 644; `1_000`, `0b1` and dates are texts. */

@@ -26,6 +26,8 @@ export interface Shape {
   /** What editors show. */
   readonly about?: string;
   readonly form?: Form;
+  /** Shown where a value of another type stands. */
+  readonly example?: string;
   readonly choices?: readonly string[];
   readonly range?: readonly [min: number, max: number];
   readonly items?: Shape;
@@ -88,13 +90,10 @@ export function checkShape(node: Node, shape: Shape, name: string, findings: Fin
   const { types, form, choices, range, items, values } = shape;
   const type = typeOf(value);
   if (types !== undefined && !types.includes(type)) {
-    const hint = types.includes("string") && typeof value !== "object"
-      ? `: write ${form?.advice ?? "it"} in quotes`
-      : "";
     findings.error(
       node.place,
       "type_mismatch",
-      `${name} must be of type ${types.join(" or ")}, not ${type}${hint}`,
+      `${name} must be of type ${types.join(" or ")}, not ${type}${hintForType(node, shape)}`,
     );
   } else if (typeof value === "string") {
     if (form !== undefined) checkForm(value, form, node, findings);
@@ -113,6 +112,15 @@ export function checkShape(node: Node, shape: Shape, name: string, findings: Fin
   } else if (values !== undefined) {
     for (const [key, each] of node.entries) checkShape(each, values, `"${key}"`, findings);
   } else if (shape.keys !== undefined) checkKeys(node, shape, findings);
+}
+
+function hintForType({ value }: Node, { types = [], form, example, required = [] }: Shape): string {
+  if (example !== undefined) return `: write it like "${example}"`;
+  if (required.length > 0) return `: write a map with "${required.join('", "')}"`;
+  if (typeof value === "object") return "";
+  if (types.includes("string")) return `: write ${form?.advice ?? "it"} in quotes`;
+  if (types.includes("array")) return ": put it in [ ]";
+  return types.includes("boolean") ? ": write true or false" : "";
 }
 
 function checkKeys(

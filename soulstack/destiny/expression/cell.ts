@@ -35,6 +35,7 @@ const MAX_TEXT_LENGTH = 16 << 20;
 /** Reads a value and checks its expressions. */
 export function readCell(node: Node, setting: Setting): Cell {
   const { value } = node;
+  warnOfSlips(node, setting);
   if (isList(value)) {
     const items = node.items.map((item) => readCell(item, setting));
     if (items.some(({ kind }) => kind !== "constant")) return { node, kind: "list", items };
@@ -63,6 +64,27 @@ export function readCell(node: Node, setting: Setting): Cell {
     return { node, kind: "text", parts: readParts(node, value, setting) };
   }
   return { node, kind: "constant" };
+}
+
+/** What is valid and hardly ever meant. Braces around other names may be for another program. */
+function warnOfSlips(node: Node, { findings, names }: Setting): void {
+  if (typeof node.value === "number" && /^[1-9]\d*\.\d+0$/.test(node.written)) {
+    findings.warn(
+      node.place,
+      "number_loses_digits",
+      "A number loses the 0 at its end: put a version in quotes",
+    );
+  }
+  if (!node.written.includes("{{")) return;
+  const found = node.written.matchAll(/\{\{-? *\.?((\w+)[\w.]*)/g).find(([, , root = ""]) =>
+    Object.hasOwn(names, root)
+  );
+  if (found === undefined) return;
+  findings.warn(
+    node.placeAt(found.index),
+    "template_in_yaml",
+    `"{{ }}" stays as it is outside a .tmpl file: write "\${ ${found[1]} }"`,
+  );
 }
 
 /** Reads the values of a map. */

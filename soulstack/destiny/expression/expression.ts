@@ -42,6 +42,15 @@ export interface Setting {
 /** Functions that conditions lack: a verdict must come out the same whoever reaches it, and when. */
 export const IMPURE = ["now", "vault"];
 
+/** What people bring from other languages, with the way to say it here. */
+const HABITS = [
+  [/^(\$\{|\{\{)/, "this key is an expression as a whole, write it without the braces"],
+  [/ is (not |un)?defined\b/, "ask for a field by has(), as in has(input.port)"],
+  [/(^|[\s(])(and|or|not)\s/, 'write && for "and", || for "or" and ! for "not"'],
+  [/[^|]\| ?[a-z]/, "there are no filters; call a function, as in default(input.port, 80)"],
+] as const;
+const QUOTED = /'[^']*'|"[^"]*"/g;
+
 const parseOnce = remembering(20_000, parseExpression);
 const programs = new WeakMap<Parsed, ReturnType<typeof plan>>();
 
@@ -67,9 +76,8 @@ export function readExpression(
     return undefined;
   }
   if ("reason" in parsed) {
-    const reason = /^(\$\{|\{\{)/.test(text)
-      ? "this key is an expression as a whole, write it without the braces"
-      : parsed.reason;
+    const reason = HABITS.find(([sign]) => sign.test(text.replace(QUOTED, "")))?.[1] ??
+      parsed.reason;
     findings.error(at(parsed), "expression_invalid", `Cannot read the expression: ${reason}`);
     return undefined;
   }
@@ -84,13 +92,16 @@ export function readExpression(
         "The input must not choose what vault() reads: declare a secret field with a vault_scope",
       );
     }
-    const choices = way[read.path.length - 1]?.choices;
+    const { choices, ruleOut } = way[read.path.length - 1] ?? {};
     for (const literal of read.comparedWith) {
-      if (choices === undefined || isAmong(literal, choices)) continue;
+      const hint = choices === undefined || isAmong(literal, choices)
+        ? ruleOut?.(literal)
+        : suggest(literal, choices.map(String));
+      if (hint === undefined) continue;
       findings.warn(
         at(read),
         "enum_literal_unknown",
-        `${read.path.join(".")} is never "${literal}": ${suggest(literal, choices.map(String))}`,
+        `${read.path.join(".")} is never "${literal}": ${hint}`,
       );
     }
   }

@@ -18,6 +18,8 @@ export interface Known {
   readonly hint?: string;
   /** All values that it can have. */
   readonly choices?: readonly Value[] | undefined;
+  /** Where there is no such list: the way out for a text that it never equals. */
+  readonly ruleOut?: (text: string) => string | undefined;
   /** Whether an operator has a say in it. */
   readonly isFromInput?: boolean;
   /** Whether it is made of results or facts, and so differs from host to host. */
@@ -36,8 +38,16 @@ export function withKeys(keys: Iterable<string>, more: Names = {}): Known {
   };
 }
 
-function facts(keys: string): Known {
-  return { ...withKeys(keys.split(" ")), code: "soulprint_unknown_path" };
+/** A number or a boolean. CEL compares it with a text without complaint, and finds them unequal. */
+export const NO_TEXT: Known = { ruleOut: () => "it is no text, leave the quotes out" };
+
+const SYSTEM_NAME: Known = {
+  ruleOut: (text) =>
+    /[A-Z]|^redhat$/.test(text) ? 'it is a name such as "debian" or "rhel"' : undefined,
+};
+
+function facts(keys: string, more?: Names): Known {
+  return { ...withKeys(keys.split(" "), more), code: "soulprint_unknown_path" };
 }
 
 /** The fields of `soulprint.self` and of each of `soulprint.hosts`. */
@@ -47,7 +57,11 @@ export const HOST_FIELDS: ReadonlyMap<string, Known> = new Map(Object.entries({
   covens: {},
   traits: {},
   role: {},
-  os: facts("family distro version codename arch pkg_mgr init_system"),
+  os: facts("version codename pkg_mgr init_system", {
+    family: SYSTEM_NAME,
+    distro: SYSTEM_NAME,
+    arch: { choices: ["amd64", "arm64"] },
+  }),
   kernel: facts("version release"),
   cpu: facts("count model vendor"),
   memory: facts("total_mb available_mb swap_mb"),

@@ -9,7 +9,7 @@
 import type { Value } from "../../../lang/template/values.ts";
 import { condition, count, flag, list, map, record, type Shape, text } from "../document/shape.ts";
 import type { Expression } from "../expression/expression.ts";
-import type { Known } from "../expression/names.ts";
+import { type Known, NO_TEXT } from "../expression/names.ts";
 import type { Place } from "../finding.ts";
 import { FORMATS } from "./formats.ts";
 
@@ -117,6 +117,7 @@ export const FIELD: Shape = record({
 export function knownOf(contract: Contract): Known {
   const get = (name: string): Known | undefined => {
     const field = contract.get(name);
+    if (["integer", "number", "boolean"].includes(field?.type ?? "")) return NO_TEXT;
     return field &&
       (field.additional === false ? knownOf(field.properties) : { choices: field.choices });
   };

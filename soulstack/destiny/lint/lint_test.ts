@@ -30,6 +30,10 @@ function file(params: string, template = ""): Texts {
   };
 }
 
+function call(state: string, params: string): string {
+  return `{module: core.${state}, params: {${params}}}`;
+}
+
 function manifest(from: string, to: string): Texts {
   return { "service.yml": MANIFEST.replace(from, to) };
 }
@@ -39,6 +43,24 @@ const CASES: readonly (readonly [string, Texts])[] = [
   ["io_error", scenario(["include: gone.yml"])],
   ["yaml_parse_error", { "service.yml": "a: [" }],
   ["yaml_parse_error", scenario(["block: []\n  when: !input.a && true"])],
+  ["yaml_parse_error", scenario(["block: []\n  when: ! true"])],
+  ["yaml_parse_error", scenario([call("cmd.shell", "cmd: a, unless: ! grep a b")])],
+  ["module_param_invalid", scenario([call("exec.run", "cmd: a, args: [1, true, 0755]")])],
+  ["module_param_invalid", scenario([call("exec.run", "cmd: a, env: {A: True}")])],
+  ["module_param_invalid", scenario([call("file.present", "path: /a, content: 1.0")])],
+  ["module_param_invalid", scenario([call("line.absent", "path: /a, regexp: '(?=a)'")])],
+  ["value_out_of_range", task("onchanges: []")],
+  ["value_out_of_range", task("onfail: ")],
+  ["warning number_loses_digits", { ...scenario([]), "essence/_default.yaml": "python: 3.10" }],
+  ["warning template_in_yaml", task("", "a: '/srv/{{ input.x }}'")],
+  ["warning template_in_yaml", task("", "a: '{{ .input.x }}', b: '{{ .State.Pid }}'")],
+  ["warning enum_literal_unknown", task("when: register.r.exit_code != '0'")],
+  ["warning enum_literal_unknown", task("when: soulprint.self.os.family == 'Debian'")],
+  ["warning enum_literal_unknown", task("when: soulprint.self.os.arch == 'x86_64'")],
+  [
+    "warning enum_literal_unknown",
+    scenario([noop("t", "when: input.x == 'true'")], "input: {x: {type: boolean}}"),
+  ],
   ["empty_document", { "service.yml": "# nothing" }],
   ["multi_document_not_allowed", { "service.yml": "a: 1\n---\nb: 2" }],
   ["unknown_key", manifest("", "version: 1.0.0\n")],
@@ -229,4 +251,18 @@ Deno.test("lint() does not take a file of tasks named service.yml for a manifest
     findingsIn({ ...part(["{include: service.yml}"]), "part/tasks/service.yml": "[]" }),
     [],
   );
+});
+
+Deno.test("lint() shows the way from the habits of other tools", () => {
+  for (
+    const [keys, way] of [
+      ["notify: restart", /"onchanges"/],
+      ["ignore_errors: true", /failed_when: false/],
+      ["when: true and false", /&&/],
+      ["when: input.x is defined", /has\(/],
+      ["timeout: 30", /"30s"/],
+      ["loop: [a, b]", /with "items"/],
+      ["onchanges: r", /in \[ \]/],
+    ] as const
+  ) match(findingsIn(task(keys)).map(formatFinding).join(), way);
 });

@@ -117,6 +117,17 @@ function withSelf(result: Result, { scope }: Sent): Scope {
   });
 }
 
+function lastWordsOf({ fields = {} }: Result, { task }: Sent): string[] {
+  const printed = task.noDiff ? "" : String(fields["stderr"] || fields["stdout"] || "");
+  return printed.split("\n").filter(Boolean).slice(-SHOWN_LINES);
+}
+
+/** Whether a command went wrong and its task has no verdict that could notice. */
+function hasUnseenExitCode({ fields }: Result, { action }: Sent): boolean {
+  return (fields?.["exit_code"] ?? 0n) !== 0n &&
+    (action.failedWhen ?? action.changedWhen ?? action.until) === undefined;
+}
+
 function overrule(told: Result, sent: Sent): Result {
   const { changedWhen, failedWhen } = sent.action;
   const isChanged = typeof changedWhen === "object"
@@ -124,6 +135,11 @@ function overrule(told: Result, sent: Sent): Result {
     : changedWhen ?? told.status === "changed";
   const status = isChanged ? "changed" : "ok";
   const result: Result = hasFailed(told) ? told : { ...told, status };
+  if (hasUnseenExitCode(told, sent)) {
+    const warning =
+      'warning: an exit code is no failure without "failed_when: register.self.exit_code != 0"';
+    return { ...result, notes: [...told.notes ?? [], ...lastWordsOf(told, sent), warning] };
+  }
   if (typeof failedWhen !== "object") return result;
   const { fields = {}, faults = [] } = told;
   if (!holds(failedWhen, withSelf(result, sent))) {
@@ -134,12 +150,11 @@ function overrule(told: Result, sent: Sent): Result {
       fields: { ...fields, ...faults[0] && { ignored_error: faults[0].message } },
     };
   }
-  const printed = sent.task.noDiff ? "" : String(fields["stderr"] || fields["stdout"] || "");
   const code = fields["exit_code"] === undefined ? "" : `; the exit code is ${fields["exit_code"]}`;
   return {
     ...told,
     status: "failed",
-    notes: printed.split("\n").filter(Boolean).slice(-SHOWN_LINES),
+    notes: lastWordsOf(told, sent),
     faults: [
       ...faults,
       ...refusal(placeOf(failedWhen), "failed_when", `${failedWhen.text} holds${code}`).findings,

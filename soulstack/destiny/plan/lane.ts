@@ -43,6 +43,13 @@ export interface Job {
 
 const SKIPPED: Result = { status: "skipped" };
 
+const MISSED: Result = {
+  status: "skipped",
+  notes: [
+    'warning: it was due by "onchanges", and the next run may find no change: do it by hand if it is needed',
+  ],
+};
+
 /** The task has to be decided in a later request. */
 const LATER = Symbol("later");
 
@@ -164,8 +171,16 @@ export class Lane {
         this.#view.results.add(next.entry, this.sid, next.result);
       }
       this.#isRescuing ||= hasFailed(next.result);
-      this.#onEnd(next, next.result);
+      const isMissed = next.result.status === "skipped" && this.#wasDue(next.entry);
+      this.#onEnd(next, isMissed ? MISSED : next.result);
     }
+  }
+
+  /** Whether a failure stands between a change and the task that answers it. */
+  #wasDue({ onchanges, onfail }: Entry): boolean {
+    const { plan, results } = this.#view;
+    return this.#isRescuing && !plan.isDry && onfail.length === 0 &&
+      results.of(onchanges, this.sid).some(({ status }) => status === "changed");
   }
 
   #tryToDecide(job: Job): Result | Sent | typeof LATER | undefined {

@@ -346,3 +346,31 @@ Deno.test("Run sends a host its own secret only, and reports none in any form", 
     /fails on the value of a secret$/,
   );
 });
+
+Deno.test("Run shows the complaint of a command whose exit code nothing looks at", () => {
+  const { reports } = play(scenario([exec("x"), exec("y", "failed_when: false")]), {
+    answer: () => ({ registerData: { exit_code: 1, stderr: "disk full\n" } }),
+  });
+  match(reports[0]?.notes.join() ?? "", /^disk full,warning: .*failed_when/);
+  deepStrictEqual(reports[1]?.notes, []);
+});
+
+Deno.test("Run refuses a secret that has no value", () => {
+  const files = scenario([noop("x", "", "a: 'vault:s/a#k'")]);
+  match(refused(() => play(files, { vault: { "s/a": { k: null } } })), /secret_missing/);
+});
+
+Deno.test("Run warns when a failure keeps a task from answering a change", () => {
+  const files = scenario([
+    noop("change", "register: c"),
+    noop("same", "register: s"),
+    noop("fail"),
+    noop("restart", "onchanges: [c]"),
+    noop("other", "onchanges: [s]"),
+  ]);
+  const { reports } = play(files, { answer });
+  deepStrictEqual(
+    reports.filter(({ notes }) => /was due/.test(notes.join())).map(({ name }) => name),
+    ["restart"],
+  );
+});

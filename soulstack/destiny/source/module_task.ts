@@ -10,6 +10,7 @@ import { join } from "node:path/posix";
 import type { Node } from "../document/node.ts";
 import { type Cell, type Cells, readCells } from "../expression/cell.ts";
 import { IMPURE, readExpression, type Setting } from "../expression/expression.ts";
+import { findPattern } from "../expression/pattern.ts";
 import { type Findings, refusal, suggest } from "../finding.ts";
 import { MODULE_STATES } from "../modules/catalogue.ts";
 import { parseDurationMs } from "../modules/forms.ts";
@@ -40,7 +41,10 @@ export function readModuleAction(node: Node, setting: Setting, unit: UnitReading
       "missing_required_field",
       'Add the key "params"; write "params: {}" for none',
     );
-  } else if (state !== undefined) reportParams(state, writtenOf(params), node, findings);
+  } else if (state !== undefined) {
+    reportParams(state, writtenOf(params), node, findings);
+    checkWritten(state, params, findings);
+  }
   const findTemplate = templateFinder(unit);
   const named = module === RENDERED ? params.get("template") : undefined;
   const found = named?.kind === "constant"
@@ -94,6 +98,23 @@ export function reportParams(
       code === "mode_not_a_string" ? code : "module_param_invalid",
       said,
     );
+  }
+}
+
+/** Faults that the values alone do not show: `chmod 0755` or version `1.10` would arrive changed. */
+function checkWritten(state: ModuleState, params: Cells, findings: Findings): void {
+  for (const [name, { kind, node }] of params) {
+    const refuse = ({ place }: Node, fault: string) =>
+      findings.error(place, "module_param_invalid", `Parameter "${name}" ${fault}`);
+    const type = state.params[name]?.type;
+    if (type && name === "regexp" && kind === "constant" && !findPattern(node.written)) {
+      refuse(node, "must be a pattern of RE2, which has no look-around and no back references");
+    }
+    if (type !== "scalar" && type !== "strings" && type !== "map") continue;
+    for (const each of [node, ...node.items, ...node.entries.values()]) {
+      if (typeof each.value === "object" || String(each.value) === each.written) continue;
+      refuse(each, "would not reach the host as it is written here: put this value in quotes");
+    }
   }
 }
 

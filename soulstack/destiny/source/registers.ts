@@ -7,16 +7,20 @@
  */
 
 import type { Node } from "../document/node.ts";
-import { type Known, withKeys } from "../expression/names.ts";
+import { type Known, NO_TEXT } from "../expression/names.ts";
 import type { Read } from "../expression/parse.ts";
 import { type Findings, suggest } from "../finding.ts";
 
-const OF_EVERY_TASK = ["changed", "failed", "timed_out", "skipped", "ignored_error"];
+const VERDICTS = ["changed", "failed", "timed_out", "skipped"];
+const OF_EVERY_TASK = [...VERDICTS, "ignored_error"];
+const NO_TEXTS = [...VERDICTS, "exit_code"];
 const UNKNOWN = "unknown_register_reference";
 
 /** A result with the fields of its module, where those are known. */
 export function resultWith(fields: readonly string[] | undefined): Known {
-  return fields === undefined ? {} : withKeys([...OF_EVERY_TASK, ...fields]);
+  if (fields === undefined) return {};
+  const names = [...OF_EVERY_TASK, ...fields];
+  return { keys: new Map(names.map((name) => [name, NO_TEXTS.includes(name) ? NO_TEXT : {}])) };
 }
 
 /** The registers of one scenario or destiny. */
@@ -85,6 +89,13 @@ export class Registers {
 
   /** The names of `onchanges` or `onfail`. */
   readList(list: Node | undefined): string[] {
+    if (list?.value === null || Array.isArray(list?.value) && list.items.length === 0) {
+      this.#findings.error(
+        list.keyPlace,
+        "value_out_of_range",
+        "With an empty list the task would always run: name a register, or remove the key",
+      );
+    }
     return (list?.items ?? []).flatMap((item) => {
       const name = item.written;
       if (this.#own.has(name)) return name;

@@ -116,10 +116,10 @@ export const TASK: Shape = {
     failed_when: condition("overrules whether it failed"),
     retry: record({
       count: count("attempts in all", 1, 10_000),
-      delay: text("between attempts"),
+      delay: { ...text("between attempts"), example: "5s" },
       until: condition("ends the attempts"),
     }),
-    timeout: text("for one attempt"),
+    timeout: { ...text("for one attempt"), example: "30s" },
     no_log: flag("parameters and result are shown nowhere"),
     output: map("fills the output of the destiny"),
     on: {
@@ -137,7 +137,17 @@ export const TASK: Shape = {
     },
     run_once: flag("only on the first host by SID"),
   }),
-  refused: { parallel: NEVER_RUN, require: NEVER_RUN },
+  refused: {
+    parallel: NEVER_RUN,
+    require: NEVER_RUN,
+    notify: 'give this task a "register", and name that under "onchanges" of a later one',
+    rescue: 'give a task a "register", and name that under "onfail" of a later one',
+    ignore_errors: 'write "failed_when: false"',
+    become: "all tasks run as the user of the agent",
+    with_items: 'write "loop: { items: [a, b] }"',
+    retries: 'write "retry: { count: 3 }"',
+    until: 'it belongs below "retry", with a "count"',
+  },
 };
 
 const field = text("a field of the state", FIELD_PATH);
