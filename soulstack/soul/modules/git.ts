@@ -119,7 +119,10 @@ export const gitModule: Module<"git"> = {
     }
     const summary = `move ${path} from ${now.slice(0, 12)} to ${head.slice(0, 12)}`;
     return {
-      steps: [{ summary, act: () => git(host, path, "merge", "--quiet", "--ff-only", head) }],
+      steps: [{
+        summary,
+        act: () => git(host, path, "merge", "--quiet", "--ff-only", "--no-overwrite-ignore", head),
+      }],
       result: { path, head },
     };
   },

@@ -32,6 +32,12 @@ Deno.test("core.git clones, moves forward, and throws nothing away", {
     "unknown",
   );
   strictEqual(await host.sh("cat deep/clone/f tag/f"), "three\ntwo");
+  await host.sh(
+    "echo theirs >origin/env; git -C origin add env; cd deep/clone; echo env >.gitignore; echo mine >env",
+  );
+  await commit("origin", "four");
+  await refuse(host, task("git.pulled", params), /overwritten/, "unknown");
+  strictEqual(await host.sh("cat deep/clone/env"), "mine");
   await commit("deep/clone", "mine");
   await refuse(host, task("git.pulled", params), /diverged/, "unknown");
   await refuse(host, task("git.pulled", { ...params, branch: "next" }), /other_branch/);
