@@ -1,5 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+/**
+ * Writes the private files of commands: keys, logins, states.
+ *
+ * @module
+ */
+
 import { basename, dirname, join } from "node:path";
 import { CodedError } from "../base/errors.ts";
 
@@ -25,7 +31,8 @@ export function replacePrivateFile(path: string, text: string | Uint8Array): voi
   }
 }
 
-function followLinks(path: string): string {
+/** The regular file that a path leads to, or the path itself where there is none yet. */
+export function followLinks(path: string): string {
   try {
     if (!Deno.statSync(path).isFile) throw new Error("it is no regular file");
     return Deno.realPathSync(path);

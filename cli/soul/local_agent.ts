@@ -22,7 +22,7 @@ import { factsToJson, formatLine, readMessages } from "../../soulstack/destiny/m
 
 /** What finds programs, proxies and authorities, and lets the runtime find its libraries. */
 const INHERITED =
-  /^(?:PATH|HOME|TMPDIR|XDG_CACHE_HOME|SSL_CERT_(?:FILE|DIR)|DENO_(?:DIR|CERT|TLS_CA_STORE)|NPM_CONFIG_REGISTRY|(?:https?|no|all)_proxy)$/i;
+  /^(?:PATH|HOME|TMPDIR|SSH_AUTH_SOCK|XDG_CACHE_HOME|SSL_CERT_(?:FILE|DIR)|DENO_(?:DIR|CERT|TLS_CA_STORE)|NPM_CONFIG_REGISTRY|(?:https?|no|all)_proxy)$/i;
 
 /** What stands before the subcommand: nothing in the one executable. */
 function ownArguments(): string[] {

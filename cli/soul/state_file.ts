@@ -12,6 +12,7 @@ import { isMap, type ValueMap } from "../../lang/template/values.ts";
 import type { ServiceDefinition } from "../../soulstack/destiny/source/definition.ts";
 import { migrateState } from "../../soulstack/destiny/state/migrate.ts";
 import { toJson } from "../../soulstack/destiny/value.ts";
+import { followLinks, replacePrivateFile } from "../replace_file.ts";
 import { usageError } from "../usage.ts";
 import { findEntry } from "./folders.ts";
 import { readMapFile } from "./given.ts";
@@ -20,9 +21,9 @@ import { readMapFile } from "./given.ts";
 export function lockState(path: string): Disposable {
   let lock: Deno.FsFile;
   try {
-    lock = Deno.openSync(`${path}.lock`, { create: true, write: true, mode: 0o600 });
+    lock = Deno.openSync(`${followLinks(path)}.lock`, { create: true, write: true, mode: 0o600 });
   } catch (error) {
-    throw usageError(`Cannot keep a state in "${dirname(path)}": ${formatError(error)}`);
+    throw usageError(`Cannot keep a state in "${path}": ${formatError(error)}`);
   }
   if (lock.tryLockSync(true)) return lock;
   lock.close();
@@ -75,15 +76,12 @@ export function writeState(
     state_schema_version: service.stateVersion,
     state: toJson(state),
   };
-  const part = Deno.makeTempFileSync({ dir: dirname(path), prefix: ".state-" });
   // The reader is that of YAML, which takes no bare DEL.
-  Deno.writeTextFileSync(
-    part,
+  replacePrivateFile(
+    path,
     `${JSON.stringify(stored, undefined, 2).replaceAll("\x7f", "\\u007f")}\n`,
   );
-  sync(part);
-  Deno.renameSync(part, path);
-  sync(dirname(path));
+  sync(dirname(followLinks(path)));
 }
 
 function sync(path: string): void {

@@ -49,8 +49,12 @@ export async function createAuthority(): Promise<Authority> {
   return { certificate, keys, cert: certificate.toString("pem"), key: await pemKey(keys) };
 }
 
-/** Makes a certificate for 127.0.0.1 and localhost. */
-export async function issue(authority: Authority, subject: string): Promise<Pair> {
+/** Makes a certificate for 127.0.0.1 and a name. */
+export async function issue(
+  authority: Authority,
+  subject: string,
+  name = "localhost",
+): Promise<Pair> {
   const keys = await generateKeys();
   const certificate = await x509.X509CertificateGenerator.create({
     subject,
@@ -61,7 +65,7 @@ export async function issue(authority: Authority, subject: string): Promise<Pair
     extensions: [
       new x509.SubjectAlternativeNameExtension([
         { type: "ip", value: "127.0.0.1" },
-        { type: "dns", value: "localhost" },
+        { type: "dns", value: name },
       ]),
     ],
   });

@@ -2,7 +2,7 @@
 
 /**
  * Requests of tasks. The address that was judged is the one that is dialled, at every redirect,
- * which `fetch` cannot promise.
+ * which `fetch` cannot promise. A proxy is given the name, since its rules are about names.
  *
  * @module
  */
@@ -19,6 +19,8 @@ import { unlessAbsent } from "./disk.ts";
 import { failure } from "./failure.ts";
 import type { Host } from "./host.ts";
 import type { Params } from "./plan.ts";
+import { networkEnvironment } from "./programs.ts";
+import { findProxy, type HttpProxy, nameOf, openTunnel, portOf } from "./proxy.ts";
 
 const MAX_REDIRECTS = 10;
 const REDIRECTS = [301, 302, 303, 307, 308];
@@ -59,10 +61,6 @@ export function isPrivateAddress(address: string): boolean {
   return list.check(address);
 }
 
-function nameOf(url: URL): string {
-  return url.hostname.replace(/^\[|\]$/g, "");
-}
-
 function refusePrivate(request: Request, url: URL, address: string): void {
   if (request.allow_private || !isPrivateAddress(address)) return;
   throw failure(
@@ -100,7 +98,7 @@ async function dial(
   host: Host,
   request: Request,
   url: URL,
-  address: string,
+  way: string | HttpProxy,
   signal: AbortSignal,
 ): Promise<IncomingMessage> {
   const first = new URL(request.url);
@@ -108,28 +106,34 @@ async function dial(
   const isTls = url.protocol === "https:";
   // In the executable a static import of these would slow the start of every subcommand.
   const client = await (isTls ? import("node:https") : import("node:http"));
+  const tls = isTls && {
+    servername: isIP(nameOf(url)) ? "" : nameOf(url),
+    rejectUnauthorized: !request.insecure_skip_verify,
+    ca: readAuthorities(),
+  };
+  const isDirect = typeof way === "string";
+  const isRelayed = !isDirect && !isTls;
+  const secured = !isDirect && tls && (await import("node:tls")).connect({
+    ...tls,
+    host: nameOf(url),
+    socket: host.cleanup.adopt(await openTunnel(way, url, signal), (socket) => socket.destroy()),
+  });
   return await new Promise((resolve, reject) => {
     const call = client.request({
-      host: address,
-      port: url.port || (isTls ? 443 : 80),
-      path: url.pathname + url.search,
+      ...isDirect ? { host: way, port: portOf(url) } : { host: way.host, port: way.port },
+      path: (isRelayed ? url.origin : "") + url.pathname + url.search,
       method: request.method ?? "GET",
       headers: {
         host: url.host,
         "user-agent": `batuta/${VERSION}`,
+        ...isRelayed && way.headers,
         ...isOwnOrigin && request.headers,
       },
       auth: isOwnOrigin && first.username
         ? decodeURIComponent(`${first.username}:${first.password}`)
         : null,
-      agent: false,
       signal,
-      ...isTls &&
-        {
-          servername: isIP(nameOf(url)) ? "" : nameOf(url),
-          rejectUnauthorized: !request.insecure_skip_verify,
-          ca: readAuthorities(),
-        },
+      ...secured ? { createConnection: () => secured } : { agent: false, ...tls },
     }, resolve);
     host.cleanup.defer(() => void call.destroy());
     call.on("error", reject).end();
@@ -143,9 +147,22 @@ async function send(
   signal: AbortSignal,
 ): Promise<IncomingMessage> {
   judgeRequest(host, request, url);
-  // IPv4 first: many hosts have an address of IPv6 and no route for it.
-  const found = (await lookup(nameOf(url), { all: true })).toSorted((a, b) => a.family - b.family);
+  const proxy = findProxy(url, networkEnvironment());
+  const found = proxy && request.allow_private
+    ? []
+    : await lookup(nameOf(url), { all: true }).catch((cause) => {
+      throw proxy
+        ? new Error("set allow_private to leave the name to the proxy", { cause })
+        : cause;
+    });
   for (const { address } of found) refusePrivate(request, url, address);
+  if (proxy) {
+    return await dial(host, request, url, proxy, signal).catch((cause) => {
+      throw new Error(`through the proxy ${proxy.host}:${proxy.port}`, { cause });
+    });
+  }
+  // IPv4 first: many hosts have an address of IPv6 and no route for it.
+  found.sort((a, b) => a.family - b.family);
   let firstError: unknown;
   for (const { address } of found) {
     signal.throwIfAborted();

@@ -44,7 +44,7 @@ function inherited(names: readonly string[]): Record<string, string> {
 
 /** What programs need that reach the network. */
 export function networkEnvironment(): Record<string, string> {
-  const proxies = ["http_proxy", "https_proxy", "no_proxy"];
+  const proxies = ["http_proxy", "https_proxy", "all_proxy", "no_proxy"];
   return inherited([
     ...proxies,
     ...proxies.map((name) => name.toUpperCase()),

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The proxy that the environment names for an address, and tunnels through it.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import { BlockList, isIP, type Socket } from "node:net";
+import { unescape } from "node:querystring";
+import { failure } from "./failure.ts";
+
+/** Where a proxy listens, and what it alone is told. */
+export interface HttpProxy {
+  readonly host: string;
+  readonly port: number;
+  readonly headers: Readonly<Record<string, string>>;
+}
+
+/** To a proxy these would mean its own host. */
+const ALWAYS_DIRECT = "localhost,127.0.0.0/8,0.0.0.0,::1";
+
+/** The host of an address, without the brackets of IPv6. */
+export function nameOf(url: URL): string {
+  return url.hostname.replace(/^\[|\]$/g, "");
+}
+
+export function portOf(url: URL): number {
+  return Number(url.port || (url.protocol === "https:" ? 443 : 80));
+}
+
+/** Whether an item of `no_proxy` covers an address. */
+function covers(item: string, url: URL): boolean {
+  const name = nameOf(url);
+  const bare = isIP(item)
+    ? item
+    : item.replace(new RegExp(`^\\*?\\.|[[\\]]|:${portOf(url)}$`, "g"), "");
+  if (bare === "*") return true;
+  if (!isIP(name)) return `.${name}`.endsWith(`.${bare}`);
+  const [family, width] = isIP(name) === 4 ? ["ipv4", 32] as const : ["ipv6", 128] as const;
+  const [, network = "", bits = width] = /^([^/]+)(?:\/(\d+))?$/.exec(bare) ?? [];
+  if (isIP(network) !== isIP(name) || Number(bits) > width) return false;
+  const list = new BlockList();
+  list.addSubnet(network, Number(bits), family);
+  return list.check(name, family);
+}
+
+export function findProxy(url: URL, env: Readonly<Record<string, string>>): HttpProxy | undefined {
+  const read = (name: string) => (env[name] ?? env[name.toUpperCase()] ?? "").trim();
+  const variable = [url.protocol.replace(":", "_proxy"), "all_proxy"].find(read);
+  const direct = `${ALWAYS_DIRECT},${read("no_proxy")}`.toLowerCase().match(/[^\s,;]+/g);
+  if (variable === undefined || direct?.some((item) => covers(item, url))) return undefined;
+  const text = read(variable);
+  const proxy = URL.parse(text.includes("://") ? text : `http://${text}`);
+  if (proxy?.protocol !== "http:") {
+    throw failure(
+      "proxy_invalid",
+      `Cannot use the proxy of ${variable}: give it as http://HOST:PORT, or add ${
+        nameOf(url)
+      } to no_proxy`,
+    );
+  }
+  const account = Buffer.from(unescape(`${proxy.username}:${proxy.password}`)).toString("base64");
+  return {
+    host: nameOf(proxy),
+    port: portOf(proxy),
+    headers: proxy.username ? { "proxy-authorization": `Basic ${account}` } : {},
+  };
+}
+
+/** A connection to the host of an address, made by the proxy. */
+export async function openTunnel(proxy: HttpProxy, url: URL, signal: AbortSignal): Promise<Socket> {
+  const { request } = await import("node:http");
+  const path = `${url.hostname}:${portOf(url)}`;
+  const headers = { host: path, ...proxy.headers };
+  return await new Promise((resolve, reject) => {
+    request({ ...proxy, method: "CONNECT", path, headers, agent: false, signal })
+      .on("connect", ({ statusCode }, socket) => {
+        if (statusCode === 200) return resolve(socket);
+        socket.destroy();
+        reject(new Error(`it answered ${statusCode}`));
+      }).on("error", reject).end();
+  });
+}
