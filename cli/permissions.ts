@@ -24,7 +24,8 @@ const SERVE: readonly Permission[] = ["env", "net", "read", "sys", "write"];
 /**
  * What each subcommand keeps. Whoever may run programs or load code can do all that the process
  * itself may not, so `run` is kept only to open an editor or a browser, and by those that find out from
- * their configuration whether they need it; `ffi` only by the server, until its tunnel stands.
+ * their configuration whether they need it; `ffi` only by the server, until its tunnel stands,
+ * and by the agent, which runs any program anyway.
  */
 const KEPT: Readonly<Record<string, readonly Permission[]>> = {
   serve: [...SERVE, "run", "ffi"],
@@ -37,7 +38,7 @@ const KEPT: Readonly<Record<string, readonly Permission[]>> = {
   "ctl support": ["env", "net", "read", "sys", "write"],
   dictionary: ["env", "net", "read", "sys", "write"],
   "key rotate": [...SERVE, "run"],
-  "soul apply": [...SERVE, "run"],
+  "soul apply": [...SERVE, "run", "ffi"],
   "soul facts": ["env", "read", "run", "sys"],
   "ctl kubeconfig": ["env", "net", "read", "sys", "write"],
   "ctl kubetoken": ["env", "net", "read", "sys", "write"],

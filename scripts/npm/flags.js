@@ -12,7 +12,7 @@
  *
  * Files and environment are not narrowed, because their names come from the user; nor is the
  * network, because UDP to any peer needs all of it. Native code is the C library of the system, which
- * only the server's tunnel uses; the runtime cannot narrow that to a name.
+ * only the server's tunnel and the agent use; the runtime cannot narrow that to a name.
  *
  * @type {readonly string[]}
  */

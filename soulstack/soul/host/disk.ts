@@ -19,12 +19,15 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
+import { copyExtendedAttributes } from "./extended_attributes.ts";
 
 /** Mode and owners; what is absent stays as it is. */
 export interface Attributes {
   readonly mode?: number | undefined;
   readonly uid?: number | undefined;
   readonly gid?: number | undefined;
+  /** The file whose access list and extended attributes are taken over; needs a `mode`. */
+  readonly extendedFrom?: string | undefined;
 }
 
 /** Bytes in memory, or the path of the real file that has them. */
@@ -106,6 +109,7 @@ function giveAttributes(descriptor: number, wanted: Attributes): void {
   const { uid = now.uid, gid = now.gid, mode } = wanted;
   // The owner comes first: a change of it clears the set-id bits.
   if (uid !== now.uid || gid !== now.gid) fchownSync(descriptor, uid, gid);
+  if (wanted.extendedFrom !== undefined) copyExtendedAttributes(wanted.extendedFrom, descriptor);
   if (mode !== undefined) fchmodSync(descriptor, mode);
 }
 
@@ -164,7 +168,7 @@ export async function replaceFile(
   } catch (error) {
     if ((error as { code?: string }).code !== "EBUSY") throw error;
     // A file that is a mount point, as /etc/hosts in a container, can only be written over.
-    setAttributes(path, attributes);
+    setAttributes(path, { ...attributes, extendedFrom: undefined });
     await Deno.writeFile(path, Deno.openSync(temporary).readable);
   } finally {
     discard(temporary);

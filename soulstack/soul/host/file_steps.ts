@@ -45,7 +45,8 @@ export async function resolveAttributes(
   };
 }
 
-function isForeign(uid: number | undefined): boolean {
+/** Whether only root may give a file to this user. */
+export function isForeign(uid: number | undefined): boolean {
   return uid !== undefined && uid !== Deno.uid();
 }
 
@@ -135,7 +136,8 @@ export async function fileSteps(
     diff: () => describeDifference(path, now, { content, mode }),
     act() {
       host.files.get(dirname(path), "directory");
-      return replaceFile(placeOf(path), chunksOf(content), { mode, uid, gid });
+      const place = placeOf(path);
+      return replaceFile(place, chunksOf(content), { mode, uid, gid, extendedFrom: now && place });
     },
     foresee: () => foreseeEntry(host, path, { kind: "file", content, mode, uid, gid }),
   }];
@@ -180,6 +182,15 @@ export function removalStep(host: Host, path: string, recursive = false): Step {
   };
 }
 
+/** For a path at which nothing was found to remove. */
+export function warnOfPattern(host: Host, path: string): void {
+  if (/[*?]/.test(path)) {
+    host.warnings.add(
+      `A path is no pattern, and nothing is named "${path}": use a loop or a command`,
+    );
+  }
+}
+
 /** Removes a file or a symbolic link, if there is one. */
 export function fileRemovalSteps(host: Host, path: string): Step[] {
   const file = findFile(host, path);
@@ -189,5 +200,7 @@ export function fileRemovalSteps(host: Host, path: string): Step[] {
       diff: () => describeDifference(path, file, undefined),
     }];
   }
-  return host.files.find(path) ? [removalStep(host, path)] : [];
+  if (host.files.find(path)) return [removalStep(host, path)];
+  warnOfPattern(host, path);
+  return [];
 }

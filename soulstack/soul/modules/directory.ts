@@ -6,7 +6,7 @@
  * @module
  */
 
-import { dirname, resolve } from "node:path";
+import { basename, dirname, resolve } from "node:path";
 import { failure, missing } from "../host/failure.ts";
 import {
   attributeSteps,
@@ -16,6 +16,7 @@ import {
   newDirectoryStep,
   removalStep,
   resolveAttributes,
+  warnOfPattern,
 } from "../host/file_steps.ts";
 import { placeOf } from "../host/files.ts";
 import { listMounts } from "../host/mounts.ts";
@@ -51,7 +52,12 @@ export const directoryModule: Module<"directory"> = {
     if (PROTECTED.test(resolve(path)) || PROTECTED.test(placeOf(path))) {
       throw failure("protected", `Cannot remove "${path}": it is a directory of the system`);
     }
+    // As rm does: such an end comes from a name that was filled in, and would take all beside it.
+    if ([".", ".."].includes(basename(path))) {
+      throw failure("protected", `Cannot remove "${path}": end the path with the directory's name`);
+    }
     if (!host.files.findKind(path, "directory")) {
+      warnOfPattern(host, path);
       return { steps: [], result: { path, removed: false } };
     }
     if (!recursive && host.files.list(path).length > 0) {

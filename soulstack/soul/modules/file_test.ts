@@ -110,3 +110,19 @@ Deno.test("a dry run says that it cannot tell what follows from a command", asyn
   ], true);
   strictEqual(await host.sh("ls -A"), "");
 });
+
+Deno.test("a removal neither climbs out of its path nor is silent about a pattern", async () => {
+  using host = openFolder();
+  await host.sh("mkdir -p app/releases; touch app/a.log");
+  for (const end of ["..", ".", "../", "../releases"]) {
+    const path = host.at(`app/releases/${end}`);
+    if (end.endsWith("releases")) await converge(host, task("directory.absent", { path }));
+    else await refuse(host, task("directory.absent", { path, recursive: true }), /protected/);
+  }
+  const path = host.at("app/*");
+  const events = await expect(host, "ok ok", [
+    task("file.absent", { path }),
+    task("directory.absent", { path }),
+  ]);
+  for (const { warnings } of events) match(warnings.join(), /no pattern/);
+});

@@ -23,6 +23,7 @@ import {
   FILE_MODE,
   findFile,
   foreseeWrite,
+  isForeign,
   resolveAttributes,
 } from "../host/file_steps.ts";
 import { placeOf } from "../host/files.ts";
@@ -86,7 +87,7 @@ export const urlModule: Module<"url"> = {
         );
       }
       const { mode = (now?.mode ?? FILE_MODE) & 0o777, uid = now?.uid, gid = now?.gid } = wanted;
-      setAttributes(file, { mode, uid, gid });
+      setAttributes(file, { mode, uid, gid, extendedFrom: now && placeOf(path) });
       Deno.renameSync(file, path);
     };
     const foresee = async () => {
@@ -94,7 +95,12 @@ export const urlModule: Module<"url"> = {
       host.files.foresee(path, "unknown");
     };
     return {
-      steps: [{ summary: `load ${url} to ${path}`, act, foresee }],
+      steps: [{
+        summary: `load ${url} to ${path}`,
+        needsRoot: isForeign(wanted.uid ?? now?.uid),
+        act,
+        foresee,
+      }],
       result: { path, url, sha256: algorithm === "sha256" && hash || "", size: 0 },
       resultAfter: () => resultOf({ file: path }, hash ?? ""),
     };

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Hands the access list, the SELinux label and other extended attributes of a file to the one that
+ * replaces it. Without the list, its mask would become the rights of the file's group.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import { openCLibrary } from "../../../base/c_library.ts";
+import { failure } from "./failure.ts";
+
+const SYMBOLS = {
+  llistxattr: { parameters: ["buffer", "buffer", "usize"], result: "isize" },
+  lgetxattr: { parameters: ["buffer", "buffer", "buffer", "usize"], result: "isize" },
+  fsetxattr: { parameters: ["i32", "buffer", "buffer", "usize", "i32"], result: "i32" },
+  fremovexattr: { parameters: ["i32", "buffer"], result: "i32" },
+} as const;
+
+/** The kernel's limit for a value, and for the list of names. */
+const MAX_BYTES = 65_536;
+const ACCESS_LIST = "system.posix_acl_access";
+const MASK_AND_OTHERS = [0x10, 0x20];
+/** These vouch for the old content. */
+const NOT_HANDED_ON = ["security.capability", "security.ima", "security.evm"];
+
+/** A list sets the mode too, which must not be wider than the final one even for a moment. */
+function closeAccessList(list: Buffer): void {
+  // A version, then entries of kind, rights and account.
+  for (let at = 4; at < list.length; at += 8) {
+    if (MASK_AND_OTHERS.includes(list.readUInt16LE(at))) list.writeUInt16LE(0, at + 2);
+  }
+}
+
+/** The caller sets the mode afterwards, which opens the access list again. */
+export function copyExtendedAttributes(from: string, descriptor: number): void {
+  if (Deno.build.os !== "linux") return;
+  const library = openCLibrary(SYMBOLS);
+  try {
+    const { llistxattr, lgetxattr, fsetxattr, fremovexattr } = library.symbols;
+    const [path, room] = [Buffer.from(`${from}\0`), Buffer.alloc(MAX_BYTES)];
+    // The new file may have got a list from its directory that the old one had not.
+    fremovexattr(descriptor, Buffer.from(`${ACCESS_LIST}\0`));
+    const length = Math.max(0, Number(llistxattr(path, room, BigInt(MAX_BYTES))));
+    const names = room.toString("latin1", 0, length).split("\0").filter((name) =>
+      name !== "" && !NOT_HANDED_ON.includes(name)
+    );
+    // The list goes last: it may take from the owner the right to write the others.
+    for (
+      const name of names.sort((a, b) => Number(a === ACCESS_LIST) - Number(b === ACCESS_LIST))
+    ) {
+      const key = Buffer.from(`${name}\0`, "latin1");
+      const size = lgetxattr(path, key, room, BigInt(MAX_BYTES));
+      if (size > 0 && name === ACCESS_LIST) closeAccessList(room.subarray(0, Number(size)));
+      if (size >= 0 && fsetxattr(descriptor, key, room, size, 0) === 0) continue;
+      // Where a policy or a mount forbids choosing a label, it gives one itself.
+      if (name.startsWith("security.")) continue;
+      throw failure(
+        "attribute_lost",
+        `Cannot replace "${from}": its attribute "${name}" cannot be kept; remove that first`,
+      );
+    }
+  } finally {
+    library.close();
+  }
+}
