@@ -38,6 +38,8 @@ interface Declaration<
   readonly inputs?: I;
   /** How many items may be in work at once, 16 by default; 1 for those that share something. */
   readonly concurrency?: number;
+  /** How long news may gather while many items have some, in ms: fewer versions of each output. */
+  readonly rushDelayMs?: number;
   /**
    * Whether the primary is held by a finalizer until its outputs are gone, true by default. False
    * suits a cheap status that may outlive its primary for a moment; not possible with `act`.

@@ -48,6 +48,8 @@ export function machineStatusController(): Controller {
     primary: Machine,
     inputs: INPUTS,
     output: MachineStatus,
+    // A machine that joins has news six times in a second, and each version goes to every client.
+    rushDelayMs: 1_000,
     plan: planMachineStatus,
   });
 }

@@ -84,6 +84,7 @@ export class ControllerRun {
     this.#queue = new WorkQueue({
       ...common,
       concurrency: controller.concurrency,
+      rushDelayMs: controller.shape === "collector" ? undefined : controller.rushDelayMs,
       run: (id) => this.#reconcile(id),
     });
     this.#mappings = new WorkQueue({

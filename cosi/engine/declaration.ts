@@ -33,6 +33,7 @@ export interface DerivingController {
   readonly keepsPrimary: boolean;
   readonly plansTeardown: boolean;
   readonly actTimeoutMs: number;
+  readonly rushDelayMs?: number | undefined;
   outputId?(primary: Resource<ResourceType>): string;
   gather?(
     primary: Resource<ResourceType>,

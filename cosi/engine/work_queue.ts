@@ -12,6 +12,8 @@ import type { Timer, TimerQueue } from "../../base/timers.ts";
 /** What a {@linkcode WorkQueue} needs. */
 export interface WorkQueueOptions {
   readonly concurrency: number;
+  /** Once many keys have come within this time, further ones gather until it is over. */
+  readonly rushDelayMs?: number | undefined;
   readonly timers: TimerQueue;
   readonly slicer: Slicer;
   /** Works on a key; must not throw. A result asks to be called again after so many milliseconds. */
@@ -19,6 +21,9 @@ export interface WorkQueueOptions {
   /** Called with an error that `run` threw against its promise. */
   readonly onFault: (error: unknown) => void;
 }
+
+/** So many keys within `rushDelayMs` are a rush. */
+const RUSH_KEYS = 32;
 
 /** Starts paused, so that what feeds it can come up first. */
 export class WorkQueue {
@@ -29,6 +34,10 @@ export class WorkQueue {
   /** Keys that were added while they were in work. */
   readonly #dirty = new Set<string>();
   readonly #delayed = new Map<string, Timer>();
+  /** The keys that came in the present period of `rushDelayMs`, and those that wait for its end. */
+  #recent: Set<string> | undefined;
+  readonly #gathered = new Set<string>();
+  #isRush = false;
   #state: "paused" | "running" | "closed" = "paused";
   #isPumpPlanned = false;
   #idle: (() => void) | undefined;
@@ -39,7 +48,7 @@ export class WorkQueue {
 
   /** Keys that wait to be worked on. */
   get depth(): number {
-    return this.#pending.size + this.#pendingLater.size + this.#dirty.size;
+    return this.#pending.size + this.#pendingLater.size + this.#dirty.size + this.#gathered.size;
   }
 
   /** Whether nothing is in work or waiting, apart from delayed keys. */
@@ -50,6 +59,31 @@ export class WorkQueue {
   /** Adds a key; at once even if it was delayed. `later` lets all others go first. */
   add(key: string, later = false): void {
     if (this.#state === "closed") return;
+    if (later || !this.#gathers(key)) this.#enqueue(key, later);
+  }
+
+  #gathers(key: string): boolean {
+    const { rushDelayMs } = this.#options;
+    if (rushDelayMs === undefined) return false;
+    const recent = (this.#recent ?? this.#beginPeriod(rushDelayMs)).add(key);
+    this.#isRush ||= recent.size >= RUSH_KEYS;
+    if (this.#isRush) this.#gathered.add(key);
+    return this.#isRush;
+  }
+
+  #beginPeriod(ms: number): Set<string> {
+    const recent = this.#recent = new Set<string>();
+    this.#options.timers.after(ms, () => {
+      for (const key of this.#gathered) this.#enqueue(key, false);
+      this.#gathered.clear();
+      this.#recent = undefined;
+      this.#isRush = recent.size >= RUSH_KEYS;
+      if (this.#isRush) this.#beginPeriod(ms);
+    });
+    return recent;
+  }
+
+  #enqueue(key: string, later: boolean): void {
     this.#undelay(key);
     if (this.#active.has(key)) {
       this.#dirty.add(key);
@@ -78,6 +112,7 @@ export class WorkQueue {
     this.#pending.clear();
     this.#pendingLater.clear();
     this.#dirty.clear();
+    this.#gathered.clear();
     for (const timer of this.#delayed.values()) timer.clear();
     this.#delayed.clear();
     if (this.#active.size > 0) await new Promise<void>((resolve) => void (this.#idle = resolve));

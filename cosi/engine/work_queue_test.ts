@@ -2,6 +2,7 @@
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../base/clock.ts";
+import { virtualClock } from "../../base/testing_clock.ts";
 import { TimerQueue } from "../../base/timers.ts";
 import { loopTurn } from "../../base/turn.ts";
 import { Slicer } from "../../base/slicer.ts";
@@ -133,4 +134,27 @@ Deno.test("WorkQueue.close() waits for what is in work and drops the rest", asyn
   queue.add("c");
   await turn();
   deepStrictEqual(begun, ["a"]);
+});
+
+Deno.test("WorkQueue lets the news of a key gather in a rush, and only then", async () => {
+  const clock = virtualClock(0);
+  const timers = new TimerQueue(clock);
+  const runsMs: number[] = [];
+  const queue = new WorkQueue({
+    concurrency: 1,
+    rushDelayMs: 1_000,
+    timers,
+    slicer: new Slicer({ sliceMs: Infinity }),
+    onFault: () => {},
+    run: (key) => Promise.resolve(void (key === "a" && runsMs.push(clock.nowMs()))),
+  });
+  queue.start();
+  for (const atMs of [0, 100, 300, 400, 1_100, 3_000]) clock.at(atMs, () => queue.add("a"));
+  for (let other = 0; other < 40; other++) clock.at(200, () => queue.add(`${other}`));
+  await clock.pass(500);
+  strictEqual(queue.isIdle, false);
+  await clock.pass(5_000);
+  deepStrictEqual(runsMs, [0, 100, 1_000, 2_000, 3_000]);
+  await queue.close();
+  await timers.close();
 });

@@ -51,6 +51,12 @@ export class LabelIndex {
    * Every match is among them; not each of them matches.
    */
   candidates(queries: readonly LabelQuery[]): Iterable<Slot> | undefined {
+    // One label with one value is what controllers ask for, a dozen times in each reconcile.
+    const term = queries.length === 1 && queries[0]?.terms.length === 1 && queries[0].terms[0];
+    if (term && term.op === "equal" && !term.invert) {
+      const holders = this.#byKey.get(term.key)?.get(term.values[0] ?? "");
+      return holders instanceof Set ? holders : holders === undefined ? [] : [holders];
+    }
     const found: Set<Slot>[] = [];
     for (const { terms } of queries) {
       const slots = this.#fewest(terms);

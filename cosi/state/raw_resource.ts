@@ -9,7 +9,7 @@
 import { type DescMessage, fromBinary, type MessageShape } from "@bufbuild/protobuf";
 import type { Metadata } from "../resource.ts";
 import { ProtoReader } from "./proto_bytes.ts";
-import { readResource } from "./resource_reader.ts";
+import { readResource, readYamlSpec } from "./resource_reader.ts";
 import { encodeResource, messageOf, type ResourceWire } from "./resource_wire.ts";
 import { tombstoneMetadata } from "./tombstone.ts";
 
@@ -93,7 +93,7 @@ export class RawResource {
   /** Text that came with an undeclared type or a copy, read anew at each call; empty otherwise. */
   get yamlSpec(): string {
     if (!this.#hasText) return "";
-    return readResource(new ProtoReader(this.#memory, this.#start, this.#messageEnd)).yamlSpec;
+    return readYamlSpec(new ProtoReader(this.#memory, this.#start, this.#messageEnd));
   }
 
   /**

@@ -176,6 +176,21 @@ interface MetadataBytes {
  * phase that is none.
  */
 export function readResource(reader: ProtoReader): ParsedResource {
+  const { found: { start, end, joined }, specStart, specEnd, yamlSpec } = readParts(reader);
+  const metadata = readMetadata(
+    joined === undefined ? new ProtoReader(reader.buffer, start, end) : new ProtoReader(joined),
+  );
+  return { metadata, specStart, specEnd, yamlSpec };
+}
+
+/** The text of the spec of the resource that the reader is in. */
+export function readYamlSpec(reader: ProtoReader): string {
+  return readParts(reader).yamlSpec;
+}
+
+function readParts(
+  reader: ProtoReader,
+): Omit<ParsedResource, "metadata"> & { found: MetadataBytes } {
   const found: MetadataBytes = { start: -1, end: -1, joined: undefined };
   let specStart = 0;
   let specEnd = 0;
@@ -199,11 +214,7 @@ export function readResource(reader: ProtoReader): ParsedResource {
   }
   if (found.start < 0) throw new CodedError("invalidArgument", "Resource has no metadata");
   if (!hasSpec) throw new CodedError("invalidArgument", "Resource has no spec");
-  const { start, end, joined } = found;
-  const metadata = readMetadata(
-    joined === undefined ? new ProtoReader(reader.buffer, start, end) : new ProtoReader(joined),
-  );
-  return { metadata, specStart, specEnd, yamlSpec };
+  return { found, specStart, specEnd, yamlSpec };
 }
 
 function findMetadata(reader: ProtoReader, found: MetadataBytes): void {
