@@ -30,6 +30,9 @@ const LOOK_SOON_MS = 200;
 /** A look costs some 10 µs a peer: in a large fleet they are rarer, and take a few percent. */
 const PAUSE_PER_PEER_MS = 0.25;
 
+/** After a start a fleet gets this time for each further peer to shake hands before any counts as gone. */
+const RETURN_PER_PEER_MS = 6;
+
 /** For how long such a machine is looked for that often, in ms. */
 const EXPECT_FOR_MS = 30_000;
 
@@ -57,6 +60,8 @@ export function createLinkMonitor({ state, peers, clock }: LinkMonitorOptions): 
   // The key that each machine was admitted with, and since when it may speak.
   const admitted = new Map<string, { readonly publicKey: string; readonly sinceMs: number }>();
   const heard = new Map<string, Heard>();
+  // What each version of a Link was compared with: a look at 10,000 of them decodes none again.
+  const checked = new WeakMap<object, string>();
   let stats: ReadonlyMap<string, PeerStats> = new Map();
   let isFirst = true;
   let nap = new AbortController();
@@ -65,11 +70,19 @@ export function createLinkMonitor({ state, peers, clock }: LinkMonitorOptions): 
     isFirst = false;
     const nowMs = clock.nowMs();
     for (const id of heard.keys()) if (!stats.has(id)) heard.delete(id);
+    const isStarting =
+      nowMs - startMs < Math.min(PEER_SILENT_MS, (stats.size - 1) * RETURN_PER_PEER_MS);
     const changes = [...stats].map(([id, peer]) => {
       const last = listen(heard.get(id), peer, nowMs);
       heard.set(id, last);
       const connected = isUp(peer, nowMs) && nowMs - last.atMs < PEER_SILENT_MS;
       if (connected && expected.get(id)?.publicKey === peer.publicKey) expected.delete(id);
+      if (isStarting && peer.lastHandshakeMs === 0 && !admitted.has(id)) return undefined;
+      const link = state.peek(refOf(Link, id));
+      if (link === undefined) return undefined;
+      const news = `${connected} ${peer.publicKey} ${peer.endpoint}`;
+      if (checked.get(link) === news) return undefined;
+      checked.set(link, news);
       return writeChange(state, id, peer, connected);
     });
     for (const [id, { untilMs }] of expected) if (untilMs <= nowMs) expected.delete(id);

@@ -49,7 +49,7 @@ interface Following {
 }
 
 /** A start is four round trips: over 100 ms these are as many a second as one core can take. */
-const STARTS = { atOnce: 128, patienceMs: 5_000 };
+const STARTS = { atOnce: 128, patienceMs: 10_000 };
 
 const BACKOFF = { initialMs: 1_000, maximumMs: 60_000 };
 

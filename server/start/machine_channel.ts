@@ -113,8 +113,8 @@ async function openSinks(
   const reports = createMachineReports(state, store);
   const events = createRpcServer({
     services: [eventSinkService(reports)],
-    // Every machine holds one such connection, and the tunnel tells whether it is there.
-    limits: { keepaliveMs: 600_000 },
+    // Events come in bursts that are days apart, and a machine dials again by itself.
+    limits: { idleMs: 20_000 },
     log,
     observer,
   });
