@@ -3,8 +3,8 @@
 /**
  * What a fleet costs the server: when it is powered on, at rest, and after a restart.
  *
- * Usage: `fleet_bench.ts [MACHINES[+MACHINES][:CLUSTERS]…]`, each with a server of its own on a SQLite
- * state. `5000+5000` adds machines after the first ones were measured; `100:15` makes clusters of them.
+ * Usage: `fleet_bench.ts [SIZE…]`, each with a server of its own on a SQLite state. A size is a number of
+ * machines; `1000+4000` adds them in steps, with the restart before the last; `100:15` makes clusters.
  * The lab's machines run in further processes, with real tunnels and sessions.
  *
  * @module
@@ -23,10 +23,10 @@ import { cpuMs, report, residentKib, sized } from "./figures.ts";
 import { countCopyWrites, createCluster, type Goal, untilAll } from "./fleet_client.ts";
 import { type LineProcess, startProgram } from "./line_process.ts";
 
-const SIZES = sized(["100", "1000", "5000+5000"], ["20"]);
+const SIZES = sized(["100", "1000+4000+5000"], ["20"]);
 
 /** The usual sizes end after this time, in ms; what was measured until then counts. */
-const USUAL_MS = 345_000;
+const USUAL_MS = 350_000;
 
 /** Machines of one process, whose heap has to hold them. */
 const MACHINES_OF_A_PROCESS = 2_500;
@@ -34,8 +34,8 @@ const MACHINES_OF_A_PROCESS = 2_500;
 /** One round of the machines' keepalives, in ms. */
 const REST_MS = sized(25_000, 2_000);
 
-/** Machines ask for their place once more when they have got their token, in ms. */
-const SETTLE_MS = 3_000;
+/** After a rush, connections for events are closed and memory is collected within this time. */
+const SETTLE_MS = sized(25_000, 1_000);
 
 const READY: Goal = {
   type: MachineStatus,
@@ -100,7 +100,6 @@ async function measureJoin(site: Site, added: number): Promise<void> {
     peerValue: (await cpuOf(labs) - labMs) / added,
   });
   report(`${name}: resident server`, await residentKib(server.pid) / 1024, "MiB");
-  await systemClock.sleep(SETTLE_MS);
 }
 
 async function measureRestart(site: Site): Promise<void> {
@@ -120,6 +119,7 @@ async function measureRest(
   { server: { pid, apiPort }, signal }: Site,
   name: string,
 ): Promise<void> {
+  await systemClock.sleep(SETTLE_MS, signal);
   const beforeMs = await cpuMs(pid);
   await systemClock.sleep(REST_MS, signal);
   signal.throwIfAborted();
@@ -140,26 +140,36 @@ async function measureClusters(site: Site, clusters: number): Promise<void> {
   }
   await until(site, IS_MEMBER);
   report(`${name}: ready`, (performance.now() - startMs) / 1000, "s");
-  await systemClock.sleep(SETTLE_MS);
   await measureRest(site, name);
+}
+
+function parseSize(size: string): { readonly steps: number[]; readonly clusters: number } {
+  if (!/^[1-9]\d*(?:(?:\+[1-9]\d*)*|:\d+)$/.test(size)) {
+    throw new Error(`"${size}" is no size: write 1000, 1000+4000, or 100:15 for clusters`);
+  }
+  const [machines = "", clusters = "0"] = size.split(":");
+  // Emulated members of a cluster share their etcd in the memory of one process.
+  if (clusters !== "0" && Number(machines) > MACHINES_OF_A_PROCESS) {
+    throw new Error(`"${size}": clusters are made of at most ${MACHINES_OF_A_PROCESS} machines`);
+  }
+  return { steps: machines.split("+").map(Number), clusters: Number(clusters) };
 }
 
 async function measure(sizes: readonly string[], signal: AbortSignal): Promise<void> {
   for (const [index, size] of sizes.entries()) {
-    const [, first, more, clusters] = /^([1-9]\d*)(?:\+([1-9]\d*))?(?::([1-9]\d*))?$/.exec(size) ??
-      [];
-    if (first === undefined) throw new Error(`"${size}" is not MACHINES[+MACHINES][:CLUSTERS]`);
+    const { steps, clusters } = parseSize(size);
     await using server = await startServerProcess();
     if (index === 0) {
       report("no machines: resident server", await residentKib(server.pid) / 1024, "MiB");
     }
     const site: Site = { server, labs: [], signal, machines: 0 };
     try {
-      await measureJoin(site, Number(first));
-      await measureRestart(site);
-      if (more !== undefined) await measureJoin(site, Number(more));
+      for (const [step, added] of steps.entries()) {
+        await measureJoin(site, added);
+        if (step === Math.max(0, steps.length - 2)) await measureRestart(site);
+      }
       if (index === sizes.length - 1) await measureRest(site, `${site.machines} machines`);
-      if (clusters !== undefined) await measureClusters(site, Number(clusters));
+      if (clusters > 0) await measureClusters(site, clusters);
     } finally {
       await Promise.all(site.labs.map((lab) => lab.stop("kill")));
     }

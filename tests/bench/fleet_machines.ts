@@ -6,21 +6,28 @@
  * @module
  */
 
+import { systemClock } from "../../base/clock.ts";
 import { loopTurn } from "../../base/turn.ts";
 import { type FleetOptions, startFleet } from "../../lab/fleet.ts";
+import type { EmulatedMachine } from "../../lab/machine.ts";
 import { serveLines } from "./line_process.ts";
 
-/** Turns of the event loop between two machines; a turn in which nothing else happens takes microseconds. */
-const TURNS = 3;
-
 /**
- * Powers machines on as fast as this thread can serve them, whatever the server does. Real ones have a
- * processor each; thousands in one turn here would run into their own time-outs.
+ * Machines that are on and have no token yet. Real ones have a processor each; with more in this one
+ * thread they would run into their time-outs, whatever the server does.
  */
+const AT_ONCE = 1_000;
+
 async function powerOn(options: FleetOptions): Promise<void> {
+  let joining: EmulatedMachine[] = [];
   for (const machine of startFleet({ ...options, startsOff: true }).machines) {
+    while (joining.length >= AT_ONCE) {
+      await systemClock.sleep(20);
+      joining = joining.filter(({ calls }) => !calls.has("MetaWrite"));
+    }
+    joining.push(machine);
     machine.powerOn();
-    for (let turn = 0; turn < TURNS; turn++) await loopTurn();
+    await loopTurn();
   }
 }
 
