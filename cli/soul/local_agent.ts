@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The agent as a child process. Tasks reach it by a pipe; its arguments and its environment hold
- * nothing of a run.
+ * The conversation with an agent that is a child process, over its pipes.
  *
  * @module
  */
 
-import { fileURLToPath } from "node:url";
 import type { JsonObject, MessageInitShape } from "@bufbuild/protobuf";
 import { CodedError } from "../../base/errors.ts";
 import {
@@ -17,39 +15,21 @@ import {
   FromSoulSchema,
   type TaskEvent,
 } from "../../proto/gen/soul/keeper_pb.ts";
-import { PERMISSIONS } from "../../scripts/npm/flags.js";
 import { factsToJson, formatLine, readMessages } from "../../soulstack/destiny/modules/wire.ts";
-
-/** What finds programs, proxies and authorities, and lets the runtime find its libraries. */
-const INHERITED =
-  /^(?:PATH|HOME|TMPDIR|SSH_AUTH_SOCK|XDG_CACHE_HOME|SSL_CERT_(?:FILE|DIR)|DENO_(?:DIR|CERT|TLS_CA_STORE)|NPM_CONFIG_REGISTRY|(?:https?|no|all)_proxy)$/i;
-
-/** What stands before the subcommand: nothing in the one executable. */
-function ownArguments(): string[] {
-  if (Deno.build.standalone || !import.meta.url.endsWith("/local_agent.ts")) return [];
-  const root = fileURLToPath(new URL("../../", import.meta.url));
-  return ["run", "--quiet", `--config=${root}deno.json`, ...PERMISSIONS, `${root}main.ts`];
-}
 
 /** A running `soul apply`. */
 export class LocalAgent implements AsyncDisposable {
-  readonly #child = new Deno.Command(Deno.execPath(), {
-    args: [...ownArguments(), "soul", "apply"],
-    clearEnv: true,
-    env: {
-      ...Object.fromEntries(
-        Object.entries(Deno.env.toObject()).filter(([name]) => INHERITED.test(name)),
-      ),
-      DENO_NO_UPDATE_CHECK: "1",
-      NO_COLOR: "1",
-    },
-    stdin: "piped",
-    stdout: "piped",
-    stderr: "piped",
-  }).spawn();
-  readonly #writer = this.#child.stdin.getWriter();
-  readonly #messages = readMessages(FromSoulSchema, this.#child.stdout);
-  readonly #complaints = new Response(this.#child.stderr).text();
+  readonly #child;
+  readonly #writer;
+  readonly #messages;
+  readonly #complaints;
+
+  constructor(child: Deno.ChildProcess) {
+    this.#child = child;
+    this.#writer = child.stdin.getWriter();
+    this.#messages = readMessages(FromSoulSchema, child.stdout);
+    this.#complaints = new Response(child.stderr).text();
+  }
 
   /** Its first message. */
   async readFacts(): Promise<JsonObject> {

@@ -8,7 +8,7 @@
 
 import { Command, Option } from "commander";
 import { collect } from "../repeated_option.ts";
-import { LocalAgent } from "./local_agent.ts";
+import { startAgent } from "./agent_process.ts";
 import type { ApplyOptions } from "./local_order.ts";
 
 const EXIT_CODES = `
@@ -52,8 +52,10 @@ export function soulctlCommand(): Command {
     )
     .addHelpText("after", EXIT_CODES)
     .action(async (folder: string, scenario: string | undefined, options: ApplyOptions) => {
-      // The agent starts and gathers its facts while the language is loaded.
-      await using agent = new LocalAgent();
+      // The agent starts and gathers its facts while messages and language are loaded.
+      const child = startAgent();
+      const { LocalAgent } = await import("./local_agent.ts");
+      await using agent = new LocalAgent(child);
       const { apply } = await import("./apply.ts");
       Deno.exitCode = await apply(agent, folder, scenario, options);
     });

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Starts the agent as a child process. Its arguments and its environment hold nothing of a run.
+ *
+ * @module
+ */
+
+import { fileURLToPath } from "node:url";
+import { PERMISSIONS } from "../../scripts/npm/flags.js";
+
+/** What finds programs, proxies and authorities, and lets the runtime find its libraries. */
+const INHERITED =
+  /^(?:PATH|HOME|TMPDIR|SSH_AUTH_SOCK|XDG_CACHE_HOME|SSL_CERT_(?:FILE|DIR)|DENO_(?:DIR|CERT|TLS_CA_STORE)|NPM_CONFIG_REGISTRY|(?:https?|no|all)_proxy)$/i;
+
+/** What stands before the subcommand: nothing in the one executable. */
+function ownArguments(): string[] {
+  if (Deno.build.standalone || !import.meta.url.endsWith("/agent_process.ts")) return [];
+  const root = fileURLToPath(new URL("../../", import.meta.url));
+  return ["run", "--quiet", `--config=${root}deno.json`, ...PERMISSIONS, `${root}main.ts`];
+}
+
+export function startAgent(): Deno.ChildProcess {
+  return new Deno.Command(Deno.execPath(), {
+    args: [...ownArguments(), "soul", "apply"],
+    clearEnv: true,
+    env: {
+      ...Object.fromEntries(
+        Object.entries(Deno.env.toObject()).filter(([name]) => INHERITED.test(name)),
+      ),
+      DENO_NO_UPDATE_CHECK: "1",
+      NO_COLOR: "1",
+    },
+    stdin: "piped",
+    stdout: "piped",
+    stderr: "piped",
+  }).spawn();
+}
