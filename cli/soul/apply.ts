@@ -75,6 +75,12 @@ export async function apply(
       progress.note("The state is not kept without --state FILE");
     }
   }
+  const { skipped, ...others } = progress.counts;
+  if (!isDry && skipped > 0 && Object.values(others).every((count) => count === 0)) {
+    progress.note(
+      "Every task was skipped: if that is not meant, check the input, --coven and --role",
+    );
+  }
   progress.summary(end.kind === "commit");
   if (end.kind !== "commit") return EXIT.failed;
   if (options.check && progress.counts.changed > 0) return EXIT.differs;

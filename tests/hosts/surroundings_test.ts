@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { createAuthority, issue } from "../../rpc/stream/testing_certificates.ts";
 import { PERMISSIONS } from "../../scripts/npm/flags.js";
 import { ROOT } from "../../scripts/tree.ts";
-import { scenario } from "../../soulstack/destiny/testing.ts";
+import { noop, scenario } from "../../soulstack/destiny/testing.ts";
 import { openFolder } from "../../soulstack/soul/testing.ts";
 import { writeFiles } from "../write_files.ts";
 
@@ -141,4 +141,10 @@ Deno.test("git is told of the operator's SSH agent", async () => {
     await apply(host.at(""), { PATH: host.at("bin"), SSH_AUTH_SOCK: host.at("socket") }),
     /agent at .*socket/,
   );
+});
+
+Deno.test("a run on a host without the coven says that it did nothing", async () => {
+  using host = openFolder();
+  writeFiles(host.at(""), scenario([noop("a", "on: [web]")]));
+  match(await apply(host.at(""), {}), /Every task was skipped.*--coven/);
 });

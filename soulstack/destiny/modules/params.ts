@@ -84,6 +84,11 @@ export function checkParams(
       add("module_param_invalid", other, `excludes "${one}": give one of them`);
     }
   }
+  // A file without content or source stays as it is; a value that came out null is no such wish.
+  const pair: readonly string[] = state.exclusive?.find((names) => names.includes("content")) ?? [];
+  for (const name of pair.some(has) ? [] : pair.filter((each) => given[each] === null)) {
+    add("module_param_invalid", name, "has no value: give one, or remove the key");
+  }
   if (state.oneOf !== undefined && !state.oneOf.some(has)) {
     const [first = "", ...others] = state.oneOf;
     add("missing_required_field", first, `or ${others.map(shown).join(" or ")} is required`);

@@ -374,3 +374,12 @@ Deno.test("Run warns when a failure keeps a task from answering a change", () =>
     ["restart"],
   );
 });
+
+Deno.test("Run does not take a content of null for the wish to keep what is there", () => {
+  for (const key of ["content", "src"]) {
+    const files = scenario([
+      `{module: core.file.present, params: {path: /a, ${key}: '\${ essence.a }'}}`,
+    ]);
+    match(refused(() => play(files, { spec: { essence: { a: null } } })), /has no value/);
+  }
+});
