@@ -22,6 +22,7 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { LABEL_CLUSTER, LABEL_INFRA_PROVIDER_ID } from "../../resources/labels.ts";
+import { Link } from "../../resources/link/link.ts";
 import { ClusterMachineRequestStatus } from "../../resources/provider/cluster_machine_request_status.ts";
 import { MachineRequest } from "../../resources/provider/machine_request.ts";
 import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";
@@ -39,6 +40,8 @@ const INPUTS = {
   /** The machine as a member of a cluster. */
   member: follow(STATUS, ClusterMachine, (status) => status?.spec.id),
   node: NODE,
+  /** Says with whose token the machine joined. */
+  link: follow(STATUS, Link, (status) => status?.spec.id),
   home: follow(NODE, Cluster, (node) => node?.metadata.labels[LABEL_CLUSTER]),
 };
 
@@ -78,7 +81,7 @@ const STAGES: Readonly<Record<RequestStage, Stage>> = {
 /** Derives the status; of a request that goes, its machine is given up first. */
 export function planClusterMachineRequestStatus(
   { metadata }: Resource<typeof MachineRequest>,
-  { status, member, node, home }: RequestFacts,
+  { status, member, node, home, link }: RequestFacts,
 ): Plan<typeof ClusterMachineRequestStatus, LeaveCluster> {
   const machineId = status?.spec.id ?? "";
   const isLeaving = metadata.phase === "tearingDown" || status?.metadata.phase === "tearingDown";
@@ -96,6 +99,19 @@ export function planClusterMachineRequestStatus(
     },
   } as const;
   if (!isLeaving) return written;
+  // A provider may name any UUID before that machine joins, and tear its own status down. Only an
+  // Operator removes a request, which counts for a machine with an ordinary token too.
+  const { providerId } = written.spec;
+  const joinedBy = link?.metadata.labels[LABEL_INFRA_PROVIDER_ID];
+  const mayTakeOut = joinedBy === undefined
+    ? metadata.phase === "tearingDown"
+    : joinedBy === providerId;
+  if (!mayTakeOut && node?.metadata.phase === "running") {
+    const waiting =
+      `machine "${machineId}" did not join with the token of "${providerId}" and stays ` +
+      `in its cluster: \`batuta ctl delete machinesetnode ${machineId}\` takes it out`;
+    return { ...written, waiting, retryAfterMs: LOOK_AGAIN_MS };
+  }
   const lock = clusterLockOf(home?.metadata) ?? machineLockOf(node?.metadata);
   if (lock !== undefined && node?.metadata.phase === "running") {
     return { ...written, waiting: lock, retryAfterMs: LOOK_AGAIN_MS };

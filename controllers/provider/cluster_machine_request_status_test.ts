@@ -14,7 +14,9 @@ import {
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_MACHINE_LOCKED,
   LABEL_CLUSTER,
+  LABEL_INFRA_PROVIDER_ID,
 } from "../../resources/labels.ts";
+import { Link } from "../../resources/link/link.ts";
 import { ClusterMachineRequestStatus } from "../../resources/provider/cluster_machine_request_status.ts";
 import { MachineRequest } from "../../resources/provider/machine_request.ts";
 import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";
@@ -40,7 +42,7 @@ function startRequestHarness(): Harness {
 }
 
 async function createRequest(harness: Harness): Promise<void> {
-  await harness.create(MachineRequest, "one", {});
+  await harness.create(MachineRequest, "one", {}, { labels: { [LABEL_INFRA_PROVIDER_ID]: "p" } });
   await harness.create(MachineRequestStatus, "one", {
     id: MACHINE,
     stage: RequestStage.PROVISIONED,
@@ -92,5 +94,31 @@ for (const lock of [ANNOTATION_CLUSTER_LOCKED, ANNOTATION_MACHINE_LOCKED]) {
     await harness.teardown(MachineRequest, "one");
     match((await harness.eventuallyWaits(CONTROLLER, "one")).reason, /is locked/);
     strictEqual((await harness.find(MachineSetNode, MACHINE))?.metadata.phase, "running");
+  });
+}
+
+const REMOVALS = [
+  [MachineRequestStatus, "p", "tearingDown"],
+  [MachineRequestStatus, "", "running"],
+  [MachineRequestStatus, "other", "running"],
+  [MachineRequest, "", "tearingDown"],
+  [MachineRequest, "other", "running"],
+] as const;
+
+for (const [removed, provider, phase] of REMOVALS) {
+  Deno.test(`a node of provider "${provider}" is ${phase} when ${removed.type} of "p" go`, async () => {
+    await using harness = startRequestHarness();
+    await createRequest(harness);
+    const labels: Record<string, string> = provider ? { [LABEL_INFRA_PROVIDER_ID]: provider } : {};
+    await harness.create(Link, MACHINE, {}, { labels });
+    await harness.create(MachineSetNode, MACHINE, {}, { ...LABELS, finalizers: ["test"] });
+    await harness.teardown(removed, "one");
+    const { reason } = await harness.eventuallyWaits(CONTROLLER, "one");
+    match(reason, phase === "running" ? /did not join with the token of "p"/ : /must leave/);
+    await harness.eventually(
+      MachineSetNode,
+      MACHINE,
+      ({ metadata }) => strictEqual(metadata.phase, phase),
+    );
   });
 }
