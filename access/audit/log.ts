@@ -16,6 +16,7 @@ import { loopTurn } from "../../base/turn.ts";
 import type { AuditEvent } from "./event.ts";
 import { AuditFile } from "./file.ts";
 import { type AuditRecord, gapRecord, recordOf } from "./record.ts";
+import { createRefusalLimit } from "./refusal_limit.ts";
 
 /** Options of {@linkcode AuditLog}. */
 export interface AuditLogOptions {
@@ -25,7 +26,10 @@ export interface AuditLogOptions {
   readonly clock: Clock;
   readonly log: Logger;
   /** Counts events by what became of them. */
-  readonly count: (fate: "written" | "lost" | "expired" | "displaced", events: number) => void;
+  readonly count: (
+    fate: "written" | "limited" | "lost" | "expired" | "displaced",
+    events: number,
+  ) => void;
 }
 
 const FREQUENT: ReadonlySet<AuditEvent["type"]> = new Set([
@@ -47,6 +51,7 @@ const MAX_WAITING = 8 << 20;
 export class AuditLog {
   readonly file: AuditFile;
   readonly #options: AuditLogOptions;
+  readonly #limit: ReturnType<typeof createRefusalLimit>;
   readonly #followers = new Set<() => void>();
   #waiting: AuditRecord[] = [];
   #waitingLength = 0;
@@ -56,11 +61,14 @@ export class AuditLog {
 
   constructor(options: AuditLogOptions) {
     this.#options = options;
+    this.#limit = createRefusalLimit(options.clock);
     this.file = new AuditFile(options.path);
   }
 
   /** Takes an event; it neither waits nor throws. */
-  write(event: AuditEvent): void {
+  write(told: AuditEvent): void {
+    const event = this.#limit(told);
+    if (event === undefined) return this.#options.count("limited", 1);
     if (this.#waitingLength >= MAX_WAITING && this.#isFailing) {
       this.#lost++;
       return this.#options.count("lost", 1);

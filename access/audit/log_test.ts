@@ -100,7 +100,7 @@ Deno.test("the file shrinks to its limit, and a follower that is overtaken is to
   const follower = followLog(fixture.log, 1, signal);
   strictEqual((await follower.next()).value.id, 1);
   for (let at = 0; at < 2_000; at++) {
-    fixture.log.write({ ...EVENT, type: "refusal", userAgent: "x".repeat(1_000) });
+    fixture.log.write({ ...EVENT, type: "k8s_access", userAgent: "x".repeat(1_000) });
   }
   await fixture.log.tend();
   await rejects(follower.next(), { code: "outOfRange" });
@@ -137,4 +137,22 @@ Deno.test("recordOf() gives one bounded line without secrets", () => {
   doesNotMatch(line, /hush|\n|mine/);
   match(line, new RegExp(`"resource_id":"${tokenFingerprint("hush-1")}"`));
   ok(line.length < 4_000);
+});
+
+Deno.test("refusals push no change out of the log, and those that are left out are counted", async () => {
+  for (const principal of [undefined, ANONYMOUS]) {
+    using fixture = startFixture();
+    const { log, time } = fixture;
+    const refusal = { ...EVENT, type: "refusal", principal, userAgent: "x".repeat(2_000) } as const;
+    log.write(EVENT);
+    for (let at = 0; at < 3_000; at++) log.write({ ...refusal, address: `2001:db8::${at}` });
+    await log.tend();
+    deepStrictEqual(await fixture.ids({ type: "create" }), [1]);
+    const { length: kept } = await fixture.ids({ type: "refusal" });
+    time.nowMs += 60_000;
+    log.write(refusal);
+    deepStrictEqual(await fixture.ids({ search: `"refusals_left_out":${3_000 - kept},` }), [
+      kept + 2,
+    ]);
+  }
 });

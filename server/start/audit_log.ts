@@ -24,7 +24,7 @@ export function openAuditLog(
   const events = new Counter({
     name: "batuta_audit_events_total",
     help:
-      "Events of the audit log that were written, lost, expired, or displaced for lack of room.",
+      "Events of the audit log that were written, limited, lost, expired, or displaced for lack of room.",
     labelNames: ["fate"],
     registers: [registry],
   });
