@@ -16,10 +16,9 @@ type Check = (current: Principal) => void;
 export class OpenStreams {
   readonly #open = new Map<Principal, { stream: Stream; checks: Check[] }>();
 
-  /** Takes note of a stream; returns how to forget it, which one that says `ended` need not call. */
-  add(principal: Principal, stream: Stream): () => void {
+  /** Takes note of a stream until it has ended. */
+  add(principal: Principal, stream: Stream): void {
     this.#open.set(principal, { stream, checks: [] });
-    return () => void this.#open.delete(principal);
   }
 
   /** Adds a check to the stream of a principal, if it has one. */

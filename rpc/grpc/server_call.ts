@@ -126,6 +126,10 @@ export class ServerCall implements CallContext, StreamEvents, MessageSink, Intak
     this.#stream.session.protect(() => this.#fail(error));
   }
 
+  trustConnection(): void {
+    this.#stream.session.account.isTrusted = true;
+  }
+
   onCancel(callback: () => void): void {
     if (this.#abortReason !== undefined) return callback();
     const earlier = this.#onCancel;

@@ -35,6 +35,8 @@ export interface CallContext extends Caller {
   readonly ended: boolean;
   /** Ends the call from outside its handler, which sees it as cancelled. */
   fail(error: CodedError): void;
+  /** Lets the connection of the call use `reservedBufferBytes` of the limits from now on. */
+  trustConnection?(): void;
   /** Time that the client gave the whole call, in milliseconds; `undefined` without a deadline. */
   readonly deadlineMs: number | undefined;
   /** Adds a header to the reply. Throws `TypeError` once headers are sent or when it cannot be sent. */

@@ -24,6 +24,8 @@ export class BufferAccount {
   readonly #budget: BufferBudget;
   #heldBytes = 0;
   #unsentBytes = 0;
+  /** Whether the peer has proven who it is. */
+  isTrusted = false;
 
   constructor(limits: Limits, budget: BufferBudget) {
     this.#limits = limits;
@@ -32,9 +34,10 @@ export class BufferAccount {
 
   /** Accounts for received bytes that are held. Returns `false` when they are too many. */
   hold(bytes: number): boolean {
+    const reserved = this.isTrusted ? 0 : this.#limits.reservedBufferBytes;
     if (
       this.#heldBytes + bytes > this.#limits.maxConnectionBufferBytes ||
-      this.#budget.heldBytes + bytes > this.#budget.maxHeldBytes
+      this.#budget.heldBytes + bytes > this.#budget.maxHeldBytes - reserved
     ) return false;
     this.#heldBytes += bytes;
     this.#budget.heldBytes += bytes;

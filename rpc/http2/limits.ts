@@ -34,6 +34,8 @@ export interface Limits {
   readonly maxConnectionBufferBytes: number;
   /** The same for all connections of a server together. */
   readonly maxTotalBufferBytes: number;
+  /** The part of that which only trusted connections get. */
+  readonly reservedBufferBytes: number;
   /** Replies that wait for one connection's peer; a further unary reply is refused. */
   readonly maxConnectionUnsentBytes: number;
   /** The same for all connections of a server together. */
@@ -100,6 +102,8 @@ const DEFAULT_LIMITS: Limits = {
   maxConnectionBufferBytes: 64 * 1024 * 1024 + 1024 * 1024,
   // An eighth of the 2 GiB that the program is designed for.
   maxTotalBufferBytes: 256 * 1024 * 1024,
+  // Only a server that asks who calls can tell its peers apart.
+  reservedBufferBytes: 0,
   // Four replies of the largest size to a slow reader. Replies that share their bytes count each.
   maxConnectionUnsentBytes: 128 * 1024 * 1024,
   maxTotalUnsentBytes: 512 * 1024 * 1024,

@@ -113,20 +113,44 @@ export class Gate {
     if (need === undefined) {
       throw new CodedError("permissionDenied", "Cannot serve this path: no role has a right to it");
     }
+    const state = this.#state;
     const nowMs = this.#clock.nowMs();
     const enter = (principal: Principal): void => {
       this.#principals.set(caller, principal);
       this.#seen.set(principal.keyId ?? "", principal);
       this.#callers.set(principal, caller);
+      if (!isPage) caller.trustConnection?.();
       if (isStream && !isPage) this.#streams.add(principal, caller);
       this.#demand(principal, (current) => checkMethod(current, caller, need), principal);
     };
-    const proven = authenticate(
-      this.#state,
-      isPage ? claimOfRequest(caller, nowMs) : claimOfCall(caller, nowMs),
-      nowMs,
-    );
-    return proven instanceof Promise ? proven.then(enter) : enter(proven);
+    const claim = isPage ? claimOfRequest(caller, nowMs) : claimOfCall(caller, nowMs);
+    const refuse = (error: unknown): never => {
+      // Nothing of a claim is proven, so it is no principal.
+      const claimed = { identity: claim.name.slice(0, 256), fingerprint: claim.keyId.slice(0, 64) };
+      this.#auditRefusal(caller, undefined, error, claimed);
+      throw error;
+    };
+    let proven: Principal | Promise<Principal>;
+    try {
+      proven = authenticate(state, claim, nowMs);
+    } catch (error) {
+      return refuse(error);
+    }
+    return proven instanceof Promise ? proven.then(enter, refuse) : enter(proven);
+  }
+
+  #auditRefusal(
+    caller: Caller,
+    principal: Principal | undefined,
+    error: unknown,
+    claimed = {},
+  ): void {
+    const refusal = {
+      full_method_name: caller.path.split("?")[0],
+      reason: (error as Error).message,
+      ...claimed,
+    };
+    this.audit(caller, principal, { type: "refusal", details: { refusal } });
   }
 
   /** What scrapes metrics cannot sign. */
@@ -233,30 +257,6 @@ export class Gate {
     return seen;
   }
 
-  /**
-   * For streams that are no gRPC calls: calls `end` when the principal has ended, or has lost some of
-   * its role or of its groups on the cluster. Returns what to call when the stream is over.
-   */
-  hold(
-    principal: Principal,
-    cluster: string | undefined,
-    end: (error: CodedError) => void,
-  ): () => void {
-    if (this.mode !== "accounts") return () => {};
-    const before = this.rightsOn(principal, cluster);
-    this.#seen.set(principal.userId, principal);
-    const holder = { ...principal };
-    const release = this.#streams.add(holder, { ended: false, fail: end });
-    this.#streams.keep(holder, (current) => {
-      const { role, groups } = rightsOn(this.#state, current, cluster);
-      if (satisfies(role, before.role) && before.groups.every((each) => groups.includes(each))) {
-        return;
-      }
-      throw new CodedError("permissionDenied", `The rights of "${current.identity}" were lowered`);
-    });
-    return release;
-  }
-
   /** Runs a check, and again for as long as the principal's call is an open stream. */
   #demand(
     principal: Principal,
@@ -268,8 +268,7 @@ export class Gate {
     } catch (error) {
       const caller = this.#callers.get(principal);
       if (caller !== undefined && codeOf(error) === "permissionDenied") {
-        const refusal = { full_method_name: caller.path, reason: (error as Error).message };
-        this.audit(caller, current, { type: "refusal", details: { refusal } });
+        this.#auditRefusal(caller, current, error);
       }
       throw error;
     }
@@ -292,6 +291,8 @@ export class Gate {
     principal: Principal | undefined,
     deed: Deed,
   ): void {
+    // Sessions and the tokens of Kubernetes use an account without a signed call.
+    if (principal?.userId) this.#seen.set(principal.keyId ?? principal.userId, principal);
     this.#sink?.({
       ...deed,
       principal,

@@ -1,22 +1,27 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepEqual, doesNotMatch, equal, match, rejects, throws } from "node:assert/strict";
+import { revokeKey } from "../../access/accounts/keys.ts";
 import { ANONYMOUS } from "../../access/rights/principal.ts";
 import { refOf } from "../../cosi/resource.ts";
-import { createResource, findResource, findResources } from "../../cosi/typed.ts";
+import { RawResource } from "../../cosi/state/raw_resource.ts";
+import { createResource, findResource, findResources, newMetadata } from "../../cosi/typed.ts";
+import { TrialService } from "../../proto/gen/batuta/trial_pb.ts";
 import { ClusterPermission } from "../../resources/auth/cluster_permission.ts";
 import { CurrentUser } from "../../resources/auth/current_user.ts";
+import { Identity } from "../../resources/auth/identity.ts";
 import { Permission } from "../../resources/auth/permission.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { createClient } from "../../rpc/client.ts";
 import { Metadata } from "../../rpc/grpc/metadata.ts";
 import type { CallContext } from "../../rpc/grpc/service.ts";
 import { createDecompressor } from "../compression/dictionary.ts";
 import { createGate } from "./gate.ts";
 import { ANYBODY } from "./testing.ts";
-import { grant, startGated } from "./testing_gate.ts";
+import { grant, outcomeOf, startGated } from "./testing_gate.ts";
 
 const GET = "/cosi.resource.State/Get";
 const labels = { [LABEL_CLUSTER]: "a" };
@@ -137,4 +142,49 @@ Deno.test("a caller reads who it is and what it may", async () => {
     ) => [metadata.id, spec.canDownloadKubeconfig, spec.canAddMachines]),
     [["a", true, true], ["b", true, false]],
   );
+});
+
+Deno.test("a dry run does not tell who may not read a resource whether it exists", async () => {
+  for (
+    const [mode, type] of [["accounts", Identity], ["accounts", Cluster], [
+      "exposed",
+      Identity,
+    ]] as const
+  ) {
+    await using server = startGated({ mode });
+    await grant(server.state, ["ci", "Operator", "own"]);
+    const trial = createClient(TrialService, (await server.as("ci", "None")).channel);
+    const resources = [
+      new Uint8Array(new RawResource(newMetadata(type, "x"), new Uint8Array()).wire),
+    ];
+    const { refusal } = await trial.apply({ resources });
+    match(refusal, /^Cannot/);
+    await createResource(server.state, type, "x", { spec: {} });
+    equal((await trial.apply({ resources })).refusal, refusal);
+  }
+});
+
+Deno.test("the audit log hears of a key that is used after its end, and not of unsigned calls", async () => {
+  await using server = startGated();
+  const { state, keyId } = await server.as("ci", "Reader");
+  await revokeKey(server.state, keyId);
+  await rejects(server.connect().state.list(Cluster), { code: "unauthenticated" });
+  await rejects(state.list(Cluster), { code: "unauthenticated" });
+  deepEqual(server.events.map(({ type, principal }) => [type, principal]), [[
+    "refusal",
+    undefined,
+  ]]);
+  match(JSON.stringify(server.events), new RegExp(keyId));
+});
+
+Deno.test("the room that is reserved for requests is only for connections that have signed", async () => {
+  await using server = startGated({
+    limits: { maxTotalBufferBytes: 200_000, reservedBufferBytes: 150_000 },
+  });
+  const outcomes = [];
+  for (const { state, channel } of [server.connect(), await server.as("ci", "Reader")]) {
+    await outcomeOf(state.list(Cluster));
+    outcomes.push(await outcomeOf(channel.rawCall(GET, new Uint8Array(100_000).fill(0xff))));
+  }
+  deepEqual(outcomes, ["resourceExhausted", "invalidArgument"]);
 });

@@ -2,7 +2,7 @@
 
 // Open streams end with their rights. The gate's clock is the test's: the second is counted, not felt.
 
-import { deepEqual, equal, fail, rejects } from "node:assert/strict";
+import { equal, rejects } from "node:assert/strict";
 import { revokeKey } from "../../access/accounts/keys.ts";
 import { createAccount, destroyAccount, setLabels, setRole } from "../../access/accounts/users.ts";
 import { virtualClock } from "../../base/testing_clock.ts";
@@ -61,7 +61,7 @@ for (const [name, role, outcome, change] of CASES) {
   Deno.test(`a stream ${outcome === "ok" ? "goes on" : "ends within a second"} when ${name}`, async () => {
     const clock = virtualClock(Date.now());
     await using server = startGated({ clock });
-    const { state, gate } = server;
+    const { state } = server;
     const user = await server.as(USER, role);
     if (role === "None") await setLabels(state, USER, { team: "a" });
     await putResource(state, AccessPolicy, {
@@ -72,15 +72,10 @@ for (const [name, role, outcome, change] of CASES) {
       },
     });
     const watch = await openWatch(user);
-    const ended: string[] = [];
-    const principal = { ...gate.findPrincipal(USER) ?? fail(), keyId: user.keyId };
-    gate.hold(principal, "a", () => ended.push("held"));
-    gate.hold(principal, "a", () => ended.push("released"))();
     await change(state, user.keyId);
     await clock.pass(999);
     await putResource(state, Cluster, { id: "a", spec: {} });
     equal(await outcomeOf(watch.next()), outcome);
-    deepEqual(ended, outcome === "ok" ? [] : ["held"]);
     equal(state.watchCount(), outcome === "ok" ? 1 : 0);
   });
 }

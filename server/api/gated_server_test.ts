@@ -124,5 +124,5 @@ Deno.test("state, trial and logs ask the gate about resources, with the admitted
   const { wire } = new RawResource(fakeResource(Machine, ID, {}).metadata, new Uint8Array());
   const resources = [new Uint8Array(wire)];
   const trial = await createClient(TrialService, channel).apply({ resources }, AS_ANN);
-  strictEqual(trial.refusal, refusal("create").message);
+  strictEqual(trial.refusal, refusal("get").message);
 });

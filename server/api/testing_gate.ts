@@ -18,6 +18,7 @@ import { ACCESS_POLICY_ID, AccessPolicy } from "../../resources/auth/access_poli
 import type { Role } from "../../resources/auth/roles.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { type Channel, createChannel } from "../../rpc/client.ts";
+import type { Limits } from "../../rpc/http2/limits.ts";
 import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
 import { createDecompressor, type Decompressor } from "../compression/dictionary.ts";
 import { createGate, type Gate, type GateOptions } from "./gate.ts";
@@ -47,7 +48,11 @@ export interface Gated extends AsyncDisposable {
 
 /** Starts it, by default with accounts. */
 export function startGated(
-  options: GateOptions & { resources?: Iterable<RawResource>; decompressor?: Decompressor } = {},
+  options: GateOptions & {
+    resources?: Iterable<RawResource>;
+    decompressor?: Decompressor;
+    limits?: Partial<Limits>;
+  } = {},
 ): Gated {
   const { resources = [], decompressor = createDecompressor() } = options;
   const state = createState({ store: openMemoryStore() }, resources);
@@ -68,6 +73,7 @@ export function startGated(
     ],
     http: { "/healthz": page, "/metrics": page, "/unlisted": page },
     log: silentLogger,
+    limits: options.limits ?? {},
   });
   const listener = listenTcp({ hostname: "127.0.0.1", port: 0 });
   const { port } = listener;

@@ -11,7 +11,7 @@
 
 import { isSameBytes } from "../../base/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
-import { CodedError, formatError } from "../../base/errors.ts";
+import { CodedError, codeOf, formatError } from "../../base/errors.ts";
 import type { Kind, Metadata, Ref } from "../../cosi/resource.ts";
 import { RawResource } from "../../cosi/state/raw_resource.ts";
 import { decideCreate, decideUpdate } from "../../cosi/state/rules.ts";
@@ -58,6 +58,12 @@ function createTrial(
   const now = { seconds: BigInt(Math.floor(clock.nowMs() / 1000)), nanos: 0 };
   return async ({ metadata, protoSpec, yamlSpec }) => {
     const draft = { metadata, protoSpec, yamlSpec };
+    try {
+      // As in a real apply. Else the words of a refusal would tell whether the resource exists.
+      policy.check("get", metadata, context);
+    } catch (error) {
+      if (codeOf(error) !== "notFound") throw error;
+    }
     const stored = overlay.peek(metadata);
     if (stored === undefined) {
       await policy.prepare?.("create", draft, context);
@@ -65,7 +71,6 @@ function createTrial(
       overlay.put(decideCreate(stored, draft, {}, now));
       return "created";
     }
-    policy.check("get", metadata, context);
     if (isSame(stored, draft)) return "unchanged";
     const { labels, annotations } = metadata;
     const next = { ...draft, metadata: { ...stored.metadata, labels, annotations } };

@@ -14,6 +14,7 @@ import type { Logger } from "../../base/log.ts";
 import { State } from "../../proto/gen/cosi/resource_pb.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { rawService } from "../../rpc/grpc/service.ts";
+import { withLimits } from "../../rpc/http2/limits.ts";
 import type { RpcServer, RpcServerOptions } from "../../rpc/server.ts";
 import type { StreamListener } from "../../rpc/stream/stream.ts";
 import { listenTcp, type TcpAddress } from "../../rpc/stream/tcp.ts";
@@ -61,7 +62,10 @@ export async function openApiPort(context: Context): Promise<ApiPort> {
   const reach = reachOf(hostname) === "loopback" ? "loopback" : "exposed";
   const { enabled, publicMetrics } = config.auth;
   const gate = createGate(CATALOGUE, { mode: enabled ? "accounts" : reach, publicMetrics });
-  const serverOf = (apis: Apis): RpcServer => createGatedServer(gate, { ...apis, log, observer });
+  // A request is received before the gate sees it: strangers must not fill all the room for that.
+  const limits = { reservedBufferBytes: enabled ? withLimits().maxTotalBufferBytes / 2 : 0 };
+  const serverOf = (apis: Apis): RpcServer =>
+    createGatedServer(gate, { ...apis, log, observer, limits });
   let reason = "starting";
   let current = serverOf(waitingApis(context, () => reason));
   inBackground(context, acceptFor(listener, () => current));

@@ -11,6 +11,7 @@ import { Visitor } from "../../access/sign_in/testing.ts";
 import { createResource, listResources, peekResource, removeResource } from "../../cosi/typed.ts";
 import { KubernetesTokenService } from "../../proto/gen/batuta/kubernetes_pb.ts";
 import { ACCESS_POLICY_ID, AccessPolicy } from "../../resources/auth/access_policy.ts";
+import { IdentityLastActive } from "../../resources/auth/identity_last_active.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
 import { ClusterUUID } from "../../resources/cluster/cluster_uuid.ts";
@@ -209,6 +210,25 @@ async function signsInByOidc(site: SecuredSite, ask: Ask, client: Deno.HttpClien
   );
 }
 
+async function leavesTraces(site: SecuredSite, ask: Ask): Promise<void> {
+  const name = "traced@example.org";
+  const access = await getToken(await site.as(name, "Operator"), ROBOT);
+  const isActive = () =>
+    Promise.resolve(peekResource(site.state, IdentityLastActive, name) !== undefined);
+  await within(DEADLINE_MS, "the call is noted", isActive);
+  await removeResource(site.state, IdentityLastActive, name);
+  await whoIs(ask, access);
+  await within(DEADLINE_MS, "the use of the token is noted", isActive);
+  await setRole(site.state, name, "Reader");
+  match(await whoIs(ask, access), /^403/);
+  const { management } = await site.as("auditor@example.org", "Auditor");
+  const types = await Array.fromAsync(
+    management.readAuditLog({ search: tokenIdOf(access.token) }),
+    ({ auditLog }) => JSON.parse(new TextDecoder().decode(auditLog)).event_type,
+  );
+  deepStrictEqual(types, ["create", "k8s_access", "refusal"]);
+}
+
 Deno.test("the Kubernetes proxy", async (test) => {
   await using site = await startSecuredSite();
   await using _cluster = await startCluster(site);
@@ -225,5 +245,6 @@ Deno.test("the Kubernetes proxy", async (test) => {
   await test.step("follows the access policy", () => followsThePolicy(site, ask));
   await test.step("ends tokens and their open watches", () => endsOpenWatches(site, ask));
   await test.step("shows and revokes tokens by whose they are", () => keepsTokensApart(site, ask));
+  await test.step("notes the use of a token, and its refusal", () => leavesTraces(site, ask));
   await test.step("takes no token of an earlier cluster", () => bindsTokensToOneCluster(site, ask));
 });

@@ -10,6 +10,7 @@ import { draftOf, newMetadata, putResource } from "../../cosi/typed.ts";
 import { type Role, ROLES } from "../../resources/auth/roles.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
+import { JoinTokenUsage } from "../../resources/link/join_token_usage.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { rightsOf } from "../../resources/rights.ts";
 import { type Channel, createChannel, createClient } from "../../rpc/client.ts";
@@ -119,7 +120,8 @@ Deno.test("the types that matter most declare what the manual says", () => {
     "Admin Admin":
       "Users Identities PublicKeys AccessPolicies ServiceAccountStatuses ProviderJoinConfigs EtcdBackupS3Configs",
     "Operator Operator":
-      "ConfigPatches ClusterMachineConfigPatches ConnectionParams InstallationMediaConfigs",
+      "ConfigPatches ClusterMachineConfigPatches ConnectionParams InstallationMediaConfigs " +
+      "JoinTokens JoinTokenStatuses JoinTokenUsages DefaultJoinTokens",
     "Reader Operator": "Clusters MachineSets MachineSetNodes MachineClasses MachineStatuses Links",
   };
   for (const [roles, names] of Object.entries(table)) {
@@ -200,7 +202,29 @@ Deno.test("the methods that any account reaches give nothing of a cluster to one
   ];
   for (const call of calls) {
     const outcome = await outcomeOf(call());
-    ok(["permissionDenied", "notFound", "unimplemented"].includes(outcome), `${call}: ${outcome}`);
+    ok(["permissionDenied", "notFound"].includes(outcome), `${call}: ${outcome}`);
+  }
+});
+
+Deno.test("a support bundle is for the Operators of its cluster, join tokens for those of the server", async () => {
+  await using server = await startSecured();
+  await putResource(server.state, Cluster, { id: "a", spec: {} });
+  await grant(server.state, ["owner", "Admin", "a"]);
+  const [no, yes] = ["permissionDenied", "ok"];
+  const rows = [["auditor", "Auditor", no, no], ["owner", "None", yes, no], [
+    "operator",
+    "Operator",
+    yes,
+    yes,
+  ]] as const;
+  for (const [name, role, bundle, tokens] of rows) {
+    const { management, state } = await server.as(name, role);
+    const outcomes = await Promise.all([
+      Array.fromAsync(management.getSupportBundle({ cluster: "a" })),
+      management.getMachineJoinConfig({}),
+      state.list(JoinTokenUsage),
+    ].map(outcomeOf));
+    deepEqual(outcomes, [bundle, tokens, tokens], name);
   }
 });
 

@@ -13,7 +13,6 @@ import { tokenIdOf } from "../../../access/issuer/tokens.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { CodedError, codeOf } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log.ts";
-import { Metadata } from "../../../rpc/grpc/metadata.ts";
 import {
   findField,
   formatHead,
@@ -27,6 +26,7 @@ import type { IncomingStream, StreamListener } from "../../../rpc/stream/stream.
 import { writeAll } from "../../../rpc/stream/write_all.ts";
 import type { Gate } from "../../api/gate.ts";
 import type { Admission } from "./admission.ts";
+import { accessOf, callerOf, refusalOf } from "./deeds.ts";
 import { exchange } from "./exchange.ts";
 import { forwardedFields } from "./headers.ts";
 import { Peer } from "./peer.ts";
@@ -187,14 +187,13 @@ class KubernetesProxy {
 
   /** Returns whether another request may follow. */
   async #answer(client: Client, head: RequestHead): Promise<boolean> {
-    const { admit, clock, maxRequests } = this.#options;
+    const { clock, maxRequests } = this.#options;
     const token = /^bearer +(\S+)$/i.exec(findField(head.fields, "authorization") ?? "")?.[1];
     if (token === undefined) throw new CodedError("unauthenticated", "The request has no token");
     const tokenId = tokenIdOf(token);
-    const admission = admit(tokenId);
+    const admission = this.#admit(client, head, tokenId);
     this.#strangers.delete(client);
     if (!head.target.startsWith("/")) throw malformed("its target is no path");
-    this.#audit(client, head, tokenId, admission);
     const { identity } = admission.principal;
     const count = this.#requests.get(identity) ?? 0;
     if (count >= maxRequests) {
@@ -245,29 +244,16 @@ class KubernetesProxy {
     return await over(await this.#upstreams.open(admission, this.#options.signal));
   }
 
-  #audit(
-    { remoteAddress }: Client,
-    { method, target, fields }: RequestHead,
-    tokenId: string,
-    admission: Admission,
-  ): void {
-    const { principal, cluster, clusterUuid, user } = admission;
-    const short = (name: string) => findField(fields, name)?.slice(0, 256);
-    const access = {
-      // Without the query, where the arguments of a command stand.
-      full_method_name: `${method} ${target.slice(0, 1024).split("?", 1)[0]}`,
-      command: short("kubectl-command"),
-      kube_session: short("kubectl-session"),
-      cluster_name: cluster,
-      cluster_uuid: clusterUuid,
-      token_id: tokenId,
-      kube_user: short("impersonate-user") ?? user,
-    };
-    const metadata = new Metadata(["user-agent", short("user-agent") ?? ""]);
-    this.#options.gate.audit({ metadata, remoteAddress }, principal, {
-      type: "k8s_access",
-      cluster,
-      details: { k8s_access: access },
-    });
+  #admit(client: Client, head: RequestHead, tokenId: string): Admission {
+    const { admit, gate } = this.#options;
+    const caller = callerOf(head, client.remoteAddress);
+    try {
+      const admission = admit(tokenId);
+      gate.audit(caller, admission.principal, accessOf(head, tokenId, admission));
+      return admission;
+    } catch (error) {
+      gate.audit(caller, undefined, refusalOf(head, tokenId, error));
+      throw error;
+    }
   }
 }

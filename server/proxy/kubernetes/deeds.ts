@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What the audit log is told of a request. @module */
+
+import type { Deed } from "../../../access/audit/event.ts";
+import { formatError } from "../../../base/errors.ts";
+import type { Caller } from "../../../rpc/grpc/caller.ts";
+import { Metadata } from "../../../rpc/grpc/metadata.ts";
+import { findField, type RequestHead } from "../../../rpc/http1/head.ts";
+import type { Admission } from "./admission.ts";
+
+function shortField({ fields }: RequestHead, name: string): string | undefined {
+  return findField(fields, name)?.slice(0, 256);
+}
+
+/** Without the query, where the arguments of a command stand. */
+function lineOf({ method, target }: RequestHead): string {
+  return `${method} ${target.slice(0, 1024).split("?", 1)[0]}`;
+}
+
+/** Where a request comes from. */
+export function callerOf(
+  head: RequestHead,
+  remoteAddress: string,
+): Pick<Caller, "metadata" | "remoteAddress"> {
+  return {
+    remoteAddress,
+    metadata: new Metadata(["user-agent", shortField(head, "user-agent") ?? ""]),
+  };
+}
+
+/** A request that was let in. */
+export function accessOf(
+  head: RequestHead,
+  tokenId: string,
+  { cluster, clusterUuid, user }: Admission,
+): Deed {
+  const access = {
+    full_method_name: lineOf(head),
+    command: shortField(head, "kubectl-command"),
+    kube_session: shortField(head, "kubectl-session"),
+    cluster_name: cluster,
+    cluster_uuid: clusterUuid,
+    // The log redacts what is called `token_id`: that of a join token is its secret.
+    token_hash: tokenId,
+    kube_user: shortField(head, "impersonate-user") ?? user,
+  };
+  return { type: "k8s_access", cluster, details: { k8s_access: access } };
+}
+
+/** A request whose token has ended, or has no rights any more. */
+export function refusalOf(head: RequestHead, tokenId: string, error: unknown): Deed {
+  const refusal = {
+    full_method_name: lineOf(head).slice(0, 256),
+    token_hash: tokenId,
+    reason: formatError(error),
+  };
+  return { type: "refusal", details: { refusal } };
+}
