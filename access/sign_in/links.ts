@@ -18,6 +18,7 @@ import {
   createAccount,
   findAccount,
   getAccount,
+  setLabels,
   setRole,
 } from "../accounts/users.ts";
 import type { Principal } from "../rights/principal.ts";
@@ -142,6 +143,8 @@ export class Links {
       },
     });
     await endLoginsOf(this.#site.state, account);
+    // Groups are a provider's word, which no sign-in by password would ever renew.
+    await setLabels(this.#site.state, identity, {});
     return cookie;
   }
 

@@ -49,7 +49,11 @@ async function discover(settings: OidcSettings): Promise<Configuration> {
     (secret === undefined ? oidc.None() : method(secret))(server, ...rest);
   }, {
     timeout: TIMEOUT_S,
-    [oidc.customFetch]: (url, init) => fetch(url, { ...init as RequestInit, client }),
+    [oidc.customFetch]: async (url, init) => {
+      const reply = await fetch(url, { ...init as RequestInit, client });
+      // The library leaves the body of a refusal unread, which would hold its connection.
+      return new Response(reply.body && await reply.arrayBuffer(), reply);
+    },
     // The configuration allows http on loopback only.
     execute: [
       oidc.enableNonRepudiationChecks,

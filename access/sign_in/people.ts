@@ -74,7 +74,7 @@ export function changePerson(state: StateCore, account: Account, change: Change)
   });
 }
 
-/** Logs all command lines of an account out. Tokens that it made for programs are no logins. */
+/** Ends the command lines of an account and the links that it made; its tokens for programs stay. */
 export async function endLoginsOf(state: StateCore, { userId }: Account): Promise<void> {
   const keys = listResources(state, PublicKey, { [LABEL_USER_ID]: userId });
   await Promise.all(keys.map(({ metadata }) => revokeKey(state, metadata.id)));
@@ -85,6 +85,14 @@ export async function endLoginsOf(state: StateCore, { userId }: Account): Promis
   await Promise.all(
     tokens.map(({ metadata }) => removeResource(state, KubernetesToken, metadata.id)),
   );
+  // Whoever had an Admin's login could come back by a link, and no list shows those.
+  await inTurn(state, async () => {
+    for (const { metadata: { id }, spec } of listResources(state, SignIn)) {
+      if (spec.link?.makerUserId !== userId) continue;
+      const { link: _, ...rest } = spec;
+      await putResource(state, SignIn, { id, spec: rest });
+    }
+  });
 }
 
 /** Removes the records of removed users. They open nothing, but the hash of a password can be tried. */

@@ -19,6 +19,7 @@ import { AuthService } from "../../proto/gen/omni/auth_pb.ts";
 import { SignInService } from "../../proto/gen/batuta/sign_in_pb.ts";
 import { rawService, type Service } from "../../rpc/grpc/service.ts";
 import type { HttpRoutes } from "../../rpc/http1/routes.ts";
+import { parseAuthorities } from "../../rpc/stream/client_certificate.ts";
 import { apiDirectoryOf } from "../config/api_url.ts";
 import type { ApiPort } from "./api_port.ts";
 import { type Context, inBackground } from "./context.ts";
@@ -95,7 +96,12 @@ function providerOf({ config, cleanup }: Context, site: Site): IdentityProvider 
     }
   };
   const [secret, ca] = [read("clientSecretFile"), read("certificateAuthority")];
-  const client = cleanup.use(Deno.createHttpClient({ caCerts: ca === undefined ? [] : [ca] }));
+  const caCerts = parseAuthorities(ca ?? "").map(String);
+  if (ca !== undefined && caCerts.length === 0) {
+    const message = "Cannot use auth.oidc.certificateAuthority: it holds no certificate in PEM";
+    throw new CodedError("invalidArgument", message);
+  }
+  const client = cleanup.use(Deno.createHttpClient({ caCerts }));
   const clientSecret = secret === undefined ? undefined : new Secret(secret);
   return createOidcProvider({ ...oidc, issuer, clientId, clientSecret, client }, site);
 }

@@ -3,7 +3,13 @@
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { scrypt } from "@noble/hashes/scrypt.js";
-import { createAccount, destroyAccount, setRole } from "../../access/accounts/users.ts";
+import {
+  createAccount,
+  destroyAccount,
+  getAccount,
+  setLabels,
+  setRole,
+} from "../../access/accounts/users.ts";
 import { linkUrl, writeHostLink } from "../../access/sign_in/host_link.ts";
 import { createPasswords } from "../../access/sign_in/passwords.ts";
 import { findPerson, forgetRemovedPeople } from "../../access/sign_in/people.ts";
@@ -229,4 +235,28 @@ Deno.test("signing out everywhere ends a person's own Kubernetes tokens, and no 
   await bob.call("sign-out-everywhere");
   const left = listResources(state, KubernetesToken).map(({ metadata }) => metadata.id);
   deepStrictEqual(left, ["ann", "pipeline"]);
+});
+
+Deno.test("the links that an Admin has made end with the Admin's logins; those of others stay", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const site = await startSite(cleanup);
+  const ann = await site.signedIn(ANN);
+  await setRole(site.state, ANN, "Admin");
+  await createAccount(site.state, { identity: BOB, role: "Admin" });
+  const other = await site.invite("eva@example.org");
+  for (const action of ["set-password", "sign-out-everywhere"]) {
+    const made = await Promise.all([ANN, BOB].map((email) => ann.call("create-link", { email })));
+    await ann.call(action, { password: PASSWORD });
+    for (const { url } of made) strictEqual((await site.visitor().view(url)).link, undefined);
+  }
+  ok((await site.visitor().view(other)).link);
+});
+
+Deno.test("who gets an account by a link has none of the groups that a provider gave before", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const site = await startSite(cleanup);
+  const link = await site.invite(BOB);
+  await setLabels(site.state, BOB, { "oidc.batuta.altlinux.org/groups/ops": "" });
+  await site.visitor().useLink(link, BOB);
+  deepStrictEqual(Object.keys(getAccount(site.state, BOB).labels), [LABEL_USER_ID]);
 });
