@@ -6,7 +6,7 @@ import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/st
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { formatError } from "../../base/errors.ts";
 import { refOf } from "../../cosi/resource.ts";
-import { createResource, peekResource, putResource } from "../../cosi/typed.ts";
+import { createResource, findResources, peekResource, putResource } from "../../cosi/typed.ts";
 import { generateKey } from "../../link/keys.ts";
 import { JoinTokenStatusSpec_State as TokenState } from "../../proto/gen/omni/specs_pb.ts";
 import { ProvisionService } from "../../proto/gen/siderolink/link_pb.ts";
@@ -25,11 +25,14 @@ import { MachineJoinConfig } from "../../resources/link/machine_join_config.ts";
 import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
 import { MachineRevocation } from "../../resources/link/machine_revocation.ts";
 import { hasRevokedKey, Link } from "../../resources/link/link.ts";
+import { FeaturesConfig } from "../../resources/system/features_config.ts";
+import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
 import { createChannel, createClient } from "../../rpc/client.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
 import { defaultToken } from "../../server/join/tokens.ts";
 import { encodeJoinToken, INFRA_PROVIDER_KEY } from "../../talos/config/join_token.ts";
 import { within } from "../integration/server_process.ts";
+import { startCluster, startSecuredSite } from "./secured_cluster.ts";
 import { type Secured, startSecured } from "./secured_server.ts";
 
 const SECRET = "a-secret-of-more-than-32-characters";
@@ -187,4 +190,25 @@ Deno.test("a revoked key does not come back, and another only when it is readmit
   await createResource(state, MachineReadmission, id, { spec: {} });
   match(await join(server, token, id, key), /key of this boot is revoked/);
   strictEqual(await join(server, token, id), "in");
+});
+
+Deno.test("what a Reader finds at the factory lets nobody in, if the machine came with a limited token", async () => {
+  await using site = await startSecuredSite();
+  const usual = defaultToken(site.state);
+  await createResource(site.state, JoinToken, SECRET, {
+    spec: { name: "one" },
+    annotations: { [ANNOTATION_MAX_USES]: "1" },
+  });
+  await using _cluster = await startCluster({
+    ...site,
+    kernelArgs: site.kernelArgs.replace(usual, SECRET),
+  });
+  const { state } = await site.as("reader@example.org", "Reader");
+  const [features] = await findResources(state, FeaturesConfig);
+  const [image] = await findResources(state, SchematicConfiguration);
+  const reply = await fetch(
+    `${features?.spec.imageFactoryBaseUrl}/schematics/${image?.spec.schematicId}`,
+  );
+  deepStrictEqual((await reply.text()).match(/(?<=jointoken=)[\w-]+/g), [SECRET]);
+  match(await join(site, SECRET), /used up/);
 });
