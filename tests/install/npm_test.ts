@@ -62,6 +62,7 @@ Deno.test({
         await runProgram(`${prefix}/bin/batuta`, ["version"]),
         new RegExp(`^batuta ${VERSION} `),
       );
+      match(await runProgram(`${prefix}/bin/batuta`, [...LAB, "--auth"]), /^ +batuta ctl login /m);
       const started = ["--yes", `git+file://${clone}`, "version"];
       match(
         await runProgram("npx", started, { cwd: elsewhere }),
