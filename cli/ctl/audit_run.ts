@@ -4,7 +4,6 @@
 
 import { systemClock } from "../../base/clock.ts";
 import { codeOf } from "../../base/errors.ts";
-import { parseDuration } from "../../lang/duration.ts";
 import {
   ManagementService,
   type ReadAuditLogResponse,
@@ -17,6 +16,7 @@ import { type ConnectOptions, withState } from "./connect.ts";
 import { createTable } from "./output_table.ts";
 import { untilInterrupted } from "./signal.ts";
 import { resolveType } from "./type_names.ts";
+import { readSeconds } from "./usage.ts";
 
 type Filters = Readonly<
   Partial<Record<"actor" | "cluster" | "event" | "type" | "id" | "search", string>>
@@ -96,9 +96,7 @@ export async function runAudit(
 
 function readSince(text: string | undefined): number {
   if (text === undefined) return 0;
-  const seconds = parseDuration(text) ?? 0;
-  if (seconds > 0) return Math.max(1, Math.floor(Date.now() - seconds * 1000));
-  throw usageError(`--since must be a duration such as 30m or 48h: current value is "${text}"`);
+  return Math.max(1, Math.floor(Date.now() - readSeconds("--since", text, "30m or 48h") * 1000));
 }
 
 /** Every event once, over the ends of streams and over restarts of the server. */

@@ -14,7 +14,6 @@ import {
   putResource,
   replaceResource,
 } from "../../cosi/typed.ts";
-import { parseDuration } from "../../lang/duration.ts";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
 import { JoinTokenStatusSpec_State as TokenState } from "../../proto/gen/omni/specs_pb.ts";
 import {
@@ -37,6 +36,7 @@ import { isFancy, writeOutput } from "../output_write.ts";
 import { usageError } from "../usage.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
 import { createTable } from "./output_table.ts";
+import { readSeconds } from "./usage.ts";
 
 type Token = Resource<typeof JoinToken>;
 
@@ -86,13 +86,8 @@ function withToken(
 
 function readExpiry(ttl = "never"): { readonly expirationTime?: Timestamp } {
   if (ttl === "never") return {};
-  const seconds = parseDuration(ttl) ?? 0;
-  if (seconds >= 1) {
-    return { expirationTime: timestampFromMs(Math.round(Date.now() + seconds * 1000)) };
-  }
-  throw usageError(
-    `--ttl must be a duration such as 30m or 720h, or "never": current value is "${ttl}"`,
-  );
+  const seconds = readSeconds("--ttl", ttl, '30m or 720h, or "never"');
+  return { expirationTime: timestampFromMs(Math.round(Date.now() + seconds * 1000)) };
 }
 
 function printExpiry(time: Timestamp | undefined): string {

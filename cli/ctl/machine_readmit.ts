@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { createResource, findResource } from "../../cosi/typed.ts";
-import { parseDuration } from "../../lang/duration.ts";
 import { CodedError } from "../../base/errors.ts";
 import { refOf } from "../../cosi/resource.ts";
 import type { State } from "../../cosi/state/state.ts";
@@ -10,7 +9,7 @@ import { MachineReadmission } from "../../resources/link/machine_readmission.ts"
 import { MachineRevocation } from "../../resources/link/machine_revocation.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
 import { resolveMachine } from "./machine_name.ts";
-import { usageError } from "../usage.ts";
+import { readSeconds } from "./usage.ts";
 
 /** Options of the command. */
 interface ReadmitOptions extends ConnectOptions {
@@ -20,10 +19,7 @@ interface ReadmitOptions extends ConnectOptions {
 /** Opens the place of a machine for the next one with its UUID. */
 export async function runMachineReadmit(word: string, parsed: object): Promise<void> {
   const options = parsed as ReadmitOptions;
-  const seconds = Math.floor(parseDuration(options.for) ?? 0);
-  if (seconds < 1) {
-    throw usageError(`--for must be a duration such as 1h: current value is "${options.for}"`);
-  }
+  const seconds = Math.floor(readSeconds("--for", options.for, "1h"));
   await withState(options, async (state) => {
     const id = await resolveMachine(state, word);
     if (await findResource(state, MachineRevocation, id) !== undefined) {
