@@ -155,13 +155,17 @@ function parseSize(size: string): { readonly steps: number[]; readonly clusters:
   return { steps: machines.split("+").map(Number), clusters: Number(clusters) };
 }
 
+async function measureEmpty(server: ServerProcess): Promise<void> {
+  await using empty = server;
+  report("no machines: resident server", await residentKib(empty.pid) / 1024, "MiB");
+  await systemClock.sleep(2 * SETTLE_MS);
+  report("no machines: resident server at rest", await residentKib(empty.pid) / 1024, "MiB");
+}
+
 async function measure(sizes: readonly string[], signal: AbortSignal): Promise<void> {
   for (const [index, size] of sizes.entries()) {
     const { steps, clusters } = parseSize(size);
     await using server = await startServerProcess();
-    if (index === 0) {
-      report("no machines: resident server", await residentKib(server.pid) / 1024, "MiB");
-    }
     const site: Site = { server, labs: [], signal, machines: 0 };
     try {
       for (const [step, added] of steps.entries()) {
@@ -179,8 +183,10 @@ async function measure(sizes: readonly string[], signal: AbortSignal): Promise<v
 if (import.meta.main) {
   const isUsual = Deno.args.length === 0;
   const signal = isUsual ? AbortSignal.timeout(USUAL_MS) : new AbortController().signal;
+  // It rests beside the first sizes and takes nothing from them.
+  const resting = measureEmpty(await startServerProcess());
   await measure(isUsual ? SIZES : Deno.args, signal).catch((error) => {
     if (!signal.aborted) throw error;
     console.error(`The time is over, name sizes to go on for longer: ${formatError(error)}`);
-  });
+  }).finally(() => resting);
 }
