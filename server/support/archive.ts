@@ -5,7 +5,7 @@
 import { Buffer } from "node:buffer";
 import { promisify } from "node:util";
 import { crc32, deflateRaw } from "node:zlib";
-import { Zip, type ZipInputFile } from "fflate";
+import { Uint8ArrayReader, Uint8ArrayWriter, ZipWriter } from "@zip.js/zip.js/lib/zip-core.js";
 import { CodedError } from "../../base/errors.ts";
 
 /** A zip without extensions counts its files in 16 bits. */
@@ -16,10 +16,9 @@ const HEADER_BYTES = 100;
 
 /** The archive. */
 export class Archive {
-  readonly #parts: Uint8Array[] = [];
-  readonly #zip = new Zip((error, part) => {
-    if (error !== null) throw error;
-    this.#parts.push(part);
+  readonly #zip = new ZipWriter(new Uint8ArrayWriter(), {
+    useWebWorkers: false,
+    extendedTimestamp: false,
   });
   #bytes = 0;
   #files = 0;
@@ -43,14 +42,17 @@ export class Archive {
     }
     this.#bytes = bytes;
     this.#files++;
-    const file: ZipInputFile = { filename, size: plain.length, crc: crc32(plain), compression: 8 };
-    this.#zip.add(file);
-    file.ondata?.(null, new Uint8Array(packed), true);
+    // Packed beforehand, because its size decides whether it is added.
+    await this.#zip.add(filename, new Uint8ArrayReader(new Uint8Array(packed)), {
+      passThrough: true,
+      compressionMethod: 8,
+      uncompressedSize: plain.length,
+      signature: crc32(plain),
+    });
   }
 
   /** Ends the archive and returns it. */
-  finish(): Uint8Array {
-    this.#zip.end();
-    return Buffer.concat(this.#parts);
+  finish(): Promise<Uint8Array> {
+    return this.#zip.close();
   }
 }

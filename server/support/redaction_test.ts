@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, doesNotMatch, match, rejects, strictEqual } from "node:assert/strict";
-import { unzipSync } from "fflate";
 import { Archive } from "./archive.ts";
 import { redactDocuments, redactText } from "./redaction.ts";
+import { unzip } from "./testing.ts";
 
 Deno.test("redactDocuments() keeps the shape of a patch and none of what people hide in it", () => {
   const text = redactDocuments(`# hush
@@ -46,7 +46,7 @@ Deno.test("an archive keeps names inside it and itself below its limit", async (
   const archive = new Archive();
   await archive.add(["..", "../a"], "text", 200);
   await rejects(archive.add(["b"], "text", 200), /full/);
-  deepStrictEqual({ ...unzipSync(archive.finish()) }, {
+  deepStrictEqual(await unzip(await archive.finish()), {
     "%2E./%2E.%2Fa": new TextEncoder().encode("text"),
   });
 });

@@ -4,13 +4,13 @@
 
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { Decrypter, generateIdentity, identityToRecipient } from "age-encryption";
-import { unzipSync } from "fflate";
 import { putResource } from "../../cosi/typed.ts";
 import { imageLabelsOf } from "../../controllers/machine/image_labels.ts";
 import { startImageFactory } from "../../lab/image_factory.ts";
 import { BootAssetURLRequest_BootAssetKind as Kind } from "../../proto/gen/omni/management_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { type Connection, startSecured } from "./secured_server.ts";
+import { unzip } from "../../server/support/testing.ts";
 
 Deno.test("patches and data are checked with all their faults", async () => {
   await using server = await startSecured();
@@ -101,7 +101,7 @@ Deno.test("a bundle has what its caller may see, and opens for the named key", a
     deepStrictEqual(replies[0]?.encryptionRecipients, request.encryptionRecipients);
     const decrypter = new Decrypter();
     decrypter.addIdentity(identity);
-    return unzipSync(await decrypter.decrypt(replies.at(-1)?.bundleData ?? new Uint8Array()));
+    return await unzip(await decrypter.decrypt(replies.at(-1)?.bundleData ?? new Uint8Array()));
   };
   const admin = await server.as("admin@example.org", "Admin");
   const [all, some] = [

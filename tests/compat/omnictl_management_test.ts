@@ -3,10 +3,10 @@
 // Tokens, media, the audit log and support bundles with the unmodified command line of the public client.
 
 import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
-import { unzipSync } from "fflate";
 import { startImageFactory } from "../../lab/image_factory.ts";
 import { startSecured } from "../access/secured_server.ts";
 import { buildGo, hasProgram, startLab } from "./lab_server.ts";
+import { unzip } from "../../server/support/testing.ts";
 
 /** Runs a command line, and returns what it printed or throws that. */
 type Omnictl = (line: string) => Promise<string>;
@@ -87,7 +87,7 @@ async function getsABundle(home: string): Promise<void> {
   await lab.waitFor('cluster "lab" is running', 240_000);
   const omnictl = clientOf(home, { OMNI_ENDPOINT: lab.endpoint });
   await omnictl("support --cluster lab");
-  const files = Object.entries(unzipSync(await Deno.readFile(`${home}/support.zip`)));
+  const files = Object.entries(await unzip(await Deno.readFile(`${home}/support.zip`)));
   const named = (end: string) =>
     files.filter(([name]) => name.endsWith(end)).map(([, bytes]) => decoder.decode(bytes));
   for (const end of ["/kernel.log", "/dmesg.log", "/services.json", "/service-etcd.log"]) {

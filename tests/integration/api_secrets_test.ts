@@ -3,7 +3,6 @@
 // Reads everything that the API of a populated server gives out and looks for what it must not.
 
 import { deepStrictEqual, ok } from "node:assert/strict";
-import { unzipSync } from "fflate";
 import { parse } from "yaml";
 import { codeOf } from "../../base/errors.ts";
 import type { Kind, ResourceType } from "../../cosi/resource.ts";
@@ -29,6 +28,7 @@ import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ProviderJoinConfig } from "../../resources/link/provider_join_config.ts";
 import { grant, startGated } from "../../server/api/testing_gate.ts";
+import { unzip } from "../../server/support/testing.ts";
 
 /** Something that must not be found, except where it may. */
 interface Needle {
@@ -169,7 +169,7 @@ async function readManagement(channel: Channel): Promise<Given[]> {
   const client = createClient(ManagementService, channel);
   await client.getMachineJoinConfig({});
   const replies = await Array.fromAsync(client.getSupportBundle({ cluster: "lab" }));
-  const files = Object.entries(unzipSync(replies.at(-1)?.bundleData ?? new Uint8Array()));
+  const files = Object.entries(await unzip(replies.at(-1)?.bundleData ?? new Uint8Array()));
   ok(files.some(([name]) => /^machines.*config.yaml$/.test(name)), "the bundle has configurations");
   const events = await Array.fromAsync(
     client.readAuditLog({}),
