@@ -1,37 +1,23 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import {
+  type DescField,
   type DescMessage,
   equals,
-  fromBinary,
   type Message,
   type MessageShape,
+  ScalarType,
 } from "@bufbuild/protobuf";
+import { reflect, type ReflectMessage } from "@bufbuild/protobuf/reflect";
 import { strictEqual, throws } from "node:assert/strict";
+import { seededRandom } from "../base/testing_random.ts";
 import { parseYaml } from "../lang/yaml/parse.ts";
 import { CATALOGUE } from "./catalogue.ts";
 import { Cluster } from "./cluster/cluster.ts";
 import { MachineSet } from "./cluster/machine_set.ts";
+import { TALOS_MIRROR_NAMESPACE } from "./namespaces.ts";
 import { readYamlSpec } from "./yaml_read.ts";
 import { encodeYamlSpec } from "./yaml_spec.ts";
-
-const SAMPLES = new URL("../../shared/facts/wire/yaml_samples/", import.meta.url);
-
-/** One type's specs and their text. */
-interface Sample {
-  readonly type: string;
-  readonly variants: readonly { readonly name: string; readonly proto_hex: string }[];
-}
-
-function readSamples(): readonly Sample[] {
-  try {
-    return [...Deno.readDirSync(SAMPLES)].map(({ name }) =>
-      JSON.parse(Deno.readTextFileSync(new URL(name, SAMPLES))) as Sample
-    );
-  } catch {
-    return [];
-  }
-}
 
 /** Messages whose text does not show all of their fields, or not under their names. */
 const ONE_WAY = new Set([
@@ -40,8 +26,48 @@ const ONE_WAY = new Set([
   "cosi.resource.meta.ResourceDefinitionSpec",
 ]);
 
-function decodeHex(schema: DescMessage, hex: string): Message {
-  return fromBinary(schema, Uint8Array.fromHex(hex));
+const TEXTS = [
+  "",
+  "two words",
+  "v1.2.3",
+  "1.10",
+  "true",
+  "null",
+  "a: b",
+  "a\nb\n",
+  "日本",
+  "[::1]:80",
+];
+
+function scalarOf(type: ScalarType, number: number): unknown {
+  if (type === ScalarType.STRING) return TEXTS[number % TEXTS.length];
+  if (type === ScalarType.BOOL) return number % 2 === 1;
+  if (type === ScalarType.BYTES) return Uint8Array.of(number, number >> 8, 0).slice(0, number % 4);
+  if (type === ScalarType.DOUBLE || type === ScalarType.FLOAT) return number / 4;
+  return ScalarType[type].endsWith("64") ? BigInt(number) * 10_007n : number;
+}
+
+/** A message that has this share of its fields, with values that come from `random`. */
+function makeMessage(schema: DescMessage, share: number, random: () => number): ReflectMessage {
+  const message = reflect(schema);
+  const next = (): number => Math.floor(random() * 100_000);
+  const valueOf = (field: DescField): unknown => {
+    if (field.message !== undefined) return makeMessage(field.message, share, random);
+    if (field.enum !== undefined) {
+      return field.enum.values[next() % field.enum.values.length]?.number;
+    }
+    return scalarOf(field.scalar, next());
+  };
+  for (const field of schema.fields) {
+    if (random() >= share || field.name.startsWith("compressed_")) continue;
+    for (let item = 0; item < 2; item++) {
+      if (field.fieldKind === "list") message.get(field).add(valueOf(field));
+      else if (field.fieldKind === "map") {
+        message.get(field).set(scalarOf(field.mapKey, next()), valueOf(field));
+      } else message.set(field, valueOf(field));
+    }
+  }
+  return message;
 }
 
 function read<S extends DescMessage>(schema: S, source: string): MessageShape<S> {
@@ -49,25 +75,20 @@ function read<S extends DescMessage>(schema: S, source: string): MessageShape<S>
   return readYamlSpec(schema, text.roots[0]?.node, text);
 }
 
-const samples = readSamples();
-
-Deno.test({
-  name: "readYamlSpec() reads back what encodeYamlSpec() wrote (needs ../shared)",
-  ignore: samples.length === 0,
-  fn() {
-    const types = new Map(CATALOGUE.map((type) => [type.type, type]));
-    for (const { type, variants } of samples) {
-      const schema = types.get(type)?.schema;
-      if (schema === undefined || ONE_WAY.has(schema.typeName)) continue;
-      for (const { name, proto_hex } of variants) {
-        // The edges hold line breaks of YAML 1.1, which readers of 1.2 take for plain characters.
-        if (name === "compressed" || name.startsWith("edge")) continue;
-        const message = decodeHex(schema, proto_hex);
-        const again: Message = read(schema, encodeYamlSpec(schema, message));
-        strictEqual(equals(schema, again, message), true, `${type} ${name}`);
-      }
+Deno.test("readYamlSpec() reads back what encodeYamlSpec() wrote", () => {
+  const random = seededRandom(1);
+  for (const { type, namespace, schema } of CATALOGUE) {
+    if (namespace === TALOS_MIRROR_NAMESPACE || ONE_WAY.has(schema.typeName)) continue;
+    // Empty, sparse, full, and full of empty values.
+    for (
+      const [share, values] of [[0, random], [0.5, random], [1, random], [1, () => 0]] as const
+    ) {
+      const { message } = makeMessage(schema, share, values);
+      const text = encodeYamlSpec(schema, message);
+      const again: Message = read(schema, text);
+      strictEqual(equals(schema, again, message), true, `${type}:\n${text}`);
     }
-  },
+  }
 });
 
 Deno.test("readYamlSpec() reads keys in every spelling, and enums by name", () => {

@@ -3,9 +3,8 @@
 import { create, type DescMessage, fromBinary, type Message } from "@bufbuild/protobuf";
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { zstdDecompressSync } from "node:zlib";
-import { compareKeys } from "../lang/yaml/key_order.ts";
 import { NodeText, SPEC_LAYOUT, writeYaml, type YamlValue } from "../lang/yaml/write.ts";
-import { nodeStyle, writeFloat } from "../lang/yaml/write_scalar.ts";
+import { nodeStyle } from "../lang/yaml/write_scalar.ts";
 import { ClusterStatusMetricsSpecSchema } from "../proto/gen/omni/specs_pb.ts";
 import { CATALOGUE } from "./catalogue.ts";
 import { encodeYamlSpec } from "./yaml_spec.ts";
@@ -20,11 +19,9 @@ function readJson(path: string): unknown {
   }
 }
 
-/** The expected text of chosen strings, numbers and key orders. */
+/** The expected text of chosen strings. */
 interface Scalars {
   readonly strings: readonly Readonly<Record<string, string>>[];
-  readonly doubles: readonly { readonly bits: string; readonly text: string }[];
-  readonly map_key_order: readonly { readonly keys: string[]; readonly order: string[] }[];
 }
 
 /** The expected text of one type's specs. */
@@ -76,28 +73,6 @@ Deno.test({
         patch_item: row.patch_item,
         kubernetes_version: row.kubernetes_version,
       }, JSON.stringify(text));
-    }
-  },
-});
-
-Deno.test({
-  name: "writeFloat() writes numbers as the public client does (needs ../shared)",
-  ignore,
-  fn() {
-    for (const { bits, text } of scalars?.doubles ?? []) {
-      const view = new DataView(new ArrayBuffer(8));
-      view.setBigUint64(0, BigInt(`0x${bits}`));
-      strictEqual(writeFloat(view.getFloat64(0), 6), text, bits);
-    }
-  },
-});
-
-Deno.test({
-  name: "compareKeys() sorts as the public client does (needs ../shared)",
-  ignore,
-  fn() {
-    for (const { keys, order } of scalars?.map_key_order ?? []) {
-      deepStrictEqual(keys.toSorted(compareKeys), order);
     }
   },
 });

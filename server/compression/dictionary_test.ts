@@ -7,19 +7,11 @@ import { silentLogger } from "../../base/log.ts";
 import { downloadDictionary } from "../config/dictionary_file.ts";
 import { createDecompressor } from "./dictionary.ts";
 import { openDictionarySupply, type SupplyOptions } from "./dictionary_supply.ts";
+import { DICTIONARY_PATH, NO_DICTIONARY } from "./testing.ts";
 
-const SHARED = new URL("../../../shared/data/omni/config.1.zdict", import.meta.url);
 /** The head of a frame that names dictionary 1 and holds nothing. */
 const NAMES_DICTIONARY = Uint8Array.of(0x28, 0xb5, 0x2f, 0xfd, 0x21, 1, 0, 1, 0, 0);
 const never = new AbortController().signal;
-
-function exists(url: URL): boolean {
-  try {
-    return Deno.statSync(url).isFile;
-  } catch {
-    return false;
-  }
-}
 
 /** Opens a supply in a folder of its own, and runs a test on it. */
 async function inFolder(
@@ -100,11 +92,11 @@ Deno.test("downloadDictionary() refuses what is not the dictionary", async () =>
 });
 
 Deno.test({
-  name: "openDictionarySupply() downloads the file once and keeps it (needs ../shared)",
-  ignore: !exists(SHARED),
+  name: `openDictionarySupply() downloads the file once and keeps it${NO_DICTIONARY}`,
+  ignore: NO_DICTIONARY !== "",
   async fn() {
     await inFolder(async (path, open) => {
-      const bytes = await Deno.readFile(SHARED);
+      const bytes = await Deno.readFile(DICTIONARY_PATH);
       let asked = 0;
       const server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, () => {
         asked++;
@@ -125,14 +117,14 @@ Deno.test({
 });
 
 Deno.test({
-  name: "openDictionarySupply() finds a file that was brought by hand (needs ../shared)",
-  ignore: !exists(SHARED),
+  name: `openDictionarySupply() finds a file that was brought by hand${NO_DICTIONARY}`,
+  ignore: NO_DICTIONARY !== "",
   async fn() {
     await inFolder(async (path, open) => {
       const decompressor = await open();
       await decompressor.prepare(NAMES_DICTIONARY);
       throws(() => decompressor.decompress(NAMES_DICTIONARY), { code: "invalidArgument" });
-      await Deno.copyFile(SHARED, path);
+      await Deno.copyFile(DICTIONARY_PATH, path);
       await decompressor.prepare(NAMES_DICTIONARY);
       deepStrictEqual(decompressor.decompress(NAMES_DICTIONARY), new Uint8Array());
     });

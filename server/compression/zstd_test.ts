@@ -5,19 +5,9 @@ import { deepStrictEqual, ok, strictEqual, throws } from "node:assert/strict";
 import { constants, zstdCompressSync } from "node:zlib";
 import { codeOf } from "../../base/errors.ts";
 import { decompressFrames, readDictionary } from "./zstd.ts";
+import { DICTIONARY_PATH, NO_DICTIONARY } from "./testing.ts";
 
-const DICTIONARY = new URL("../../../shared/data/omni/config.1.zdict", import.meta.url);
 const LIMIT = 4 << 20;
-
-function readBytes(url: URL): Uint8Array | undefined {
-  try {
-    return Deno.readFileSync(url);
-  } catch {
-    return undefined;
-  }
-}
-
-const dictionaryBytes = readBytes(DICTIONARY);
 
 /** Reproducible numbers in [0, 1). */
 function randomFrom(seed: number): () => number {
@@ -68,10 +58,10 @@ Deno.test("decompressFrames() reads what the runtime's library writes at every l
 });
 
 Deno.test({
-  name: "decompressFrames() reads frames of the public client's dictionary (needs ../shared)",
-  ignore: dictionaryBytes === undefined,
+  name: `decompressFrames() reads frames of the public client's dictionary${NO_DICTIONARY}`,
+  ignore: NO_DICTIONARY !== "",
   async fn() {
-    const bytes = dictionaryBytes ?? new Uint8Array();
+    const bytes = await Deno.readFile(DICTIONARY_PATH);
     const dictionary = readDictionary(bytes);
     strictEqual(dictionary.id, 1);
     await init();

@@ -42,13 +42,6 @@ Deno.test("bundleFromJson() reads what bundleToJson() wrote", async () => {
   assert.deepEqual(bundleFromJson(bundleToJson(bundle)), bundle);
 });
 
-goldenTest("talos-cases", "bundleToYaml() gives the golden bundles back", () => {
-  for (const name of ["c12", "c16", "c113", "c114"]) {
-    const text = readGolden(`talos-cases/bundles/${name}.yaml`);
-    assert.equal(bundleToYaml(bundleFromYaml(text)), text);
-  }
-});
-
 goldenTest(
   "talos",
   "bundleFromYaml() names everything that is wrong with the golden bundle",

@@ -10,10 +10,10 @@ import { startServer } from "../../server/serve.ts";
 import { endChild } from "../child_process.ts";
 import { buildGo, hasProgram, type LabServer, startLab } from "./lab_server.ts";
 import { managesAccounts } from "./omnictl_accounts.ts";
+import { DICTIONARY_PATH, findClientModule } from "../../server/compression/testing.ts";
 
 const TEMPLATE = new URL("omnictl/template.yaml", import.meta.url).pathname;
 const CLIENT = new URL("omnictl/", import.meta.url).pathname;
-const DICTIONARY = new URL("../../../shared/data/omni/config.1.zdict", import.meta.url).pathname;
 /** Templates of the client's own tests that its command line accepts. */
 const VALID_TEMPLATES = ["cluster1.yaml", "cluster2.yaml", "cluster3.yaml"];
 
@@ -179,7 +179,9 @@ async function givesUpMachines(omnictl: Omnictl): Promise<void> {
 
 /** A template as people write them: patches inline and by file, classes, labels, locks, a disk. */
 async function managesASite(binary: string, home: string): Promise<void> {
-  await using lab = await startLab(["--no-cluster"]);
+  const state = await Deno.makeTempDir({ dir: home });
+  await Deno.copyFile(DICTIONARY_PATH, `${state}/config.1.zdict`);
+  await using lab = await startLab(["--no-cluster", "--state", state]);
   const omnictl = clientOf(binary, lab, home);
   await lab.waitFor("3 machines have joined", 120_000);
   await succeed(omnictl, ["apply", "-f", `${CLIENT}storage.yaml`]);
@@ -196,11 +198,7 @@ async function managesASite(binary: string, home: string): Promise<void> {
 }
 
 async function acceptsTheClientsTemplates(omnictl: Omnictl): Promise<void> {
-  const { stdout } = await new Deno.Command("go", {
-    args: ["list", "-m", "-f", "{{.Dir}}", "github.com/siderolabs/omni/client"],
-    cwd: CLIENT,
-  }).output();
-  const folder = `${new TextDecoder().decode(stdout).trim()}/pkg/template/testdata`;
+  const folder = `${await findClientModule()}/pkg/template/testdata`;
   for (const name of VALID_TEMPLATES) {
     const path = `${folder}/${name}`;
     for (const verb of ["validate", "render"]) {
@@ -262,24 +260,15 @@ async function appliesLargePatch(binary: string, home: string, source?: string):
 async function compressesFields(binary: string, home: string): Promise<void> {
   const refused = await appliesLargePatch(binary, home);
   ok(refused.code !== 0 && refused.errors.includes("batuta dictionary --fetch"), refused.errors);
-  if (!isFile(DICTIONARY)) return;
   const source = Deno.serve(
     { hostname: "127.0.0.1", port: 0, onListen() {} },
-    async () => new Response(await Deno.readFile(DICTIONARY)),
+    async () => new Response(await Deno.readFile(DICTIONARY_PATH)),
   );
   const shown = await appliesLargePatch(binary, home, `http://127.0.0.1:${source.addr.port}/`);
   await source.shutdown();
   strictEqual(shown.code, 0, shown.errors);
   match(shown.out, /key\.199: "1575881"/);
   match(shown.out, /compresseddata: \[\]/);
-}
-
-function isFile(path: string): boolean {
-  try {
-    return Deno.statSync(path).isFile;
-  } catch {
-    return false;
-  }
 }
 
 const missing = hasProgram("go", "version") ? "" : " (skipped: go is not installed)";
@@ -299,7 +288,6 @@ Deno.test({
       // One of its patches is large enough to be compressed.
       await test.step({
         name: "a cluster of a whole site follows its template",
-        ignore: !isFile(DICTIONARY),
         fn: () => managesASite(binary, home),
       });
       await using lab = await startLab([]);

@@ -2,7 +2,7 @@
 
 /**
  * Has OpenSSL judge the certificates of a cluster: chains verify, and what a certificate says is, but
- * for names, numbers and times, what the golden one says.
+ * for names, numbers and times, what one of Talos's says.
  */
 
 import assert from "node:assert/strict";
@@ -18,7 +18,7 @@ import {
 import { parseContract } from "../../talos/config/contract.ts";
 import { toTlsKeyPem } from "../../talos/config/pem.ts";
 import { createRequest, parseRequest } from "../../talos/config/pki.ts";
-import { isGolden, readGolden } from "../../talos/config/testing.ts";
+import { buildMachinery, makeTalosBundle } from "./machinery/machinery.ts";
 
 async function openssl(...args: readonly string[]): Promise<string> {
   const { success, stdout, stderr } = await new Deno.Command("openssl", { args: [...args] })
@@ -131,12 +131,14 @@ async function describe(folder: string, crt: string): Promise<string> {
     .replace(/^ +…?$\n?/gm, "").replace(/^ +(?:[0-9a-f]{2}:?)+$\n?/gm, "");
 }
 
+const { program = "", reason } = await buildMachinery();
+
 Deno.test({
-  name: `authorities look to OpenSSL as the golden ones do${NOTE}`,
-  ignore: isMissing || !isGolden("talos-cases"),
+  name: `authorities look to OpenSSL as Talos's do${reason ? ` (skipped: ${reason})` : NOTE}`,
+  ignore: isMissing || reason !== undefined,
   async fn() {
     const ours = await generate();
-    const golden = bundleFromYaml(readGolden("talos-cases/bundles/c16.yaml"));
+    const golden = bundleFromYaml(await makeTalosBundle(program, "v1.6"));
     await inFolder(async (folder) => {
       for (const name of ["etcd", "k8s", "k8sAggregator", "os"] as const) {
         const [mine, theirs] = [ours.certs[name].crt, golden.certs[name].crt];

@@ -13,8 +13,8 @@ import { MachineRequestStatus } from "../../resources/provider/machine_request_s
 import { startSecured } from "../access/secured_server.ts";
 import { endChild } from "../child_process.ts";
 import { buildGo, hasProgram } from "./lab_server.ts";
+import { DICTIONARY_PATH } from "../../server/compression/testing.ts";
 
-const DICTIONARY = new URL("../../../shared/data/omni/config.1.zdict", import.meta.url).pathname;
 const SCHEMATIC = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba";
 /** The stage of a request that is done. */
 const PROVISIONED = 2;
@@ -53,7 +53,7 @@ async function withServer(
     await using server = await startSecured({
       auth: { enabled: hasAccounts },
       imageFactory: { baseUrl: factoryUrl, pxeBaseUrl: factoryUrl },
-      compression: { dictionaryPath: DICTIONARY },
+      compression: { dictionaryPath: DICTIONARY_PATH },
       infraProviders: [{ id: "test" }],
     });
     if (!hasAccounts) return await body([server.endpoint], server.connect().state, schematics);
@@ -107,19 +107,7 @@ async function servesRequests(
   strictEqual((await state.list(ConfigPatchRequest)).length, 0);
 }
 
-const missing = !hasProgram("go", "version")
-  ? " (skipped: go is not installed)"
-  : !hasDictionary()
-  ? " (skipped: needs ../shared)"
-  : "";
-
-function hasDictionary(): boolean {
-  try {
-    return Deno.statSync(DICTIONARY).isFile;
-  } catch {
-    return false;
-  }
-}
+const missing = hasProgram("go", "version") ? "" : " (skipped: go is not installed)";
 
 Deno.test({
   name:

@@ -43,3 +43,10 @@ export function askMachinery(
 ): Promise<Answer[]> {
   return askGoProgram(program, questions);
 }
+
+/** A new bundle of secrets for a contract, in YAML. */
+export async function makeTalosBundle(program: string, contract: string): Promise<string> {
+  const [answer] = await askGoProgram<Answer>(program, [{ newBundle: contract }]);
+  if (answer?.generated === undefined) throw new Error(answer?.generateError);
+  return answer.generated;
+}

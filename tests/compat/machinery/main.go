@@ -21,6 +21,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/machine"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"github.com/siderolabs/talos/pkg/machinery/config/validation"
+	"go.yaml.in/yaml/v4"
 )
 
 // Question is a line of input.
@@ -39,6 +40,8 @@ type Question struct {
 	Base string `json:"base"`
 	// Config is loaded strictly and validated for metal.
 	Config string `json:"config"`
+	// NewBundle is a contract to make a bundle of secrets for, instead of all else.
+	NewBundle string `json:"newBundle"`
 }
 
 // Options have the names of the input files of "batuta config".
@@ -107,6 +110,15 @@ func main() {
 }
 
 func answer(question Question) Answer {
+	if question.NewBundle != "" {
+		text, err := newBundle(question.NewBundle)
+		if err != nil {
+			return Answer{GenerateError: err.Error()}
+		}
+
+		return Answer{Generated: string(text)}
+	}
+
 	var result Answer
 
 	if question.Base != "" {
@@ -258,4 +270,18 @@ func generateOptions(o Options) []generate.Option {
 	}
 
 	return options
+}
+
+func newBundle(version string) ([]byte, error) {
+	contract, err := config.ParseContractFromVersion(version)
+	if err != nil {
+		return nil, err
+	}
+
+	bundle, err := secrets.NewBundle(secrets.NewClock(), contract)
+	if err != nil {
+		return nil, err
+	}
+
+	return yaml.Marshal(bundle)
 }

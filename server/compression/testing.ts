@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Where tests get the dictionary, which is a file of the public client. @module */
+
+import { existsSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { DEVELOPMENT_COPY } from "../config/dictionary_file.ts";
+
+/** The folder of the client's Go module, which Go downloads once; `undefined` where it cannot. */
+export async function findClientModule(): Promise<string | undefined> {
+  try {
+    const { success, stdout } = await new Deno.Command("go", {
+      args: ["mod", "download", "-json", "github.com/siderolabs/omni/client"],
+      cwd: new URL("../../tests/compat/omnictl/", import.meta.url),
+    }).output();
+    return success ? JSON.parse(new TextDecoder().decode(stdout)).Dir : undefined;
+  } catch (error) {
+    if (error instanceof Deno.errors.NotFound) return undefined;
+    throw error;
+  }
+}
+
+async function findDictionary(): Promise<string> {
+  if (existsSync(DEVELOPMENT_COPY)) return fileURLToPath(DEVELOPMENT_COPY);
+  const module = await findClientModule();
+  return module === undefined ? "" : `${module}/pkg/compression/data/config.1.zdict`;
+}
+
+/** The path of the file; empty where it cannot be had. */
+export const DICTIONARY_PATH: string = await findDictionary();
+
+/** The end of the name of a test that needs the file; empty where the test can run. */
+export const NO_DICTIONARY: string = DICTIONARY_PATH === ""
+  ? " (skipped: Go cannot bring the dictionary)"
+  : "";
