@@ -53,6 +53,7 @@ async function runStep(step: Step, cwd: string, server: string): Promise<void> {
   const command = new Deno.Command(Deno.execPath(), {
     args: [
       "run",
+      "--quiet", // What the runtime says of its downloads is not the output of the program.
       `--config=${CONFIG}`,
       ...PERMISSIONS,
       MAIN,
