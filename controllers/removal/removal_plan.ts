@@ -24,21 +24,13 @@ import {
   ANNOTATION_RESET_AT,
   ANNOTATION_RESET_IN_BOOT,
 } from "../../resources/labels.ts";
-import { listedNames } from "../cluster/listed.ts";
 import { type ConfigStatusFacts, kept } from "../config/config_facts.ts";
+import { cordonStep, drainStep } from "./drain.ts";
 import type { RemovalAction, RemovalFacts } from "./removal_facts.ts";
+import { DONE, type Outcome, type Situation } from "./step.ts";
 
 /** Looks again at a machine that leaves, in ms; events usually come first. */
 const LOOK_AGAIN_MS = 10_000;
-
-/** Pods that have not left by then go with their node, in ms. */
-const DRAIN_MS = 5 * 60_000;
-
-/** A node is drained only where its Kubernetes answers within this time, in ms. */
-const KUBERNETES_MS = 60_000;
-
-/** Looks again at pods that are on their way, in ms. */
-const DRAIN_AGAIN_MS = 3_000;
 
 /** A node that could not be removed from Kubernetes by then stays there, in ms. */
 const REMOVE_NODE_MS = 3 * 60_000;
@@ -66,33 +58,6 @@ const RESET_MS = 10 * 60_000;
 
 const ORDER = ["cordon", "drain", "etcd", "reset", "node"] as const;
 type Step = (typeof ORDER)[number];
-
-/** What a step comes to. */
-type Outcome =
-  | { readonly kind: "done" }
-  /** The machine is let go as it is: it is not to be wiped. */
-  | { readonly kind: "letGo" }
-  | { readonly kind: "wait"; readonly waiting: string }
-  | {
-    readonly kind: "act";
-    readonly action: RemovalAction;
-    readonly waiting: string;
-    /** Written once the action has succeeded. */
-    readonly annotations?: Readonly<Record<string, string>>;
-    /** The success of the action is the end of the step. */
-    readonly endsStep?: true;
-    readonly retryAfterMs?: number;
-  };
-
-interface Situation {
-  readonly facts: ConfigStatusFacts;
-  readonly removal: RemovalFacts;
-  readonly current: Resource<typeof ClusterMachineConfigStatus>;
-  /** Since the step was begun. */
-  readonly elapsedMs: number;
-}
-
-const DONE: Outcome = { kind: "done" };
 
 const STEPS: Readonly<Record<Step, (situation: Situation) => Outcome>> = {
   cordon: cordonStep,
@@ -166,43 +131,6 @@ function readStep(
   if (Number.isNaN(sinceMs)) return undefined;
   const step = ORDER.find((each) => each === name);
   return { step, position: step === undefined ? ORDER.length : ORDER.indexOf(step), sinceMs };
-}
-
-/** Whether the machine's pods could move on: it runs, and its cluster goes on without it. */
-function canDrain({ facts, removal, current }: Situation): boolean {
-  return !removal.isForced && !removal.isClusterLeaving && facts.isConnected &&
-    facts.stage === Stage.MACHINE_STAGE_RUNNING && removal.node?.isShared !== true &&
-    current.metadata.annotations[ANNOTATION_RESET_IN_BOOT] === undefined;
-}
-
-/** Keeps new pods away from the node. */
-function cordonStep(situation: Situation): Outcome {
-  const { removal: { node }, elapsedMs } = situation;
-  if (node === undefined || !canDrain(situation) || elapsedMs > KUBERNETES_MS) return DONE;
-  return {
-    kind: "act",
-    action: { kind: "cordon", node },
-    waiting: `node "${node.name}" is being closed to new pods`,
-    endsStep: true,
-  };
-}
-
-/** Lets the pods of the node move on, as far as they do so in time. */
-function drainStep(situation: Situation): Outcome {
-  const { removal: { node, pods }, elapsedMs } = situation;
-  const limitMs = pods === undefined ? KUBERNETES_MS : DRAIN_MS;
-  if (node === undefined || !canDrain(situation) || elapsedMs > limitMs) return DONE;
-  if (pods === undefined) {
-    return { kind: "wait", waiting: `the pods of node "${node.name}" move on` };
-  }
-  if (pods.length === 0) return DONE;
-  const names = pods.map(({ namespace, name }) => `${namespace}/${name}`);
-  return {
-    kind: "act",
-    action: { kind: "evict", node, pods },
-    waiting: `pods are leaving node "${node.name}": ${listedNames(names)}`,
-    retryAfterMs: DRAIN_AGAIN_MS,
-  };
 }
 
 /** Takes the machine's member out of etcd, before its data is wiped: the quorum counts it. */

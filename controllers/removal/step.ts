@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What the steps of a removal get and give. @module */
+
+import type { Resource } from "../../cosi/resource.ts";
+import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import type { ConfigStatusFacts } from "../config/config_facts.ts";
+import type { RemovalAction, RemovalFacts } from "./removal_facts.ts";
+
+/** What a step comes to. */
+export type Outcome =
+  | { readonly kind: "done" }
+  /** The machine is let go as it is: it is not to be wiped. */
+  | { readonly kind: "letGo" }
+  | { readonly kind: "wait"; readonly waiting: string }
+  | {
+    readonly kind: "act";
+    readonly action: RemovalAction;
+    readonly waiting: string;
+    /** Written once the action has succeeded. */
+    readonly annotations?: Readonly<Record<string, string>>;
+    /** The success of the action is the end of the step. */
+    readonly endsStep?: true;
+    readonly retryAfterMs?: number;
+  };
+
+/** What a step decides on. */
+export interface Situation {
+  readonly facts: ConfigStatusFacts;
+  readonly removal: RemovalFacts;
+  readonly current: Resource<typeof ClusterMachineConfigStatus>;
+  /** Since the step was begun. */
+  readonly elapsedMs: number;
+}
+
+/** The step has nothing more to do. */
+export const DONE: Outcome = { kind: "done" };
