@@ -19,8 +19,16 @@ const RUNTIME_TESTS = 28;
 const MISSING_ETCD = hasProgram("etcd", "--version") ? "" : " (skipped: etcd is not installed)";
 const MISSING_GO = hasProgram("go", "version") ? "" : " (skipped: go is not installed)";
 
+/**
+ * One upstream test writes the time in whole seconds once a second, and wants to read one that is
+ * less than a second old. It cannot pass when its ticks happen to fall just before a full second.
+ */
+function isMissedSecond(text: string): boolean {
+  return text.includes("counter wasn't increased") && text.match(/Error Trace:/g)?.length === 1;
+}
+
 /** Runs one suite on one store and returns how many of its tests passed. */
-async function runSuite(test: string, store: string): Promise<number> {
+async function runSuite(test: string, store: string, tries = 3): Promise<number> {
   const server = [Deno.execPath(), "run", "-A", "--no-check", SERVER, "--store", store];
   const { code, stdout } = await new Deno.Command("go", {
     args: ["test", ".", "-count=1", "-run", `^${test}$`, "-v"],
@@ -29,6 +37,7 @@ async function runSuite(test: string, store: string): Promise<number> {
     stderr: "inherit",
   }).output();
   const text = new TextDecoder().decode(stdout);
+  if (tries > 1 && isMissedSecond(text)) return await runSuite(test, store, tries - 1);
   if (code !== 0) throw new Error(`The suite ${test} failed on ${store}:\n${text}`);
   const depth = test === "TestState" ? 1 : 2;
   const passed = new RegExp(`^${" ".repeat(4 * depth)}--- PASS`, "gm");
