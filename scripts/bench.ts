@@ -5,7 +5,7 @@
  * `docs/performance.md`.
  *
  * Usage: `bench.ts [--quick] [--json FILE] [NAME…] [SIZE…]`; what begins with a digit is handed to the
- * parts.]`. A part is a module `NAME_bench.ts`; what is no name
+ * parts. A part is a module `NAME_bench.ts`; what is no name
  * of a part picks all whose names hold it. `--quick` measures for a shorter time and only prints: its figures say
  * whether something works, not how fast it is.
  *
@@ -31,7 +31,7 @@ const PART_MS = 360_000;
 const SIZED_PART_MS = 3_600_000;
 
 /** After this time no other part begins, so that a run ends when people expect it. */
-const ALL_MS = 1_020_000;
+const ALL_MS = 1_800_000;
 
 /** What figures depend on, in the words of the page. */
 async function describeMachine(): Promise<string> {
@@ -78,9 +78,9 @@ async function runPart(
   return success ? figures : [];
 }
 
-async function writePage(figures: readonly PartFigure[], isWhole: boolean): Promise<void> {
+async function writePage(figures: readonly PartFigure[]): Promise<void> {
   const page = await Deno.readTextFile(PAGE);
-  await Deno.writeTextFile(PAGE, updatePage(page, figures, await describeMachine(), isWhole));
+  await Deno.writeTextFile(PAGE, updatePage(page, figures, await describeMachine()));
   await new Deno.Command(Deno.execPath(), { args: ["fmt", "--quiet", PAGE], cwd: ROOT }).output();
 }
 
@@ -116,7 +116,7 @@ async function main(): Promise<number> {
   const report = { machine: await describeMachine(), time: new Date().toISOString(), figures };
   await Deno.writeTextFile(json, `${JSON.stringify(report, undefined, 2)}\n`);
   console.log(renderFigures(figures));
-  if (!values.quick && figures.length > 0) await writePage(figures, parts.length === all.length);
+  if (!values.quick && figures.length > 0) await writePage(figures);
   for (const part of missing) console.error(`${part} gave no figures`);
   return missing.length > 0 ? 1 : 0;
 }

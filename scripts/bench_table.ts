@@ -24,7 +24,6 @@ export interface PartFigure extends Figure {
 const BEGIN = "<!-- figures: written by `deno task bench` -->";
 const END = "<!-- end of the figures -->";
 const HEADER = ["Part", "Figure", "Batuta", "Peer", "Ratio"];
-const MACHINE = "Measured on ";
 
 /** Reads a line of a benchmark's output; `undefined` when it is no figure. */
 export function parseFigure(line: string): Figure | undefined {
@@ -85,32 +84,36 @@ function rowsOf(table: string): string[][] {
     .map((line) => line.split("|").slice(1, -1).map((cell) => cell.trim()));
 }
 
+/** What each part was measured on, from the list below the table. */
+function machinesOf(table: string): Map<string, string> {
+  const items = table.replace(/\s+/g, " ").matchAll(/- Measured on (.+?): ((?:`\w+`(?:, )?)+)\./g);
+  return new Map(
+    items.flatMap(([, machine = "", parts = ""]) =>
+      parts.split(", ").map((part) => [part.slice(1, -1), machine] as const)
+    ),
+  );
+}
+
 /**
- * Puts figures into the page.
+ * Puts figures into the page, which says of each part what it was measured on.
  *
- * @param machine What they were measured on. Rows that another machine has made do not stay beside them.
- * @param isWhole Whether everything was measured: only then may the machine be another one.
- * @throws Error when the page has no place for them, or belongs to another machine.
+ * @throws Error when the page has no place for them.
  */
-export function updatePage(
-  page: string,
-  figures: readonly PartFigure[],
-  machine: string,
-  isWhole: boolean,
-): string {
+export function updatePage(page: string, figures: readonly PartFigure[], machine: string): string {
   const from = page.indexOf(BEGIN);
   const to = page.indexOf(END);
   if (from < 0 || to < from) throw new Error(`The page has no "${BEGIN}" … "${END}"`);
   const before = page.slice(from + BEGIN.length, to);
-  const [, measuredOn = ""] = before.replace(/\s+/g, " ").split(MACHINE);
-  const isSame = measuredOn.trim() === `${machine}.`;
-  if (!isSame && !isWhole) {
-    throw new Error(`The page's figures are of another machine: ${measuredOn.trim()} Measure all`);
-  }
   const measured = new Set(figures.map(({ part }) => part));
-  const kept = isSame ? rowsOf(before).filter(([part = ""]) => !measured.has(part)) : [];
+  const kept = rowsOf(before).filter(([part = ""]) => !measured.has(part));
   const rows = [...kept, ...figures.map(cellsOf)]
     .toSorted(([a = ""], [b = ""]) => a < b ? -1 : a > b ? 1 : 0);
-  const text = `${BEGIN}\n\n${renderTable(rows)}\n\n${MACHINE}${machine}.\n\n`;
+  const machines = machinesOf(before);
+  for (const part of measured) machines.set(part, machine);
+  const list = Array.from(
+    Map.groupBy([...machines.keys()].sort(), (part) => machines.get(part)),
+    ([each, parts]) => `- Measured on ${each}: \`${parts.join("`, `")}\`.`,
+  );
+  const text = `${BEGIN}\n\n${renderTable(rows)}\n\n${list.join("\n")}\n\n`;
   return page.slice(0, from) + text + page.slice(to);
 }

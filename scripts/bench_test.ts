@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, match, strictEqual, throws } from "node:assert/strict";
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { formatValue, parseFigure, updatePage } from "./bench_table.ts";
 
 Deno.test("parseFigure() reads figures and nothing else", () => {
@@ -34,8 +34,8 @@ const PAGE = `# Page
 | lab   | join   |    1 s |             |       |
 | state | Get    |   10/s | 5/s, others |     2 |
 
-Measured on 2 cores
-of something.
+- Measured on 2 cores
+  of something: \`lab\`, \`state\`.
 
 <!-- end of the figures -->
 
@@ -45,22 +45,19 @@ After it.
 const GET = { part: "state", name: "Get", value: 30, unit: "/s", peer: "others", peerValue: 10 };
 
 Deno.test("updatePage() replaces the rows of what was measured", () => {
-  const page = updatePage(PAGE, [GET], "2 cores of something", false);
+  const page = updatePage(PAGE, [GET], "2 cores of something");
   const [, lab = "", state = ""] = page.split("| --- | --- | --: | --: | --: |")[1]?.split("\n") ??
     [];
   strictEqual(lab, "| lab | join | 1 s |  |  |");
   strictEqual(state, "| state | Get | 30/s | 10/s, others | 3.0 |");
   match(page, /^# Page\n/);
   match(page, /\nAfter it\.\n$/);
-  strictEqual(updatePage(page, [GET], "2 cores of something", false), page);
+  strictEqual(updatePage(page, [GET], "2 cores of something"), page);
 });
 
-Deno.test("updatePage() does not mix the figures of two machines", () => {
-  throws(
-    () => updatePage(PAGE, [GET], "1 core", false),
-    /of another machine: 2 cores of something/,
+Deno.test("updatePage() says of each part what it was measured on", () => {
+  match(
+    updatePage(PAGE, [GET], "1 core"),
+    /\n- Measured on 2 cores of something: `lab`\.\n- Measured on 1 core: `state`\.\n/,
   );
-  const page = updatePage(PAGE, [GET], "1 core", true);
-  strictEqual(page.includes("| lab"), false);
-  match(page, /Measured on 1 core\./);
 });
