@@ -216,7 +216,7 @@ async function show(
 function ctlCommandLine(): string {
   // The task exists in a checkout only, not where npm has installed the sources.
   const isInstalled = isPacked() || Deno.mainModule.includes("/node_modules/");
-  return isInstalled ? "batuta ctl" : "npx --yes deno@2.9.3 task ctl";
+  return isInstalled ? "batuta ctl" : "npx --yes deno@2.9.6 task ctl";
 }
 
 function whatNext(options: LabOptions, endpoint: string): string[] {
