@@ -10,6 +10,7 @@
  * - `--access` runs the tests of whole servers that ask who calls;
  * - `--clusters` runs the tests that take clusters through much, for minutes;
  * - `--compat` runs the tests that need other toolchains;
+ * - `--durability` runs the tests that kill, replace and restore servers;
  * - `--hosts` runs the modules of the agent in containers, as root;
  * - `--install` runs those that install the program on this machine;
  * - `--count-skipped` adds `, N skipped` to the last line;
@@ -30,6 +31,7 @@ const APART = {
   "--access": "tests/access/",
   "--clusters": "tests/clusters/",
   "--compat": "tests/compat/",
+  "--durability": "tests/durability/",
   "--hosts": "tests/hosts/",
   "--install": "tests/install/",
 } as const;

@@ -13,7 +13,7 @@ import {
   listResources,
   startServerProcess,
   TALOS_VERSION,
-} from "./server_process.ts";
+} from "../integration/server_process.ts";
 
 const STORES: Readonly<Record<string, (directory: string) => string>> = {
   sqlite: (directory) => `kind: sqlite, sqlite: {path: ${directory}/state}`,

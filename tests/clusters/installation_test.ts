@@ -28,7 +28,7 @@ import {
   startServerProcess,
   TALOS_VERSION,
   within,
-} from "./server_process.ts";
+} from "../integration/server_process.ts";
 
 const CLUSTER = "one";
 const SET = "one-control-planes";

@@ -17,8 +17,8 @@ import {
 } from "../../talos/config/certificates.ts";
 import { type CertificateAndKey, createCa } from "../../talos/config/pki.ts";
 import { endChild } from "../child_process.ts";
-import { hasProgram } from "../compat/lab_server.ts";
-import { freeTcpPort, within } from "./server_process.ts";
+import { hasProgram } from "./lab_server.ts";
+import { freeTcpPort, within } from "../integration/server_process.ts";
 
 const MISSING = [["etcd", "--version"], ["kube-apiserver", "--version"]]
   .filter(([name = "", ...args]) => !hasProgram(name, ...args)).map(([name]) => name);

@@ -13,8 +13,14 @@ import { generateKey } from "../../link/keys.ts";
 import { compile } from "../../scripts/compile.ts";
 import { EVENTS_PORT } from "../../server/config/tunnel_ports.ts";
 import { endChild } from "../child_process.ts";
-import { JOIN_TOKEN, within } from "./server_process.ts";
-import { isPossible, note, type Peer, withPeer, withServerNamespace } from "./wireguard_go.ts";
+import { JOIN_TOKEN, within } from "../integration/server_process.ts";
+import {
+  isPossible,
+  note,
+  type Peer,
+  withPeer,
+  withServerNamespace,
+} from "../integration/wireguard_go.ts";
 
 const ROOT = new URL("../..", import.meta.url).pathname;
 const MACHINE_PROGRAM = new URL("./serve_tun_machine.ts", import.meta.url).pathname;

@@ -16,7 +16,7 @@ import {
   startServerProcess,
   TALOS_VERSION,
   within,
-} from "./server_process.ts";
+} from "../integration/server_process.ts";
 
 const MISSING_ETCD = hasProgram("etcd", "--version") ? "" : " (skipped: etcd is not installed)";
 const ignore = MISSING_ETCD !== "" || Deno.build.os !== "linux";

@@ -22,10 +22,10 @@ import {
   type Peer,
   withPeer,
   withServerNamespace,
-} from "./wireguard_go.ts";
+} from "../integration/wireguard_go.ts";
 import { endChild } from "../child_process.ts";
 
-const PEER_PROGRAM = new URL("./wireguard_go_peer.ts", import.meta.url).pathname;
+const PEER_PROGRAM = new URL("../integration/wireguard_go_peer.ts", import.meta.url).pathname;
 const CONFIG = new URL("../../deno.json", import.meta.url).pathname;
 const MIB = 1024 * 1024;
 const SIZE = 8 * MIB;

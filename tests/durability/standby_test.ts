@@ -4,7 +4,7 @@ import { strictEqual } from "node:assert/strict";
 import { startEtcd } from "../../cosi/store/etcd/child.ts";
 import { endChild } from "../child_process.ts";
 import { hasProgram } from "../compat/lab_server.ts";
-import { freeTcpPort, within } from "./server_process.ts";
+import { freeTcpPort, within } from "../integration/server_process.ts";
 
 const ROOT = new URL("../..", import.meta.url).pathname;
 

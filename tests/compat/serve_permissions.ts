@@ -8,7 +8,7 @@
  */
 
 import { run } from "../../cli/program.ts";
-import { within } from "./server_process.ts";
+import { within } from "../integration/server_process.ts";
 
 const [config = "", address = ""] = Deno.args;
 const NAMES = ["env", "ffi", "net", "read", "run", "sys", "write"] as const;

@@ -8,7 +8,12 @@
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { MachineClass } from "../../resources/machine/machine_class.ts";
-import { createResource, listResources, startServerProcess, within } from "./server_process.ts";
+import {
+  createResource,
+  listResources,
+  startServerProcess,
+  within,
+} from "../integration/server_process.ts";
 
 const ROOT = new URL("../..", import.meta.url).pathname;
 /** No more than the packed program has. */
