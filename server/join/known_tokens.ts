@@ -3,6 +3,7 @@
 /** The tokens that must not be seen in what a machine says. @module */
 
 import type { StateCore } from "../../cosi/state/core.ts";
+import { JoinToken } from "../../resources/link/join_token.ts";
 import { JoinTokenUsage } from "../../resources/link/join_token_usage.ts";
 import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
 import { ProviderJoinConfig } from "../../resources/link/provider_join_config.ts";
@@ -10,7 +11,10 @@ import { listResources, peekResource } from "../../cosi/typed.ts";
 import { tokenInside } from "./node_token_value.ts";
 import { defaultToken } from "./tokens.ts";
 
-/** The tokens that one machine may have been given; there may be as many others as machines. */
+/** Each is searched for in every message, and a fleet may have a join token for each machine. */
+const MAX_OTHER_TOKENS = 256;
+
+/** The tokens that a machine was given, and other join tokens, which its image or a patch may hold. */
 export function knownTokens(state: StateCore, machineId: string): readonly string[] {
   const nodeToken = peekResource(state, NodeUniqueToken, machineId)?.spec.token ?? "";
   return [
@@ -18,5 +22,6 @@ export function knownTokens(state: StateCore, machineId: string): readonly strin
     peekResource(state, JoinTokenUsage, machineId)?.spec.tokenId ?? "",
     ...listResources(state, ProviderJoinConfig).map(({ spec }) => spec.joinToken),
     tokenInside(nodeToken),
+    ...state.snapshot(JoinToken).slice(0, MAX_OTHER_TOKENS).map(({ metadata }) => metadata.id),
   ];
 }
