@@ -26,14 +26,17 @@ function toInteger(value: Value): bigint {
   return typeof read !== "string" && typeof read.value === "bigint" ? read.value : 0n;
 }
 
+/** `Number` alone would also take white space and the prefixes of other bases, which Go does not. */
+const DECIMAL = /^[0-9.eE+-]+$/;
+
 function toFraction(value: Value): number {
   const integer = integerOf(value);
   if (integer !== undefined) return Number(integer);
   if (typeof value === "boolean") return value ? 1 : 0;
   if (typeof value === "number") return value;
-  if (typeof value !== "string" || !/^[+-]?[0-9.]/.test(value)) return 0;
+  if (typeof value !== "string" || !DECIMAL.test(value)) return 0;
   const read = Number(value);
-  return Number.isNaN(read) ? 0 : read;
+  return Number.isFinite(read) ? read : 0;
 }
 
 function int64(value: bigint): Sized {

@@ -27,6 +27,7 @@ const FILLED: readonly (readonly [string, string])[] = [
   ['{{ .tags | join "-" | upper | quote }}', '"A-B"'],
   ["{{ $n := 0 }}{{ range 4 }}{{ $n = add $n . }}{{ end }}{{ $n }}", "6"],
   ['{{ or .nothing "x" }}{{ and .port 0 }}', "x0"],
+  ['{{ float64 "1 " }} {{ float64 "0o1" }} {{ float64 "-1.5e1" }}', "0 0 -15"],
 ];
 
 for (const [text, filled] of FILLED) {

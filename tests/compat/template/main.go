@@ -43,6 +43,8 @@ func typed(value any) any {
 		for index, element := range value {
 			value[index] = typed(element)
 		}
+		// "slice" would reach into the spare capacity that the decoder left.
+		return value[:len(value):len(value)]
 	case map[string]any:
 		for key, element := range value {
 			value[key] = typed(element)
