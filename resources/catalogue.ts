@@ -41,6 +41,7 @@ import { LoadBalancerStatus } from "./cluster/load_balancer_status.ts";
 import { MachineSet } from "./cluster/machine_set.ts";
 import { MachineSetConfigStatus } from "./cluster/machine_set_config_status.ts";
 import { MachineSetNode } from "./cluster/machine_set_node.ts";
+import { ClusterMaintenance } from "./maintenance/cluster_maintenance.ts";
 import { MachineSetSlots } from "./cluster/machine_set_slots.ts";
 import { MachineSetStatus } from "./cluster/machine_set_status.ts";
 import { NodeForceDestroyRequest } from "./cluster/node_force_destroy_request.ts";
@@ -137,6 +138,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   MachineSetConfigStatus,
   MachineSetNode,
   MachineSetSlots,
+  ClusterMaintenance,
   MachineSetStatus,
   NodeForceDestroyRequest,
   ClusterMachineConfig,

@@ -22,12 +22,14 @@ import {
   machineInstallDiskConfigRules,
   machineLabelRules,
 } from "./machine/machine_rules.ts";
+import { clusterMaintenanceRules } from "./maintenance/maintenance_rules.ts";
 import { machineRequestRules } from "./provider/machine_request_rules.ts";
 import { applyRules, type RuleContext, type TypeRules } from "./rules.ts";
 
 const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
   accessPolicyRules,
   clusterRules,
+  clusterMaintenanceRules,
   machineSetRules,
   machineSetNodeRules,
   nodeForceDestroyRequestRules,

@@ -30,6 +30,8 @@ import {
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { findHold } from "../../resources/maintenance/hold.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
 import { askEtcd, type EtcdPort } from "./etcd_question.ts";
@@ -40,6 +42,7 @@ const INPUTS = {
   machines: many(ClusterMachine, LABEL_MACHINE_SET),
   statuses: many(ClusterMachineConfigStatus, LABEL_MACHINE_SET),
   bootstrap: parent(ClusterBootstrapStatus, LABEL_CLUSTER),
+  maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
   stored: one(MachineSetSlots),
   // They change with every breath of a machine; what counts here comes with the statuses above.
   summaries: quiet(many(ClusterMachineStatus, LABEL_MACHINE_SET)),
@@ -86,6 +89,7 @@ async function gatherSlotFacts(
     current: stored?.spec ?? { slots: [], reason: "", lastNumber: 0n },
     limit: limitOf(set, etcd !== undefined),
     etcd,
+    hold: findHold(inputs.maintenance?.spec, clock.nowMs()),
     nowMs: clock.nowMs(),
   };
 }

@@ -20,6 +20,7 @@ import type {
   MachineSlotSchema,
 } from "../../proto/gen/batuta/rollout_pb.ts";
 import type { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
+import type { Hold } from "../../resources/maintenance/hold.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 
 /** How a machine of the set stands. */
@@ -44,6 +45,8 @@ export interface SlotFacts {
   readonly limit: number;
   /** The machines with members of etcd; absent for workers, and before etcd was started. */
   readonly etcd: readonly TalosTarget[] | undefined;
+  /** A pause, or a window that is closed: slots are only taken back. */
+  readonly hold?: Hold | undefined;
   readonly nowMs: number;
 }
 
@@ -102,6 +105,10 @@ function giveOut(facts: SlotFacts): SlotPlan {
   const next = members.filter(({ id, wants }) => wants !== undefined && !holders.has(id))
     .toSorted((a, b) => Number(a.wants === "well") - Number(b.wants === "well"));
   if (next.length === 0) return write(current, slots, "");
+  if (facts.hold !== undefined) {
+    const { reason: waiting, retryAfterMs } = facts.hold;
+    return { ...write(current, slots, waiting), waiting, retryAfterMs };
+  }
   const busy = busyMachines(facts);
   if (busy.length >= limit) {
     const blocked = `${busy.join(", ")} ${busy.length === 1 ? "has" : "have"} to be back first`;

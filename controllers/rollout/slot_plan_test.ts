@@ -103,3 +103,16 @@ Deno.test("planSlots() never gives a number twice", () => {
   const spec = plan.kind === "write" ? plan.spec : undefined;
   deepStrictEqual([spec?.slots?.map(({ number }) => number), spec?.lastNumber], [[8n], 8n]);
 });
+
+Deno.test("planSlots() takes slots back during a hold, and gives none out", () => {
+  const hold = { kind: "pause", reason: "paused", untilMs: undefined, retryAfterMs: 9 } as const;
+  const members = [member("a", BACK), member("b", WANTS)];
+  const current = { ...FACTS.current, slots: held("a") };
+  deepStrictEqual(planned({ hold, members, current }).holders, []);
+  deepStrictEqual(planned({ hold, members }), {
+    holders: [],
+    reason: "paused",
+    asks: undefined,
+    retryAfterMs: 9,
+  });
+});

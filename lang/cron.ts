@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Times as a crontab writes them, in a time zone. @module */
+
+import { Cron } from "croner";
+
+const FIELDS = "minute, hour, day of the month, month, day of the week";
+const MAX_LENGTH = 256;
+
+/** What is wrong with an expression, to be read after its name; `undefined` when nothing is. */
+export function findCronProblem(expression: string): string | undefined {
+  if (expression.length > MAX_LENGTH) return `must have at most ${MAX_LENGTH} characters`;
+  // The library would also take seconds, years, and a date instead of a pattern.
+  if (!/^(?:@[a-z]+|[^\s:]+(?:\s+[^\s:]+){4})$/i.test(expression.trim())) {
+    return `must have five fields (${FIELDS}), such as "0 2 * * sat"`;
+  }
+  try {
+    return nextCronMs(expression, "UTC", 0) === undefined ? "names a day that never is" : undefined;
+  } catch (error) {
+    if (!(error instanceof Error)) throw error;
+    return `is no cron expression (${error.message.replace(/^CronPattern: |\.$/g, "")})`;
+  }
+}
+
+/** Whether the IANA database has this name, in any case. */
+export function isTimeZone(timeZone: string): boolean {
+  try {
+    new Intl.DateTimeFormat("en", { timeZone });
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** The first time after `afterMs` that a sound expression names; `undefined` when there is none. */
+export function nextCronMs(
+  expression: string,
+  timezone: string,
+  afterMs: number,
+): number | undefined {
+  return new Cron(expression.trim(), { timezone }).nextRun(new Date(afterMs))?.getTime();
+}

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Whether a cluster may be disrupted now, why not, and until when.
+ *
+ * It is asked before a disruption begins. What has begun on a machine is finished: half a change is
+ * worse than one that outlasts its window.
+ *
+ * @module
+ */
+
+import { timestampMs } from "@bufbuild/protobuf/wkt";
+import { nextCronMs } from "../../lang/cron.ts";
+import { parseDuration } from "../../lang/duration.ts";
+import type {
+  ClusterMaintenanceSpec,
+  MaintenanceWindow,
+} from "../../proto/gen/batuta/maintenance_pb.ts";
+
+/** What keeps disruptions from beginning. */
+export interface Hold {
+  readonly kind: "pause" | "window";
+  /** For users; it stays the same as long as the hold does. */
+  readonly reason: string;
+  /** When disruptions may begin again; absent where that is up to a user. */
+  readonly untilMs: number | undefined;
+  /** When to ask again. */
+  readonly retryAfterMs: number;
+}
+
+/** Timers do not follow a clock that is set, or a host that sleeps. */
+const LONGEST_RETRY_MS = 5 * 60_000;
+
+/** `undefined` when a disruption may begin. */
+export function findHold(
+  maintenance: ClusterMaintenanceSpec | undefined,
+  nowMs: number,
+): Hold | undefined {
+  if (maintenance === undefined) return undefined;
+  const { pause } = maintenance;
+  const pauseEndMs = pause?.until === undefined ? Infinity : timestampMs(pause.until);
+  if (pause !== undefined && nowMs < pauseEndMs) {
+    const isEndless = pauseEndMs === Infinity;
+    const end = isEndless ? '"batuta ctl cluster resume"' : printTime(pauseEndMs);
+    const why = pause.reason === "" ? "" : `: ${pause.reason}`;
+    return {
+      kind: "pause",
+      reason: `the cluster is paused until ${end}${why}`,
+      untilMs: isEndless ? undefined : firstOpenMs(maintenance, pauseEndMs),
+      retryAfterMs: Math.min(pauseEndMs - nowMs, LONGEST_RETRY_MS),
+    };
+  }
+  const untilMs = firstOpenMs(maintenance, nowMs);
+  if (untilMs === nowMs) return undefined;
+  const when = untilMs === undefined ? "never again" : `at ${printTime(untilMs)}`;
+  return {
+    kind: "window",
+    reason:
+      `the cluster's maintenance window opens ${when}, or by "batuta ctl cluster window open"`,
+    untilMs,
+    retryAfterMs: Math.min((untilMs ?? Infinity) - nowMs, LONGEST_RETRY_MS),
+  };
+}
+
+/** The opening of a window that `nowMs` lies in, or else the next one. */
+export function findOpening(
+  { cron, duration, timeZone }: MaintenanceWindow,
+  nowMs: number,
+): { readonly fromMs: number; readonly toMs: number } | undefined {
+  const lengthMs = (parseDuration(duration.trim()) ?? 0) * 1000;
+  const fromMs = nextCronMs(cron, timeZone.trim() || "UTC", nowMs - lengthMs);
+  return fromMs === undefined ? undefined : { fromMs, toMs: fromMs + lengthMs };
+}
+
+/** A time in UTC, to the second. */
+export function printTime(ms: number): string {
+  return new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
+}
+
+function firstOpenMs(
+  { windows, openUntil }: ClusterMaintenanceSpec,
+  fromMs: number,
+): number | undefined {
+  if (windows.length === 0) return fromMs;
+  if (openUntil !== undefined && fromMs < timestampMs(openUntil)) return fromMs;
+  const starts = windows.flatMap((window) => findOpening(window, fromMs)?.fromMs ?? []);
+  return starts.length === 0 ? undefined : Math.max(fromMs, Math.min(...starts));
+}

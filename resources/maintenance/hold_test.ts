@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import assert from "node:assert/strict";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { timestampFromDate } from "@bufbuild/protobuf/wkt";
+import { findCronProblem } from "../../lang/cron.ts";
+import { ClusterMaintenanceSpecSchema as Schema } from "../../proto/gen/batuta/maintenance_pb.ts";
+import { findHold, printTime } from "./hold.ts";
+
+const at = (time: string) => timestampFromDate(new Date(time));
+const SATURDAY = { cron: " 0  23 * * SAT ", duration: "4h", timeZone: "europe/berlin" };
+const windows = [SATURDAY];
+const NIGHT = { windows: [{ ...SATURDAY, cron: "30 2 * * *", duration: "10m" }] };
+
+const CASES: readonly [string, MessageInitShape<typeof Schema>, string, string][] = [
+  ["without windows", {}, "2026-01-03T12:00Z", "open"],
+  ["just before", { windows }, "2026-01-03T21:59:59.999Z", "window 2026-01-03T22:00:00Z"],
+  ["at the start", { windows }, "2026-01-03T22:00Z", "open"],
+  ["past midnight", { windows }, "2026-01-04T01:59:59.999Z", "open"],
+  ["at the end", { windows }, "2026-01-04T02:00Z", "window 2026-01-10T22:00:00Z"],
+  ["in summer", { windows }, "2026-07-04T12:00Z", "window 2026-07-04T21:00:00Z"],
+  ["before an hour that is skipped", NIGHT, "2026-03-29T00:00Z", "window 2026-03-29T01:00:00Z"],
+  ["in an hour that is skipped", NIGHT, "2026-03-29T01:05Z", "open"],
+  ["in an hour that comes twice", NIGHT, "2026-10-25T00:35Z", "open"],
+  ["when that hour comes again", NIGHT, "2026-10-25T01:20Z", "window 2026-10-26T01:30:00Z"],
+  [
+    "with two windows",
+    { windows: [SATURDAY, { cron: "@daily", duration: "1h" }] },
+    "2026-01-05T12:00Z",
+    "window 2026-01-06T00:00:00Z",
+  ],
+  ["opened by hand", { windows, openUntil: at("2026-01-06") }, "2026-01-05", "open"],
+  ["paused", { pause: {}, openUntil: at("2026-01-06") }, "2026-01-05", "pause"],
+  ["after a pause", { pause: { until: at("2026-01-05") } }, "2026-01-05", "open"],
+  [
+    "paused beyond a window",
+    { windows, pause: { until: at("2026-01-05") } },
+    "2026-01-03T23:00Z",
+    "pause 2026-01-10T22:00:00Z",
+  ],
+];
+
+for (const [name, spec, now, expected] of CASES) {
+  Deno.test(`findHold() answers ${name}`, () => {
+    const hold = findHold(create(Schema, spec), Date.parse(now));
+    const until = hold?.untilMs === undefined ? "" : ` ${printTime(hold.untilMs)}`;
+    assert.equal(`${hold?.kind ?? "open"}${until}`, expected);
+    assert.ok(hold === undefined || hold.retryAfterMs > 0);
+  });
+}
+
+Deno.test("findCronProblem() names what is wrong", () => {
+  for (const sound of ["0 2 * * 7", "*/15 1-4 * jan-mar mon,fri", "0 0 29 2 *", "0 2 * * sat#1"]) {
+    assert.equal(findCronProblem(sound), undefined, sound);
+  }
+  assert.match(findCronProblem("0 0 2 * * *") ?? "", /five fields/);
+  assert.match(findCronProblem("2026-01-01T02:00") ?? "", /five fields/);
+  assert.match(findCronProblem("0 25 * * *") ?? "", /hour: 25/);
+  assert.match(findCronProblem("0 0 30 2 *") ?? "", /never/);
+  assert.match(findCronProblem("@reboot") ?? "", /no cron expression/);
+});

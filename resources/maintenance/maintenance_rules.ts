@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Rules of a ClusterMaintenance: what they let in, `hold.ts` reads without a doubt. @module */
+
+import type { Timestamp } from "@bufbuild/protobuf/wkt";
+import type { Refuse } from "../../cosi/resource.ts";
+import { findCronProblem, isTimeZone } from "../../lang/cron.ts";
+import { parseDuration } from "../../lang/duration.ts";
+import type { ClusterMaintenanceSpecSchema } from "../../proto/gen/batuta/maintenance_pb.ts";
+import { Cluster } from "../cluster/cluster.ts";
+import { defineRules, onWrite, type Rule } from "../rules.ts";
+import { ClusterMaintenance } from "./cluster_maintenance.ts";
+
+type MaintenanceRule = Rule<typeof ClusterMaintenanceSpecSchema>;
+
+const MAX_WINDOWS = 16;
+const MAX_REASON_LENGTH = 200;
+const LAST_YEAR = 2999;
+
+function checkDuration(
+  field: string,
+  text: string,
+  [least, most]: readonly [string, string],
+  refuse: Refuse,
+): void {
+  const secondsOf = (duration: string): number => parseDuration(duration.trim()) ?? NaN;
+  if (secondsOf(text) >= secondsOf(least) && secondsOf(text) <= secondsOf(most)) return;
+  refuse(field, `must be a duration from ${least} to ${most}, in h, m and s`, text);
+}
+
+function checkTime(field: string, time: Timestamp | undefined, refuse: Refuse): void {
+  const ms = Number(time?.seconds ?? 0) * 1000;
+  if (ms >= 0 && ms < Date.UTC(LAST_YEAR + 1)) return;
+  refuse(field, `must lie in the years 1970 to ${LAST_YEAR}`);
+}
+
+const checkWindows: MaintenanceRule = ({ spec: { windows, openUntil } }, refuse) => {
+  checkTime("spec.openUntil", openUntil, refuse);
+  if (windows.length > MAX_WINDOWS) {
+    return refuse("spec.windows", `must be at most ${MAX_WINDOWS}`, windows.length);
+  }
+  windows.forEach(({ cron, duration, timeZone }, index) => {
+    const field = `spec.windows[${index}]`;
+    const problem = findCronProblem(cron);
+    if (problem !== undefined) refuse(`${field}.cron`, problem, cron.slice(0, 80));
+    checkDuration(`${field}.duration`, duration, ["1m", "744h"], refuse);
+    if (isTimeZone(timeZone.trim() || "UTC")) return;
+    refuse(`${field}.timeZone`, "must be a time zone such as Europe/Berlin or UTC", timeZone);
+  });
+};
+
+const checkPause: MaintenanceRule = ({ spec: { pause } }, refuse) => {
+  if (pause === undefined) return;
+  checkTime("spec.pause.until", pause.until, refuse);
+  // It becomes a part of reasons that terminals show.
+  if (pause.reason.length <= MAX_REASON_LENGTH && !/\p{Cc}/u.test(pause.reason)) return;
+  refuse("spec.pause.reason", `must be one line of at most ${MAX_REASON_LENGTH} characters`);
+};
+
+const checkCluster: MaintenanceRule = ({ verb, metadata: { id } }, refuse, context) => {
+  if (verb !== "create" || context.find(Cluster, id)?.metadata.phase === "running") return;
+  refuse("metadata.id", "must be the name of a cluster that is not being removed", id);
+};
+
+/** Rules of a ClusterMaintenance. */
+export const clusterMaintenanceRules = defineRules({
+  type: ClusterMaintenance,
+  form: [onWrite(checkWindows), onWrite(checkPause)],
+  meaning: [checkCluster],
+});
