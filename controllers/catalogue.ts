@@ -13,6 +13,9 @@ import type { KubernetesApi } from "../kubernetes/api.ts";
 import type { PeerTable } from "../link/peers.ts";
 import type { ConfigPatch } from "../resources/config/config_patch.ts";
 import type { TalosApi } from "../talos/api.ts";
+import type { Visit } from "../talos/visit.ts";
+import { clusterSecretsRotationStatusController } from "./rotation/cluster_secrets_rotation_status.ts";
+import { secretRotationController } from "./rotation/secret_rotation.ts";
 import { clusterBootstrapStatusController } from "./cluster/cluster_bootstrap_status.ts";
 import { clusterConfigVersionController } from "./cluster/cluster_config_version.ts";
 import { clusterEndpointController } from "./cluster/cluster_endpoint.ts";
@@ -67,6 +70,7 @@ export interface Adapters extends NodeTokenPort {
   readonly backend: BackendPort;
   readonly peers: PeerTable;
   readonly talos: TalosApi;
+  readonly visit: Visit;
   readonly mirror: MirrorPort;
   readonly sessions: SessionHealthPort;
   readonly balancers: BalancerPort;
@@ -99,6 +103,8 @@ export function controllerCatalogue(adapters: Adapters): Controller[] {
     clusterConfigVersionController(),
     clusterSecretsController(adapters),
     talosConfigController(adapters),
+    secretRotationController(adapters),
+    clusterSecretsRotationStatusController(),
     clusterEndpointController(),
     loadBalancerConfigController(adapters.balancerAddresses),
     loadBalancerStatusController(adapters),

@@ -197,7 +197,7 @@ function createPool({ net, clock, issueClientCertificate }: KubernetesCallerOpti
       connection.close();
     }
   };
-  const dial: Pool["dial"] = async ({ authority }, endpoint, signal) => {
+  const dial: Pool["dial"] = async ({ authority, accepted = "" }, endpoint, signal) => {
     const client = await certificateOf(authority);
     const { host, port } = readHostPort(endpoint, "endpoint");
     let stream: ByteStream | undefined;
@@ -206,7 +206,7 @@ function createPool({ net, clock, issueClientCertificate }: KubernetesCallerOpti
       // Nobody is left to use a connection that came about too late.
       if (signal.aborted) stream.close();
       return await wrapTlsClient(stream, {
-        ca: authority.crt,
+        ca: `${authority.crt}\n${accepted}`,
         cert: client.crt,
         key: client.key.reveal(),
         verifyAddress: SERVER_NAME,
@@ -218,7 +218,7 @@ function createPool({ net, clock, issueClientCertificate }: KubernetesCallerOpti
     dial,
     use: async (target, endpoint, signal, exchange) => {
       closeOld();
-      const key = `${endpoint} ${target.authority.crt}`;
+      const key = `${endpoint} ${target.authority.crt}${target.accepted ?? ""}`;
       const run = async (connection: HttpConnection) => {
         try {
           return await until(signal, () => connection.close(), () => exchange(connection));

@@ -22,6 +22,8 @@ export interface KubernetesTarget {
   readonly endpoints: readonly string[];
   /** Signs the API's certificates, and the one that we show. */
   readonly authority: KeyPair;
+  /** During a rotation, another authority that may have signed the API's certificate; PEM. */
+  readonly accepted?: string | undefined;
 }
 
 /** Issues a certificate for an administrator of the cluster, valid from now for the given time. */

@@ -11,6 +11,7 @@ import {
   type ConfigFacts,
   configFacts,
   parseDocuments,
+  trustedKubernetesCas,
 } from "../talos/config/documents.ts";
 import { MAIN_KIND } from "../talos/config/schema.ts";
 import { readHostPort } from "../lang/host_port.ts";
@@ -21,6 +22,8 @@ export interface MachineConfig {
   readonly text: string;
   readonly documents: readonly ConfigDocument[];
   readonly facts: ConfigFacts;
+  /** PEM, the one that issues first. */
+  readonly trustedKubernetesCas: string;
   /** Whether it makes the machine a member of a cluster; others leave it in maintenance. */
   readonly isComplete: boolean;
   /** The configuration's own idea of the server, which overrides the kernel arguments. */
@@ -40,6 +43,7 @@ export function readMachineConfig(text: string): MachineConfig {
     text,
     documents,
     facts,
+    trustedKubernetesCas: trustedKubernetesCas(documents),
     isComplete: isTree(main.machine) && isTree(main.cluster),
     server: readServer(facts),
   };

@@ -23,6 +23,10 @@ import { PublicKeyLastActive } from "./auth/public_key_last_active.ts";
 import { IdentityStatus } from "./auth/identity_status.ts";
 import { ServiceAccountStatus } from "./auth/service_account_status.ts";
 import { UNWRITTEN_AUTH } from "./auth/unwritten.ts";
+import { RotateTalosCA } from "./rotation/rotate_talos_ca.ts";
+import { RotateKubernetesCA } from "./rotation/rotate_kubernetes_ca.ts";
+import { SecretRotation } from "./rotation/secret_rotation.ts";
+import { ClusterSecretsRotationStatus } from "./rotation/cluster_secrets_rotation_status.ts";
 import { UNWRITTEN_BACKUP } from "./backup/unwritten.ts";
 import { Cluster } from "./cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "./cluster/cluster_bootstrap_status.ts";
@@ -128,6 +132,10 @@ export const CATALOGUE: readonly ResourceType[] = [
   ClusterMachineIdentity,
   ClusterMachineStatus,
   ClusterSecret,
+  ClusterSecretsRotationStatus,
+  SecretRotation,
+  RotateKubernetesCA,
+  RotateTalosCA,
   ClusterStatus,
   ClusterTaint,
   ClusterUUID,

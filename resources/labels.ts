@@ -162,6 +162,16 @@ export const ANNOTATION_ETCD_HEALTH = "batuta.altlinux.org/etcd-health";
 export const ANNOTATION_HOSTNAME = "batuta.altlinux.org/hostname";
 /** On a MachineStatusSnapshot: what the machine last said of a failure, until it runs. */
 export const ANNOTATION_LAST_FAILURE = "batuta.altlinux.org/last-failure";
+/** On a rotation, and on secrets and configurations that were made for it: the step that it is in. */
+export const ANNOTATION_ROTATION_STEP = "batuta.altlinux.org/rotation-step";
+/** On a rotation: what it waits for. */
+export const ANNOTATION_ROTATION_WAITS = "batuta.altlinux.org/rotation-waits";
+/** On a rotation: the last request for a Talos authority that was taken up, and when, in ms. */
+export const ANNOTATION_ROTATED_TALOS = "batuta.altlinux.org/rotated-talos";
+/** The same for a Kubernetes authority. */
+export const ANNOTATION_ROTATED_KUBERNETES = "batuta.altlinux.org/rotated-kubernetes";
+/** On a taint: when credentials last left the server, in ms. */
+export const ANNOTATION_LAST_ISSUED = "batuta.altlinux.org/last-issued";
 /** On a bootstrap status: the machines that may hold data of etcd, with commas between them. */
 export const ANNOTATION_ETCD_MACHINES = "batuta.altlinux.org/etcd-machines";
 /** On a Link: the name of the machine's way over gRPC, empty for UDP; packets are admitted by it. */

@@ -25,10 +25,12 @@ import {
 import { clusterMaintenanceRules } from "./maintenance/maintenance_rules.ts";
 import { machineRequestRules } from "./provider/machine_request_rules.ts";
 import { applyRules, type RuleContext, type TypeRules } from "./rules.ts";
+import { rotationRules } from "./rotation/rotation_rules.ts";
 
 const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
   accessPolicyRules,
   clusterRules,
+  ...rotationRules,
   clusterMaintenanceRules,
   machineSetRules,
   machineSetNodeRules,

@@ -42,7 +42,13 @@ export const TALOS_API_PORT = 50000;
 export function servesTarget(present: TalosTarget, target: TalosTarget): boolean {
   return present.machineId === target.machineId && present.address === target.address &&
     present.boot === target.boot &&
-    (present.credentials === undefined || present.credentials.ca === target.credentials?.ca);
+    (present.credentials === undefined ||
+      sharesAuthority(present.credentials.ca, target.credentials?.ca ?? ""));
+}
+
+/** Each step of a rotation keeps one authority of the step before. */
+function sharesAuthority(a: string, b: string): boolean {
+  return a === b || a.split(/(?=-----BEGIN )/).some((crt) => b.includes(crt.trim()));
 }
 
 /** Whether two targets have the same credentials. */

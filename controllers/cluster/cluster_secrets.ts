@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Makes the secrets bundle of a cluster, once. @module */
+/** Makes the secrets bundle of a cluster, once, and keeps it in step with a rotation. @module */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { type FactsOf, one } from "../../cosi/inputs.ts";
@@ -13,10 +13,13 @@ import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
 import { bundleToJson, generateBundle } from "../../talos/config/bundle.ts";
 import { parseContract } from "../../talos/config/contract.ts";
 import { MACHINES_LEFT, planRelease } from "./release.ts";
+import { SecretRotation } from "../../resources/rotation/secret_rotation.ts";
+import { secretsDuring } from "../rotation/steps.ts";
 
 const INPUTS = {
   configVersion: one(ClusterConfigVersion),
   current: one(ClusterSecret),
+  rotation: one(SecretRotation),
   machinesLeft: MACHINES_LEFT,
 };
 
@@ -53,11 +56,11 @@ export function clusterSecretsController({ clock }: { readonly clock: Clock }): 
 /** Keeps the secrets that there are, or has them made. */
 export function planClusterSecrets(
   cluster: Resource<typeof Cluster>,
-  { configVersion, current, machinesLeft }: ClusterSecretsFacts,
+  { configVersion, current, rotation, machinesLeft }: ClusterSecretsFacts,
 ): Plan<typeof ClusterSecret, MakeSecrets> {
   const release = planRelease(cluster, machinesLeft);
   if (release !== undefined) return release;
-  if (current !== undefined) return { kind: "write", spec: current.spec };
+  if (current !== undefined) return { kind: "write", ...secretsDuring(rotation, current.spec) };
   if (configVersion === undefined) return wait("the version contract is not known yet");
   return { kind: "write", spec: {}, action: { contract: configVersion.spec.version } };
 }

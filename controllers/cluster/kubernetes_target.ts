@@ -11,7 +11,7 @@ import { lookup, type ReaderOf } from "../../cosi/inputs.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
 import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
 import type { KubernetesTarget } from "../../kubernetes/target.ts";
-import { bundleFromJson } from "../../talos/config/bundle.ts";
+import { bundleOfSecrets } from "../../talos/config/bundle.ts";
 
 /** The inputs of a controller whose `gather` calls {@linkcode findKubernetesTarget}. */
 export const KUBERNETES_TARGET_INPUTS = { kubernetes: lookup(ClusterSecret, LoadBalancerConfig) };
@@ -24,6 +24,6 @@ export async function findKubernetesTarget(
   const secret = await reader.find(ClusterSecret, cluster);
   const endpoints = (await reader.find(LoadBalancerConfig, cluster))?.spec.endpoints ?? [];
   if (secret === undefined || endpoints.length === 0) return undefined;
-  const { crt, key } = bundleFromJson(new TextDecoder().decode(secret.spec.data)).certs.k8s;
-  return { cluster, endpoints, authority: { crt, key: new Secret(key) } };
+  const { certs: { k8s: { crt, key } }, accepted } = bundleOfSecrets(secret.spec);
+  return { cluster, endpoints, authority: { crt, key: new Secret(key) }, accepted: accepted?.k8s };
 }

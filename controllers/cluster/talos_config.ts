@@ -14,7 +14,7 @@ import type { Resource } from "../../cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
 import { TalosConfig } from "../../resources/talos/talos_config.ts";
-import { bundleFromJson } from "../../talos/config/bundle.ts";
+import { type Bundle, bundleOfSecrets, trustedBy } from "../../talos/config/bundle.ts";
 import {
   CLIENT_LIFETIME_MS,
   issueTalosClientCertificate,
@@ -22,6 +22,7 @@ import {
 import { pemFromBase64, pemToBase64 } from "../../talos/config/pem.ts";
 import { parseCertificate } from "../../talos/config/pki.ts";
 import { MACHINES_LEFT, planRelease } from "./release.ts";
+import { CLOCK_LEEWAY_MS } from "../rotation/steps.ts";
 
 function inputsOf(clock: Clock) {
   return {
@@ -42,8 +43,7 @@ export type TalosConfigFacts = FactsOf<ReturnType<typeof inputsOf>>;
 
 /** A certificate is to be issued. */
 export interface IssueClientCertificate {
-  /** The JSON form of the secrets bundle. */
-  readonly bundle: string;
+  readonly bundle: Bundle;
 }
 
 /** A certificate in the last half of its life is renewed. */
@@ -62,11 +62,14 @@ export function talosConfigController({ clock }: { readonly clock: Clock }): Con
     plansTeardown: true,
     plan: planTalosConfig,
     act: async (_cluster, { bundle }) => {
-      const { certs } = bundleFromJson(bundle);
-      const nowMs = clock.nowMs();
-      const client = await issueTalosClientCertificate(certs.os, { roles: ["os:admin"], nowMs });
+      // A machine whose clock is behind takes it too.
+      const nowMs = clock.nowMs() - CLOCK_LEEWAY_MS;
+      const client = await issueTalosClientCertificate(bundle.certs.os, {
+        roles: ["os:admin"],
+        nowMs,
+      });
       return {
-        ca: pemToBase64(certs.os.crt),
+        ca: pemToBase64(trustedBy(bundle, "os")),
         crt: pemToBase64(client.crt),
         key: pemToBase64(client.key),
       };
@@ -74,7 +77,7 @@ export function talosConfigController({ clock }: { readonly clock: Clock }): Con
   });
 }
 
-/** Keeps a certificate that is valid for long enough, or has one issued. */
+/** Keeps a certificate of the present authorities that is valid for long enough, or has one issued. */
 export function planTalosConfig(
   cluster: Resource<typeof Cluster>,
   { secrets, current, validForMs = 0, machinesLeft }: TalosConfigFacts,
@@ -82,9 +85,9 @@ export function planTalosConfig(
   const release = planRelease(cluster, machinesLeft);
   if (release !== undefined) return release;
   if (secrets === undefined) return wait("the cluster has no secrets yet");
-  if (current !== undefined && validForMs > RENEW_BEFORE_MS) {
+  const bundle = bundleOfSecrets(secrets.spec);
+  if (current?.spec.ca === pemToBase64(trustedBy(bundle, "os")) && validForMs > RENEW_BEFORE_MS) {
     return { kind: "write", spec: current.spec, retryAfterMs: LOOK_AGAIN_MS };
   }
-  const bundle = new TextDecoder().decode(secrets.spec.data);
   return { kind: "write", spec: {}, action: { bundle }, retryAfterMs: LOOK_AGAIN_MS };
 }

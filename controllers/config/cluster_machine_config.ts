@@ -31,7 +31,7 @@ import {
 import { MachineJoinConfig } from "../../resources/link/machine_join_config.ts";
 import { MachineInstallDiskStatus } from "../../resources/machine/machine_install_disk_status.ts";
 import { TalosConfig } from "../../resources/talos/talos_config.ts";
-import { bundleFromJson } from "../../talos/config/bundle.ts";
+import { bundleOfMachine } from "../rotation/steps.ts";
 import { parseContract, since } from "../../talos/config/contract.ts";
 import { installDiskOf } from "../../talos/config/forbidden.ts";
 import { configFacts, parseDocuments } from "../../talos/config/documents.ts";
@@ -101,7 +101,11 @@ export function planClusterMachineConfig(
     return {
       kind: "write",
       labels,
-      annotations: hostname === undefined ? {} : { [ANNOTATION_HOSTNAME]: hostname },
+      annotations: {
+        // They tell a rotation which of its steps this was made for.
+        ...secrets.metadata.annotations,
+        ...(hostname === undefined ? {} : { [ANNOTATION_HOSTNAME]: hostname }),
+      },
       spec: {
         data: new TextEncoder().encode(text),
         withoutComments: true,
@@ -134,7 +138,7 @@ function generate(
   const { labels } = machine.metadata;
   const contract = parseContract(version.spec.version);
   const base = generateConfig({
-    bundle: bundleFromJson(new TextDecoder().decode(secrets.spec.data)),
+    bundle: bundleOfMachine(secrets, LABEL_CONTROL_PLANE_ROLE in labels),
     clusterName: labels[LABEL_CLUSTER] ?? "",
     endpoint: balancer.spec.siderolinkEndpoint,
     kubernetesVersion: machine.spec.kubernetesVersion,

@@ -70,9 +70,11 @@ export async function runApiServer(boot: Boot, cluster: ClusterWorld): Promise<v
     await core.clock.sleep(core.pace.serviceMs, signal);
     const { tunnel } = boot;
     if (signal.aborted || tunnel === undefined) continue;
+    const trusted = trustOf(boot);
     const certificate = await apiServerCertificate(boot);
     await using real = await cluster.real?.join({
       authority: authorityOf(boot),
+      trusted,
       certificate,
       log: core.log,
       signal,
@@ -89,7 +91,7 @@ export async function runApiServer(boot: Boot, cluster: ClusterWorld): Promise<v
     cluster.apiServers.add(core.hardware.uuid);
     cluster.changed.fire();
     try {
-      await wait(() => !isServing() || boot.tunnel !== tunnel);
+      await wait(() => !isServing() || boot.tunnel !== tunnel || trustOf(boot) !== trusted);
     } finally {
       cluster.apiServers.delete(core.hardware.uuid);
       cluster.changed.fire();
@@ -98,6 +100,11 @@ export async function runApiServer(boot: Boot, cluster: ClusterWorld): Promise<v
       await serving;
     }
   }
+}
+
+/** The API server is started again when this changes. */
+function trustOf({ config }: Boot): string {
+  return config?.trustedKubernetesCas ?? "";
 }
 
 function authorityOf({ config }: Boot): CertificateAndKey {
@@ -144,7 +151,7 @@ async function serveClient(
   const { config, core } = boot;
   await serveKubernetes(stream, {
     certificate,
-    authority: config?.facts.kubernetesCa?.crt ?? "",
+    authority: trustOf(boot),
     onRequest: () => countCall(core, "Kubernetes"),
     state: {
       nodes: cluster.nodes,

@@ -6,18 +6,13 @@ import {
   ClusterMachineEncryptionKeySpecSchema,
   ClusterMachineSecretsSpecSchema,
   ClusterMetricsSpecSchema,
-  ClusterSecretsRotationStatusSpecSchema,
   ClusterStatusMetricsSpecSchema,
   DestroyStatusSpecSchema,
   DiscoveryAffiliateDeleteTaskSpecSchema,
   EtcdAuditResultSpecSchema,
   ImportedClusterSecretsSpecSchema,
   OngoingTaskSpecSchema,
-  RotateKubernetesCASpecSchema,
-  RotateTalosCASpecSchema,
-  SecretRotationSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
-import { refusedType } from "../access.ts";
 import { IN_CLUSTER, OF_CLUSTER, OF_SERVER } from "../rights.ts";
 
 /** Types about clusters that clients may ask for and nobody writes yet. */
@@ -69,16 +64,6 @@ export const UNWRITTEN_CLUSTER: readonly ResourceType[] = [
     rights: OF_SERVER,
     access: "readOnly",
     ephemeral: true,
-  }),
-  // How far the rotation of a cluster's secrets is; the ID is the cluster's name.
-  defineResource({
-    type: "ClusterSecretsRotationStatuses.omni.sidero.dev",
-    namespace: "default",
-    schema: ClusterSecretsRotationStatusSpecSchema,
-    writer: "nobody",
-    rights: OF_CLUSTER,
-    access: "readOnly",
-    display: { displayType: "ClusterSecretsRotationStatus" },
   }),
   // How many clusters are in which phase; one resource.
   defineResource({
@@ -148,35 +133,5 @@ export const UNWRITTEN_CLUSTER: readonly ResourceType[] = [
       printColumns: [{ name: "Title", jsonPath: "{.title}" }],
     },
     ephemeral: true,
-  }),
-  // Asks for a new Kubernetes certificate authority; the ID is the cluster's name.
-  defineResource({
-    type: "RotateKubernetesCAs.omni.sidero.dev",
-    namespace: "default",
-    schema: RotateKubernetesCASpecSchema,
-    writer: "nobody",
-    rights: OF_CLUSTER,
-    access: refusedType(
-      "is not supported yet: this server rotates no certificate authorities",
-    ),
-  }),
-  // Asks for a new Talos certificate authority; the ID is the cluster's name.
-  defineResource({
-    type: "RotateTalosCAs.omni.sidero.dev",
-    namespace: "default",
-    schema: RotateTalosCASpecSchema,
-    writer: "nobody",
-    rights: OF_CLUSTER,
-    access: refusedType(
-      "is not supported yet: this server rotates no certificate authorities",
-    ),
-  }),
-  // The state of a rotation with the secrets before it; the ID is the cluster's name.
-  defineResource({
-    type: "SecretRotations.omni.sidero.dev",
-    namespace: "default",
-    schema: SecretRotationSpecSchema,
-    writer: "nobody",
-    access: "hidden",
   }),
 ];

@@ -24,7 +24,7 @@ import type { CallObserver } from "../../rpc/grpc/call_observer.ts";
 import { createRpcServer, type RpcServer } from "../../rpc/server.ts";
 import type { IncomingStream, StreamListener } from "../../rpc/stream/stream.ts";
 import { wrapTlsServer } from "../../rpc/stream/tls.ts";
-import { type Bundle, bundleFromJson } from "../../talos/config/bundle.ts";
+import { type Bundle, bundleOfSecrets, trustedBy } from "../../talos/config/bundle.ts";
 import {
   issueMachineServerCertificate,
   MACHINE_SERVER_LIFETIME_MS,
@@ -113,7 +113,7 @@ function createTrustPort(options: TrustdOptions): TrustPort {
       const { os } = bundle.certs;
       const nowMs = options.clock.nowMs();
       const crt = await signMachineServerRequest(os, await parseRequest(request), { nowMs });
-      return { ca: os.crt, crt };
+      return { ca: trustedBy(bundle, "os"), crt };
     },
   };
 }
@@ -132,7 +132,7 @@ function clusterAt(
   if (cluster === undefined || secrets === undefined) {
     throw new CodedError("permissionDenied", "Cannot answer: the address is in no cluster");
   }
-  return { cluster, bundle: bundleFromJson(new TextDecoder().decode(secrets.spec.data)) };
+  return { cluster, bundle: bundleOfSecrets(secrets.spec) };
 }
 
 function isEqual(left: string, right: string): boolean {

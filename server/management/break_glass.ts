@@ -4,12 +4,16 @@
 
 import { CodedError, codeOf } from "../../base/errors.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
-import { createResource, listResources, peekResource } from "../../cosi/typed.ts";
+import { listResources, peekResource, putResource } from "../../cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
 import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
+import {
+  ANNOTATION_LAST_ISSUED,
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+} from "../../resources/labels.ts";
 import { findMainAddress } from "../../resources/machine/machine_names.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import type { Caller } from "../../rpc/grpc/caller.ts";
@@ -47,13 +51,17 @@ export async function breakGlass(
   }
   const secret = peekResource(state, ClusterSecret, cluster);
   if (secret === undefined) throw new CodedError("unavailable", `${what}: it has no secrets yet`);
+  const mark = {
+    spec: {},
+    labels: { [LABEL_CLUSTER]: cluster },
+    // Only rotations that begin after this take the mark away.
+    annotations: { [ANNOTATION_LAST_ISSUED]: String(Date.now()) },
+  };
   try {
-    await createResource(state, ClusterTaint, cluster, {
-      spec: {},
-      labels: { [LABEL_CLUSTER]: cluster },
-    });
+    await putResource(state, ClusterTaint, { id: cluster, ...mark });
   } catch (error) {
-    if (codeOf(error) !== "alreadyExists") throw error;
+    // Another call has marked it at the same moment.
+    if (codeOf(error) !== "alreadyExists" && codeOf(error) !== "conflict") throw error;
   }
   gate.audit(call, principal, {
     type: "management_access",

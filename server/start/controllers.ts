@@ -30,6 +30,7 @@ import { assignmentMetrics, engineMetrics } from "./metrics.ts";
 import { encodeToken } from "../seed/tokens.ts";
 import type { WatchedState } from "./store_health.ts";
 import { createTeardownPort } from "./teardown_port.ts";
+import { createVisit } from "../../talos/visit.ts";
 
 /** Starts all controllers, and the removal of what users tore down. */
 export function startControllers(
@@ -47,6 +48,7 @@ export function startControllers(
     backend,
     peers: tunnel.peers,
     talos,
+    visit: createVisit({ net: tunnel.net, log, telemetry }),
     mirror,
     sessions: mirror,
     balancers,

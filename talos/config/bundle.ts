@@ -18,6 +18,7 @@ import { pairToBase64, pemFromBase64, pemToBase64 } from "./pem.ts";
 import { type CertificateAndKey, createCa, type RandomBytes, systemRandom } from "./pki.ts";
 import { parseSimpleYaml } from "./yaml_read.ts";
 import { writeYaml } from "../../lang/yaml/write.ts";
+import type { ClusterSecretsSpec } from "../../proto/gen/omni/specs_pb.ts";
 
 /** All secrets of a cluster; certificates and keys are PEM. */
 export interface Bundle {
@@ -44,6 +45,30 @@ export interface Bundle {
     readonly k8sServiceAccount: { readonly key: string };
     readonly os: CertificateAndKey;
   };
+  /** Certificates that are trusted beside those that issue, during a rotation; in no stored form. */
+  readonly accepted?: { readonly [Name in Rotatable]?: string | undefined };
+}
+
+/** The authorities that can be replaced while a cluster runs. */
+export type Rotatable = "os" | "k8s";
+
+/** What tells those authorities from others. */
+export const AUTHORITY_KINDS = {
+  os: { kind: "ed25519", organization: "talos" },
+  k8s: { kind: "ecdsa-p256", organization: "kubernetes" },
+} as const;
+
+/** The bundle in the spec of a ClusterSecrets resource, with the authorities that it accepts. */
+export function bundleOfSecrets({ data, extraCerts }: ClusterSecretsSpec): Bundle {
+  const text = (bytes?: Uint8Array) => bytes && new TextDecoder().decode(bytes);
+  const accepted = { os: text(extraCerts?.os?.crt), k8s: text(extraCerts?.k8s?.crt) };
+  return { ...bundleFromJson(text(data) ?? ""), accepted };
+}
+
+/** All certificates that one of a machine may be issued by, as one PEM text. */
+export function trustedBy({ certs, accepted }: Bundle, name: Rotatable): string {
+  const other = accepted?.[name];
+  return other === undefined ? certs[name].crt : `${certs[name].crt.trimEnd()}\n${other}`;
 }
 
 /** Makes the secrets of a cluster. The contract decides about a few kinds of keys. */
@@ -58,9 +83,9 @@ export async function generateBundle(
   const ecdsa = { kind: "ecdsa-p256", nowMs, random } as const;
   const [etcd, k8s, k8sAggregator, os, serviceAccount] = await Promise.all([
     createCa({ ...ecdsa, organization: "etcd" }),
-    createCa({ ...ecdsa, organization: "kubernetes" }),
+    createCa({ ...AUTHORITY_KINDS.k8s, nowMs, random }),
     createCa(ecdsa),
-    createCa({ kind: "ed25519", organization: "talos", nowMs, random }),
+    createCa({ ...AUTHORITY_KINDS.os, nowMs, random }),
     generateKey(since(contract, 7) ? "rsa-4096" : "ecdsa-p256").then(keyToPem),
   ]);
   return {

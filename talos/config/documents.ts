@@ -200,6 +200,17 @@ function storedAuthorities(value: unknown): readonly string[] {
   return value.map((item) => storedPem(lookup(item, ["crt"]))).filter((crt) => crt !== undefined);
 }
 
+/** Every authority of Kubernetes that a machine trusts, the one that issues first, as one PEM text. */
+export function trustedKubernetesCas(documents: readonly ConfigDocument[]): string {
+  const cluster = lookup(documentOf(documents, MAIN_KIND), ["cluster"]);
+  const own = documentOf(documents, "KubeAPIServerCAConfig");
+  return [
+    asText(lookup(own, ["issuingCA", "cert"])) ?? storedPem(lookup(cluster, ["ca", "crt"])) ?? "",
+    ...asTexts(lookup(own, ["acceptedCAs"])),
+    ...storedAuthorities(lookup(cluster, ["acceptedCAs"])),
+  ].join("");
+}
+
 function plainAuthority(document: unknown): ConfigAuthority | undefined {
   const crt = asText(lookup(document, ["issuingCA", "cert"])) ??
     asTexts(lookup(document, ["acceptedCAs"])).at(0);

@@ -106,6 +106,7 @@ function kubernetesDocuments(input: GenerateInput): GeneratedDocument[] {
   const isControlPlane = input.machineType === "controlplane";
   const port = options.kubePrismPort ?? KUBE_PRISM_PORT;
   const { crt, key } = bundle.certs.k8s;
+  const acceptedCAs = bundle.accepted?.k8s === undefined ? undefined : [bundle.accepted.k8s];
   return [
     document("KubeClusterConfig", { clusterName: input.clusterName, endpoint: input.endpoint }),
     document("KubeNodeConfig", isControlPlane ? controlPlaneNode(input) : { nodeIP: {} }),
@@ -120,7 +121,9 @@ function kubernetesDocuments(input: GenerateInput): GeneratedDocument[] {
     }),
     document(
       "KubeAPIServerCAConfig",
-      isControlPlane ? { issuingCA: { cert: crt, key } } : { acceptedCAs: [crt] },
+      isControlPlane
+        ? { issuingCA: { cert: crt, key }, acceptedCAs }
+        : { acceptedCAs: [crt, ...acceptedCAs ?? []] },
     ),
     ...(port > 0 ? [document("KubePrismConfig", { port })] : []),
     ...(isControlPlane ? controlPlaneDocuments(input) : []),

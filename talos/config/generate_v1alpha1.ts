@@ -50,12 +50,17 @@ function isControlPlane(input: GenerateInput): boolean {
   return input.machineType === "controlplane";
 }
 
+function acceptedList(crt: string | undefined): YamlValue | undefined {
+  return crt === undefined ? undefined : [{ crt: pemToBase64(crt) }];
+}
+
 function identity(input: GenerateInput, { os }: StoredCerts) {
   return {
     type: input.machineType,
     token: input.bundle.trustdInfo.token,
     // Workers know the authority, never its key; the empty key stays visible.
     ca: isControlPlane(input) ? os : { crt: os.crt, key: "" },
+    acceptedCAs: acceptedList(input.bundle.accepted?.os),
     certSANs: input.options?.additionalSubjectAltNames ?? [],
   };
 }
@@ -161,6 +166,7 @@ function cluster(input: GenerateInput, certs: StoredCerts): YamlValue {
     aescbcEncryptionSecret: isMaster ? bundle.secrets.aescbcEncryptionSecret : undefined,
     secretboxEncryptionSecret: isMaster ? bundle.secrets.secretboxEncryptionSecret : undefined,
     ca: isMaster ? certs.k8s : { crt: certs.k8s.crt, key: "" },
+    acceptedCAs: acceptedList(bundle.accepted?.k8s),
     ...(isMaster ? controlPlaneServices(input, certs) : {}),
     discovery: {
       enabled: options.clusterDiscovery ?? true,

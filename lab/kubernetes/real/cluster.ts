@@ -38,6 +38,7 @@ export function createRealCluster(
 ): RealCluster {
   const directory = join(kubernetes.directory, new TextEncoder().encode(id).toHex().slice(0, 64));
   let running: ControlPlane | undefined;
+  let trusted = "";
   let members = 0;
   let isWiped = false;
   // Starts and stops take seconds, and two etcds cannot share the directory.
@@ -47,10 +48,13 @@ export function createRealCluster(
     last = done.catch(() => {});
     return done;
   };
-  const settle = async (): Promise<void> => {
-    if (members > 0) return;
+  const stop = async (): Promise<void> => {
     await running?.close();
     running = undefined;
+  };
+  const settle = async (): Promise<void> => {
+    if (members > 0) return;
+    await stop();
     if (isWiped) await rm(directory, { recursive: true, force: true });
     isWiped = false;
   };
@@ -58,7 +62,10 @@ export function createRealCluster(
     join: (machine) =>
       inTurn(async () => {
         const { startControlPlane } = await import("./control_plane.ts");
-        const { port } = running ??= await startControlPlane(
+        // The machine that was told of a rotation last speaks for all.
+        if (trusted !== machine.trusted) await stop();
+        trusted = machine.trusted;
+        const started = running ??= await startControlPlane(
           { ...kubernetes, directory },
           machine,
           nodes,
@@ -66,7 +73,7 @@ export function createRealCluster(
         members++;
         return {
           serve: (stream) =>
-            dialTcp({ hostname: "127.0.0.1", port }).then(
+            dialTcp({ hostname: "127.0.0.1", port: (running ?? started).port }).then(
               (server) => pipeBoth(stream, server, machine.signal),
               () => stream.close(),
             ),

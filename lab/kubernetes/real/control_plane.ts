@@ -26,6 +26,8 @@ import type { KubernetesPrograms, RealKubernetes } from "./programs.ts";
 /** What the machine that comes first brings. */
 export interface ControlPlaneMachine {
   readonly authority: CertificateAndKey;
+  /** All authorities of clients, PEM. */
+  readonly trusted: string;
   /** Of the API server. */
   readonly certificate: CertificateAndKey;
   readonly log: Logger;
@@ -104,7 +106,7 @@ export async function startControlPlane(
 /** Writes the files that the programs read, and returns their client certificate. */
 async function writeCredentials(
   directory: string,
-  { authority, certificate }: ControlPlaneMachine,
+  { authority, trusted, certificate }: ControlPlaneMachine,
   port: number,
 ): Promise<CertificateAndKey> {
   const client = await issueKubernetesAdminCertificate(authority, {
@@ -112,7 +114,7 @@ async function writeCredentials(
     nowMs: Date.now(),
   });
   const files = {
-    "ca.crt": authority.crt,
+    "ca.crt": trusted,
     "server.crt": certificate.crt,
     "server.key": certificate.key,
     "client.crt": client.crt,

@@ -16,7 +16,7 @@ import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { type Channel, createChannel } from "../../../rpc/channel.ts";
-import { bundleFromJson } from "../../../talos/config/bundle.ts";
+import { bundleOfSecrets, trustedBy } from "../../../talos/config/bundle.ts";
 import { issueTalosClientCertificate } from "../../../talos/config/certificates.ts";
 import { dialMachine, type TunnelDialer } from "../../../talos/dial.ts";
 import { VERSION_CALL } from "../../../talos/session.ts";
@@ -153,13 +153,14 @@ function createImpersonators(
       issued.clear();
       clearedMs = nowMs;
     }
-    const { os } = bundleFromJson(new TextDecoder().decode(secret.spec.data)).certs;
-    const credentials = issued.get(os.crt) ?? issueTalosClientCertificate(os, {
+    const bundle = bundleOfSecrets(secret.spec);
+    const ca = trustedBy(bundle, "os");
+    const credentials = issued.get(ca) ?? issueTalosClientCertificate(bundle.certs.os, {
       roles: ["os:impersonator"],
       nowMs: nowMs - LEEWAY_MS,
       lifetimeMs: 2 * LEEWAY_MS,
-    }).then(({ crt, key }) => ({ ca: os.crt, crt, key: new Secret(key) }));
-    issued.set(os.crt, credentials);
+    }).then(({ crt, key }) => ({ ca, crt, key: new Secret(key) }));
+    issued.set(ca, credentials);
     return credentials;
   };
 }

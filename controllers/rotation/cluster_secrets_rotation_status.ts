@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Shows how far a rotation is, without its keys. Clients expect a status for every cluster. @module */
+
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { one } from "../../cosi/inputs.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ANNOTATION_ROTATION_WAITS, LABEL_CLUSTER } from "../../resources/labels.ts";
+import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
+import { SecretRotation } from "../../resources/rotation/secret_rotation.ts";
+import { rotationOf, STEPS } from "./steps.ts";
+
+/** Creates the controller. */
+export function clusterSecretsRotationStatusController(): Controller {
+  return defineController({
+    name: "rotation.ClusterSecretsRotationStatusController",
+    primary: Cluster,
+    inputs: { stored: one(SecretRotation) },
+    output: ClusterSecretsRotationStatus,
+    keepsPrimary: false,
+    plan: ({ metadata }, { stored }) => {
+      const labels = { [LABEL_CLUSTER]: metadata.id };
+      const step = stored?.metadata.annotations[ANNOTATION_ROTATION_WAITS] ?? "";
+      const rotation = rotationOf(stored);
+      if (stored === undefined || rotation === undefined) {
+        return {
+          kind: "write",
+          labels,
+          spec: { status: step && "a rotation waits to begin", step },
+        };
+      }
+      const status = `${rotation.authority === "os" ? "Talos" : "Kubernetes"} CA, step ` +
+        `${STEPS.indexOf(rotation.step) + 1} of ${STEPS.length}, ${rotation.step.words}`;
+      const { phase, component } = stored.spec;
+      return { kind: "write", labels, spec: { phase, component, status, step } };
+    },
+  });
+}

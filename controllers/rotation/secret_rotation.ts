@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Replaces an authority of a cluster, step by step.
+ *
+ * It tells no machine anything: secrets follow the stored step, configurations follow the secrets,
+ * and machines get those in their turn like any other.
+ *
+ * @module
+ */
+
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { type FactsOf, one } from "../../cosi/inputs.ts";
+import type { Plan } from "../../cosi/plan.ts";
+import type { Instant, Metadata, Resource } from "../../cosi/resource.ts";
+import {
+  SecretRotationSpec_Component as Component,
+  SecretRotationSpec_Status as Status,
+} from "../../proto/gen/omni/specs_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
+import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
+import {
+  ANNOTATION_LAST_ISSUED,
+  ANNOTATION_ROTATED_KUBERNETES,
+  ANNOTATION_ROTATED_TALOS,
+  ANNOTATION_ROTATION_STEP,
+  ANNOTATION_ROTATION_WAITS,
+} from "../../resources/labels.ts";
+import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
+import { RotateKubernetesCA } from "../../resources/rotation/rotate_kubernetes_ca.ts";
+import { RotateTalosCA } from "../../resources/rotation/rotate_talos_ca.ts";
+import { SecretRotation } from "../../resources/rotation/secret_rotation.ts";
+import { AUTHORITY_KINDS, bundleOfSecrets, type Rotatable } from "../../talos/config/bundle.ts";
+import { createCa } from "../../talos/config/pki.ts";
+import type { TeardownPort } from "../cluster/teardown_port.ts";
+import { clusterLockOf } from "../rollout/turn.ts";
+import { findHoldups, HOLDUP_SOURCES, type ProofPorts } from "./holdups.ts";
+import { CLOCK_LEEWAY_MS, rotationOf, type Step, stepOf, STEPS, storedPair } from "./steps.ts";
+
+const INPUTS = {
+  os: one(RotateTalosCA),
+  k8s: one(RotateKubernetesCA),
+  current: one(SecretRotation),
+  shown: one(ClusterSecretsRotationStatus),
+  secrets: one(ClusterSecret),
+  bootstrap: one(ClusterBootstrapStatus),
+  taint: one(ClusterTaint),
+  sources: HOLDUP_SOURCES,
+};
+
+interface RotationFacts extends FactsOf<typeof INPUTS> {
+  readonly holdups: readonly string[];
+  readonly nowMs: number;
+}
+
+/** An authority is to be made, or the mark of a cluster taken away. */
+type RotationPlan = Plan<typeof SecretRotation, Rotatable | "untaint">;
+
+const AUTHORITIES = [
+  { name: "os", component: Component.TALOS_CA, mark: ANNOTATION_ROTATED_TALOS },
+  { name: "k8s", component: Component.KUBERNETES_CA, mark: ANNOTATION_ROTATED_KUBERNETES },
+] as const;
+
+/** A machine that begins to answer, or comes back, wakes nobody; in ms. */
+const LOOK_AGAIN_MS = 2_000;
+const NAMED_HOLDUPS = 10;
+
+/** Creates the controller. */
+export function secretRotationController(
+  ports: ProofPorts & { readonly teardown: TeardownPort },
+): Controller {
+  const { clock, teardown } = ports;
+  return defineController({
+    name: "rotation.SecretRotationController",
+    primary: Cluster,
+    inputs: INPUTS,
+    output: SecretRotation,
+    gather: async (cluster, reader, options) => {
+      const rotation = rotationOf(options.inputs.current);
+      const holdups = rotation === undefined
+        ? []
+        : await findHoldups(cluster, rotation, reader, { ...ports, signal: options.signal });
+      return { holdups, nowMs: clock.nowMs() };
+    },
+    plan: planSecretRotation,
+    act: async ({ metadata: { id } }, action, { signal }) => {
+      if (action === "untaint") return await teardown.tearDown(ClusterTaint, [id], { signal });
+      const nowMs = clock.nowMs() - CLOCK_LEEWAY_MS;
+      const made = await createCa({ ...AUTHORITY_KINDS[action], nowMs });
+      return { extraCerts: { [action]: storedPair(made) } };
+    },
+  });
+}
+
+function planSecretRotation(cluster: Resource<typeof Cluster>, facts: RotationFacts): RotationPlan {
+  const { current, holdups, shown } = facts;
+  const { [ANNOTATION_ROTATION_STEP]: _, [ANNOTATION_ROTATION_WAITS]: _waits, ...marks } =
+    current?.metadata.annotations ?? {};
+  const step = stepOf(current);
+  if (current === undefined || step === undefined) return planBeginning(cluster, facts, marks);
+  const at = ({ name, phase }: Step) => ({
+    kind: "write",
+    spec: { ...current.spec, phase },
+    annotations: { ...marks, [ANNOTATION_ROTATION_STEP]: name },
+  } as const);
+  if (holdups.length > 0) {
+    const more = holdups.length - NAMED_HOLDUPS;
+    const waiting = clusterLockOf(cluster.metadata) ??
+      holdups.slice(0, NAMED_HOLDUPS).join("; ") + (more > 0 ? `; and ${more} more` : "");
+    const annotations = { ...at(step).annotations, [ANNOTATION_ROTATION_WAITS]: waiting };
+    return { ...at(step), annotations, waiting, retryAfterMs: LOOK_AGAIN_MS };
+  }
+  // A client that waits for the end must have had a beginning to see.
+  if (shown?.spec.phase !== step.phase) return at(step);
+  const next = STEPS[STEPS.indexOf(step) + 1];
+  // With the spec the key of the old authority is gone.
+  const ended = { kind: "write", spec: {}, annotations: marks } as const;
+  return { ...(next === undefined ? ended : at(next)), retryAfterMs: 0 };
+}
+
+function planBeginning(
+  cluster: Resource<typeof Cluster>,
+  facts: RotationFacts,
+  marks: Readonly<Record<string, string>>,
+): RotationPlan {
+  const { current, secrets, shown, taint, nowMs } = facts;
+  const idle = { kind: "write", spec: {}, annotations: marks } as const;
+  for (const { name, component, mark } of AUTHORITIES) {
+    const request = nameOfRequest(facts[name]?.metadata, shown?.metadata);
+    if (request === undefined || marks[mark]?.split(" ")[0] === request) continue;
+    const waiting = whyNotYet(cluster, facts);
+    if (waiting !== undefined || secrets === undefined) {
+      const reason = waiting ?? "the cluster has no secrets yet";
+      const annotations = { ...marks, [ANNOTATION_ROTATION_WAITS]: reason };
+      return { ...idle, annotations, waiting: reason };
+    }
+    const [first] = STEPS;
+    const certs = { [name]: storedPair(bundleOfSecrets(secrets.spec).certs[name]) };
+    return {
+      kind: "write",
+      spec: { status: Status.IN_PROGRESS, phase: first.phase, component, certs },
+      annotations: {
+        ...marks,
+        [mark]: `${request} ${nowMs}`,
+        [ANNOTATION_ROTATION_STEP]: first.name,
+      },
+      action: name,
+    };
+  }
+  if (current === undefined) return { kind: "destroy", reason: "no rotation was asked for" };
+  const issuedMs = Number(taint?.metadata.annotations[ANNOTATION_LAST_ISSUED] ?? 0);
+  const isClean = AUTHORITIES.every(({ mark }) => Number(marks[mark]?.split(" ")[1]) > issuedMs);
+  return taint?.metadata.phase === "running" && isClean ? { ...idle, action: "untaint" } : idle;
+}
+
+/**
+ * What tells a request from the one before. One that is older than the status is none: it was for
+ * another cluster of this name, or for a release that rotated nothing.
+ */
+function nameOfRequest(request?: Metadata, status?: Metadata): string | undefined {
+  if (request?.phase !== "running" || !request.updated || !status?.created) return undefined;
+  const askedMs = msOf(request.updated);
+  return askedMs < msOf(status.created) ? undefined : `${askedMs}/${request.version}`;
+}
+
+function msOf({ seconds, nanos }: Instant): number {
+  return Number(seconds) * 1000 + Math.floor(nanos / 1e6);
+}
+
+function whyNotYet(
+  { metadata }: Resource<typeof Cluster>,
+  facts: RotationFacts,
+): string | undefined {
+  if (facts.bootstrap?.spec.bootstrapped !== true) return "the cluster does not run yet";
+  return clusterLockOf(metadata);
+}

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The steps of a rotation, and who issues and trusts what in each.
+ *
+ * Whoever is in one step understands whoever is in the next, and none begins before every machine
+ * has the one before. The server is one more party: it shows a certificate of the authority that
+ * issues in its ClusterSecrets, and trusts what they accept.
+ *
+ * @module
+ */
+
+import type { Found } from "../../cosi/inputs.ts";
+import type { Desired } from "../../cosi/plan.ts";
+import type { Metadata, Resource } from "../../cosi/resource.ts";
+import {
+  type ClusterSecretsSpec,
+  type ClusterSecretsSpec_Certs_CA as StoredAuthority,
+  SecretRotationSpec_Component as Component,
+  SecretRotationSpec_Phase as Phase,
+} from "../../proto/gen/omni/specs_pb.ts";
+import type { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
+import { ANNOTATION_ROTATION_STEP } from "../../resources/labels.ts";
+import type { SecretRotation } from "../../resources/rotation/secret_rotation.ts";
+import {
+  type Bundle,
+  bundleOfSecrets,
+  bundleToJson,
+  type Rotatable,
+} from "../../talos/config/bundle.ts";
+import type { CertificateAndKey } from "../../talos/config/pki.ts";
+
+/** Their names are stored. Workers get certificates from control planes, so those issue first. */
+export const STEPS = [
+  { name: "accept", phase: Phase.PRE_ROTATE, words: "machines learn to trust the new one" },
+  { name: "issue-first", phase: Phase.ROTATE, words: "control planes change to the new one" },
+  { name: "issue", phase: Phase.ROTATE, words: "workers change to the new one" },
+  { name: "drop", phase: Phase.POST_ROTATE, words: "machines stop trusting the old one" },
+] as const;
+
+/** One of the steps. */
+export type Step = (typeof STEPS)[number];
+
+/** Certificates are valid from so long ago, in ms: the clocks of machines differ. */
+export const CLOCK_LEEWAY_MS = 3_600_000;
+
+/** A rotation that is under way. */
+export interface Rotation {
+  readonly authority: Rotatable;
+  readonly step: Step;
+  readonly old: CertificateAndKey;
+  readonly next: CertificateAndKey;
+}
+
+/** The step that a resource was written for. */
+export function stepOf(resource: { readonly metadata: Metadata } | undefined): Step | undefined {
+  const marked = resource?.metadata.annotations[ANNOTATION_ROTATION_STEP];
+  return STEPS.find(({ name }) => name === marked);
+}
+
+/** Reads the stored form; `undefined` between rotations. */
+export function rotationOf(stored: Found<typeof SecretRotation>): Rotation | undefined {
+  const step = stepOf(stored);
+  if (stored === undefined || step === undefined) return undefined;
+  const { component, certs, extraCerts } = stored.spec;
+  const authority = component === Component.TALOS_CA ? "os" : "k8s";
+  const old = pairOf(certs?.[authority]);
+  return { authority, step, old, next: pairOf(extraCerts?.[authority]) };
+}
+
+function pairOf(stored: StoredAuthority | undefined): CertificateAndKey {
+  const decoder = new TextDecoder();
+  return { crt: decoder.decode(stored?.crt), key: decoder.decode(stored?.key) };
+}
+
+/** An authority as resources hold it. */
+export function storedPair({ crt, key }: CertificateAndKey): { crt: Uint8Array; key: Uint8Array } {
+  return { crt: new TextEncoder().encode(crt), key: new TextEncoder().encode(key) };
+}
+
+/** The secrets of a cluster for the step that it is in; between rotations they stay as they are. */
+export function secretsDuring(
+  stored: Found<typeof SecretRotation>,
+  spec: ClusterSecretsSpec,
+): Desired<typeof ClusterSecret> {
+  const rotation = rotationOf(stored);
+  if (rotation === undefined) return { spec };
+  const { authority, step, old, next } = rotation;
+  const [issuing, other] = step.name === "accept" ? [old, next] : [next, old];
+  const bundle = bundleOfSecrets(spec);
+  const json = bundleToJson({ ...bundle, certs: { ...bundle.certs, [authority]: issuing } });
+  const extraCerts = { [authority]: storedPair({ crt: other.crt, key: "" }) };
+  return {
+    annotations: { [ANNOTATION_ROTATION_STEP]: step.name },
+    spec: {
+      data: new TextEncoder().encode(json),
+      imported: spec.imported,
+      ...(step.name === "drop" ? {} : { extraCerts }),
+    },
+  };
+}
+
+/** The secrets that the configuration of a machine is made of. */
+export function bundleOfMachine(
+  secrets: Resource<typeof ClusterSecret>,
+  isControlPlane: boolean,
+): Bundle {
+  const bundle = bundleOfSecrets(secrets.spec);
+  if (isControlPlane || stepOf(secrets)?.name !== "issue-first") return bundle;
+  const { certs, accepted = {} } = bundle;
+  const authority = accepted.os === undefined ? "k8s" : "os";
+  return {
+    ...bundle,
+    certs: { ...certs, [authority]: { crt: accepted[authority], key: "" } },
+    accepted: { [authority]: certs[authority].crt },
+  };
+}

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { ClusterSecretsRotationStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_CLUSTER } from "../rights.ts";
+
+/** How far the rotation of a cluster's secrets is; the ID is the cluster's name. */
+export const ClusterSecretsRotationStatus = defineResource({
+  type: "ClusterSecretsRotationStatuses.omni.sidero.dev",
+  namespace: "default",
+  schema: ClusterSecretsRotationStatusSpecSchema,
+  writer: "controller",
+  rights: OF_CLUSTER,
+  access: "readOnly",
+  display: { displayType: "ClusterSecretsRotationStatus" },
+});

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { RotateKubernetesCASpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { writable } from "../access.ts";
+import { readBy } from "../fates.ts";
+import { OF_CLUSTER } from "../rights.ts";
+
+/** Asks for a new Kubernetes certificate authority; the ID is the cluster's name. */
+export const RotateKubernetesCA = defineResource({
+  type: "RotateKubernetesCAs.omni.sidero.dev",
+  namespace: "default",
+  schema: RotateKubernetesCASpecSchema,
+  writer: "clients",
+  rights: OF_CLUSTER,
+  access: writable(RotateKubernetesCASpecSchema, {
+    reader: readBy("rotation.SecretRotationController"),
+    fields: {},
+  }),
+});

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { RotateTalosCASpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { writable } from "../access.ts";
+import { readBy } from "../fates.ts";
+import { OF_CLUSTER } from "../rights.ts";
+
+/** Asks for a new Talos certificate authority; the ID is the cluster's name. */
+export const RotateTalosCA = defineResource({
+  type: "RotateTalosCAs.omni.sidero.dev",
+  namespace: "default",
+  schema: RotateTalosCASpecSchema,
+  writer: "clients",
+  rights: OF_CLUSTER,
+  access: writable(RotateTalosCASpecSchema, {
+    reader: readBy("rotation.SecretRotationController"),
+    fields: {},
+  }),
+});

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Rules of the requests for new authorities. @module */
+
+import type { DescMessage } from "@bufbuild/protobuf";
+import { SecretRotationSpec_Phase as Phase } from "../../proto/gen/omni/specs_pb.ts";
+import { Cluster } from "../cluster/cluster.ts";
+import { ClusterConfigVersion } from "../cluster/cluster_config_version.ts";
+import { ANNOTATION_CLUSTER_LOCKED } from "../labels.ts";
+import { defineRules, onWrite, type Rule } from "../rules.ts";
+import { ClusterSecretsRotationStatus } from "./cluster_secrets_rotation_status.ts";
+import { RotateKubernetesCA } from "./rotate_kubernetes_ca.ts";
+import { RotateTalosCA } from "./rotate_talos_ca.ts";
+
+const checkCluster: Rule<DescMessage> = ({ metadata: { id } }, refuse, context) => {
+  const cluster = context.find(Cluster, id)?.metadata;
+  const status = context.find(ClusterSecretsRotationStatus, id);
+  if (cluster?.phase !== "running" || status === undefined) {
+    return refuse("metadata.id", "must name a cluster that exists and is not being removed", id);
+  }
+  if (Object.hasOwn(cluster.annotations, ANNOTATION_CLUSTER_LOCKED)) {
+    refuse("the cluster", `is locked by the annotation ${ANNOTATION_CLUSTER_LOCKED}`);
+  }
+  if (status.spec.phase !== Phase.OK) {
+    refuse("the cluster", `is in a rotation, which has to end first (${status.spec.status})`);
+  }
+  const contract = context.find(ClusterConfigVersion, id)?.spec.version ?? "";
+  if (/^v?1\.[0-6]\b/.test(contract)) {
+    refuse("the cluster", "must have been created with Talos 1.7 or newer", contract);
+  }
+};
+
+/** Rules of a RotateTalosCA and a RotateKubernetesCA. */
+export const rotationRules = [RotateTalosCA, RotateKubernetesCA].map((type) =>
+  defineRules<DescMessage>({ type, form: [], meaning: [onWrite(checkCluster)] })
+);
