@@ -31,7 +31,8 @@ import {
   loadBalancerConfigController,
 } from "./cluster/load_balancer_config.ts";
 import { type BalancerPort, loadBalancerStatusController } from "./cluster/load_balancer_status.ts";
-import { machineSetNodeController } from "./cluster/machine_set_node.ts";
+import { machineSetNodeController } from "./allocation/machine_set_node.ts";
+import type { NodePort } from "./allocation/node_port.ts";
 import { machineSetStatusController } from "./cluster/machine_set_status.ts";
 import { talosConfigController } from "./cluster/talos_config.ts";
 import type { TeardownPort } from "./cluster/teardown_port.ts";
@@ -79,6 +80,7 @@ export interface Adapters extends NodeTokenPort {
   readonly installImages: InstallImageSource;
   readonly schematics: SchematicPort;
   readonly teardown: TeardownPort;
+  readonly nodes: NodePort;
   /** Makes a random UUID for a cluster. */
   readonly newUuid: () => string;
   /** The text of a patch, which clients may have compressed. */
@@ -124,7 +126,7 @@ export function controllerCatalogue(adapters: Adapters): Controller[] {
     clusterBootstrapStatusController(adapters),
     clusterMachineIdentityController(),
     clusterMachineStatusController(adapters),
-    machineSetNodeController(),
+    machineSetNodeController(adapters),
     machineSetStatusController(adapters),
     clusterMachineRequestStatusController(adapters),
     controlPlaneStatusController(),

@@ -46,6 +46,7 @@ import { MachineSet } from "./cluster/machine_set.ts";
 import { MachineSetConfigStatus } from "./cluster/machine_set_config_status.ts";
 import { MachineSetNode } from "./cluster/machine_set_node.ts";
 import { ClusterMaintenance } from "./maintenance/cluster_maintenance.ts";
+import { MachineSetAllocation } from "./cluster/machine_set_allocation.ts";
 import { MachineSetSlots } from "./cluster/machine_set_slots.ts";
 import { MachineSetStatus } from "./cluster/machine_set_status.ts";
 import { NodeForceDestroyRequest } from "./cluster/node_force_destroy_request.ts";
@@ -145,6 +146,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   MachineSet,
   MachineSetConfigStatus,
   MachineSetNode,
+  MachineSetAllocation,
   MachineSetSlots,
   ClusterMaintenance,
   MachineSetStatus,

@@ -29,6 +29,19 @@ export const ANNOTATION_TAINTED_AT = "omni.sidero.dev/tainted-by-break-glass-tim
 /** The node's name, on the status of a machine in a cluster. */
 export const LABEL_NODE_NAME = "omni.sidero.dev/node-name";
 
+// Nodes of machine sets.
+
+/** On a node: the class of its set holds it, and cluster templates pass it over. */
+export const LABEL_FROM_CLASS = "omni.sidero.dev/managed-by-machine-set-node-controller";
+/** On a node: another machine is to take its place; that one's UUID, or empty for one of the class. */
+export const ANNOTATION_REPLACE = "batuta.altlinux.org/replace";
+/** On a node: the UUID of the machine whose place it is taking. */
+export const ANNOTATION_REPLACES = "batuta.altlinux.org/replaces";
+/** On a node that is being removed: it has its turn to leave. */
+export const ANNOTATION_MAY_LEAVE = "batuta.altlinux.org/may-leave";
+/** On a machine set: the machines that go first when it shrinks, with commas between them. */
+export const ANNOTATION_LEAVE_FIRST = "batuta.altlinux.org/leave-first";
+
 // Patches.
 
 /** Present on a patch that is to be skipped. */
@@ -42,6 +55,8 @@ export const LABEL_SYSTEM_PATCH = "omni.sidero.dev/system-patch";
 export const LABEL_INFRA_PROVIDER_ID = "omni.sidero.dev/infra-provider-id";
 /** The machine request's ID. */
 export const LABEL_MACHINE_REQUEST = "omni.sidero.dev/machine-request";
+/** The machine request set's ID. */
+export const LABEL_MACHINE_REQUEST_SET = "omni.sidero.dev/machine-request-set";
 
 // Machines.
 

@@ -17,6 +17,7 @@ import type { TalosService } from "../../resources/mirror/service.ts";
 import type { LiveStatus } from "../talos/live_status.ts";
 
 const HEALTHY = "healthy";
+const NO_MEMBER = "not a member of etcd";
 
 /** What the health of a member follows from. */
 export interface EtcdHealthFacts {
@@ -29,7 +30,7 @@ export interface EtcdHealthFacts {
 
 /** The health as a text, which also says what is wrong. */
 export function etcdHealthOf({ identity, live, etcd }: EtcdHealthFacts): string {
-  if ((identity?.spec.etcdMemberId ?? 0n) === 0n) return "not a member of etcd";
+  if ((identity?.spec.etcdMemberId ?? 0n) === 0n) return NO_MEMBER;
   if (live === undefined) return "its machine does not answer";
   if (etcd?.spec.running !== true) return "etcd does not run";
   if (etcd.spec.unknown) return "the health of etcd is not known yet";
@@ -40,4 +41,9 @@ export function etcdHealthOf({ identity, live, etcd }: EtcdHealthFacts): string 
 export function etcdFaultOf({ metadata }: Resource<typeof ClusterMachineStatus>): string {
   const health = metadata.annotations[ANNOTATION_ETCD_HEALTH] ?? "not known yet";
   return health === HEALTHY ? "" : health;
+}
+
+/** Whether a machine has told of a member, however that fares now. */
+export function isEtcdMember({ metadata }: Resource<typeof ClusterMachineStatus>): boolean {
+  return (metadata.annotations[ANNOTATION_ETCD_HEALTH] ?? NO_MEMBER) !== NO_MEMBER;
 }

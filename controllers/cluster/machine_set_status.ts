@@ -101,7 +101,7 @@ export function planMachineSetStatus(
       : { machineAllocation: set.spec.machineAllocation }),
   };
   const { labels } = set.metadata;
-  // Nodes that came of a class are given up by the controller that made them.
+  // A node that has an owner is about to lose it.
   const ofUsers = requested.filter(({ metadata }) => metadata.owner === "");
   if (set.metadata.phase === "tearingDown") {
     if (nodes.length === 0) return { kind: "destroy", reason: "the machine set has no nodes left" };

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { match, strictEqual } from "node:assert/strict";
-import { startHarness } from "../../cosi/testing.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
+import { startHarness } from "../../cosi/testing.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
@@ -13,6 +13,7 @@ import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { NodeForceDestroyRequest } from "../../resources/cluster/node_force_destroy_request.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import {
+  ANNOTATION_MAY_LEAVE,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
@@ -188,20 +189,13 @@ Deno.test("a forced removal is not forced again when the machine comes back", as
   await harness.eventuallyGone(NodeForceDestroyRequest, NODE);
 });
 
-Deno.test("the last control plane stays until the one that replaces it has joined", async () => {
+Deno.test("a machine whose node is removed stays until it has its turn", async () => {
   await using harness = startClusterHarness();
   await createCluster(harness);
-  const next = "1d4f0c6e-0000-4000-8000-000000000002";
-  await harness.create(MachineSetNode, next, {}, {
-    labels: { ...LABELS, [LABEL_MACHINE_SET]: SET },
-  });
   await harness.teardown(MachineSetNode, NODE);
-  await harness.settled();
-  strictEqual((await harness.find(ClusterMachine, NODE))?.metadata.phase, "running");
   const { reason } = await harness.eventuallyWaits("cluster.ClusterMachineController", NODE);
-  match(reason, /etcd would be lost.*0002/);
-  await harness.create(Machine, next, { managementAddress: "fdae::3", connected: true });
-  await harness.eventually(ClusterMachine, next);
-  await harness.restart();
+  match(reason, /waits for its turn/);
+  strictEqual((await harness.find(ClusterMachine, NODE))?.metadata.phase, "running");
+  await harness.update(MachineSetNode, NODE, {}, { annotations: { [ANNOTATION_MAY_LEAVE]: "" } });
   await harness.eventuallyGone(MachineSetNode, NODE);
 });

@@ -106,7 +106,12 @@ export function decideUpdate(
       }: its phase is ${phase}, expected was ${options.expectedPhase}`,
     );
   }
-  const stamps = { owner, version: version + 1, created, updated: now };
+  const stamps = {
+    owner: options.disowns ? "" : owner,
+    version: version + 1,
+    created,
+    updated: now,
+  };
   return new RawResource(stamped(metadata, stamps), protoSpec, yamlSpec);
 }
 

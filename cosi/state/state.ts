@@ -72,6 +72,8 @@ export interface WriteOptions {
 export interface UpdateOptions extends WriteOptions {
   /** The phase that the stored resource must be in; any when absent. */
   readonly expectedPhase?: Phase;
+  /** The owner hands the resource over to users. The wire has no word for it. */
+  readonly disowns?: boolean;
 }
 
 /** The state. */

@@ -22,8 +22,8 @@ export const MachineSet = defineResource({
       updateStrategyConfig: readBy("rollout.MachineSetSlotsController"),
       upgradeStrategy: fulfilled(NO_UPGRADES),
       upgradeStrategyConfig: fulfilled(NO_UPGRADES),
-      deleteStrategy: readBy("cluster.ClusterMachineController"),
-      deleteStrategyConfig: readBy("cluster.ClusterMachineController"),
+      deleteStrategy: readBy("cluster.MachineSetNodeController"),
+      deleteStrategyConfig: readBy("cluster.MachineSetNodeController"),
       machineClass: readBy("cluster.MachineSetNodeController"),
       machineAllocation: readBy("cluster.MachineSetNodeController"),
       // An empty cluster in place of the backup is worse than none.

@@ -6,6 +6,7 @@
  * @module
  */
 
+import { parseMachineId } from "../../base/ids.ts";
 import type { Metadata, Refuse } from "../../cosi/resource.ts";
 import type {
   MachineSetNodeSpecSchema,
@@ -14,6 +15,7 @@ import type {
 import {
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_MACHINE_LOCKED,
+  ANNOTATION_REPLACE,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
@@ -110,17 +112,12 @@ const checkOneControlPlane: SetRule = ({ metadata }, refuse, context) => {
   }
 };
 
-const checkClass: SetRule = ({ metadata, spec, stored }, refuse, context) => {
+const checkClass: SetRule = ({ spec }, refuse, context) => {
   const allocation = spec.machineAllocation ?? spec.machineClass;
   if (allocation !== undefined && context.find(MachineClass, allocation.name) === undefined) {
     const rule = "must name a machine class that exists";
     refuse("spec.machineAllocation.name", rule, allocation.name);
   }
-  const before = stored?.spec.machineAllocation ?? stored?.spec.machineClass;
-  if (stored === undefined || (before === undefined) === (allocation === undefined)) return;
-  if (context.list(MachineSetNode, { [LABEL_MACHINE_SET]: metadata.id }).length === 0) return;
-  const rule = "must not change between a class and single machines while the set has machines";
-  refuse("spec.machineAllocation", rule);
 };
 
 /** A removal wipes machines and cannot be taken back, so it is refused and not left to wait. */
@@ -209,6 +206,26 @@ const checkSetOfNode: NodeRule = (change, refuse, context) => {
   refuse(field, `must not name a set whose machines come from class ${allocation.name}`, name);
 };
 
+const checkSuccessor: NodeRule = ({ metadata, stored }, refuse, context) => {
+  const successor = metadata.annotations[ANNOTATION_REPLACE];
+  if (successor === undefined || successor === stored?.metadata.annotations[ANNOTATION_REPLACE]) {
+    return;
+  }
+  const field = `metadata.annotations["${ANNOTATION_REPLACE}"]`;
+  if (successor === "") {
+    const set = context.find(MachineSet, metadata.labels[LABEL_MACHINE_SET] ?? "")?.spec;
+    if ((set?.machineAllocation ?? set?.machineClass) !== undefined) return;
+    refuse(
+      field,
+      "must be the UUID of the new machine, because the set has no class to take one from",
+    );
+  } else if (parseMachineId(successor) !== successor) {
+    refuse(field, "must be empty or a machine's UUID in lower case", successor);
+  } else if (context.find(MachineSetNode, successor) !== undefined) {
+    refuse(field, "must name a machine that no set has", successor);
+  }
+};
+
 /** Rules of a MachineSetNode. */
 export const machineSetNodeRules = defineRules({
   type: MachineSetNode,
@@ -221,5 +238,5 @@ export const machineSetNodeRules = defineRules({
     onWrite(checkNodeLock),
     onRemoval(checkLockedRemoval),
   ],
-  meaning: [checkSetOfNode, onRemoval(checkLocks)],
+  meaning: [checkSetOfNode, onWrite(checkSuccessor), onRemoval(checkLocks)],
 });

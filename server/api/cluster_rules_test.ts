@@ -223,7 +223,7 @@ const CASES: readonly Case[] = [
     id: "a-control-planes",
     labels: CONTROL_PLANE,
     spec: { machineAllocation: { name: "class", machineCount: 1 } },
-    refused: ["spec.machineAllocation"],
+    refused: [],
   }),
 
   of({ type: MachineSetNode, id: MACHINE.replace("d", "e"), labels: WORKER_NODE }),

@@ -8,6 +8,7 @@
 
 import { createBalancers } from "../../balancer/balancer.ts";
 import { systemClock } from "../../base/clock.ts";
+import { createNodePort } from "../../controllers/allocation/node_port.ts";
 import { controllerCatalogue } from "../../controllers/catalogue.ts";
 import { type Runtime, startRuntime } from "../../cosi/engine/runtime.ts";
 import { createTracer } from "../../cosi/engine/tracing.ts";
@@ -64,6 +65,7 @@ export function startControllers(
     },
     schematics: connectImageFactory({ baseUrl: config.factoryUrls.base }),
     teardown: createTeardownPort(state),
+    nodes: createNodePort(state),
     newUuid: () => crypto.randomUUID(),
     onTokenAssigned: assignmentMetrics(registry),
     newToken: () => encodeToken(secureRandom(32)),

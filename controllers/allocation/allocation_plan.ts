@@ -1,0 +1,221 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Which machines a set takes and gives up.
+ *
+ * A machine that is in a set stays, whatever becomes of its labels or of the class: it goes when the
+ * set is to have fewer, when it is replaced, or when a user removes it.
+ *
+ * @module
+ */
+
+import type { Plan } from "../../cosi/plan.ts";
+import type { Resource } from "../../cosi/resource.ts";
+import { sameRecord } from "../../cosi/state/same_record.ts";
+import type { MachineSet } from "../../resources/cluster/machine_set.ts";
+import type { MachineSetAllocation } from "../../resources/cluster/machine_set_allocation.ts";
+import { isControlPlane } from "../../resources/cluster/machine_set_rules.ts";
+import {
+  ANNOTATION_MAY_LEAVE,
+  ANNOTATION_REPLACES,
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_FROM_CLASS,
+  LABEL_MACHINE_SET,
+  LABEL_WORKER_ROLE,
+} from "../../resources/labels.ts";
+import { allocationOf, sizeOf } from "../cluster/allocation.ts";
+import { msOf } from "../cluster/instant.ts";
+import { listedNames } from "../cluster/listed.ts";
+import {
+  type DepartureFacts,
+  isHeld,
+  leaveLimit,
+  needsTurn,
+  planDepartures,
+} from "./departures.ts";
+import { inLeavingOrder, type SetMember } from "./members.ts";
+import type { NodeMarks } from "./node_port.ts";
+import { isRelieved, placeHolders, replacementReason, replacementsOf } from "./replacements.ts";
+import type { Supply } from "./supply.ts";
+
+type SetResource = Resource<typeof MachineSet>;
+
+/** What the decision depends on besides the set. */
+export interface AllocationFacts extends DepartureFacts {
+  readonly current: Resource<typeof MachineSetAllocation> | undefined;
+  /** Why the cluster is to be left as it is. */
+  readonly lock: string | undefined;
+  readonly supply: Supply;
+  readonly misfits: readonly string[];
+  /** Of the machines that are named as successors, those that a set has. */
+  readonly taken: ReadonlySet<string>;
+  /** Until the client that wrote the set has had the time to write its nodes, in ms. */
+  readonly unsettledMs: number;
+}
+
+/** A write of a node. */
+export type NodeChange =
+  | { readonly kind: "create"; readonly id: string; readonly marks: NodeMarks }
+  | { readonly kind: "edit"; readonly node: SetMember["node"]; readonly marks: NodeMarks }
+  | { readonly kind: "remove"; readonly node: SetMember["node"] };
+
+/** A set that waits looks again the more rarely the longer nothing changes, in ms. */
+const LOOK_AGAIN_MS = { least: 1_000, most: 15_000 };
+
+/** How many machines that left are remembered. */
+const FORMER = 32;
+
+/** How many machines a set looks for in its class. */
+export function lackOf(set: SetResource, members: readonly SetMember[]): number {
+  if (allocationOf(set) === undefined) return 0;
+  const open = replacementsOf(members).filter(({ old, named, successor }) =>
+    named === "" && successor === undefined && !old.isLocked
+  );
+  const places = sizeOf(set) - placeHolders(members).length;
+  return places < 0 ? 0 : places + open.length;
+}
+
+/** Decides on the next step of a set. */
+export function planAllocation(
+  set: SetResource,
+  facts: AllocationFacts,
+): Plan<typeof MachineSetAllocation, readonly NodeChange[]> {
+  const { members, current, lock, unsettledMs, nowMs } = facts;
+  const relabelled = members.flatMap(relabellingOf(set, facts));
+  const departures = planDepartures(set, facts);
+  const turns = departures.admitted.map(({ node }): NodeChange => ({
+    kind: "edit",
+    node,
+    marks: { annotations: { ...node.metadata.annotations, [ANNOTATION_MAY_LEAVE]: "" } },
+  }));
+  const resizing = lock === undefined ? [...shrinking(set, facts), ...growing(set, facts)] : [];
+  const changes = relabelled.length > 0 ? relabelled : [...turns, ...resizing];
+  const spec = { ...specOf(set, facts), departureReason: departures.reason };
+  const waiting = spec.reason || spec.departureReason;
+  const isDone = waiting === "" && changes.length === 0 && unsettledMs === 0;
+  if (isDone && allocationOf(set) === undefined) {
+    return { kind: "destroy", reason: "users name the set's machines" };
+  }
+  const quietMs = nowMs - msOf(current?.metadata.updated ?? current?.metadata.created);
+  const { least, most } = LOOK_AGAIN_MS;
+  const isNews = changes.length > 0 || spec.reason !== current?.spec.reason;
+  return {
+    kind: "write",
+    spec,
+    labels: { [LABEL_CLUSTER]: set.metadata.labels[LABEL_CLUSTER] ?? "" },
+    ...(changes.length === 0 ? {} : { action: changes }),
+    ...(waiting === "" ? {} : { waiting }),
+    ...(isDone && sizeOf(set) !== Infinity ? {} : {
+      retryAfterMs: unsettledMs || (isNews ? least : Math.min(most, Math.max(least, quietMs / 4))),
+    }),
+  };
+}
+
+function specOf(set: SetResource, facts: AllocationFacts) {
+  const { members, current, misfits, supply, unsettledMs } = facts;
+  const isFixed = allocationOf(set) !== undefined && sizeOf(set) !== Infinity;
+  const fromClass = replacementsOf(members).filter(({ named }) => named === "");
+  const gone = members.filter(({ standing }) => standing !== "staying").map(({ id }) => id);
+  const former = [...(current?.spec.former ?? []).filter((id) => !gone.includes(id)), ...gone];
+  return {
+    wanted: isFixed ? Math.min(sizeOf(set) + fromClass.length, 2 ** 32 - 1) : 0,
+    // A set of all machines that has not looked yet must not pass for complete.
+    missing: isFixed
+      ? lackOf(set, members) - supply.free.length
+      : Number(sizeOf(set) > 0 && unsettledMs > 0),
+    reason: reasonOf(set, facts),
+    misfits: [...misfits],
+    former: former.slice(-FORMER),
+  };
+}
+
+function reasonOf(set: SetResource, { members, lock, hold, supply }: AllocationFacts): string {
+  const [size, holders] = [sizeOf(set), placeHolders(members)];
+  const count = `${holders.length} of ${size} machines`;
+  if (allocationOf(set) !== undefined && holders.length > size) {
+    const locked = holders.filter(({ isLocked }) => isLocked).map(({ id }) => id);
+    const why = locked.length === holders.length
+      ? `locked machines stay: ${listedNames(locked)}`
+      : "they leave in turn, as the delete strategy says";
+    return `${count}: ${lock ?? hold?.reason ?? why}`;
+  }
+  if (holders.length < size && size !== Infinity) {
+    return `${count}: ${lock ?? (supply.shortage || "more are being taken")}`;
+  }
+  const [replacement] = replacementsOf(members);
+  if (replacement === undefined) return supply.shortage;
+  return [replacementReason(replacement), lock ?? hold?.reason ?? supply.shortage].filter(Boolean)
+    .join(
+      ": ",
+    );
+}
+
+/** Hands nodes from users to the class and back, and takes away marks that are out of date. */
+function relabellingOf(set: SetResource, { members, unsettledMs }: AllocationFacts) {
+  const successors = new Set(replacementsOf(members).map(({ successor }) => successor));
+  return (member: SetMember): NodeChange[] => {
+    const { node, standing } = member;
+    const labels = { ...node.metadata.labels };
+    const annotations = { ...node.metadata.annotations };
+    if (standing === "staying") {
+      if (allocationOf(set) !== undefined) labels[LABEL_FROM_CLASS] = "";
+      else if (unsettledMs === 0) delete labels[LABEL_FROM_CLASS];
+      if (!successors.has(member)) delete annotations[ANNOTATION_REPLACES];
+      delete annotations[ANNOTATION_MAY_LEAVE];
+    }
+    const isSame = sameRecord(labels, node.metadata.labels) &&
+      sameRecord(annotations, node.metadata.annotations);
+    return isSame && node.metadata.owner === ""
+      ? []
+      : [{ kind: "edit", node, marks: { labels, annotations } }];
+  };
+}
+
+/** A removal cannot be taken back, so a machine is chosen only when there is a turn for it. */
+function shrinking(set: SetResource, { members, misfits, hold }: AllocationFacts): NodeChange[] {
+  const chosen = replacementsOf(members).filter((each) => isRelieved(set, each)).map(({ old }) =>
+    old
+  );
+  const holders = placeHolders(members);
+  const surplus = allocationOf(set) === undefined || chosen.length > 0
+    ? 0
+    : Math.max(0, holders.length - sizeOf(set));
+  const movable = surplus === 0 ? [] : holders.filter(({ isLocked }) => !isLocked);
+  let busy =
+    members.filter(({ standing, isConnected }) => standing !== "staying" && isConnected).length;
+  for (const member of inLeavingOrder(set, movable, misfits).slice(0, surplus)) {
+    if (needsTurn(set, member) && busy >= leaveLimit(set)) continue;
+    if (member.isConnected) busy++;
+    chosen.push(member);
+  }
+  return chosen.filter((member) => !isHeld(member, { hold })).map(({ node }) => ({
+    kind: "remove",
+    node,
+  }));
+}
+
+function growing(set: SetResource, { members, supply, taken }: AllocationFacts): NodeChange[] {
+  const hasClass = allocationOf(set) !== undefined;
+  const labels = {
+    [LABEL_CLUSTER]: set.metadata.labels[LABEL_CLUSTER] ?? "",
+    [LABEL_MACHINE_SET]: set.metadata.id,
+    [isControlPlane(set.metadata) ? LABEL_CONTROL_PLANE_ROLE : LABEL_WORKER_ROLE]: "",
+    ...(hasClass ? { [LABEL_FROM_CLASS]: "" } : {}),
+  };
+  const open = replacementsOf(members).filter(({ old, successor }) =>
+    successor === undefined && !old.isLocked
+  );
+  const free = supply.free.filter((id) => open.every(({ named }) => named !== id));
+  const changes: NodeChange[] = [];
+  for (const { old, named } of open) {
+    const id = named || free.shift();
+    if (id === undefined || taken.has(id)) continue;
+    changes.push({
+      kind: "create",
+      id,
+      marks: { labels, annotations: { [ANNOTATION_REPLACES]: old.id } },
+    });
+  }
+  return [...changes, ...free.map((id): NodeChange => ({ kind: "create", id, marks: { labels } }))];
+}

@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Which of the machines that were removed from a set may leave now.
+ *
+ * A broken machine takes no turn and waits for nobody's: it may be what the others are stuck on. What
+ * is judged here by statuses keeps a control plane from being drained in vain; etcd itself is asked
+ * before its member goes.
+ *
+ * @module
+ */
+
+import type { Resource } from "../../cosi/resource.ts";
+import type { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { isControlPlane } from "../../resources/cluster/machine_set_rules.ts";
+import type { Hold } from "../../resources/maintenance/hold.ts";
+import { sizeOf } from "../cluster/allocation.ts";
+import { msOf } from "../cluster/instant.ts";
+import { listedNames } from "../cluster/listed.ts";
+import { parallelismOf } from "../rollout/parallelism.ts";
+import { inLeavingOrder, type SetMember } from "./members.ts";
+
+/** What the turns follow from besides the set. */
+export interface DepartureFacts {
+  readonly members: readonly SetMember[];
+  /** etcd of the cluster was started. */
+  readonly hasEtcd: boolean;
+  readonly isBalancerHealthy: boolean;
+  /** A pause of the cluster, or the time outside of its maintenance windows. */
+  readonly hold?: Pick<Hold, "kind" | "reason"> | undefined;
+  readonly nowMs: number;
+}
+
+/** Who gets a turn, and why the next one does not. */
+export interface Departures {
+  readonly admitted: readonly SetMember[];
+  readonly reason: string;
+}
+
+/** How long a control plane waits for the balancer, in ms: its leaving may be the cure. */
+const BALANCER_MS = 10 * 60_000;
+
+/** How many working machines may leave at once. */
+export function leaveLimit({ metadata, spec }: Resource<typeof MachineSet>): number {
+  if (isControlPlane(metadata)) return 1;
+  return parallelismOf(spec.deleteStrategy, spec.deleteStrategyConfig) ?? Infinity;
+}
+
+/** Whether the set has something to lose by a machine; a worker that is not ready may run pods. */
+export function needsTurn(set: Resource<typeof MachineSet>, member: SetMember): boolean {
+  return isControlPlane(set.metadata) ? member.isReady : member.isConnected;
+}
+
+/** Whether a machine must not begin to leave now; a broken one needs no window. */
+export function isHeld({ isReady }: SetMember, { hold }: Pick<DepartureFacts, "hold">): boolean {
+  return hold !== undefined && (isReady || hold.kind === "pause");
+}
+
+/** Gives out the turns that are free. */
+export function planDepartures(
+  set: Resource<typeof MachineSet>,
+  facts: DepartureFacts,
+): Departures {
+  const { members } = facts;
+  const removed = inLeavingOrder(set, members.filter(({ standing }) => standing === "removed"));
+  const isEmptied = sizeOf(set) === 0 && members.every(({ standing }) => standing !== "staying");
+  // Whoever removes all control planes gives their etcd up.
+  if (isControlPlane(set.metadata) && isEmptied && facts.hold === undefined) {
+    return { admitted: removed, reason: "" };
+  }
+  const busy = members.filter(({ standing, isConnected }) => standing === "leaving" && isConnected)
+    .map(({ id }) => id);
+  const admitted: SetMember[] = [];
+  let reason = "";
+  for (const member of removed) {
+    const obstacle = isHeld(member, facts)
+      ? facts.hold?.reason
+      : needsTurn(set, member) && busy.length >= leaveLimit(set)
+      ? `other machines of the set leave first, as its delete strategy says: ${listedNames(busy)}`
+      : isControlPlane(set.metadata) && facts.hasEtcd
+      ? whyNeeded(member, admitted, facts)
+      : undefined;
+    reason ||= obstacle ?? "";
+    if (obstacle !== undefined) continue;
+    admitted.push(member);
+    if (member.isConnected) busy.push(member.id);
+  }
+  return { admitted, reason };
+}
+
+/** Why the control plane cannot do without a machine. */
+function whyNeeded(
+  member: SetMember,
+  admitted: readonly SetMember[],
+  { members, isBalancerHealthy, nowMs }: DepartureFacts,
+): string | undefined {
+  const others = members.filter((other) =>
+    other !== member && other.standing !== "leaving" && !admitted.includes(other)
+  );
+  const heirs = others.filter(({ etcd }) => etcd !== "none");
+  if (heirs.length === 0) {
+    const names = others.length === 0 ? "" : `: ${listedNames(others.map(({ id }) => id))}`;
+    return `etcd would be lost, because no other control plane has joined it${names}; ` +
+      "connect one, or add another machine to the set";
+  }
+  if (!member.isReady) return undefined;
+  const unhealthy = heirs.filter(({ etcd }) => etcd === "unhealthy").map(({ id }) => id);
+  if (unhealthy.length * 2 >= heirs.length) {
+    return `etcd would lose its quorum without ${member.id}: bring ${
+      listedNames(unhealthy)
+    } back, or remove that first`;
+  }
+  if (nowMs - msOf(member.node.metadata.updated) > BALANCER_MS) return undefined;
+  if (isBalancerHealthy && others.some(({ isReady }) => isReady)) return undefined;
+  return `the balancer has no healthy Kubernetes API beside that of ${member.id}, which waits for one up to ${
+    BALANCER_MS / 60_000
+  } minutes`;
+}

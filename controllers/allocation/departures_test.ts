@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { match, strictEqual } from "node:assert/strict";
+import { fakeResource } from "../../cosi/testing.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
+import { type DepartureFacts, planDepartures } from "./departures.ts";
+import type { SetMember } from "./members.ts";
+
+const PLANES = fakeResource(MachineSet, "p", {}, { labels: { [LABEL_CONTROL_PLANE_ROLE]: "" } });
+const WORKERS = fakeResource(MachineSet, "w", {});
+const BY_TWO = fakeResource(MachineSet, "w", {
+  deleteStrategyConfig: { rolling: { maxParallelism: 2 } },
+});
+const OF_CLASS = fakeResource(
+  MachineSet,
+  "p",
+  { machineAllocation: { machineCount: 1 } },
+  PLANES.metadata,
+);
+
+/** `a` stays, `a-` is removed, `a>` leaves; `!` is off, `?` is ill, `+` is not in etcd yet. */
+function memberOf(word: string): SetMember {
+  const id = word.charAt(0);
+  return {
+    id,
+    node: fakeResource(MachineSetNode, id, {}),
+    standing: word.includes("-") ? "removed" : word.includes(">") ? "leaving" : "staying",
+    isConnected: !word.includes("!"),
+    isReady: !/[!?+]/.test(word),
+    isLocked: false,
+    etcd: word.includes("+") ? "none" : /[!?]/.test(word) ? "unhealthy" : "healthy",
+  };
+}
+
+Deno.test("planDepartures() gives turns by the strategy, the quorum and the balancer", () => {
+  const down = { isBalancerHealthy: false };
+  const cases:
+    readonly (readonly [typeof PLANES, string, string, RegExp, Partial<DepartureFacts>?])[] = [
+      [WORKERS, "a- b- c-", "cba", /^$/, down],
+      [WORKERS, "a- b-?", "b", /closed/, { hold: { kind: "window", reason: "closed" } }],
+      [WORKERS, "a- b-?", "", /paused/, { hold: { kind: "pause", reason: "paused" } }],
+      [BY_TWO, "a-? b- c-", "ac", /leave first.*a, c/],
+      [BY_TWO, "a> b>! c- d- e-!", "ed", /leave first/],
+      [PLANES, "a b- c-", "c", /leave first/],
+      [PLANES, "a b> c-?", "c", /^$/],
+      [PLANES, "a b! c-", "", /lose its quorum without c: bring b back/],
+      [PLANES, "a- b+", "", /etcd would be lost.*: b/],
+      [PLANES, "a- b+", "a", /^$/, { hasEtcd: false }],
+      [OF_CLASS, "a-? b-?", "b", /etcd would be lost/],
+      [PLANES, "a- b-", "ba", /^$/],
+      [PLANES, "a b c-", "", /balancer/, down],
+      [PLANES, "a b c-?", "c", /^$/, down],
+      [PLANES, "a b c-", "c", /^$/, { ...down, nowMs: 601_000 }],
+    ];
+  for (const [set, words, expected, why, change] of cases) {
+    const members = words.split(" ").map(memberOf);
+    const { admitted, reason } = planDepartures(set, {
+      members,
+      hasEtcd: true,
+      isBalancerHealthy: true,
+      nowMs: 0,
+      ...change,
+    });
+    strictEqual(admitted.map(({ id }) => id).join(""), expected, words);
+    match(reason, why, words);
+  }
+});

@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The one writer who says which machines come into a set and whose turn it is to leave it.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../base/clock.ts";
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import {
+  every,
+  type FactsOf,
+  many,
+  one,
+  parent,
+  type ReaderOf,
+  unread,
+} from "../../cosi/inputs.ts";
+import type { Metadata, Resource } from "../../cosi/resource.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { LoadBalancerStatus } from "../../resources/cluster/load_balancer_status.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { MachineSetAllocation } from "../../resources/cluster/machine_set_allocation.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_FROM_CLASS,
+  LABEL_MACHINE_REQUEST_SET,
+  LABEL_MACHINE_SET,
+} from "../../resources/labels.ts";
+import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { findHold } from "../../resources/maintenance/hold.ts";
+import { allocationOf } from "../cluster/allocation.ts";
+import { msOf } from "../cluster/instant.ts";
+import { clusterLockOf } from "../rollout/turn.ts";
+import {
+  type AllocationFacts,
+  lackOf,
+  type NodeChange,
+  planAllocation,
+} from "./allocation_plan.ts";
+import { CANDIDATE_INPUTS, findDemand, listMisfits } from "./candidates.ts";
+import { type SetMember, setMembersOf } from "./members.ts";
+import type { NodePort } from "./node_port.ts";
+import { replacementsOf } from "./replacements.ts";
+import { findSupply, type Supply } from "./supply.ts";
+
+const INPUTS = {
+  classes: unread(every(MachineClass)),
+  nodes: many(MachineSetNode, LABEL_MACHINE_SET),
+  machines: many(ClusterMachine, LABEL_MACHINE_SET),
+  statuses: many(ClusterMachineStatus, LABEL_MACHINE_SET),
+  inventories: unread(many(MachineStatus, LABEL_MACHINE_SET)),
+  provided: unread(many(MachineStatus, LABEL_MACHINE_REQUEST_SET)),
+  version: unread(parent(ClusterConfigVersion, LABEL_CLUSTER)),
+  cluster: parent(Cluster, LABEL_CLUSTER),
+  maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
+  bootstrap: parent(ClusterBootstrapStatus, LABEL_CLUSTER),
+  balancer: parent(LoadBalancerStatus, LABEL_CLUSTER),
+  current: one(MachineSetAllocation),
+  ...CANDIDATE_INPUTS,
+};
+
+/** What the controller reaches outside its inputs. */
+export interface AllocationPorts {
+  readonly nodes: NodePort;
+  readonly clock: Pick<Clock, "nowMs">;
+  /**
+   * How long a class waits after a set or a named node of its cluster was made, in ms. A template
+   * arrives piece by piece, and the machines that it names must still be free.
+   */
+  readonly settleMs?: number;
+}
+
+const SETTLE_MS = 1_500;
+
+/** Creates the controller. */
+export function machineSetNodeController(ports: AllocationPorts): Controller {
+  return defineController({
+    name: "cluster.MachineSetNodeController",
+    primary: MachineSet,
+    inputs: INPUTS,
+    output: MachineSetAllocation,
+    // Two sets must not count on the same machine.
+    concurrency: 1,
+    gather: (set, reader, { inputs }) => gatherAllocationFacts(set, inputs, reader, ports),
+    plan: planAllocation,
+    act: async (_set, changes) => {
+      // None may be on its way when the next plan counts the nodes.
+      const results = await Promise.allSettled(
+        changes.map((change) => carryOut(ports.nodes, change)),
+      );
+      for (const result of results) if (result.status === "rejected") throw result.reason;
+    },
+    // Stored states have nodes that this controller owns, which nobody else could remove.
+    finalize: async (_set, { facts: { nodes } }) => {
+      for (const node of nodes) if (node.metadata.owner !== "") await ports.nodes.edit(node, {});
+    },
+  });
+}
+
+function carryOut(nodes: NodePort, change: NodeChange): Promise<void> {
+  if (change.kind === "create") return nodes.create(change.id, change.marks);
+  return change.kind === "edit" ? nodes.edit(change.node, change.marks) : nodes.remove(change.node);
+}
+
+async function gatherAllocationFacts(
+  set: Resource<typeof MachineSet>,
+  inputs: FactsOf<typeof INPUTS>,
+  reader: ReaderOf<typeof INPUTS>,
+  { clock, settleMs = SETTLE_MS }: AllocationPorts,
+): Promise<AllocationFacts> {
+  const { nodes, machines, statuses, cluster, bootstrap, balancer, current } = inputs;
+  const members = setMembersOf(nodes, machines, statuses);
+  const lock = clusterLockOf(cluster?.metadata);
+  const demand = await findDemand(set, reader);
+  const count = lock === undefined ? lackOf(set, members) : 0;
+  const writtenMs = await lastWrittenMs(set, members, reader);
+  const nowMs = clock.nowMs();
+  // A clock that was set back holds nothing up.
+  const unsettledMs = Math.max(0, settleMs - Math.abs(nowMs - writtenMs));
+  let supply: Supply = { free: [], shortage: "" };
+  if (count > 0 && unsettledMs === 0) {
+    supply = demand === undefined
+      ? { free: [], shortage: `machine class "${allocationOf(set)?.name}" does not exist` }
+      : await findSupply(set, { demand, count, former: current?.spec.former ?? [] }, reader);
+  }
+  const taken = new Set<string>();
+  for (const { named } of replacementsOf(members)) {
+    if (await reader.find(MachineSetNode, named) !== undefined) taken.add(named);
+  }
+  return {
+    members,
+    current,
+    lock,
+    supply,
+    taken,
+    unsettledMs,
+    nowMs,
+    hold: findHold(inputs.maintenance?.spec, nowMs),
+    misfits: demand === undefined ? [] : await listMisfits(demand, reader),
+    hasEtcd: bootstrap?.spec.bootstrapped === true,
+    isBalancerHealthy: balancer?.spec.healthy === true,
+  };
+}
+
+/** When a client last wrote what the next step could get in the way of. */
+async function lastWrittenMs(
+  set: Resource<typeof MachineSet>,
+  members: readonly SetMember[],
+  reader: ReaderOf<typeof INPUTS>,
+): Promise<number> {
+  const isFromClass = ({ metadata }: SetMember["node"]): boolean =>
+    LABEL_FROM_CLASS in metadata.labels;
+  const latest = (times: readonly Metadata["created"][]): number =>
+    times.reduce((high, time) => Math.max(high, msOf(time)), -Infinity);
+  if (allocationOf(set) === undefined) {
+    const nodes = members.filter(({ standing }) => standing === "staying").map(({ node }) => node);
+    return latest(
+      nodes.some(isFromClass) ? [set, ...nodes].map(({ metadata }) => metadata.updated) : [],
+    );
+  }
+  if (lackOf(set, members) === 0) return -Infinity;
+  const labels = { [LABEL_CLUSTER]: set.metadata.labels[LABEL_CLUSTER] ?? "" };
+  const named = (await reader.list(MachineSetNode, { labels })).filter((node) =>
+    !isFromClass(node)
+  );
+  return latest(
+    [...await reader.list(MachineSet, { labels }), ...named].map(({ metadata }) =>
+      metadata.created
+    ),
+  );
+}

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The machines of a set, and the order in which they leave it. @module */
+
+import type { Resource } from "../../cosi/resource.ts";
+import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import type { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import type { MachineSet } from "../../resources/cluster/machine_set.ts";
+import type { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import {
+  ANNOTATION_LEAVE_FIRST,
+  ANNOTATION_MACHINE_LOCKED,
+  ANNOTATION_MAY_LEAVE,
+  ANNOTATION_REPLACE,
+  LABEL_CONNECTED,
+} from "../../resources/labels.ts";
+import { etcdFaultOf, isEtcdMember } from "../cluster/etcd_health.ts";
+import { msOf } from "../cluster/instant.ts";
+
+/** A node with what is known of its machine. */
+export interface SetMember {
+  readonly id: string;
+  readonly node: Resource<typeof MachineSetNode>;
+  /** `removed` waits for its turn to leave, `leaving` has it. */
+  readonly standing: "staying" | "removed" | "leaving";
+  readonly isConnected: boolean;
+  readonly isReady: boolean;
+  readonly isLocked: boolean;
+  readonly etcd: "none" | "healthy" | "unhealthy";
+}
+
+/** Brings the nodes of a set together with their machines. */
+export function setMembersOf(
+  nodes: readonly Resource<typeof MachineSetNode>[],
+  machines: readonly Resource<typeof ClusterMachine>[],
+  statuses: readonly Resource<typeof ClusterMachineStatus>[],
+): SetMember[] {
+  const phases = new Map(machines.map(({ metadata }) => [metadata.id, metadata.phase]));
+  const statusById = new Map(statuses.map((status) => [status.metadata.id, status]));
+  return nodes.map((node) => {
+    const { id, phase, annotations } = node.metadata;
+    const status = phases.has(id) ? statusById.get(id) : undefined;
+    const hasTurn = ANNOTATION_MAY_LEAVE in annotations || phases.get(id) !== "running";
+    return {
+      id,
+      node,
+      standing: phase === "running" ? "staying" : hasTurn ? "leaving" : "removed",
+      isConnected: status !== undefined && LABEL_CONNECTED in status.metadata.labels,
+      isReady: status?.spec.ready === true,
+      isLocked: ANNOTATION_MACHINE_LOCKED in annotations,
+      etcd: etcdOf(status),
+    };
+  });
+}
+
+function etcdOf(status: Resource<typeof ClusterMachineStatus> | undefined): SetMember["etcd"] {
+  if (status === undefined || !isEtcdMember(status)) return "none";
+  return etcdFaultOf(status) === "" ? "healthy" : "unhealthy";
+}
+
+/**
+ * Who goes first: those named for it, the disconnected, those that are not ready, those that are to
+ * be replaced, those that are not of the class any more; among equals the youngest.
+ */
+export function inLeavingOrder(
+  set: Resource<typeof MachineSet>,
+  members: readonly SetMember[],
+  misfits: readonly string[] = [],
+): SetMember[] {
+  const named = new Set(
+    set.metadata.annotations[ANNOTATION_LEAVE_FIRST]?.toLowerCase().split(/[\s,;]+/),
+  );
+  const unfit = new Set(misfits);
+  const rankOf = ({ id, node, isConnected, isReady }: SetMember): number =>
+    [
+      named.has(id),
+      !isConnected,
+      !isReady,
+      ANNOTATION_REPLACE in node.metadata.annotations,
+      unfit.has(id),
+      true,
+    ].indexOf(true);
+  return members.toSorted((a, b) =>
+    rankOf(a) - rankOf(b) || msOf(b.node.metadata.created) - msOf(a.node.metadata.created) ||
+    (a.id < b.id ? 1 : -1)
+  );
+}
