@@ -56,16 +56,18 @@ export interface ChildOptions {
   /** Receives what it writes to standard error. */
   readonly onLine?: ((line: string) => void) | undefined;
   /** `KILL` for a program that has nothing to save. */
-  readonly endsBy?: "TERM" | "KILL";
+  readonly endsBy?: "TERM" | "INT" | "KILL";
+  /** For a program that refuses to be root. */
+  readonly user?: Pick<Deno.CommandOptions, "uid" | "gid" | "cwd">;
 }
 
 /** Starts a program. */
 export function startChild(
   binary: string,
   args: readonly string[],
-  { onLine, endsBy = "TERM" }: ChildOptions,
+  { onLine, endsBy = "TERM", user }: ChildOptions,
 ): Child {
-  const child = spawn(binary, args, endsBy);
+  const child = spawn(binary, args, endsBy, user);
   const tail: string[] = [];
   const reading = readLines(child.stderr, (line) => {
     tail.push(line);
@@ -85,8 +87,14 @@ export function startChild(
   return { pid: child.pid, tail, ended, close };
 }
 
-function spawn(binary: string, args: readonly string[], signal: string): Deno.ChildProcess {
+function spawn(
+  binary: string,
+  args: readonly string[],
+  signal: string,
+  user: ChildOptions["user"],
+): Deno.ChildProcess {
   const command = new Deno.Command("sh", {
+    ...user,
     args: ["-c", SHELL, "sh", signal, binary, ...args],
     // The environment of the server holds the key of the state, and ETCD_… may mean another etcd.
     clearEnv: true,

@@ -15,6 +15,10 @@ export interface LogFields {
   readonly id?: string;
   readonly cluster?: string;
   readonly machine?: string;
+  readonly host?: string;
+  readonly run?: string;
+  readonly incarnation?: string;
+  readonly operator?: string;
   readonly address?: string;
   readonly attempt?: number;
   readonly count?: number;

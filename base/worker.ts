@@ -18,9 +18,13 @@ export const WORKER_READY = "ready";
  * @param name The name under which `main.ts` knows the worker.
  * @param url The worker's own module, used when the program runs from source.
  */
-export function startWorker(name: string, url: URL): Promise<Worker> {
+export function startWorker(name: string, url: URL, options: WorkerOptions = {}): Promise<Worker> {
   const packed = import.meta.url === Deno.mainModule;
-  const worker = new Worker(packed ? Deno.mainModule : url.href, { type: "module", name });
+  const worker = new Worker(packed ? Deno.mainModule : url.href, {
+    ...options,
+    type: "module",
+    name,
+  });
   return new Promise((resolve, reject) => {
     worker.onerror = (event) => {
       event.preventDefault();

@@ -20,6 +20,7 @@ const SUBCOMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   ctl: async () => (await import("./ctl/command.ts")).ctlCommand(),
   config: async () => (await import("./config/command.ts")).configCommand(),
   dictionary: async () => (await import("./dictionary.ts")).dictionaryCommand(),
+  keeper: async () => (await import("./keeper/command.ts")).keeperCommand(),
   key: async () => (await import("./key.ts")).keyCommand(),
   soul: async () => (await import("./soul/soul.ts")).soulCommand(),
   "soul-lint": async () => (await import("./soul/lint.ts")).soulLintCommand(),
@@ -29,7 +30,7 @@ const SUBCOMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
 };
 
 /** Started by a link with one of these names, the program is that subcommand. */
-export const LINK_NAMES = ["soul", "soulctl", "soul-lint"];
+export const LINK_NAMES = ["keeper", "soul", "soulctl", "soul-lint"];
 
 /** Exit codes: 0 success, 1 failure, 2 wrong usage or configuration. */
 export async function run(typed: readonly string[]): Promise<void> {

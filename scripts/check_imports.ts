@@ -98,6 +98,7 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
       "cosi/store/backup/",
       "cosi/store/rotate_key.ts",
       "soulstack/soul/",
+      "soulstack/keeper/",
     ],
   }],
   // The entry point picks a subcommand or a worker by name and loads nothing else.

@@ -18,7 +18,7 @@ type Floors = readonly (readonly string[])[];
 
 /** A room imports from itself and from lower floors, not from the others of its own floor. */
 const ROOMS: Readonly<Record<string, Floors>> = {
-  "lang/": [[LOOSE], ["yaml/"], ["template/", "cel/"]],
+  "lang/": [[LOOSE], ["yaml/"], ["template/", "cel/", "config/"]],
   // No loose files: the faces alone stand on top.
   "rpc/": [
     ["stream/"],
@@ -51,7 +51,18 @@ const ROOMS: Readonly<Record<string, Floors>> = {
     ["tunnel_host.ts"],
     ["tunnel_worker.ts"],
   ],
-  "soulstack/": [["destiny/"], ["soul/"]],
+  "soulstack/": [["destiny/"], ["soul/", "keeper/"]],
+  "soulstack/keeper/": [
+    [LOOSE, "config/", "programs/"],
+    ["store/", "vault/"],
+    ["cluster/", "sources/"],
+    ["backends.ts"],
+    ["access/", "runs/"],
+    ["stream/", "push/", "reaper/"],
+    ["hosts.ts"],
+    ["api/"],
+    ["serve.ts", "check.ts"],
+  ],
   "soulstack/destiny/": [
     ["modules/", LOOSE],
     ["document/"],
@@ -64,7 +75,9 @@ const ROOMS: Readonly<Record<string, Floors>> = {
   "soulstack/soul/": [["host/"], ["archive/", "backends/"], ["modules/"], [LOOSE]],
   "access/": [["signature/"], ["accounts/"], ["rights/"], ["audit/"], ["sign_in/"], ["issuer/"]],
   "talos/": [["config/"], [LOOSE]],
-  "cli/": [[LOOSE], ["ctl/", "soul/", "config/"], ["lab/"], ["program.ts"]],
+  "cli/": [[LOOSE], ["ctl/", "soul/", "config/"], ["soulctl/"], ["lab/", "keeper/"], [
+    "program.ts",
+  ]],
   "server/": [
     ["config/"],
     ["compression/", "seed/"],

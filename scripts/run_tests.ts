@@ -34,6 +34,7 @@ const APART = {
   "--durability": "tests/durability/",
   "--hosts": "tests/hosts/",
   "--install": "tests/install/",
+  "--keeper": "tests/keeper/",
 } as const;
 
 /** The option that asks for one of these folders. */

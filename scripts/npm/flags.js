@@ -28,4 +28,4 @@ export const PERMISSIONS = [
 ];
 
 /** @type {readonly string[]} */
-export const UNSTABLE = ["--unstable-net", "--unstable-kv"];
+export const UNSTABLE = ["--unstable-net", "--unstable-kv", "--unstable-worker-options"];

@@ -10,7 +10,7 @@
 import { isServedToStrangers } from "../../access/rights/methods.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { Caller } from "../../rpc/grpc/caller.ts";
-import { reachOf } from "../config/address.ts";
+import { reachOf } from "../../lang/config/address.ts";
 
 /** The refusal of what is not served to strangers. */
 export function needsAccounts(): CodedError {

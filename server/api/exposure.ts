@@ -9,7 +9,7 @@
 import type { ResourceType } from "../../cosi/resource.ts";
 import { rightsOf } from "../../resources/rights.ts";
 import type { Config } from "../config/parse_config.ts";
-import { reachOf } from "../config/address.ts";
+import { reachOf } from "../../lang/config/address.ts";
 import { REMOVABLE } from "./removals.ts";
 
 function names(types: readonly ResourceType[]): string {

@@ -41,7 +41,7 @@ import { type Role, satisfies } from "../../resources/auth/roles.ts";
 import type { Caller } from "../../rpc/grpc/caller.ts";
 import type { CallContext } from "../../rpc/grpc/service.ts";
 import type { HttpRequest } from "../../rpc/http1/routes.ts";
-import { reachOf } from "../config/address.ts";
+import { reachOf } from "../../lang/config/address.ts";
 import { admitAnonymous, needsAccounts } from "./anonymous.ts";
 import { createAvailability } from "./availability.ts";
 

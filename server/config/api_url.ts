@@ -8,7 +8,7 @@
 
 import { dirname, join } from "node:path";
 import { formatHostPort } from "../../lang/host_port.ts";
-import { reachOf } from "./address.ts";
+import { reachOf } from "../../lang/config/address.ts";
 import type { ConfigDocument } from "./document.ts";
 
 type Settings = Omit<ConfigDocument, "talosVersions">;

@@ -2,8 +2,13 @@
 
 /** The keys of the audit log. @module */
 
-import { key, optionalKey, section } from "./schema.ts";
-import { parseDatabasePath, parseFlag, parseSize, parseTimeSpan } from "./values.ts";
+import { key, optionalKey, section } from "../../lang/config/schema.ts";
+import {
+  parseDatabasePath,
+  parseFlag,
+  parseSize,
+  parseTimeSpan,
+} from "../../lang/config/values.ts";
 
 /** Below this the file's own pages would leave no room for events. */
 const SMALLEST_BYTES = 1 << 20;

@@ -3,8 +3,8 @@
 /** The keys under `auth`. @module */
 
 import { OIDC } from "./oidc_section.ts";
-import { key, section } from "./schema.ts";
-import { parseFlag, parseTimeSpan } from "./values.ts";
+import { key, section } from "../../lang/config/schema.ts";
+import { parseFlag, parseTimeSpan } from "../../lang/config/values.ts";
 
 /** Who may call. */
 export const AUTH = section({

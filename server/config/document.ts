@@ -23,7 +23,7 @@ import {
   type Schema,
   section,
   type ValueOf,
-} from "./schema.ts";
+} from "../../lang/config/schema.ts";
 import {
   parseAnyText,
   parseBind,
@@ -45,7 +45,7 @@ import {
   parseVersion,
   parseWebUrl,
   parseWhole,
-} from "./values.ts";
+} from "../../lang/config/values.ts";
 
 function flag(fallback: boolean, doc: string): Schema<boolean> {
   return key({ syntax: "true, false", fallback, doc, parse: parseFlag });

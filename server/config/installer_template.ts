@@ -8,7 +8,7 @@
 
 import { codeOf, formatError } from "../../base/errors.ts";
 import { parseTemplate, type Template } from "../../lang/template/template.ts";
-import type { Parsed } from "./schema.ts";
+import type { Parsed } from "../../lang/config/schema.ts";
 
 /** What a reference is made of. */
 export interface InstallerFields {

@@ -2,8 +2,8 @@
 
 /** The keys under `kubernetesProxy`. @module */
 
-import { key, optionalKey, section } from "./schema.ts";
-import { parseBind, parseOrigin, parseWhole } from "./values.ts";
+import { key, optionalKey, section } from "../../lang/config/schema.ts";
+import { parseBind, parseOrigin, parseWhole } from "../../lang/config/values.ts";
 
 /** The port through which `kubectl` reaches all clusters. */
 export const KUBERNETES_PROXY = section({

@@ -2,9 +2,16 @@
 
 /** The keys under `auth.oidc`. @module */
 
-import { isSafeUrl } from "./address.ts";
-import { key, list, optionalKey, type Parsed, requiredKey, section } from "./schema.ts";
-import { parseFlag, parseText, parseWebUrl } from "./values.ts";
+import { isSafeUrl } from "../../lang/config/address.ts";
+import {
+  key,
+  list,
+  optionalKey,
+  type Parsed,
+  requiredKey,
+  section,
+} from "../../lang/config/schema.ts";
+import { parseFlag, parseText, parseWebUrl } from "../../lang/config/values.ts";
 
 /** As written: with and without a slash at the end are two issuers. */
 function parseIssuer(value: unknown): Parsed<string> {

@@ -7,13 +7,10 @@
  */
 
 import { dirname, join } from "node:path";
-import { CodedError } from "../../base/errors.ts";
-import { parseYaml } from "../../lang/yaml/parse.ts";
-import { toValue } from "../../lang/yaml/value.ts";
+import { readConfigText } from "../../lang/config/read.ts";
 import type { HostPort } from "../../lang/host_port.ts";
 import { type ConfigDocument, DOCUMENT } from "./document.ts";
 import { checkRules, type PartialDocument } from "./rules.ts";
-import type { Violation } from "./schema.ts";
 
 /** A version that clusters may have. */
 export interface OfferedVersion {
@@ -44,54 +41,12 @@ export interface Config extends Omit<ConfigDocument, "talosVersions"> {
  *   details hold them as `violations`.
  */
 export function parseConfig(text: string): Config {
-  const violations: Violation[] = [];
-  const report = (violation: Violation): void => void violations.push(violation);
-  const source = readYaml(text, report);
-  const document = violations.length === 0 ? DOCUMENT.read(source, "", report) : undefined;
-  // What was reported is missing here, which the type of a complete document does not say.
-  if (document !== undefined) checkRules(document as PartialDocument, source, report);
-  if (violations.length > 0 || document === undefined) throw refuse(violations);
-  return complete(document);
-}
-
-function readYaml(text: string, report: (violation: Violation) => void): unknown {
-  try {
-    const parsed = parseYaml(text);
-    const [root, second] = parsed.roots;
-    if (second !== undefined) {
-      report({ path: "", value: undefined, rule: 'must be a single one: take away "---"' });
-    }
-    return root === undefined ? null : toValue(root.node, parsed);
-  } catch (error) {
-    if (!(error instanceof CodedError)) throw error;
-    const { line, column, reason } = error.details;
-    const hasPlace = typeof reason === "string";
-    report({
-      path: hasPlace ? `line ${line}, column ${column}` : "",
-      value: undefined,
-      rule: hasPlace ? `is not valid YAML: ${reason}` : `cannot be read: ${error.message}`,
-    });
-    return undefined;
-  }
-}
-
-/** Puts a violation into words, as one line. */
-function describeViolation({ path, value, rule }: Violation): string {
-  const where = path === "" ? "the document" : path;
-  return value === undefined
-    ? `${where} ${rule}`
-    : `${where} ${rule}: current value is ${JSON.stringify(value)}`;
-}
-
-function refuse(violations: readonly Violation[]): CodedError {
-  const lines = violations.map((violation) => `\n  ${describeViolation(violation)}`);
-  const count = violations.length === 1 ? "1 violation" : `${violations.length} violations`;
-  return new CodedError(
-    "invalidArgument",
-    `Cannot use the configuration, ${count}:${lines.join("")}`,
-    {
-      details: { violations },
-    },
+  return complete(
+    readConfigText(
+      text,
+      DOCUMENT,
+      (document, source, report) => checkRules(document as PartialDocument, source, report),
+    ),
   );
 }
 

@@ -4,7 +4,7 @@ import { deepStrictEqual, match, ok, strictEqual, throws } from "node:assert/str
 import { CodedError } from "../../base/errors.ts";
 import { renderConfigDocs } from "./config_docs.ts";
 import { type Config, parseConfig } from "./parse_config.ts";
-import type { Violation } from "./schema.ts";
+import type { Violation } from "../../lang/config/schema.ts";
 
 const MINIMAL = `
 machineApiAdvertisedUrl: grpc://batuta.example.org:8090

@@ -7,10 +7,10 @@
  */
 
 import { formatHostPort, type HostPort } from "../../lang/host_port.ts";
-import { isSafeUrl, reachOf } from "./address.ts";
+import { isSafeUrl, reachOf } from "../../lang/config/address.ts";
 import type { ConfigDocument } from "./document.ts";
-import type { Report } from "./schema.ts";
-import { hasIpHost } from "./values.ts";
+import type { Report } from "../../lang/config/schema.ts";
+import { hasIpHost } from "../../lang/config/values.ts";
 
 /** A document in which every value that broke its own rule is missing. */
 type Partially<T> = T extends readonly (infer I)[] ? readonly Partially<I>[]

@@ -22,7 +22,7 @@ import { InfraProviderStatus } from "../../resources/provider/infra_provider_sta
 import { MachineRequest } from "../../resources/provider/machine_request.ts";
 import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";
 import { makeJoinConfig } from "../../talos/config/join_config.ts";
-import { formatMachineApiUrl } from "../config/address.ts";
+import { formatMachineApiUrl } from "../../lang/config/address.ts";
 import type { Config } from "../config/parse_config.ts";
 import { encodeToken } from "./tokens.ts";
 import { EVENTS_PORT, LOGS_PORT } from "../config/tunnel_ports.ts";

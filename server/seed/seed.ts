@@ -25,7 +25,7 @@ import { FeaturesConfig } from "../../resources/system/features_config.ts";
 import { SysVersion } from "../../resources/system/sys_version.ts";
 import { makeJoinConfig } from "../../talos/config/join_config.ts";
 import { formatHostPort } from "../../lang/host_port.ts";
-import { formatMachineApiUrl } from "../config/address.ts";
+import { formatMachineApiUrl } from "../../lang/config/address.ts";
 import type { Config } from "../config/parse_config.ts";
 import { seedMedia } from "./media.ts";
 import { checkRemovedProviders, seedProviders } from "./providers.ts";

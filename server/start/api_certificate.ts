@@ -10,7 +10,7 @@ import { systemClock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
 import { parseAuthorities } from "../../rpc/stream/client_certificate.ts";
 import { ensureOwnCertificate } from "../api/own_certificate.ts";
-import { reachOf } from "../config/address.ts";
+import { reachOf } from "../../lang/config/address.ts";
 import { apiDirectoryOf, apiHostOf } from "../config/api_url.ts";
 import { type Context, inBackground } from "./context.ts";
 

@@ -22,7 +22,7 @@ import { listenTls } from "../../rpc/stream/tls_listener.ts";
 import { createGate, type Gate } from "../api/gate.ts";
 import { createGatedServer } from "../api/gated_server.ts";
 import { createHttpRoutes } from "../api/http.ts";
-import { reachOf } from "../config/address.ts";
+import { reachOf } from "../../lang/config/address.ts";
 import type { Config } from "../config/parse_config.ts";
 import { apiUrlOf, hasApiTls } from "../config/api_url.ts";
 import { type ApiCertificate, openApiCertificate, readNamedAuthority } from "./api_certificate.ts";

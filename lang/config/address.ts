@@ -7,7 +7,7 @@
  */
 
 import { isIP } from "node:net";
-import { formatHostPort, type HostPort } from "../../lang/host_port.ts";
+import { formatHostPort, type HostPort } from "../host_port.ts";
 
 /** Writes the address at which machines ask to join. */
 export function formatMachineApiUrl(

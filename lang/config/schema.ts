@@ -11,7 +11,7 @@
 
 import { findNearest } from "../../base/nearest.ts";
 import { REDACTED, redactUrl } from "../../base/redact.ts";
-import { showKey, showText } from "../../lang/yaml/shown.ts";
+import { showKey, showText } from "../yaml/shown.ts";
 
 /** One thing wrong with a document. */
 export interface Violation {

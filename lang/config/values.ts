@@ -7,10 +7,10 @@
  */
 
 import { isIP } from "node:net";
-import { parseDuration } from "../../lang/duration.ts";
-import { type HostPort, parseHostPort } from "../../lang/host_port.ts";
-import { parseSize as readSize } from "../../lang/size.ts";
-import { parseVersion as readVersion } from "../../lang/version.ts";
+import { parseDuration } from "../duration.ts";
+import { type HostPort, parseHostPort } from "../host_port.ts";
+import { parseSize as readSize } from "../size.ts";
+import { parseVersion as readVersion } from "../version.ts";
 import type { PortRange } from "../../base/port_range.ts";
 import { Secret } from "../../base/redact.ts";
 import type { Parsed } from "./schema.ts";

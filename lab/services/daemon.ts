@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** A server program of this machine that can be killed, frozen and started again. @module */
+
+import { join } from "node:path";
+import { type Child, type ChildOptions, startChild } from "../../base/child.ts";
+import { systemClock } from "../../base/clock.ts";
+import { CodedError } from "../../base/errors.ts";
+
+/** The faults that a service can be given. It comes back at the same address. */
+export interface Daemon {
+  start(): Promise<void>;
+  kill(): Promise<void>;
+  freeze(): void;
+  thaw(): void;
+  close(): Promise<void>;
+}
+
+const START_WITHIN_MS = 120_000;
+
+function namesIn(folder: string): string[] {
+  try {
+    return [...Deno.readDirSync(folder)].map(({ name }) => name);
+  } catch {
+    return [];
+  }
+}
+
+/** Looks on the path, and where Debian keeps the programs of PostgreSQL. */
+export function findProgram(name: string): string | undefined {
+  const debian = namesIn("/usr/lib/postgresql").sort((a, b) => Number(b) - Number(a)).map((
+    version,
+  ) => `/usr/lib/postgresql/${version}/bin`);
+  const folder = [...Deno.env.get("PATH")?.split(":") ?? [], ...debian].find((each) =>
+    namesIn(each).includes(name)
+  );
+  return folder && join(folder, name);
+}
+
+export interface DaemonOptions extends ChildOptions {
+  /** Its first line is the process of the program. */
+  readonly pidFile: string;
+  /** What it writes to standard error when it answers. */
+  readonly ready: RegExp;
+}
+
+export async function startDaemon(
+  program: string,
+  args: readonly string[],
+  options: DaemonOptions,
+): Promise<Daemon> {
+  let child: Child | undefined;
+  let isFrozen = false;
+  const signal = (name: Deno.Signal) => {
+    if (child === undefined) return;
+    const pid = parseInt(Deno.readTextFileSync(options.pidFile));
+    // While it stands still it neither starts children nor gives their numbers back.
+    Deno.kill(pid, "SIGSTOP");
+    const { stdout } = new Deno.Command("pgrep", { args: ["-P", String(pid)] }).outputSync();
+    for (const each of [...new TextDecoder().decode(stdout).match(/\d+/g) ?? [], pid]) {
+      Deno.kill(Number(each), name);
+    }
+    isFrozen = name === "SIGSTOP";
+  };
+  const close = async () => {
+    if (isFrozen) signal("SIGCONT");
+    await child?.close();
+    child = undefined;
+  };
+  const start = async (triesLeft = 5): Promise<void> => {
+    if (child !== undefined) return;
+    const ready = Promise.withResolvers<string | undefined>();
+    const timer = setTimeout(() => ready.resolve("it does not get ready"), START_WITHIN_MS);
+    child = startChild(program, args, {
+      ...options,
+      onLine: (line) => options.ready.test(line) && ready.resolve(undefined),
+    });
+    const failure = await Promise.race([ready.promise, child.ended]);
+    clearTimeout(timer);
+    if (failure === undefined) return;
+    await close();
+    // The killed processes of PostgreSQL hold their shared memory for a moment.
+    if (triesLeft === 0 || !failure.includes("still in use")) {
+      throw new CodedError("unavailable", `Cannot start ${program}: ${failure}`);
+    }
+    await systemClock.sleep(500);
+    await start(triesLeft - 1);
+  };
+  await start();
+  return {
+    start: () => start(),
+    close,
+    freeze: () => signal("SIGSTOP"),
+    thaw: () => signal("SIGCONT"),
+    kill() {
+      signal("SIGKILL");
+      return close();
+    },
+  };
+}
+
+/** Runs a program to its end and returns what it printed. */
+export async function runProgram(
+  program: string,
+  args: readonly string[],
+  options: Deno.CommandOptions = {},
+): Promise<string> {
+  const { success, stdout, stderr } = await new Deno.Command(program, {
+    ...options,
+    args: [...args],
+    stdin: "null",
+  }).output();
+  if (success) return new TextDecoder().decode(stdout);
+  throw new CodedError(
+    "failedPrecondition",
+    `Cannot run ${program}: ${new TextDecoder().decode(stderr).trim()}`,
+  );
+}

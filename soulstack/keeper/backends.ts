@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What a Keeper stands on; it starts with all of it or not at all. @module */
+
+import type { Redis } from "ioredis";
+import { Registry } from "prom-client";
+import { CodedError, formatError } from "../../base/errors.ts";
+import type { Logger } from "../../base/log.ts";
+import { closeRedis, openRedis } from "./cluster/redis.ts";
+import { createSignals, type Signals } from "./cluster/signals.ts";
+import type { KeeperConfig } from "./config/config.ts";
+import { openPrograms, type Programs } from "./programs/programs.ts";
+import { Catalogue } from "./sources/catalogue.ts";
+import { Git } from "./sources/git.ts";
+import { type Database, openDatabase } from "./store/database.ts";
+import { migrate } from "./store/migrations.ts";
+import { openVault, type Vault } from "./vault/vault.ts";
+
+export interface Backends {
+  readonly config: KeeperConfig;
+  readonly log: Logger;
+  readonly sql: Database;
+  readonly redis: Redis;
+  readonly signals: Signals;
+  readonly vault: Vault;
+  readonly programs: Programs;
+  readonly catalogue: Catalogue;
+  readonly metrics: Registry;
+}
+
+/** Connects and writes nothing. Vault knows the way to the other two, whose faults are told together. */
+export async function connect(
+  config: KeeperConfig,
+  log: Logger,
+): Promise<Omit<Backends, "programs" | "catalogue"> & AsyncDisposable> {
+  await using stack = new AsyncDisposableStack();
+  const metrics = new Registry();
+  const vault = stack.adopt(await openVault(config.vault, log, metrics), (each) => each.close());
+  const faults: string[] = [];
+  const note = (error: unknown) => void faults.push(formatError(error));
+  const sql = await vault.resolve(config.postgres.dsn_ref, "dsn").then((dsn) =>
+    openDatabase(dsn, config.postgres)
+  ).catch(note);
+  stack.defer(() => sql?.end({ timeout: 1 }));
+  const dial = async () => {
+    const reference = config.redis.password_ref;
+    return stack.adopt(
+      await openRedis(config.redis, reference && await vault.resolve(reference, "password"), log),
+      closeRedis,
+    );
+  };
+  const redis = await dial().catch(note);
+  if (sql === undefined || redis === undefined) {
+    throw new CodedError("unavailable", faults.join("\n"));
+  }
+  const signals = createSignals(redis, await dial());
+  const opened = stack.move();
+  return {
+    config,
+    log,
+    metrics,
+    vault,
+    sql,
+    redis,
+    signals,
+    [Symbol.asyncDispose]: () => opened.disposeAsync(),
+  };
+}
+
+/** Connects and brings the schema up to date; `stack` closes all of it. */
+export async function openBackends(
+  config: KeeperConfig,
+  log: Logger,
+  stack: AsyncDisposableStack,
+): Promise<Backends> {
+  const connected = stack.use(await connect(config, log));
+  await migrate(connected.sql);
+  const programs = stack.adopt(await openPrograms(), (each) => each.close());
+  return {
+    ...connected,
+    programs,
+    catalogue: new Catalogue(connected.sql, new Git(programs, config.git)),
+  };
+}

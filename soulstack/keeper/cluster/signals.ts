@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Hints between instances, the sender among them. Any may be lost: each needs a poll behind it.
+ *
+ * @module
+ */
+
+import type { Redis } from "ioredis";
+
+export interface Signals {
+  send(channel: string, text: string): void;
+  /** Listens until the result is called. */
+  on(channel: string, listener: (text: string) => void): () => void;
+}
+
+/** Channels stay subscribed, so there must be a bounded number of them. */
+export function createSignals(redis: Redis, subscriber: Redis): Signals {
+  const listeners = new Map<string, Set<(text: string) => void>>();
+  const subscribe = (channel: string) => void subscriber.subscribe(channel).catch(() => {});
+  subscriber.on("ready", () => listeners.keys().forEach(subscribe));
+  subscriber.on(
+    "message",
+    (channel: string, text: string) =>
+      listeners.get(channel)?.forEach((listener) => listener(text)),
+  );
+  return {
+    send: (channel, text) => void redis.publish(channel, text).catch(() => {}),
+    on(channel, listener) {
+      if (!listeners.has(channel)) subscribe(channel);
+      const set = listeners.get(channel) ?? new Set();
+      listeners.set(channel, set.add(listener));
+      return () => void set.delete(listener);
+    },
+  };
+}

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The kinds of keys that `keeper.yml` has several of. @module */
+
+import { key, type KeyOptions, type Schema } from "../../../lang/config/schema.ts";
+import {
+  parseBind,
+  parseFlag,
+  parseText,
+  parseTimeSpan,
+  parseWhole,
+} from "../../../lang/config/values.ts";
+import type { HostPort } from "../../../lang/host_port.ts";
+import { parseReference, VAULT_PREFIX } from "../../destiny/secrets.ts";
+
+/** A duration, read in ms; whole days may be written as `30d`. */
+export function duration(fallback: string, doc: string): Schema<number> {
+  const parse = (value: unknown) =>
+    parseTimeSpan(1, "above zero")(
+      typeof value === "string" ? value.replace(/^(\d+)d$/, (_, days) => `${days * 24}h`) : value,
+    );
+  return key({ syntax: "duration", doc, fallback, parse });
+}
+
+export function whole(fallback: number, least: number, most: number, doc: string): Schema<number> {
+  return key({ syntax: `${least} to ${most}`, doc, fallback, parse: parseWhole(least, most) });
+}
+
+export function flag(fallback: boolean, doc: string): Schema<boolean> {
+  return key({ syntax: "true or false", doc, fallback, parse: parseFlag });
+}
+
+export function bind(fallback: string, doc: string): Schema<HostPort> {
+  return key({ syntax: "host:port", doc, fallback, parse: parseBind });
+}
+
+export function text(doc: string): KeyOptions<string> {
+  return { syntax: "text", doc, parse: parseText };
+}
+
+export function file(doc: string): KeyOptions<string> {
+  return { ...matching(/^[^\n]+$/, "the path of a file", doc), syntax: "file", secret: true };
+}
+
+export function matching(pattern: RegExp, syntax: string, doc: string): KeyOptions<string> {
+  return {
+    syntax,
+    doc,
+    parse: (value) =>
+      typeof value === "string" && pattern.test(value)
+        ? { ok: value }
+        : { rule: `must be ${syntax}` },
+  };
+}
+
+/** What stands in place of a reference is often the secret itself, so it is never quoted. */
+export function reference(doc: string): KeyOptions<string> {
+  return {
+    syntax: "reference",
+    doc,
+    secret: true,
+    parse: (value) =>
+      typeof value === "string" && value.startsWith(VAULT_PREFIX) &&
+        parseReference(value.slice(VAULT_PREFIX.length))
+        ? { ok: value }
+        : { rule: 'must be "vault:<mount>/<path>" or "vault:<mount>/<path>#<field>"' },
+  };
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The one thread of a Keeper that may start programs. @module */
+
+import { formatError } from "../../../base/errors.ts";
+import { WORKER_READY } from "../../../base/worker.ts";
+import type { Exit, Question, Reply } from "./messages.ts";
+
+/** What finds keys, proxies and authorities; the token of Vault stays behind. */
+const INHERITED =
+  /^(?:PATH|HOME|TMPDIR|SSH_AUTH_SOCK|SSL_CERT_(?:FILE|DIR)|GIT_(?:SSH_COMMAND|SSL_CAINFO|CONFIG_GLOBAL)|(?:https?|no|all)_proxy)$/i;
+const STDERR_LENGTH = 4096;
+/** A program's own children may keep its error output open. */
+const LINGER_MS = 500;
+
+const running = new Map<
+  number,
+  { process: Deno.ChildProcess; input: WritableStreamDefaultWriter<Uint8Array> }
+>();
+const outputs = new Map<number, ReadableStreamDefaultReader<Uint8Array>>();
+
+async function run({ child, name, args, env }: Question & { kind: "run" }): Promise<Exit> {
+  const inherited = Object.entries(Deno.env.toObject()).filter(([key]) => INHERITED.test(key));
+  const process = new Deno.Command(name, {
+    args: [...args],
+    clearEnv: true,
+    env: { ...Object.fromEntries(inherited), ...env },
+    stdin: "piped",
+    stdout: "piped",
+    stderr: "piped",
+  }).spawn();
+  const input = process.stdin.getWriter();
+  running.set(child, { process, input });
+  outputs.set(child, process.stdout.getReader());
+  let stderr = "";
+  const stop = new AbortController();
+  const reading = process.stderr.pipeThrough(new TextDecoderStream()).pipeTo(
+    new WritableStream({ write: (text) => void (stderr = (stderr + text).slice(-STDERR_LENGTH)) }),
+    { signal: stop.signal },
+  ).catch(() => {});
+  const { code } = await process.status;
+  running.delete(child);
+  input.abort().catch(() => {});
+  const timer = setTimeout(() => stop.abort(), LINGER_MS);
+  await reading;
+  clearTimeout(timer);
+  return { code, stderr };
+}
+
+async function answer(question: Question): Promise<unknown> {
+  const [child, output] = [running.get(question.child), outputs.get(question.child)];
+  switch (question.kind) {
+    case "run":
+      return await run(question);
+    case "write":
+      if (child === undefined) throw new Error("The program has ended");
+      return await child.input.write(question.bytes);
+    case "end":
+      return await child?.input.close();
+    case "read": {
+      const bytes = (await output?.read())?.value;
+      if (bytes === undefined) outputs.delete(question.child);
+      return bytes?.slice();
+    }
+    case "kill":
+      outputs.delete(question.child);
+      output?.cancel().catch(() => {});
+      return child?.process.kill();
+  }
+}
+
+const port = globalThis as unknown as {
+  onmessage: (event: MessageEvent<Question>) => void;
+  postMessage(message: Reply | string): void;
+};
+port.onmessage = ({ data }) =>
+  answer(data).then(
+    (value) => port.postMessage({ id: data.id, value }),
+    (error) => port.postMessage({ id: data.id, error: formatError(error) }),
+  );
+port.postMessage(WORKER_READY);

@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Puts one instance of the Keeper together. @module */
+
+import type { Logger } from "../../base/log.ts";
+import { requireOperator } from "./access/first_operator.ts";
+import { type Backends, openBackends } from "./backends.ts";
+import type { KeeperConfig } from "./config/config.ts";
+
+/** A running instance. */
+export interface Keeper {
+  readonly backends: Backends;
+  close(): Promise<void>;
+}
+
+/** Starts all parts; when one fails, those before it are closed. */
+export async function startKeeper(
+  config: KeeperConfig,
+  { log }: { readonly log: Logger },
+): Promise<Keeper> {
+  await using stack = new AsyncDisposableStack();
+  const backends = await openBackends(config, log, stack);
+  await requireOperator(backends.sql);
+  const started = stack.move();
+  log.info("keeper started", { id: config.kid });
+  return { backends, close: () => started.disposeAsync() };
+}

@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Services and destinies at exact commits. A run stores its pin, so that every instance reads the
+ * same sources, wherever a branch has moved since.
+ *
+ * @module
+ */
+
+import { parseDuration } from "../../../lang/duration.ts";
+import { SourceError } from "../../destiny/finding.ts";
+import { lint, type Linted } from "../../destiny/lint/lint.ts";
+import { listDependencies, type ServiceDefinition } from "../../destiny/source/definition.ts";
+import { type Files, Sources } from "../../destiny/source/sources.ts";
+import type { Destiny } from "../../destiny/source/task.ts";
+import { problem } from "../problem.ts";
+import type { Queries } from "../store/database.ts";
+import type { Git } from "./git.ts";
+
+/** A repository at one commit, with the destinies that it takes from other repositories. */
+export interface Pin {
+  readonly name: string;
+  readonly git: string;
+  readonly ref: string;
+  readonly commit: string;
+  readonly destinies: readonly Pin[];
+}
+
+/** Where a service is. */
+export interface Registration {
+  readonly name: string;
+  readonly git: string;
+  readonly ref: string;
+  /** For how long an instance trusts what git said of the ref. */
+  readonly refresh?: string | null | undefined;
+}
+
+const CACHED = 128;
+
+/** Keeps what was used last, and no failure. */
+function cached<T>(
+  cache: Map<string, Promise<T>>,
+  key: string,
+  load: () => Promise<T>,
+): Promise<T> {
+  const value = cache.get(key) ?? load();
+  value.catch(() => cache.delete(key));
+  cache.delete(key);
+  cache.set(key, value);
+  if (cache.size > CACHED) cache.delete(cache.keys().next().value ?? "");
+  return value;
+}
+
+export class Catalogue {
+  readonly #commits = new Map<string, Promise<string>>();
+  readonly #files = new Map<string, Promise<Files>>();
+  readonly #linted = new Map<string, Promise<Linted>>();
+
+  constructor(readonly sql: Queries, readonly git: Git) {}
+
+  /** A registered service, by default at its registered ref. */
+  async pinService(name: string, ref?: string): Promise<Pin> {
+    const [row] = await this.sql<
+      Registration[]
+    >`select name, git, ref, refresh from services where name = ${name}`;
+    if (row === undefined) {
+      throw problem(
+        "service-not-registered",
+        `There is no service "${name}": register it with "soulctl service register"`,
+      );
+    }
+    return await this.pin({ ...row, ref: ref ?? row.ref });
+  }
+
+  async pin({ name, git, ref, refresh }: Registration): Promise<Pin> {
+    const periodMs = (parseDuration(refresh ?? "0s") ?? 0) * 1000;
+    const resolve = () => this.git.resolve(git, ref);
+    const commit =
+      await (periodMs > 0
+        ? cached(this.#commits, `${git} ${ref} ${Math.floor(Date.now() / periodMs)}`, resolve)
+        : resolve());
+    const files = await this.files({ git, commit });
+    const isInside = (destiny: string) =>
+      files.keys().some((path) =>
+        [destiny, `destiny-${destiny}`].some((folder) =>
+          `/${path}`.endsWith(`/${folder}/destiny.yml`)
+        )
+      );
+    const destinies = [];
+    for (const each of listDependencies(new Sources(files), ".")) {
+      if (each.git !== undefined || !isInside(each.name)) {
+        destinies.push(await this.pinDestiny(each.name, each.ref, each.git));
+      }
+    }
+    return { name, git, ref, commit, destinies };
+  }
+
+  async pinDestiny(name: string, ref: string, address?: string): Promise<Pin> {
+    const [setting] = await this.sql<
+      { value: string }[]
+    >`select value from settings where key = 'default_destiny_source'`;
+    const git = address ?? setting?.value.replaceAll("{name}", () => name);
+    if (!git) {
+      throw problem(
+        "validation-failed",
+        `Cannot tell where destiny "${name}" is: name the place of destinies with "soulctl settings set --default-destiny-source"`,
+      );
+    }
+    return { name, git, ref, commit: await this.git.resolve(git, ref), destinies: [] };
+  }
+
+  files({ git, commit }: Pick<Pin, "git" | "commit">): Promise<Files> {
+    return cached(this.#files, `${commit} ${git}`, () => this.git.readFiles(git, commit));
+  }
+
+  #lint(pin: Pin): Promise<Linted> {
+    return cached(
+      this.#linted,
+      [pin, ...pin.destinies].map(({ commit, git }) => `${commit} ${git}`).join(),
+      async () => {
+        const files = new Map(await this.files(pin));
+        const folderOf = ({ name }: Pin) => `@destiny/${name}`;
+        for (const destiny of pin.destinies) {
+          for (const [path, text] of await this.files(destiny)) {
+            files.set(
+              `${folderOf(destiny)}/${path}`,
+              text,
+            );
+          }
+        }
+        const linted = lint(files, pin.destinies.map(folderOf));
+        const errors = linted.findings.filter(({ severity }) => severity === "error");
+        if (errors.length > 0) throw new SourceError(errors);
+        return linted;
+      },
+    );
+  }
+
+  /** @throws SourceError with all that the linter finds. */
+  async service(pin: Pin): Promise<ServiceDefinition> {
+    return (await this.#lint(pin)).services.get(".") ?? lacks(pin, "service.yml");
+  }
+
+  /** @throws SourceError with all that the linter finds. */
+  async destiny(pin: Pin): Promise<Destiny> {
+    return (await this.#lint(pin)).destinies.get(".") ?? lacks(pin, "destiny.yml");
+  }
+}
+
+function lacks({ git, ref }: Pin, file: string): never {
+  throw problem("validation-failed", `Repository "${git}" has no ${file} at its top in "${ref}"`);
+}

@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Refs and files of repositories. Nothing is checked out, and nothing stays on the disk.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import { suggest } from "../../destiny/finding.ts";
+import type { Files } from "../../destiny/source/sources.ts";
+import type { KeeperConfig } from "../config/config.ts";
+import { problem } from "../problem.ts";
+import type { Programs } from "../programs/programs.ts";
+
+export interface Ref {
+  readonly name: string;
+  readonly type: "tag" | "branch";
+  readonly commit: string;
+}
+
+const MAX_FILE_MIB = 4;
+const MAX_TOTAL_MIB = 64;
+
+export class Git {
+  constructor(readonly programs: Programs, readonly config: KeeperConfig["git"]) {}
+
+  /** Refuses an address that holds a secret, or that git would take for something else. */
+  checkAddress(url: string): void {
+    if (/^https?:\/\/[^/]*@|^\w+:\/\/[^/]*:[^/]*@|\?/.test(url)) {
+      throw problem(
+        "validation-failed",
+        "The address of a repository is stored and shown, so it must hold no credentials: give the Keeper's user an SSH key or a credential helper of git",
+      );
+    }
+    if (/^(?:file:\/\/)?\//.test(url)) {
+      if (this.config.allow_local) return;
+      throw problem(
+        "validation-failed",
+        `"${url}" is a folder of the Keeper's machine: set git.allow_local to use it`,
+      );
+    }
+    if (/^(?:(?:https|ssh):\/\/[\w[]|\w[\w.@-]*:(?!:|\/\/))[!-~]+$/.test(url)) return;
+    throw problem(
+      "validation-failed",
+      `A repository must be "https://…", "ssh://…" or "user@host:path": current value is "${url}"`,
+    );
+  }
+
+  async #run(url: string, args: readonly string[], input = ""): Promise<Buffer> {
+    const { allow_local, timeout } = this.config;
+    const git = this.programs.start("git", args, {
+      GIT_ALLOW_PROTOCOL: allow_local ? "https:ssh:file" : "https:ssh",
+      GIT_TERMINAL_PROMPT: "0",
+    });
+    let reason: string | undefined;
+    const timer = setTimeout(() => {
+      reason = `no answer within ${timeout} ms`;
+      git.kill();
+    }, timeout);
+    try {
+      // Why a program stops reading, its exit tells.
+      ReadableStream.from(input ? [Buffer.from(input)] : []).pipeTo(git.stdin).catch(() => {});
+      const parts: Uint8Array[] = [];
+      let size = 0;
+      for await (const part of git.stdout) {
+        parts.push(part);
+        if ((size += part.length) > MAX_TOTAL_MIB << 20) {
+          throw problem(
+            "validation-failed",
+            `Repository "${url}" has more than ${MAX_TOTAL_MIB} MiB of sources`,
+          );
+        }
+      }
+      const { code, stderr } = await git.exit;
+      if (code === 0 && reason === undefined) return Buffer.concat(parts);
+      throw problem(
+        "git-unreachable",
+        `Cannot read repository "${url}": ${reason ?? stderr.trim().split(/\s*\n/, 2).join(" ")}`,
+      );
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  async listRefs(url: string): Promise<Ref[]> {
+    this.checkAddress(url);
+    const lines = String(await this.#run(url, ["ls-remote", "--heads", "--tags", "--", url]));
+    const refs = new Map<string, Ref>();
+    // The commit of an annotated tag follows the tag itself, and replaces it.
+    for (
+      const [, commit = "", kind, name = ""] of lines.matchAll(
+        /^(\w+)\trefs\/(heads|tags)\/([^^\n]+)/gm,
+      )
+    ) {
+      refs.set(`${kind}/${name}`, { name, type: kind === "tags" ? "tag" : "branch", commit });
+    }
+    return [...refs.values()];
+  }
+
+  /** The commit of a tag, else of a branch; a whole commit stands for itself. */
+  async resolve(url: string, ref: string): Promise<string> {
+    if (/^[0-9a-f]{40}$/i.test(ref)) return ref.toLowerCase();
+    const refs = await this.listRefs(url);
+    const found = refs.findLast(({ name, type }) =>
+      ref === name || ref === `refs/${type === "tag" ? "tags" : "heads"}/${name}`
+    );
+    if (found !== undefined) return found.commit;
+    throw problem(
+      "validation-failed",
+      `"${ref}" is no tag, branch or whole commit of "${url}": ${
+        suggest(ref, refs.map(({ name }) => name))
+      }`,
+    );
+  }
+
+  /** The sources in a commit. */
+  async readFiles(url: string, commit: string): Promise<Files> {
+    this.checkAddress(url);
+    const folder = await Deno.makeTempDir({ prefix: "keeper-git-" });
+    const git = (args: readonly string[], input?: string) =>
+      this.#run(url, ["--git-dir", folder, "-c", "maintenance.auto=false", ...args], input);
+    try {
+      await git(["init", "--quiet", "--bare", "--template="]);
+      await git(["fetch", "--quiet", "--depth=1", "--no-tags", "--", url, commit]);
+      const files = new Map<string, string | Error>();
+      const wanted = String(await git(["ls-tree", "-r", "-l", "-z", commit])).split("\0").flatMap(
+        (line) => {
+          const [, mode, id, size, path] =
+            /^(\d+) blob (\w+) +(\d+)\t(.+\.(?:ya?ml|tmpl))$/.exec(line) ?? [];
+          if (path === undefined || /(?:^|\/)(?:\.|(?:tests|node_modules)\/)/.test(path)) return [];
+          if (mode !== "120000" && Number(size) <= MAX_FILE_MIB << 20) {
+            return { id, path, size: Number(size) };
+          }
+          files.set(
+            path,
+            new Error(`A source in git must be a regular file of at most ${MAX_FILE_MIB} MiB`),
+          );
+          return [];
+        },
+      );
+      const blobs = await git(["cat-file", "--batch"], wanted.map(({ id }) => `${id}\n`).join(""));
+      let at = 0;
+      for (const { path, size } of wanted) {
+        at = blobs.indexOf("\n", at) + 1;
+        files.set(path, decode(blobs.subarray(at, at + size)));
+        at += size + 1;
+      }
+      return files;
+    } finally {
+      await Deno.remove(folder, { recursive: true });
+    }
+  }
+}
+
+function decode(bytes: Uint8Array): string | Error {
+  try {
+    return new TextDecoder("utf-8", { fatal: true }).decode(bytes);
+  } catch {
+    return new Error("The file is not UTF-8: save it in that encoding");
+  }
+}

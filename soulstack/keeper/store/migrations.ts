@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The versions of the schema. A released file is never changed: add the next one. @module */
+
+import { CodedError } from "../../../base/errors.ts";
+import operators from "./001_operators.sql" with { type: "text" };
+import type { Database, Queries } from "./database.ts";
+
+/** Version N is what the first N make. */
+export const MIGRATIONS: readonly string[] = [operators];
+
+/** The version of a database, 0 for an empty one; refuses one that is newer than `known`. */
+export async function readSchemaVersion(sql: Queries, known = MIGRATIONS.length): Promise<number> {
+  const tables = await sql`select 1 from pg_tables
+    where tablename = 'schema_versions' and schemaname = current_schema()`;
+  if (tables.length === 0) return 0;
+  const [row] = await sql<
+    { version: number }[]
+  >`select max(version) as version from schema_versions`;
+  const version = row?.version ?? 0;
+  if (version <= known) return version;
+  throw new CodedError(
+    "failedPrecondition",
+    `Cannot use PostgreSQL: its schema has version ${version}, this Keeper knows ${known}: run a newer Keeper`,
+  );
+}
+
+/** Applies what is missing, each in a transaction; instances that start together take turns. */
+export async function migrate(database: Database, migrations = MIGRATIONS): Promise<void> {
+  for (let isDone = false; !isDone;) {
+    isDone = await database.begin(async (sql) => {
+      await sql`select pg_advisory_xact_lock(hashtext('keeper schema'))`;
+      const version = await readSchemaVersion(sql, migrations.length);
+      const next = migrations[version];
+      if (next === undefined) return true;
+      try {
+        await sql`create table if not exists schema_versions (
+          version integer primary key, applied_at timestamptz not null default now())`;
+        await sql.unsafe(next).simple();
+        await sql`insert into schema_versions (version) values (${version + 1})`;
+      } catch (cause) {
+        throw new CodedError(
+          "failedPrecondition",
+          `Cannot bring the schema in PostgreSQL to version ${version + 1}`,
+          { cause },
+        );
+      }
+      return false;
+    });
+  }
+}

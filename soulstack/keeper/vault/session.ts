@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Calls of Vault under a token that is kept alive. @module */
+
+import { CodedError, type ErrorCode } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log.ts";
+import type { Json } from "../../destiny/value.ts";
+import type { KeeperConfig } from "../config/config.ts";
+
+/** The fields of a secret or of an answer. */
+export type Fields = { [key: string]: Json };
+
+/** What Vault answers. */
+export interface Answer {
+  readonly data?: Fields | null;
+  readonly auth?: {
+    readonly client_token: string;
+    readonly lease_duration: number;
+    readonly renewable: boolean;
+  };
+  readonly errors?: readonly string[];
+}
+
+const CODES: Readonly<Record<number, ErrorCode>> = {
+  400: "invalidArgument",
+  403: "permissionDenied",
+};
+const RETRY_SECONDS = 10;
+const DAY_SECONDS = 86_400;
+
+export class VaultSession {
+  readonly #client: Deno.HttpClient;
+  readonly #calls = new Set<AbortController>();
+  #token = "";
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  #isClosed = false;
+
+  constructor(readonly config: KeeperConfig["vault"], readonly log: Logger) {
+    this.#client = Deno.createHttpClient({
+      caCerts: config.ca ? [Deno.readTextFileSync(config.ca)] : [],
+    });
+  }
+
+  async logIn(): Promise<void> {
+    const { auth: { method, role_id = "", secret_id_file = "" }, token } = this.config;
+    if (method === "approle") {
+      const secret_id = (await Deno.readTextFile(secret_id_file)).trim();
+      this.#token = (await this.call("POST", "auth/approle/login", { role_id, secret_id }))?.auth
+        ?.client_token ?? "";
+    } else this.#token = (token?.reveal() ?? Deno.env.get("VAULT_TOKEN") ?? "").trim();
+    if (!/^[!-~]+$/.test(this.#token)) {
+      throw new CodedError(
+        "invalidArgument",
+        "There is no token: set vault.token, VAULT_TOKEN or vault.auth",
+      );
+    }
+    const { ttl } = (await this.call("GET", "auth/token/lookup-self"))?.data ?? {};
+    if (typeof ttl !== "number") {
+      throw new CodedError("unavailable", `"${this.config.addr}" does not answer as Vault does`);
+    }
+    this.#renewWithin(ttl);
+  }
+
+  #renewWithin(seconds: number): void {
+    if (seconds === 0 || this.#isClosed) return;
+    this.#timer = setTimeout(async () => {
+      try {
+        // A fresh login also outlives the longest life that renewals can give.
+        if (this.config.auth.method === "token") {
+          await this.call("POST", "auth/token/renew-self", {});
+        }
+        await this.logIn();
+      } catch (error) {
+        if (!this.#isClosed) this.log.warn("token of vault not renewed", { error });
+        this.#renewWithin(Math.min(seconds, RETRY_SECONDS));
+      }
+    }, Math.min(seconds, DAY_SECONDS) * 500);
+  }
+
+  /** `undefined` where a read finds nothing. */
+  async call(method: string, path: string, body?: Json): Promise<Answer | undefined> {
+    const { addr, timeout } = this.config;
+    const stop = new AbortController();
+    const timer = setTimeout(
+      () => stop.abort(new Error(`No answer within ${timeout} ms`)),
+      timeout,
+    );
+    this.#calls.add(stop);
+    let status: number, text: string;
+    try {
+      const response = await fetch(`${addr}/v1/${path}`, {
+        method,
+        client: this.#client,
+        signal: stop.signal,
+        headers: path.endsWith("approle/login") ? {} : { "x-vault-token": this.#token },
+        body: body === undefined ? null : JSON.stringify(body),
+      });
+      [status, text] = [response.status, await response.text()];
+    } catch (cause) {
+      throw new CodedError("unavailable", `Cannot reach Vault at "${addr}"`, { cause });
+    } finally {
+      clearTimeout(timer);
+      this.#calls.delete(stop);
+    }
+    if (status === 404 && method === "GET") return undefined;
+    const answer = parseAnswer(text);
+    if (status < 300 && answer !== undefined) return answer;
+    const reason = answer?.errors?.join("; ").replace(/\s+/g, " ").trim() ?? "no reason given";
+    throw new CodedError(
+      CODES[status] ?? "unavailable",
+      `Vault answers ${method} "${path}" with ${status}: ${reason}`,
+    );
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    clearTimeout(this.#timer);
+    for (const call of this.#calls) call.abort();
+    this.#client.close();
+  }
+}
+
+/** The parser's own error would quote the text, which may hold a secret. */
+function parseAnswer(text: string): Answer | undefined {
+  try {
+    return JSON.parse(text || "{}");
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Secrets and certificates from Vault; none is cached. @module */
+
+import { Counter, Histogram, type Registry } from "prom-client";
+import { CodedError, codeOf } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log.ts";
+import { parseReference, REFERENCE_FORM, VAULT_PREFIX } from "../../destiny/secrets.ts";
+import type { Json } from "../../destiny/value.ts";
+import type { KeeperConfig } from "../config/config.ts";
+import { type Answer, type Fields, VaultSession } from "./session.ts";
+
+/** A certificate and its authorities, as PEM. */
+export interface Signed {
+  readonly certificate: string;
+  readonly chain: string;
+  readonly serial: string;
+}
+
+/** Every method throws `unavailable` while Vault is away or sealed. */
+export class Vault {
+  readonly #session: VaultSession;
+  /** Whether a mount, with its slash, keeps versions. */
+  readonly #mounts = new Map<string, boolean>();
+  readonly #durations: Histogram;
+  readonly #errors: Counter;
+
+  constructor(session: VaultSession, metrics: Registry | undefined) {
+    const registers = metrics ? [metrics] : [];
+    this.#session = session;
+    this.#durations = new Histogram({
+      name: "keeper_vault_read_duration_seconds",
+      help: "Reads of secrets.",
+      labelNames: ["mount"],
+      registers,
+    });
+    this.#errors = new Counter({
+      name: "keeper_vault_read_errors_total",
+      help: "Failed reads of secrets.",
+      labelNames: ["kind"],
+      registers,
+    });
+  }
+
+  /** Any call below `/v1/`. */
+  call(method: string, path: string, body?: Json): Promise<Answer | undefined> {
+    return this.#session.call(method, path, body);
+  }
+
+  async #locate(path: string, part: "data" | "metadata") {
+    if (parseReference(path)?.path !== path) {
+      throw new CodedError("invalidArgument", REFERENCE_FORM);
+    }
+    let mount = this.#mounts.keys().find((each) => path.startsWith(each));
+    if (mount === undefined) {
+      const found = (await this.call("GET", `sys/internal/ui/mounts/${path}`))?.data;
+      // Other engines would tell the Keeper's own token, or act on a read.
+      if (found?.type !== "kv" && found?.type !== "generic") {
+        throw new CodedError("invalidArgument", `"${path}" lies in no key-value mount of Vault`);
+      }
+      mount = String(found.path);
+      this.#mounts.set(mount, (found.options as Fields | null)?.version === "2");
+    }
+    const hasVersions = this.#mounts.get(mount);
+    return {
+      mount,
+      hasVersions,
+      url: hasVersions ? `${mount}${part}/${path.slice(mount.length)}` : path,
+    };
+  }
+
+  /** The fields at `mount/path`. */
+  async read(path: string): Promise<Fields | undefined> {
+    const done = this.#durations.startTimer();
+    try {
+      const { mount, url, hasVersions } = await this.#locate(path, "data");
+      const data = (await this.call("GET", url))?.data;
+      done({ mount: mount.slice(0, -1) });
+      return (hasVersions ? data?.data as Fields | null : data) ?? undefined;
+    } catch (error) {
+      this.#errors.inc({ kind: codeOf(error) ?? "unknown" });
+      throw error;
+    }
+  }
+
+  async write(path: string, fields: Fields): Promise<void> {
+    const { url, hasVersions } = await this.#locate(path, "data");
+    await this.call("POST", url, hasVersions ? { data: fields } : fields);
+  }
+
+  /** Removes a secret with all its versions. */
+  async remove(path: string): Promise<void> {
+    await this.call("DELETE", (await this.#locate(path, "metadata")).url);
+  }
+
+  /** The text that `vault:mount/path#field` names. */
+  async resolve(reference: string, defaultField: string): Promise<string> {
+    const [path = "", field = defaultField] = reference.slice(VAULT_PREFIX.length).split("#");
+    const value = (await this.read(path))?.[field];
+    if (typeof value === "string" && value !== "") return value;
+    throw new CodedError(
+      "notFound",
+      `Vault has no "${field}" at "${path}": store it with "vault kv put ${path} ${field}=…"`,
+    );
+  }
+
+  /** Has the authority of agents sign a request. */
+  async sign(csr: string, commonName: string, ttlMs: number): Promise<Signed> {
+    const { pki_mount, pki_role } = this.#session.config;
+    const ttl = `${Math.ceil(ttlMs / 1000)}s`;
+    const answer = await this.call("POST", `${pki_mount}/sign/${pki_role}`, {
+      csr,
+      common_name: commonName,
+      ttl,
+    });
+    const { certificate, ca_chain, issuing_ca, serial_number } = answer?.data ?? {};
+    if (typeof certificate !== "string") {
+      throw new CodedError(
+        "unavailable",
+        `Vault gave no certificate: is "${pki_mount}" a PKI mount?`,
+      );
+    }
+    const chain = Array.isArray(ca_chain) && ca_chain.length > 0 ? ca_chain : [issuing_ca];
+    return {
+      certificate: `${certificate}\n`,
+      chain: `${chain.join("\n")}\n`,
+      serial: String(serial_number),
+    };
+  }
+
+  close(): void {
+    this.#session.close();
+  }
+}
+
+/** Logs in. */
+export async function openVault(
+  config: KeeperConfig["vault"],
+  log: Logger,
+  metrics?: Registry,
+): Promise<Vault> {
+  let session: VaultSession | undefined;
+  try {
+    session = new VaultSession(config, log);
+    await session.logIn();
+    return new Vault(session, metrics);
+  } catch (cause) {
+    session?.close();
+    throw new CodedError("unavailable", "Cannot use Vault", { cause });
+  }
+}

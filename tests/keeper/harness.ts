@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Keepers in this process, on a PostgreSQL, a Redis and a Vault of their own. @module */
+
+import { join } from "node:path";
+import { createLogger } from "../../base/log.ts";
+import { commitFiles } from "../../lab/services/repository.ts";
+import { listMissingPrograms, startServices } from "../../lab/services/services.ts";
+import type { ValueMap } from "../../lang/template/values.ts";
+import { mergeDeeply } from "../../soulstack/destiny/value.ts";
+import { initKeeper } from "../../soulstack/keeper/access/first_operator.ts";
+import { parseKeeperConfig } from "../../soulstack/keeper/config/config.ts";
+import { startKeeper } from "../../soulstack/keeper/serve.ts";
+import { openDatabase } from "../../soulstack/keeper/store/database.ts";
+
+const MISSING = listMissingPrograms();
+
+export type Stack = Awaited<ReturnType<typeof startStack>>;
+
+/** A test with a stack; skipped where a program is missing. */
+export function stackTest(
+  name: string,
+  body: (stack: Stack, t: Deno.TestContext) => Promise<void>,
+): void {
+  const ignore = MISSING.length > 0;
+  Deno.test(ignore ? `${name} (needs ${MISSING.join(", ")})` : name, { ignore }, async (t) => {
+    await using stack = await startStack();
+    await body(stack, t);
+  });
+}
+
+/** The services with the schema and the operator `admin`, and no Keeper yet. */
+export async function startStack() {
+  await using starting = new AsyncDisposableStack();
+  const folder = starting.adopt(
+    await Deno.makeTempDir(),
+    (path) => Deno.remove(path, { recursive: true }),
+  );
+  const services = starting.adopt(await startServices(folder), (each) => each.close());
+  const logs: string[] = [];
+  const log = createLogger({ level: "debug", write: (line) => void logs.push(line) });
+  const document = (kid: string, overrides: object = {}) =>
+    JSON.stringify(mergeDeeply(services.document(kid) as ValueMap, overrides as ValueMap));
+  const config = parseKeeperConfig(document("init"));
+  let token = "";
+  await initKeeper(config, log, { aid: "admin", keep: (jwt) => token = jwt });
+  const sql = starting.adopt(
+    await openDatabase(services.postgres.dsn, config.postgres),
+    (each) => each.end({ timeout: 1 }),
+  );
+  const commit = async (name: string, files: Readonly<Record<string, string>>, tag?: string) => {
+    await commitFiles(join(folder, "git", name), files, tag);
+    return `file://${join(folder, "git", name)}`;
+  };
+  const stack = starting.move();
+  return {
+    services,
+    folder,
+    caFile: services.caFile,
+    sql,
+    log,
+    logs,
+    token,
+    /** The text of a `keeper.yml`. */
+    document,
+    /** Commits to the branch `main` of a repository, and returns its address. */
+    commit,
+    async register(name: string, files: Readonly<Record<string, string>>) {
+      const git = await commit(name, files);
+      await sql`insert into services (name, git, ref) values (${name}, ${git}, 'main')`;
+    },
+    /** It is closed with the stack at the latest. */
+    async startKeeper(kid: string, overrides: object = {}) {
+      return stack.adopt(
+        await startKeeper(parseKeeperConfig(document(kid, overrides)), { log }),
+        (each) => each.close(),
+      );
+    },
+    defer: (close: () => void | Promise<void>) => stack.defer(close),
+    [Symbol.asyncDispose]: () => stack.disposeAsync(),
+  };
+}
