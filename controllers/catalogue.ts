@@ -46,6 +46,7 @@ import { machineInstallDiskStatusController } from "./config/machine_install_dis
 import { identityStatusController } from "./auth/identity_status.ts";
 import { serviceAccountStatusController } from "./auth/service_account_status.ts";
 import { configPatchRequestController } from "./config/config_patch_request.ts";
+import { machineConfigDiffsController } from "./config/machine_config_diffs.ts";
 import { machinePendingUpdatesController } from "./config/machine_pending_updates.ts";
 import { machineInstallationController } from "./config/machine_installation.ts";
 import { machineJoinConfigController } from "./config/machine_join_config.ts";
@@ -121,6 +122,7 @@ export function controllerCatalogue(adapters: Adapters): Controller[] {
     clusterMachineConfigController(adapters.installImages),
     machineSetSlotsController(adapters),
     clusterMachineConfigStatusController(adapters),
+    machineConfigDiffsController(adapters),
     machinePendingUpdatesController(),
     machineSetConfigStatusController(),
     clusterBootstrapStatusController(adapters),

@@ -43,6 +43,8 @@ export async function applyConfiguration(
   actions: { readonly activate: (config: MachineConfig) => void; readonly reboot: () => void },
 ): Promise<MessageInitShape<typeof ApplyConfigurationSchema>> {
   if (request.dryRun) countCall(boot.core, APPLY_DRY_RUN);
+  // Talos stops the timer of a trial before it looks at a request, also at a dry run.
+  if (request.mode !== Mode.TRY) boot.tried = undefined;
   if (boot.busyWith !== undefined) {
     throw new CodedError(
       "failedPrecondition",
@@ -216,8 +218,9 @@ function revertLater(
   activate: (config: MachineConfig) => void,
 ): void {
   const ms = tryModeTimeout === undefined ? DEFAULT_TRY_MS : durationMs(tryModeTimeout);
+  boot.tried = tried;
   void boot.core.clock.sleep(ms, boot.signal).then(() => {
     // Another configuration may have been applied meanwhile; it stays.
-    if (!boot.signal.aborted && boot.config === tried) activate(previous);
+    if (!boot.signal.aborted && boot.tried === tried) activate(previous);
   });
 }

@@ -98,6 +98,8 @@ export interface Boot {
   stage: MachineStage;
   /** What is in force; partial ones leave the machine in maintenance. */
   config: MachineConfig | undefined;
+  /** The configuration that is taken back when its time is over. */
+  tried?: MachineConfig | undefined;
   hostname: string;
   tunnel: Tunnel | undefined;
   /** How the machine API answers; absent while nothing listens. */

@@ -26,6 +26,7 @@ import { countCall } from "./machine_core.ts";
 import { publishNetwork } from "./network.ts";
 import { relayPackets } from "./packet_relay.ts";
 import { META_UNIQUE_TOKEN } from "./status.ts";
+import { isCutOff } from "./uplink.ts";
 
 /** A node gives up one call after this time. */
 const PROVISION_TIMEOUT_MS = 30_000;
@@ -61,6 +62,7 @@ export async function keepJoined(boot: Boot): Promise<void> {
   let failures = 0;
   try {
     while (!signal.aborted) {
+      if (isCutOff(boot.config)) await joined.device?.peers.remove("server");
       await core.changed.until(() => identityOf(boot) !== undefined, signal);
       const identity = identityOf(boot);
       if (identity === undefined) continue;
@@ -91,7 +93,7 @@ export async function keepJoined(boot: Boot): Promise<void> {
 
 function identityOf(boot: Boot): Identity | undefined {
   const endpoint = boot.config?.server.join ?? boot.server.join;
-  if (endpoint === undefined) return undefined;
+  if (endpoint === undefined || isCutOff(boot.config)) return undefined;
   return {
     endpoint,
     uuid: effectiveUuid(boot),

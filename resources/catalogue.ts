@@ -56,6 +56,7 @@ import { ClusterMachineConfigPatch } from "./config/cluster_machine_config_patch
 import { ClusterMachineConfigStatus } from "./config/cluster_machine_config_status.ts";
 import { ConfigPatch } from "./config/config_patch.ts";
 import { MachineConfigGenOption } from "./config/machine_config_gen_option.ts";
+import { MachineConfigDiff } from "./config/machine_config_diff.ts";
 import { MachinePendingUpdate } from "./config/machine_pending_update.ts";
 import { UNWRITTEN_CONFIG } from "./config/unwritten.ts";
 import { KubernetesToken } from "./kubernetes/kubernetes_token.ts";
@@ -156,6 +157,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   ClusterMachineConfigStatus,
   ConfigPatch,
   MachineConfigGenOption,
+  MachineConfigDiff,
   MachinePendingUpdate,
   Config,
   ConnectionParam,

@@ -137,6 +137,10 @@ export const ANNOTATION_NODE_TOKEN_KEY = "batuta.altlinux.org/node-token-key";
 export const ANNOTATION_APPLIED_IN_BOOT = "batuta.altlinux.org/applied-in-boot";
 /** On a configuration status: hash of a configuration that the machine may have got; nobody knows. */
 export const ANNOTATION_APPLYING_SHA256 = "batuta.altlinux.org/applying-sha256";
+/** Beside it: that configuration is on trial. The step, since when, for how long, which attempt. */
+export const ANNOTATION_CONFIG_TRIAL = "batuta.altlinux.org/config-trial";
+/** On a configuration status: hash and time of the last change, and below them its difference. */
+export const ANNOTATION_LAST_CHANGE = "batuta.altlinux.org/last-change";
 /**
  * On a configuration status: the machine could be told its new configuration now, and is not before
  * it has a slot. The value is `well` or `unwell`.

@@ -10,6 +10,7 @@
  */
 
 import { fromBinary } from "@bufbuild/protobuf";
+import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { CodedError, codeOf, formatError } from "../base/errors.ts";
 import { MachineConfigSpecSchema } from "../proto/gen/talos/config_pb.ts";
 import {
@@ -28,6 +29,8 @@ import { clusterVolumes, type MachineDisk, readDisks } from "./volumes.ts";
 /** Options of each call. */
 export interface TalosCallOptions {
   readonly signal?: AbortSignal;
+  /** In place of the call's usual deadline. */
+  readonly timeoutMs?: number;
 }
 
 /** A member of a cluster's etcd, as a machine sees it. */
@@ -81,12 +84,13 @@ export interface TalosApi {
   ): Promise<ApplyEffect>;
   /**
    * Applies a complete configuration; the machine reboots by itself where it must. What it refuses
-   * is an `invalidArgument`, with the machine's own words.
+   * is an `invalidArgument`, with the machine's own words. With `trialMs` it is not stored, and
+   * the machine takes it back after that time unless it is applied again without.
    */
   applyConfiguration(
     target: TalosTarget,
     config: Uint8Array,
-    options?: TalosCallOptions,
+    options?: TalosCallOptions & { readonly trialMs?: number },
   ): Promise<void>;
   /** Whether a machine holds data of etcd, whether or not its etcd runs. */
   hasEtcdData(target: TalosTarget, options?: TalosCallOptions): Promise<boolean>;
@@ -190,7 +194,9 @@ export function createTalosApi(sessions: TalosSessions): TalosApi {
       return messages[0]?.mode === ApplyMode.NO_REBOOT ? "atOnce" : "reboots";
     },
     applyConfiguration: async (target, data, options) => {
-      const request = { data, mode: ApplyMode.AUTO };
+      const request = options?.trialMs === undefined
+        ? { data, mode: ApplyMode.AUTO }
+        : { data, mode: ApplyMode.TRY, tryModeTimeout: durationFromMs(options.trialMs) };
       try {
         await machine(target).applyConfiguration(request, bounded(options));
       } catch (error) {
@@ -292,5 +298,8 @@ function bounded(
   options: TalosCallOptions = {},
   timeoutMs = CALL_TIMEOUT_MS,
 ): { timeoutMs: number; signal?: AbortSignal } {
-  return { timeoutMs, ...(options.signal === undefined ? {} : { signal: options.signal }) };
+  return {
+    timeoutMs: options.timeoutMs ?? timeoutMs,
+    ...(options.signal === undefined ? {} : { signal: options.signal }),
+  };
 }

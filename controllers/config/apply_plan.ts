@@ -14,7 +14,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { type Plan, wait } from "../../cosi/plan.ts";
+import { type Plan, wait, type Write } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
@@ -23,18 +23,35 @@ import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_
 import {
   ANNOTATION_APPLIED_IN_BOOT,
   ANNOTATION_APPLYING_SHA256,
+  ANNOTATION_CONFIG_TRIAL,
   ANNOTATION_RETURNED_SLOT,
   ANNOTATION_SETTLING,
   ANNOTATION_WANTS_SLOT,
 } from "../../resources/labels.ts";
+import { trialMsOf } from "../../resources/maintenance/timings.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { isLocked, whyNoEntry, whyNoTurn } from "../rollout/turn.ts";
 import { type ConfigAction, type ConfigStatusFacts, kept } from "./config_facts.ts";
-import { redactedText } from "./config_text.ts";
+import { changesNetwork, redactedText } from "./config_text.ts";
+import { lastChangeMark } from "./last_change.ts";
 import { isWell, planReturn, type ReturnFacts } from "./return_plan.ts";
+import {
+  planTrial,
+  printTrial,
+  readTrial,
+  type Trial,
+  type TrialAnswer,
+  trialFailure,
+} from "./trial_plan.ts";
+
+type Status = Resource<typeof ClusterMachineConfigStatus>;
 
 /** What a change depends on besides. */
-export interface ApplyFacts extends ConfigStatusFacts, ReturnFacts {}
+export interface ApplyFacts extends ConfigStatusFacts, ReturnFacts {
+  readonly trialAnswer?: TrialAnswer;
+  /** When this server started. */
+  readonly startedMs?: number;
+}
 
 /** Decides about a machine that belongs to its cluster. */
 export function planApply(
@@ -47,6 +64,11 @@ export function planApply(
   }
   const sha256 = createHash("sha256").update(config.spec.data).digest("hex");
   const applying = current?.metadata.annotations[ANNOTATION_APPLYING_SHA256];
+  const trial = readTrial(current?.metadata.annotations[ANNOTATION_CONFIG_TRIAL]);
+  if (current !== undefined && trial !== undefined) {
+    const plan = trial.step === "undone" ? afterFailedTrial : followTrial;
+    return plan(machine, facts, { config, sha256, current, trial });
+  }
   const lost = lostConfig(facts);
   if (applying === undefined && current?.spec.clusterMachineConfigSha256 === sha256) {
     // Only the machine's own versions, and the number of an equal configuration, may be new.
@@ -84,16 +106,11 @@ interface Telling {
 function tell(
   machine: Resource<typeof ClusterMachine>,
   facts: ApplyFacts,
-  { config, sha256, target, isRunning }: Telling,
+  telling: Telling,
 ): Plan<typeof ClusterMachineConfigStatus, ConfigAction> {
+  const { config, sha256, target, isRunning } = telling;
   const { current, boot } = facts;
   const applying = current?.metadata.annotations[ANNOTATION_APPLYING_SHA256];
-  const returned = current?.metadata.annotations[ANNOTATION_RETURNED_SLOT];
-  const marks = {
-    ...(returned === undefined ? {} : { [ANNOTATION_RETURNED_SLOT]: returned }),
-    [ANNOTATION_APPLIED_IN_BOOT]: boot,
-    ...(isRunning ? { [ANNOTATION_SETTLING]: "" } : {}),
-  };
   // A reboot that is still to come does not go away by another configuration.
   const preRebootBootId = current?.spec.preRebootBootId === boot ? boot : "";
   if (
@@ -105,27 +122,140 @@ function tell(
       kind: "write",
       labels: machine.metadata.labels,
       spec: current === undefined ? {} : { ...current.spec, preRebootBootId },
-      annotations: { ...marks, [ANNOTATION_APPLYING_SHA256]: sha256 },
+      annotations: { ...marksOf(facts, isRunning), [ANNOTATION_APPLYING_SHA256]: sha256 },
       retryAfterMs: 0,
       ...(isRunning ? { action: { kind: "try", target, config: config.spec.data } } : {}),
     };
   }
+  const spec = { ...appliedSpec(config, sha256, facts), preRebootBootId };
+  const lengthMs = trialMsOf(facts.maintenance?.spec);
+  if (
+    isRunning && preRebootBootId === "" && lengthMs > 0 &&
+    changesNetwork(current.spec.redactedCurrentMachineConfig, spec.redactedCurrentMachineConfig)
+  ) {
+    const trial = { step: "due", sinceMs: facts.nowMs, lengthMs, attempt: 1 } as const;
+    return { ...withTrial(machine, current, trial), retryAfterMs: 0 };
+  }
+  return applyForGood(machine, facts, telling, spec);
+}
+
+/** What a status says of a machine that is told something. */
+function marksOf({ current, boot }: ApplyFacts, isRunning: boolean): Record<string, string> {
+  const returned = current?.metadata.annotations[ANNOTATION_RETURNED_SLOT];
+  return {
+    ...(returned === undefined ? {} : { [ANNOTATION_RETURNED_SLOT]: returned }),
+    [ANNOTATION_APPLIED_IN_BOOT]: boot,
+    ...(isRunning ? { [ANNOTATION_SETTLING]: "" } : {}),
+  };
+}
+
+function applyForGood(
+  machine: Resource<typeof ClusterMachine>,
+  facts: ApplyFacts,
+  { config, target, isRunning }: Telling,
+  spec: ReturnType<typeof appliedSpec>,
+): Write<typeof ClusterMachineConfigStatus, ConfigAction> {
+  const { current, nowMs } = facts;
+  const previous = {
+    clusterMachineConfigSha256: current?.spec.clusterMachineConfigSha256 ?? "",
+    redactedCurrentMachineConfig: current?.spec.redactedCurrentMachineConfig ?? "",
+  };
+  const isConfirmation = ANNOTATION_CONFIG_TRIAL in (current?.metadata.annotations ?? {});
   return {
     kind: "write",
     labels: machine.metadata.labels,
-    spec: { ...appliedSpec(config, sha256, facts), preRebootBootId },
-    annotations: marks,
+    spec,
+    annotations: { ...marksOf(facts, isRunning), ...lastChangeMark(previous, spec, nowMs) },
     // A machine that does not reboot may have no news of its own.
     ...(isRunning ? { retryAfterMs: 1_000 } : {}),
     action: {
       kind: "apply",
       target,
       config: config.spec.data,
-      previous: {
-        clusterMachineConfigSha256: current?.spec.clusterMachineConfigSha256 ?? "",
-        redactedCurrentMachineConfig: current?.spec.redactedCurrentMachineConfig ?? "",
-      },
+      previous,
+      ...(isConfirmation ? { isConfirmation } : {}),
     },
+  };
+}
+
+function withTrial(machine: Resource<typeof ClusterMachine>, current: Status, trial?: Trial) {
+  const { [ANNOTATION_CONFIG_TRIAL]: _, ...others } = current.metadata.annotations;
+  const mark = trial === undefined ? {} : { [ANNOTATION_CONFIG_TRIAL]: printTrial(trial) };
+  return { ...kept(machine, current), annotations: { ...others, ...mark } };
+}
+
+/** A trial, and what is wanted now. */
+interface Trying extends Pick<Telling, "config" | "sha256"> {
+  readonly current: Status;
+  readonly trial: Trial;
+}
+
+/** Brings a trial to its end, whatever is locked or paused meanwhile. */
+function followTrial(
+  machine: Resource<typeof ClusterMachine>,
+  facts: ApplyFacts,
+  { config, sha256, current, trial }: Trying,
+): Plan<typeof ClusterMachineConfigStatus, ConfigAction> {
+  const { target, nowMs, trialAnswer: answer = "none", startedMs = 0 } = facts;
+  const dropped = { ...withTrial(machine, current), retryAfterMs: 0 };
+  if (isRefused(current, config) || facts.stage === Stage.MACHINE_STAGE_MAINTENANCE) return dropped;
+  if (target === undefined) return pause(machine, facts, "the machine is not connected");
+  const isOutdated = current.metadata.annotations[ANNOTATION_APPLYING_SHA256] !== sha256;
+  const next = planTrial(trial, { answer, isOutdated, nowMs, startedMs });
+  const version = String(config.metadata.version);
+  switch (next.kind) {
+    case "drop":
+      return dropped;
+    case "overdue": {
+      const waiting = "the machine has not come back from the trial of its configuration: " +
+        "restart it, and it boots with the one before";
+      // A session may still look alive, and would count as the machine's return.
+      return pause(machine, { ...facts, live: undefined }, waiting);
+    }
+    case "confirm": {
+      const telling = { config, sha256, target, isRunning: true };
+      return applyForGood(machine, facts, telling, appliedSpec(config, sha256, facts));
+    }
+    case "fail": {
+      const failure = {
+        lastConfigError: trialFailure(trial),
+        clusterMachineConfigVersion: version,
+      };
+      const undone = withTrial(machine, current, { ...trial, step: "undone" });
+      return { ...undone, spec: { ...current.spec, ...failure }, retryAfterMs: 0 };
+    }
+    default: {
+      const { waiting } = next;
+      const plan = { ...withTrial(machine, current, next.trial), waiting, retryAfterMs: 1_000 };
+      if (next.kind === "wait") return plan;
+      const action = { target, config: config.spec.data, version, trialMs: trial.lengthMs };
+      return { ...plan, action: { kind: "trial", ...action } };
+    }
+  }
+}
+
+/** A machine that took a configuration back keeps its slot, so that its set is spared the same. */
+function afterFailedTrial(
+  machine: Resource<typeof ClusterMachine>,
+  facts: ApplyFacts,
+  { config, current, trial }: Trying,
+): Plan<typeof ClusterMachineConfigStatus, ConfigAction> {
+  const { slot, machineLock } = facts.turn;
+  const isSame = isRefused(current, config) &&
+    trial.lengthMs === trialMsOf(facts.maintenance?.spec);
+  if (isSame && machineLock === undefined) {
+    return { ...kept(machine, current), waiting: current.spec.lastConfigError };
+  }
+  return {
+    ...kept(machine, current),
+    spec: { ...current.spec, lastConfigError: "", clusterMachineConfigVersion: "" },
+    annotations: {
+      ...marksOf(facts, false),
+      ...(slot === undefined ? {} : { [ANNOTATION_RETURNED_SLOT]: String(slot.number) }),
+      // The boot of the trial: in a later one the machine may have lost its configuration.
+      [ANNOTATION_APPLIED_IN_BOOT]: current.metadata.annotations[ANNOTATION_APPLIED_IN_BOOT] ?? "",
+    },
+    retryAfterMs: 0,
   };
 }
 

@@ -8,7 +8,15 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { derived, group, one, quiet, unread } from "../../cosi/inputs.ts";
+import {
+  derived,
+  type GatherOptions,
+  group,
+  one,
+  parent,
+  quiet,
+  unread,
+} from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
 import type { Clock } from "../../base/clock.ts";
 import { codeOf, formatError } from "../../base/errors.ts";
@@ -16,6 +24,8 @@ import type { Resource } from "../../cosi/resource.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ANNOTATION_CONFIG_TRIAL, LABEL_CLUSTER } from "../../resources/labels.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineInstallation } from "../../resources/machine/machine_installation.ts";
 import { PRESENT_STATUS } from "../machine/present_status.ts";
@@ -33,10 +43,11 @@ import { TURN } from "../rollout/turn.ts";
 import { LIVE_STATUS } from "../talos/live_status.ts";
 import { BOOT, TARGET } from "../talos/target.ts";
 import { type ApplyFacts, planApply } from "./apply_plan.ts";
-import type { AppliedConfig, ApplyAction, ConfigAction } from "./config_facts.ts";
+import type { AppliedConfig, ApplyAction, ConfigAction, TrialAction } from "./config_facts.ts";
 import { documentsOf } from "./config_text.ts";
 import { DISK_WISH_INPUTS } from "./install_disk_wishes.ts";
 import { confirmDisk, type GateFacts, planInstalled } from "./installation_gate.ts";
+import { readTrial, type TrialAnswer } from "./trial_plan.ts";
 
 /** The calls on machines that are made here. */
 export type ConfigPort =
@@ -50,6 +61,9 @@ export interface ConfigStatusPorts {
   readonly clock: Clock;
 }
 
+/** A call during a trial may well stay without an answer, and other machines wait meanwhile. */
+const TRIAL_CALL_MS = 3_000;
+
 const INPUTS = {
   config: one(ClusterMachineConfig),
   current: one(ClusterMachineConfigStatus),
@@ -59,6 +73,7 @@ const INPUTS = {
   leaving: unread(group(REMOVAL_INPUTS)),
   live: LIVE_STATUS,
   turn: TURN,
+  maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
   target: TARGET,
   boot: BOOT,
   isConnected: derived(
@@ -69,6 +84,7 @@ const INPUTS = {
 
 /** Creates the controller; a machine is in maintenance again before its ClusterMachine goes. */
 export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): Controller {
+  const startedMs = ports.clock.nowMs();
   return defineController({
     name: "config.ClusterMachineConfigStatusController",
     primary: ClusterMachine,
@@ -77,6 +93,8 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
     plansTeardown: true,
     gather: async (machine, reader, options) => ({
       stage: options.inputs.live?.stage,
+      trialAnswer: await askOnTrial(ports.talos, options),
+      startedMs,
       nowMs: ports.clock.nowMs(),
       removal: machine.metadata.phase === "running"
         ? undefined
@@ -87,6 +105,8 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
       switch (action.kind) {
         case "try":
           return await tryConfig(ports.talos, action, signal);
+        case "trial":
+          return await giveOnTrial(ports.talos, action, signal);
         case "apply":
           await confirmDisk(ports.talos, action, facts, signal);
           return await apply(ports.talos, action, signal);
@@ -123,13 +143,52 @@ async function tryConfig(
   }
 }
 
+/** Which configuration a machine runs with that has one on trial; others are not asked. */
+async function askOnTrial(
+  talos: ConfigPort,
+  options: GatherOptions<typeof INPUTS>,
+): Promise<TrialAnswer> {
+  const { current, config, target, live } = options.inputs;
+  const { step = "undone" } = readTrial(current?.metadata.annotations[ANNOTATION_CONFIG_TRIAL]) ??
+    {};
+  if (step === "undone" || target === undefined || live === undefined) return "none";
+  const { signal } = options;
+  try {
+    const present = await talos.readConfiguration(target, { signal, timeoutMs: TRIAL_CALL_MS });
+    if (present === undefined) return "none";
+    return isSameConfig(present, new TextDecoder().decode(config?.spec.data)) ? "wanted" : "other";
+  } catch (error) {
+    if (!isSilence(error)) throw error;
+    return "none";
+  }
+}
+
+async function giveOnTrial(
+  talos: ConfigPort,
+  { target, config, version, trialMs }: TrialAction,
+  signal: AbortSignal,
+): Promise<void | { lastConfigError: string; clusterMachineConfigVersion: string }> {
+  try {
+    await talos.applyConfiguration(target, config, { signal, trialMs, timeoutMs: TRIAL_CALL_MS });
+  } catch (error) {
+    // The answer is the first thing to be lost by a machine that cuts itself off.
+    if (isSilence(error)) return;
+    if (codeOf(error) !== "invalidArgument") throw error;
+    return { lastConfigError: formatError(error), clusterMachineConfigVersion: version };
+  }
+}
+
+function isSilence(error: unknown): boolean {
+  return codeOf(error) === "unavailable" || codeOf(error) === "deadlineExceeded";
+}
+
 async function apply(
   talos: ConfigPort,
-  { target, config, previous }: ApplyAction,
+  { target, config, previous, isConfirmation }: ApplyAction,
   signal: AbortSignal,
 ): Promise<void | AppliedConfig & { readonly lastConfigError: string }> {
   // An earlier call may have been made without this server living to see its answer.
-  if (target.credentials !== undefined) {
+  if (target.credentials !== undefined && isConfirmation !== true) {
     const present = await talos.readConfiguration(target, { signal });
     if (present !== undefined && isSameConfig(present, new TextDecoder().decode(config))) return;
   }

@@ -39,6 +39,7 @@ export type ConfigAction =
   | ApplyAction
   /** Asks whether the machine would reboot with a configuration. */
   | { readonly kind: "try"; readonly target: TalosTarget; readonly config: Uint8Array }
+  | TrialAction
   | RemovalAction;
 
 /** What is known of a configuration that a machine has taken. */
@@ -55,6 +56,18 @@ export interface ApplyAction {
   readonly config: Uint8Array;
   /** What the status says of the configuration that the machine has; it stays if it refuses. */
   readonly previous: AppliedConfig;
+  /** The machine runs with it on trial, and has to be told all the same. */
+  readonly isConfirmation?: true;
+}
+
+/** A configuration to give on trial. */
+export interface TrialAction {
+  readonly kind: "trial";
+  readonly target: TalosTarget;
+  readonly config: Uint8Array;
+  /** Its number, under which a refusal is written down. */
+  readonly version: string;
+  readonly trialMs: number;
 }
 
 /** The status as it stands, for a decision that changes nothing of it. */

@@ -2,8 +2,10 @@
 
 /** Reads configurations that machines answer with. @module */
 
+import { isDeepStrictEqual } from "node:util";
 import { codeOf } from "../../base/errors.ts";
 import { type ConfigDocument, parseDocuments } from "../../talos/config/documents.ts";
+import { networkPartsOf } from "../../talos/config/network_parts.ts";
 import { redactConfig } from "../../talos/config/redact.ts";
 
 /** The text without its secrets; empty for what is no configuration. */
@@ -23,4 +25,10 @@ export function documentsOf(text: string): readonly ConfigDocument[] | undefined
   } catch (error) {
     if (codeOf(error) !== "invalidArgument") throw error;
   }
+}
+
+/** Whether going from one configuration to the other may cut a machine off. */
+export function changesNetwork(before: string, after: string): boolean {
+  const partsOf = (text: string) => networkPartsOf(documentsOf(text) ?? []);
+  return !isDeepStrictEqual(partsOf(before), partsOf(after));
 }

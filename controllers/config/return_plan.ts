@@ -12,6 +12,8 @@ import type { Resource } from "../../cosi/resource.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { ANNOTATION_RETURNED_SLOT, ANNOTATION_SETTLING } from "../../resources/labels.ts";
+import type { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { controlPlaneWatchMsOf } from "../../resources/maintenance/timings.ts";
 import { isLocked, type Turn } from "../rollout/turn.ts";
 import type { LiveStatus } from "../talos/live_status.ts";
 
@@ -21,6 +23,7 @@ export interface ReturnFacts {
   readonly boot: string;
   readonly live: LiveStatus | undefined;
   readonly turn: Turn;
+  readonly maintenance?: Resource<typeof ClusterMaintenance> | undefined;
   readonly nowMs: number;
 }
 
@@ -36,11 +39,6 @@ interface Return {
 const CONVALESCENCE_MS = 60_000;
 /** A machine that said it would reboot and still runs after so long will not, in ms. */
 const REBOOT_MS = 120_000;
-/**
- * What a change without a reboot breaks on a control plane shows within this time, in ms: a kubelet
- * looks for other static pods every 20 seconds.
- */
-const STATIC_PODS_MS = 25_000;
 /** A machine that is locked is not waited for after so long, in ms; others need less to reboot. */
 const SKIPPED_MS = 120_000;
 /** A machine that is away for so long may not come back at all, in ms. */
@@ -92,7 +90,7 @@ function absenceOf(before: string, toldMs: number, { live, turn }: ReturnFacts):
 function whyNotBack(
   rebootsFrom: string,
   toldMs: number,
-  { boot, live, turn: { slot, joinsEtcd } }: ReturnFacts,
+  { boot, live, maintenance, turn: { slot, joinsEtcd } }: ReturnFacts,
 ): string | undefined {
   if (live === undefined) {
     return "the machine has taken its configuration and its API does not answer yet: " +
@@ -105,7 +103,7 @@ function whyNotBack(
     return "the machine reboots with its new configuration";
   }
   if (isWell(live)) {
-    return joinsEtcd && rebootsFrom === "" && toldMs < STATIC_PODS_MS
+    return joinsEtcd && rebootsFrom === "" && toldMs < controlPlaneWatchMsOf(maintenance?.spec)
       ? "the machine has its new configuration and is watched for what it breaks"
       : undefined;
   }

@@ -10,7 +10,8 @@ export const ClusterMachineConfigStatus = defineResource({
   namespace: "default",
   schema: ClusterMachineConfigStatusSpecSchema,
   writer: "controller",
-  rights: OF_MACHINE,
+  // It holds the text of patches, and redaction knows only the secrets of Talos.
+  rights: { ...OF_MACHINE, read: "Operator" },
   access: "readOnly",
   display: {
     displayType: "ClusterMachineConfigStatus",

@@ -2,7 +2,6 @@
 
 import { defineResource, type ResourceType } from "../../cosi/resource.ts";
 import {
-  MachineConfigDiffSpecSchema,
   MachineConfigExtractionStatusSpecSchema,
   MaintenanceConfigStatusSpecSchema,
   RedactedClusterMachineConfigSpecSchema,
@@ -11,15 +10,6 @@ import { OF_MACHINE, SECRET_IN_CLUSTER } from "../rights.ts";
 
 /** Types about machines' configurations that clients may ask for and nobody writes yet. */
 export const UNWRITTEN_CONFIG: readonly ResourceType[] = [
-  // A past change of a machine's configuration, without secrets.
-  defineResource({
-    type: "MachineConfigDiffs.omni.sidero.dev",
-    namespace: "default",
-    schema: MachineConfigDiffSpecSchema,
-    writer: "nobody",
-    rights: SECRET_IN_CLUSTER,
-    access: "readOnly",
-  }),
   // Whether the configuration with which a machine arrived was kept as a patch.
   defineResource({
     type: "MachineConfigExtractionStatuses.omni.sidero.dev",

@@ -6,6 +6,7 @@ import { writable } from "../access.ts";
 import { readBy } from "../fates.ts";
 import { OF_CLUSTER } from "../rights.ts";
 
+const APPLY = readBy("config.ClusterMachineConfigStatusController");
 const SLOTS = readBy("rollout.MachineSetSlotsController");
 
 /**
@@ -20,6 +21,12 @@ export const ClusterMaintenance = defineResource({
   rights: OF_CLUSTER,
   access: writable(ClusterMaintenanceSpecSchema, {
     reader: SLOTS,
-    fields: { windows: SLOTS, pause: SLOTS, openUntil: SLOTS },
+    fields: {
+      windows: SLOTS,
+      pause: SLOTS,
+      openUntil: SLOTS,
+      networkTrial: APPLY,
+      controlPlaneWatch: APPLY,
+    },
   }),
 });

@@ -57,6 +57,15 @@ const checkPause: MaintenanceRule = ({ spec: { pause } }, refuse) => {
   refuse("spec.pause.reason", `must be one line of at most ${MAX_REASON_LENGTH} characters`);
 };
 
+const checkTimings: MaintenanceRule = ({ spec: { networkTrial, controlPlaneWatch } }, refuse) => {
+  if (networkTrial !== "" && parseDuration(networkTrial.trim()) !== 0) {
+    checkDuration("spec.networkTrial", networkTrial, ["5s", "30m"], refuse);
+  }
+  if (controlPlaneWatch !== "") {
+    checkDuration("spec.controlPlaneWatch", controlPlaneWatch, ["0s", "10m"], refuse);
+  }
+};
+
 const checkCluster: MaintenanceRule = ({ verb, metadata: { id } }, refuse, context) => {
   if (verb !== "create" || context.find(Cluster, id)?.metadata.phase === "running") return;
   refuse("metadata.id", "must be the name of a cluster that is not being removed", id);
@@ -65,6 +74,6 @@ const checkCluster: MaintenanceRule = ({ verb, metadata: { id } }, refuse, conte
 /** Rules of a ClusterMaintenance. */
 export const clusterMaintenanceRules = defineRules({
   type: ClusterMaintenance,
-  form: [onWrite(checkWindows), onWrite(checkPause)],
+  form: [onWrite(checkWindows), onWrite(checkPause), onWrite(checkTimings)],
   meaning: [checkCluster],
 });

@@ -19,7 +19,7 @@ import type { Message } from "@bufbuild/protobuf";
  */
 export const file_batuta_maintenance: GenFile = /*@__PURE__*/
   fileDesc(
-    "ChhiYXR1dGEvbWFpbnRlbmFuY2UucHJvdG8SBmJhdHV0YSKdAQoWQ2x1c3Rlck1haW50ZW5hbmNlU3BlYxIqCgd3aW5kb3dzGAEgAygLMhkuYmF0dXRhLk1haW50ZW5hbmNlV2luZG93EicKBXBhdXNlGAIgASgLMhguYmF0dXRhLk1haW50ZW5hbmNlUGF1c2USLgoKb3Blbl91bnRpbBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiRgoRTWFpbnRlbmFuY2VXaW5kb3cSDAoEY3JvbhgBIAEoCRIQCghkdXJhdGlvbhgCIAEoCRIRCgl0aW1lX3pvbmUYAyABKAkiTQoQTWFpbnRlbmFuY2VQYXVzZRIOCgZyZWFzb24YASABKAkSKQoFdW50aWwYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wYgZwcm90bzM",
+    "ChhiYXR1dGEvbWFpbnRlbmFuY2UucHJvdG8SBmJhdHV0YSLRAQoWQ2x1c3Rlck1haW50ZW5hbmNlU3BlYxIqCgd3aW5kb3dzGAEgAygLMhkuYmF0dXRhLk1haW50ZW5hbmNlV2luZG93EicKBXBhdXNlGAIgASgLMhguYmF0dXRhLk1haW50ZW5hbmNlUGF1c2USLgoKb3Blbl91bnRpbBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASFQoNbmV0d29ya190cmlhbBgEIAEoCRIbChNjb250cm9sX3BsYW5lX3dhdGNoGAUgASgJIkYKEU1haW50ZW5hbmNlV2luZG93EgwKBGNyb24YASABKAkSEAoIZHVyYXRpb24YAiABKAkSEQoJdGltZV96b25lGAMgASgJIk0KEE1haW50ZW5hbmNlUGF1c2USDgoGcmVhc29uGAEgASgJEikKBXVudGlsGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcGIGcHJvdG8z",
     [file_google_protobuf_timestamp],
   );
 
@@ -47,6 +47,21 @@ export type ClusterMaintenanceSpec = Message<"batuta.ClusterMaintenanceSpec"> & 
    * @generated from field: google.protobuf.Timestamp open_until = 3;
    */
   openUntil?: Timestamp | undefined;
+
+  /**
+   * After how long a machine takes back a change of its network that is not confirmed; 1m when
+   * empty, 0 for never.
+   *
+   * @generated from field: string network_trial = 4;
+   */
+  networkTrial: string;
+
+  /**
+   * How long a control plane is watched after a change without a reboot; 25s when empty.
+   *
+   * @generated from field: string control_plane_watch = 5;
+   */
+  controlPlaneWatch: string;
 };
 
 /**

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The last change of a machine's configuration, as its status carries it. It is written together with
+ * the new configuration, so that the history needs no second copy of the old one.
+ *
+ * @module
+ */
+
+import type { Resource } from "../../cosi/resource.ts";
+import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ANNOTATION_LAST_CHANGE } from "../../resources/labels.ts";
+import { diffTexts } from "../../talos/config/diff.ts";
+import type { AppliedConfig } from "./config_facts.ts";
+
+const MAX_LENGTH = 64 << 10;
+
+/** The annotation for a change; none for a first configuration, or for the same one again. */
+export function lastChangeMark(
+  before: AppliedConfig,
+  after: AppliedConfig,
+  nowMs: number,
+): Record<string, string> {
+  const sha256 = after.clusterMachineConfigSha256;
+  if (["", sha256].includes(before.clusterMachineConfigSha256)) return {};
+  const whole =
+    diffTexts(before.redactedCurrentMachineConfig, after.redactedCurrentMachineConfig) ||
+    "@@ -0,0 +0,0 @@ only secrets differ\n";
+  const diff = whole.length <= MAX_LENGTH
+    ? whole
+    : `${whole.slice(0, whole.lastIndexOf("\n", MAX_LENGTH))}\n\\ the rest is too large to keep\n`;
+  return { [ANNOTATION_LAST_CHANGE]: `${sha256} ${new Date(nowMs).toISOString()}\n${diff}` };
+}
+
+/** The change that led to what the machine runs with; not one that it refused. */
+export function findLastChange(
+  { metadata, spec }: Resource<typeof ClusterMachineConfigStatus>,
+): { readonly time: string; readonly diff: string } | undefined {
+  const mark = metadata.annotations[ANNOTATION_LAST_CHANGE] ?? "";
+  const [, sha256, time = "", diff = ""] = /^(\S+) (\S+)\n(.*)$/s.exec(mark) ?? [];
+  return sha256 === spec.clusterMachineConfigSha256 ? { time, diff } : undefined;
+}

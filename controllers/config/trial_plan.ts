@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * A change of the network is given on trial: the machine takes it back by itself unless it is
+ * confirmed, and it is confirmed only after the machine has answered through the tunnel with it.
+ *
+ * During a trial the machine is told nothing else. Even a dry run stops its timer, and a second trial
+ * would fall back on the first.
+ *
+ * @module
+ */
+
+import { printDuration } from "../../lang/duration.ts";
+
+/** Where a trial stands; it is stored before the machine hears of it. */
+export interface Trial {
+  /** `due`: the machine may have been told. `silent`: it was, and then did not answer. */
+  readonly step: (typeof STEPS)[number];
+  readonly sinceMs: number;
+  readonly lengthMs: number;
+  readonly attempt: number;
+}
+
+/** What a machine answers when it is asked which configuration it runs with. */
+export type TrialAnswer = "wanted" | "other" | "none";
+
+/** What the next step of a trial follows from. */
+export interface TrialFacts {
+  readonly answer: TrialAnswer;
+  /** Another configuration is wanted than the one on trial. */
+  readonly isOutdated: boolean;
+  readonly nowMs: number;
+  /** When this server started: a silence that began before may be its own. */
+  readonly startedMs: number;
+}
+
+/** What comes next. `overdue`: the machine is silent although it should have gone back. */
+export type TrialStep =
+  | { readonly kind: "tell" | "wait"; readonly trial: Trial; readonly waiting: string }
+  | { readonly kind: "confirm" | "drop" | "fail" | "overdue" };
+
+const STEPS = ["due", "told", "silent", "undone"] as const;
+/** Links and routes change a while after the call: an answer counts after this part of the time. */
+const QUIET_PART = 1 / 6;
+/** The machine's timer starts later than ours, by at most the time of a call. */
+const MARGIN_MS = 10_000;
+const MAX_ATTEMPTS = 3;
+
+/** Reads what {@linkcode printTrial} wrote. */
+export function readTrial(mark = ""): Trial | undefined {
+  const [name, ...numbers] = mark.split(" ");
+  const step = STEPS.find((each) => each === name);
+  const [sinceMs = 0, lengthMs = 0, attempt = 0] = numbers.map(Number);
+  return step && { step, sinceMs, lengthMs, attempt };
+}
+
+/** The value of the annotation. */
+export function printTrial({ step, sinceMs, lengthMs, attempt }: Trial): string {
+  return `${step} ${sinceMs} ${lengthMs} ${attempt}`;
+}
+
+/** What users read of a trial that failed. */
+export function trialFailure({ lengthMs }: Trial): string {
+  return "The machine could not be reached with this configuration and took it back after " +
+    `${printDuration(lengthMs / 1000)}: mend or remove the patch that changes its network, ` +
+    'or give it longer with "batuta ctl cluster maintenance --trial"';
+}
+
+/** Decides about a trial that has not ended. */
+export function planTrial(trial: Trial, facts: TrialFacts): TrialStep {
+  const { answer, isOutdated, nowMs } = facts;
+  const { step, sinceMs, lengthMs } = trial;
+  const isOver = nowMs > sinceMs + lengthMs + MARGIN_MS;
+  const waiting = answer === "none"
+    ? "the machine does not answer with its configuration on trial; it takes that back by itself " +
+      `after ${printDuration(lengthMs / 1000)}`
+    : "the machine has a configuration on trial, which is not confirmed yet";
+  const told = { ...trial, step: "told", sinceMs: nowMs } as const;
+  if (answer === "none" && isOver) return { kind: "overdue" };
+  if (step === "due") {
+    if (answer === "none") return { kind: "wait", trial, waiting };
+    return { kind: answer === "other" && !isOutdated ? "tell" : "wait", trial: told, waiting };
+  }
+  if (isOutdated) return isOver ? { kind: "drop" } : { kind: "wait", trial, waiting };
+  const isWitnessed = sinceMs >= facts.startedMs;
+  if (answer === "none") {
+    return { kind: "wait", trial: isWitnessed ? { ...trial, step: "silent" } : trial, waiting };
+  }
+  if (answer === "wanted") {
+    if (nowMs >= sinceMs + lengthMs * QUIET_PART) return { kind: "confirm" };
+    return { kind: "wait", trial: { ...trial, step: "told" }, waiting };
+  }
+  // Back before its time, the machine never heard the call, or was restarted.
+  const wasCutOff = step === "silent" && nowMs >= sinceMs + lengthMs;
+  if (isWitnessed && (wasCutOff || trial.attempt >= MAX_ATTEMPTS)) return { kind: "fail" };
+  const attempt = trial.attempt + Number(isWitnessed);
+  return { kind: "wait", trial: { ...told, step: "due", attempt }, waiting };
+}

@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { MachineConfigDiffSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { SECRET_IN_CLUSTER } from "../rights.ts";
+
+/** A change that a machine has taken, without secrets; the ID is its UUID, a dash and the time. */
+export const MachineConfigDiff = defineResource({
+  type: "MachineConfigDiffs.omni.sidero.dev",
+  namespace: "default",
+  schema: MachineConfigDiffSpecSchema,
+  writer: "controller",
+  rights: SECRET_IN_CLUSTER,
+  access: "readOnly",
+});

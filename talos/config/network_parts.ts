@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The parts of a configuration on which it depends whether a machine can be reached. @module */
+
+import type { ConfigDocument } from "./documents.ts";
+import { NETWORK_FIELDS } from "./fields_network.ts";
+import { MAIN_KIND } from "./schema.ts";
+
+const KINDS = new Set([
+  ...NETWORK_FIELDS.match(/^\w+(?=@)/gm) ?? [],
+  "KernelModuleConfig",
+  "PCIDriverRebindConfig",
+  "SideroLinkConfig",
+]).difference(new Set(["HostnameConfig", "TimeSyncConfig"]));
+
+/** Those that decide on packets; the sizes of buffers and queues under `net.core` do not. */
+const SYSCTL = /^net[./](?!core[./])/;
+
+function entriesOf(value: unknown): [string, unknown][] {
+  return typeof value === "object" && value !== null ? Object.entries(value) : [];
+}
+
+/** Equal for two configurations that reach the network in the same way. */
+export function networkPartsOf(documents: readonly ConfigDocument[]): unknown[] {
+  const sysctlsOf = (value: unknown) => entriesOf(value).filter(([name]) => SYSCTL.test(name));
+  return documents.flatMap(({ kind, value }): unknown[] => {
+    if (kind === "SysctlConfig") return sysctlsOf(value.params);
+    if (kind !== MAIN_KIND) return KINDS.has(kind) ? [value] : [];
+    const { network, kernel, sysctls } = Object.fromEntries(entriesOf(value.machine));
+    return [
+      ...entriesOf(network).filter(([name]) => name !== "hostname"),
+      ...entriesOf(kernel),
+      ...sysctlsOf(sysctls),
+    ];
+  });
+}
