@@ -45,6 +45,7 @@ import { LoadBalancerStatus } from "./cluster/load_balancer_status.ts";
 import { MachineSet } from "./cluster/machine_set.ts";
 import { MachineSetConfigStatus } from "./cluster/machine_set_config_status.ts";
 import { MachineSetNode } from "./cluster/machine_set_node.ts";
+import { MachineUpgrade } from "./machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "./maintenance/cluster_maintenance.ts";
 import { MachineSetAllocation } from "./cluster/machine_set_allocation.ts";
 import { MachineSetSlots } from "./cluster/machine_set_slots.ts";
@@ -121,6 +122,7 @@ import { SchematicConfiguration } from "./talos/schematic_configuration.ts";
 import { TalosConfig } from "./talos/talos_config.ts";
 import { TalosSession } from "./talos/talos_session.ts";
 import { TalosSessionStatus } from "./talos/talos_session_status.ts";
+import { TalosUpgradeStatus } from "./talos/talos_upgrade_status.ts";
 import { OfferedTalosVersion } from "./talos/talos_version.ts";
 import { UNWRITTEN_TALOS } from "./talos/unwritten.ts";
 
@@ -184,6 +186,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   MachineInstallDiskConfig,
   MachineInstallDiskStatus,
   MachineInstallation,
+  MachineUpgrade,
   MachineLabel,
   MachineStatus,
   MachineStatusSnapshot,
@@ -214,6 +217,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   TalosSession,
   TalosSessionStatus,
   OfferedTalosVersion,
+  TalosUpgradeStatus,
   AccessPolicy,
   Identity,
   PublicKey,

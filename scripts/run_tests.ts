@@ -13,6 +13,7 @@
  * - `--durability` runs the tests that kill, replace and restore servers;
  * - `--hosts` runs the modules of the agent in containers, as root;
  * - `--install` runs those that install the program on this machine;
+ * - `--upgrades` runs the tests that upgrade, back up and restore clusters;
  * - `--count-skipped` adds `, N skipped` to the last line;
  * - `--slow` lists the slowest tests.
  *
@@ -35,6 +36,7 @@ const APART = {
   "--hosts": "tests/hosts/",
   "--install": "tests/install/",
   "--keeper": "tests/keeper/",
+  "--upgrades": "tests/upgrades/",
 } as const;
 
 /** The option that asks for one of these folders. */

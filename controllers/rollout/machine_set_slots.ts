@@ -4,7 +4,7 @@
  * Gives out the slots of a machine set: the one writer who decides which machines may change now.
  *
  * What a machine wants, and which slot it has given back, stands in annotations of its configuration
- * status. Whatever else takes machines away one after the other is to show itself in
+ * status and of its MachineUpgrade. Whatever else takes machines away in turn is to show itself in
  * {@linkcode memberOf} and to ask `turn.ts` before it calls.
  *
  * @module
@@ -30,17 +30,19 @@ import {
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
+import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../resources/maintenance/hold.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
 import { askEtcd, type EtcdPort } from "./etcd_question.ts";
-import { parallelismOf } from "./parallelism.ts";
+import { parallelismOf, upgradeLimitOf } from "./parallelism.ts";
 import { planSlots, type SlotFacts, type SlotMember } from "./slot_plan.ts";
 
 const INPUTS = {
   machines: many(ClusterMachine, LABEL_MACHINE_SET),
   statuses: many(ClusterMachineConfigStatus, LABEL_MACHINE_SET),
+  upgrades: many(MachineUpgrade, LABEL_MACHINE_SET),
   bootstrap: parent(ClusterBootstrapStatus, LABEL_CLUSTER),
   maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
   stored: one(MachineSetSlots),
@@ -78,36 +80,52 @@ async function gatherSlotFacts(
       .map(({ metadata }) => metadata.id),
   );
   const byId = new Map(statuses.map((status) => [status.metadata.id, status]));
+  const upgrades = new Map(inputs.upgrades.map((status) => [status.metadata.id, status]));
+  const purposes = new Map(stored?.spec.slots.map(({ machine, purpose }) => [machine, purpose]));
   const etcd = await findEtcdPeers(set, inputs, reader);
   return {
     members: machines.map((machine) =>
-      memberOf(machine, byId.get(machine.metadata.id), {
+      memberOf(machine, {
+        config: byId.get(machine.metadata.id)?.metadata.annotations ?? {},
+        upgrade: upgrades.get(machine.metadata.id)?.metadata.annotations ?? {},
+        holds: purposes.get(machine.metadata.id),
+      }, {
         isConnected: connected.has(machine.metadata.id),
         hasExample: hasExample && etcd === undefined,
       })
     ),
     current: stored?.spec ?? { slots: [], reason: "", lastNumber: 0n },
     limit: limitOf(set, etcd !== undefined),
+    upgradeLimit: upgradeLimitOf(set),
     etcd,
     hold: findHold(inputs.maintenance?.spec, clock.nowMs()),
     nowMs: clock.nowMs(),
   };
 }
 
+/** The annotations of those who work on a machine, and the purpose of the slot that it has. */
+interface Marks {
+  readonly config: Readonly<Record<string, string>>;
+  readonly upgrade: Readonly<Record<string, string>>;
+  readonly holds: string | undefined;
+}
+
 function memberOf(
   { metadata: { id, phase } }: Resource<typeof ClusterMachine>,
-  status: Resource<typeof ClusterMachineConfigStatus> | undefined,
+  { config, upgrade, holds }: Marks,
   { isConnected, hasExample }: { readonly isConnected: boolean; readonly hasExample: boolean },
 ): SlotMember {
   const {
     [ANNOTATION_SETTLING]: settling,
-    [ANNOTATION_WANTS_SLOT]: wants,
     [ANNOTATION_RETURNED_SLOT]: returned,
-  } = status?.metadata.annotations ?? {};
+  } = holds === "upgrade" ? upgrade : config;
+  // The upgrade goes first: a configuration may need the system that it brings.
+  const wants = upgrade[ANNOTATION_WANTS_SLOT] ?? config[ANNOTATION_WANTS_SLOT];
   const isLeaving = phase === "tearingDown";
   return {
     id,
     wants: isLeaving || wants === undefined ? undefined : wants === "well" ? "well" : "unwell",
+    purpose: ANNOTATION_WANTS_SLOT in upgrade ? "upgrade" : "",
     returned,
     isGone: settling === "skipped" || settling === "lost" && hasExample,
     isConnected,

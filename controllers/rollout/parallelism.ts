@@ -2,10 +2,13 @@
 
 /** What a strategy of a machine set allows. @module */
 
+import type { Resource } from "../../cosi/resource.ts";
 import {
   MachineSetSpec_UpdateStrategy as Strategy,
   type MachineSetSpec_UpdateStrategyConfig as StrategyConfig,
 } from "../../proto/gen/omni/specs_pb.ts";
+import type { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { isControlPlane } from "../../resources/cluster/machine_set_rules.ts";
 
 /** How many machines go at once; `undefined` for all. A number counts without `Rolling`, too. */
 export function parallelismOf(
@@ -13,4 +16,9 @@ export function parallelismOf(
   config: StrategyConfig | undefined,
 ): number | undefined {
   return config?.rolling?.maxParallelism || (strategy === Strategy.Unset ? undefined : 1);
+}
+
+/** How many machines of a set are upgraded at once: one, unless a set of workers names a number. */
+export function upgradeLimitOf({ metadata, spec }: Resource<typeof MachineSet>): number {
+  return isControlPlane(metadata) ? 1 : spec.upgradeStrategyConfig?.rolling?.maxParallelism || 1;
 }

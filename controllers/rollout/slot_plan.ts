@@ -23,11 +23,16 @@ import type { MachineSetSlots } from "../../resources/cluster/machine_set_slots.
 import type { Hold } from "../../resources/maintenance/hold.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 
+/** Who works by a slot; empty for the configuration. Stored. */
+export type SlotPurpose = "" | "upgrade";
+
 /** How a machine of the set stands. */
 export interface SlotMember {
   readonly id: string;
   /** It could be told something now; absent where there is nothing, or it is off or locked. */
   readonly wants: "well" | "unwell" | undefined;
+  /** What it wants a slot for; the configuration when absent. */
+  readonly purpose?: SlotPurpose;
   /** The number of the slot that was given back last. */
   readonly returned: string | undefined;
   /** It is away after it was told something, and others go on without it. */
@@ -43,6 +48,8 @@ export interface SlotFacts {
   readonly current: Pick<MachineSetSlotsSpec, "slots" | "reason" | "lastNumber">;
   /** Machines that may be away at once. */
   readonly limit: number;
+  /** The same for upgrades; `limit` when absent. */
+  readonly upgradeLimit?: number;
   /** The machines with members of etcd; absent for workers, and before etcd was started. */
   readonly etcd: readonly TalosTarget[] | undefined;
   /** A pause, or a window that is closed: slots are only taken back. */
@@ -90,15 +97,16 @@ function takeBack(ended: MachineSlot, facts: SlotFacts): SlotPlan {
   const { slots, reason } = current;
   const kept = write(current, slots.filter((slot) => slot !== ended), reason);
   const member = findMember(facts, ended.machine);
-  // One that is off now, or was ill before, proves nothing by the health of its member.
-  const isProof = member?.isConnected === true && !member.isLeaving && ended.wasWell;
+  // One that is off now, was ill before or waits for a cure proves nothing by its member's health.
+  const isProof = member?.isConnected === true && !member.isLeaving && ended.wasWell &&
+    member.wants !== "unwell";
   if (etcd === undefined || !isProof) return { ...kept, retryAfterMs: 0 };
   const action = { kind: "returned", machine: ended.machine, peers: etcd, slots } as const;
   return { ...kept, action, waiting: reason, retryAfterMs: ASK_AGAIN_MS };
 }
 
 function giveOut(facts: SlotFacts): SlotPlan {
-  const { members, current, limit, etcd, nowMs } = facts;
+  const { members, current, etcd, nowMs } = facts;
   const { slots, reason } = current;
   const holders = new Set(slots.map(({ machine }) => machine));
   // A machine that is not well takes nothing away by its change, and may be mended by it.
@@ -110,12 +118,14 @@ function giveOut(facts: SlotFacts): SlotPlan {
     return { ...write(current, slots, waiting), waiting, retryAfterMs };
   }
   const busy = busyMachines(facts);
+  const limit = limitFor([...slots, ...next], facts);
   if (busy.length >= limit) {
     const blocked = `${busy.join(", ")} ${busy.length === 1 ? "has" : "have"} to be back first`;
     return { ...write(current, slots, blocked), waiting: blocked, retryAfterMs: LOOK_AGAIN_MS };
   }
   const given = next.slice(0, etcd === undefined ? limit - busy.length : 1)
-    .map(({ id, wants }, index) => ({
+    .map(({ id, wants, purpose }, index) => ({
+      ...(purpose ? { purpose } : {}),
       machine: id,
       wasWell: wants === "well",
       since: timestampFromMs(nowMs),
@@ -138,6 +148,14 @@ function giveOut(facts: SlotFacts): SlotPlan {
     waiting: reason === "" ? `etcd is asked whether it can do without ${first.id}` : reason,
     retryAfterMs: ASK_AGAIN_MS,
   };
+}
+
+/** Where upgrades and other changes meet in a set, the stricter strategy holds. */
+function limitFor(
+  changes: readonly { readonly purpose?: string }[],
+  { limit, upgradeLimit = limit }: SlotFacts,
+): number {
+  return Math.min(...changes.map(({ purpose }) => purpose === "upgrade" ? upgradeLimit : limit));
 }
 
 /** The machines that nobody else may be away beside. */

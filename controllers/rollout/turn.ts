@@ -10,8 +10,8 @@
  * @module
  */
 
-import { derived, one, parent, quiet } from "../../cosi/inputs.ts";
-import type { Metadata } from "../../cosi/resource.ts";
+import { derived, type Found, type Input, one, parent, quiet } from "../../cosi/inputs.ts";
+import type { Metadata, ResourceType } from "../../cosi/resource.ts";
 import type { MachineSlot } from "../../proto/gen/batuta/rollout_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
@@ -26,6 +26,7 @@ import {
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
+import type { SlotPurpose } from "./slot_plan.ts";
 
 /** How a machine stands among those of its set. */
 export interface Turn {
@@ -43,26 +44,33 @@ export interface Turn {
   readonly machineLock: string | undefined;
 }
 
-/** The turn of a primary that is a ClusterMachine. */
-export const TURN = derived({
-  cluster: parent(Cluster, LABEL_CLUSTER),
-  ofSet: parent(MachineSetSlots, LABEL_MACHINE_SET),
-  node: one(MachineSetNode),
-  status: one(ClusterMachineConfigStatus),
-  bootstrap: quiet(parent(ClusterBootstrapStatus, LABEL_CLUSTER)),
-}, ({ cluster, ofSet, node, status, bootstrap }, { metadata: { id, labels } }): Turn => {
-  const returned = status?.metadata.annotations[ANNOTATION_RETURNED_SLOT];
-  const { slots = [], reason = "" } = ofSet?.spec ?? {};
-  const isControlPlane = LABEL_CONTROL_PLANE_ROLE in labels;
-  return {
-    joinsEtcd: isControlPlane && cluster !== undefined && bootstrap?.spec.bootstrapped === true,
-    slot: slots.find(({ machine, number }) => machine === id && String(number) !== returned),
-    others: slots.map(({ machine }) => machine).filter((machine) => machine !== id),
-    reason,
-    clusterLock: clusterLockOf(cluster?.metadata),
-    machineLock: machineLockOf(node?.metadata),
-  };
-});
+/** The turn of a primary that is a ClusterMachine, for its configuration. */
+export const TURN = turnOf(ClusterMachineConfigStatus, "");
+
+/** The turn for one purpose, whose slots are asked for and given back in annotations of a status. */
+export function turnOf<T extends ResourceType>(statusType: T, purpose: SlotPurpose) {
+  return derived({
+    cluster: parent(Cluster, LABEL_CLUSTER),
+    ofSet: parent(MachineSetSlots, LABEL_MACHINE_SET),
+    node: one(MachineSetNode),
+    status: one(statusType) as Input<T, Found<ResourceType>>,
+    bootstrap: quiet(parent(ClusterBootstrapStatus, LABEL_CLUSTER)),
+  }, ({ cluster, ofSet, node, status, bootstrap }, { metadata: { id, labels } }): Turn => {
+    const returned = status?.metadata.annotations[ANNOTATION_RETURNED_SLOT];
+    const { slots = [], reason = "" } = ofSet?.spec ?? {};
+    const isControlPlane = LABEL_CONTROL_PLANE_ROLE in labels;
+    return {
+      joinsEtcd: isControlPlane && cluster !== undefined && bootstrap?.spec.bootstrapped === true,
+      slot: slots.find((slot) =>
+        slot.machine === id && slot.purpose === purpose && String(slot.number) !== returned
+      ),
+      others: slots.map(({ machine }) => machine).filter((machine) => machine !== id),
+      reason,
+      clusterLock: clusterLockOf(cluster?.metadata),
+      machineLock: machineLockOf(node?.metadata),
+    };
+  });
+}
 
 /** Why nothing of a cluster changes; absent where it may. */
 export function clusterLockOf(cluster: Metadata | undefined): string | undefined {

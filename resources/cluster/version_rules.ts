@@ -9,11 +9,13 @@
 import type { Change, Refuse, Resource } from "../../cosi/resource.ts";
 import { isOlderRelease, parseVersion } from "../../lang/version.ts";
 import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
-import { ANNOTATION_TALOS_VERSION, LABEL_CLUSTER } from "../labels.ts";
+import { LABEL_CLUSTER } from "../labels.ts";
 import type { Rule, RuleContext } from "../rules.ts";
+import { talosOf } from "../talos/compatibility.ts";
 import { OfferedTalosVersion } from "../talos/talos_version.ts";
 import { ClusterConfigVersion } from "./cluster_config_version.ts";
 import { ClusterMachine } from "./cluster_machine.ts";
+import { whyNoKubernetesChange, whyNoTalosChange } from "./version_change.ts";
 
 type ClusterChange = Change<typeof ClusterSpecSchema>;
 
@@ -33,7 +35,12 @@ export const checkVersionChoice: Rule<typeof ClusterSpecSchema> = (change, refus
     if (hasNewKubernetes) {
       refuse("spec.kubernetesVersion", rule(kubernetesVersion), spec.kubernetesVersion);
     }
-    return;
+    for (const reason of hasNewTalos ? whyNoTalosChange(stored, spec.talosVersion, context) : []) {
+      refuse("spec.talosVersion", `cannot be reached: ${reason}`, spec.talosVersion);
+    }
+    for (const reason of hasNewKubernetes ? whyNoKubernetesChange(stored, spec, context) : []) {
+      refuse("spec.kubernetesVersion", `cannot be reached: ${reason}`, spec.kubernetesVersion);
+    }
   }
   checkOffer(change, refuse, context);
 };
@@ -78,9 +85,7 @@ function checkDowngrade(
 ): void {
   const initial = context.find(ClusterConfigVersion, metadata.id)?.spec.version.replace(/^v/, "");
   const first = parseVersion(initial ?? "");
-  const wanted = parseVersion(
-    offered.metadata.annotations[ANNOTATION_TALOS_VERSION] ?? spec.talosVersion,
-  );
+  const wanted = parseVersion(talosOf(offered));
   if (first === undefined || wanted === undefined) return;
   if (!isOlderRelease(wanted, first)) return;
   const rule = `must not be older than ${initial}, with which the cluster was created`;

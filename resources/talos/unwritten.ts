@@ -7,7 +7,6 @@ import {
   KernelArgsStatusSpecSchema,
   MachineExtensionsSpecSchema,
   MachineExtensionsStatusSpecSchema,
-  TalosUpgradeStatusSpecSchema,
   UpgradeRolloutSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { refusedType } from "../access.ts";
@@ -82,16 +81,6 @@ export const UNWRITTEN_TALOS: readonly ResourceType[] = [
       displayType: "MachineExtensionsStatus",
       printColumns: [{ name: "Extensions", jsonPath: "{.extensions}" }],
     },
-  }),
-  // How far the upgrade of the operating system is; the ID is the cluster's name.
-  defineResource({
-    type: "TalosUpgradeStatuses.omni.sidero.dev",
-    namespace: "default",
-    schema: TalosUpgradeStatusSpecSchema,
-    writer: "nobody",
-    rights: OF_CLUSTER,
-    access: "readOnly",
-    display: { displayType: "TalosUpgradeStatus" },
   }),
   // How many machines of a cluster may be upgraded at once, by set; the ID is the cluster's name.
   defineResource({

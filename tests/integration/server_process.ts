@@ -28,6 +28,8 @@ export const TALOS_VERSION = "1.12.11";
 /** A Talos that does not install itself from a configuration. */
 export const RECENT_TALOS_VERSION = "1.14.0";
 
+const VERSIONS = { [TALOS_VERSION]: ["1.34.1"], [RECENT_TALOS_VERSION]: ["1.34.1"] };
+
 /** A server under test with a state directory of its own. */
 export interface ServerProcess extends AsyncDisposable {
   readonly apiPort: number;
@@ -61,6 +63,8 @@ export interface ServerProcessOptions {
   readonly stateKey?: string;
   /** The store of the state as it stands in the configuration, within a directory. */
   readonly store?: (directory: string) => string;
+  /** Versions of Talos that are offered, with those of Kubernetes that each runs. */
+  readonly versions?: Readonly<Record<string, readonly string[]>>;
   /** More variables of its environment. */
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -71,7 +75,8 @@ function sqliteStore(directory: string): string {
 
 /** Starts a server and waits until it is ready; fails when it ends before that. */
 export async function startServerProcess(
-  { prepare, stateKey, store = sqliteStore, env = {} }: ServerProcessOptions = {},
+  { prepare, stateKey, store = sqliteStore, env = {}, versions = VERSIONS }: ServerProcessOptions =
+    {},
 ): Promise<ServerProcess> {
   const directory = await Deno.makeTempDir();
   const factory = await startImageFactory();
@@ -80,7 +85,7 @@ export async function startServerProcess(
   await Deno.writeTextFile(
     config,
     `${configuration(directory, store(directory), apiPort, provisionPort)}${
-      factoryConfiguration(factory.url)
+      imageConfiguration(factory.url, versions)
     }`,
   );
   await prepare?.(directory);
@@ -161,15 +166,17 @@ siderolink:
 wireguard: {mode: user, port: ${udpPort}, advertisedEndpoint: "127.0.0.1:${udpPort}"}
 state: {${store}, key: {env: BATUTA_STATE_KEY}}
 machineStore: {path: ${directory}/machines.sqlite}
-talosVersions:
-  - {version: "${TALOS_VERSION}", kubernetes: ["1.34.1"]}
-  - {version: "${RECENT_TALOS_VERSION}", kubernetes: ["1.34.1"]}
 `;
 }
 
 /** From there machines get images that lead them back to the server. */
-function factoryConfiguration(url: string): string {
-  return `imageFactory: {baseUrl: "${url}", pxeBaseUrl: "${url}"}\n`;
+function imageConfiguration(url: string, versions: Readonly<Record<string, unknown>>): string {
+  const offered = Object.entries(versions).map(([version, kubernetes]) => ({
+    version,
+    kubernetes,
+  }));
+  return `imageFactory: {baseUrl: "${url}", pxeBaseUrl: "${url}"}\n` +
+    `talosVersions: ${JSON.stringify(offered)}\n`;
 }
 
 /** What machines boot with that join a server on loopback. */

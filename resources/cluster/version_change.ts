@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Whether a cluster that has machines can go to other versions. Going back to the version that all
+ * machines last had is always possible.
+ *
+ * @module
+ */
+
+import type { Resource } from "../../cosi/resource.ts";
+import { MachineUpgradeSpec_Standing as Standing } from "../../proto/gen/batuta/upgrade_pb.ts";
+import type { ClusterSpec } from "../../proto/gen/omni/specs_pb.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../labels.ts";
+import { MachineUpgrade } from "../machine/machine_upgrade.ts";
+import type { RuleContext } from "../rules.ts";
+import {
+  talosOf,
+  whyNoKubernetesOn,
+  whyNoKubernetesStep,
+  whyNoTalosStep,
+} from "../talos/compatibility.ts";
+import { isTalosUpgrading, TalosUpgradeStatus } from "../talos/talos_upgrade_status.ts";
+import { OfferedTalosVersion } from "../talos/talos_version.ts";
+import type { Cluster } from "./cluster.ts";
+
+/** What a change is judged by. */
+export type VersionContext = Pick<RuleContext, "find" | "list">;
+
+/** The version of Talos inside the image of a version, offered or not. */
+function talosIn(version: string, context: VersionContext): string {
+  const offered = context.find(OfferedTalosVersion, version);
+  return offered === undefined ? version : talosOf(offered);
+}
+
+/** Every reason for which the machines of a cluster cannot get another Talos now. */
+export function whyNoTalosChange(
+  cluster: Resource<typeof Cluster>,
+  version: string,
+  context: VersionContext,
+): string[] {
+  const { metadata: { id }, spec } = cluster;
+  if (context.find(TalosUpgradeStatus, id)?.spec.lastUpgradeVersion === version) return [];
+  const talos = talosIn(version, context);
+  const labels = { [LABEL_CLUSTER]: id };
+  const machines = context.list(MachineUpgrade, labels).filter(({ spec }) =>
+    spec.standing !== Standing.NEW
+  );
+  const controlPlanes = machines.filter(({ metadata }) =>
+    LABEL_CONTROL_PLANE_ROLE in metadata.labels
+  );
+  const running = new Set(machines.map(({ spec }) => spec.installed?.talos ?? ""));
+  return [
+    ...[...running].map((host) => whyNoTalosStep(host, talos)),
+    // Talos goes first where both change.
+    whyNoKubernetesOn(talos, spec.kubernetesVersion),
+    controlPlanes.length === 2 ? TWO_CONTROL_PLANES : undefined,
+  ].filter((reason) => reason !== undefined);
+}
+
+/** Why a cluster with two members of etcd is not upgraded. */
+export const TWO_CONTROL_PLANES =
+  "with two control planes etcd has no quorum while either is upgraded: add or remove one";
+
+/** Every reason for which a cluster cannot get another Kubernetes now. */
+export function whyNoKubernetesChange(
+  cluster: Resource<typeof Cluster>,
+  { talosVersion, kubernetesVersion }: ClusterSpec,
+  context: VersionContext,
+): string[] {
+  const { metadata: { id }, spec } = cluster;
+  const isTalosFirst = talosVersion !== spec.talosVersion ||
+    isTalosUpgrading(cluster, context.find(TalosUpgradeStatus, id));
+  const staying = context.list(MachineUpgrade, { [LABEL_CLUSTER]: id })
+    .filter(({ spec }) => !isTalosFirst && spec.standing !== Standing.LOCKED)
+    .map(({ spec }) => spec.installed?.talos ?? "");
+  return [
+    whyNoKubernetesStep(spec.kubernetesVersion, kubernetesVersion),
+    ...[...new Set([talosIn(talosVersion, context), ...staying])].map((talos) =>
+      whyNoKubernetesOn(talos, kubernetesVersion)
+    ),
+  ].filter((reason) => reason !== undefined);
+}

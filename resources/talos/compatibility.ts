@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Which versions of Talos and Kubernetes go together, and which may follow each other.
+ *
+ * From Talos 1.10 on each release has moved its limits by one, so later ones are taken to do so too.
+ *
+ * @module
+ */
+
+import type { Resource } from "../../cosi/resource.ts";
+import { isOlderRelease, parseRelease, talosMinor } from "../../lang/version.ts";
+import { ANNOTATION_TALOS_VERSION } from "../labels.ts";
+import type { OfferedTalosVersion } from "./talos_version.ts";
+
+/** The version of Talos inside an offered image. */
+export function talosOf({ metadata }: Resource<typeof OfferedTalosVersion>): string {
+  return metadata.annotations[ANNOTATION_TALOS_VERSION] ?? metadata.id;
+}
+
+/** Why the installer of one Talos refuses a machine that runs another; absent where it does not. */
+export function whyNoTalosStep(from: string, to: string): string | undefined {
+  const [host, target] = [talosMinor(from), talosMinor(to)];
+  if (host < 0 || target < 0) return undefined;
+  const [oldest, newest] = [target === 9 ? 8 : target - 2, target + 1];
+  if (host >= oldest && host <= newest) return undefined;
+  return `Talos ${to} replaces only 1.${oldest} to 1.${newest}, not ${from}: go to 1.${
+    host + Math.sign(target - host)
+  } first`;
+}
+
+/** Why a Talos does not run a Kubernetes; absent where it does. */
+export function whyNoKubernetesOn(talos: string, kubernetes: string): string | undefined {
+  const [minor, wanted] = [talosMinor(talos), parseRelease(kubernetes)];
+  if (minor < 0 || wanted === undefined) return undefined;
+  const [oldest, newest] = [minor + 18, minor + 23];
+  if (wanted.major === 1 && wanted.minor >= oldest && wanted.minor <= newest) return undefined;
+  return `Talos ${talos} runs Kubernetes 1.${oldest} to 1.${newest}, not ${kubernetes}`;
+}
+
+/** Why one Kubernetes cannot follow another; absent where it can. */
+export function whyNoKubernetesStep(from: string, to: string): string | undefined {
+  const [before, after] = [parseRelease(from), parseRelease(to)];
+  if (before === undefined || after === undefined) return undefined;
+  if (isOlderRelease(after, before)) {
+    return `Kubernetes cannot go back from ${from} to an earlier minor version`;
+  }
+  if (after.major === before.major && after.minor <= before.minor + 1) return undefined;
+  return `Kubernetes cannot skip a minor version: go from ${from} to ${before.major}.${
+    before.minor + 1
+  } first`;
+}

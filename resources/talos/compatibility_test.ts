@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { whyNoKubernetesOn, whyNoKubernetesStep, whyNoTalosStep } from "./compatibility.ts";
+
+const MINORS = Array.from({ length: 45 }, (_, minor) => minor);
+
+function rangeOf(whyNot: (version: string) => string | undefined): string {
+  const allowed = MINORS.filter((minor) => whyNot(`1.${minor}.3`) === undefined);
+  return `${allowed[0]}-${allowed.at(-1)}`;
+}
+
+Deno.test("each Talos replaces and runs what its release says", () => {
+  const rows = ["1.9.6", "1.10.0", "v1.12.11", "1.14.0-rc.1"].map((talos) => [
+    rangeOf((host) => whyNoTalosStep(host, talos)),
+    rangeOf((kubernetes) => whyNoKubernetesOn(talos, kubernetes)),
+  ]);
+  deepStrictEqual(rows, [["8-10", "27-32"], ["8-11", "28-33"], ["10-13", "30-35"], [
+    "12-15",
+    "32-37",
+  ]]);
+});
+
+Deno.test("whyNoKubernetesStep() allows any patch of the same minor and of the next", () => {
+  strictEqual(rangeOf((to) => whyNoKubernetesStep("1.33.9", to)), "33-34");
+});

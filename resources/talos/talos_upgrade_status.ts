@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The status of the upgrade of a cluster's Talos. @module */
+
+import { defineResource, type Resource } from "../../cosi/resource.ts";
+import {
+  TalosUpgradeStatusSpec_Phase as Phase,
+  TalosUpgradeStatusSpecSchema,
+} from "../../proto/gen/omni/specs_pb.ts";
+import type { Cluster } from "../cluster/cluster.ts";
+import { OF_CLUSTER } from "../rights.ts";
+
+/** How far the upgrade of the operating system is; the ID is the cluster's name. */
+export const TalosUpgradeStatus = defineResource({
+  type: "TalosUpgradeStatuses.omni.sidero.dev",
+  namespace: "default",
+  schema: TalosUpgradeStatusSpecSchema,
+  writer: "nobody",
+  rights: OF_CLUSTER,
+  access: "readOnly",
+  display: { displayType: "TalosUpgradeStatus" },
+});
+
+/** Whether machines of a cluster are still to get another system, also before the status says so. */
+export function isTalosUpgrading(
+  cluster: Resource<typeof Cluster>,
+  status: Resource<typeof TalosUpgradeStatus> | undefined,
+): boolean {
+  if (status === undefined) return false;
+  return status.spec.phase !== Phase.Done ||
+    status.spec.lastUpgradeVersion !== cluster.spec.talosVersion;
+}
