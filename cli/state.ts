@@ -30,7 +30,46 @@ export function stateCommand(): Command {
       .argument("<directory>", "the backup")
       .requiredOption("--config <file>", "configuration document of the server")
       .action(restoreState),
+  ).addCommand(
+    new Command("changes")
+      .description("say what this release will change in the state, while an older one runs or not")
+      .requiredOption("--config <file>", "configuration document of the server")
+      .action(showChanges),
   );
+}
+
+async function showChanges({ config: path }: StateOptions): Promise<void> {
+  const config = await readConfig(path);
+  const { changesSince } = await import("../server/config/state_formats.ts");
+  const isRemote = config.state.kind === "etcd";
+  if (isRemote) console.log("The state in etcd is not read here. Taking it for format 1.");
+  const changes = changesSince(isRemote ? 1 : await readCopy(config));
+  if (changes.length === 0) return console.log("This release changes nothing in it.");
+  console.log("At the first start of this release:");
+  const wayBack = isRemote
+    ? "There is no way back but a snapshot of etcd: take one first."
+    : "A backup is made beside the state. An older release needs that backup.";
+  for (const change of [...changes, wayBack]) console.log(`- ${change}`);
+}
+
+/** Reads a copy of the state from end to end; returns its format. */
+async function readCopy(config: Config): Promise<number> {
+  const { kind, path } = filesOf(config, "read");
+  const { keys, note } = await readKeys(config.state);
+  const { backUp } = await import("../cosi/store/backup/back_up.ts");
+  const folder = await Deno.makeTempDir();
+  try {
+    const { resources, stateFormat = 1 } = await backUp({
+      files: { kind, path, machineStore: undefined },
+      keys,
+      directory: `${folder}/copy`,
+      version: VERSION,
+    });
+    console.log(`The state has format ${stateFormat} and ${resources} resources: ${note}`);
+    return stateFormat;
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
 }
 
 async function backUpState(directory: string, { config: path }: StateOptions): Promise<void> {

@@ -27,7 +27,7 @@ export interface StoreBatch {
   readonly changes: readonly StoreChange[];
   /** The revision of the state after this batch. */
   readonly revision: number;
-  /** All epochs to remember, when they change. */
+  /** All epochs to remember, when a run begins; the store takes this program's format then. */
   readonly epochs?: readonly Epoch[];
   /** Whether to say that from here on all records are sealed with the current key. */
   readonly keyRotated?: boolean;
@@ -35,6 +35,8 @@ export interface StoreBatch {
 
 /** What a store holds at the start. */
 export interface StoreImage {
+  /** The format that it was left in; absent where nothing is kept. */
+  readonly format?: number;
   /** The revision of the state at its last commit, 0 for an empty one. */
   readonly revision: number;
   readonly epochs: readonly Epoch[];

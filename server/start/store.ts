@@ -12,6 +12,7 @@ import { openSqliteStore } from "../../cosi/store/sqlite/store.ts";
 import { closeAfter, type Store } from "../../cosi/state/store.ts";
 import type { Config } from "../config/parse_config.ts";
 import { readStateKeys } from "../config/state_key.ts";
+import { openForUpgrade } from "./state_upgrade.ts";
 
 /** Where {@linkcode openStore} reports to. */
 export interface StoreContext {
@@ -31,6 +32,22 @@ export interface StoreContext {
  */
 export async function openStore({ state }: Config, context: StoreContext): Promise<Store> {
   const keys = readKeys(state.key);
+  const { kind } = state;
+  const file = kind === "sqlite" || kind === "kv" && /^(?!https?:)./.test(state.kv.path)
+    ? { kind, path: state[kind].path }
+    : undefined;
+  return await openForUpgrade(() => openKind(state, keys, context), {
+    file,
+    keys,
+    log: context.log,
+  });
+}
+
+async function openKind(
+  state: Config["state"],
+  keys: StateKeys | undefined,
+  context: StoreContext,
+): Promise<Store> {
   switch (state.kind) {
     case "memory":
       return openMemoryStore();

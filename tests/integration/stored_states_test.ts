@@ -7,7 +7,7 @@
  * @module
  */
 
-import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../base/clock.ts";
 import { Secret } from "../../base/redact.ts";
 import { yamlDocument } from "../../cli/ctl/output.ts";
@@ -155,6 +155,12 @@ for (const stored of found) {
       const shown = specsOf(await showAll(server.state, type));
       strictEqual(shown.join(), specsOf(expected.get(type) ?? "").join(), type);
     }
+    ok(server.logLines.some((line) => line.includes("state backed up before its upgrade")));
+    const { stdout } = await new Deno.Command(Deno.execPath(), {
+      args: ["run", "-A", "main.ts", "state", "changes", "--config", server.configPath],
+      env: { BATUTA_STATE_KEY: server.stateKey },
+    }).output();
+    match(new TextDecoder().decode(stdout), /every record was read .*\n.* changes nothing/);
     const metrics = await (await fetch(`http://127.0.0.1:${server.apiPort}/metrics`)).text();
     const crashes = metrics.match(/^batuta_controller_crashes_total\b.* [1-9]\d*$/gm) ?? [];
     deepStrictEqual(crashes, [], "what an earlier release stored crashes no controller");

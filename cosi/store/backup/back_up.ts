@@ -69,7 +69,7 @@ async function fill(
   const name = `state.${kind}`;
   const copy = join(draft, name);
   await (kind === "sqlite" ? copyOwnedDatabase : copySharedDatabase)(path, copy);
-  const resources = await checkState(kind, copy, keys);
+  const checked = await checkState(kind, copy, keys);
   const machines = await copyBeside(machineStore, draft, "machines.sqlite");
   // After the state, so that it tells of every change that the state has.
   const audit = await copyBeside(auditLog, draft, "audit.sqlite");
@@ -78,7 +78,7 @@ async function fill(
     createdAt,
     version,
     kind,
-    resources,
+    ...checked,
     state: await describeFile(draft, name),
     machineStore: machines,
     auditLog: audit,

@@ -17,6 +17,12 @@ import type { FileStoreKind } from "./manifest.ts";
 /** What opens the records: keys, `undefined` for records that are not sealed, or nothing at hand. */
 export type KeyAccess = StateKeys | undefined | "unavailable";
 
+/** What a whole state has. */
+interface Checked {
+  readonly resources: number;
+  readonly stateFormat: number | undefined;
+}
+
 /** Bytes of records that are looked at together. */
 const PIECE = 1 << 20;
 
@@ -38,7 +44,7 @@ export function checkDatabase(path: string): void {
 }
 
 /**
- * Reads a state that nobody else has open; returns how many resources it has.
+ * Reads a state that nobody else has open.
  *
  * @throws CodedError with what is wrong: damage, a missing resource, a key that does not fit.
  */
@@ -46,11 +52,11 @@ export async function checkState(
   kind: FileStoreKind,
   path: string,
   keys: KeyAccess,
-): Promise<number> {
+): Promise<Checked> {
   return kind === "sqlite" ? checkSqlite(path, keys) : await checkKv(path, keys);
 }
 
-function checkSqlite(path: string, keys: KeyAccess): number {
+function checkSqlite(path: string, keys: KeyAccess): Checked {
   // Whoever opens a SQLite file that is cut short may not be told of it before the end.
   checkDatabase(path);
   const file = new SqliteFile(path, keys === "unavailable" ? UNOPENED : createCodec(keys));
@@ -59,7 +65,7 @@ function checkSqlite(path: string, keys: KeyAccess): number {
     let count = 0;
     for (;;) {
       const found = file.nextResources(PIECE);
-      if (found.length === 0) return count;
+      if (found.length === 0) return { resources: count, stateFormat: file.head().format };
       count += found.length;
     }
   } finally {
@@ -67,7 +73,7 @@ function checkSqlite(path: string, keys: KeyAccess): number {
   }
 }
 
-async function checkKv(path: string, keys: KeyAccess): Promise<number> {
+async function checkKv(path: string, keys: KeyAccess): Promise<Checked> {
   checkDatabase(path);
   if (keys === "unavailable") {
     throw new CodedError("failedPrecondition", "Cannot check a KV store without its key");
@@ -75,8 +81,9 @@ async function checkKv(path: string, keys: KeyAccess): Promise<number> {
   const store = await openKvStore({ path, keys });
   try {
     let count = 0;
-    for await (const piece of (await store.load()).resources) count += piece.length;
-    return count;
+    const { format, resources } = await store.load();
+    for await (const piece of resources) count += piece.length;
+    return { resources: count, stateFormat: format };
   } finally {
     await store.close();
     await Deno.remove(`${path}.lock`).catch(() => {});

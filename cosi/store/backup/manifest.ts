@@ -30,6 +30,8 @@ export interface Manifest {
   readonly version: string;
   readonly kind: FileStoreKind;
   readonly resources: number;
+  /** Absent in the backups of programs that knew the first format alone. */
+  readonly stateFormat?: number | undefined;
   readonly state: BackupFile;
   /** Events and kernel logs of machines; absent where none were kept. */
   readonly machineStore?: BackupFile | undefined;

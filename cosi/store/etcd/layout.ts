@@ -36,6 +36,7 @@ export interface EtcdLayout {
   /** What our own keys begin with. */
   readonly own: Uint8Array;
   readonly revision: Uint8Array;
+  readonly format: Uint8Array;
   readonly epochs: Uint8Array;
   readonly keyCheck: Uint8Array;
   readonly leader: Uint8Array;
@@ -55,6 +56,7 @@ export function etcdLayout(prefix: string): EtcdLayout {
     resources: encoder.encode(`${prefix}/`),
     own: encoder.encode(own),
     revision: encoder.encode(`${own}revision`),
+    format: encoder.encode(`${own}format`),
     epochs: encoder.encode(`${own}epochs`),
     keyCheck: encoder.encode(`${own}key-check`),
     leader: encoder.encode(`${own}leader`),

@@ -24,6 +24,7 @@ import { decodeEpochs, encodeEpochs } from "../epochs.ts";
 import { createEtcdClient, type EtcdClient, type EtcdClientOptions } from "./client.ts";
 import { type EtcdLayout, etcdLayout, rangeEnd } from "./layout.ts";
 import { campaign, type Leadership } from "./leadership.ts";
+import { FORMAT, readFormat } from "../format.ts";
 import { decodeNumber, encodeNumbers, kindKey, type KindNumbers } from "../numbers.ts";
 import type { Store, StoreBatch, StoreImage } from "../../state/store.ts";
 
@@ -125,6 +126,7 @@ class EtcdStore implements Store {
     const { kvs, header } = await this.#client.range({ key: own, rangeEnd: rangeEnd(own) });
     const find = (key: Uint8Array): Uint8Array | undefined =>
       kvs.find((pair) => isSameBytes(pair.key, key))?.value;
+    const format = readFormat(find(this.#layout.format), "the state in etcd");
     this.#revision = find(this.#layout.revision);
     this.#checkKey(find(this.#layout.keyCheck));
     for (const { key, value } of kvs) {
@@ -134,6 +136,7 @@ class EtcdStore implements Store {
       this.#kinds.set(kindKey(kind), { ...kind, ...numbers });
     }
     return {
+      format,
       revision: decodeNumber(this.#revision),
       epochs: decodeEpochs(find(this.#layout.epochs) ?? new Uint8Array(0)),
       kinds: [...this.#kinds.values()],
@@ -246,6 +249,7 @@ class EtcdStore implements Store {
     ops.push(put(this.#layout.revision, revision));
     if (batch.epochs !== undefined) {
       ops.push(put(this.#layout.epochs, encodeEpochs(batch.epochs)));
+      ops.push(put(this.#layout.format, Uint8Array.of(FORMAT)));
     }
     if (!this.#hasKeyCheck || batch.keyRotated) {
       ops.push(put(this.#layout.keyCheck, this.#codec.seal(KEY_CHECK)));

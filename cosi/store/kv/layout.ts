@@ -17,6 +17,8 @@ export const KINDS = ["batuta", "kind"];
 export const REVISION = ["batuta", "meta", "revision"];
 /** The epochs by which bookmarks are judged. */
 export const EPOCHS = ["batuta", "meta", "epochs"];
+/** One byte: see `../format.ts`. */
+export const FORMAT_KEY = ["batuta", "meta", "format"];
 /** A sealed record that tells a wrong key from damage. */
 export const CHECK = ["batuta", "meta", "key-check"];
 

@@ -17,9 +17,10 @@ import { RawResource } from "../../state/raw_resource.ts";
 import { type Codec, createCodec, KEY_CHECK, type StateKeys } from "../codec.ts";
 import { decodeEpochs, encodeEpochs } from "../epochs.ts";
 import { lockFile } from "../file_lock.ts";
+import { FORMAT, readFormat } from "../format.ts";
 import { decodeNumber, encodeNumbers, kindKey, type KindNumbers } from "../numbers.ts";
 import type { Store, StoreBatch, StoreImage } from "../../state/store.ts";
-import { CHECK, EPOCHS, KINDS, recordKey, RESOURCES, REVISION } from "./layout.ts";
+import { CHECK, EPOCHS, FORMAT_KEY, KINDS, recordKey, RESOURCES, REVISION } from "./layout.ts";
 
 /** Options of {@linkcode openKvStore}. */
 export interface KvOptions {
@@ -85,6 +86,8 @@ class KvStore implements Store {
   }
 
   async load(): Promise<StoreImage> {
+    const entry = await this.#kv.get<Uint8Array>(FORMAT_KEY);
+    const format = readFormat(entry.value, `KV store ${this.#where}`);
     const [revision, epochs, check] = await this.#kv.getMany<[Uint8Array, Uint8Array, Uint8Array]>(
       [REVISION, EPOCHS, CHECK],
     );
@@ -98,6 +101,7 @@ class KvStore implements Store {
       this.#kinds.set(kindKey(kind), { ...kind, ...numbers });
     }
     return {
+      format,
       revision: decodeNumber(revision.value ?? undefined),
       epochs: decodeEpochs(epochs.value ?? new Uint8Array(0)),
       kinds: [...this.#kinds.values()],
@@ -189,7 +193,9 @@ class KvStore implements Store {
       atomic.set([...KINDS, namespace, type], encodeNumbers(revision, count));
     }
     atomic.set(REVISION, encodeNumbers(batch.revision));
-    if (batch.epochs !== undefined) atomic.set(EPOCHS, encodeEpochs(batch.epochs));
+    if (batch.epochs !== undefined) {
+      atomic.set(EPOCHS, encodeEpochs(batch.epochs)).set(FORMAT_KEY, Uint8Array.of(FORMAT));
+    }
     if (!this.#hasKeyCheck || batch.keyRotated) atomic.set(CHECK, this.#codec.seal(KEY_CHECK));
     const result = await atomic.commit();
     if (!result.ok) {

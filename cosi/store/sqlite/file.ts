@@ -13,7 +13,8 @@ import { type Codec, KEY_CHECK } from "../codec.ts";
 import { decodeNumber, encodeNumbers, kindKey } from "../numbers.ts";
 import { realPathOf } from "../real_path.ts";
 import { CopyWatch } from "./copy_hold.ts";
-import { FORMAT, recordKey } from "./layout.ts";
+import { FORMAT, readFormat } from "../format.ts";
+import { recordKey } from "./layout.ts";
 import { createFile, explainSqliteError, LOG_PAGES, openDatabase, openLog } from "./open.ts";
 
 /** A kind in the file. */
@@ -100,15 +101,13 @@ export class SqliteFile {
     );
   }
 
+  #format(): number {
+    return readFormat(this.#meta("format"), `state file "${this.path}"`);
+  }
+
   /** Checks format and key; returns the salt of the IDs. */
   #check(): Uint8Array {
-    const [format] = this.#meta("format");
-    if (format !== FORMAT) {
-      throw new CodedError(
-        "failedPrecondition",
-        `Cannot read state file "${this.path}": its format is ${format}, this program's ${FORMAT}`,
-      );
-    }
+    this.#format();
     try {
       this.#codec.open(this.#meta("keyCheck"));
     } catch (cause) {
@@ -122,12 +121,13 @@ export class SqliteFile {
   }
 
   /** What is stored besides the resources. */
-  head(): { revision: number; epochs: Uint8Array; kinds: KindRow[] } {
+  head(): { format: number; revision: number; epochs: Uint8Array; kinds: KindRow[] } {
     const kinds = this.#database.prepare("SELECT namespace, type, revision FROM kinds").all();
     const revisions = kinds.map(({ revision }) => Number(revision));
     return {
       // A commit of changes leaves its revision with their kinds alone.
       revision: Math.max(decodeNumber(this.#meta("revision")), ...revisions),
+      format: this.#format(),
       epochs: this.#meta("epochs"),
       kinds: kinds.map(({ namespace, type, revision }) => ({
         namespace: String(namespace),
@@ -196,7 +196,10 @@ export class SqliteFile {
       if (changes.at(-1)?.revision !== revision) {
         this.#setMeta.run("revision", encodeNumbers(revision));
       }
-      if (epochs !== undefined) this.#setMeta.run("epochs", epochs);
+      if (epochs !== undefined) {
+        this.#setMeta.run("epochs", epochs);
+        this.#setMeta.run("format", Uint8Array.of(FORMAT));
+      }
       if (keyRotated) this.#setMeta.run("keyCheck", this.#codec.seal(KEY_CHECK));
       this.#commit.run();
     } catch (error) {

@@ -11,9 +11,6 @@
 
 import { createHash } from "node:crypto";
 
-/** The layout of the schema; another number is refused. */
-export const FORMAT = 1;
-
 /** Makes the tables of a new file. */
 export const SCHEMA = `
   CREATE TABLE meta (name TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;

@@ -11,7 +11,8 @@ import { linkSync, openSync, renameSync, rmSync, statSync, writeFileSync } from 
 import { DatabaseSync } from "node:sqlite";
 import { CodedError, type ErrorCode } from "../../../base/errors.ts";
 import { type Codec, KEY_CHECK } from "../codec.ts";
-import { FORMAT, SCHEMA } from "./layout.ts";
+import { FORMAT } from "../format.ts";
+import { SCHEMA } from "./layout.ts";
 
 /**
  * Pages of the log after which a commit takes them over into the file. Pages that change again and

@@ -39,6 +39,7 @@ export async function openSqliteStore({ path, keys }: SqliteOptions): Promise<St
     async load() {
       const head = await worker.open(path, keys);
       return {
+        format: head.format,
         revision: head.revision,
         epochs: decodeEpochs(head.epochs),
         kinds: head.kinds,

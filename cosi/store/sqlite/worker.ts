@@ -36,6 +36,7 @@ export interface PackedResources {
 
 /** What is stored besides the resources. */
 export interface FileHead {
+  readonly format: number;
   readonly revision: number;
   readonly epochs: Uint8Array;
   readonly kinds: readonly KindRow[];

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Takes up the state of an older release, and keeps a way back to it. @module */
+
+import { CodedError } from "../../base/errors.ts";
+import type { Logger } from "../../base/log.ts";
+import { VERSION } from "../../base/version.ts";
+import { extendStore, type Store } from "../../cosi/state/store.ts";
+import type { StateFiles } from "../../cosi/store/backup/back_up.ts";
+import type { StateKeys } from "../../cosi/store/codec.ts";
+import { FORMAT } from "../../cosi/store/format.ts";
+import { changesSince } from "../config/state_formats.ts";
+
+interface UpgradeOptions {
+  /** Absent where the state is no file. */
+  readonly file: Pick<StateFiles, "kind" | "path"> | undefined;
+  readonly keys: StateKeys | undefined;
+  readonly log: Logger;
+}
+
+/** Opens a store. Of an older one it says what will change, and backs its file up first. */
+export async function openForUpgrade(
+  open: () => Promise<Store>,
+  { file, keys, log }: UpgradeOptions,
+): Promise<Store> {
+  const store = await open();
+  const image = await store.load().catch(async (error) => {
+    await store.close();
+    throw error;
+  });
+  const { format = FORMAT, revision } = image;
+  const loaded = extendStore(store, { load: () => Promise.resolve(image) });
+  if (format === FORMAT || revision === 0) return loaded;
+  for (const change of changesSince(format)) {
+    log.info("upgrading the state", { reason: `from format ${format} to ${FORMAT}: ${change}` });
+  }
+  if (file === undefined) return loaded;
+  // A process loses its locks on a file when it closes a second handle of it, as a copy would.
+  await store.close();
+  // By the revision: a start that fails and is repeated finds its backup, a later upgrade does not.
+  const directory = `${file.path}.format-${format}-revision-${revision}`;
+  const { backUp } = await import("../../cosi/store/backup/back_up.ts");
+  const files = { ...file, machineStore: undefined };
+  await backUp({ files, keys, directory, version: VERSION }).catch((cause) => {
+    if (cause instanceof CodedError && cause.code === "alreadyExists") return;
+    const text = "Cannot upgrade the state without a backup of it; nothing was changed";
+    throw new CodedError("failedPrecondition", text, { cause });
+  });
+  log.info("state backed up before its upgrade", {
+    reason: `"batuta state restore" of the older release takes "${directory}"`,
+  });
+  return await open();
+}
