@@ -141,13 +141,13 @@ Deno.test({
         success: [{ request: { case: "requestDeleteRange", value: { key } } }],
       });
       await refused(KEYS, /1 of 2 resources of default\/test\/thing are there/);
+      const { kvs: [other] } = await client.range({ key: etcdLayout("/cosi").resource(ref("b")) });
+      await put(other?.value ?? new Uint8Array());
+      await refused(KEYS, /is of another resource/);
       const format = { key: etcdLayout("/cosi").format, value: Uint8Array.of(FORMAT + 1) };
       strictEqual((await client.range({ key: format.key })).kvs[0]?.value[0], FORMAT);
       await client.txn({ success: [{ request: { case: "requestPut", value: format } }] });
       await refused(KEYS, /run the newer release/);
-      const { kvs: [other] } = await client.range({ key: etcdLayout("/cosi").resource(ref("b")) });
-      await put(other?.value ?? new Uint8Array());
-      await refused(KEYS, /is of another resource/);
       client.close();
     }),
 });
