@@ -62,6 +62,13 @@ import { machineStatusController } from "./machine/machine_status.ts";
 import { machineSetConfigStatusController } from "./rollout/machine_set_config_status.ts";
 import { machineSetSlotsController } from "./rollout/machine_set_slots.ts";
 import { clusterMachineRequestStatusController } from "./provider/cluster_machine_request_status.ts";
+import { combinedStatusController, type ProviderPort } from "./provider/combined_status.ts";
+import { registrationController } from "./provider/registration.ts";
+import { machineRequestSetController } from "./provider/machine_request_set.ts";
+import { machineRequestController } from "./provider/machine_request.ts";
+import { machineRequestSetStatusController } from "./provider/machine_request_set_status.ts";
+import { infraMachineController } from "./provider/infra_machine.ts";
+import { bmcConfigController } from "./provider/bmc_config.ts";
 import { type BackendPort, backendStatusController } from "./system/backend_status.ts";
 import { type MirrorPort, talosSessionController } from "./talos/session.ts";
 import { type SessionHealthPort, talosSessionStatusController } from "./talos/session_status.ts";
@@ -80,6 +87,7 @@ export interface Adapters extends NodeTokenPort {
   readonly balancerAddresses: BalancerAddresses;
   readonly installImages: InstallImageSource;
   readonly schematics: SchematicPort;
+  readonly providers: ProviderPort;
   readonly teardown: TeardownPort;
   readonly nodes: NodePort;
   /** Makes a random UUID for a cluster. */
@@ -130,8 +138,21 @@ export function controllerCatalogue(adapters: Adapters): Controller[] {
     clusterMachineStatusController(adapters),
     machineSetNodeController(adapters),
     machineSetStatusController(adapters),
-    clusterMachineRequestStatusController(adapters),
+    ...providerControllers(adapters),
     controlPlaneStatusController(),
     clusterStatusController(adapters),
+  ];
+}
+
+function providerControllers(adapters: Adapters): Controller[] {
+  return [
+    clusterMachineRequestStatusController(adapters),
+    combinedStatusController(adapters),
+    registrationController(),
+    machineRequestSetController(),
+    machineRequestController(adapters),
+    machineRequestSetStatusController(),
+    infraMachineController(adapters),
+    bmcConfigController(),
   ];
 }

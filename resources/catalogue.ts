@@ -108,7 +108,15 @@ import { InfraProviderHealthStatus } from "./provider/infra_provider_health_stat
 import { InfraProviderStatus } from "./provider/infra_provider_status.ts";
 import { MachineRequest } from "./provider/machine_request.ts";
 import { MachineRequestStatus } from "./provider/machine_request_status.ts";
-import { UNWRITTEN_PROVIDER } from "./provider/unwritten.ts";
+import { BMCConfig } from "./provider/bmc_config.ts";
+import { InfraProviderCombinedStatus } from "./provider/infra_provider_combined_status.ts";
+import { MachineRequestSet } from "./provider/machine_request_set.ts";
+import { MachineRequestSetStatus } from "./provider/machine_request_set_status.ts";
+import { InfraMachine } from "./provider/infra_machine.ts";
+import { InfraMachineBMCConfig } from "./provider/infra_machine_bmc_config.ts";
+import { InfraMachineConfig } from "./provider/infra_machine_config.ts";
+import { InfraMachineRegistration } from "./provider/infra_machine_registration.ts";
+import { InfraMachineStatus } from "./provider/infra_machine_status.ts";
 import { BackendStatus } from "./system/backend_status.ts";
 import { Controller } from "./system/controller.ts";
 import { ControllerWait } from "./system/controller_wait.ts";
@@ -199,6 +207,15 @@ export const CATALOGUE: readonly ResourceType[] = [
   CloudPlatformConfig,
   ClusterMachineRequestStatus,
   ConfigPatchRequest,
+  BMCConfig,
+  InfraProviderCombinedStatus,
+  MachineRequestSet,
+  MachineRequestSetStatus,
+  InfraMachine,
+  InfraMachineBMCConfig,
+  InfraMachineConfig,
+  InfraMachineRegistration,
+  InfraMachineStatus,
   InfraProvider,
   InfraProviderHealthStatus,
   InfraProviderStatus,
@@ -239,7 +256,6 @@ export const CATALOGUE: readonly ResourceType[] = [
   ...UNWRITTEN_LINK,
   ...UNWRITTEN_MACHINE,
   ...UNWRITTEN_MEDIA,
-  ...UNWRITTEN_PROVIDER,
   ...UNWRITTEN_SYSTEM,
   ...UNWRITTEN_TALOS,
   ...MIRRORED,

@@ -55,8 +55,26 @@ export const LABEL_SYSTEM_PATCH = "omni.sidero.dev/system-patch";
 export const LABEL_INFRA_PROVIDER_ID = "omni.sidero.dev/infra-provider-id";
 /** The machine request's ID. */
 export const LABEL_MACHINE_REQUEST = "omni.sidero.dev/machine-request";
-/** The machine request set's ID. */
+/** The set that a request, or the machine of one, is of. */
 export const LABEL_MACHINE_REQUEST_SET = "omni.sidero.dev/machine-request-set";
+/** A cluster has the machine of a request. */
+export const LABEL_REQUEST_IN_USE = "omni.sidero.dev/machine-request-in-use";
+/** A cluster had the machine of a request, and gave it up. */
+export const LABEL_RELEASED = "batuta.altlinux.org/released";
+/** A provider makes no machines: it wipes and switches those that it finds. */
+export const LABEL_STATIC_PROVIDER = "omni.sidero.dev/is-static-infra-provider";
+/** A machine is of such a provider. */
+export const LABEL_STATIC_MACHINE = "omni.sidero.dev/is-managed-by-static-infra-provider";
+/** Nobody has accepted or rejected such a machine. */
+export const LABEL_ACCEPT_PENDING = "omni.sidero.dev/accept-pending";
+/** A request is removed without its provider, whose machine may stay behind. */
+export const ANNOTATION_ABANDONED = "batuta.altlinux.org/abandoned";
+/** Why a provider exists that the configuration does not name: "api" or "retired". */
+export const ANNOTATION_PROVIDER_ORIGIN = "batuta.altlinux.org/origin";
+/** The node for which a static machine was wiped and is started. */
+export const ANNOTATION_TAKEN_BY = "batuta.altlinux.org/taken-by";
+/** The version of a static machine's status when a wipe was asked for. */
+export const ANNOTATION_STATUS_BEFORE_WIPE = "batuta.altlinux.org/status-before-wipe";
 
 // Machines.
 

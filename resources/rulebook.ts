@@ -23,8 +23,19 @@ import {
   machineLabelRules,
 } from "./machine/machine_rules.ts";
 import { clusterMaintenanceRules } from "./maintenance/maintenance_rules.ts";
-import { machineRequestRules } from "./provider/machine_request_rules.ts";
+import {
+  machineRequestRules,
+  machineRequestSetRules,
+  machineRequestStatusRules,
+} from "./provider/machine_request_rules.ts";
 import { applyRules, type RuleContext, type TypeRules } from "./rules.ts";
+import {
+  infraMachineBmcConfigRules,
+  infraMachineConfigRules,
+  infraMachineRules,
+  infraMachineStatusRules,
+} from "./provider/infra_machine_rules.ts";
+import { infraProviderRules } from "./provider/infra_provider_rules.ts";
 import { rotationRules } from "./rotation/rotation_rules.ts";
 
 const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
@@ -47,6 +58,13 @@ const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
   machineInstallDiskConfigRules,
   machineLabelRules,
   machineRequestRules,
+  machineRequestStatusRules,
+  machineRequestSetRules,
+  infraProviderRules,
+  infraMachineRules,
+  infraMachineStatusRules,
+  infraMachineConfigRules,
+  infraMachineBmcConfigRules,
 ].map((rules) => [rules.type.type, rules]));
 
 /**

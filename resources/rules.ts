@@ -25,6 +25,8 @@ export interface RuleContext {
   decompress(bytes: Uint8Array): Uint8Array;
   /** Notes what is wrong with an access policy, and which of its tests fail. */
   checkAccessPolicy(spec: AccessPolicySpec, refuse: Refuse): void;
+  /** What is wrong with data by the JSON Schema of a provider. */
+  faultsBySchema(schema: string, data: string): readonly string[];
   /** What is wrong with a text of that kind; `undefined` when nothing is. */
   readonly problemOf: Readonly<
     Record<"patch" | "labelSelector" | "diskSelector", (text: string) => string | undefined>

@@ -82,7 +82,7 @@ const ROOMS: Readonly<Record<string, Floors>> = {
     ["config/"],
     ["compression/", "seed/"],
     ["join/"],
-    ["mirror/", "api/"],
+    ["mirror/", "providers/", "api/"],
     ["proxy/", "support/"],
     ["management/"],
     ["start/"],

@@ -4,7 +4,7 @@
 
 import { isSameBytes } from "../../base/bytes.ts";
 import { CodedError } from "../../base/errors.ts";
-import { refOf, type ResourceType } from "../../cosi/resource.ts";
+import { type Metadata, refOf, type ResourceType } from "../../cosi/resource.ts";
 import { sameRecord } from "../../cosi/state/same_record.ts";
 import type { ResourceDraft } from "../../cosi/state/state.ts";
 import type { StateView } from "../../cosi/typed.ts";
@@ -21,6 +21,8 @@ import { MachineRequestStatus } from "../../resources/provider/machine_request_s
 import { hasChanged } from "../../resources/rules.ts";
 import { decodeRequest } from "../../rpc/grpc/service.ts";
 import { type Asked, changedFinalizers, type Share } from "./share.ts";
+import { InfraMachine } from "../../resources/provider/infra_machine.ts";
+import { InfraMachineStatus } from "../../resources/provider/infra_machine_status.ts";
 
 /** The share of a provider; `undefined` when that is all of the kind. Throws when it has none. */
 export function providerShare(
@@ -38,7 +40,7 @@ export function providerShare(
   return {
     basis: id,
     mayName: (name) => !isById || name === id,
-    has: (metadata) => (isById ? metadata.id : metadata.labels[LABEL_INFRA_PROVIDER_ID]) === id,
+    has: (metadata) => (isById ? metadata.id : providerOf(state, metadata)) === id,
     refusal: () =>
       refusal(`its ${isById ? "ID" : `label ${LABEL_INFRA_PROVIDER_ID}`} is not "${id}"`),
     objectionTo(stored, draft) {
@@ -55,10 +57,19 @@ export function providerShare(
   };
 }
 
+/** Providers put no label on the status of a machine: it is of whoever has the machine. */
+function providerOf(state: StateView, metadata: Metadata): string | undefined {
+  const bearer = metadata.type === InfraMachineStatus.type
+    ? state.peek(refOf(InfraMachine, metadata.id))?.metadata
+    : metadata;
+  return bearer?.labels[LABEL_INFRA_PROVIDER_ID];
+}
+
 function isSameRequest(stored: ResourceDraft, draft: ResourceDraft): boolean {
   const [before, after] = [stored.metadata, draft.metadata];
+  const { schema } = before.type === InfraMachine.type ? InfraMachine : MachineRequest;
   // Another encoder may write the same spec in other bytes.
-  const specOf = ({ protoSpec }: ResourceDraft) => decodeRequest(MachineRequest.schema, protoSpec);
+  const specOf = ({ protoSpec }: ResourceDraft) => decodeRequest(schema, protoSpec);
   return before.phase === after.phase && sameRecord(before.labels, after.labels) &&
     sameRecord(before.annotations, after.annotations) &&
     (isSameBytes(stored.protoSpec, draft.protoSpec) || !hasChanged(specOf(stored), specOf(draft)));

@@ -17,16 +17,22 @@ import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
+  LABEL_STATIC_MACHINE,
   LABEL_WORKER_ROLE,
 } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import type { TeardownPort } from "./teardown_port.ts";
+import { whyNotStarted } from "../provider/static_machine.ts";
+import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { InfraMachine } from "../../resources/provider/infra_machine.ts";
 
 const INPUTS = {
   cluster: parent(Cluster, LABEL_CLUSTER),
   machineSet: parent(MachineSet, LABEL_MACHINE_SET),
   machine: one(Machine),
   current: one(ClusterMachine),
+  lent: one(InfraMachine),
+  status: quiet(one(MachineStatus)),
   // A forced removal waits for nobody.
   forced: one(NodeForceDestroyRequest),
   allocation: quiet(parent(MachineSetAllocation, LABEL_MACHINE_SET)),
@@ -79,7 +85,7 @@ export function planClusterMachine(
   facts: ClusterMachineFacts,
 ): Plan<typeof ClusterMachine> {
   if (node.metadata.phase !== "running") return planLeaving(node, facts);
-  const { cluster, machineSet, machine, current } = facts;
+  const { cluster, machineSet, machine, current, lent, status } = facts;
   const { labels } = node.metadata;
   if (cluster === undefined) return wait(`cluster "${labels[LABEL_CLUSTER] ?? ""}" does not exist`);
   if (machineSet === undefined) {
@@ -89,6 +95,9 @@ export function planClusterMachine(
     if (cluster.metadata.phase !== "running") return wait("the cluster is being removed");
     if (machineSet.metadata.phase !== "running") return wait("the machine set is being removed");
     if (machine === undefined) return wait("the machine has not joined");
+    const lag = LABEL_STATIC_MACHINE in machine.metadata.labels &&
+      whyNotStarted(node.metadata, lent, status);
+    if (lag) return wait(lag, { retryAfterMs: LOOK_AGAIN_MS });
   }
   const role = LABEL_CONTROL_PLANE_ROLE in machineSet.metadata.labels
     ? LABEL_CONTROL_PLANE_ROLE

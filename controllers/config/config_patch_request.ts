@@ -8,7 +8,7 @@
  */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { type FactsOf, first, siblings } from "../../cosi/inputs.ts";
+import { follow, parent, quiet, type FactsOf, first, siblings } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
@@ -20,9 +20,15 @@ import {
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { ConfigPatchRequest } from "../../resources/provider/config_patch_request.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { MachineRequest } from "../../resources/provider/machine_request.ts";
+
+const LINK = first(siblings(Link, LABEL_MACHINE_REQUEST));
 
 const INPUTS = {
-  link: first(siblings(Link, LABEL_MACHINE_REQUEST)),
+  link: LINK,
+  member: follow(LINK, ClusterMachine, (link) => link?.metadata.id),
+  request: quiet(parent(MachineRequest, LABEL_MACHINE_REQUEST)),
 };
 
 /** Creates the controller. */
@@ -32,17 +38,22 @@ export function configPatchRequestController(): Controller {
     primary: ConfigPatchRequest,
     inputs: INPUTS,
     output: ConfigPatch,
-    // Providers remove their requests without waiting for others.
-    keepsPrimary: false,
+    plansTeardown: true,
     plan: planConfigPatchRequest,
   });
 }
 
 /** Derives the patch once the machine is known. */
 export function planConfigPatchRequest(
-  { metadata: { labels }, spec }: Resource<typeof ConfigPatchRequest>,
-  { link }: FactsOf<typeof INPUTS>,
+  { metadata: { labels, phase }, spec }: Resource<typeof ConfigPatchRequest>,
+  { link, member, request }: FactsOf<typeof INPUTS>,
 ): Plan<typeof ConfigPatch> {
+  if (phase === "tearingDown") {
+    // A provider takes its patches back first, which would rename a node that is yet to be drained.
+    return member !== undefined && request?.metadata.phase === "tearingDown"
+      ? wait("the machine keeps its patch until it has left its cluster", { retryAfterMs: 2_000 })
+      : { kind: "destroy", reason: "the provider takes the patch back" };
+  }
   const provider = labels[LABEL_INFRA_PROVIDER_ID];
   if (link === undefined || link.metadata.labels[LABEL_INFRA_PROVIDER_ID] !== provider) {
     return wait("no machine has come of the request yet");

@@ -11,6 +11,8 @@ import {
 import { Link } from "../../resources/link/link.ts";
 import { ConfigPatchRequest } from "../../resources/provider/config_patch_request.ts";
 import { configPatchRequestController } from "./config_patch_request.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { MachineRequest } from "../../resources/provider/machine_request.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 
@@ -28,6 +30,13 @@ Deno.test("configPatchRequestController() patches the machine that came of the r
   const patch = await harness.eventually(ConfigPatch, "000-hostname-r1");
   strictEqual(patch.spec.data, data);
   strictEqual(patch.metadata.labels[LABEL_MACHINE], ID);
-  await harness.destroy(ConfigPatchRequest, "000-hostname-r1");
+  await harness.create(ClusterMachine, ID, {});
+  await harness.create(MachineRequest, "r1", {});
+  await harness.teardown(MachineRequest, "r1");
+  await harness.teardown(ConfigPatchRequest, "000-hostname-r1");
+  await harness.settled();
+  strictEqual((await harness.find(ConfigPatch, "000-hostname-r1"))?.spec.data, data);
+  await harness.destroy(ClusterMachine, ID);
+  await harness.restart();
   await harness.eventuallyGone(ConfigPatch, "000-hostname-r1");
 });

@@ -225,6 +225,8 @@ export function schematicOf(
     schematic: {
       invalid: schematic === undefined,
       extensions: names.filter((name) => name !== "" && name !== SCHEMATIC_EXTENSION),
+      // The image with which a static provider looks at machines and wipes them.
+      ...(names.includes("metal-agent") ? { inAgentMode: true } : {}),
       fullId: schematic?.spec.metadata?.version ?? "",
       raw: redactParameters(schematic?.spec.metadata?.extraInfo ?? ""),
     },

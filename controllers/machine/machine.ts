@@ -8,6 +8,7 @@ import type { Resource } from "../../cosi/resource.ts";
 import { LABEL_MACHINE_ADDRESS } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
+import { originLabels } from "../provider/provider_labels.ts";
 
 /** Creates the controller. */
 export function machineController(): Controller {
@@ -20,7 +21,7 @@ export function machineController(): Controller {
 }
 
 /** Derives the Machine of a Link. */
-export function planMachine({ spec }: Resource<typeof Link>): Plan<typeof Machine> {
+export function planMachine({ metadata, spec }: Resource<typeof Link>): Plan<typeof Machine> {
   const address = addressOf(spec.nodeSubnet);
   return {
     kind: "write",
@@ -29,7 +30,7 @@ export function planMachine({ spec }: Resource<typeof Link>): Plan<typeof Machin
       connected: spec.connected,
       useGrpcTunnel: spec.virtualAddrport !== "",
     },
-    labels: { [LABEL_MACHINE_ADDRESS]: address },
+    labels: { ...originLabels(metadata.labels), [LABEL_MACHINE_ADDRESS]: address },
   };
 }
 

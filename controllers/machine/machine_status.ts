@@ -25,6 +25,9 @@ import { TalosSessionStatus } from "../../resources/talos/talos_session_status.t
 import { imageLabelsOf } from "./image_labels.ts";
 import { COPY_INPUTS, inventoryOf } from "./inventory.ts";
 import { labelsOf } from "./machine_labels.ts";
+import { powerStateOf, withProviderLabels } from "../provider/static_machine.ts";
+import { InfraMachine } from "../../resources/provider/infra_machine.ts";
+import { InfraMachineStatus } from "../../resources/provider/infra_machine_status.ts";
 
 const INPUTS = {
   snapshot: one(MachineStatusSnapshot),
@@ -35,6 +38,9 @@ const INPUTS = {
   current: one(MachineStatus),
   /** What the user calls the machine. */
   given: one(MachineLabel),
+  /** What a static provider is told of the machine, and what it answers. */
+  lent: one(InfraMachine),
+  report: one(InfraMachineStatus),
   copies: group(COPY_INPUTS),
 };
 
@@ -87,12 +93,13 @@ export function planMachineStatus(
       maintenance: snapshot?.spec.machineStatus?.stage === Stage.MAINTENANCE,
       cluster,
       imageLabels,
+      powerState: powerStateOf(facts.report),
       role: roleOf(clusterMachine),
     },
     labels: {
       ...imageLabels,
       ...facts.given?.metadata.labels,
-      ...labelsOf(machine, inventory, arch, facts),
+      ...withProviderLabels(labelsOf(machine, inventory, arch, facts), machine.metadata, facts),
     },
   };
 }

@@ -10,8 +10,18 @@
  * @module
  */
 
+import { redactParameters } from "../../base/redact.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { type FactsOf, follow, held } from "../../cosi/inputs.ts";
+import {
+  derived,
+  type FactsOf,
+  follow,
+  held,
+  many,
+  one,
+  parent,
+  quiet,
+} from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import {
@@ -21,27 +31,58 @@ import {
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { LABEL_CLUSTER, LABEL_INFRA_PROVIDER_ID } from "../../resources/labels.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_INFRA_PROVIDER_ID,
+  LABEL_MACHINE,
+  LABEL_MACHINE_REQUEST,
+  LABEL_RELEASED,
+  LABEL_REQUEST_IN_USE,
+} from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { ClusterMachineRequestStatus } from "../../resources/provider/cluster_machine_request_status.ts";
 import { MachineRequest } from "../../resources/provider/machine_request.ts";
 import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";
 import type { TeardownPort } from "../cluster/teardown_port.ts";
 import { clusterLockOf, machineLockOf } from "../rollout/turn.ts";
+import { InfraMachineRegistration } from "../../resources/provider/infra_machine_registration.ts";
+import { InfraProviderCombinedStatus } from "../../resources/provider/infra_provider_combined_status.ts";
 
 /** Looks again at a machine that leaves its cluster, in ms. */
 const LOOK_AGAIN_MS = 3_000;
 
 const STATUS = held(MachineRequestStatus);
-const NODE = follow(STATUS, MachineSetNode, (status) => status?.spec.id);
+
+/** Those that joined with the request in their token, or were bound to it. */
+const JOINED = derived(
+  { all: many(InfraMachineRegistration, LABEL_MACHINE_REQUEST) },
+  ({ all }, { metadata: { labels } }) =>
+    all.map(({ metadata }) => metadata).filter((each) =>
+      each.labels[LABEL_INFRA_PROVIDER_ID] === labels[LABEL_INFRA_PROVIDER_ID]
+    ),
+);
+
+/** A provider that is down names nothing, and a hypervisor may spell a UUID in another order. */
+const MACHINE = derived({ status: STATUS, joined: JOINED }, ({ status, joined }) => {
+  const used = joined.find(({ labels }) => LABEL_REQUEST_IN_USE in labels) ??
+    joined.find(({ labels }) => LABEL_RELEASED in labels);
+  return (used ?? joined[0])?.id ?? status?.spec.id.trim().toLowerCase() ?? "";
+});
+const NODE = follow(MACHINE, MachineSetNode, (id) => id);
+
+/** The finalizer that keeps a request until its machine is in no cluster. */
+export const REQUEST_STATUS_CONTROLLER = "provider.ClusterMachineRequestStatusController";
 
 const INPUTS = {
   status: STATUS,
+  machineId: MACHINE,
+  current: quiet(one(ClusterMachineRequestStatus)),
+  provider: parent(InfraProviderCombinedStatus, LABEL_INFRA_PROVIDER_ID),
   /** The machine as a member of a cluster. */
-  member: follow(STATUS, ClusterMachine, (status) => status?.spec.id),
+  member: follow(MACHINE, ClusterMachine, (id) => id),
   node: NODE,
   /** Says with whose token the machine joined. */
-  link: follow(STATUS, Link, (status) => status?.spec.id),
+  link: follow(MACHINE, Link, (id) => id),
   home: follow(NODE, Cluster, (node) => node?.metadata.labels[LABEL_CLUSTER]),
 };
 
@@ -60,7 +101,7 @@ export function clusterMachineRequestStatusController(
   { teardown }: { readonly teardown: TeardownPort },
 ): Controller {
   return defineController({
-    name: "provider.ClusterMachineRequestStatusController",
+    name: REQUEST_STATUS_CONTROLLER,
     primary: MachineRequest,
     inputs: INPUTS,
     output: ClusterMachineRequestStatus,
@@ -81,24 +122,29 @@ const STAGES: Readonly<Record<RequestStage, Stage>> = {
 /** Derives the status; of a request that goes, its machine is given up first. */
 export function planClusterMachineRequestStatus(
   { metadata }: Resource<typeof MachineRequest>,
-  { status, member, node, home, link }: RequestFacts,
+  facts: RequestFacts,
 ): Plan<typeof ClusterMachineRequestStatus, LeaveCluster> {
-  const machineId = status?.spec.id ?? "";
+  const { status, machineId, current, member, node, home, link } = facts;
   const isLeaving = metadata.phase === "tearingDown" || status?.metadata.phase === "tearingDown";
   if (isLeaving && member === undefined && node === undefined) {
     return { kind: "destroy", reason: "the machine of the request is in no cluster" };
   }
+  // The SDK clears the error at each attempt.
+  const error = status?.spec.stage === RequestStage.PROVISIONED
+    ? ""
+    : redactParameters(status?.spec.error || current?.spec.error || "");
   const written = {
     kind: "write",
-    labels: metadata.labels,
+    labels: { ...metadata.labels, ...(machineId === "" ? {} : { [LABEL_MACHINE]: machineId }) },
     spec: {
-      status: status?.spec.error || status?.spec.status || "",
+      status: status?.spec.error ? error : status?.spec.status ?? "",
+      error,
       machineUuid: machineId,
       providerId: metadata.labels[LABEL_INFRA_PROVIDER_ID] ?? "",
       stage: isLeaving ? Stage.DEPROVISIONING : STAGES[status?.spec.stage ?? RequestStage.UNKNOWN],
     },
   } as const;
-  if (!isLeaving) return written;
+  if (!isLeaving) return { ...written, ...progressOf(written.spec, facts) };
   // A provider may name any UUID before that machine joins, and tear its own status down. Only an
   // Operator removes a request, which counts for a machine with an ordinary token too.
   const { providerId } = written.spec;
@@ -126,4 +172,21 @@ export function planClusterMachineRequestStatus(
       ? { action: { machineId, owner: node.metadata.owner } }
       : {}),
   };
+}
+
+function progressOf(
+  { providerId, error }: { readonly providerId: string; readonly error: string },
+  { status, link, provider }: RequestFacts,
+): { readonly waiting?: string } {
+  if (status?.spec.stage === RequestStage.PROVISIONED) {
+    return link ? {} : {
+      waiting: "the machine is made and has not joined: see that it runs and reaches the server",
+    };
+  }
+  const doing = provider?.spec.health?.connected !== true
+    ? "is not connected"
+    : status
+    ? "is making the machine"
+    : "has not begun yet";
+  return { waiting: `provider "${providerId}" ${doing}${error && `; its last error: ${error}`}` };
 }

@@ -50,3 +50,8 @@ export function nameOf(identity: string): string {
 export function isEmail(text: string): boolean {
   return text.length <= 254 && /^[\w.!#$%&'*+=?^`{|}~-]+@[a-z0-9][\w.-]*$/i.test(text);
 }
+
+/** Whether a text can name a provider: it becomes a part of the names of types. */
+export function isProviderId(id: string): boolean {
+  return /^[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?$/.test(id);
+}

@@ -35,6 +35,7 @@ import {
 import { Cluster } from "./cluster.ts";
 import { MachineSet } from "./machine_set.ts";
 import { MachineSetNode } from "./machine_set_node.ts";
+import { checkProvisionedSet } from "../provider/machine_request_rules.ts";
 
 type SetRule = Rule<typeof MachineSetSpecSchema>;
 type NodeRule = Rule<typeof MachineSetNodeSpecSchema>;
@@ -158,6 +159,7 @@ export const machineSetRules = defineRules({
     checkCluster,
     onWrite(checkOneControlPlane),
     onWrite(checkClass),
+    onWrite(checkProvisionedSet),
     onRemoval(checkLocks),
   ],
 });

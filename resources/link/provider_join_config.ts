@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { defineResource } from "../../cosi/resource.ts";
+/** What the server keeps of each provider. @module */
+
+import { defineResource, type Resource } from "../../cosi/resource.ts";
 import { ProviderJoinConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { FOR_ADMINS, ofProvider } from "../rights.ts";
+import { ANNOTATION_PROVIDER_ORIGIN } from "../labels.ts";
 
 /**
  * The secret with which a provider signs the tokens of its machines; the ID is the provider's.
@@ -15,3 +18,16 @@ export const ProviderJoinConfig = defineResource({
   rights: ofProvider("id", "read", FOR_ADMINS),
   access: "readOnly",
 });
+
+/** Why a provider exists. A retired one has left the configuration and still has machines. */
+export type ProviderOrigin = "configuration" | "api" | "retired";
+
+/** It is kept with the secret, where no client can change it. */
+export function providerOriginOf(
+  config: Resource<typeof ProviderJoinConfig> | undefined,
+): ProviderOrigin {
+  const origin = config === undefined
+    ? "api"
+    : config.metadata.annotations[ANNOTATION_PROVIDER_ORIGIN];
+  return origin === "api" || origin === "retired" ? origin : "configuration";
+}

@@ -3,10 +3,10 @@
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineClassSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
-import { readBy, refused } from "../fates.ts";
+import { readBy } from "../fates.ts";
 import { OF_SERVER } from "../rights.ts";
 
-/** Selects machines by their labels. */
+/** Selects machines by their labels, or has a provider make them. */
 export const MachineClass = defineResource({
   type: "MachineClasses.omni.sidero.dev",
   namespace: "default",
@@ -17,9 +17,7 @@ export const MachineClass = defineResource({
     reader: readBy("cluster.MachineSetNodeController"),
     fields: {
       matchLabels: readBy("cluster.MachineSetNodeController"),
-      autoProvision: refused(
-        "is not supported yet: create a MachineRequest for each machine, and choose by labels",
-      ),
+      autoProvision: readBy("provider.MachineRequestSetController"),
     },
   }),
   display: {

@@ -16,6 +16,7 @@ import { defineRules, onRemoval, onWrite, requireMachineId, type Rule } from "..
 import { MachineClass } from "./machine_class.ts";
 import { MachineInstallDiskConfig } from "./machine_install_disk_config.ts";
 import { MachineLabel } from "./machine_label.ts";
+import { checkProvisioningClass } from "../provider/machine_request_rules.ts";
 
 const checkSelectors: Rule<typeof MachineClassSpecSchema> = ({ spec }, refuse) => {
   if (spec.autoProvision !== undefined || spec.matchLabels.length > 0) return;
@@ -41,7 +42,7 @@ const checkUnused: Rule<typeof MachineClassSpecSchema> = (change, refuse, contex
 export const machineClassRules = defineRules({
   type: MachineClass,
   form: [onWrite(checkSelectors)],
-  meaning: [onWrite(checkSelectorTexts), onRemoval(checkUnused)],
+  meaning: [onWrite(checkSelectorTexts), onWrite(checkProvisioningClass), onRemoval(checkUnused)],
 });
 
 const checkDisk: Rule<typeof MachineInstallDiskConfigSpecSchema> = ({ spec }, refuse) => {

@@ -3,13 +3,18 @@
 import { defineResource } from "../../cosi/resource.ts";
 import { InfraProviderSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { ofProvider } from "../rights.ts";
+import { writable } from "../access.ts";
+import { readBy } from "../fates.ts";
 
 /** A provider that may serve machine requests; the ID is the provider's. */
 export const InfraProvider = defineResource({
   type: "InfraProviders.omni.sidero.dev",
   namespace: "infra-provider",
   schema: InfraProviderSpecSchema,
-  writer: "server/seed/providers.ts",
-  rights: ofProvider("id", "read"),
-  access: "readOnly",
+  writer: "clients",
+  rights: ofProvider("id", "read", { read: "Reader", write: "Admin" }),
+  access: writable(InfraProviderSpecSchema, {
+    reader: readBy("provider.CombinedStatusController"),
+    fields: {},
+  }),
 });

@@ -11,7 +11,7 @@ export const MachineRequest = defineResource({
   type: "MachineRequests.omni.sidero.dev",
   namespace: "infra-provider",
   schema: MachineRequestSpecSchema,
-  writer: "clients",
+  writer: "clientsAndController",
   rights: ofProvider("label", "hold"),
   access: writable(
     MachineRequestSpecSchema,

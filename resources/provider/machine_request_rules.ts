@@ -1,56 +1,218 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/**
- * What a request for a machine must say, and of whom it may ask.
- *
- * @module
- */
+/** What may be asked of a provider: by a request, a set of requests or a machine class. @module */
 
+import type { Refuse } from "../../cosi/resource.ts";
 import { parseVersion } from "../../lang/version.ts";
-import type { MachineRequestSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
-import { LABEL_INFRA_PROVIDER_ID } from "../labels.ts";
+import {
+  type MachineClassSpecSchema,
+  type MachineRequestSetSpec,
+  type MachineRequestSetSpecSchema,
+  type MachineRequestSpec,
+  type MachineSetSpec,
+  MachineSetSpec_MachineAllocation_Type,
+  type MachineSetSpecSchema,
+} from "../../proto/gen/omni/specs_pb.ts";
+import { MachineSet } from "../cluster/machine_set.ts";
+import {
+  LABEL_INFRA_PROVIDER_ID,
+  LABEL_MACHINE_REQUEST_SET,
+  LABEL_REQUEST_IN_USE,
+  LABEL_STATIC_PROVIDER,
+} from "../labels.ts";
+import { ProviderJoinConfig, providerOriginOf } from "../link/provider_join_config.ts";
+import { MachineClass } from "../machine/machine_class.ts";
 import {
   defineRules,
   fixedLabels,
   hasChanged,
+  onRemoval,
   onWrite,
   requireLabel,
   type Rule,
+  type RuleContext,
 } from "../rules.ts";
+import { InfraMachineRegistration } from "./infra_machine_registration.ts";
 import { InfraProvider } from "./infra_provider.ts";
+import { InfraProviderStatus } from "./infra_provider_status.ts";
 import { MachineRequest } from "./machine_request.ts";
+import { MachineRequestSet, MAX_REQUESTS } from "./machine_request_set.ts";
+import { MachineRequestStatus } from "./machine_request_status.ts";
 
-type RequestRule = Rule<typeof MachineRequestSpecSchema>;
+type Order = Pick<MachineRequestSetSpec, "providerId" | "providerData">;
+type SetRule = Rule<typeof MachineRequestSetSpecSchema>;
 
 /** Kernel arguments that the server adds itself; a second one would lead the machine elsewhere. */
 const SERVER_ARGUMENTS = ["siderolink.api", "talos.events.sink", "talos.logging.kernel"];
 
-const checkContent: RequestRule = ({ metadata, spec, stored }, refuse) => {
-  requireLabel(metadata, LABEL_INFRA_PROVIDER_ID, refuse);
-  // A stored request was accepted; providers write it back whole to change its finalizers.
-  if (stored !== undefined && !hasChanged(stored.spec, spec)) return;
-  if (parseVersion(spec.talosVersion) === undefined) {
-    refuse("spec.talosVersion", "must be a version such as 1.12.10", spec.talosVersion);
-  }
-  for (const [index, argument] of spec.kernelArgs.entries()) {
+/** Refuses those in a text of kernel arguments. */
+export function checkProviderArguments(field: string, text: string, refuse: Refuse): void {
+  for (const argument of text.split(/\s+/)) {
     const name = argument.split("=", 1)[0] ?? "";
-    if (!SERVER_ARGUMENTS.includes(name)) continue;
     // Its value may hold a join token.
-    refuse(`spec.kernelArgs[${index}]`, `must not be ${name}, which the provider adds itself`);
+    if (SERVER_ARGUMENTS.includes(name)) {
+      refuse(field, `must not be ${name}, which the provider adds itself`);
+    }
   }
-};
+}
 
-const checkProvider: RequestRule = ({ verb, metadata }, refuse, context) => {
-  if (verb !== "create") return;
-  const provider = metadata.labels[LABEL_INFRA_PROVIDER_ID] ?? "";
-  if (context.find(InfraProvider, provider) !== undefined) return;
-  const field = `metadata.labels["${LABEL_INFRA_PROVIDER_ID}"]`;
-  refuse(field, "must name a provider that the configuration declares", provider);
-};
+function checkImage(
+  path: string,
+  { talosVersion, kernelArgs, metaValues }:
+    & Pick<MachineRequestSpec, "kernelArgs" | "metaValues">
+    & { talosVersion?: string },
+  refuse: Refuse,
+): void {
+  if (talosVersion !== undefined && parseVersion(talosVersion) === undefined) {
+    refuse(`${path}.talosVersion`, "must be a version such as 1.12.10", talosVersion);
+  }
+  kernelArgs.forEach((text, at) =>
+    checkProviderArguments(`${path}.kernelArgs[${at}]`, text, refuse)
+  );
+  for (const [at, { key }] of metaValues.entries()) {
+    if (key > 255) refuse(`${path}.metaValues[${at}].key`, "must be at most 255", key);
+  }
+}
+
+/** What was accepted stays so, whatever has become of the provider and its schema. */
+function checkOrder(
+  [idField, dataField]: readonly [string, string],
+  { providerId, providerData }: Order,
+  before: Order | undefined,
+  refuse: Refuse,
+  context: RuleContext,
+): void {
+  if (before?.providerId === providerId && before.providerData === providerData) return;
+  const status = context.find(InfraProviderStatus, providerId);
+  if (context.find(InfraProvider, providerId)?.metadata.phase !== "running") {
+    refuse(idField, 'must name a provider that "batuta ctl provider list" shows', providerId);
+  } else if (providerOriginOf(context.find(ProviderJoinConfig, providerId)) === "retired") {
+    refuse(idField, "must not name a provider that was taken out of the configuration", providerId);
+  } else if (status && LABEL_STATIC_PROVIDER in status.metadata.labels) {
+    refuse(
+      idField,
+      "must not name a static provider, whose machines are chosen by labels",
+      providerId,
+    );
+  } else {
+    const faults = context.faultsBySchema(status?.spec.schema ?? "", providerData);
+    if (faults.length > 0) {
+      refuse(dataField, `does not fit the schema of "${providerId}": ${faults.join(", ")}`);
+    }
+  }
+}
 
 /** Rules of a MachineRequest. */
 export const machineRequestRules = defineRules({
   type: MachineRequest,
-  form: [onWrite(checkContent), onWrite(fixedLabels(LABEL_INFRA_PROVIDER_ID))],
-  meaning: [checkProvider],
+  form: [
+    onWrite(({ metadata, spec, stored }, refuse) => {
+      requireLabel(metadata, LABEL_INFRA_PROVIDER_ID, refuse);
+      // A stored request was accepted; providers write it back whole to change its finalizers.
+      if (hasChanged(stored?.spec, spec)) checkImage("spec", spec, refuse);
+    }),
+    onWrite(fixedLabels(LABEL_INFRA_PROVIDER_ID, LABEL_MACHINE_REQUEST_SET)),
+  ],
+  meaning: [onWrite(({ metadata, spec, stored }, refuse, context) => {
+    const providerId = metadata.labels[LABEL_INFRA_PROVIDER_ID] ?? "";
+    const fields = [`metadata.labels["${LABEL_INFRA_PROVIDER_ID}"]`, "spec.providerData"] as const;
+    checkOrder(
+      fields,
+      { ...spec, providerId },
+      stored && { ...stored.spec, providerId },
+      refuse,
+      context,
+    );
+  })],
 });
+
+/** A provider writes the status before it makes anything: without one, a request leaves nothing behind. */
+export const machineRequestStatusRules = defineRules({
+  type: MachineRequestStatus,
+  form: [],
+  meaning: [({ verb, metadata: { id } }, refuse, context) => {
+    if (verb !== "create" || context.find(MachineRequest, id)?.metadata.phase === "running") return;
+    refuse("metadata.id", "must name a machine request that exists and is not being removed", id);
+  }],
+});
+
+const checkSet: SetRule = ({ metadata: { id }, spec, stored }, refuse, context) => {
+  checkImage("spec", spec, refuse);
+  if (spec.machineCount < 0 || spec.machineCount > MAX_REQUESTS) {
+    refuse("spec.machineCount", `must be from 0 to ${MAX_REQUESTS}`, spec.machineCount);
+  }
+  if (stored === undefined && context.find(MachineSet, id) !== undefined) {
+    refuse("metadata.id", "must not be the name of a machine set", id);
+  }
+  checkOrder(["spec.providerId", "spec.providerData"], spec, stored?.spec, refuse, context);
+};
+
+const checkSetUnused: SetRule = ({ metadata: { id, phase } }, refuse, context) => {
+  const { length } = context.list(InfraMachineRegistration, {
+    [LABEL_MACHINE_REQUEST_SET]: id,
+    [LABEL_REQUEST_IN_USE]: "",
+  });
+  if (length === 0 || phase !== "running") return;
+  refuse(
+    "the set",
+    `has machines in clusters (${length}), which would be destroyed: take them out first`,
+  );
+};
+
+/** Rules of a MachineRequestSet. */
+export const machineRequestSetRules = defineRules({
+  type: MachineRequestSet,
+  form: [],
+  meaning: [onWrite(checkSet), onRemoval(checkSetUnused)],
+});
+
+function asksTooMany({ machineAllocation, machineClass }: MachineSetSpec): boolean {
+  const allocation = machineAllocation ?? machineClass;
+  return allocation?.allocationType === MachineSetSpec_MachineAllocation_Type.Unlimited ||
+    (allocation?.machineCount ?? 0) > MAX_REQUESTS;
+}
+
+/** The rule of a class whose machines a provider makes. */
+export const checkProvisioningClass: Rule<typeof MachineClassSpecSchema> = (
+  { metadata, spec, stored },
+  refuse,
+  context,
+) => {
+  const [path, order] = ["spec.autoProvision", spec.autoProvision];
+  if (order === undefined || !hasChanged(stored?.spec, spec)) return;
+  if (spec.matchLabels.length > 0) refuse("spec.matchLabels", `must not be given beside ${path}`);
+  checkImage(path, order, refuse);
+  checkOrder(
+    [`${path}.providerId`, `${path}.providerData`],
+    order,
+    stored?.spec.autoProvision,
+    refuse,
+    context,
+  );
+  for (const set of context.list(MachineSet)) {
+    if (
+      (set.spec.machineAllocation ?? set.spec.machineClass)?.name !== metadata.id ||
+      !asksTooMany(set.spec)
+    ) continue;
+    refuse(path, `needs a fixed number up to ${MAX_REQUESTS} in machine set ${set.metadata.id}`);
+  }
+};
+
+/** The rule of a machine set of such a class. */
+export const checkProvisionedSet: Rule<typeof MachineSetSpecSchema> = (
+  { metadata: { id }, spec },
+  refuse,
+  context,
+) => {
+  const name = (spec.machineAllocation ?? spec.machineClass)?.name ?? "";
+  if (context.find(MachineClass, name)?.spec.autoProvision === undefined) return;
+  if (asksTooMany(spec)) {
+    refuse(
+      "spec.machineAllocation",
+      `must be a fixed number up to ${MAX_REQUESTS}: a provider makes the machines of class ${name}`,
+    );
+  }
+  if (context.find(MachineRequestSet, id)?.metadata.owner === "") {
+    refuse("metadata.id", "must not be the name of a MachineRequestSet", id);
+  }
+};

@@ -20,6 +20,7 @@ import type { RuleContext } from "../../resources/rules.ts";
 import { CEL_PLACES } from "../../talos/config/cel_places.ts";
 import { checkUserPatch } from "../../talos/config/forbidden.ts";
 import type { Decompressor } from "../compression/dictionary.ts";
+import { faultsBySchema } from "./provider_schemas.ts";
 
 const PROBLEM_OF: RuleContext["problemOf"] = {
   patch: (text) => refusalOf(() => checkUserPatch(text)),
@@ -51,6 +52,7 @@ export function createContentChecks(
     find: (type, id) => peekResource(state, type, id),
     list: (type, labels) => listResources(state, type, labels),
     decompress,
+    faultsBySchema,
     problemOf: PROBLEM_OF,
     checkAccessPolicy: hasAccounts ? checkPolicy : (_spec, refuse) =>
       refuse(

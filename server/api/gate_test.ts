@@ -13,7 +13,6 @@ const WRITES: readonly AccessVerb[] = ["create", "update", "teardown", "destroy"
 
 /** What nobody may see: the server's own secrets and those of clusters and machines. */
 const HIDDEN = [
-  "BMCConfigs.omni.sidero.dev",
   "BackupDatas.omni.sidero.dev",
   "ClusterMachineConfigs.omni.sidero.dev",
   "ClusterMachineEncryptionKeys.omni.sidero.dev",
@@ -51,8 +50,10 @@ const WRITABLE = [
   "InfraMachineBMCConfigs.omni.sidero.dev",
   "InfraMachineConfigs.omni.sidero.dev",
   "InfraMachineStatuses.omni.sidero.dev",
+  "InfraMachines.omni.sidero.dev",
   "InfraProviderHealthStatuses.omni.sidero.dev",
   "InfraProviderStatuses.omni.sidero.dev",
+  "InfraProviders.omni.sidero.dev",
   "InstallationMediaConfigs.omni.sidero.dev",
   "JoinTokens.omni.sidero.dev",
   "KernelArgs.omni.sidero.dev",
@@ -83,7 +84,6 @@ const READ_ONLY = [
   "Controllers.batuta.altlinux.org",
   "FeaturesConfigs.omni.sidero.dev",
   "InfraMachineRegistrations.omni.sidero.dev",
-  "InfraProviders.omni.sidero.dev",
   "LinkStatuses.omni.sidero.dev",
   "Links.omni.sidero.dev",
   "LoadBalancerStatuses.omni.sidero.dev",

@@ -93,8 +93,8 @@ const CASES: readonly Case[] = [
   of({
     type: MachineClass,
     id: "c",
-    spec: { autoProvision: { providerId: "proxmox" } },
-    refused: ["spec.autoProvision"],
+    spec: { autoProvision: { providerId: "nobody" } },
+    refused: ["spec.autoProvision.providerId"],
   }),
   of({ type: MachineClass, verb: "teardown", id: "class", refused: ["the machine class"] }),
   of({ type: MachineClass, verb: "destroy", id: "unused" }),

@@ -17,6 +17,7 @@ import { createPreparation } from "./compressed_fields.ts";
 import { createContentChecks } from "./content_checks.ts";
 import type { Gate } from "./gate.ts";
 import { createOwnRights } from "./own_rights.ts";
+import { prepareSchemas } from "./provider_schemas.ts";
 
 /** Options of {@linkcode createPolicy}. */
 export interface PolicyOptions {
@@ -32,7 +33,8 @@ export function createPolicy({ gate, types, state, decompressor }: PolicyOptions
   const prepare = createPreparation(types, decompressor);
   return {
     prepare(verb, draft, caller) {
-      if (decompressor.note === undefined) return undefined;
+      const loading = prepareSchemas(state, draft.metadata.type);
+      if (loading !== undefined || decompressor.note === undefined) return loading;
       // Only who may write makes the server fetch a dictionary.
       gate.allow(caller, verb, draft.metadata, draft, state);
       return prepare(draft);

@@ -90,6 +90,8 @@ export interface AdmissionFacts {
   readonly tokenVerdict: TokenVerdict;
   /** An operator keeps this UUID out. */
   readonly isRevoked?: boolean;
+  /** The provider whose token is shown has wiped the machine, which opens its place. */
+  readonly isWiped?: boolean;
   /** Absent for a machine that was never seen. */
   readonly link?: MachinePlace;
   /** The node token that the server assigned to this machine, absent when it assigned none. */
@@ -200,7 +202,7 @@ export function decideAdmission(
   if (facts.silentMs === undefined) return refuseTwin(request.machineId);
   if (facts.isAlive === undefined) return { kind: "ask", fact: "isAlive" };
   if (facts.isAlive) return refuseTwin(request.machineId);
-  if (link.isOpened) return admit("readmitted");
+  if (link.isOpened || facts.isWiped === true) return admit("readmitted");
   if (rules.strict && nodeToken !== undefined) {
     return refuseToken(request, "its place (nodeTokens.strict)");
   }

@@ -38,6 +38,7 @@ import type { JoinRefusals } from "./refusals.ts";
 import { isRevoked } from "./revocations.ts";
 import { createTokenUses, type TokenUses } from "./token_uses.ts";
 import { createWaitingLine, type WaitingLine } from "./waiting_line.ts";
+import { isWipedBy } from "./provided.ts";
 
 /** Counts decisions; neither token nor machine is told. */
 export interface AdmissionMetrics {
@@ -279,6 +280,8 @@ function decide(
     {
       tokenVerdict,
       isRevoked: isRevoked(state, machineId),
+      isWiped: tokenVerdict.kind === "provider" &&
+        isWipedBy(state, machineId, tokenVerdict.providerId),
       silentMs,
       ...(alive === undefined ? {} : { isAlive: alive }),
       ...(stored === undefined ? {} : { nodeToken: tokenInside(stored) }),

@@ -17,7 +17,7 @@ import { refOf, type Resource } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { longLoops } from "../../cosi/state/slices.ts";
 import { listResources, peekResource, removeResource } from "../../cosi/typed.ts";
-import { LABEL_MACHINE_REQUEST } from "../../resources/labels.ts";
+import { LABEL_MACHINE_REQUEST, LABEL_STATIC_MACHINE } from "../../resources/labels.ts";
 import { JoinTokenUsage } from "../../resources/link/join_token_usage.ts";
 import { Link } from "../../resources/link/link.ts";
 import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
@@ -103,6 +103,8 @@ export async function removeOnce(options: LeftoversOptions): Promise<void> {
     const pause = longLoops.step(steps++);
     if (pause !== undefined) await pause;
     if (link.metadata.phase === "tearingDown" || link.spec.connected) continue;
+    // Its provider has switched it off until it is needed.
+    if (LABEL_STATIC_MACHINE in link.metadata.labels) continue;
     idle.push({ id: link.metadata.id, use: useOf(link, nowMs, options) });
   }
   const unseen = idle.filter(({ use }) => !use.isSeen).length;

@@ -19,6 +19,7 @@ import { MachineReadmission } from "../../resources/link/machine_readmission.ts"
 import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
 import type { Address } from "./address.ts";
 import type { Admission, TokenVerdict } from "./admission.ts";
+import { boundLabels } from "./provided.ts";
 
 /** What a Link is made of. */
 export interface LinkRecord {
@@ -52,11 +53,11 @@ export async function writeLink(
   if (admission.verdict === "sameKey" && isSameWay) return;
   if (admission.markPersistent) metrics.countPersistenceMark();
   const content = {
-    labels: {
+    labels: boundLabels(state, request.machineId, {
       ...link?.metadata.labels,
       ...providerLabels(verdict),
       [LABEL_VIRTUAL_ENDPOINT]: address.virtualEndpoint,
-    },
+    }),
     annotations: annotationsOf(record),
     spec: {
       nodeSubnet: address.subnet,

@@ -138,7 +138,8 @@ function programHandlers(options: AccountOptions): ManagementHandlers {
     if (isProvider(name) && peekResource(state, InfraProvider, provider) === undefined) {
       throw new CodedError(
         "notFound",
-        `Cannot make a key for "${provider}": name it in infraProviders of the server's configuration`,
+        `Cannot make a key for "${provider}": run "batuta ctl provider create ${provider}", ` +
+          "or name it in infraProviders of the server's configuration",
       );
     }
     record(gate, call, "create", await createAccount(state, { identity: name, role }));

@@ -19,7 +19,7 @@ export function validationHandlers(): ManagementHandlers {
       return {};
     },
     validateJSONSchema: async ({ data, schema }, { signal }) => {
-      const { checkBySchema } = await import("./json_schema.ts");
+      const { checkBySchema } = await import("../api/json_schema.ts");
       while (performance.now() < busyUntilMs) {
         await systemClock.sleep(busyUntilMs - performance.now(), signal);
         if (signal.aborted) throw new CodedError("cancelled", "The call was cancelled");

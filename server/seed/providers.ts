@@ -1,19 +1,22 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Infrastructure providers, from the configuration: no administrator registers them.
+ * Infrastructure providers: those of the configuration, the secret of each, and their removal.
  *
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
-import { type Kind, refOf } from "../../cosi/resource.ts";
+import { type Kind, type Ref, refOf } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import type { RawResource } from "../../cosi/state/raw_resource.ts";
 import type { Selection } from "../../cosi/state/state.ts";
 import type { RandomBytes } from "../../link/addresses.ts";
-import { LABEL_INFRA_PROVIDER_ID } from "../../resources/labels.ts";
-import { ProviderJoinConfig } from "../../resources/link/provider_join_config.ts";
+import { ANNOTATION_PROVIDER_ORIGIN, LABEL_INFRA_PROVIDER_ID } from "../../resources/labels.ts";
+import {
+  ProviderJoinConfig,
+  type ProviderOrigin,
+  providerOriginOf,
+} from "../../resources/link/provider_join_config.ts";
 import { PROVIDER_NAMESPACE_PREFIX } from "../../resources/namespaces.ts";
 import { ConfigPatchRequest } from "../../resources/provider/config_patch_request.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
@@ -26,57 +29,51 @@ import { formatMachineApiUrl } from "../../lang/config/address.ts";
 import type { Config } from "../config/parse_config.ts";
 import { encodeToken } from "./tokens.ts";
 import { EVENTS_PORT, LOGS_PORT } from "../config/tunnel_ports.ts";
-import { peekResource, putResource, selectionOf } from "../../cosi/typed.ts";
+import { peekResource, putResource, removeResource, selectionOf } from "../../cosi/typed.ts";
+import { Link } from "../../resources/link/link.ts";
+import { InfraMachine } from "../../resources/provider/infra_machine.ts";
+import { InfraMachineStatus } from "../../resources/provider/infra_machine_status.ts";
 
 function ofProvider(id: string): Selection {
   return selectionOf({ [LABEL_INFRA_PROVIDER_ID]: id });
 }
 
-async function removedProviders(state: StateCore, config: Config): Promise<readonly string[]> {
-  const declared = new Set(config.infraProviders.map(({ id }) => id));
-  const stored = await state.list(InfraProvider);
-  return stored.map(({ metadata }) => metadata.id).filter((id) => !declared.has(id));
-}
-
-/**
- * Makes sure that no provider with machine requests is about to be removed.
- *
- * @throws CodedError `failedPrecondition` naming each such provider and the number of its requests.
- */
-export async function checkRemovedProviders(state: StateCore, config: Config): Promise<void> {
-  const problems: string[] = [];
-  for (const id of await removedProviders(state, config)) {
-    const { length } = await state.list(MachineRequest, ofProvider(id));
-    if (length > 0) problems.push(`"${id}" still has ${length} machine requests`);
-  }
-  if (problems.length === 0) return;
-  throw new CodedError(
-    "failedPrecondition",
-    `Cannot remove infrastructure providers that the configuration no longer names: ${
-      problems.join(", ")
-    }; name them in infraProviders until their requests are gone`,
-  );
-}
-
-/** Removes undeclared providers with all that is theirs, and writes the declared ones. */
+/** Writes the declared providers. One that is declared no more goes, or retires while it has machines. */
 export async function seedProviders(
   state: StateCore,
   config: Config,
   random: RandomBytes,
 ): Promise<void> {
-  for (const id of await removedProviders(state, config)) await removeProvider(state, id);
-  for (const { id } of config.infraProviders) {
+  const declared = new Set(config.infraProviders.map(({ id }) => id));
+  for (const stored of await state.list(InfraProvider)) {
+    const { id, phase } = stored.metadata;
+    if (declared.has(id) && phase === "running") continue;
+    const isRegistered = providerOriginOf(peekResource(state, ProviderJoinConfig, id)) === "api";
+    const isNeeded = [MachineRequest, InfraMachine].some((type) =>
+      state.snapshot(type, ofProvider(id)).length > 0
+    );
+    if (phase === "running" && (isRegistered || isNeeded)) {
+      await seedJoinConfig(state, config, id, random, isRegistered ? "api" : "retired");
+      continue;
+    }
+    // Marked first and removed last, so that the next start takes an interrupted removal up.
+    await state.teardown(stored.metadata, { owner: stored.metadata.owner });
+    await clearProvider(state, id);
+    await removeForGood(state, stored);
+  }
+  for (const id of declared) {
+    await seedJoinConfig(state, config, id, random, "configuration");
     await putResource(state, InfraProvider, { id, spec: {} });
-    await seedJoinConfig(state, config, id, random);
   }
 }
 
 /** The secret is made once; removing and declaring a provider again makes another. */
-async function seedJoinConfig(
+export async function seedJoinConfig(
   state: StateCore,
   config: Config,
   id: string,
   random: RandomBytes,
+  origin: ProviderOrigin,
 ): Promise<void> {
   const kept = peekResource(state, ProviderJoinConfig, id)?.spec.joinToken ?? "";
   const joinToken = kept === "" ? encodeToken(random(32)) : kept;
@@ -91,27 +88,32 @@ async function seedJoinConfig(
     id,
     spec: { joinToken, config: { kernelArgs: [...kernelArgs], config: documents } },
     labels: { [LABEL_INFRA_PROVIDER_ID]: id },
+    annotations: origin === "configuration" ? {} : { [ANNOTATION_PROVIDER_ORIGIN]: origin },
   });
 }
 
-async function removeProvider(state: StateCore, id: string): Promise<void> {
-  const own = state.kinds().filter(({ namespace }) =>
-    namespace === `${PROVIDER_NAMESPACE_PREFIX}${id}`
-  );
-  for (const kind of own) await removeAll(state, kind);
+/** The kinds in which a provider keeps what it knows. */
+export function kindsOfProvider(state: StateCore, id: string): readonly Kind[] {
+  return state.kinds().filter(({ namespace }) => namespace === PROVIDER_NAMESPACE_PREFIX + id);
+}
+
+/** Removes all that is a provider's, and forgets the machines that it switched. */
+export async function clearProvider(state: StateCore, id: string): Promise<void> {
+  const remove = async (kind: Kind, name: string): Promise<void> => {
+    const stored = state.peek(refOf(kind, name));
+    if (stored !== undefined) await removeForGood(state, stored);
+  };
+  for (const type of [ProviderJoinConfig, InfraProviderHealthStatus, InfraProviderStatus]) {
+    await remove(type, id);
+  }
+  for (const kind of kindsOfProvider(state, id)) await removeAll(state, kind);
   for (const kind of [ConfigPatchRequest, MachineRequestStatus]) {
     await removeAll(state, kind, ofProvider(id));
   }
-  // The provider itself goes last, so that an interrupted removal is taken up at the next start.
-  const single = [
-    InfraProviderHealthStatus,
-    InfraProviderStatus,
-    ProviderJoinConfig,
-    InfraProvider,
-  ];
-  for (const type of single) {
-    const stored = state.peek(refOf(type, id));
-    if (stored !== undefined) await removeForGood(state, stored);
+  for (const machine of state.snapshot(InfraMachine, ofProvider(id))) {
+    await remove(InfraMachineStatus, machine.metadata.id);
+    await dropFinalizers(state, machine.metadata);
+    await removeResource(state, Link, machine.metadata.id);
   }
 }
 
@@ -120,17 +122,16 @@ async function removeAll(state: StateCore, kind: Kind, selection?: Selection): P
 }
 
 /** Removes a resource although its provider, which holds the finalizers, will not come back. */
-async function removeForGood(state: StateCore, resource: RawResource): Promise<void> {
-  const { metadata } = resource;
+export async function removeForGood(state: StateCore, { metadata }: RawResource): Promise<void> {
   const { owner } = metadata;
-  if (!await state.teardown(metadata, { owner })) {
-    const stored = await state.get(metadata);
-    const draft = {
-      metadata: { ...stored.metadata, finalizers: [] },
-      protoSpec: stored.protoSpec,
-      yamlSpec: stored.yamlSpec,
-    };
-    await state.update(draft, { owner });
-  }
+  if (!await state.teardown(metadata, { owner })) await dropFinalizers(state, metadata);
   await state.destroy(metadata, { owner });
+}
+
+/** Lets go of a resource in the name of all who hold it. */
+export async function dropFinalizers(state: StateCore, ref: Ref): Promise<void> {
+  const { metadata, protoSpec, yamlSpec } = await state.get(ref);
+  await state.update({ metadata: { ...metadata, finalizers: [] }, protoSpec, yamlSpec }, {
+    owner: metadata.owner,
+  });
 }

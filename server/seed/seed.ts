@@ -28,7 +28,7 @@ import { formatHostPort } from "../../lang/host_port.ts";
 import { formatMachineApiUrl } from "../../lang/config/address.ts";
 import type { Config } from "../config/parse_config.ts";
 import { seedMedia } from "./media.ts";
-import { checkRemovedProviders, seedProviders } from "./providers.ts";
+import { seedProviders } from "./providers.ts";
 import { encodeToken } from "./tokens.ts";
 import { seedTalosVersions } from "./versions.ts";
 import { EVENTS_PORT, LOGS_PORT } from "../config/tunnel_ports.ts";
@@ -59,16 +59,12 @@ export interface ServerMaterial {
 
 /**
  * Seeds the state.
- *
- * @throws CodedError `failedPrecondition` when a provider that the configuration no longer names
- *   still has machine requests; nothing was written then.
  */
 export async function seedState(
   state: StateCore,
   config: Config,
   options: SeedOptions,
 ): Promise<ServerMaterial> {
-  await checkRemovedProviders(state, config);
   const { initial, current } = await seedJoinToken(state, config, options.random);
   const keys = await seedIdentity(state, config, initial, options.random);
   await seedConnection(state, config, current);

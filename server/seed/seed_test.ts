@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { create, toBinary } from "@bufbuild/protobuf";
-import { deepStrictEqual, notStrictEqual, rejects, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, notStrictEqual, strictEqual } from "node:assert/strict";
 import { openState, type StateCore } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import type { ResourceType, SpecOf } from "../../cosi/resource.ts";
-import { findResource, putResource } from "../../cosi/typed.ts";
+import { findResource, listResources, putResource } from "../../cosi/typed.ts";
 import { secureRandom } from "../../link/addresses.ts";
 import { Config as ServerIdentity } from "../../resources/link/config.ts";
 import { ConnectionParam } from "../../resources/link/connection_param.ts";
 import { DefaultJoinToken } from "../../resources/link/default_join_token.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
-import { ProviderJoinConfig } from "../../resources/link/provider_join_config.ts";
+import { ProviderJoinConfig, providerOriginOf } from "../../resources/link/provider_join_config.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
 import { MachineRequest } from "../../resources/provider/machine_request.ts";
 import { FeaturesConfig } from "../../resources/system/features_config.ts";
@@ -132,7 +132,7 @@ Deno.test("seedState() offers exactly the configured versions", () =>
     deepStrictEqual(left[0]?.metadata.annotations, { "batuta.altlinux.org/talos-version": "11.0" });
   }));
 
-Deno.test("seedState() refuses to remove a provider with requests, and writes nothing", () =>
+Deno.test("seedState() retires a provider with requests, and keeps one of the API", () =>
   withState(async (state) => {
     await seed(state, "infraProviders: [{ id: proxmox }]");
     await putResource(state, MachineRequest, {
@@ -140,11 +140,14 @@ Deno.test("seedState() refuses to remove a provider with requests, and writes no
       spec: {},
       labels: { "omni.sidero.dev/infra-provider-id": "proxmox" },
     });
-    await rejects(seed(state, "infraProviders: [{ id: other }]"), {
-      code: "failedPrecondition",
-      message: /"proxmox" still has 1 machine requests/,
-    });
-    strictEqual(await findResource(state, InfraProvider, "other"), undefined);
+    await putResource(state, InfraProvider, { id: "own", spec: {} });
+    const secret = await specOf(state, ProviderJoinConfig, "proxmox");
+    const origins = () => listResources(state, ProviderJoinConfig).map(providerOriginOf);
+    await seed(state);
+    deepStrictEqual(origins(), ["api", "retired"]);
+    await seed(state, "infraProviders: [{ id: proxmox }]");
+    deepStrictEqual(origins(), ["api", "configuration"]);
+    deepStrictEqual(await specOf(state, ProviderJoinConfig, "proxmox"), secret);
   }));
 
 Deno.test("seedState() removes a provider with all that is its own, and makes a new secret", () =>

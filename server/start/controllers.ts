@@ -28,6 +28,7 @@ import type { Context } from "./context.ts";
 import type { KubernetesAccess } from "./kubernetes_access.ts";
 import type { MachineChannel } from "./machine_channel.ts";
 import { assignmentMetrics, engineMetrics } from "./metrics.ts";
+import { startProviders } from "./providers.ts";
 import { encodeToken } from "../seed/tokens.ts";
 import type { WatchedState } from "./store_health.ts";
 import { createTeardownPort } from "./teardown_port.ts";
@@ -66,6 +67,7 @@ export function startControllers(
     schematics: connectImageFactory({ baseUrl: config.factoryUrls.base }),
     teardown: createTeardownPort(state),
     nodes: createNodePort(state),
+    providers: startProviders(context, state),
     newUuid: () => crypto.randomUUID(),
     onTokenAssigned: assignmentMetrics(registry),
     newToken: () => encodeToken(secureRandom(32)),

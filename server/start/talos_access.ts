@@ -8,6 +8,7 @@ import type { TunnelDialer } from "../../talos/dial.ts";
 import type { ManagementHandlers } from "../api/management.ts";
 import { clientConfigHandlers } from "../management/client_configs.ts";
 import { powerHandlers } from "../management/machine_power.ts";
+import { keepOff } from "../providers/power.ts";
 import { createMachineConnections } from "../proxy/talos/connections.ts";
 import { TalosProxy } from "../proxy/talos/proxy.ts";
 import type { ApiPort } from "./api_port.ts";
@@ -27,13 +28,18 @@ export function openTalosAccess(
 ): TalosAccess {
   const connections = createMachineConnections(state, net);
   cleanup.defer(() => connections.close());
-  const proxy = new TalosProxy({ state, gate, connections });
+  const proxy = new TalosProxy({
+    state,
+    gate,
+    connections,
+    onShutdown: (id) => keepOff(state, id),
+  });
   return {
     // The state of a machine has the same methods as the server's; clients mark which one they mean.
     divert: { key: "runtime", value: "Talos", services: proxy.services() },
     handlers: {
       ...clientConfigHandlers({ state, gate, url, caPem, isAllowed: config.auth.breakGlass }),
-      ...powerHandlers(proxy),
+      ...powerHandlers(proxy, gate, state),
     },
   };
 }

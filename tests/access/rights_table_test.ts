@@ -91,7 +91,7 @@ for (const role of ROLES.filter((each) => each !== "InfraProvider")) {
 
 Deno.test("a provider lists the types of its contract, and writes nothing that is not its own", async () => {
   const contract = words(
-    `ConfigPatchRequests InfraMachineRegistrations InfraMachineStatuses InfraMachines
+    `BMCConfigs ConfigPatchRequests InfraMachineRegistrations InfraMachineStatuses InfraMachines
     InfraProviderHealthStatuses InfraProviderStatuses InfraProviders MachineRequestStatuses
     MachineRequests ProviderJoinConfigs SiderolinkAPIConfigs`,
   );

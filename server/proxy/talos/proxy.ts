@@ -32,6 +32,8 @@ export interface TalosProxyOptions {
   readonly state: StateCore;
   readonly gate: Gate;
   readonly connections: Pick<MachineConnections, "use">;
+  /** Hears that a machine has agreed to shut down. */
+  readonly onShutdown?: (machineId: string) => Promise<void>;
 }
 
 /** One call of a user. */
@@ -206,6 +208,7 @@ export class TalosProxy {
         const replies = repliesOf({ channel, path, request, options, known, requireOperator });
         for await (const reply of replies) await take(reply);
       });
+      if (method.path.endsWith("/Shutdown")) await this.#options.onShutdown?.(node.machineId);
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
       const text = redactLogLine(formatError(error), known());

@@ -32,7 +32,7 @@ function invalid(why: string): CodedError {
 }
 
 /** Reads JSON or YAML; nothing is an empty mapping, as a form that nobody filled in. */
-function read(what: string, text: string): unknown {
+export function readJsonOrYaml(what: string, text: string): unknown {
   if (text.length > MAX_LENGTH) throw invalid(`the ${what} has more than ${MAX_LENGTH} characters`);
   try {
     return text.trim() === "" ? {} : JSON.parse(text.trim());
@@ -57,7 +57,7 @@ function read(what: string, text: string): unknown {
  */
 export function checkBySchema(schemaText: string, dataText: string): SchemaFault[] {
   if (schemaText.trim() === "") throw invalid("the schema is empty");
-  const [whole, data] = [read("schema", schemaText), read("data", dataText)];
+  const [whole, data] = [readJsonOrYaml("schema", schemaText), readJsonOrYaml("data", dataText)];
   const isMapping = typeof whole === "object" && whole !== null && !Array.isArray(whole);
   if (!isMapping && typeof whole !== "boolean") throw invalid("the schema must be a mapping");
   // The library would answer a schema that says `$async` later, with a promise.

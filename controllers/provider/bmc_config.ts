@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Hands the access to a machine's BMC to the provider that has the machine, and to no other. @module */
+
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { one } from "../../cosi/inputs.ts";
+import type { Plan } from "../../cosi/plan.ts";
+import { BMCConfig } from "../../resources/provider/bmc_config.ts";
+import { InfraMachine } from "../../resources/provider/infra_machine.ts";
+import { InfraMachineBMCConfig } from "../../resources/provider/infra_machine_bmc_config.ts";
+import { originLabels } from "./provider_labels.ts";
+
+/** Creates the controller. */
+export function bmcConfigController(): Controller {
+  return defineController({
+    name: "provider.BMCConfigController",
+    primary: InfraMachineBMCConfig,
+    inputs: { machine: one(InfraMachine) },
+    output: BMCConfig,
+    keepsPrimary: false,
+    plan: ({ spec }, { machine }): Plan<typeof BMCConfig> =>
+      machine === undefined
+        ? { kind: "destroy", reason: "no static provider has the machine" }
+        : { kind: "write", spec: { config: spec }, labels: originLabels(machine.metadata.labels) },
+  });
+}

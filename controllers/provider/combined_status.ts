@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Shows what each provider is and whether it lives; gives it its secret, and takes all away at its end. @module */
+
+import type { Clock } from "../../base/clock.ts";
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { type FactsOf, many, one, unread } from "../../cosi/inputs.ts";
+import type { Plan } from "../../cosi/plan.ts";
+import type { Resource } from "../../cosi/resource.ts";
+import {
+  ANNOTATION_PROVIDER_ORIGIN,
+  LABEL_INFRA_PROVIDER_ID,
+  LABEL_STATIC_PROVIDER,
+} from "../../resources/labels.ts";
+import { ProviderJoinConfig, providerOriginOf } from "../../resources/link/provider_join_config.ts";
+import { InfraMachine } from "../../resources/provider/infra_machine.ts";
+import { InfraProvider } from "../../resources/provider/infra_provider.ts";
+import { InfraProviderCombinedStatus } from "../../resources/provider/infra_provider_combined_status.ts";
+import { InfraProviderHealthStatus } from "../../resources/provider/infra_provider_health_status.ts";
+import { InfraProviderStatus } from "../../resources/provider/infra_provider_status.ts";
+import { MachineRequest } from "../../resources/provider/machine_request.ts";
+import type { TeardownPort } from "../cluster/teardown_port.ts";
+
+/** What a provider has besides its InfraProvider. */
+export interface ProviderPort {
+  /** Makes the secret of a provider that was created over the API. */
+  enrol(id: string): Promise<void>;
+  /** Removes its account, its secret and its resources. */
+  dismiss(id: string): Promise<void>;
+}
+
+/** Three heartbeats of the SDK. */
+const SILENT_MS = 90_000;
+
+const INPUTS = {
+  status: one(InfraProviderStatus),
+  health: one(InfraProviderHealthStatus),
+  secret: one(ProviderJoinConfig),
+  requests: unread(many(MachineRequest, LABEL_INFRA_PROVIDER_ID)),
+  machines: unread(many(InfraMachine, LABEL_INFRA_PROVIDER_ID)),
+};
+
+interface ProviderFacts extends FactsOf<typeof INPUTS> {
+  readonly nowMs: number;
+  /** How many machines a retired provider has; absent for others. */
+  readonly left: number | undefined;
+}
+
+/** Creates the controller. */
+export function combinedStatusController(
+  { clock, providers, teardown }: {
+    readonly clock: Pick<Clock, "nowMs">;
+    readonly providers: ProviderPort;
+    readonly teardown: TeardownPort;
+  },
+): Controller {
+  return defineController({
+    name: "provider.CombinedStatusController",
+    primary: InfraProvider,
+    inputs: INPUTS,
+    output: InfraProviderCombinedStatus,
+    gather: async ({ metadata: { id } }, reader, { inputs }) => {
+      const own = { labels: { [LABEL_INFRA_PROVIDER_ID]: id } };
+      const left = providerOriginOf(inputs.secret) === "retired"
+        ? (await reader.list(MachineRequest, own)).length +
+          (await reader.list(InfraMachine, own)).length
+        : undefined;
+      return { nowMs: clock.nowMs(), left };
+    },
+    plan: planCombinedStatus,
+    act: ({ metadata: { id } }, action, { signal }) =>
+      action === "enrol" ? providers.enrol(id) : teardown.tearDown(InfraProvider, [id], { signal }),
+    finalize: ({ metadata }) => providers.dismiss(metadata.id),
+  });
+}
+
+function planCombinedStatus(
+  { metadata: { id } }: Resource<typeof InfraProvider>,
+  { status, health, secret, nowMs, left }: ProviderFacts,
+): Plan<typeof InfraProviderCombinedStatus, "enrol" | "remove"> {
+  // The provider's clock may be wrong; a creator says itself when it last updated.
+  const beat = health?.metadata.version === 1 ? health.metadata.created : health?.metadata.updated;
+  const goodForMs = Number(beat?.seconds ?? 0n) * 1000 + SILENT_MS - nowMs;
+  const connected = health !== undefined && goodForMs > 0;
+  const { name = "", description = "", icon = "", version = "" } = status?.spec ?? {};
+  const error = health?.spec.error ?? "";
+  const waiting = [
+    left && `it is out of the configuration, and goes with the last of its machines (${left})`,
+    !connected &&
+    (status
+      ? "it sends no heartbeat: see that it runs and that its key has not expired"
+      : `it has never called: start it with a key of "batuta ctl provider key ${id}"`),
+    error,
+  ].filter(Boolean).join("; ");
+  return {
+    kind: "write",
+    spec: {
+      name,
+      description,
+      icon,
+      version,
+      health: { connected, error, initialized: status !== undefined },
+    },
+    labels: status && LABEL_STATIC_PROVIDER in status.metadata.labels
+      ? { [LABEL_STATIC_PROVIDER]: "" }
+      : {},
+    annotations: { [ANNOTATION_PROVIDER_ORIGIN]: providerOriginOf(secret) },
+    ...(secret === undefined ? { action: "enrol" } : left === 0 ? { action: "remove" } : {}),
+    ...(waiting === "" ? {} : { waiting }),
+    ...(connected ? { retryAfterMs: goodForMs } : {}),
+  };
+}

@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Tells a static provider what to do with each of its machines.
+ *
+ * A provider wipes a machine when it is accepted and whenever its wipe ID changes. That changes at one
+ * moment only: when the node that took the machine and its ClusterMachine are both gone. No other node
+ * takes it before the provider has answered.
+ *
+ * @module
+ */
+
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { type FactsOf, follow, one, quiet } from "../../cosi/inputs.ts";
+import type { Plan } from "../../cosi/plan.ts";
+import type { Resource } from "../../cosi/resource.ts";
+import {
+  InfraMachineConfigSpec_AcceptanceStatus as Acceptance,
+  InfraMachineConfigSpec_MachinePowerState as Wish,
+  InfraMachineSpec_MachinePowerState as Power,
+} from "../../proto/gen/omni/specs_pb.ts";
+import { MachineStatusEvent_MachineStage as Stage } from "../../proto/gen/talos/machine_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import {
+  ANNOTATION_LAST_FAILURE,
+  ANNOTATION_NOT_READY_REASON,
+  ANNOTATION_STATUS_BEFORE_WIPE,
+  ANNOTATION_TAKEN_BY,
+  LABEL_ACCEPT_PENDING,
+  LABEL_CLUSTER,
+  LABEL_READY_TO_USE,
+  LABEL_STATIC_MACHINE,
+} from "../../resources/labels.ts";
+import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
+import { MachineInstallation } from "../../resources/machine/machine_installation.ts";
+import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
+import { digestOfToken, InfraMachine } from "../../resources/provider/infra_machine.ts";
+import { InfraMachineBMCConfig } from "../../resources/provider/infra_machine_bmc_config.ts";
+import { InfraMachineConfig } from "../../resources/provider/infra_machine_config.ts";
+import { InfraMachineRegistration } from "../../resources/provider/infra_machine_registration.ts";
+import { InfraMachineStatus } from "../../resources/provider/infra_machine_status.ts";
+import type { TeardownPort } from "../cluster/teardown_port.ts";
+import { originLabels, placeLabels } from "./provider_labels.ts";
+import { takerOf } from "./static_machine.ts";
+
+const NODE = one(MachineSetNode);
+
+const INPUTS = {
+  current: quiet(one(InfraMachine)),
+  config: one(InfraMachineConfig),
+  report: one(InfraMachineStatus),
+  status: one(MachineStatus),
+  snapshot: one(MachineStatusSnapshot),
+  token: one(NodeUniqueToken),
+  node: NODE,
+  member: one(ClusterMachine),
+  installation: one(MachineInstallation),
+  applied: one(ClusterMachineConfigStatus),
+  cluster: follow(NODE, Cluster, (node) => node?.metadata.labels[LABEL_CLUSTER]),
+};
+
+type Facts = FactsOf<typeof INPUTS>;
+
+/** Creates the controller. */
+export function infraMachineController(
+  { teardown }: { readonly teardown: TeardownPort },
+): Controller {
+  return defineController({
+    name: "provider.InfraMachineController",
+    primary: InfraMachineRegistration,
+    inputs: INPUTS,
+    output: InfraMachine,
+    plan: planInfraMachine,
+    // A machine that is forgotten and comes back may hold data: it is not wiped on an old word.
+    finalize: async ({ metadata: { id } }, { signal }) => {
+      await teardown.tearDown(InfraMachineConfig, [id], { signal });
+      await teardown.tearDown(InfraMachineBMCConfig, [id], { signal });
+    },
+  });
+}
+
+function planInfraMachine(
+  { metadata }: Resource<typeof InfraMachineRegistration>,
+  facts: Facts,
+): Plan<typeof InfraMachine> {
+  if (!(LABEL_STATIC_MACHINE in metadata.labels)) {
+    return { kind: "destroy", reason: "its provider is not static" };
+  }
+  const { current, config, report, node, member, token } = facts;
+  const before = current?.metadata.annotations ?? {};
+  const [had, asking] = [before[ANNOTATION_TAKEN_BY], node && takerOf(node.metadata)];
+  const isReleased = had !== undefined && member === undefined && had !== asking;
+  const answer = String(report?.metadata.version ?? 0);
+  const isUnanswered = isReleased || before[ANNOTATION_STATUS_BEFORE_WIPE] === answer;
+  const isKept = member !== undefined || had !== undefined && !isReleased;
+  const obstacle = isKept ? undefined : findObstacle(metadata.id, facts, isUnanswered);
+  const isTaken = isKept || obstacle === undefined && node?.metadata.phase === "running";
+  const uses = BigInt(current?.spec.wipeId || 0) + (isReleased ? 1n : 0n);
+  const {
+    acceptanceStatus = Acceptance.PENDING,
+    extraKernelArgs = "",
+    requestedRebootId = "",
+    cordoned = false,
+    powerOffRequestId = "",
+  } = config?.spec ?? {};
+  return {
+    kind: "write",
+    spec: {
+      acceptanceStatus,
+      extraKernelArgs,
+      requestedRebootId,
+      cordoned,
+      // A free machine that was shut down starts for the cluster that takes it.
+      powerOffRequestId: isTaken && !wasShutDownInUse(facts) ? "" : powerOffRequestId,
+      preferredPowerState: powerOf(facts),
+      clusterTalosVersion: isTaken
+        ? facts.cluster?.spec.talosVersion ?? current?.spec.clusterTalosVersion ?? ""
+        : "",
+      wipeId: uses === 0n ? "" : String(uses),
+      installEventId: member && hasSystem(facts) ? uses + 1n : current?.spec.installEventId ?? 0n,
+      nodeUniqueToken: token === undefined ? "" : digestOfToken(token.spec.token),
+    },
+    labels: {
+      ...originLabels(metadata.labels),
+      ...(isTaken ? placeLabels((member ?? node)?.metadata.labels ?? {}) : {}),
+      ...(isTaken || obstacle !== undefined ? {} : { [LABEL_READY_TO_USE]: "" }),
+      ...(acceptanceStatus === Acceptance.PENDING ? { [LABEL_ACCEPT_PENDING]: "" } : {}),
+    },
+    annotations: {
+      ...(isTaken
+        ? {
+          [ANNOTATION_TAKEN_BY]: asking ?? had ?? "",
+          [VOID_POWER_OFF]: before[VOID_POWER_OFF] ?? powerOffRequestId,
+        }
+        : {}),
+      ...(isUnanswered ? { [ANNOTATION_STATUS_BEFORE_WIPE]: answer } : {}),
+      ...(obstacle === undefined ? {} : { [ANNOTATION_NOT_READY_REASON]: obstacle }),
+    },
+    ...(obstacle === undefined || acceptanceStatus === Acceptance.REJECTED
+      ? {}
+      : { waiting: obstacle }),
+  };
+}
+
+/** The request to stay off that stood when the machine was taken. */
+const VOID_POWER_OFF = "batuta.altlinux.org/void-power-off";
+
+function wasShutDownInUse({ current, config }: Facts): boolean {
+  const earlier = current?.metadata.annotations[VOID_POWER_OFF];
+  return earlier !== undefined && earlier !== config?.spec.powerOffRequestId;
+}
+
+/** Why no cluster may take the machine. */
+function findObstacle(
+  id: string,
+  { config, report }: Facts,
+  isUnanswered: boolean,
+): string | undefined {
+  if (config?.spec.acceptanceStatus === Acceptance.REJECTED) return "the machine is rejected";
+  if (config?.spec.acceptanceStatus !== Acceptance.ACCEPTED) {
+    return `the machine is not accepted: "batuta ctl provider accept ${id} --wipe" has all its disks wiped`;
+  }
+  if (config.spec.cordoned) {
+    return `the machine is cordoned: run "batuta ctl provider uncordon ${id}"`;
+  }
+  // A report does not say which wipe it is about; one from before the last says "ready" too.
+  const isClean = !isUnanswered && report?.spec.readyToUse && !report.spec.installed &&
+    !(LABEL_CLUSTER in report.metadata.labels);
+  return isClean
+    ? undefined
+    : "its provider has not wiped the machine yet, or has no access to its BMC";
+}
+
+/** A free machine is off, but not before it has told what it is made of. */
+function powerOf({ config, status }: Facts): Power {
+  const wish = config?.spec.powerState ?? Wish.POWER_STATE_DEFAULT;
+  const isOn = wish === Wish.POWER_STATE_DEFAULT
+    ? !status?.spec.hardware?.blockdevices.length
+    : wish === Wish.POWER_STATE_ON;
+  return isOn ? Power.POWER_STATE_ON : Power.POWER_STATE_OFF;
+}
+
+/** From then on the provider has the machine boot from its disk. */
+function hasSystem({ installation, applied, snapshot }: Facts): boolean {
+  if (installation?.spec.systemDisk) return true;
+  const stage = snapshot?.spec.machineStatus?.stage;
+  const hasFailed = ANNOTATION_LAST_FAILURE in (snapshot?.metadata.annotations ?? {});
+  return Boolean(applied?.spec.clusterMachineConfigSha256) && !hasFailed &&
+    (stage === Stage.REBOOTING || stage === Stage.RUNNING);
+}

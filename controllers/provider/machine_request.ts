@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Keeps as many requests as a set of them wants.
+ *
+ * A request whose machine has a place in a cluster is never removed here. Of the others, those that failed go
+ * first, then those without a machine, the youngest first. No name is used twice: it stands in a
+ * join token, and perhaps on a machine that was abandoned.
+ *
+ * @module
+ */
+
+import { create, equals } from "@bufbuild/protobuf";
+import { createHash } from "node:crypto";
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import {
+  every,
+  type FactsOf,
+  lookup,
+  many,
+  named,
+  quiet,
+  type ReaderOf,
+  unread,
+} from "../../cosi/inputs.ts";
+import type { Desired, PlanMany } from "../../cosi/plan.ts";
+import type { Resource } from "../../cosi/resource.ts";
+import { MachineRequestStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import {
+  LABEL_INFRA_PROVIDER_ID,
+  LABEL_MACHINE_REQUEST,
+  LABEL_MACHINE_REQUEST_SET,
+  LABEL_RELEASED,
+  LABEL_REQUEST_IN_USE,
+} from "../../resources/labels.ts";
+import { ProviderJoinConfig, providerOriginOf } from "../../resources/link/provider_join_config.ts";
+import { InfraMachineRegistration } from "../../resources/provider/infra_machine_registration.ts";
+import { MachineRequest } from "../../resources/provider/machine_request.ts";
+import { MachineRequestSet } from "../../resources/provider/machine_request_set.ts";
+import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";
+import { placeLabels } from "./provider_labels.ts";
+import type { Clock } from "../../base/clock.ts";
+
+type RequestSet = Resource<typeof MachineRequestSet>;
+
+const INPUTS = {
+  requests: quiet(many(MachineRequest, LABEL_MACHINE_REQUEST_SET)),
+  statuses: quiet(many(MachineRequestStatus, LABEL_MACHINE_REQUEST_SET)),
+  machines: many(InfraMachineRegistration, LABEL_MACHINE_REQUEST_SET),
+  nodes: lookup(MachineSetNode),
+  secret: named(ProviderJoinConfig, ({ spec }: RequestSet) => spec.providerId),
+  secrets: unread(every(ProviderJoinConfig)),
+};
+
+/** From what is given up first to what is kept. */
+const STANDINGS = ["failed", "pending", "made", "released", "joined", "used"] as const;
+
+interface Standing {
+  readonly request: Resource<typeof MachineRequest>;
+  readonly standing: (typeof STANDINGS)[number];
+}
+
+interface RequestsFacts extends FactsOf<typeof INPUTS> {
+  readonly running: readonly Standing[];
+  readonly salt: string;
+  /** A machine was given up a moment ago: the number that is wanted may be about to fall. */
+  readonly isSettling: boolean;
+}
+
+const SETTLE_MS = 3_000;
+
+/** Creates the controller. */
+export function machineRequestController(
+  { newUuid, clock }: { readonly clock: Pick<Clock, "nowMs">; readonly newUuid: () => string },
+): Controller {
+  return defineController({
+    name: "provider.MachineRequestController",
+    primary: MachineRequestSet,
+    inputs: INPUTS,
+    outputs: MachineRequest,
+    primaryLabel: LABEL_MACHINE_REQUEST_SET,
+    gather: async (_set, reader, { inputs }) => ({
+      running: await gatherStandings(inputs, reader),
+      salt: newUuid(),
+isSettling: inputs.machines.some(({ metadata: { labels, updated } }) => LABEL_RELEASED in labels && Math.abs(clock.nowMs() - Number(updated?.seconds ?? 0n) * 1000) < SETTLE_MS),
+    }),
+    plan: planMachineRequests,
+  });
+}
+
+async function gatherStandings(
+  { requests, statuses, machines }: FactsOf<typeof INPUTS>,
+  reader: ReaderOf<typeof INPUTS>,
+): Promise<Standing[]> {
+  const known = new Map<string | undefined, Standing["standing"]>();
+  for (const { metadata: { id }, spec } of statuses) {
+    if (spec.stage === Stage.PROVISIONED) known.set(id, "made");
+    else if (spec.stage === Stage.FAILED || spec.error !== "") known.set(id, "failed");
+  }
+  for (const { metadata: { id, labels } } of machines) {
+    const request = labels[LABEL_MACHINE_REQUEST];
+    // The label is a moment behind the node.
+    const isUsed = known.get(request) === "used" || LABEL_REQUEST_IN_USE in labels ||
+      (await reader.find(MachineSetNode, id))?.metadata.phase === "running";
+    known.set(request, isUsed ? "used" : LABEL_RELEASED in labels ? "released" : "joined");
+  }
+  return requests.filter(({ metadata }) => metadata.phase === "running" && metadata.owner !== "")
+    .map((request) => ({ request, standing: known.get(request.metadata.id) ?? "pending" }));
+}
+
+function planMachineRequests(
+  set: RequestSet,
+  { running, salt, secret, isSettling }: RequestsFacts,
+): PlanMany<typeof MachineRequest> {
+  const { $typeName: _, providerId, machineCount, ...fields } = set.spec;
+  const spec = create(MachineRequest.schema, fields);
+  const isOfMachineSet = set.metadata.owner !== "";
+  const useful = running.filter(({ request, standing }) => {
+    if (standing === "released") return !isOfMachineSet;
+    // Whoever mends the order wants what has not brought a machine to be tried anew.
+    return standing === "used" || standing === "joined" ||
+      request.metadata.labels[LABEL_INFRA_PROVIDER_ID] === providerId &&
+        equals(MachineRequest.schema, request.spec, spec);
+  }).sort(byWorth);
+  // A machine set that lacks machines may take any that has joined, at this very moment.
+  const isChoosing = isOfMachineSet &&
+    useful.filter(({ standing }) => standing === "used").length < machineCount;
+  const outputs = new Map<string, Desired<typeof MachineRequest>>();
+  for (const [at, { request, standing }] of useful.entries()) {
+    if (at >= machineCount && standing !== "used" && !(isChoosing && standing === "joined")) {
+      continue;
+    }
+    const { id, labels, annotations } = request.metadata;
+    outputs.set(id, { spec: request.spec, labels, annotations });
+  }
+  if (outputs.size > machineCount) {
+    return {
+      kind: "write",
+      outputs,
+      waiting:
+        `${outputs.size} machines for ${machineCount}: none is destroyed before its cluster gives it up`,
+    };
+  }
+  if (
+    outputs.size < machineCount && (secret === undefined || providerOriginOf(secret) === "retired")
+  ) {
+    return {
+      kind: "write",
+      outputs,
+      waiting: `provider "${providerId}" is removed or out of the configuration: name another`,
+    };
+  }
+  if (isSettling) return { kind: "write", outputs, retryAfterMs: 1_000 };
+  const labels = {
+    ...(isOfMachineSet ? placeLabels(set.metadata.labels) : {}),
+    [LABEL_INFRA_PROVIDER_ID]: providerId,
+  };
+  for (let at = 0; outputs.size < machineCount; at++) {
+    const id = requestName(set.metadata.id, `${salt} ${at}`);
+    if (!outputs.has(id)) outputs.set(id, { spec, labels });
+  }
+  return { kind: "write", outputs };
+}
+
+function byWorth(left: Standing, right: Standing): number {
+  const born = ({ request }: Standing) => Number(request.metadata.created?.seconds ?? 0n);
+  return STANDINGS.indexOf(right.standing) - STANDINGS.indexOf(left.standing) ||
+    born(left) - born(right);
+}
+
+/** A DNS label: providers make the host name of it. */
+function requestName(set: string, salt: string): string {
+  const suffix = createHash("sha256").update(salt).digest("hex").slice(0, 8);
+  return `${set.toLowerCase().slice(0, 54)}-${suffix}`.replace(/[^a-z0-9]+/g, "-").replace(
+    /^-/,
+    "",
+  );
+}

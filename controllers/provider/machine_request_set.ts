@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Orders the machines of a machine set whose class has a provider make them. @module */
+
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import {
+  every,
+  type FactsOf,
+  lookup,
+  many,
+  named,
+  one,
+  parent,
+  quiet,
+  unread,
+} from "../../cosi/inputs.ts";
+import { type Plan, wait } from "../../cosi/plan.ts";
+import type { Resource } from "../../cosi/resource.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_MACHINE_REQUEST_SET,
+  LABEL_MACHINE_SET,
+} from "../../resources/labels.ts";
+import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { MachineRequest } from "../../resources/provider/machine_request.ts";
+import { MachineRequestSet, MAX_REQUESTS } from "../../resources/provider/machine_request_set.ts";
+import { allocationOf } from "../cluster/allocation.ts";
+import { clusterLockOf } from "../rollout/turn.ts";
+import { placeLabels } from "./provider_labels.ts";
+import { MachineSetAllocation } from "../../resources/cluster/machine_set_allocation.ts";
+
+const INPUTS = {
+  classes: unread(every(MachineClass)),
+  machineClass: named(MachineClass, (set: Resource<typeof MachineSet>) => allocationOf(set)?.name),
+  cluster: parent(Cluster, LABEL_CLUSTER),
+  allocation: one(MachineSetAllocation),
+  current: quiet(one(MachineRequestSet)),
+  parts: lookup(MachineSetNode, MachineRequest),
+  requests: unread(many(MachineRequest, LABEL_MACHINE_REQUEST_SET)),
+};
+
+interface OrderFacts extends FactsOf<typeof INPUTS> {
+  /** An order that is not wanted any more still has machines. */
+  readonly hasMachines: boolean;
+}
+
+/** Creates the controller. */
+export function machineRequestSetController(): Controller {
+  return defineController({
+    name: "provider.MachineRequestSetController",
+    primary: MachineSet,
+    inputs: INPUTS,
+    output: MachineRequestSet,
+    plansTeardown: true,
+    gather: async ({ metadata: { id, phase } }, reader, { inputs: { current, machineClass } }) => {
+      const isWanted = phase === "running" && machineClass?.spec.autoProvision !== undefined;
+      if (isWanted || !current?.metadata.owner) return { hasMachines: false };
+      const type = phase === "running" ? MachineRequest : MachineSetNode;
+      return {
+        hasMachines: (await reader.list(type, { labels: { [LABEL_MACHINE_SET]: id } })).length > 0,
+      };
+    },
+    plan: planMachineRequestSet,
+  });
+}
+
+function planMachineRequestSet(
+  set: Resource<typeof MachineSet>,
+  { machineClass, cluster, allocation, current, hasMachines }: OrderFacts,
+): Plan<typeof MachineRequestSet> {
+  const order = machineClass?.spec.autoProvision;
+  const labels = { ...placeLabels(set.metadata.labels), [LABEL_MACHINE_SET]: set.metadata.id };
+  const isLeaving = set.metadata.phase !== "running";
+  if (order === undefined || isLeaving) {
+    if (current === undefined || !hasMachines) {
+      return { kind: "destroy", reason: "no provider makes the set's machines" };
+    }
+    // Each machine is destroyed when the set gives it up, in the set's own order.
+    const written = { kind: "write", labels, spec: { ...current.spec, machineCount: 0 } } as const;
+    return isLeaving
+      ? { ...written, waiting: "its machines leave before they are destroyed", retryAfterMs: 2_000 }
+      : written;
+  }
+  if (cluster === undefined) return wait("the cluster does not exist");
+  const wanted = Math.min(allocation?.spec.wanted ?? 0, MAX_REQUESTS);
+  const machineCount = cluster.metadata.phase === "running" ? wanted : 0;
+  const lock = clusterLockOf(cluster.metadata);
+  if (lock !== undefined && machineCount !== current?.spec.machineCount) return wait(lock);
+  const { $typeName: _, ...fields } = order;
+  return {
+    kind: "write",
+    labels,
+    spec: { ...fields, machineCount, talosVersion: cluster.spec.talosVersion },
+  };
+}

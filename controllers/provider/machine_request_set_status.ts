@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Says what a set of requests waits for. @module */
+
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { many } from "../../cosi/inputs.ts";
+import type { Plan } from "../../cosi/plan.ts";
+import { LABEL_INFRA_PROVIDER_ID, LABEL_MACHINE_REQUEST_SET } from "../../resources/labels.ts";
+import { ClusterMachineRequestStatus } from "../../resources/provider/cluster_machine_request_status.ts";
+import { InfraMachineRegistration } from "../../resources/provider/infra_machine_registration.ts";
+import { MachineRequestSet } from "../../resources/provider/machine_request_set.ts";
+import { MachineRequestSetStatus } from "../../resources/provider/machine_request_set_status.ts";
+
+const INPUTS = {
+  statuses: many(ClusterMachineRequestStatus, LABEL_MACHINE_REQUEST_SET),
+  machines: many(InfraMachineRegistration, LABEL_MACHINE_REQUEST_SET),
+};
+
+/** Creates the controller. */
+export function machineRequestSetStatusController(): Controller {
+  return defineController({
+    name: "provider.MachineRequestSetStatusController",
+    primary: MachineRequestSet,
+    inputs: INPUTS,
+    output: MachineRequestSetStatus,
+    keepsPrimary: false,
+    plan: (
+      { spec: { machineCount, providerId } },
+      { statuses, machines },
+    ): Plan<typeof MachineRequestSetStatus> => {
+      const written = {
+        kind: "write",
+        spec: {},
+        labels: { [LABEL_INFRA_PROVIDER_ID]: providerId },
+      } as const;
+      if (machines.length >= machineCount) return written;
+      const error = statuses.find(({ spec }) => spec.error !== "")?.spec.error;
+      const waiting = `${machines.length} of ${machineCount} machines have joined` +
+        (error === undefined ? "" : `, and the provider says: ${error}`) +
+        `; see "batuta ctl provider status ${providerId}"`;
+      return { ...written, waiting };
+    },
+  });
+}

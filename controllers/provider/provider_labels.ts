@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The labels that tell where a provider's machine comes from, and where it is. @module */
+
+import type { Metadata } from "../../cosi/resource.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_INFRA_PROVIDER_ID,
+  LABEL_MACHINE_REQUEST,
+  LABEL_MACHINE_REQUEST_SET,
+  LABEL_MACHINE_SET,
+  LABEL_STATIC_MACHINE,
+  LABEL_WORKER_ROLE,
+} from "../../resources/labels.ts";
+
+type Labels = Metadata["labels"];
+
+function pick(labels: Labels, names: readonly string[]): Labels {
+  return Object.fromEntries(Object.entries(labels).filter(([name]) => names.includes(name)));
+}
+
+/** Provider, request and set. */
+export function originLabels(labels: Labels): Labels {
+  if (!(LABEL_INFRA_PROVIDER_ID in labels)) return {};
+  return pick(labels, [
+    LABEL_INFRA_PROVIDER_ID,
+    LABEL_MACHINE_REQUEST,
+    LABEL_MACHINE_REQUEST_SET,
+    LABEL_STATIC_MACHINE,
+  ]);
+}
+
+/** Cluster, machine set and role. */
+export function placeLabels(labels: Labels): Labels {
+  return pick(labels, [
+    LABEL_CLUSTER,
+    LABEL_MACHINE_SET,
+    LABEL_CONTROL_PLANE_ROLE,
+    LABEL_WORKER_ROLE,
+  ]);
+}

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What it means for others that a static provider has a machine. @module */
+
+import type { Found } from "../../cosi/inputs.ts";
+import type { Metadata } from "../../cosi/resource.ts";
+import {
+  InfraMachineStatusSpec_MachinePowerState as Reported,
+  MachineStatusSpec_PowerState as Power,
+} from "../../proto/gen/omni/specs_pb.ts";
+import {
+  ANNOTATION_NOT_READY_REASON,
+  ANNOTATION_TAKEN_BY,
+  LABEL_INFRA_PROVIDER_ID,
+  LABEL_MACHINE_SET,
+  LABEL_READY_TO_USE,
+  LABEL_STATIC_MACHINE,
+} from "../../resources/labels.ts";
+import type { MachineStatus } from "../../resources/machine/machine_status.ts";
+import type { InfraMachine } from "../../resources/provider/infra_machine.ts";
+import type { InfraMachineStatus } from "../../resources/provider/infra_machine_status.ts";
+import { originLabels } from "./provider_labels.ts";
+
+/** Tells a node from the next one on the same machine. */
+export function takerOf({ labels, created }: Metadata): string {
+  return `${labels[LABEL_MACHINE_SET]} ${created?.seconds}`;
+}
+
+/** Why the machine of a node cannot enter its cluster yet. */
+export function whyNotStarted(
+  node: Metadata,
+  machine: Found<typeof InfraMachine>,
+  status: Found<typeof MachineStatus>,
+): string | undefined {
+  const annotations = machine?.metadata.annotations ?? {};
+  if (annotations[ANNOTATION_TAKEN_BY] !== takerOf(node)) {
+    return annotations[ANNOTATION_NOT_READY_REASON] ?? "its provider has not been told yet";
+  }
+  const { connected, maintenance, schematic, powerState } = status?.spec ?? {};
+  const isUp = connected && maintenance && schematic?.inAgentMode === false &&
+    powerState !== Power.OFF;
+  return isUp ? undefined : "its provider has not started the machine with the cluster's Talos yet";
+}
+
+/** The power of a machine as MachineStatus has it. */
+export function powerStateOf(report: Found<typeof InfraMachineStatus>): Power {
+  if (report?.spec.powerState === Reported.POWER_STATE_ON) return Power.ON;
+  return report?.spec.powerState === Reported.POWER_STATE_OFF ? Power.OFF : Power.UNKNOWN;
+}
+
+/** The labels of a MachineStatus with its provider's. A static machine is ready when wiped, on or off. */
+export function withProviderLabels(
+  own: Metadata["labels"],
+  { labels }: Metadata,
+  { lent, report }: {
+    readonly lent?: Found<typeof InfraMachine>;
+    readonly report?: Found<typeof InfraMachineStatus>;
+  },
+): Metadata["labels"] {
+  const provider = labels[LABEL_INFRA_PROVIDER_ID];
+  if (provider === undefined) return own;
+  const all = { ...own, ...originLabels(labels) };
+  if (!(LABEL_STATIC_MACHINE in labels)) return all;
+  if (lent && LABEL_READY_TO_USE in lent.metadata.labels) all[LABEL_READY_TO_USE] = "";
+  else delete all[LABEL_READY_TO_USE];
+  for (const [name, value] of Object.entries(report?.metadata.labels ?? {})) {
+    if (!name.startsWith("omni.sidero.dev/")) {
+      all[`omni.sidero.dev/infra-provider/${provider}/${name}`] = value;
+    }
+  }
+  return all;
+}

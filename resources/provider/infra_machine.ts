@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What static providers are told. @module */
+
+import { createHash } from "node:crypto";
+import { defineResource } from "../../cosi/resource.ts";
+import { InfraMachineSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { writable } from "../access.ts";
+import { relayedTo } from "../fates.ts";
+import { FOR_OPERATORS, ofProvider } from "../rights.ts";
+
+/** What a provider shall do with a machine that it owns: power, wipe, acceptance; the ID is the machine's UUID. */
+export const InfraMachine = defineResource({
+  type: "InfraMachines.omni.sidero.dev",
+  namespace: "infra-provider",
+  schema: InfraMachineSpecSchema,
+  writer: "clientsAndController",
+  rights: ofProvider("label", "hold", FOR_OPERATORS),
+  access: writable(InfraMachineSpecSchema, relayedTo("the provider that has the machine")),
+  display: {
+    printColumns: [
+      { name: "Preferred Power State", jsonPath: "{.preferredpowerstate}" },
+      { name: "Acceptance", jsonPath: "{.acceptancestatus}" },
+      { name: "Cluster Talos Version", jsonPath: "{.clustertalosversion}" },
+      { name: "Extensions", jsonPath: "{.extensions}" },
+      { name: "Wipe ID", jsonPath: "{.wipeid}" },
+      { name: "Extra Kernel Args", jsonPath: "{.extrakernelargs}" },
+      { name: "Requested Reboot ID", jsonPath: "{.requestedrebootid}" },
+      { name: "Cordoned", jsonPath: "{.cordoned}" },
+      { name: "Install Event ID", jsonPath: "{.installeventid}" },
+    ],
+  },
+});
+
+/** What stands for a node token. A provider only hands it back after a wipe, so it needs no secret. */
+export function digestOfToken(token: string): string {
+  return createHash("sha256").update(token).digest("hex");
+}

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { InfraMachineBMCConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { writable } from "../access.ts";
+import { readBy } from "../fates.ts";
+import { OF_ACCOUNTS } from "../rights.ts";
+
+const READER = readBy("provider.BMCConfigController");
+
+/** Access to the management controller of a machine, given by hand; the ID is the machine's UUID. */
+export const InfraMachineBMCConfig = defineResource({
+  type: "InfraMachineBMCConfigs.omni.sidero.dev",
+  namespace: "default",
+  schema: InfraMachineBMCConfigSpecSchema,
+  writer: "clients",
+  rights: OF_ACCOUNTS,
+  access: writable(InfraMachineBMCConfigSpecSchema, {
+    reader: READER,
+    fields: { ipmi: READER, api: READER },
+  }),
+  display: {
+    printColumns: [{ name: "IPMI Address", jsonPath: "{.ipmi.address}" }, {
+      name: "IPMI Username",
+      jsonPath: "{.ipmi.username}",
+    }],
+  },
+});

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { InfraMachineConfigSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { writable } from "../access.ts";
+import { readBy } from "../fates.ts";
+import { OF_MACHINE } from "../rights.ts";
+
+const READER = readBy("provider.InfraMachineController");
+
+/** What the user wants of a provider's machine: accept, power, cordon; the ID is the machine's UUID. */
+export const InfraMachineConfig = defineResource({
+  type: "InfraMachineConfigs.omni.sidero.dev",
+  namespace: "default",
+  schema: InfraMachineConfigSpecSchema,
+  writer: "clients",
+  rights: OF_MACHINE,
+  access: writable(InfraMachineConfigSpecSchema, {
+    reader: READER,
+    fields: {
+      powerState: READER,
+      acceptanceStatus: READER,
+      extraKernelArgs: READER,
+      requestedRebootId: READER,
+      cordoned: READER,
+      powerOffRequestId: READER,
+    },
+  }),
+  display: {
+    printColumns: [
+      { name: "Power State", jsonPath: "{.powerstate}" },
+      { name: "Acceptance", jsonPath: "{.acceptancestatus}" },
+      { name: "Extra Kernel Args", jsonPath: "{.extrakernelargs}" },
+      { name: "Requested Reboot ID", jsonPath: "{.requestedrebootid}" },
+      { name: "Cordoned", jsonPath: "{.cordoned}" },
+    ],
+  },
+});

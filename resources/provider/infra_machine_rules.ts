@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Rules of what is said about the machines of static providers. @module */
+
+import type { Change, Refuse } from "../../cosi/resource.ts";
+import {
+  InfraMachineConfigSpec_AcceptanceStatus as Acceptance,
+  type InfraMachineConfigSpecSchema,
+} from "../../proto/gen/omni/specs_pb.ts";
+import { ClusterMachine } from "../cluster/cluster_machine.ts";
+import { LABEL_CLUSTER } from "../labels.ts";
+import {
+  defineRules,
+  hasChanged,
+  isWrite,
+  onWrite,
+  requireMachineId,
+  type Rule,
+  type RuleContext,
+} from "../rules.ts";
+import { InfraMachine } from "./infra_machine.ts";
+import { InfraMachineBMCConfig } from "./infra_machine_bmc_config.ts";
+import { InfraMachineConfig } from "./infra_machine_config.ts";
+import { InfraMachineStatus } from "./infra_machine_status.ts";
+import { checkProviderArguments } from "./machine_request_rules.ts";
+
+function checkIsStatic(
+  { verb, metadata: { id } }: Pick<Change, "verb" | "metadata">,
+  refuse: Refuse,
+  context: RuleContext,
+): void {
+  if (verb !== "create" || context.find(InfraMachine, id) !== undefined) return;
+  refuse("metadata.id", "must be the UUID of a machine of a static provider", id);
+}
+
+/** Rules of an InfraMachine, on which clients only put finalizers. */
+export const infraMachineRules = defineRules({
+  type: InfraMachine,
+  form: [({ verb, metadata, spec, stored }, refuse) => {
+    const isSame = verb === "update" && !hasChanged(stored?.spec, spec) &&
+      stored?.metadata.phase === metadata.phase;
+    if (!isSame) {
+      refuse("the type", "is written by the server: change the machine's InfraMachineConfig");
+    }
+  }],
+});
+
+/** Rules of an InfraMachineStatus. */
+export const infraMachineStatusRules = defineRules({
+  type: InfraMachineStatus,
+  form: [],
+  meaning: [checkIsStatic],
+});
+
+const checkAcceptance: Rule<typeof InfraMachineConfigSpecSchema> = (change, refuse, context) => {
+  const cluster = context.find(ClusterMachine, change.metadata.id)?.metadata.labels[LABEL_CLUSTER];
+  const after = isWrite(change) ? change.spec.acceptanceStatus : Acceptance.PENDING;
+  if (
+    cluster === undefined || after === (change.stored?.spec.acceptanceStatus ?? Acceptance.PENDING)
+  ) return;
+  refuse(
+    "spec.acceptanceStatus",
+    `must stay while cluster "${cluster}" has the machine: its provider would wipe or restart it`,
+  );
+};
+
+/** Rules of an InfraMachineConfig. */
+export const infraMachineConfigRules = defineRules({
+  type: InfraMachineConfig,
+  form: [onWrite(({ spec }, refuse) => {
+    checkProviderArguments("spec.extraKernelArgs", spec.extraKernelArgs, refuse);
+    // Providers put them into a line of a boot script.
+    if (/\p{Cc}/u.test(spec.extraKernelArgs)) refuse("spec.extraKernelArgs", "must be one line");
+    if (!(spec.acceptanceStatus in Acceptance)) {
+      refuse(
+        "spec.acceptanceStatus",
+        "must be 0 (pending), 1 (accepted) or 2 (rejected)",
+        spec.acceptanceStatus,
+      );
+    }
+  })],
+  meaning: [checkIsStatic, checkAcceptance],
+});
+
+/** Rules of an InfraMachineBMCConfig. */
+export const infraMachineBmcConfigRules = defineRules({
+  type: InfraMachineBMCConfig,
+  form: [
+    requireMachineId(),
+    onWrite(({ spec: { ipmi, api } }, refuse) => {
+      if (ipmi === undefined && api === undefined) refuse("spec", "must hold ipmi or api");
+      if (ipmi && ipmi.port > 65_535) refuse("spec.ipmi.port", "must be at most 65535", ipmi.port);
+      if (api?.address === "") refuse("spec.api.address", "is required");
+    }),
+  ],
+});

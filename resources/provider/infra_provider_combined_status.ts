@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { InfraProviderCombinedStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_SERVER } from "../rights.ts";
+
+/** What a provider reports of itself, with its health; the ID is the provider's. */
+export const InfraProviderCombinedStatus = defineResource({
+  type: "InfraProviderCombinedStatuses.omni.sidero.dev",
+  namespace: "ephemeral",
+  schema: InfraProviderCombinedStatusSpecSchema,
+  writer: "controller",
+  rights: OF_SERVER,
+  access: "readOnly",
+  display: {
+    displayType: "InfraProviderCombinedStatus",
+    printColumns: [
+      { name: "Name", jsonPath: "{.name}" },
+      { name: "Description", jsonPath: "{.description}" },
+      { name: "Version", jsonPath: "{.version}" },
+      { name: "Connected", jsonPath: "{.health.connected}" },
+    ],
+  },
+  ephemeral: true,
+});

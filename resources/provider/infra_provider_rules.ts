@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** When a provider may come and go. @module */
+
+import type { InfraProviderSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { isProviderId } from "../auth/names.ts";
+import { LABEL_CLUSTER, LABEL_INFRA_PROVIDER_ID } from "../labels.ts";
+import { ProviderJoinConfig, providerOriginOf } from "../link/provider_join_config.ts";
+import { MachineClass } from "../machine/machine_class.ts";
+import { defineRules, onRemoval, onWrite, type Rule } from "../rules.ts";
+import { InfraMachine } from "./infra_machine.ts";
+import { InfraProvider } from "./infra_provider.ts";
+import { MachineRequest } from "./machine_request.ts";
+import { MachineRequestSet } from "./machine_request_set.ts";
+
+type ProviderRule = Rule<typeof InfraProviderSpecSchema>;
+
+const checkName: ProviderRule = ({ metadata: { id } }, refuse) => {
+  if (isProviderId(id)) return;
+  refuse("metadata.id", 'must be a DNS label: up to 63 small letters, digits and "-"', id);
+};
+
+const checkUnused: ProviderRule = ({ metadata: { id, phase } }, refuse, context) => {
+  if (phase !== "running") return;
+  if (providerOriginOf(context.find(ProviderJoinConfig, id)) === "configuration") {
+    refuse(
+      "the provider",
+      "is named in infraProviders of the server's configuration: take it out there",
+    );
+  }
+  const own = { [LABEL_INFRA_PROVIDER_ID]: id };
+  const users = {
+    "machine classes": context.list(MachineClass).filter(({ spec }) =>
+      spec.autoProvision?.providerId === id
+    ),
+    "sets of requests": context.list(MachineRequestSet).filter(({ spec }) =>
+      spec.providerId === id
+    ),
+    "machine requests": context.list(MachineRequest, own),
+    "machines in clusters": context.list(InfraMachine, own).filter(({ metadata }) =>
+      LABEL_CLUSTER in metadata.labels
+    ),
+  };
+  for (const [what, found] of Object.entries(users)) {
+    if (found.length === 0) continue;
+    const some = found.slice(0, 3).map(({ metadata }) => metadata.id).join(", ");
+    const more = found.length > 3 ? ` and ${found.length - 3} more` : "";
+    refuse("the provider", `still has ${what} (${some}${more}): remove them first`);
+  }
+};
+
+/** Rules of an InfraProvider. */
+export const infraProviderRules = defineRules({
+  type: InfraProvider,
+  form: [onWrite(checkName)],
+  meaning: [onRemoval(checkUnused)],
+});

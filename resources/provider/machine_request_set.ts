@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Machines that are ordered by number. @module */
+
+import { defineResource } from "../../cosi/resource.ts";
+import { MachineRequestSetSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { writable } from "../access.ts";
+import { readBy } from "../fates.ts";
+import { OF_SERVER } from "../rights.ts";
+
+const READER = readBy("provider.MachineRequestController");
+
+/** Several machines wanted of a provider, alike. */
+export const MachineRequestSet = defineResource({
+  type: "MachineRequestSets.omni.sidero.dev",
+  namespace: "default",
+  schema: MachineRequestSetSpecSchema,
+  writer: "clientsAndController",
+  rights: OF_SERVER,
+  access: writable(MachineRequestSetSpecSchema, {
+    reader: READER,
+    fields: {
+      providerId: READER,
+      machineCount: READER,
+      talosVersion: READER,
+      extensions: READER,
+      kernelArgs: READER,
+      metaValues: READER,
+      providerData: READER,
+      grpcTunnel: READER,
+    },
+  }),
+  display: {
+    printColumns: [{ name: "ProviderID", jsonPath: "{.providerid}" }, {
+      name: "MachineCount",
+      jsonPath: "{.machinecount}",
+    }],
+  },
+});
+
+/** The most machines of one set: a slip of the finger costs money. */
+export const MAX_REQUESTS = 1_000;

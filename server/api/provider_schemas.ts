@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Checks `provider_data` for the rules, which cannot wait for the checker to be loaded. @module */
+
+import { codeOf } from "../../base/errors.ts";
+import type { StateView } from "../../cosi/typed.ts";
+import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { InfraProvider } from "../../resources/provider/infra_provider.ts";
+import { MachineRequest } from "../../resources/provider/machine_request.ts";
+import { MachineRequestSet } from "../../resources/provider/machine_request_set.ts";
+
+const TYPES = new Set<string>([MachineClass.type, MachineRequest.type, MachineRequestSet.type]);
+
+let checker: typeof import("./json_schema.ts") | undefined;
+
+/** Requests come by the hundred with the same data, and a schema takes long to compile. */
+let last = { schema: "", data: "", faults: [] as readonly string[] };
+
+/** What a write of this type has to wait for; nothing on a server without providers. */
+export function prepareSchemas(state: StateView, type: string): Promise<void> | undefined {
+  if (checker !== undefined || !TYPES.has(type) || state.snapshot(InfraProvider).length === 0) {
+    return undefined;
+  }
+  return import("./json_schema.ts").then((loaded) => void (checker = loaded));
+}
+
+/** What is wrong with the data. */
+export function faultsBySchema(schema: string, data: string): readonly string[] {
+  if (checker === undefined || schema.trim() === "") return [];
+  if (last.schema === schema && last.data === data) return last.faults;
+  let faults: readonly string[] = ["it must be JSON or YAML of at most 256 KiB"];
+  try {
+    checker.readJsonOrYaml("data", data);
+    // A schema that cannot be used is nothing that the user could mend.
+    faults = [];
+    faults = checker.checkBySchema(schema, data).map(({ dataPath, cause }) =>
+      `${dataPath || "it"} ${cause}`
+    );
+  } catch (error) {
+    if (codeOf(error) !== "invalidArgument") throw error;
+  }
+  last = { schema, data, faults };
+  return faults;
+}

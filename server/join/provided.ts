@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What it means for its Link that a machine came with the token of a provider. @module */
+
+import { type Metadata, refOf } from "../../cosi/resource.ts";
+import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import {
+  LABEL_INFRA_PROVIDER_ID,
+  LABEL_MACHINE,
+  LABEL_MACHINE_REQUEST,
+  LABEL_MACHINE_REQUEST_SET,
+  LABEL_STATIC_MACHINE,
+  LABEL_STATIC_PROVIDER,
+} from "../../resources/labels.ts";
+import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
+import { ClusterMachineRequestStatus } from "../../resources/provider/cluster_machine_request_status.ts";
+import { digestOfToken, InfraMachine } from "../../resources/provider/infra_machine.ts";
+import { InfraMachineStatus } from "../../resources/provider/infra_machine_status.ts";
+import { InfraProviderStatus } from "../../resources/provider/infra_provider_status.ts";
+import { MachineRequest } from "../../resources/provider/machine_request.ts";
+
+/** The labels of a Link with its request and set, or the mark of a static provider. */
+export function boundLabels(
+  state: StateView,
+  id: string,
+  labels: Metadata["labels"],
+): Metadata["labels"] {
+  const provider = labels[LABEL_INFRA_PROVIDER_ID];
+  if (provider === undefined || LABEL_MACHINE_REQUEST_SET in labels) return labels;
+  const name = labels[LABEL_MACHINE_REQUEST] ?? findNamingRequest(state, id, provider);
+  if (name === undefined) {
+    const status = state.peek(refOf(InfraProviderStatus, provider));
+    return status && LABEL_STATIC_PROVIDER in status.metadata.labels
+      ? { ...labels, [LABEL_STATIC_MACHINE]: "" }
+      : labels;
+  }
+  const request = state.peek(refOf(MachineRequest, name))?.metadata.labels;
+  const set = request?.[LABEL_INFRA_PROVIDER_ID] === provider
+    ? request[LABEL_MACHINE_REQUEST_SET]
+    : undefined;
+  return {
+    ...labels,
+    [LABEL_MACHINE_REQUEST]: name,
+    ...(set === undefined ? {} : { [LABEL_MACHINE_REQUEST_SET]: set }),
+  };
+}
+
+/** The request whose status names a machine, for providers that do not put it into the token. */
+function findNamingRequest(state: StateView, id: string, provider: string): string | undefined {
+  // The patches of the request would rename a node that runs.
+  if (state.peek(refOf(ClusterMachineConfigStatus, id)) !== undefined) return undefined;
+  const labels = { [LABEL_MACHINE]: id, [LABEL_INFRA_PROVIDER_ID]: provider };
+  return listResources(state, ClusterMachineRequestStatus, labels)[0]?.metadata.id;
+}
+
+/** Whether this provider has wiped the machine's node token away. */
+export function isWipedBy(state: StateView, id: string, provider: string): boolean {
+  const token = peekResource(state, NodeUniqueToken, id)?.spec.token;
+  return token !== undefined &&
+    state.peek(refOf(InfraMachine, id))?.metadata.labels[LABEL_INFRA_PROVIDER_ID] === provider &&
+    // The place of a member is worth the secrets of its cluster.
+    state.peek(refOf(ClusterMachine, id)) === undefined &&
+    peekResource(state, InfraMachineStatus, id)?.spec.wipedNodeUniqueToken === digestOfToken(token);
+}

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Tells a static provider what users want of a machine's power. @module */
+
+import { CodedError } from "../../base/errors.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import { peekResource, replaceResource } from "../../cosi/typed.ts";
+import {
+  InfraMachineConfigSpec_AcceptanceStatus as Acceptance,
+  InfraMachineConfigSpec_MachinePowerState as Power,
+} from "../../proto/gen/omni/specs_pb.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { InfraMachine } from "../../resources/provider/infra_machine.ts";
+import { InfraMachineConfig } from "../../resources/provider/infra_machine_config.ts";
+
+/** Has the provider leave a machine off that was shut down: it would start it again otherwise. */
+export async function keepOff(state: StateCore, id: string): Promise<void> {
+  const config = peekResource(state, InfraMachineConfig, id);
+  if (config === undefined) return;
+  const spec = {
+    ...config.spec,
+    powerState: Power.POWER_STATE_DEFAULT,
+    powerOffRequestId: crypto.randomUUID(),
+  };
+  await replaceResource(state, InfraMachineConfig, config, { spec });
+}
+
+/** Has the provider switch a machine on. Throws `failedPrecondition` where none will. */
+export async function switchOn(state: StateCore, id: string): Promise<void> {
+  const refusal = (why: string) =>
+    new CodedError("failedPrecondition", `Cannot power on machine "${id}": ${why}`);
+  const machine = peekResource(state, InfraMachine, id);
+  if (machine === undefined) {
+    throw refusal(
+      "the server has no access to its power; switch it on by hand, by its BMC or in its " +
+        "hypervisor, and it joins by itself",
+    );
+  }
+  const config = peekResource(state, InfraMachineConfig, id);
+  if (config?.spec.acceptanceStatus !== Acceptance.ACCEPTED) {
+    throw refusal("its provider switches only machines that are accepted");
+  }
+  if (config.spec.cordoned) {
+    throw refusal(`it is cordoned; run "batuta ctl provider uncordon ${id}"`);
+  }
+  // A machine of a cluster is on without being asked, and shall not stay so when it is free again.
+  const powerState = LABEL_CLUSTER in machine.metadata.labels
+    ? config.spec.powerState
+    : Power.POWER_STATE_ON;
+  await replaceResource(state, InfraMachineConfig, config, {
+    spec: { ...config.spec, powerState, powerOffRequestId: "" },
+  });
+}

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Ends the removal of requests that their provider will not end.
+ *
+ * The SDK destroys the machine, then its own record of it, then lets go of the request; without a
+ * record it does nothing. So a provider that dies before the last step holds the request for ever.
+ * Where anything of the request is left a machine may exist, and a user has to abandon it.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../base/clock.ts";
+import type { Logger } from "../../base/log.ts";
+import { REQUEST_STATUS_CONTROLLER } from "../../controllers/provider/cluster_machine_request_status.ts";
+import { refOf } from "../../cosi/resource.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import type { RawResource } from "../../cosi/state/raw_resource.ts";
+import { selectionOf } from "../../cosi/typed.ts";
+import {
+  ANNOTATION_ABANDONED,
+  LABEL_INFRA_PROVIDER_ID,
+  LABEL_MACHINE_REQUEST,
+} from "../../resources/labels.ts";
+import { ConfigPatchRequest } from "../../resources/provider/config_patch_request.ts";
+import { MachineRequest } from "../../resources/provider/machine_request.ts";
+import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";
+import { followChanges } from "../join/changes.ts";
+import { createChores } from "../join/chores.ts";
+import { dropFinalizers, kindsOfProvider, removeForGood } from "../seed/providers.ts";
+
+/** A provider that lives has taken its last step by then. */
+const GRACE_MS = 5_000;
+
+/** Does so until the signal aborts. */
+export async function releaseStuckRequests(
+  { state, clock, log }: { readonly state: StateCore; readonly clock: Clock; readonly log: Logger },
+  signal: AbortSignal,
+): Promise<void> {
+  /** For each request that is being removed, when it was last seen to need its provider. */
+  const neededMs = new Map<string, number>();
+  const work = async (id: string): Promise<void> => {
+    const request = state.peek(refOf(MachineRequest, id))?.metadata;
+    if (request?.phase !== "tearingDown" || request.finalizers.length === 0) {
+      return void neededMs.delete(id);
+    }
+    // The machine leaves its cluster first, whoever forces it.
+    if (request.finalizers.includes(REQUEST_STATUS_CONTROLLER)) return;
+    const provider = request.labels[LABEL_INFRA_PROVIDER_ID] ?? "";
+    const isAbandoned = ANNOTATION_ABANDONED in request.annotations;
+    if (isAbandoned) {
+      for (const trace of tracesOf(state, provider, id)) await removeForGood(state, trace);
+    } else {
+      if (request.finalizers.join() !== `${provider}.ProvisionController`) return;
+      if (!neededMs.has(id) || !tracesOf(state, provider, id).next().done) {
+        neededMs.set(id, clock.nowMs());
+      }
+      if (clock.nowMs() - (neededMs.get(id) ?? 0) < GRACE_MS) return;
+    }
+    await dropFinalizers(state, request);
+    const reason = isAbandoned ? "abandoned: its machine may still exist" : "nothing of it is left";
+    log.warn("request removed without its provider", { id, reason });
+  };
+  const chores = createChores({
+    type: MachineRequest.type,
+    work,
+    due: () => neededMs.keys(),
+    clock,
+    log,
+  });
+  await Promise.all([
+    chores.run(signal),
+    followChanges(state, MachineRequest, { signal, tell: chores.add }),
+  ]);
+}
+
+function* tracesOf(state: StateCore, provider: string, id: string): Generator<RawResource> {
+  const status = state.peek(refOf(MachineRequestStatus, id));
+  if (status !== undefined) yield status;
+  yield* state.snapshot(ConfigPatchRequest, selectionOf({ [LABEL_MACHINE_REQUEST]: id }));
+  yield* kindsOfProvider(state, provider).flatMap((kind) => state.peek(refOf(kind, id)) ?? []);
+}

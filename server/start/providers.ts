@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Starts what the server does for infrastructure providers outside of controllers. @module */
+
+import { destroyAccount, findAccount } from "../../access/accounts/users.ts";
+import { systemClock } from "../../base/clock.ts";
+import type { ProviderPort } from "../../controllers/provider/combined_status.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import { secureRandom } from "../../link/addresses.ts";
+import { PROVIDER_PREFIX } from "../../resources/auth/names.ts";
+import { keepProvidedLinks } from "../providers/links.ts";
+import { releaseStuckRequests } from "../providers/stuck_requests.ts";
+import { clearProvider, seedJoinConfig } from "../seed/providers.ts";
+import { type Context, inBackground } from "./context.ts";
+
+/** Starts it, and returns the port of the controllers. */
+export function startProviders(context: Context, state: StateCore): ProviderPort {
+  const { config, log, signal } = context;
+  const parts = { state, log, clock: systemClock };
+  inBackground(context, keepProvidedLinks(parts, signal));
+  inBackground(context, releaseStuckRequests(parts, signal));
+  return {
+    enrol: (id) => seedJoinConfig(state, config, id, secureRandom, "api"),
+    dismiss: async (id) => {
+      const account = findAccount(state, PROVIDER_PREFIX + id);
+      if (account !== undefined) await destroyAccount(state, account.identity);
+      await clearProvider(state, id);
+    },
+  };
+}
