@@ -40,6 +40,7 @@ const KEPT: Readonly<Record<string, readonly Permission[]>> = {
   keeper: SERVE,
   "keeper lab": [...SERVE, "run"],
   "keeper run": [...SERVE, "run"],
+  "key provider": ["env", "net", "read", "sys"],
   "key rotate": [...SERVE, "run"],
   "soul apply": [...SERVE, "run", "ffi"],
   "soul facts": ["env", "read", "run", "sys"],

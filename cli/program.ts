@@ -21,7 +21,10 @@ const SUBCOMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   config: async () => (await import("./config/command.ts")).configCommand(),
   dictionary: async () => (await import("./dictionary.ts")).dictionaryCommand(),
   keeper: async () => (await import("./keeper/command.ts")).keeperCommand(),
-  key: async () => (await import("./key.ts")).keyCommand(),
+  key: async () =>
+    (await import("./key.ts")).keyCommand().addCommand(
+      (await import("./ctl/provider_key.ts")).providerKeyCommand("provider"),
+    ),
   soul: async () => (await import("./soul/soul.ts")).soulCommand(),
   "soul-lint": async () => (await import("./soul/lint.ts")).soulLintCommand(),
   soulctl: async () => (await import("./soul/soulctl.ts")).soulctlCommand(),

@@ -16,7 +16,7 @@ import { loginCommand, logoutCommand } from "./login_commands.ts";
 import { kubeconfigCommand, kubetokenCommand } from "./kube.ts";
 import { joinTokenCommand } from "./join_token.ts";
 import { mediaCommand } from "./media.ts";
-import { infraProviderCommand } from "./provider.ts";
+import { autoscalerCommand, providerCommand } from "./provider.ts";
 import { FORMATS } from "./output.ts";
 import { serviceAccountCommand } from "./service_account.ts";
 import { userCommand, whoamiCommand } from "./user.ts";
@@ -176,7 +176,7 @@ export function ctlCommand(): Command {
   command.addCommand(auditCommand());
   command.addCommand(joinTokenCommand());
   command.addCommand(typesCommand());
-  command.addCommand(infraProviderCommand());
+  command.addCommand(providerCommand()).addCommand(autoscalerCommand());
   command.addCommand(userCommand());
   command.addCommand(serviceAccountCommand());
   command.addCommand(whoamiCommand());

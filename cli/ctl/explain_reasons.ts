@@ -151,7 +151,11 @@ class Walk {
     if (phase !== "tearingDown") return reasons;
     for (const finalizer of finalizers) {
       if (waits.some(({ controller }) => controller === finalizer)) continue;
-      const text = this.#controllers.has(finalizer)
+      const provider = /^(.+)\.ProvisionController$/.exec(finalizer)?.[1];
+      const text = provider !== undefined
+        ? `provider "${provider}" has not destroyed the machine yet; if it never will: ` +
+          `batuta ctl provider remove ${provider} --request ${id} --force`
+        : this.#controllers.has(finalizer)
         ? `${finalizer} holds it and is about to let go`
         : `${finalizer} holds it, which is no controller of this server`;
       reasons.push({ text, because: [] });

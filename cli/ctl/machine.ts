@@ -71,6 +71,16 @@ function shutdownCommand(): Command {
     });
 }
 
+function powerOnCommand(): Command {
+  return onMachine("power-on", "have a static provider switch a machine on, and wait until it has")
+    .option("--no-wait", "only set it off")
+    .option("--timeout <duration>", "how long to wait", "10m")
+    .action(async (machine, options) => {
+      const { runMachinePowerOn } = await import("./provider_machines.ts");
+      await runMachinePowerOn(machine, options);
+    });
+}
+
 function removeCommand(): Command {
   return onMachine("remove", "forget a machine that is in no cluster; it may join anew")
     .action(async (machine: string, options: object) => {
@@ -128,6 +138,7 @@ export function machineCommand(): Command {
       shutdownCommand(),
     )
     .addCommand(removeCommand())
+    .addCommand(powerOnCommand())
     .addCommand(releaseCommand())
     .addCommand(readmitCommand())
     .addCommand(revokeCommand())

@@ -14,6 +14,7 @@ import { reasonsOfMember, stageOfMember } from "./cluster_tree.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
 import { resolveMachine } from "./machine_name.ts";
 import { readWait } from "./usage.ts";
+import { InfraMachineConfig } from "../../resources/provider/infra_machine_config.ts";
 
 interface PowerOptions extends ConnectOptions {
   readonly force?: boolean;
@@ -63,7 +64,10 @@ export async function runMachineShutdown(word: string, parsed: object): Promise<
       if (!force) await protectQuorum(state, id);
       await createClient(MachineService, channel).shutdown({ force }, to(id));
     });
-    console.log(`machine ${word} is shutting down; the server cannot switch it on again`);
+    const wayBack = await findResource(state, InfraMachineConfig, id) === undefined
+      ? "the server cannot switch it on again"
+      : `"batuta ctl machine power-on ${word}" switches it on again`;
+    console.log(`machine ${word} is shutting down; ${wayBack}`);
   });
 }
 

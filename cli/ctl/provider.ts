@@ -1,81 +1,93 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** `batuta ctl infraprovider key`: the keys with which infrastructure providers sign. @module */
+/** `batuta ctl provider`: infrastructure providers, their requests and their machines. @module */
 
-import { Command } from "commander";
-import { CodedError, codeOf, formatError } from "../../base/errors.ts";
-import {
-  type ConnectOptions,
-  parseEndpoint,
-  serverOf,
-  withConnection,
-  withState,
-} from "./connect.ts";
-import { usageError } from "../usage.ts";
-import { PROVIDER_PREFIX } from "../../resources/auth/names.ts";
-import { readTtl, ttlOption, withManagement } from "./accounts.ts";
-import { makeServiceKey } from "./service_account.ts";
+import { Command, Option } from "commander";
+import { withConnection } from "./connect.ts";
+import { overviewCommand } from "./machine.ts";
+import { FORMATS } from "./output.ts";
+import { providerKeyCommand } from "./provider_key.ts";
 
-/** Options of `key`. */
-interface KeyOptions extends ConnectOptions {
-  readonly ttl: string;
-  readonly advertisedEndpoint?: string;
-}
-
-/** The command `infraprovider` with what is under it. */
-export function infraProviderCommand(): Command {
-  const key = withConnection(new Command("key"))
-    .description("make a service key and print it as environment variables")
-    .argument("<id>", "infrastructure provider that the server's configuration declares")
-    .addOption(ttlOption())
-    .option("--advertised-endpoint <url>", "address at which the provider reaches the server")
-    .action((id: string, options: KeyOptions) => runKey(id, options));
-  return new Command("infraprovider").description("work on infrastructure providers")
-    .addCommand(key);
-}
-
-async function runKey(id: string, options: KeyOptions): Promise<void> {
-  // A mistake of the caller must not depend on whether a server answers.
-  if (!/^[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?$/.test(id)) {
-    throw usageError(`a provider's ID is a DNS-1123 label: current value is "${id}"`);
-  }
-  const seconds = readTtl(options.ttl);
-  const endpoint = options.advertisedEndpoint ?? serverOf(options);
-  parseEndpoint(endpoint);
-  const { findResource } = await import("../../cosi/typed.ts");
-  const { CURRENT_USER_ID, CurrentUser } = await import("../../resources/auth/current_user.ts");
-  const hasAccounts = await withState(options, async (state) => {
-    try {
-      await state.get({
-        namespace: "infra-provider",
-        type: "InfraProviders.omni.sidero.dev",
-        id,
-      });
-    } catch (cause) {
-      if (codeOf(cause) !== "notFound") throw cause;
-      throw new CodedError(
-        "notFound",
-        `Cannot make a key for "${id}": name it in infraProviders of the server's configuration`,
-        { cause },
-      );
-    }
-    return Boolean((await findResource(state, CurrentUser, CURRENT_USER_ID))?.spec.userId);
-  });
-  const name = PROVIDER_PREFIX + id;
-  const { publicKey, environment } = await makeServiceKey(name, seconds, endpoint);
-  try {
-    await withManagement(
-      options,
-      (management) => management.renewServiceAccount({ name, armoredPgpPublicKey: publicKey }),
+/** The command with what is under it. */
+export function providerCommand(): Command {
+  const list = overviewCommand("show all providers")
+    .action(async (options) =>
+      await (await import("./provider_status.ts")).runProviderList(options)
     );
-  } catch (error) {
-    // Some providers do not start without a key, and without accounts any key will do.
-    if (hasAccounts) throw error;
-    console.error(`batuta: the server has not stored the key: ${formatError(error)}`);
-  }
-  console.log(environment + publicKey.trim());
-  console.error(
-    `batuta: ${hasAccounts ? "" : "the server does not check signatures; "}the provider stops ` +
-      `signing when the key expires in ${seconds} seconds: make another one in time and restart it`,
-  );
+  const status = withConnection(new Command("status"))
+    .description("show the requests or the machines of a provider, and what each waits for")
+    .argument("<id>")
+    .addOption(
+      new Option("-o, --output <format>", "how to show them").choices(FORMATS).default("table"),
+    )
+    .action(async (id, options) =>
+      await (await import("./provider_status.ts")).runProviderStatus(id, options)
+    );
+  const remove = withConnection(new Command("remove"))
+    .description("remove a provider that has no machines in use, or one of its requests")
+    .argument("<id>")
+    .option(
+      "--request <name>",
+      "only this request: its machine leaves its cluster and is destroyed",
+    )
+    .option(
+      "--force",
+      "do not wait for the provider: the machines of requests that are being removed may stay behind",
+    )
+    .option("--timeout <duration>", "how long to wait", "10m")
+    .action(async (id, options) =>
+      await (await import("./provider_remove.ts")).runProviderRemove(id, options)
+    );
+  return new Command("provider").alias("infraprovider").description(
+    "work on infrastructure providers",
+  )
+    .addCommand(list).addCommand(status).addCommand(providerKeyCommand("create")).addCommand(
+      providerKeyCommand("key"),
+    ).addCommand(remove)
+    .addCommand(
+      onMachines("accept", "let a static provider wipe machines and offer them to clusters").option(
+        "--wipe",
+        "agree that all their disks are wiped",
+      ),
+    )
+    .addCommand(
+      onMachines("reject", "have a static provider leave machines to boot from their disks"),
+    )
+    .addCommand(onMachines("cordon", "have a static provider do nothing to machines for now"))
+    .addCommand(onMachines("uncordon", "end that"))
+    .addCommand(
+      onMachines(
+        "power-cycle",
+        "have a static provider restart machines by their BMC, without draining",
+      ),
+    );
+}
+
+function onMachines(
+  verb: "accept" | "reject" | "cordon" | "uncordon" | "power-cycle",
+  description: string,
+): Command {
+  return withConnection(new Command(verb)).description(description)
+    .argument("<machine...>", "UUIDs or host names")
+    .action(async (words, options) =>
+      await (await import("./provider_machines.ts")).runOnMachines(verb, words, options)
+    );
+}
+
+/** The command `autoscaler`. */
+export function autoscalerCommand(): Command {
+  return withConnection(new Command("autoscaler"))
+    .description("let the Kubernetes cluster-autoscaler scale the machine sets of a cluster")
+    .argument("<cluster>")
+    .option(
+      "--listen <host:port>",
+      "where it calls; beyond loopback only with TLS",
+      "127.0.0.1:8086",
+    )
+    .option("--tls-cert <file>", "certificate to serve with, in PEM")
+    .option("--tls-key <file>", "its key")
+    .option("--tls-client-ca <file>", "authority that has signed the autoscaler's certificate")
+    .action(async (cluster, options) =>
+      await (await import("./autoscaler/run.ts")).runAutoscaler(cluster, options)
+    );
 }

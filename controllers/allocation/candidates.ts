@@ -16,7 +16,22 @@ import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_ver
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetAllocation } from "../../resources/cluster/machine_set_allocation.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { LABEL_STATIC_MACHINE, ANNOTATION_TALOS_VERSION, LABEL_AVAILABLE, LABEL_CLUSTER, LABEL_CONNECTED, LABEL_CONTROL_PLANE_ROLE, LABEL_DISCONNECTED, LABEL_INSTALLED, LABEL_MACHINE_REQUEST, LABEL_MACHINE_REQUEST_SET, LABEL_MACHINE_SET, LABEL_READY_TO_USE, LABEL_TALOS_VERSION, LABEL_WORKER_ROLE } from "../../resources/labels.ts";
+import {
+  ANNOTATION_TALOS_VERSION,
+  LABEL_AVAILABLE,
+  LABEL_CLUSTER,
+  LABEL_CONNECTED,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_DISCONNECTED,
+  LABEL_INSTALLED,
+  LABEL_MACHINE_REQUEST,
+  LABEL_MACHINE_REQUEST_SET,
+  LABEL_MACHINE_SET,
+  LABEL_READY_TO_USE,
+  LABEL_STATIC_MACHINE,
+  LABEL_TALOS_VERSION,
+  LABEL_WORKER_ROLE,
+} from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { MachineClass } from "../../resources/machine/machine_class.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
@@ -132,7 +147,9 @@ export async function whyNotFree(
     return "made for another set";
   }
   // Its provider switches it on, and boots it with the cluster's Talos.
-  if (LABEL_STATIC_MACHINE in labels) return LABEL_READY_TO_USE in labels ? undefined : "not accepted, not wiped or cordoned";
+  if (LABEL_STATIC_MACHINE in labels) {
+    return LABEL_READY_TO_USE in labels ? undefined : "not accepted, not wiped or cordoned";
+  }
   if (!spec.connected) return "not connected";
   if (!spec.maintenance) return "not in maintenance";
   if (!(LABEL_READY_TO_USE in labels)) return "not ready to use";

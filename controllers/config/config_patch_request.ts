@@ -8,7 +8,7 @@
  */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { follow, parent, quiet, type FactsOf, first, siblings } from "../../cosi/inputs.ts";
+import { type FactsOf, first, follow, parent, quiet, siblings } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";

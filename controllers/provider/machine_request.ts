@@ -83,7 +83,10 @@ export function machineRequestController(
     gather: async (_set, reader, { inputs }) => ({
       running: await gatherStandings(inputs, reader),
       salt: newUuid(),
-isSettling: inputs.machines.some(({ metadata: { labels, updated } }) => LABEL_RELEASED in labels && Math.abs(clock.nowMs() - Number(updated?.seconds ?? 0n) * 1000) < SETTLE_MS),
+      isSettling: inputs.machines.some(({ metadata: { labels, updated } }) =>
+        LABEL_RELEASED in labels &&
+        Math.abs(clock.nowMs() - Number(updated?.seconds ?? 0n) * 1000) < SETTLE_MS
+      ),
     }),
     plan: planMachineRequests,
   });

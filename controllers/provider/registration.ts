@@ -23,7 +23,7 @@ export function registrationController(): Controller {
     primary: Link,
     inputs: {
       node: one(MachineSetNode),
-      
+
       current: quiet(one(InfraMachineRegistration)),
     },
     // Neither a finalizer nor a reason is written for the machines of no provider.

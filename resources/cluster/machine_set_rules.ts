@@ -36,6 +36,7 @@ import { Cluster } from "./cluster.ts";
 import { MachineSet } from "./machine_set.ts";
 import { MachineSetNode } from "./machine_set_node.ts";
 import { checkProvisionedSet } from "../provider/machine_request_rules.ts";
+import { readAutoscaling } from "../provider/autoscaling.ts";
 
 type SetRule = Rule<typeof MachineSetSpecSchema>;
 type NodeRule = Rule<typeof MachineSetNodeSpecSchema>;
@@ -160,6 +161,7 @@ export const machineSetRules = defineRules({
     onWrite(checkOneControlPlane),
     onWrite(checkClass),
     onWrite(checkProvisionedSet),
+    onWrite((set, refuse) => void readAutoscaling(set, refuse)),
     onRemoval(checkLocks),
   ],
 });

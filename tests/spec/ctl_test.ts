@@ -261,7 +261,7 @@ Deno.test("batuta ctl infraprovider key makes a key that the public client reads
 
 Deno.test("batuta ctl complete offers commands, types and IDs", () =>
   withServer(async (ctl) => {
-    match((await ctl("complete -- g")).out, /^get\n(.*\n)*infraprovider\n/);
+    match((await ctl("complete -- g")).out, /^get\n(.*\n)*provider\n/);
     match((await ctl("complete -- get clus")).out, /\nclusterstatuses\n/);
     strictEqual((await ctl("complete -- get talosversion 1")).out, "1.12.9\n");
   }));

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** `batuta ctl autoscaler`: serves the cluster-autoscaler, which cannot sign, with the caller's account. @module */
+
+import { silentLogger } from "../../../base/log.ts";
+import { reachOf } from "../../../lang/config/address.ts";
+import { formatHostPort, parseHostPort } from "../../../lang/host_port.ts";
+import { AUTOSCALER_PREFIX } from "../../../resources/provider/autoscaling.ts";
+import { createRpcServer } from "../../../rpc/server.ts";
+import { listenTcp } from "../../../rpc/stream/tcp.ts";
+import { listenTls } from "../../../rpc/stream/tls_listener.ts";
+import { usageError } from "../../usage.ts";
+import { getCluster } from "../cluster_list.ts";
+import { type ConnectOptions, withState } from "../connect.ts";
+import { untilInterrupted } from "../signal.ts";
+import { cloudProviderService } from "./cloud_provider.ts";
+import { NodeGroups } from "./node_groups.ts";
+
+interface AutoscalerOptions extends ConnectOptions {
+  readonly listen: string;
+  readonly tlsCert?: string;
+  readonly tlsKey?: string;
+  readonly tlsClientCa?: string;
+}
+
+/** Serves until it is interrupted. */
+export async function runAutoscaler(word: string, options: AutoscalerOptions): Promise<void> {
+  const { listen, tlsCert: certFile, tlsKey: keyFile, tlsClientCa: caFile } = options;
+  const at = parseHostPort(listen);
+  if (!at?.host) throw usageError(`--listen must be host:port: current value is "${listen}"`);
+  const tls = certFile && keyFile && caFile ? { certFile, keyFile, caFile } : undefined;
+  if (tls === undefined && (certFile || keyFile || caFile || reachOf(at.host) !== "loopback")) {
+    throw usageError(
+      "whoever reaches the port removes nodes: give all of --tls-cert, --tls-key and " +
+        "--tls-client-ca, or none and listen on loopback",
+    );
+  }
+  await withState(options, async (state) => {
+    const groups = new NodeGroups(state, await getCluster(state, word));
+    const names = (await groups.list()).map(({ id }) => id).join(", ") ||
+      `no set yet (see ${AUTOSCALER_PREFIX}max)`;
+    const address = { hostname: at.host, port: at.port };
+    const listener = tls
+      ? listenTls({ ...address, ...tls, requestClientCert: "require", alpn: ["h2"] })
+      : listenTcp(address);
+    const server = createRpcServer({ services: [cloudProviderService(groups)], log: silentLogger });
+    console.log(`listening on ${formatHostPort({ ...at, port: listener.port })} for ${names}`);
+    await untilInterrupted(async (signal) => {
+      signal.addEventListener("abort", () => listener.close());
+      await server.serve(listener);
+      await server.drain(5_000);
+      server.close();
+    });
+  });
+}

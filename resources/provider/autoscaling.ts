@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The annotations by which a machine set lets an autoscaler choose its size. @module */
+
+import type { Refuse, Resource } from "../../cosi/resource.ts";
+import { MachineSetSpec_MachineAllocation_Type } from "../../proto/gen/omni/specs_pb.ts";
+import type { MachineSet } from "../cluster/machine_set.ts";
+import { LABEL_CONTROL_PLANE_ROLE } from "../labels.ts";
+import { MAX_REQUESTS } from "./machine_request_set.ts";
+
+/** Begins their names: `min`, `max`, `capacity`, `labels`. */
+export const AUTOSCALER_PREFIX = "batuta.altlinux.org/autoscaler-";
+
+/** What they say. */
+export interface Autoscaling {
+  readonly minSize: number;
+  readonly maxSize: number;
+  /** What a node would offer and carry, for a set that has none to look at. */
+  readonly capacity: Readonly<Record<string, string>>;
+  readonly labels: Readonly<Record<string, string>>;
+}
+
+const QUANTITY = /^\d+(?:\.\d+)?(?:[mkMGTP]|[KMGTP]i)?$/;
+
+/** Reads them; `undefined` for a set without them, or with a mistake, which `refuse` is told. */
+export function readAutoscaling(
+  { metadata, spec }: Resource<typeof MachineSet>,
+  refuse?: Refuse,
+): Autoscaling | undefined {
+  const given = new Map(
+    Object.entries(metadata.annotations).filter(([name]) => name.startsWith(AUTOSCALER_PREFIX))
+      .map(([name, value]) => [name.slice(AUTOSCALER_PREFIX.length), value.trim()]),
+  );
+  if (given.size === 0) return undefined;
+  let isValid = true;
+  const fault = (name: string, rule: string): void => {
+    isValid = false;
+    refuse?.(`metadata.annotations["${AUTOSCALER_PREFIX}${name}"]`, rule, given.get(name));
+  };
+  const size = (name: string): number => {
+    const text = given.get(name) ?? "";
+    if (!/^\d+$/.test(text) || Number(text) > MAX_REQUESTS) {
+      fault(name, `must be a number from 0 to ${MAX_REQUESTS}`);
+    }
+    return parseInt(text);
+  };
+  const pairs = (name: string, value: RegExp, example: string): Record<string, string> => {
+    const items = (given.get(name) ?? "").split(/[,\n]/).filter((item) => item.trim() !== "").map((
+      item,
+    ) => item.split("=").map((part) => part.trim()));
+    if (items.some((item) => item.length !== 2 || item[0] === "" || !value.test(item[1] ?? ""))) {
+      fault(name, `must be like "${example}"`);
+    }
+    return Object.fromEntries(items);
+  };
+  const [minSize, maxSize] = [size("min"), size("max")];
+  const capacity = pairs("capacity", QUANTITY, "cpu=4,memory=8Gi");
+  const labels = pairs("labels", /^[\w.-]*$/, "zone=a,disk=ssd");
+  for (const name of given.keys()) {
+    if (!["min", "max", "capacity", "labels"].includes(name)) {
+      fault(name, "must end in min, max, capacity or labels");
+    }
+  }
+  if (minSize > maxSize) fault("max", `must be at least ${minSize}`);
+  if ((minSize === 0 || given.has("capacity")) && !(capacity.cpu && capacity.memory)) {
+    fault(
+      "capacity",
+      "must name cpu and memory: without them a set does not grow from no machines",
+    );
+  }
+  const isCounted = (spec.machineAllocation ?? spec.machineClass)?.allocationType ===
+    MachineSetSpec_MachineAllocation_Type.Static;
+  if (!isCounted || LABEL_CONTROL_PLANE_ROLE in metadata.labels) {
+    fault("max", "is only for a fixed number of workers of a machine class");
+  }
+  return isValid ? { minSize, maxSize, capacity, labels } : undefined;
+}
