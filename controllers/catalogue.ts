@@ -33,6 +33,12 @@ import {
 import { type BalancerPort, loadBalancerStatusController } from "./cluster/load_balancer_status.ts";
 import { machineSetNodeController } from "./allocation/machine_set_node.ts";
 import type { NodePort } from "./allocation/node_port.ts";
+import {
+  clusterDestroyStatusController,
+  machineSetDestroyStatusController,
+} from "./cluster/destroy_statuses.ts";
+import { etcdAuditResultController } from "./etcd/etcd_audit_result.ts";
+import { etcdRosterController } from "./etcd/etcd_roster.ts";
 import { machineSetStatusController } from "./cluster/machine_set_status.ts";
 import { talosConfigController } from "./cluster/talos_config.ts";
 import type { TeardownPort } from "./cluster/teardown_port.ts";
@@ -139,6 +145,10 @@ export function controllerCatalogue(adapters: Adapters): Controller[] {
     machineSetNodeController(adapters),
     machineSetStatusController(adapters),
     ...providerControllers(adapters),
+    etcdRosterController(adapters),
+    etcdAuditResultController(),
+    machineSetDestroyStatusController(),
+    clusterDestroyStatusController(),
     controlPlaneStatusController(),
     clusterStatusController(adapters),
   ];

@@ -47,6 +47,10 @@ import { MachineSetConfigStatus } from "./cluster/machine_set_config_status.ts";
 import { MachineSetNode } from "./cluster/machine_set_node.ts";
 import { MachineUpgrade } from "./machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "./maintenance/cluster_maintenance.ts";
+import { EtcdAuditResult } from "./cluster/etcd_audit_result.ts";
+import { ClusterDestroyStatus } from "./cluster/cluster_destroy_status.ts";
+import { MachineSetDestroyStatus } from "./cluster/machine_set_destroy_status.ts";
+import { EtcdRoster } from "./cluster/etcd_roster.ts";
 import { MachineSetAllocation } from "./cluster/machine_set_allocation.ts";
 import { MachineSetSlots } from "./cluster/machine_set_slots.ts";
 import { MachineSetStatus } from "./cluster/machine_set_status.ts";
@@ -157,6 +161,10 @@ export const CATALOGUE: readonly ResourceType[] = [
   MachineSet,
   MachineSetConfigStatus,
   MachineSetNode,
+  EtcdAuditResult,
+  ClusterDestroyStatus,
+  MachineSetDestroyStatus,
+  EtcdRoster,
   MachineSetAllocation,
   MachineSetSlots,
   ClusterMaintenance,

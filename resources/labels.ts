@@ -195,6 +195,8 @@ export const ANNOTATION_WAS_READY = "batuta.altlinux.org/was-ready";
 export const ANNOTATION_SILENT_SINCE = "batuta.altlinux.org/silent-since";
 /** On the status of a control plane: `healthy`, or what is wrong with its member of etcd. */
 export const ANNOTATION_ETCD_HEALTH = "batuta.altlinux.org/etcd-health";
+/** On the result of an audit: the members without a machine that are still in etcd, and why. */
+export const ANNOTATION_ETCD_STRAYS = "batuta.altlinux.org/etcd-strays";
 /** On a configuration and on its machine's status: the host name that the configuration sets. */
 export const ANNOTATION_HOSTNAME = "batuta.altlinux.org/hostname";
 /** On a MachineStatusSnapshot: what the machine last said of a failure, until it runs. */

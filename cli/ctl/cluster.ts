@@ -25,7 +25,20 @@ export function clusterCommand(): Command {
       const { runClusterStatus } = await import("./cluster_status.ts");
       await runClusterStatus(cluster, options);
     });
-  return new Command("cluster").description("look at clusters").addCommand(list).addCommand(status);
+  return new Command("cluster").description("look at clusters").addCommand(list).addCommand(status)
+    .addCommand(releaseCommand());
+}
+
+function releaseCommand(): Command {
+  return withConnection(new Command("release"))
+    .description("wait no longer for the machines that leave a cluster and are not connected")
+    .argument("<cluster>", "its name")
+    .option("--dry-run", "only say what would stay behind")
+    .option("--lose-etcd", "also where no other control plane has the data of etcd")
+    .action(async (cluster: string, options: object) => {
+      const { runClusterRelease } = await import("./machine_release.ts");
+      await runClusterRelease(cluster, options);
+    });
 }
 
 /** The command `talosconfig`. */

@@ -100,6 +100,8 @@ function readmitCommand(): Command {
 
 function releaseCommand(): Command {
   return onMachine("release", "wait no longer for a machine that leaves its cluster")
+    .option("--dry-run", "only say what would stay behind")
+    .option("--lose-etcd", "also where no other control plane has the data of etcd")
     .action(async (machine: string, options: object) => {
       const { runMachineRelease } = await import("./machine_release.ts");
       await runMachineRelease(machine, options);

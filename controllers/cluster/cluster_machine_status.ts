@@ -22,6 +22,7 @@ import { MachineStatusEvent_MachineStage as MachineStage } from "../../proto/gen
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import {
@@ -32,9 +33,12 @@ import {
   ANNOTATION_WAS_READY,
   LABEL_CONNECTED,
   LABEL_CONTROL_PLANE_ROLE,
+  LABEL_INFRA_PROVIDER_ID,
+  LABEL_MACHINE_REQUEST,
   LABEL_MIRROR_MACHINE,
   LABEL_NODE_NAME,
 } from "../../resources/labels.ts";
+import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
 import { TalosMachineStatus } from "../../resources/mirror/machine_status.ts";
@@ -60,6 +64,8 @@ const INPUTS = {
   session: one(TalosSessionStatus),
   copy: first(many(TalosMachineStatus, LABEL_MIRROR_MACHINE)),
   live: LIVE_STATUS,
+  node: one(MachineSetNode),
+  link: one(Link),
 };
 
 /** What the status follows from besides the ClusterMachine. */
@@ -107,7 +113,11 @@ export function planClusterMachineStatus(
     kind: "write",
     spec: {
       ready,
-      stage: isLeaving ? Stage.DESTROYING : STAGES[health.stage] ?? Stage.UNKNOWN,
+      stage: isLeaving
+        ? Stage.DESTROYING
+        : facts.node?.metadata.phase === "tearingDown"
+        ? Stage.BEFORE_DESTROY
+        : STAGES[health.stage] ?? Stage.UNKNOWN,
       configUpToDate: isApplied,
       lastConfigError,
       managementAddress: machine?.spec.managementAddress ?? "",
@@ -117,6 +127,7 @@ export function planClusterMachineStatus(
         ? ConfigApplyStatus.PENDING
         : ConfigApplyStatus.FAILED,
       isRemoved: isLeaving,
+      ...provisionOf(facts),
     },
     labels: {
       ...clusterMachine.metadata.labels,
@@ -129,6 +140,12 @@ export function planClusterMachineStatus(
     // Silence is no event: it has to be looked for.
     ...(live === undefined && silentMs < SILENCE_MS ? { retryAfterMs: SILENCE_MS - silentMs } : {}),
   };
+}
+
+function provisionOf({ link }: ClusterMachineStatusFacts) {
+  const { [LABEL_MACHINE_REQUEST]: requestId, [LABEL_INFRA_PROVIDER_ID]: providerId = "" } =
+    link?.metadata.labels ?? {};
+  return requestId === undefined ? {} : { provisionStatus: { requestId, providerId } };
 }
 
 function annotationsOf(

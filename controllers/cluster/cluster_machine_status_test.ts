@@ -40,6 +40,8 @@ function eventOf(stage: EventStage, status: object = READY) {
 }
 
 const RUNNING: ClusterMachineStatusFacts = {
+  node: undefined,
+  link: undefined,
   machine: fakeResource(Machine, "m", { connected: true }),
   snapshot: eventOf(EventStage.RUNNING),
   copy: undefined,

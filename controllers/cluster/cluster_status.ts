@@ -8,7 +8,7 @@
  */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { type FactsOf, many, one } from "../../cosi/inputs.ts";
+import { type FactsOf, group, many, one, readInputs, unread } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
 import type { Resource, ResourceType } from "../../cosi/resource.ts";
 import {
@@ -23,7 +23,6 @@ import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
 import { LoadBalancerStatus } from "../../resources/cluster/load_balancer_status.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetStatus } from "../../resources/cluster/machine_set_status.ts";
-import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import {
   ANNOTATION_TAINTED_AT,
   ANNOTATION_WAS_READY,
@@ -33,20 +32,24 @@ import {
   LABEL_TAINTED,
 } from "../../resources/labels.ts";
 import { listed } from "./listed.ts";
+import { PART_INPUTS, type Parts } from "./parts.ts";
 import type { TeardownPort } from "./teardown_port.ts";
 
 const INPUTS = {
   sets: many(MachineSet, LABEL_CLUSTER),
   setStatuses: many(MachineSetStatus, LABEL_CLUSTER),
   machines: many(ClusterMachineStatus, LABEL_CLUSTER),
-  patches: many(ConfigPatch, LABEL_CLUSTER),
+  written: unread(group(PART_INPUTS)),
   balancer: one(LoadBalancerStatus),
   configVersion: one(ClusterConfigVersion),
   taint: one(ClusterTaint),
 };
 
 /** The parts of a cluster. */
-export type ClusterStatusFacts = FactsOf<typeof INPUTS>;
+export interface ClusterStatusFacts extends FactsOf<typeof INPUTS> {
+  /** Read only for a cluster that is being removed. */
+  readonly parts: readonly Parts[];
+}
 
 /** Resources of a user are to be removed. */
 export interface TearDownParts {
@@ -64,6 +67,11 @@ export function clusterStatusController(
     inputs: INPUTS,
     output: ClusterStatus,
     plansTeardown: true,
+    gather: async (cluster, reader) => ({
+      parts: cluster.metadata.phase === "running"
+        ? []
+        : Object.values(await readInputs(PART_INPUTS, cluster, reader)),
+    }),
     plan: planClusterStatus,
     act: (_cluster, { type, ids }, { signal }) => teardown.tearDown(type, ids, { signal }),
   });
@@ -95,19 +103,17 @@ function planTeardown(
   cluster: Resource<typeof Cluster>,
   facts: ClusterStatusFacts,
 ): Plan<typeof ClusterStatus, TearDownParts> {
-  const { sets, patches, taint } = facts;
-  const parts = sets.length > 0
-    ? { type: MachineSet, what: "machine sets", left: sets }
-    : taint !== undefined
-    ? { type: ClusterTaint, what: "taints", left: [taint] }
-    : { type: ConfigPatch, what: "configuration patches", left: patches };
-  if (parts.left.length === 0) return { kind: "destroy", reason: "nothing of the cluster is left" };
+  const parts = [{ type: MachineSet, left: facts.sets }, ...facts.parts].find(({ left }) =>
+    left.length > 0
+  );
+  if (parts === undefined) return { kind: "destroy", reason: "nothing of the cluster is left" };
+  const what = parts.type === MachineSet ? "machine sets" : parts.type.type;
   const running = parts.left.filter(({ metadata }) => metadata.phase === "running");
   return {
     kind: "write",
     spec: { ...statusOf(cluster, facts), phase: Phase.DESTROYING, ready: false },
     ...marksOf(cluster, facts),
-    waiting: `${parts.what} are still to be removed: ${listed(parts.left)}`,
+    waiting: `${what} are still to be removed: ${listed(parts.left)}`,
     ...(running.length === 0
       ? {}
       : { action: { type: parts.type, ids: running.map(({ metadata }) => metadata.id) } }),
@@ -116,7 +122,7 @@ function planTeardown(
 
 function statusOf(
   cluster: Resource<typeof Cluster>,
-  { setStatuses, machines, balancer, configVersion }: ClusterStatusFacts,
+  { sets, setStatuses, machines, balancer, configVersion }: ClusterStatusFacts,
 ) {
   const controlPlanes = machines.filter(({ metadata }) => isControlPlane(metadata.labels));
   const controlPlaneSets = setStatuses.filter(({ metadata }) => isControlPlane(metadata.labels));
@@ -125,7 +131,9 @@ function statusOf(
     controlPlaneSets.every(({ spec }) => spec.ready);
   // Nobody can be ready before the cluster was up for the first time.
   const wasUp = controlPlanes.some(({ metadata }) => ANNOTATION_WAS_READY in metadata.annotations);
-  const phase = wasUp ? phaseOf(setStatuses) : Phase.SCALING_UP;
+  const phase = wasUp && setStatuses.length >= sets.length
+    ? phaseOf(setStatuses)
+    : Phase.SCALING_UP;
   const isEverySetReady = setStatuses.length > 0 && setStatuses.every(({ spec }) => spec.ready);
   return {
     available: kubernetesAPIReady,
@@ -138,6 +146,7 @@ function statusOf(
       LABEL_CONNECTED in metadata.labels
     ),
     useEmbeddedDiscoveryService: cluster.spec.features?.useEmbeddedDiscoveryService ?? false,
+    disablePublicDiscoveryService: cluster.spec.features?.disablePublicDiscoveryService ?? false,
     talosVersion: cluster.spec.talosVersion,
     kubernetesVersion: cluster.spec.kubernetesVersion,
     initialTalosVersion: configVersion?.spec.version ?? "",

@@ -3,9 +3,9 @@
 /** Tells whether the control planes of a cluster are reached and are members of etcd. @module */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { type FactsOf, many } from "../../cosi/inputs.ts";
+import { type FactsOf, many, one } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import type { Resource, SpecOf } from "../../cosi/resource.ts";
 import {
   ConditionType,
   ControlPlaneStatusSpec_Condition_Severity as Severity,
@@ -13,17 +13,20 @@ import {
 } from "../../proto/gen/omni/specs_pb.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import { ControlPlaneStatus } from "../../resources/cluster/control_plane_status.ts";
+import { EtcdRoster } from "../../resources/cluster/etcd_roster.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import {
   LABEL_CONNECTED,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
+import { straysOf } from "../etcd/audit_plan.ts";
 import { etcdFaultOf } from "./etcd_health.ts";
 import { listed } from "./listed.ts";
 
 const INPUTS = {
   machines: many(ClusterMachineStatus, LABEL_MACHINE_SET),
+  roster: one(EtcdRoster),
 };
 
 /** The members of the control plane. */
@@ -43,7 +46,7 @@ export function controlPlaneStatusController(): Controller {
 /** Derives the conditions; machine sets of workers have none. */
 export function planControlPlaneStatus(
   set: Resource<typeof MachineSet>,
-  { machines }: ControlPlaneFacts,
+  { machines, roster }: ControlPlaneFacts,
 ): Plan<typeof ControlPlaneStatus> {
   if (!(LABEL_CONTROL_PLANE_ROLE in set.metadata.labels)) {
     return { kind: "destroy", reason: "the machine set is no control plane" };
@@ -55,7 +58,7 @@ export function planControlPlaneStatus(
     labels: set.metadata.labels,
     spec: {
       conditions: [
-        condition(ConditionType.Etcd, machines, etcdFaultOf),
+        etcdCondition(machines, roster?.spec.members ?? []),
         condition(
           ConditionType.WireguardConnection,
           machines,
@@ -64,6 +67,31 @@ export function planControlPlaneStatus(
       ],
     },
   };
+}
+
+/** How grave a fault is follows from the members that vote, whether or not they have a machine. */
+function etcdCondition(
+  machines: ControlPlaneFacts["machines"],
+  members: SpecOf<typeof EtcdRoster>["members"],
+) {
+  const learners = new Set(
+    members.filter(({ isLearner }) => isLearner).map(({ machine }) => machine),
+  );
+  const ofMachines = condition(
+    ConditionType.Etcd,
+    machines,
+    (machine) =>
+      learners.has(machine.metadata.id) ? "a learner without a vote" : etcdFaultOf(machine),
+  );
+  const reason = [ofMachines.reason, straysOf(members)].filter(Boolean).join("; ");
+  if (reason === "" || members.length === 0) return ofMachines;
+  const healthy = new Set(
+    machines.filter((each) => etcdFaultOf(each) === "").map(({ metadata }) => metadata.id),
+  );
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const votes = voters.filter((member) => member.reason === "" && healthy.has(member.machine));
+  const severity = votes.length * 2 > voters.length ? Severity.Warning : Severity.Error;
+  return { ...ofMachines, reason, status: Status.NotReady, severity };
 }
 
 /** A condition of all machines, by what is wrong with each. */

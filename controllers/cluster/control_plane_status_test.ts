@@ -7,6 +7,7 @@ import {
   ControlPlaneStatusSpec_Condition_Status as Status,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { EtcdRoster } from "../../resources/cluster/etcd_roster.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import {
   ANNOTATION_ETCD_HEALTH,
@@ -25,7 +26,7 @@ function machine(id: string, { isConnected = true, etcd = "healthy" } = {}) {
 }
 
 function conditions(...machines: ReturnType<typeof machine>[]) {
-  const plan = planControlPlaneStatus(SET, { machines });
+  const plan = planControlPlaneStatus(SET, { machines, roster: undefined });
   if (plan.kind !== "write") throw new Error(`Unexpected ${plan.kind}`);
   return plan.spec.conditions?.map(({ status, severity, reason }) => ({
     status,
@@ -62,5 +63,18 @@ Deno.test("planControlPlaneStatus() is an error when the majority is in danger",
 
 Deno.test("planControlPlaneStatus() says nothing of workers", () => {
   const workers = fakeResource(MachineSet, "w", {});
-  strictEqual(planControlPlaneStatus(workers, { machines: [] }).kind, "destroy");
+  strictEqual(planControlPlaneStatus(workers, { machines: [], roster: undefined }).kind, "destroy");
+});
+
+Deno.test("planControlPlaneStatus() counts the votes of etcd, which learners have not and strays have", () => {
+  const cases = [
+    [{ machine: "b", isLearner: true }, Severity.Warning, "a learner without a vote: b"],
+    [{ id: "7", reason: "why" }, Severity.Error, 'member 7 "" of etcd has no machine: why'],
+  ] as const;
+  for (const [member, severity, reason] of cases) {
+    const roster = fakeResource(EtcdRoster, "s", { members: [{ machine: "a" }, member] });
+    const plan = planControlPlaneStatus(SET, { machines: [machine("a"), machine("b")], roster });
+    const [etcd] = plan.kind === "write" && plan.spec.conditions || [];
+    deepStrictEqual([etcd?.severity, etcd?.reason], [severity, reason]);
+  }
 });

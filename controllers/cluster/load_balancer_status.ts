@@ -14,6 +14,7 @@ import type { Resource } from "../../cosi/resource.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
 import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
 import { LoadBalancerStatus } from "../../resources/cluster/load_balancer_status.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
 
 /** Opens and closes balancers. */
 export interface BalancerPort {
@@ -64,12 +65,14 @@ export function loadBalancerStatusController(
 
 /** Decides whether the balancer is open and tells how it fares. */
 export function planLoadBalancerStatus(
-  { spec }: Resource<typeof LoadBalancerConfig>,
+  { metadata, spec }: Resource<typeof LoadBalancerConfig>,
   { cluster, health }: LoadBalancerFacts,
 ): Plan<typeof LoadBalancerStatus, BalancerAction> {
+  const labels = { [LABEL_CLUSTER]: metadata.id };
   if (cluster?.spec.hasConnectedControlPlanes !== true) {
     return {
       kind: "write",
+      labels,
       action: { kind: "remove" },
       spec: { stopped: true, healthy: false },
       waiting: "no control plane is connected",
@@ -77,6 +80,7 @@ export function planLoadBalancerStatus(
   }
   return {
     kind: "write",
+    labels,
     action: { kind: "put", entry: { port: Number(spec.bindPort), upstreams: spec.endpoints } },
     spec: { stopped: health.stopped, healthy: health.healthy },
     ...(health.reason === "" ? {} : { waiting: health.reason }),

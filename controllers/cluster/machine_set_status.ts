@@ -7,18 +7,20 @@
  */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { type FactsOf, many, parent, siblings } from "../../cosi/inputs.ts";
+import { type FactsOf, many, one, parent, siblings } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { MachineSetPhase } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { MachineSetAllocation } from "../../resources/cluster/machine_set_allocation.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { MachineSetStatus } from "../../resources/cluster/machine_set_status.ts";
 import { MachinePendingUpdate } from "../../resources/config/machine_pending_update.ts";
 import {
   ANNOTATION_HOSTNAME,
+  ANNOTATION_REPLACES,
   ANNOTATION_WAS_READY,
   LABEL_CLUSTER,
   LABEL_CONNECTED,
@@ -27,7 +29,7 @@ import {
   LABEL_NODE_NAME,
 } from "../../resources/labels.ts";
 import { clusterLockOf, machineLockOf } from "../rollout/turn.ts";
-import { sizeOf } from "./allocation.ts";
+import { allocationOf, sizeOf } from "./allocation.ts";
 import { listed } from "./listed.ts";
 import type { TeardownPort } from "./teardown_port.ts";
 
@@ -37,10 +39,13 @@ const INPUTS = {
   clusterMachines: siblings(ClusterMachineStatus, LABEL_CLUSTER),
   pending: many(MachinePendingUpdate, LABEL_MACHINE_SET),
   cluster: parent(Cluster, LABEL_CLUSTER),
+  allocation: one(MachineSetAllocation),
 };
 
 /** The members of a set. */
-export type MachineSetFacts = ReturnType<typeof membersOf>;
+export type MachineSetFacts =
+  & ReturnType<typeof membersOf>
+  & Partial<Pick<FactsOf<typeof INPUTS>, "allocation">>;
 
 /** Nodes are to be given up. */
 export interface TearDownNodes {
@@ -57,7 +62,7 @@ export function machineSetStatusController(
     inputs: INPUTS,
     output: MachineSetStatus,
     plansTeardown: true,
-    plan: (set, facts) => planMachineSetStatus(set, membersOf(set, facts)),
+    plan: (set, facts) => planMachineSetStatus(set, { ...facts, ...membersOf(set, facts) }),
     act: (_set, { ids }, { signal }) => teardown.tearDown(MachineSetNode, ids, { signal }),
   });
 }
@@ -84,7 +89,7 @@ function membersOf(
 /** Derives the status, and what to give up when the set is being removed. */
 export function planMachineSetStatus(
   set: Resource<typeof MachineSet>,
-  { nodes, machines, clusterMachines, lockedUpdates }: MachineSetFacts,
+  { nodes, machines, clusterMachines, lockedUpdates, allocation }: MachineSetFacts,
 ): Plan<typeof MachineSetStatus, TearDownNodes> {
   const requested = nodes.filter(({ metadata }) => metadata.phase === "running");
   const wanted = wantedOf(set, requested.length);
@@ -118,14 +123,21 @@ export function planMachineSetStatus(
   const error = [...sameNames(machines, clusterMachines), ...configErrors(machines)].join("; ");
   // Workers may be none at all; a control plane without machines is still to come.
   const isEmpty = requested.length === 0 && LABEL_CONTROL_PLANE_ROLE in labels;
-  const phase = isEmpty && machines.length === 0
+  const isLacking = (allocation?.spec.missing ?? 1) > 0;
+  const isGrowing = isEmpty && machines.length === 0 || sizeOf(set) === Infinity && isLacking ||
+    requested.length < wanted ||
+    requested.some(({ metadata }) => ANNOTATION_REPLACES in metadata.annotations);
+  const phase = isGrowing
     ? MachineSetPhase.ScalingUp
+    : nodes.length > wanted
+    ? MachineSetPhase.ScalingDown
     : phaseOf(wanted, machines, error !== "", lockedUpdates);
+  const shortage = isLacking ? allocation?.spec.reason ?? "" : "";
   const ready = phase === MachineSetPhase.Running && spec.machines.healthy === requested.length;
   return {
     kind: "write",
     labels,
-    spec: { ...spec, phase, ready, error },
+    spec: { ...spec, phase, ready, error: error || shortage },
     ...(error === "" ? {} : { waiting: error }),
   };
 }
@@ -133,7 +145,9 @@ export function planMachineSetStatus(
 /** A class may have fewer free machines than the set asks for; an unlimited set lacks none. */
 function wantedOf(set: Resource<typeof MachineSet>, nodes: number): number {
   const size = sizeOf(set);
-  return set.metadata.phase === "running" && size !== Infinity ? Math.max(size, nodes) : nodes;
+  return set.metadata.phase === "running" && allocationOf(set) !== undefined && size !== Infinity
+    ? size
+    : nodes;
 }
 
 function phaseOf(

@@ -159,7 +159,7 @@ const RUNNING: ClusterStatusFacts = {
   sets: [SET],
   setStatuses: [setStatus(MachineSetPhase.Running, true)],
   machines: [machine("a")],
-  patches: [],
+  parts: [],
   balancer: fakeResource(LoadBalancerStatus, "c", { healthy: true }),
   configVersion: undefined,
 };
@@ -195,9 +195,16 @@ Deno.test("planClusterStatus() is ready only when everything is", () => {
 Deno.test("planClusterStatus() takes a cluster apart: sets, then patches, then itself", () => {
   const cluster = fakeResource(Cluster, "c", {}, GOING);
   const patch = fakeResource(ConfigPatch, "p", {});
-  const first = planClusterStatus(cluster, { ...RUNNING, patches: [patch] });
+  const first = planClusterStatus(cluster, {
+    ...RUNNING,
+    parts: [{ type: ConfigPatch, left: [patch] }],
+  });
   deepStrictEqual(first.kind === "write" && first.action, { type: MachineSet, ids: ["s"] });
-  const second = planClusterStatus(cluster, { ...RUNNING, sets: [], patches: [patch] });
+  const second = planClusterStatus(cluster, {
+    ...RUNNING,
+    sets: [],
+    parts: [{ type: ConfigPatch, left: [patch] }],
+  });
   deepStrictEqual(second.kind === "write" && second.action, { type: ConfigPatch, ids: ["p"] });
   strictEqual(second.kind === "write" && second.spec.phase, Phase.DESTROYING);
   strictEqual(planClusterStatus(cluster, { ...RUNNING, sets: [] }).kind, "destroy");

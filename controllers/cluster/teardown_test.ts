@@ -5,10 +5,13 @@ import type { ResourceType } from "../../cosi/resource.ts";
 import { startHarness } from "../../cosi/testing.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
+import { ClusterDestroyStatus } from "../../resources/cluster/cluster_destroy_status.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { MachineSetDestroyStatus } from "../../resources/cluster/machine_set_destroy_status.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { NodeForceDestroyRequest } from "../../resources/cluster/node_force_destroy_request.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
@@ -19,11 +22,16 @@ import {
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { clusterConfigVersionController } from "./cluster_config_version.ts";
 import { clusterMachineController } from "./cluster_machine.ts";
 import { clusterSecretsController } from "./cluster_secrets.ts";
 import { clusterStatusController } from "./cluster_status.ts";
+import {
+  clusterDestroyStatusController,
+  machineSetDestroyStatusController,
+} from "./destroy_statuses.ts";
 import { machineSetStatusController } from "./machine_set_status.ts";
 import type { TeardownPort } from "./teardown_port.ts";
 
@@ -40,6 +48,7 @@ const USER_TYPES: readonly ResourceType[] = [
   MachineSet,
   MachineSetNode,
   ConfigPatch,
+  ClusterMaintenance,
   NodeForceDestroyRequest,
 ];
 
@@ -59,6 +68,8 @@ function startClusterHarness() {
     clusterMachineController({ teardown }),
     machineSetStatusController({ teardown }),
     clusterStatusController({ teardown }),
+    clusterDestroyStatusController(),
+    machineSetDestroyStatusController(),
     { destroys: USER_TYPES },
   );
   return harness;
@@ -198,4 +209,33 @@ Deno.test("a machine whose node is removed stays until it has its turn", async (
   strictEqual((await harness.find(ClusterMachine, NODE))?.metadata.phase, "running");
   await harness.update(MachineSetNode, NODE, {}, { annotations: { [ANNOTATION_MAY_LEAVE]: "" } });
   await harness.eventuallyGone(MachineSetNode, NODE);
+});
+
+Deno.test("a removal names the machine that holds it up, and leaves nothing of its cluster", async () => {
+  await using harness = startClusterHarness();
+  await createCluster(harness);
+  await harness.create(ClusterMaintenance, CLUSTER, {});
+  await harness.create(ClusterMaintenance, "other", {}, { labels: LABELS });
+  await harness.create(MachineSetNode, "lost", {}, {
+    labels: { ...LABELS, [LABEL_MACHINE_SET]: "gone" },
+  });
+  await harness.create(ClusterMachineStatus, NODE, {}, {
+    labels: { ...LABELS, [LABEL_MACHINE_SET]: SET },
+  });
+  await holdMachine(harness, [RESET]);
+  await harness.teardown(Cluster, CLUSTER);
+  const statuses = [[ClusterDestroyStatus, CLUSTER], [MachineSetDestroyStatus, SET]] as const;
+  for (const [type, id] of statuses) {
+    match(
+      (await harness.eventually(type, id)).spec.phase,
+      /1 machine; not connected: 1d4f.*release c"/,
+    );
+  }
+  await holdMachine(harness, []);
+  for (const [type, id] of statuses) await harness.eventuallyGone(type, id);
+  strictEqual(await harness.find(MachineSetNode, "lost"), undefined);
+  strictEqual(
+    (await harness.list(ClusterMaintenance)).map(({ metadata }) => metadata.id).join(),
+    "other",
+  );
 });

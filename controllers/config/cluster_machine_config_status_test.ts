@@ -46,7 +46,11 @@ function startFixture(...others: readonly Controller[]) {
     isDeaf: false,
     config: undefined as string | undefined,
     hasEtcd: true,
-    members: [] as readonly bigint[],
+    members: [1n, 2n] as readonly bigint[],
+  };
+  const remove = (call: string, id: bigint): Promise<void> => {
+    machine.members = machine.members.filter((member) => member !== id);
+    return Promise.resolve(void calls.push(call));
   };
   const talos: ConfigPort = {
     readDisks: () => Promise.resolve([]),
@@ -60,14 +64,18 @@ function startFixture(...others: readonly Controller[]) {
         : Promise.resolve();
     },
     reset: () => Promise.resolve(void calls.push("reset")),
-    etcdLeave: () => {
-      calls.push("leave");
-      return machine.hasEtcd
-        ? Promise.resolve()
-        : Promise.reject(new CodedError("unavailable", "etcd does not run"));
-    },
+    etcdLeave: () => remove("leave", 2n),
     etcdMembers: () => Promise.resolve(machine.members.map(memberOf)),
-    etcdRemoveMember: (_target, id) => Promise.resolve(void calls.push(`remove ${id}`)),
+    etcdStatus: ({ machineId }) =>
+      machineId !== ID || machine.hasEtcd
+        ? Promise.resolve({
+          memberId: machineId === ID ? 2n : 1n,
+          leader: 1n,
+          isLearner: false,
+          errors: [],
+        })
+        : Promise.reject(new CodedError("unavailable", "etcd does not run")),
+    etcdRemoveMember: (_target, id) => remove(`remove ${id}`, id),
   };
   const kubernetes = {
     setUnschedulable: () => Promise.resolve(),
@@ -176,6 +184,7 @@ Deno.test("a control plane leaves etcd only after etcd was started", async () =>
     await using _ = harness;
     const labels = { [LABEL_CLUSTER]: "c", [LABEL_CONTROL_PLANE_ROLE]: "" };
     await harness.create(ClusterMachine, "another", {}, { labels });
+    await harness.create(Machine, "another", { connected: true });
     await harness.create(ClusterBootstrapStatus, "c", { bootstrapped });
     await createMachine(harness, labels);
     await harness.eventually(
@@ -252,7 +261,7 @@ Deno.test("a control plane whose etcd is gone or sick is taken out through anoth
     await createSickControlPlane({ machine, harness });
     await harness.teardown(ClusterMachine, ID);
     await becomesReset(harness);
-    deepStrictEqual(calls, ["apply", "leave", ...expected, "reset"]);
+    deepStrictEqual(calls, ["apply", ...expected, "reset"]);
   }
 });
 
@@ -280,7 +289,7 @@ Deno.test("a control plane's member stays known until the machine has left", asy
   );
   await harness.update(Machine, ID, { managementAddress: "fdae::2", connected: true });
   await becomesReset(harness);
-  deepStrictEqual(calls, ["apply", "leave", "remove 2", "reset"]);
+  deepStrictEqual(calls, ["apply", "remove 2", "reset"]);
   await enterStage(harness, "boot-3", Stage.MACHINE_STAGE_MAINTENANCE);
   await harness.eventuallyGone(ClusterMachineIdentity, ID);
 });

@@ -15,7 +15,7 @@ import type { NodeReference, RemovalAction } from "./removal_facts.ts";
 export interface RemovalPorts {
   readonly talos: Pick<
     TalosApi,
-    "readConfiguration" | "reset" | "etcdLeave" | "etcdMembers" | "etcdRemoveMember"
+    "readConfiguration" | "reset" | "etcdLeave" | "etcdMembers" | "etcdStatus" | "etcdRemoveMember"
   >;
   readonly kubernetes: Pick<
     KubernetesApi,
@@ -38,6 +38,10 @@ export async function leaveCluster(
     case "leaveEtcd":
       return await leaveEtcd(talos, action, signal);
     case "reset":
+      // It may have joined etcd since: it was still booting, or has been restarted.
+      if (action.etcd !== undefined) {
+        await leaveEtcd(talos, { target: action.target, etcd: action.etcd }, signal);
+      }
       return await resetMachine(talos, action.target, signal);
     case "check":
       return await requireUnconfigured(talos, action.target, signal);

@@ -28,6 +28,7 @@ function createPorts(config?: string) {
       reset: none,
       etcdLeave: none,
       etcdMembers: none,
+      etcdStatus: none,
       etcdRemoveMember: none,
     },
     kubernetes: {
@@ -74,7 +75,15 @@ Deno.test("leaveCluster() tells a machine without a configuration from one that 
 
 Deno.test("leaveCluster() offers a way out of each step that has no limit in time", async () => {
   const { ports } = createPorts("version: v1alpha1\nmachine: {type: worker}\n");
-  const etcd = { memberId: 1n, nodename: "", addresses: [], peers: [TARGET], otherMemberIds: [] };
+  const etcd = {
+    cluster: "c",
+    away: [],
+    memberId: 1n,
+    nodename: "",
+    addresses: [],
+    peers: [TARGET],
+    otherMemberIds: [],
+  };
   for (const kind of ["leaveEtcd", "reset", "check"] as const) {
     const action = { kind, target: TARGET, etcd };
     await rejects(leaveCluster(ports, action, signal), /batuta ctl machine release/, kind);

@@ -3,7 +3,7 @@
 /**
  * Takes the member of a machine out of etcd.
  *
- * etcd itself refuses what would cost its quorum. What it cannot know is whose a member is: one is
+ * The members are asked first whether they keep their quorum without it. A member is
  * removed only when the machine told it by its ID, or when both its name and its address are the
  * machine's; and never one that a machine that stays has told.
  *
@@ -12,45 +12,67 @@
 
 import { CodedError } from "../../base/errors.ts";
 import type { EtcdMember, TalosApi } from "../../talos/api.ts";
+import { asOneChange } from "../etcd/one_change.ts";
+import {
+  findVoter,
+  isMemberAt,
+  memberName,
+  surveyEtcd,
+  type SurveyPort,
+  whyIndispensable,
+} from "../etcd/survey.ts";
 import type { EtcdMembership, LeaveEtcd } from "./removal_facts.ts";
 
 /** The calls that are made here. */
-export type EtcdPort = Pick<TalosApi, "etcdLeave" | "etcdMembers" | "etcdRemoveMember">;
+export type EtcdPort = SurveyPort & Pick<TalosApi, "etcdLeave" | "etcdRemoveMember">;
 
-/** Has the machine leave by itself, or takes it out through a control plane that stays. */
+/** Has the machine leave by itself, or takes it out through another control plane. */
 export async function leaveEtcd(
   talos: EtcdPort,
-  { target, etcd }: LeaveEtcd,
+  action: Omit<LeaveEtcd, "kind">,
   signal: AbortSignal,
 ): Promise<void> {
-  const failures: unknown[] = [];
-  if (target !== undefined) {
-    try {
-      return await talos.etcdLeave(target, { signal });
-    } catch (error) {
-      // It has left by a call whose answer was lost, or its etcd is too sick to leave.
-      failures.push(error);
-    }
+  try {
+    await asOneChange(talos, action.etcd.cluster, () => takeOut(talos, action, signal));
+  } catch (cause) {
+    throw new CodedError(
+      "unavailable",
+      "Cannot take the machine's member out of etcd (if that lasts, bring the other control " +
+        'planes back, or let it go as it is with "batuta ctl machine release")',
+      { cause },
+    );
   }
-  for (const peer of etcd.peers) {
-    // One that is new in the cluster knows no members; the next one may.
-    const members = await talos.etcdMembers(peer, { signal })
-      .catch((error) => void failures.push(error));
-    if (members === undefined) continue;
-    const member = memberOf(members, etcd);
-    try {
-      if (member !== undefined) await talos.etcdRemoveMember(peer, member.id, { signal });
-      return;
-    } catch (error) {
-      failures.push(error);
-    }
+}
+
+async function takeOut(
+  talos: EtcdPort,
+  { target, etcd }: Omit<LeaveEtcd, "kind">,
+  signal: AbortSignal,
+  isGentle = true,
+): Promise<void> {
+  const survey = await surveyEtcd(
+    talos,
+    target === undefined ? etcd.peers : [...etcd.peers, target],
+    signal,
+  );
+  const own = target && survey.members.find(({ id }) => survey.alive.get(id) === target);
+  const otherMemberIds = [...etcd.otherMemberIds, ...survey.alive.keys()];
+  const member = own ?? memberOf(survey.members, { ...etcd, otherMemberIds });
+  if (member === undefined) return;
+  const obstacle = whyIndispensable(survey, member, etcd.away);
+  const voter = findVoter(survey, member);
+  if (obstacle !== undefined || voter === undefined) {
+    throw new CodedError(
+      "failedPrecondition",
+      `etcd needs it: ${obstacle ?? "no other member votes"}`,
+    );
   }
-  throw new CodedError(
-    "unavailable",
-    "Cannot take the machine's member out of etcd (if that lasts, bring the other control " +
-      'planes back, or let it go as it is with "batuta ctl machine release")',
-    // What the last one said: a control plane that stays, where there is one.
-    { cause: failures.at(-1) },
+  if (target === undefined || own === undefined || own.isLearner || !isGentle) {
+    return await talos.etcdRemoveMember(voter, member.id, { signal });
+  }
+  // It may have left by a call whose answer was lost, or its etcd is too sick to leave.
+  await talos.etcdLeave(target, { signal }).catch(() =>
+    takeOut(talos, { target, etcd }, signal, false)
   );
 }
 
@@ -64,8 +86,7 @@ export function memberOf(
   { memberId, nodename, addresses, otherMemberIds }: EtcdMembership,
 ): EtcdMember | undefined {
   const left = members.filter(({ id }) => !otherMemberIds.includes(id));
-  const hasAddress = ({ peerUrls }: EtcdMember): boolean =>
-    peerUrls.some((url) => addresses.includes(hostOf(url)));
+  const hasAddress = (member: EtcdMember): boolean => isMemberAt(member, addresses);
   const told = memberId === 0n ? undefined : left.find(({ id }) => id === memberId);
   // One that has not started yet has no name.
   const hasName = ({ hostname }: EtcdMember): boolean => hostname === nodename || hostname === "";
@@ -76,15 +97,10 @@ export function memberOf(
     ? left.length > 0
     : left.some((member) => member.hostname === nodename || hasAddress(member));
   if (!isUnclear) return undefined;
-  const names = left.map(({ id, hostname }) => `${id.toString(16)} "${hostname}"`).join(", ");
+  const names = left.map(memberName).join(", ");
   throw new CodedError(
     "failedPrecondition",
     `Cannot tell which member of etcd is the machine's: ${names} may be, and no other machine has ` +
       'told to have it; remove it by hand if it is, or run "batuta ctl machine release"',
   );
-}
-
-/** The host of a URL such as `https://[fd00::1]:2380`, without brackets. */
-function hostOf(url: string): string {
-  return URL.canParse(url) ? new URL(url).hostname.replace(/^\[|\]$/g, "") : "";
 }

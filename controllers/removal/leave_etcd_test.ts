@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, rejects, strictEqual, throws } from "node:assert/strict";
-import { CodedError } from "../../base/errors.ts";
+import { match, strictEqual, throws } from "node:assert/strict";
+import { CodedError, formatError } from "../../base/errors.ts";
 import type { EtcdMember } from "../../talos/api.ts";
+import { fakeEtcd, fakeMember, fakeTarget } from "../etcd/testing.ts";
 import { type EtcdPort, leaveEtcd, memberOf } from "./leave_etcd.ts";
 import type { EtcdMembership } from "./removal_facts.ts";
 
@@ -14,6 +15,8 @@ const OTHERS = [member(2n, "b", "10.0.0.2"), member(3n, "c", "[fd00::3]")];
 
 /** The first of three control planes. */
 const LEAVING: EtcdMembership = {
+  cluster: "c",
+  away: [],
   memberId: 1n,
   nodename: "a",
   addresses: ["10.0.0.1", "fd00::1"],
@@ -54,37 +57,49 @@ Deno.test("memberOf() does not guess", () => {
   }
 });
 
-Deno.test("leaveEtcd() asks one after the other until the member is out", async () => {
-  const calls: string[] = [];
-  const silent = new Set(["a", "b"]);
-  const answer = <T>(call: string, machine: string, value: T): Promise<T> => {
-    calls.push(`${call} ${machine}`);
-    // "b" is new in the cluster, and no control plane yet.
-    return silent.has(machine)
-      ? Promise.reject(
-        new CodedError(machine === "b" ? "failedPrecondition" : "unavailable", "no answer"),
-      )
-      : Promise.resolve(value);
+function leave(talos: EtcdPort, id: string, away: readonly string[] = []): Promise<string> {
+  const peers = [..."abcd"].filter((other) => other !== id).map(fakeTarget);
+  const etcd = { ...LEAVING, memberId: fakeMember(id).id, otherMemberIds: [], peers, away };
+  return leaveEtcd(talos, { target: fakeTarget(id), etcd }, new AbortController().signal).then(
+    () => "",
+    formatError,
+  );
+}
+
+Deno.test("leaveEtcd() takes a member out only when the others have a quorum after it", async () => {
+  const cases: readonly (readonly [string, RegExp?, string[]?])[] = [
+    ["a b c"],
+    ["a b"],
+    ["a! b c"],
+    ["a b c d!"],
+    ["a+ b"],
+    ["a! b c d+"],
+    ["a b c+!"],
+    ["b c"],
+    ["a b c!", /only 1 of the 2 members.*"c"/],
+    ["a b c", /only 1 of the 2 members.*"b"/, ["b"]],
+    ["a b c+", /catching up/],
+    ["a b+!", /last member/],
+    ["a! b!", /No member of etcd answers/],
+  ];
+  for (const [members, refusal, away] of cases) {
+    const etcd = fakeEtcd(members);
+    match(await leave(etcd, "a", away), refusal ?? /^$/, members);
+    strictEqual(etcd.left(), refusal === undefined ? members.replace(/^a\S* /, "") : members);
+  }
+});
+
+Deno.test("leaveEtcd() lets one of two go that could each go alone", async () => {
+  const etcd = fakeEtcd("a b c d!");
+  await Promise.all([leave(etcd, "a"), leave(etcd, "b")]);
+  strictEqual(etcd.left(), "b c d!");
+});
+
+Deno.test("leaveEtcd() has another member take out one that cannot leave", async () => {
+  const etcd = {
+    ...fakeEtcd("a b c"),
+    etcdLeave: () => Promise.reject(new CodedError("unavailable", "Too sick")),
   };
-  const talos: EtcdPort = {
-    etcdLeave: ({ machineId }) => answer("leave", machineId, undefined),
-    etcdMembers: ({ machineId }) =>
-      answer("list", machineId, [member(1n, "a", "10.0.0.1"), ...OTHERS]),
-    etcdRemoveMember: ({ machineId }, id) => answer(`remove ${id}`, machineId, undefined),
-  };
-  const targetOf = (machineId: string) => ({ machineId, address: "fdae::1", boot: "" });
-  const etcd = { ...LEAVING, peers: ["b", "c"].map(targetOf) };
-  const leave = (target?: string) =>
-    leaveEtcd(
-      talos,
-      { kind: "leaveEtcd", target: target === undefined ? undefined : targetOf(target), etcd },
-      new AbortController().signal,
-    );
-  await leave("a");
-  deepStrictEqual(calls.splice(0), ["leave a", "list b", "list c", "remove 1 c"]);
-  silent.delete("a");
-  await leave("a");
-  deepStrictEqual(calls.splice(0), ["leave a"]);
-  silent.add("c");
-  await rejects(leave(), { code: "unavailable" });
+  await leave(etcd, "a");
+  strictEqual(etcd.left(), "b c");
 });

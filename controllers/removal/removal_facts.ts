@@ -18,6 +18,8 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import { NodeForceDestroyRequest } from "../../resources/cluster/node_force_destroy_request.ts";
 import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import {
@@ -25,6 +27,7 @@ import {
   ANNOTATION_SESSION_BOOT,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
@@ -36,6 +39,8 @@ import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
 export const REMOVAL_INPUTS = {
   forced: one(NodeForceDestroyRequest),
   cluster: quiet(parent(Cluster, LABEL_CLUSTER)),
+  set: quiet(parent(MachineSet, LABEL_MACHINE_SET)),
+  slots: lookup(MachineSetSlots),
   // Wakes nobody: a call that fails because of it is made again anyway.
   bootstrap: lookup(ClusterBootstrapStatus),
   // Which member of etcd the machine is, and which node, has to be known until it has left.
@@ -50,7 +55,7 @@ export interface RemovalFacts {
   readonly nowMs: number;
   /** The user does not want to wait for the machine. */
   readonly isForced: boolean;
-  /** The cluster goes as a whole: nothing of it has to be kept in order. */
+  /** The cluster, or its control plane, goes as a whole: nothing of it has to be kept in order. */
   readonly isClusterLeaving: boolean;
   /** The session with the present boot stands on the cluster's credentials: it is configured. */
   readonly isAuthenticated: boolean;
@@ -66,13 +71,16 @@ export interface RemovalFacts {
 
 /** How a control plane that leaves stands in etcd. */
 export interface EtcdMembership {
+  readonly cluster: string;
+  /** Control planes that have their turn to be changed: they may go down at any moment. */
+  readonly away: readonly string[];
   /** Its member; 0 when it never told. */
   readonly memberId: bigint;
   readonly nodename: string;
   readonly addresses: readonly string[];
-  /** The control planes that stay and are connected, each of which can be asked. */
+  /** The other control planes that are connected, each of which can be asked. */
   readonly peers: readonly TalosTarget[];
-  /** The members of those that stay; 0 for one that never told. */
+  /** The members of all others; 0 for one that never told. */
   readonly otherMemberIds: readonly bigint[];
 }
 
@@ -93,7 +101,11 @@ export type RemovalAction =
     readonly pods: readonly KubernetesPod[];
   }
   | LeaveEtcd
-  | { readonly kind: "reset"; readonly target: TalosTarget }
+  | {
+    readonly kind: "reset";
+    readonly target: TalosTarget;
+    readonly etcd?: EtcdMembership | undefined;
+  }
   /** Makes sure that the machine, in maintenance, has not just taken a configuration. */
   | { readonly kind: "check"; readonly target: TalosTarget }
   | { readonly kind: "removeNode"; readonly node: NodeReference };
@@ -123,12 +135,17 @@ export async function gatherRemovalFacts(
   { clock, kubernetes }: RemovalSources,
   options: CallOptions,
 ): Promise<RemovalFacts> {
-  const { id, labels } = machine.metadata;
+  const { labels } = machine.metadata;
   const clusterId = labels[LABEL_CLUSTER] ?? "";
-  const { forced, cluster, session, identity } = await readInputs(REMOVAL_INPUTS, machine, reader);
+  const { forced, cluster, set, session, identity } = await readInputs(
+    REMOVAL_INPUTS,
+    machine,
+    reader,
+  );
   const nodename = identity?.spec.nodename ?? "";
   const target = await findKubernetesTarget(clusterId, reader);
-  const isClusterLeaving = cluster?.metadata.phase === "tearingDown";
+  const isClusterLeaving = cluster?.metadata.phase === "tearingDown" ||
+    LABEL_CONTROL_PLANE_ROLE in labels && set?.metadata.phase === "tearingDown";
   const node = target === undefined || nodename === "" ? undefined : {
     cluster: target,
     name: nodename,
@@ -142,8 +159,8 @@ export async function gatherRemovalFacts(
     isAuthenticated: session?.spec.connected === true && LABEL_CLUSTER in session.metadata.labels &&
       session.metadata.annotations[ANNOTATION_SESSION_BOOT] === boot,
     sessionError: session?.spec.lastError ?? "",
-    etcd: LABEL_CONTROL_PLANE_ROLE in labels
-      ? await findMembership(clusterId, identity, id, reader)
+    etcd: LABEL_CONTROL_PLANE_ROLE in labels && !isClusterLeaving
+      ? await findMembership(clusterId, identity, machine, reader)
       : undefined,
     node,
     pods: node !== undefined && step.startsWith("drain ")
@@ -169,7 +186,7 @@ async function isNameKept(
 async function findMembership(
   cluster: string,
   identity: Resource<typeof ClusterMachineIdentity> | undefined,
-  id: string,
+  { metadata: { id, labels } }: Resource<typeof ClusterMachine>,
   reader: ReaderOf<typeof REMOVAL_INPUTS>,
 ): Promise<EtcdMembership | undefined> {
   const others = await otherEtcdMachines(id, cluster, reader);
@@ -183,7 +200,10 @@ async function findMembership(
       (await reader.find(ClusterMachineIdentity, other))?.spec.etcdMemberId ?? 0n,
     );
   }
+  const slots = await reader.find(MachineSetSlots, labels[LABEL_MACHINE_SET] ?? "");
   return {
+    cluster,
+    away: slots?.spec.slots.map(({ machine }) => machine) ?? [],
     memberId: identity?.spec.etcdMemberId ?? 0n,
     nodename: identity?.spec.nodename ?? "",
     addresses: identity?.spec.nodeIps ?? [],
@@ -192,7 +212,7 @@ async function findMembership(
   };
 }
 
-/** Control planes that stay in the cluster and its etcd; none before etcd was started. */
+/** The other control planes; none before etcd was started, and none when all of them leave. */
 async function otherEtcdMachines(
   id: string,
   cluster: string,
@@ -202,7 +222,6 @@ async function otherEtcdMachines(
   if (status?.spec.bootstrapped !== true) return [];
   const labels = { [LABEL_CLUSTER]: cluster, [LABEL_CONTROL_PLANE_ROLE]: "" };
   const controlPlanes = await reader.list(ClusterMachine, { labels });
-  return controlPlanes.map(({ metadata }) => metadata)
-    .filter((metadata) => metadata.id !== id && metadata.phase === "running")
-    .map((metadata) => metadata.id);
+  const others = controlPlanes.map(({ metadata }) => metadata).filter((other) => other.id !== id);
+  return others.some(({ phase }) => phase === "running") ? others.map((other) => other.id) : [];
 }

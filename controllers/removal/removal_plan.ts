@@ -5,9 +5,9 @@
  *
  * Its node is closed and drained, its member leaves etcd, it wipes itself, its node is removed. Each step is
  * written down with its time before anything is done for it: a server that was killed goes on there,
- * and what has its limit in time keeps it. Only two things are waited for without end, because going
- * on would cost data: a member that is still in etcd, and a machine that still has its
- * configuration. Both say what stands in the way, and a NodeForceDestroyRequest of the user ends them.
+ * and what has its limit in time keeps it. Only a member that etcd cannot do without is waited for
+ * without end, because going on would cost the cluster. Every wait says what stands in the way, and a
+ * NodeForceDestroyRequest of the user ends it.
  *
  * @module
  */
@@ -55,6 +55,9 @@ const SESSION_MS = 60_000;
 
 /** A reset that has not ended by then needs a person, however often it was asked for; in ms. */
 const RESET_MS = 10 * 60_000;
+
+/** A machine that is not wiped by then is let go with the keys on its disk, in days. */
+const WIPE_DAYS = 7;
 
 const ORDER = ["cordon", "drain", "etcd", "reset", "node"] as const;
 type Step = (typeof ORDER)[number];
@@ -165,12 +168,13 @@ function letGo({ current }: Situation): string {
 /** Has the machine wipe itself, until it shows that it has no configuration any more. */
 function resetStep(situation: Situation): Outcome {
   const { facts, removal, elapsedMs } = situation;
-  if (facts.target === undefined) return DONE;
+  if (facts.target === undefined || elapsedMs > WIPE_DAYS * 86_400_000) return DONE;
   if (removal.isForced && (!facts.isConnected || elapsedMs > FORCED_RESET_MS)) return DONE;
   if (facts.stage === Stage.MACHINE_STAGE_MAINTENANCE) return maintenanceOutcome(situation);
   return facts.isConnected ? runningOutcome(situation) : {
     kind: "wait",
-    waiting: `${awayWords(situation)}: start and connect it, or ${letGo(situation)}`,
+    waiting: `${awayWords(situation)}: start and connect it, or ${letGo(situation)}; ` +
+      `after ${WIPE_DAYS} days it is let go unwiped`,
   };
 }
 
@@ -223,7 +227,7 @@ function runningOutcome(situation: Situation): Outcome {
     : `the machine said yes to a reset and is not wiped yet: restart it, or ${letGo(situation)}`;
   const resets: Outcome = target === undefined ? DONE : {
     kind: "act",
-    action: { kind: "reset", target },
+    action: { kind: "reset", target, etcd: removal.etcd },
     waiting,
     annotations: {
       [ANNOTATION_RESET_IN_BOOT]: boot,

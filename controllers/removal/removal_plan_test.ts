@@ -37,6 +37,8 @@ const POD = {
   isTerminating: false,
 };
 const ETCD: EtcdMembership = {
+  cluster: "c",
+  away: [],
   memberId: 1n,
   nodename: "node-1",
   addresses: [],
@@ -294,4 +296,10 @@ Deno.test("planRemoval() leaves the node to a machine of the same name that stay
   const removal = { node: { ...NODE, isShared: true }, pods: [POD] };
   deepStrictEqual(walk({ removal }), ["reset"]);
   strictEqual(decide({ removal, at: ["node", 0] }).does, "uncordon");
+});
+
+Deno.test("planRemoval() waits a week for a machine that is off, and no longer", () => {
+  const facts = { isConnected: false, stage: undefined };
+  match(decide({ at: ["reset", 6 * 86_400], facts }).says, /after 7 days it is let go/);
+  strictEqual(decide({ at: ["reset", 8 * 86_400], facts }).does, "destroy");
 });

@@ -7,9 +7,7 @@ import {
   ClusterMachineSecretsSpecSchema,
   ClusterMetricsSpecSchema,
   ClusterStatusMetricsSpecSchema,
-  DestroyStatusSpecSchema,
   DiscoveryAffiliateDeleteTaskSpecSchema,
-  EtcdAuditResultSpecSchema,
   ImportedClusterSecretsSpecSchema,
   OngoingTaskSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
@@ -17,19 +15,6 @@ import { IN_CLUSTER, OF_CLUSTER, OF_SERVER } from "../rights.ts";
 
 /** Types about clusters that clients may ask for and nobody writes yet. */
 export const UNWRITTEN_CLUSTER: readonly ResourceType[] = [
-  // How far the removal of a cluster is, in words; the ID is the cluster's name.
-  defineResource({
-    type: "ClusterDestroyStatuses.omni.sidero.dev",
-    namespace: "default",
-    schema: DestroyStatusSpecSchema,
-    writer: "nobody",
-    rights: OF_CLUSTER,
-    access: "readOnly",
-    display: {
-      displayType: "ClusterDestroyStatus",
-      printColumns: [{ name: "Phase", jsonPath: "{.phase}" }],
-    },
-  }),
   // The machines of a cluster that report diagnostics; the ID is the cluster's name.
   defineResource({
     type: "ClusterDiagnostics.omni.sidero.dev",
@@ -90,15 +75,6 @@ export const UNWRITTEN_CLUSTER: readonly ResourceType[] = [
       }],
     },
   }),
-  // The etcd members that the last audit removed; the ID is the cluster's name.
-  defineResource({
-    type: "EtcdAuditResults.omni.sidero.dev",
-    namespace: "default",
-    schema: EtcdAuditResultSpecSchema,
-    writer: "nobody",
-    rights: OF_CLUSTER,
-    access: "readOnly",
-  }),
   // The secrets bundle of a cluster that is being imported; the ID is the cluster's name.
   defineResource({
     type: "ImportedClusterSecrets.omni.sidero.dev",
@@ -106,20 +82,6 @@ export const UNWRITTEN_CLUSTER: readonly ResourceType[] = [
     schema: ImportedClusterSecretsSpecSchema,
     writer: "nobody",
     access: "hidden",
-  }),
-  // How far the removal of a machine set is, in words; the ID is the machine set's.
-  defineResource({
-    type: "MachineSetDestroyStatuses.omni.sidero.dev",
-    namespace: "ephemeral",
-    schema: DestroyStatusSpecSchema,
-    writer: "nobody",
-    rights: IN_CLUSTER,
-    access: "readOnly",
-    display: {
-      displayType: "MachineSetDestroyStatus",
-      printColumns: [{ name: "Phase", jsonPath: "{.phase}" }],
-    },
-    ephemeral: true,
   }),
   // A task in progress that a dashboard shows.
   defineResource({

@@ -11,6 +11,7 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { NodeForceDestroyRequest } from "../../resources/cluster/node_force_destroy_request.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER, LABEL_CLUSTER_MACHINE } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
@@ -105,6 +106,9 @@ Deno.test("a dead control plane of three leaves etcd and Kubernetes, and is let 
   await within(DEADLINE_MS, "its member is out", () => cluster.etcd.members().length === 2);
   strictEqual(cluster.etcd.hasQuorum(), true);
   await untilItWaits(state, dead, /not connected.*machine release/);
+  const [, told] = await ctl(server, "cluster", "release", CLUSTER, "--dry-run");
+  match(told, new RegExp(`machine ${dead.uuid} is released:\\s+its configuration, with the keys`));
+  deepStrictEqual(await listResources(state, NodeForceDestroyRequest), []);
   strictEqual((await release(dead))[0], 0);
   await untilGone(state, dead);
   deepStrictEqual(nodesOf(cluster), idsOf(others));
@@ -163,6 +167,7 @@ Deno.test("the only control plane hands etcd on to a successor, which keeps the 
   await createResource(state, MachineSetNode, next.uuid, {}, node?.metadata.labels);
   await removeNode(state, old);
   await untilItWaits(state, old, /etcd/);
+  match((await ctl(server, "machine", "release", old.uuid))[1], /add --lose-etcd/);
   next.powerOn();
   await untilGone(state, old);
   deepStrictEqual(cluster.etcd.members().map(({ machineId }) => machineId), [next.uuid]);

@@ -251,6 +251,11 @@ class Departures {
             machine.requireEtcd();
             this.#etcd.remove(machine.memberId);
           }),
+        etcdStatus: (target) =>
+          this.#call(target, (machine) => {
+            machine.requireEtcd();
+            return { ...this.#etcd.status(machine.memberId), errors: [] };
+          }),
         etcdMembers: (target) =>
           this.#call(target, (machine) => {
             machine.requireEtcd();

@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Whose each member of etcd is, and which of them may be removed.
+ *
+ * That takes two proofs. By the state: the member's machine was removed from the cluster, or every
+ * control plane is known to be another one. By etcd: a quorum answers without the member, and none
+ * of the machines that answer runs it. Both must hold at every look for a while.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import type { Write } from "../../cosi/plan.ts";
+import type { Resource } from "../../cosi/resource.ts";
+import {
+  type EtcdRosterMember,
+  EtcdRosterMemberSchema,
+} from "../../proto/gen/batuta/membership_pb.ts";
+import type { EtcdRoster } from "../../resources/cluster/etcd_roster.ts";
+import type { EtcdMember } from "../../talos/api.ts";
+import { msOf } from "../cluster/instant.ts";
+import { isMemberAt, memberHex, type Survey, whyIndispensable } from "./survey.ts";
+
+/** A control plane of the cluster, also one that is leaving it. */
+export interface AuditedMachine {
+  readonly id: string;
+  /** When it came into the cluster. */
+  readonly sinceMs: number;
+  /** What it last told; 0, and empty, where it never did. */
+  readonly memberId: bigint;
+  readonly nodename: string;
+  readonly addresses: readonly string[];
+}
+
+/** What an audit looks at. */
+export interface AuditFacts {
+  readonly machines: readonly AuditedMachine[];
+  /** What etcd says, or why it says nothing. */
+  readonly survey: Survey | string;
+  readonly current: Resource<typeof EtcdRoster> | undefined;
+  /** Why the cluster is to be left as it is. */
+  readonly lock: string | undefined;
+  readonly nowMs: number;
+}
+
+/** For how long the proofs must hold, in ms; longer for a member of which nothing is known. */
+const PROOF_MS = { ofRemoved: 30_000, unknown: 5 * 60_000 };
+
+/** Between two looks, in ms; news of a control plane come first. */
+const LOOK_AGAIN_MS = { well: 10 * 60_000, silent: 60_000, unclear: 15_000 };
+
+/** How many removed members are remembered. */
+const REMOVED = 16;
+
+/** Writes down whose the members are, and removes one that is proven to be nobody's. */
+export function planAudit(facts: AuditFacts): Write<typeof EtcdRoster, EtcdMember> {
+  const { survey, current, machines, nowMs } = facts;
+  const { members: known = [], removed = [] } = current?.spec ?? {};
+  if (typeof survey === "string") {
+    // Whose a member is must not be lost because nobody could be asked meanwhile.
+    const told = machines.filter(({ memberId }) => memberId !== 0n).map((machine) => ({
+      ...known.find(({ id }) => id === memberHex(machine.memberId)),
+      id: memberHex(machine.memberId),
+      ...ownedBy(machine),
+    }));
+    const others = known.filter(({ id }) => told.every((each) => each.id !== id));
+    const members = [...told, ...others].map(({ straySince: _, $typeName: __, ...entry }) => entry);
+    return {
+      kind: "write",
+      spec: { members, removed, error: survey },
+      waiting: survey,
+      retryAfterMs: LOOK_AGAIN_MS.silent,
+    };
+  }
+  const entries = new Map(survey.members.map((member) => [member, entryOf(member, survey, facts)]));
+  const [due] =
+    [...entries].find(([, { machine, straySince }]) =>
+      straySince !== undefined && nowMs - msOf(straySince) >= proofMsOf(machine)
+    ) ?? [];
+  if (due !== undefined) entries.delete(due);
+  const members = [...entries.values()];
+  const waiting = straysOf(members);
+  const isWell = waiting === "" && members.every(({ isLearner }) => !isLearner);
+  return {
+    kind: "write",
+    spec: {
+      members,
+      removed: due === undefined ? removed : [...removed, memberHex(due.id)].slice(-REMOVED),
+    },
+    ...(due === undefined ? {} : { action: due }),
+    ...(waiting === "" ? {} : { waiting }),
+    retryAfterMs: isWell ? LOOK_AGAIN_MS.well : LOOK_AGAIN_MS.unclear,
+  };
+}
+
+/** The members that no machine runs, in words; empty when there are none. */
+export function straysOf(members: readonly EtcdRosterMember[]): string {
+  return members.filter(({ reason }) => reason !== "")
+    .map(({ id, hostname, isLearner, reason }) =>
+      `${isLearner ? "learner" : "member"} ${id} ${
+        JSON.stringify(hostname)
+      } of etcd has no machine: ${reason}`
+    )
+    .join("; ");
+}
+
+function proofMsOf(machine: string): number {
+  return machine === "" ? PROOF_MS.unknown : PROOF_MS.ofRemoved;
+}
+
+function ownedBy({ id, sinceMs }: AuditedMachine) {
+  return { machine: id, machineSince: timestampFromMs(sinceMs) };
+}
+
+function entryOf(
+  member: EtcdMember,
+  survey: Survey,
+  { machines, current, lock, nowMs }: AuditFacts,
+): EtcdRosterMember {
+  const { hostname, isLearner } = member;
+  const entry = create(EtcdRosterMemberSchema, { id: memberHex(member.id), hostname, isLearner });
+  const owner = machines.find(({ id }) => id === survey.alive.get(member.id)?.machineId) ??
+    machines.find(({ memberId }) => memberId === member.id);
+  if (owner !== undefined) return { ...entry, ...ownedBy(owner) };
+  const before = current?.spec.members.find(({ id }) => id === entry.id);
+  if (before?.machineSince !== undefined) {
+    entry.machine = before.machine;
+    entry.machineSince = before.machineSince;
+  }
+  const obstacle = whyNotProven(member, entry, machines) ?? whyIndispensable(survey, member) ??
+    lock;
+  if (obstacle !== undefined) return { ...entry, reason: `it stays, because ${obstacle}` };
+  return {
+    ...entry,
+    straySince: before?.straySince ?? timestampFromMs(nowMs),
+    reason: `it is removed when that has lasted for ${proofMsOf(entry.machine) / 1000} s`,
+  };
+}
+
+/** Why a member that no machine tells may still be one's. */
+function whyNotProven(
+  member: EtcdMember,
+  { machine, machineSince }: EtcdRosterMember,
+  machines: readonly AuditedMachine[],
+): string | undefined {
+  if (machine !== "") {
+    const isThere = machines.some(({ id, sinceMs }) =>
+      id === machine && sinceMs === msOf(machineSince)
+    );
+    return isThere ? `it once was that of ${machine}, which is still in the cluster` : undefined;
+  }
+  const namesake = machines.find(({ nodename, addresses }) =>
+    isMemberAt(member, addresses) || nodename !== "" && nodename === member.hostname
+  );
+  if (namesake !== undefined) return `it has the name or the address of ${namesake.id}`;
+  const unknown = machines.find(({ memberId, addresses }) =>
+    memberId === 0n && addresses.length === 0
+  );
+  return unknown &&
+    `it may be that of ${unknown.id}, which has told neither its member nor its address`;
+}

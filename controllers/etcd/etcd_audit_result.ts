@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Shows clients of the contract the members of etcd that were found without a machine. @module */
+
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import type { Plan } from "../../cosi/plan.ts";
+import { EtcdAuditResult } from "../../resources/cluster/etcd_audit_result.ts";
+import { EtcdRoster } from "../../resources/cluster/etcd_roster.ts";
+import { ANNOTATION_ETCD_STRAYS, LABEL_CLUSTER } from "../../resources/labels.ts";
+import { straysOf } from "./audit_plan.ts";
+
+/** Creates the controller. */
+export function etcdAuditResultController(): Controller {
+  return defineController({
+    name: "etcd.EtcdAuditResultController",
+    primary: EtcdRoster,
+    output: EtcdAuditResult,
+    outputId: ({ metadata }) => metadata.labels[LABEL_CLUSTER] ?? metadata.id,
+    keepsPrimary: false,
+    plan: ({ metadata: { labels }, spec: { members, removed } }): Plan<typeof EtcdAuditResult> => {
+      const found = members.filter(({ reason }) => reason !== "").map(({ id }) => id);
+      return {
+        kind: "write",
+        spec: { etcdMemberIds: [...removed, ...found].map((id) => BigInt(`0x${id}`)) },
+        labels,
+        annotations: found.length === 0 ? {} : { [ANNOTATION_ETCD_STRAYS]: straysOf(members) },
+      };
+    },
+  });
+}

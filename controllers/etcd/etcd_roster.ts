@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Audits the etcd of every cluster: a member without a machine costs a vote for ever. @module */
+
+import type { Clock } from "../../base/clock.ts";
+import { CodedError, formatError } from "../../base/errors.ts";
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { group, many, one, parent, type ReaderOf, readInputs, unread } from "../../cosi/inputs.ts";
+import type { Plan } from "../../cosi/plan.ts";
+import type { Resource } from "../../cosi/resource.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { EtcdRoster } from "../../resources/cluster/etcd_roster.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { isControlPlane } from "../../resources/cluster/machine_set_rules.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
+import { Machine } from "../../resources/machine/machine.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { findHold } from "../../resources/maintenance/hold.ts";
+import type { EtcdMember, TalosApi } from "../../talos/api.ts";
+import type { TalosTarget } from "../../talos/target.ts";
+import { msOf } from "../cluster/instant.ts";
+import { clusterLockOf } from "../rollout/turn.ts";
+import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
+import { type AuditedMachine, type AuditFacts, planAudit } from "./audit_plan.ts";
+import { asOneChange } from "./one_change.ts";
+import { findVoter, memberName, surveyEtcd, type SurveyPort, whyIndispensable } from "./survey.ts";
+
+/** Read for control planes only. */
+const AUDITED = {
+  machines: many(ClusterMachine, LABEL_MACHINE_SET),
+  identities: many(ClusterMachineIdentity, LABEL_MACHINE_SET),
+  health: unread(many(ClusterMachineStatus, LABEL_MACHINE_SET)),
+  cluster: parent(Cluster, LABEL_CLUSTER),
+  maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
+  current: one(EtcdRoster),
+};
+
+const INPUTS = {
+  bootstrap: parent(ClusterBootstrapStatus, LABEL_CLUSTER),
+  audited: unread(group(AUDITED)),
+  targets: OTHER_TARGETS,
+};
+
+/** What the audit reaches outside the state. */
+export interface AuditPorts {
+  readonly talos: SurveyPort & Pick<TalosApi, "etcdRemoveMember">;
+  readonly clock: Pick<Clock, "nowMs">;
+}
+
+/** Creates the controller. */
+export function etcdRosterController(ports: AuditPorts): Controller {
+  return defineController({
+    name: "etcd.EtcdRosterController",
+    primary: MachineSet,
+    inputs: INPUTS,
+    output: EtcdRoster,
+    gather: async (set, reader, { inputs, signal }) => ({
+      audit: isControlPlane(set.metadata) && inputs.bootstrap?.spec.bootstrapped === true
+        ? await gatherAudit(set, reader, ports, signal)
+        : undefined,
+    }),
+    plan: (set, { audit }): Plan<typeof EtcdRoster, EtcdMember> =>
+      audit === undefined
+        ? { kind: "destroy", reason: "the machine set runs no etcd" }
+        : { ...planAudit(audit), labels: { [LABEL_CLUSTER]: clusterOf(set) } },
+    act: (set, stray, { facts, signal }) =>
+      asOneChange(
+        ports.talos,
+        clusterOf(set),
+        () => removeStray(ports, stray, facts.audit?.targets ?? [], signal),
+      ),
+  });
+}
+
+function clusterOf({ metadata }: Resource<typeof MachineSet>): string {
+  return metadata.labels[LABEL_CLUSTER] ?? "";
+}
+
+async function gatherAudit(
+  set: Resource<typeof MachineSet>,
+  reader: ReaderOf<typeof INPUTS>,
+  { talos, clock }: AuditPorts,
+  signal: AbortSignal,
+): Promise<AuditFacts & { readonly targets: readonly TalosTarget[] }> {
+  const targets: TalosTarget[] = [];
+  const labels = { [LABEL_MACHINE_SET]: set.metadata.id };
+  for (const { metadata: { id } } of await reader.list(ClusterMachine, { labels })) {
+    const machine = await reader.find(Machine, id);
+    if (machine?.spec.connected === true) targets.push(await findTarget(machine, reader));
+  }
+  const survey = await surveyEtcd(talos, targets, signal).catch(formatError);
+  // Read after the members: the machine of each of them was in the cluster before it.
+  const { machines, identities, cluster, maintenance, current } = await readInputs(
+    AUDITED,
+    set,
+    reader,
+  );
+  const nowMs = clock.nowMs();
+  const hold = findHold(maintenance?.spec, nowMs);
+  return {
+    targets,
+    survey,
+    current,
+    nowMs,
+    lock: clusterLockOf(cluster?.metadata) ?? (hold?.kind === "pause" ? hold.reason : undefined),
+    machines: machines.map(({ metadata: { id, created } }): AuditedMachine => {
+      const { etcdMemberId = 0n, nodename = "", nodeIps = [] } = identities.find(({ metadata }) =>
+        metadata.id === id
+      )?.spec ?? {};
+      return { id, sinceMs: msOf(created), memberId: etcdMemberId, nodename, addresses: nodeIps };
+    }),
+  };
+}
+
+/** Asks again: a control plane may have left since the plan was made. */
+async function removeStray(
+  { talos }: AuditPorts,
+  stray: EtcdMember,
+  targets: readonly TalosTarget[],
+  signal: AbortSignal,
+): Promise<void> {
+  const survey = await surveyEtcd(talos, targets, signal);
+  const member = survey.members.find(({ id }) => id === stray.id);
+  if (member === undefined) return;
+  const obstacle = survey.alive.has(member.id)
+    ? "a machine runs it"
+    : whyIndispensable(survey, member);
+  const voter = findVoter(survey, member);
+  if (obstacle !== undefined || voter === undefined) {
+    throw new CodedError(
+      "unavailable",
+      `Cannot remove member ${memberName(member)} of etcd: ${obstacle ?? "no other member votes"}`,
+    );
+  }
+  await talos.etcdRemoveMember(voter, member.id, { signal });
+}

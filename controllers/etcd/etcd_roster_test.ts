@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { startHarness } from "../../cosi/testing.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
+import { EtcdAuditResult } from "../../resources/cluster/etcd_audit_result.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import {
+  ANNOTATION_CLUSTER_LOCKED,
+  ANNOTATION_ETCD_STRAYS,
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
+} from "../../resources/labels.ts";
+import { Machine } from "../../resources/machine/machine.ts";
+import { etcdAuditResultController } from "./etcd_audit_result.ts";
+import { etcdRosterController } from "./etcd_roster.ts";
+import { fakeEtcd, fakeMember } from "./testing.ts";
+
+const labels = { [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "p", [LABEL_CONTROL_PLANE_ROLE]: "" };
+
+/** Control planes by their letters, each of which has told its member, before an etcd. */
+async function startAudit(machines: string, members: string) {
+  const etcd = fakeEtcd(members);
+  let nowMs = 1e12;
+  const harness = startHarness(
+    etcdRosterController({ talos: etcd, clock: { nowMs: () => nowMs } }),
+    etcdAuditResultController(),
+  );
+  for (const id of machines) {
+    const etcdMemberId = fakeMember(id).id;
+    await harness.create(Machine, id, { connected: true });
+    await harness.create(ClusterMachine, id, {}, { labels });
+    await harness.create(ClusterMachineIdentity, id, {
+      etcdMemberId,
+      nodename: id,
+      nodeIps: [`10.0.0.${etcdMemberId}`],
+    }, { labels });
+  }
+  await harness.create(ClusterBootstrapStatus, "c", { bootstrapped: true });
+  await harness.create(MachineSet, "p", {}, { labels });
+  await harness.settled();
+  return Object.assign(harness, {
+    /** The members after a time, and a restart of the server. */
+    after: async (seconds: number): Promise<string> => {
+      await harness.settled();
+      nowMs += seconds * 1000;
+      await harness.restart();
+      await harness.settled();
+      return etcd.left();
+    },
+    shown: async () =>
+      (await harness.find(EtcdAuditResult, "c"))?.metadata.annotations[ANNOTATION_ETCD_STRAYS] ??
+        "",
+  });
+}
+
+Deno.test("a member without a machine is shown at once and removed when that has lasted", async () => {
+  await using audit = await startAudit("ab", "a b z!");
+  match(await audit.shown(), /member 0+1a "z" of etcd has no machine/);
+  strictEqual(await audit.after(200), "a b z!");
+  strictEqual(await audit.after(101), "a b");
+  deepStrictEqual((await audit.find(EtcdAuditResult, "c"))?.spec.etcdMemberIds, [26n]);
+  strictEqual(await audit.shown(), "");
+});
+
+Deno.test("the audit works while one control plane is dead and another is being added", async () => {
+  await using audit = await startAudit("abcde", "a b c d! z!");
+  await audit.update(ClusterMachineIdentity, "e", { nodename: "e", nodeIps: ["10.0.0.5"] });
+  strictEqual(await audit.after(301), "a b c d!");
+  strictEqual(await audit.after(9999), "a b c d!");
+});
+
+Deno.test("a member that ever was a machine's stays until that machine is removed", async () => {
+  await using audit = await startAudit("abc", "a b c!");
+  await audit.update(ClusterMachineIdentity, "c", {
+    etcdMemberId: 99n,
+    nodename: "x",
+    nodeIps: ["10.9.9.9"],
+  });
+  strictEqual(await audit.after(9999), "a b c!");
+  match(await audit.shown(), /once was that of c/);
+  await audit.destroy(ClusterMachine, "c");
+  strictEqual(await audit.after(31), "a b");
+});
+
+Deno.test("a member stays while a machine may have it", async () => {
+  for (const identity of [{}, { nodeIps: ["10.0.0.26"] }, { etcdMemberId: 3n, nodename: "z" }]) {
+    await using audit = await startAudit("abc", "a b z!");
+    await audit.update(ClusterMachineIdentity, "c", identity);
+    strictEqual(await audit.after(9999), "a b z!");
+    match(await audit.shown(), /it stays, because .* of c/);
+  }
+});
+
+Deno.test("a member stays that the quorum may rest on; a learner is none of those", async () => {
+  await using audit = await startAudit("ab", "a b! y+ z");
+  await audit.after(301);
+  strictEqual(await audit.after(301), "a b! z");
+  match(await audit.shown(), /no quorum/);
+});
+
+Deno.test("the audit of a locked cluster removes nothing", async () => {
+  await using audit = await startAudit("ab", "a b z!");
+  await audit.create(Cluster, "c", {}, { annotations: { [ANNOTATION_CLUSTER_LOCKED]: "" } });
+  strictEqual(await audit.after(9999), "a b z!");
+});

@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { DestroyStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_CLUSTER } from "../rights.ts";
+
+/** How far the removal of a cluster is, in words; the ID is the cluster's name. */
+export const ClusterDestroyStatus = defineResource({
+  type: "ClusterDestroyStatuses.omni.sidero.dev",
+  namespace: "default",
+  schema: DestroyStatusSpecSchema,
+  writer: "controller",
+  rights: OF_CLUSTER,
+  access: "readOnly",
+  display: {
+    displayType: "ClusterDestroyStatus",
+    printColumns: [{ name: "Phase", jsonPath: "{.phase}" }],
+  },
+});

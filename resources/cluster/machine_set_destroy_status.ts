@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { DestroyStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { IN_CLUSTER } from "../rights.ts";
+
+/** How far the removal of a machine set is, in words; the ID is the machine set's. */
+export const MachineSetDestroyStatus = defineResource({
+  type: "MachineSetDestroyStatuses.omni.sidero.dev",
+  namespace: "ephemeral",
+  schema: DestroyStatusSpecSchema,
+  writer: "controller",
+  rights: IN_CLUSTER,
+  access: "readOnly",
+  display: {
+    displayType: "MachineSetDestroyStatus",
+    printColumns: [{ name: "Phase", jsonPath: "{.phase}" }],
+  },
+  ephemeral: true,
+});
