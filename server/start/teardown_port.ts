@@ -9,10 +9,10 @@
 import { codeOf } from "../../base/errors.ts";
 import type { TeardownPort } from "../../controllers/cluster/teardown_port.ts";
 import { refOf } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import type { State } from "../../cosi/state/state.ts";
 
 /** Marks resources of users for removal, on behalf of controllers. */
-export function createTeardownPort(state: StateCore): TeardownPort {
+export function createTeardownPort(state: State): TeardownPort {
   return {
     tearDown: async (type, ids, { owner = "" }) => {
       await Promise.all(

@@ -3,15 +3,16 @@
 /**
  * Runs simulations from the command line.
  *
- * Usage: `simulate.ts [rollout] [--minutes N] [--runs N] [--seed S] [--steps N]`. A seed replays one
+ * Usage: `simulate.ts [rollout|clusters] [--minutes N] [--runs N] [--seed S] [--steps N]`. A seed replays one
  * run and prints what happened; without one, runs of new seeds follow each other until there are
  * enough, the time is over (one minute by default) or one of them fails. `rollout` simulates a cluster
- * whose configuration changes, in place of the engine.
+ * whose configuration changes, `clusters` some that come, scale and go, in place of the engine.
  *
  * @module
  */
 
 import { parseArgs } from "node:util";
+import { simulateClusters } from "./clusters/life.ts";
 import { simulateRollout } from "./rollout.ts";
 import { simulate, type SimulationResult } from "./simulation.ts";
 
@@ -20,6 +21,7 @@ export type Simulation = (seed: number, steps?: number) => Promise<SimulationRes
 
 /** What can be simulated, by the word that asks for it. */
 const SIMULATIONS: ReadonlyMap<string, Simulation> = new Map([
+  ["clusters", simulateClusters],
   ["engine", simulate],
   ["rollout", simulateRollout],
 ]);

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// "deno task simulate clusters --runs 10000 --minutes 120" runs more of the same.
+
+import { deepStrictEqual } from "node:assert/strict";
+import { simulateClusters } from "../simulation/clusters/life.ts";
+import { simulateUntil } from "../simulation/simulate.ts";
+
+const RUNS = 60;
+
+Deno.test("clusters converge, start etcd once, keep its quorum and leave nothing behind", async () => {
+  const seed = Math.floor(Math.random() * 2 ** 31);
+  // Said beforehand, so that a hang can be replayed too.
+  Deno.stderr.writeSync(new TextEncoder().encode(`clusters from seed ${seed}\n`));
+  const series = await simulateUntil("clusters", seed, { deadlineMs: Infinity, runs: RUNS });
+  deepStrictEqual(series, { runs: RUNS, failure: undefined });
+});
+
+Deno.test("a seed of clusters replays", async () => {
+  for (const seed of [1, 2, 3]) {
+    deepStrictEqual(await simulateClusters(seed), await simulateClusters(seed));
+  }
+});

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The etcd of a simulated cluster. It carries out every removal that a quorum can vote on, so that
+ * only the server keeps it safe, and it takes new members as warily as the real one.
+ *
+ * @module
+ */
+
+import { CodedError } from "../../../base/errors.ts";
+import type { EtcdMember } from "../../../talos/api.ts";
+
+/** A member, and whether its process runs. */
+export interface Member extends Omit<EtcdMember, "isLearner"> {
+  isLearner: boolean;
+  isRunning: boolean;
+}
+
+/** The members of one cluster. */
+export class Etcd {
+  members: readonly Member[] = [];
+  /** Its user has removed the cluster: nothing of it has to be kept. */
+  isGivenUp = false;
+  #lastId = 0n;
+
+  get voters(): readonly Member[] {
+    return this.members.filter(({ isLearner }) => !isLearner);
+  }
+
+  get hasQuorum(): boolean {
+    const { voters } = this;
+    return voters.filter(({ isRunning }) => isRunning).length * 2 > voters.length;
+  }
+
+  /** All that vote are there, and nobody else is catching up. */
+  get takesMember(): boolean {
+    return this.hasQuorum &&
+      this.members.every(({ isRunning, isLearner }) => isRunning && !isLearner);
+  }
+
+  add(hostname: string, address: string, isLearner: boolean): Member {
+    const member = {
+      id: ++this.#lastId,
+      hostname,
+      peerUrls: [`https://${address}:2380`],
+      isLearner,
+      isRunning: true,
+    };
+    this.members = [...this.members, member];
+    return member;
+  }
+
+  list(): EtcdMember[] {
+    if (!this.hasQuorum) throw new CodedError("unavailable", "etcdserver: no leader");
+    return this.members.map((member) => ({ ...member }));
+  }
+
+  remove(id: bigint): Member {
+    const member = this.members[this.list().findIndex((each) => each.id === id)];
+    if (member === undefined) throw new CodedError("notFound", "etcdserver: member not found");
+    this.members = this.members.filter((each) => each !== member);
+    return member;
+  }
+}

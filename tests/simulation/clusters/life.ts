@@ -1,0 +1,214 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * One simulated life of clusters, repeatable by its seed.
+ *
+ * Users create, scale, patch and remove them while machines fail or are lost for good, calls and
+ * writes get lost and the server is killed. Then peace, in which every cluster must become what was
+ * asked for; then all are removed, and nothing of them may be left.
+ *
+ * @module
+ */
+
+// deno-lint-ignore batuta/no-sleep -- One turn of the loop, in which all that is ready runs.
+import { setImmediate } from "node:timers/promises";
+import { codeOf } from "../../../base/errors.ts";
+import { allocationOf, sizeOf } from "../../../controllers/cluster/allocation.ts";
+import type { ResourceType } from "../../../cosi/resource.ts";
+import { openState } from "../../../cosi/state/core.ts";
+import { openMemoryStore } from "../../../cosi/store/memory.ts";
+import { createResource, listResources, peekResource } from "../../../cosi/typed.ts";
+import { CATALOGUE } from "../../../resources/catalogue.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
+import { ANNOTATION_REPLACE, LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
+import { MachineClass } from "../../../resources/machine/machine_class.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { TalosService } from "../../../resources/mirror/service.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
+import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
+import { Chance } from "../chance.ts";
+import type { SimulationResult } from "../simulation.ts";
+import { VirtualClock } from "../virtual_clock.ts";
+import type { SimulatedMachine } from "./machine.ts";
+import { type SimulatedServer, startSimulatedServer } from "./server.ts";
+import { Site } from "./site.ts";
+import { act, attend, removeCluster, stayingIn } from "./user.ts";
+
+/** Virtual time between two steps. */
+const STEP_MS = 4_000;
+
+/** Steps in which everything must have come to rest: half an hour. */
+const REST_STEPS = 450;
+
+/** What is there without any cluster. */
+const LASTING: readonly ResourceType[] = [
+  Link,
+  Machine,
+  MachineStatus,
+  MachineClass,
+  OfferedTalosVersion,
+  TalosSessionStatus,
+];
+
+/** Runs one seed. */
+export async function simulateClusters(seed: number, steps = 24): Promise<SimulationResult> {
+  const clock = new VirtualClock();
+  const state = await openState({ store: openMemoryStore(), clock });
+  const site = new Site(state, clock, new Chance(seed));
+  await createResource(state, OfferedTalosVersion, "1.12.11", { spec: { version: "1.12.11" } });
+  await createResource(state, MachineClass, "pool", { spec: { matchLabels: ["pool"] } });
+  for (let count = 3 + site.chance.below(3); count > 0; count--) site.addMachine();
+  const life = new Life(site);
+  try {
+    await life.run(steps);
+    return { seed, problems: site.problems, trace: site.trace };
+  } finally {
+    await life.kill();
+    await state.close();
+  }
+}
+
+class Life {
+  readonly #site: Site;
+  #server: SimulatedServer | undefined;
+
+  constructor(site: Site) {
+    this.#site = site;
+  }
+
+  async run(steps: number): Promise<void> {
+    const site = this.#site;
+    const { chance } = site;
+    site.faultRate = chance.pick([0, 0, 0.03, 0.15]);
+    for (let step = 0; step < steps; step++) {
+      if (step === 0 || chance.happens(0.25)) await act(site).catch(lostRace);
+      if (chance.happens(0.05)) await attend(site).catch(lostRace);
+      if (chance.happens(0.05)) this.#server?.doom(chance.below(80));
+      // No server can know of a failure between its question and its call.
+      if (site.calls === 0 && chance.happens(0.15)) this.#fail();
+      await this.#step(0.15);
+    }
+    site.note("rest");
+    site.faultRate = 0;
+    if (!await this.#rest(unfinished)) return;
+    if (chance.happens(0.2)) this.#server?.doom(chance.below(150));
+    for (const cluster of listResources(site.state, Cluster)) await removeCluster(site, cluster);
+    await this.#rest(leftBehind);
+  }
+
+  async kill(): Promise<void> {
+    await this.#server?.kill();
+    this.#server = undefined;
+    for (const machine of this.#site.machines) await machine.forget(this.#site.state);
+  }
+
+  #fail(): void {
+    const { machines, chance } = this.#site;
+    const machine = machines[chance.below(machines.length)];
+    if (machine === undefined || machine.power === "lost") return;
+    machine.goDown(chance.happens(0.4) && canBeLost(machine, machines) ? "lost" : "off");
+    this.#site.note(`${machine.id} is ${machine.power}`);
+  }
+
+  async #step(repairRate: number): Promise<void> {
+    const site = this.#site;
+    const { chance, clock } = site;
+    if (this.#server?.isDead()) {
+      site.note("the server is killed");
+      await this.kill();
+    } else this.#server ??= startSimulatedServer(site);
+    for (const machine of site.machines) {
+      if (machine.power === "off" && chance.happens(repairRate)) {
+        site.note(`${machine.id} is switched on`);
+        machine.power = "booting";
+      }
+      machine.live(chance);
+    }
+    // News take their time.
+    const heard = site.machines.filter(() => this.#server !== undefined && chance.happens(0.8));
+    await Promise.all(heard.map((machine) => machine.report(site.state)));
+    for (const share of [0.2, 0.8]) {
+      await setImmediate();
+      await clock.advance(STEP_MS * share);
+    }
+    await setImmediate();
+  }
+
+  /** Whether a time comes at which nothing is wrong. */
+  async #rest(wrong: (site: Site) => string[]): Promise<boolean> {
+    const site = this.#site;
+    for (let step = 0; step < REST_STEPS && site.problems.length === 0; step++) {
+      await attend(site).catch(lostRace);
+      await this.#step(1);
+      if (wrong(site).length === 0) return true;
+    }
+    if (site.problems.length === 0) site.problems.push(...wrong(site));
+    for (const { controller, id, reason } of this.#server?.waits.list() ?? []) {
+      site.note(`${controller} ${id}: ${reason}`);
+    }
+    return false;
+  }
+}
+
+/** A user whose write comes too late leaves it at that. */
+function lostRace(error: unknown): void {
+  if (!["conflict", "alreadyExists", "notFound"].includes(codeOf(error) ?? "")) throw error;
+}
+
+/** Whether etcd can outlive a machine: where it cannot, only a backup helps. */
+function canBeLost(machine: SimulatedMachine, machines: readonly SimulatedMachine[]): boolean {
+  const voters = machine.isMember ? machine.role?.etcd.voters ?? [] : [];
+  const lasting = machines.filter((other) =>
+    other !== machine && other.power !== "lost" && voters.some((voter) => voter === other.member)
+  );
+  return voters.length === 0 || lasting.length * 2 > voters.length;
+}
+
+function unfinished(site: Site): string[] {
+  const { state, machines, etcds } = site;
+  const wrong = listResources(state, Cluster).map(({ metadata }) => metadata.id)
+    .filter((id) => !peekResource(state, ClusterStatus, id)?.spec.ready).map((id) =>
+      `${id} is not ready`
+    );
+  for (const set of listResources(state, MachineSet)) {
+    const { id, labels } = set.metadata;
+    const ids = stayingIn(site, set).map(({ metadata }) => metadata.id);
+    if (allocationOf(set) !== undefined && ![Infinity, ids.length].includes(sizeOf(set))) {
+      wrong.push(`${id} has ${ids.length} machines`);
+    }
+    const members = etcds.get(labels[LABEL_CLUSTER] ?? "")?.members.map(({ hostname }) => hostname)
+      .sort();
+    if (isControlPlane(set.metadata) && String(members) !== String(ids)) {
+      wrong.push(`${id} has ${ids}, and its etcd ${members}`);
+    }
+  }
+  for (const { id, isReady } of machines) {
+    const node = peekResource(state, MachineSetNode, id)?.metadata;
+    if (
+      node === undefined ||
+      isReady && node.phase === "running" && !(ANNOTATION_REPLACE in node.annotations)
+    ) continue;
+    wrong.push(`${id} is on its way`);
+  }
+  return wrong;
+}
+
+function leftBehind({ state, machines }: Site): string[] {
+  const types = CATALOGUE.filter((type) =>
+    type.namespace !== TalosService.namespace && !LASTING.includes(type)
+  );
+  return [
+    ...types.flatMap((type) => state.snapshot(type)).map(({ metadata }) =>
+      `${metadata.type} ${metadata.id} is left`
+    ),
+    ...machines.filter(({ role, power }) => role !== undefined && power !== "lost").map(({ id }) =>
+      `${id} is not wiped`
+    ),
+  ];
+}

@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** A simulated machine from maintenance to its cluster and back, and what the server sees of it. @module */
+
+import type { ResourceType } from "../../../cosi/resource.ts";
+import type { StateCore } from "../../../cosi/state/core.ts";
+import { type Content, peekResource, putResource, removeResource } from "../../../cosi/typed.ts";
+import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import {
+  ANNOTATION_SESSION_BOOT,
+  LABEL_CLUSTER,
+  LABEL_MACHINE_SET,
+  LABEL_MIRROR_MACHINE,
+  LABEL_READY_TO_USE,
+} from "../../../resources/labels.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { TalosEtcdMember } from "../../../resources/mirror/etcd_member.ts";
+import { TalosIdentity } from "../../../resources/mirror/identity.ts";
+import { TalosMachineStatus } from "../../../resources/mirror/machine_status.ts";
+import { TalosNodeAddress } from "../../../resources/mirror/node_address.ts";
+import { TalosNodename } from "../../../resources/mirror/nodename.ts";
+import { TalosService } from "../../../resources/mirror/service.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
+import type { Chance } from "../chance.ts";
+import type { Etcd, Member } from "./etcd.ts";
+
+/** What a configuration makes of a machine. */
+export interface Role {
+  readonly text: string;
+  readonly cluster: string;
+  readonly etcd: Etcd;
+  readonly isControlPlane: boolean;
+}
+
+/** One machine. */
+export class SimulatedMachine {
+  readonly id: string;
+  readonly address: string;
+  role: Role | undefined;
+  /** Its data of etcd, also of a member that has been removed. */
+  member: Member | undefined;
+  power: "on" | "booting" | "off" | "lost" = "on";
+  #boots = 1;
+  /** What was last written, by type. */
+  readonly #reported = new Map<ResourceType, string>();
+  #summary = "";
+
+  constructor(number: number) {
+    this.id = `m${number}`;
+    this.address = `10.0.0.${number}`;
+  }
+
+  get boot(): string {
+    return `${this.id}-${this.#boots}`;
+  }
+
+  get isMember(): boolean {
+    return this.role?.etcd.members.some((each) => each === this.member) === true;
+  }
+
+  get isReady(): boolean {
+    return this.power === "on" && this.role?.etcd.hasQuorum === true &&
+      (!this.role.isControlPlane || this.isMember && this.member?.isLearner === false);
+  }
+
+  goDown(power: "booting" | "off" | "lost"): void {
+    this.power = power;
+    if (this.member !== undefined) this.member.isRunning = false;
+  }
+
+  /** May take its next step: come up, join etcd, get its vote. */
+  live(chance: Chance): void {
+    if (!chance.happens(0.7)) return;
+    if (this.power === "booting") {
+      this.power = "on";
+      this.#boots++;
+      // One that has left etcd joins it anew in its next boot.
+      if (!this.isMember) this.member = undefined;
+      if (this.member !== undefined) this.member.isRunning = true;
+    } else if (this.power === "on" && this.role?.isControlPlane) {
+      const { etcd } = this.role;
+      if (this.member !== undefined) this.member.isLearner &&= !etcd.hasQuorum;
+      else if (etcd.takesMember) this.member = etcd.add(this.id, this.address, true);
+    }
+  }
+
+  /** Writes what adapters and the inventory would, where it is news. */
+  async report(state: StateCore): Promise<void> {
+    const { id, boot, role, member, power, isMember, isReady: ready } = this;
+    const inCluster = peekResource(state, ClusterMachine, id)?.metadata.labels;
+    const summary = [boot, power, member?.id, isMember, ready, inCluster?.[LABEL_MACHINE_SET]]
+      .join();
+    if (summary === this.#summary) return;
+    this.#summary = summary;
+    const connected = power === "on" || power === "booting";
+    await this.#put(state, Link, { spec: { nodePublicKey: boot } });
+    await this.#put(state, Machine, { spec: { managementAddress: id, connected } });
+    await this.#put(state, MachineStatus, {
+      spec: { connected, maintenance: role === undefined, talosVersion: "v1.12.11" },
+      labels: { pool: "", ...inCluster ?? (connected ? { [LABEL_READY_TO_USE]: "" } : {}) },
+    });
+    if (power === "on") await this.#reportCopies(state);
+    await this.#put(state, TalosSessionStatus, {
+      spec: { connected: power === "on" },
+      labels: role === undefined ? {} : { [LABEL_CLUSTER]: role.cluster },
+      annotations: { [ANNOTATION_SESSION_BOOT]: boot },
+    });
+  }
+
+  async #reportCopies(state: StateCore): Promise<void> {
+    const { id, role, member, isMember, isReady: ready } = this;
+    const copy = <T extends ResourceType>(type: T, name: string, spec: Content<T>["spec"]) =>
+      this.#put(state, type, { spec, labels: { [LABEL_MIRROR_MACHINE]: id } }, `${id}/${name}`);
+    const running = ready ? Stage.MACHINE_STAGE_RUNNING : Stage.MACHINE_STAGE_BOOTING;
+    await copy(TalosMachineStatus, "machine", {
+      stage: role === undefined ? Stage.MACHINE_STAGE_MAINTENANCE : running,
+      status: { ready },
+    });
+    await copy(TalosIdentity, "local", { nodeId: role === undefined ? "" : id });
+    await copy(TalosNodename, "nodename", { nodename: id });
+    await copy(TalosNodeAddress, "default", {
+      addresses: [{ ip: Uint8Array.from(this.address.split("."), Number) }],
+    });
+    await copy(TalosService, "etcd", { running: isMember, healthy: isMember && ready });
+    // A machine tells its member once that is healthy.
+    await copy(TalosEtcdMember, "local", { memberId: ready ? member?.id.toString(16) ?? "" : "" });
+  }
+
+  async #put<T extends ResourceType>(
+    state: StateCore,
+    type: T,
+    content: Content<T>,
+    id = this.id,
+  ): Promise<void> {
+    const text = JSON.stringify(content);
+    if (this.#reported.get(type) === text) return;
+    this.#reported.set(type, text);
+    await putResource(state, type, { id, ...content });
+  }
+
+  /** The server was killed: its session has ended. */
+  async forget(state: StateCore): Promise<void> {
+    this.#summary = "";
+    if (this.#reported.delete(TalosSessionStatus)) {
+      await removeResource(state, TalosSessionStatus, this.id);
+    }
+  }
+}

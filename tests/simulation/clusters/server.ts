@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * One life of a server: the real engine with the real controllers of clusters. Only what needs keys
+ * or sockets has a stand-in: the generation of configurations, and the balancer.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../../base/clock.ts";
+import { CodedError } from "../../../base/errors.ts";
+import { machineSetNodeController } from "../../../controllers/allocation/machine_set_node.ts";
+import { createNodePort } from "../../../controllers/allocation/node_port.ts";
+import { clusterBootstrapStatusController } from "../../../controllers/cluster/cluster_bootstrap_status.ts";
+import { clusterMachineController } from "../../../controllers/cluster/cluster_machine.ts";
+import { clusterMachineIdentityController } from "../../../controllers/cluster/cluster_machine_identity.ts";
+import { clusterMachineStatusController } from "../../../controllers/cluster/cluster_machine_status.ts";
+import { clusterStatusController } from "../../../controllers/cluster/cluster_status.ts";
+import { machineSetStatusController } from "../../../controllers/cluster/machine_set_status.ts";
+import { clusterMachineConfigStatusController } from "../../../controllers/config/cluster_machine_config_status.ts";
+import { etcdAuditResultController } from "../../../controllers/etcd/etcd_audit_result.ts";
+import { etcdRosterController } from "../../../controllers/etcd/etcd_roster.ts";
+import { machineSetSlotsController } from "../../../controllers/rollout/machine_set_slots.ts";
+import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { type Runtime, startRuntime } from "../../../cosi/engine/runtime.ts";
+import { many, parent } from "../../../cosi/inputs.ts";
+import type { Plan } from "../../../cosi/plan.ts";
+import type { State } from "../../../cosi/state/state.ts";
+import { faultyState } from "../../../cosi/testing_faults.ts";
+import type { StateView } from "../../../cosi/typed.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { LoadBalancerStatus } from "../../../resources/cluster/load_balancer_status.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { NodeForceDestroyRequest } from "../../../resources/cluster/node_force_destroy_request.ts";
+import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
+import { createTeardownPort } from "../../../server/start/teardown_port.ts";
+import type { Site, SitePort } from "./site.ts";
+
+const LOST = new CodedError("unavailable", "No answer");
+
+/** A server that runs until it is killed. */
+export interface SimulatedServer extends Pick<Runtime, "waits"> {
+  /** Lets it die before or after one of its next calls and writes. */
+  doom(steps: number): void;
+  isDead(): boolean;
+  kill(): Promise<void>;
+}
+
+/** Starts a server on the state of a site. */
+export function startSimulatedServer(site: Site): SimulatedServer {
+  const { clock, chance } = site;
+  let steps = Infinity;
+  const fail = (share = 1): void => {
+    if (--steps < 0 || chance.happens(site.faultRate * share)) throw LOST;
+  };
+  const { create, update, teardown, destroy, teardownAndDestroy, watch } = faultyState(site.state, {
+    before: async () => {
+      if (chance.happens(0.05)) await clock.sleep(chance.below(50));
+      fail(0.1);
+    },
+    after: () => fail(0.1),
+  });
+  const state: State & Pick<StateView, "peek"> = {
+    create,
+    update,
+    teardown,
+    destroy,
+    teardownAndDestroy,
+    watch,
+    peek: (ref) => site.state.peek(ref),
+    get: (ref) => site.state.get(ref),
+    list: (kind, selection) => site.state.list(kind, selection),
+    watchKind: (kind, options) => site.state.watchKind(kind, options),
+  };
+  const runtime = startRuntime({
+    state,
+    controllers: controllersOf(state, site.connect(fail), clock),
+    destroys: [Cluster, MachineSet, MachineSetNode, NodeForceDestroyRequest, ConfigPatch],
+    clock,
+    random: chance.next,
+    backoff: { initialMs: 2_000, maximumMs: 20_000 },
+    // A look at everything would hide a controller that nobody wakes.
+    resyncMs: 1e9,
+    sliceMs: Infinity,
+    onFatal: (error) => site.violate(`fatal: ${error}`),
+  });
+  return {
+    waits: runtime.waits,
+    doom: (left) => void (steps = Math.min(steps, left)),
+    isDead: () => steps < 0,
+    kill: async () => {
+      steps = -1;
+      let isStopped = false;
+      const stopping = runtime.stop().finally(() => void (isStopped = true));
+      while (!isStopped) await clock.advance(100);
+      await stopping;
+    },
+  };
+}
+
+function controllersOf(state: State, talos: SitePort, clock: Clock): Controller[] {
+  const none = () => Promise.reject(LOST);
+  const ports = {
+    talos,
+    clock,
+    kubernetes: { setUnschedulable: none, listLeavingPods: none, evict: none, deleteNode: none },
+    nodes: createNodePort(state),
+    teardown: createTeardownPort(state),
+  };
+  return [
+    machineSetNodeController(ports),
+    clusterMachineController(ports),
+    clusterMachineConfigStatusController(ports),
+    machineSetSlotsController(ports),
+    clusterBootstrapStatusController(ports),
+    clusterMachineIdentityController(),
+    clusterMachineStatusController(ports),
+    machineSetStatusController(ports),
+    clusterStatusController(ports),
+    etcdRosterController(ports),
+    etcdAuditResultController(),
+    CONFIGS,
+    BALANCERS,
+  ];
+}
+
+const CONFIGS = defineController({
+  name: "simulation.Configs",
+  primary: ClusterMachine,
+  inputs: { patch: parent(ConfigPatch, LABEL_CLUSTER) },
+  output: ClusterMachineConfig,
+  keepsPrimary: false,
+  plan: ({ metadata: { labels } }, { patch }): Plan<typeof ClusterMachineConfig> => {
+    const type = LABEL_CONTROL_PLANE_ROLE in labels ? "controlplane" : "worker";
+    const text =
+      `version: v1alpha1\nmachine: {type: ${type}, udev: {rules: ["${patch?.spec.data}"]}}\n` +
+      `cluster: {clusterName: ${labels[LABEL_CLUSTER]}}\n`;
+    return { kind: "write", labels, spec: { data: new TextEncoder().encode(text) } };
+  },
+});
+
+const BALANCERS = defineController({
+  name: "simulation.Balancers",
+  primary: Cluster,
+  inputs: { planes: many(ClusterMachineStatus, LABEL_CLUSTER, { [LABEL_CONTROL_PLANE_ROLE]: "" }) },
+  output: LoadBalancerStatus,
+  keepsPrimary: false,
+  plan: (_cluster, { planes }): Plan<typeof LoadBalancerStatus> => ({
+    kind: "write",
+    spec: { healthy: planes.some(({ spec }) => spec.ready) },
+  }),
+});

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The machines of a run as the server calls them, with all that it must never do to them. @module */
+
+import { CodedError } from "../../../base/errors.ts";
+import type { ConfigPort } from "../../../controllers/config/cluster_machine_config_status.ts";
+import type { StateCore } from "../../../cosi/state/core.ts";
+import { peekResource } from "../../../cosi/typed.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import type { TalosApi } from "../../../talos/api.ts";
+import type { TalosTarget } from "../../../talos/target.ts";
+import type { Chance } from "../chance.ts";
+import type { VirtualClock } from "../virtual_clock.ts";
+import type { Etcd } from "./etcd.ts";
+import { SimulatedMachine } from "./machine.ts";
+
+/** The calls that are simulated. */
+export type SitePort = ConfigPort & Pick<TalosApi, "bootstrap" | "hasEtcdData">;
+
+/** Everything of one run that outlives a server. */
+export class Site {
+  readonly machines: SimulatedMachine[] = [];
+  /** By the name of the cluster. */
+  readonly etcds = new Map<string, Etcd>();
+  readonly problems: string[] = [];
+  readonly trace: string[] = [];
+  /** The probability that a call or its answer is lost. */
+  faultRate = 0;
+  /** How many calls are on their way. */
+  calls = 0;
+
+  constructor(readonly state: StateCore, readonly clock: VirtualClock, readonly chance: Chance) {}
+
+  addMachine(): SimulatedMachine {
+    const machine = new SimulatedMachine(this.machines.length + 1);
+    this.machines.push(machine);
+    return machine;
+  }
+
+  note(text: string): void {
+    this.trace.push(`${new Date(this.clock.nowMs()).toISOString().slice(11, 23)} ${text}`);
+  }
+
+  violate(text: string): void {
+    this.note(`VIOLATION ${text}`);
+    this.problems.push(text);
+  }
+
+  /** The machines as one life of the server reaches them; `fail` throws where a message is lost. */
+  connect(fail: () => void): SitePort {
+    const call = async <T>(
+      { machineId, boot }: TalosTarget,
+      does: (machine: SimulatedMachine) => T,
+    ): Promise<T> => {
+      this.calls++;
+      if (this.chance.happens(0.2)) await this.clock.sleep(this.chance.below(300));
+      this.calls--;
+      fail();
+      const machine = this.machines.find(({ id }) => id === machineId);
+      if (machine?.power !== "on" || machine.boot !== boot) throw NOBODY;
+      const answer = does(machine);
+      fail();
+      return answer;
+    };
+    return {
+      readDisks: () => Promise.resolve([]),
+      readConfiguration: (target) => call(target, ({ role }) => role?.text),
+      tryConfiguration: (target) => call(target, () => "reboots" as const),
+      applyConfiguration: (target, data) =>
+        call(target, (machine) => this.#apply(machine, new TextDecoder().decode(data))),
+      reset: (target) => call(target, (machine) => this.#reset(machine)),
+      hasEtcdData: (target) => call(target, ({ member }) => member !== undefined),
+      bootstrap: (target) => call(target, (machine) => this.#bootstrap(machine)),
+      etcdMembers: (target) => call(target, (machine) => etcdOf(machine).etcd.list()),
+      etcdStatus: (target) =>
+        call(target, (machine) => {
+          const { etcd, member: { id, isLearner } } = etcdOf(machine);
+          return { memberId: id, leader: etcd.hasQuorum ? 1n : 0n, isLearner, errors: [] };
+        }),
+      etcdLeave: (target) =>
+        call(target, (machine) => this.#remove(machine, etcdOf(machine).member.id)),
+      etcdRemoveMember: (target, id) => call(target, (machine) => this.#remove(machine, id)),
+    };
+  }
+
+  #apply(machine: SimulatedMachine, text: string): void {
+    if (text === machine.role?.text) return;
+    const cluster = /clusterName: (\w+)/.exec(text)?.[1] ?? "";
+    const etcd = this.etcds.get(cluster);
+    if (etcd === undefined || etcd !== (machine.role?.etcd ?? etcd)) {
+      return this.violate(`${machine.id} came into ${cluster} unwiped`);
+    }
+    this.note(`${machine.id} gets a configuration of ${cluster}`);
+    machine.role = { text, cluster, etcd, isControlPlane: text.includes("controlplane") };
+    machine.goDown("booting");
+  }
+
+  #bootstrap(machine: SimulatedMachine): void {
+    if (machine.role === undefined) throw NO_ETCD;
+    if (machine.member !== undefined) return;
+    const { etcd, cluster } = machine.role;
+    this.note(`${machine.id} starts etcd`);
+    if (etcd.members.length > 0 && !etcd.isGivenUp) {
+      this.violate(`${cluster} was bootstrapped twice`);
+    }
+    machine.member = etcd.add(machine.id, machine.address, false);
+  }
+
+  #remove(asked: SimulatedMachine, id: bigint): void {
+    const { etcd } = etcdOf(asked);
+    const member = etcd.remove(id);
+    this.note(`the member of ${member.hostname} leaves etcd`);
+    if (etcd.isGivenUp) return;
+    if (!etcd.hasQuorum) this.violate(`etcd lost its quorum with ${member.hostname}`);
+    const machine = this.machines.find((each) => each.member === member);
+    if (machine !== undefined && this.#isToStay(machine)) {
+      this.violate(`${machine.id} is to stay and lost its member`);
+    }
+  }
+
+  #reset(machine: SimulatedMachine): void {
+    this.note(`${machine.id} is wiped`);
+    if (this.#isToStay(machine)) this.violate(`${machine.id} is to stay and was wiped`);
+    const hasVote = machine.isMember && !machine.member?.isLearner;
+    if (hasVote && !machine.role?.etcd.isGivenUp) {
+      this.violate(`${machine.id} was wiped with its vote in etcd`);
+    }
+    machine.goDown("booting");
+    machine.role = machine.member = undefined;
+  }
+
+  #isToStay({ id }: SimulatedMachine): boolean {
+    return peekResource(this.state, MachineSetNode, id)?.metadata.phase === "running";
+  }
+}
+
+// Made once: their stacks would take a good part of a run's time.
+const NOBODY = new CodedError("unavailable", "Nobody is there");
+const NO_ETCD = new CodedError("unavailable", "etcd is not running");
+
+function etcdOf({ role, member, isMember }: SimulatedMachine) {
+  if (role === undefined || member === undefined || !isMember) throw NO_ETCD;
+  return { etcd: role.etcd, member };
+}
