@@ -130,7 +130,8 @@ export function createBoot(core: MachineCore, signal: AbortSignal): Boot {
     signal,
     resources: new ResourceStore(version, core.clock),
     events: createEventQueue(createXids(nowMs)),
-    kernelLog: createKernelLog(nowMs),
+    // Receivers know a line by its number and clock, and no two boots take the same microseconds.
+    kernelLog: createKernelLog(nowMs, Math.floor(Math.random() * 1e6)),
     services: new Map(),
     images: new Set(),
     meta: new Map(core.disk.meta),

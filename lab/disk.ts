@@ -19,6 +19,8 @@ export interface Installation {
   readonly schematicText?: string;
   /** What the image added to its own command line; absent on disks of before that was kept. */
   readonly kernelArgs?: string;
+  /** The system in the other boot entry. */
+  readonly other?: Installation;
 }
 
 /** The partitions of a system disk that matter here. */

@@ -56,6 +56,8 @@ export async function sendKernelLines(boot: Boot): Promise<void> {
     boot,
     () => boot.config?.server.kernelLog ?? boot.server.kernelLog,
   );
+  // The tunnel gets its peer just after it appears, and a dial that fails costs a second.
+  await core.clock.sleep(0, signal);
   await sendKernelLog({
     log: boot.kernelLog,
     dial: (dialSignal) => dialFrom(boot, receiver, dialSignal),

@@ -28,6 +28,8 @@ export interface ImageFactoryOptions {
   readonly directory?: string;
 }
 
+const VERSIONS = ["v1.12.11", "v1.13.0", "v1.13.9", "v1.14.0-rc.1", "v1.14.0"];
+
 /** Starts a factory on loopback. */
 export async function startImageFactory(
   { port = 0, directory }: ImageFactoryOptions = {},
@@ -75,7 +77,7 @@ async function answer(
   known: ReadonlyMap<string, Schematic>,
   keep: (schematic: Schematic) => Promise<void>,
 ): Promise<Response> {
-  const { pathname } = new URL(request.url);
+  const { pathname, searchParams } = new URL(request.url);
   // A connection that stays open would keep the factory from ending.
   const headers = { connection: "close" };
   if (pathname === "/schematics" && request.method === "POST") {
@@ -92,6 +94,14 @@ async function answer(
   if (/^\/version\/v[^/]+\/extensions\/official$/.test(pathname)) {
     const names = ["siderolabs/iscsi-tools", "siderolabs/qemu-guest-agent"];
     return Response.json(names.map((name) => ({ name, ref: `${name}:v1.0.0` })), { headers });
+  }
+  if (/^\/version\/v[^/]+\/overlays\/official$/.test(pathname)) {
+    return Response.json([{ name: "rpi_generic", image: "siderolabs/sbc-raspberrypi" }], {
+      headers,
+    });
+  }
+  if (pathname === "/versions") {
+    return Response.json(searchParams.has("broken") ? ["v1.13.0"] : VERSIONS, { headers });
   }
   const schematic = known.get(/^\/schematics\/([0-9a-f]{64})$/.exec(pathname)?.[1] ?? "");
   return request.method === "GET" && schematic !== undefined

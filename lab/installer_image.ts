@@ -12,6 +12,7 @@
 
 import { CodedError } from "../base/errors.ts";
 import type { Boot } from "./boot.ts";
+import type { MachineCore, Quirks } from "./machine_core.ts";
 import { readSchematic } from "./schematic.ts";
 
 /** An installer image. */
@@ -28,16 +29,31 @@ export interface InstallerImage {
 
 const PULL_TIMEOUT_MS = 10_000;
 
+/** Images of ALT Orchestra have numbers of their own. */
+const ORCHESTRA = new Map([["v11.0", "v1.12.10"]]);
+
+/** Whether an image fails on a machine at this point. */
+export function failsAt(
+  { quirks }: MachineCore,
+  image: string,
+  point: Quirks["badImages"][string],
+): boolean {
+  return Object.entries(quirks.badImages).some(([text, at]) =>
+    at === point && image.includes(text)
+  );
+}
+
 /** Reads a reference: `host/…installer…[/schematic]:v1.2.3`; `undefined` for one without version. */
 export function readInstallerImage(
   image: string,
 ): Pick<InstallerImage, "version" | "schematic"> | undefined {
-  const match = /^(.+):(v?\d+\.\d+\.\d+[0-9A-Za-z.+-]*)(?:@sha256:[0-9a-f]{64})?$/.exec(image);
+  const match = /^(.+):(v?\d+\.\d+[0-9A-Za-z.+-]*)(?:@sha256:[0-9a-f]{64})?$/.exec(image);
   if (match === null) return undefined;
   const [, repository = "", tag = ""] = match;
+  const version = tag.startsWith("v") ? tag : `v${tag}`;
   const last = repository.split("/").at(-1) ?? "";
   return {
-    version: tag.startsWith("v") ? tag : `v${tag}`,
+    version: ORCHESTRA.get(version) ?? version,
     schematic: /^[0-9a-f]{64}$/.test(last) ? last : "",
   };
 }
@@ -55,6 +71,9 @@ export async function pullInstaller(
   const reference = readInstallerImage(image);
   if (reference === undefined) {
     throw new CodedError("invalidArgument", `install image "${image}" has no version tag`);
+  }
+  if (failsAt(core, image, "pull")) {
+    throw new CodedError("notFound", `failed to pull image "${image}": not found`);
   }
   const host = /^(?:127\.0\.0\.1|localhost):\d+(?=\/)/.exec(image)?.[0];
   if (host === undefined || reference.schematic === "") {

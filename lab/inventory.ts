@@ -23,6 +23,7 @@ import {
   VersionSpecSchema,
 } from "../proto/gen/talos/resource/runtime_pb.ts";
 import type { DiskHardware } from "./hardware.ts";
+import { readSchematic } from "./schematic.ts";
 import { isRecentTalos } from "./versions.ts";
 import { publishSystemDisk } from "./volumes.ts";
 import type { Boot } from "./boot.ts";
@@ -166,7 +167,11 @@ export function kernelCmdline({ kernelArgs }: Boot): string {
 }
 
 function publishExtensions(boot: Boot): void {
-  const layers = boot.core.extensions.map((extension) => {
+  const text = boot.core.disk.installation?.schematicText;
+  const extensions = text
+    ? readSchematic(text).extensions.map((name) => `${name.split("/").at(-1)}:v1.0.0`)
+    : boot.core.extensions;
+  const layers = extensions.map((extension) => {
     const [name = "", version = ""] = extension.split(":");
     return { name, version, extraInfo: "" };
   });

@@ -15,8 +15,8 @@ import {
 } from "../proto/gen/talos/machine_pb.ts";
 import { implementService, type Service } from "../rpc/grpc/service.ts";
 import type { Boot } from "./boot.ts";
+import { writeSystem } from "./boot_entries.ts";
 import { pullInstaller, readInstallerImage } from "./installer_image.ts";
-import { replaceSystem } from "./machine_service.ts";
 import { checkReady } from "./power.ts";
 import { setStage } from "./status.ts";
 import { publishSystemDisk } from "./volumes.ts";
@@ -64,8 +64,7 @@ export function lifecycleService(boot: Boot): Service {
         throw new CodedError("failedPrecondition", "Talos is not installed");
       }
       yield* working(boot, "upgrade", async () => {
-        boot.busyWith = undefined;
-        await replaceSystem(boot, image);
+        writeSystem(boot, image, await pullInstaller(boot, image));
       });
     },
   });
@@ -104,30 +103,37 @@ function checkSource(boot: Boot, image: string): string {
   return image;
 }
 
+/** The installer runs to its end whether or not anybody reads what it says. */
 async function* working(
   boot: Boot,
   what: "install" | "upgrade",
   finish: () => Promise<void>,
 ): AsyncGenerator<Progress> {
+  const ending = runInstaller(boot, what, finish);
+  yield message(`running ${what}`);
+  const last = await ending;
+  boot.signal.throwIfAborted();
+  yield* last;
+}
+
+async function runInstaller(
+  boot: Boot,
+  what: "install" | "upgrade",
+  finish: () => Promise<void>,
+): Promise<Progress[]> {
   const before = boot.stage;
   boot.busyWith = what;
   try {
-    setStage(boot, what === "install" ? "installing" : "upgrading");
-    yield message(`running ${what}`);
+    if (what === "install") setStage(boot, "installing");
     await boot.core.clock.sleep(boot.core.pace.installMs, boot.signal);
     boot.signal.throwIfAborted();
-    let code = 0;
-    try {
-      await finish();
-      yield message(`${what} done`);
-    } catch (error) {
-      boot.signal.throwIfAborted();
-      yield message(`${what} failed: ${formatError(error)}`);
-      code = codeOf(error) === "invalidArgument" ? EXIT_INVALID_INPUT : EXIT_FAILED;
-    }
-    yield exitCode(code);
+    await finish();
+    return [message(`${what} done`), exitCode(0)];
+  } catch (error) {
+    const code = codeOf(error) === "invalidArgument" ? EXIT_INVALID_INPUT : EXIT_FAILED;
+    return [message(`${what} failed: ${formatError(error)}`), exitCode(code)];
   } finally {
     boot.busyWith = undefined;
-    if (!boot.signal.aborted) setStage(boot, before);
+    if (what === "install" && !boot.signal.aborted) setStage(boot, before);
   }
 }

@@ -53,6 +53,10 @@ export interface Quirks {
   keepsWireguardKey: boolean;
   /** Nothing that it tells of its stages arrives. */
   losesStatusEvents: boolean;
+  /** It does not forget the system before an upgrade when it is ready. */
+  keepsFallback: boolean;
+  /** What goes wrong with images whose reference holds a text: the pull, the installer, the boot. */
+  badImages: Readonly<Record<string, "pull" | "install" | "boot">>;
 }
 
 /** A machine as most are. */
@@ -61,6 +65,8 @@ export const NO_QUIRKS: Readonly<Quirks> = {
   ignoredResets: 0,
   keepsWireguardKey: false,
   losesStatusEvents: false,
+  keepsFallback: false,
+  badImages: {},
 };
 
 /** The parts of a machine that survive a loss of power. */

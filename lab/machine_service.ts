@@ -13,17 +13,12 @@ import { type Handlers, implementService, type Service } from "../rpc/grpc/servi
 import { applyTo } from "./activate.ts";
 import { applyConfiguration } from "./apply.ts";
 import type { Boot } from "./boot.ts";
+import { switchEntries, upgradeAndReboot } from "./boot_entries.ts";
 import { bootstrapEtcd } from "./etcd_member.ts";
 import { etcdHandlers } from "./etcd_calls.ts";
-import { pullInstaller } from "./installer_image.ts";
+import { pullInstaller, readInstallerImage } from "./installer_image.ts";
 import { logHandlers } from "./log_calls.ts";
-import {
-  checkReady,
-  requestReboot,
-  requestReset,
-  requestShutdown,
-  requestUpgradeReboot,
-} from "./power.ts";
+import { checkReady, requestReboot, requestReset, requestShutdown } from "./power.ts";
 import { setMeta } from "./status.ts";
 import { serviceHandlers } from "./service_calls.ts";
 
@@ -92,12 +87,18 @@ function powerHandlers(boot: Boot): MachineHandlers {
       requestReset(boot, request);
       return { messages: [{ actorId }] };
     },
-    upgrade: async ({ image, preserve, stage, force }) => {
+    rollback: () => {
+      checkReady(boot);
+      switchEntries(boot);
+      requestReboot(boot, actorId);
+      return { messages: [{}] };
+    },
+    upgrade: async (request) => {
+      const { preserve, stage, force } = request;
       if (boot.stage === "maintenance" && (preserve || stage || force)) {
         throw new CodedError("unimplemented", "upgrade options are not supported in maintenance");
       }
-      await replaceSystem(boot, image);
-      requestUpgradeReboot(boot);
+      await upgradeAndReboot(boot, request);
       return { messages: [{ ack: "Upgrade request received", actorId }] };
     },
   };
@@ -108,18 +109,6 @@ function laterReboot(boot: Boot): void {
   void boot.core.clock.sleep(0, boot.signal).then(() => {
     if (!boot.signal.aborted && boot.busyWith === undefined) requestReboot(boot);
   });
-}
-
-/** Writes another system to the disk, as an upgrade does. */
-export async function replaceSystem(boot: Boot, image: string): Promise<void> {
-  checkReady(boot);
-  const { disk } = boot.core;
-  const installer = await pullInstaller(boot, image);
-  checkReady(boot);
-  if (disk.installation === undefined) {
-    throw new CodedError("failedPrecondition", "Talos is not installed");
-  }
-  disk.installation = { ...disk.installation, image, ...installer };
 }
 
 function systemHandlers(boot: Boot): MachineHandlers {
@@ -178,10 +167,11 @@ function imageHandlers(boot: Boot): MachineHandlers {
     imageList: async function* () {
       for (const name of boot.images) yield await Promise.resolve({ name, size: 1_000_000n });
     },
-    imagePull: ({ reference }) => {
+    imagePull: async ({ reference }) => {
       if (!/^[^\s]+:[^\s:/]+$/.test(reference)) {
         throw new CodedError("invalidArgument", `invalid image reference "${reference}"`);
       }
+      if (readInstallerImage(reference) !== undefined) await pullInstaller(boot, reference);
       boot.images.add(reference);
       return { messages: [{}] };
     },

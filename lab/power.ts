@@ -51,9 +51,9 @@ export function requestShutdown(boot: Boot, actorId = ""): void {
   depart(boot, { sequence: "shutdown", stage: "shutting down", how: "off", actorId });
 }
 
-/** Restarts the machine after its system was replaced. */
-export function requestUpgradeReboot(boot: Boot): void {
-  depart(boot, { sequence: "upgrade", stage: "upgrading", how: "reboot" });
+/** Replaces the system and restarts the machine. */
+export function requestUpgradeReboot(boot: Boot, prepare: () => Promise<void>): void {
+  depart(boot, { sequence: "upgrade", stage: "upgrading", how: "reboot", prepare });
 }
 
 /**

@@ -18,6 +18,7 @@ import {
   isConfigured,
   isControlPlane,
 } from "./boot.ts";
+import { failsToBoot } from "./boot_entries.ts";
 import { runEtcd } from "./etcd_member.ts";
 import { stableHostname } from "./hardware.ts";
 import { pullInstaller } from "./installer_image.ts";
@@ -35,6 +36,10 @@ export type Spawn = (name: string, run: () => Promise<void>) => void;
 /** Takes a machine from power-on to running; returns when the boot is over or fully up. */
 export async function runSequences(boot: Boot, spawn: Spawn): Promise<void> {
   await inSequence(boot, "initialize", () => initialize(boot));
+  if (failsToBoot(boot)) {
+    await tellFailure(boot);
+    return await restart(boot);
+  }
   if (!isConfigured(boot)) await waitForConfig(boot);
   const { core } = boot;
   if (core.disk.installation === undefined && !isRecentTalos(boot.version)) {

@@ -29,6 +29,9 @@ import type { ServiceState } from "./boot.ts";
 /** The META key of the machine's unique token. */
 export const META_UNIQUE_TOKEN = 0x10;
 
+/** The META key that lets a system which fails go back to the one before its upgrade. */
+export const META_UPGRADE = 0x06;
+
 /** The META key of a UUID that replaces the one of the hardware. */
 export const META_UUID_OVERRIDE = 0x0f;
 
@@ -97,6 +100,9 @@ export function setStage(boot: Boot, stage: MachineStage): void {
 /** Tells stage and readiness where they changed. */
 export function publishStatus(boot: Boot): void {
   const unmet = unmetConditions(boot);
+  const isProven = boot.stage === "running" && unmet.length === 0 &&
+    !boot.core.quirks.keepsFallback;
+  if (isProven && boot.meta.has(META_UPGRADE)) setMeta(boot, META_UPGRADE, undefined);
   const { resource, event } = STAGES[boot.stage];
   const status = { ready: unmet.length === 0, unmetConditions: unmet };
   const spec = create(MachineStatusSpecSchema, { stage: resource, status });

@@ -10,6 +10,7 @@
  * @module
  */
 
+import { JobTable } from "./jobs.ts";
 import type { NodeRecord, NodeTable } from "./node_table.ts";
 
 /** A workload that keeps its number of pods. */
@@ -61,6 +62,7 @@ interface Replica {
 
 /** The pods by namespace and name. */
 export class PodTable {
+  readonly jobs = new JobTable();
   readonly #nodes: NodeTable;
   readonly #deployments = new Set<Deployment>([DNS]);
   readonly #replicas = new Map<string, Replica>();
