@@ -14,6 +14,7 @@ import type { PeerTable } from "../link/peers.ts";
 import type { ConfigPatch } from "../resources/config/config_patch.ts";
 import type { TalosApi } from "../talos/api.ts";
 import type { Visit } from "../talos/visit.ts";
+import type { SchematicPort } from "./config/schematic_change.ts";
 import { clusterSecretsRotationStatusController } from "./rotation/cluster_secrets_rotation_status.ts";
 import { secretRotationController } from "./rotation/secret_rotation.ts";
 import { clusterBootstrapStatusController } from "./cluster/cluster_bootstrap_status.ts";
@@ -56,10 +57,7 @@ import { machineConfigDiffsController } from "./config/machine_config_diffs.ts";
 import { machinePendingUpdatesController } from "./config/machine_pending_updates.ts";
 import { machineInstallationController } from "./config/machine_installation.ts";
 import { machineJoinConfigController } from "./config/machine_join_config.ts";
-import {
-  schematicConfigurationController,
-  type SchematicPort,
-} from "./config/schematic_configuration.ts";
+import { schematicConfigurationController } from "./config/schematic_configuration.ts";
 import { linkPeerController } from "./link/link_peer.ts";
 import { nodeTokenController, type NodeTokenPort } from "./link/node_token.ts";
 import { nodeTokenStatusController } from "./link/node_token_status.ts";
@@ -78,6 +76,15 @@ import { bmcConfigController } from "./provider/bmc_config.ts";
 import { type BackendPort, backendStatusController } from "./system/backend_status.ts";
 import { type MirrorPort, talosSessionController } from "./talos/session.ts";
 import { type SessionHealthPort, talosSessionStatusController } from "./talos/session_status.ts";
+import { healthCheckController } from "./upgrade/health_check.ts";
+import { kernelArgsStatusController } from "./upgrade/kernel_args_status.ts";
+import { machineExtensionsController } from "./upgrade/machine_extensions.ts";
+import { machineExtensionsStatusController } from "./upgrade/machine_extensions_status.ts";
+import { machineUpgradeController } from "./upgrade/machine_upgrade.ts";
+import { machineUpgradeStatusController } from "./upgrade/machine_upgrade_status.ts";
+import { talosUpgradeStatusController } from "./upgrade/talos_upgrade_status.ts";
+import type { UpgradePorts } from "./upgrade/upgrade_calls.ts";
+import { upgradeRolloutController } from "./upgrade/upgrade_rollout.ts";
 
 /** What controllers reach outside the state. */
 export interface Adapters extends NodeTokenPort {
@@ -94,6 +101,7 @@ export interface Adapters extends NodeTokenPort {
   readonly installImages: InstallImageSource;
   readonly schematics: SchematicPort;
   readonly providers: ProviderPort;
+  readonly lastLogLines: UpgradePorts["lastLogLines"];
   readonly teardown: TeardownPort;
   readonly nodes: NodePort;
   /** Makes a random UUID for a cluster. */
@@ -137,6 +145,14 @@ export function controllerCatalogue(adapters: Adapters): Controller[] {
     machineSetSlotsController(adapters),
     clusterMachineConfigStatusController(adapters),
     machineConfigDiffsController(adapters),
+    machineUpgradeController(adapters),
+    machineUpgradeStatusController(),
+    machineExtensionsController(),
+    machineExtensionsStatusController(),
+    kernelArgsStatusController(),
+    upgradeRolloutController(adapters),
+    healthCheckController(adapters),
+    talosUpgradeStatusController(),
     machinePendingUpdatesController(),
     machineSetConfigStatusController(),
     clusterBootstrapStatusController(adapters),

@@ -9,6 +9,7 @@
 import type { Clock } from "../base/clock.ts";
 import { codeOf, formatError } from "../base/errors.ts";
 import type { CallOptions, KubernetesCaller, KubernetesReply } from "./caller.ts";
+import { type JobCalls, jobCalls } from "./jobs.ts";
 import { type NodeNews, watchNodes } from "./node_watch.ts";
 import {
   asText,
@@ -46,7 +47,7 @@ export type Eviction =
   };
 
 /** The calls. All but `health` throw a `CodedError`: `unavailable` when nobody answers in time. */
-export interface KubernetesApi {
+export interface KubernetesApi extends JobCalls {
   /** Whether the API is ready to serve; one that hangs is not, and that is known within seconds. */
   health(target: KubernetesTarget, options?: CallOptions): Promise<KubernetesHealth>;
   listNodes(target: KubernetesTarget, options?: CallOptions): Promise<readonly KubernetesNode[]>;
@@ -105,6 +106,7 @@ export function createKubernetesApi(caller: KubernetesCaller, clock: Clock): Kub
     listPods: (target, node, options) => listPods(caller, target, node, options),
     listLeavingPods: async (target, node, options) =>
       (await listPods(caller, target, node, options)).filter(mustLeave),
+    ...jobCalls(caller),
     evict: (target, pod, options) => evict(caller, target, pod, options),
     deleteNode: async (target, node, options) => {
       const path = `/api/v1/nodes/${encodeURIComponent(node)}`;

@@ -23,6 +23,10 @@ import { PublicKeyLastActive } from "./auth/public_key_last_active.ts";
 import { IdentityStatus } from "./auth/identity_status.ts";
 import { ServiceAccountStatus } from "./auth/service_account_status.ts";
 import { UNWRITTEN_AUTH } from "./auth/unwritten.ts";
+import { KubernetesHealthCheck } from "./kubernetes/kubernetes_health_check.ts";
+import { KubernetesHealthCheckStatus } from "./kubernetes/kubernetes_health_check_status.ts";
+import { KubernetesVersion } from "./kubernetes/kubernetes_version.ts";
+import { MachineUpgradeStatus } from "./machine/machine_upgrade_status.ts";
 import { RotateTalosCA } from "./rotation/rotate_talos_ca.ts";
 import { RotateKubernetesCA } from "./rotation/rotate_kubernetes_ca.ts";
 import { SecretRotation } from "./rotation/secret_rotation.ts";
@@ -130,13 +134,18 @@ import { ResourceDefinition } from "./system/resource_definition.ts";
 import { SysVersion } from "./system/sys_version.ts";
 import { UNWRITTEN_SYSTEM } from "./system/unwritten.ts";
 import { ClusterMachineTalosVersion } from "./talos/cluster_machine_talos_version.ts";
+import { ExtensionsConfiguration } from "./talos/extensions_configuration.ts";
+import { KernelArgs } from "./talos/kernel_args.ts";
+import { KernelArgsStatus } from "./talos/kernel_args_status.ts";
+import { MachineExtensions } from "./talos/machine_extensions.ts";
+import { MachineExtensionsStatus } from "./talos/machine_extensions_status.ts";
 import { SchematicConfiguration } from "./talos/schematic_configuration.ts";
 import { TalosConfig } from "./talos/talos_config.ts";
 import { TalosSession } from "./talos/talos_session.ts";
 import { TalosSessionStatus } from "./talos/talos_session_status.ts";
 import { TalosUpgradeStatus } from "./talos/talos_upgrade_status.ts";
 import { OfferedTalosVersion } from "./talos/talos_version.ts";
-import { UNWRITTEN_TALOS } from "./talos/unwritten.ts";
+import { UpgradeRollout } from "./talos/upgrade_rollout.ts";
 
 /** All declared types, by area and then by name of their file; unwritten and copied ones last. */
 export const CATALOGUE: readonly ResourceType[] = [
@@ -242,6 +251,16 @@ export const CATALOGUE: readonly ResourceType[] = [
   TalosSession,
   TalosSessionStatus,
   OfferedTalosVersion,
+  KubernetesVersion,
+  MachineExtensionsStatus,
+  MachineExtensions,
+  KernelArgsStatus,
+  KernelArgs,
+  ExtensionsConfiguration,
+  KubernetesHealthCheck,
+  KubernetesHealthCheckStatus,
+  MachineUpgradeStatus,
+  UpgradeRollout,
   TalosUpgradeStatus,
   AccessPolicy,
   Identity,
@@ -265,6 +284,5 @@ export const CATALOGUE: readonly ResourceType[] = [
   ...UNWRITTEN_MACHINE,
   ...UNWRITTEN_MEDIA,
   ...UNWRITTEN_SYSTEM,
-  ...UNWRITTEN_TALOS,
   ...MIRRORED,
 ];

@@ -131,7 +131,7 @@ export const ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN =
 /** On a Link: the machine came back without its token after a silence. */
 export const ANNOTATION_RECLAIMED_WITHOUT_NODE_TOKEN =
   "batuta.altlinux.org/reclaimed-without-node-token";
-/** On a TalosVersion: the version of Talos inside the image that is offered under this version. */
+/** The Talos inside the image: of a TalosVersion, or on the options of a machine that was upgraded. */
 export const ANNOTATION_TALOS_VERSION = "batuta.altlinux.org/talos-version";
 /** On a Link: the WireGuard key that an operator has revoked. */
 export const ANNOTATION_REVOKED_KEY = "batuta.altlinux.org/revoked-key";
@@ -181,6 +181,26 @@ export const ANNOTATION_RESET_IN_BOOT = "batuta.altlinux.org/reset-in-boot";
  * made of; empty for one that was taken as the machine has it.
  */
 export const ANNOTATION_SCHEMATIC_SHA256 = "batuta.altlinux.org/schematic-sha256";
+/** On a SchematicConfiguration: hash of what users wished of the image when it was decided. */
+export const ANNOTATION_SCHEMATIC_WISH = "batuta.altlinux.org/schematic-wish";
+/** Beside it: the schematic that the machine came with, then earlier decisions as `wish=schematic`. */
+export const ANNOTATION_EARLIER_SCHEMATICS = "batuta.altlinux.org/earlier-schematics";
+/** Beside it: why the image that is wished cannot be had; the spec is still that of the one before. */
+export const ANNOTATION_SCHEMATIC_ERROR = "batuta.altlinux.org/schematic-error";
+/** On a cluster, a machine set or its node: the ID of the schematic that images are made from. */
+export const ANNOTATION_SCHEMATIC = "batuta.altlinux.org/schematic";
+/** On a cluster, a machine set or its node: how long the drain before an upgrade may take. */
+export const ANNOTATION_DRAIN_TIMEOUT = "batuta.altlinux.org/drain-timeout";
+/** Beside it: `always`, or the version for which pods that stay longer go down with their node. */
+export const ANNOTATION_REBOOT_ANYWAY = "batuta.altlinux.org/reboot-anyway";
+/** On a cluster: a new value has failed upgrades tried again. */
+export const ANNOTATION_UPGRADE_ATTEMPT = "batuta.altlinux.org/upgrade-attempt";
+/** On an UpgradeRollout: the tickets of the machines that may begin, with spaces between them. */
+export const ANNOTATION_ADMITTED = "batuta.altlinux.org/admitted";
+/** On an UpgradeRollout: why no further machine begins. */
+export const ANNOTATION_HELD_BY = "batuta.altlinux.org/held-by";
+/** On an UpgradeRollout and the status of a health check: the moment that a run of its job is for. */
+export const ANNOTATION_CHECK_ROUND = "batuta.altlinux.org/check-round";
 /** On a configuration status: when the machine was last told to reset, and said yes. */
 export const ANNOTATION_RESET_AT = "batuta.altlinux.org/reset-at";
 /** On a configuration status of a machine that leaves: the step it is at, and since when. */

@@ -37,6 +37,7 @@ import {
 } from "./provider/infra_machine_rules.ts";
 import { infraProviderRules } from "./provider/infra_provider_rules.ts";
 import { rotationRules } from "./rotation/rotation_rules.ts";
+import { extensionsRules, healthCheckRules, kernelArgsRules } from "./talos/upgrade_rules.ts";
 
 const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
   accessPolicyRules,
@@ -47,6 +48,9 @@ const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
   machineSetNodeRules,
   nodeForceDestroyRequestRules,
   configPatchRules,
+  extensionsRules,
+  kernelArgsRules,
+  healthCheckRules,
   configPatchRequestRules,
   grpcTunnelConfigRules,
   joinTokenRules,

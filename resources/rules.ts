@@ -29,7 +29,7 @@ export interface RuleContext {
   faultsBySchema(schema: string, data: string): readonly string[];
   /** What is wrong with a text of that kind; `undefined` when nothing is. */
   readonly problemOf: Readonly<
-    Record<"patch" | "labelSelector" | "diskSelector", (text: string) => string | undefined>
+    Record<"patch" | "labelSelector" | "diskSelector" | "job", (text: string) => string | undefined>
   >;
 }
 

@@ -24,6 +24,7 @@ import {
 import { type Installation, installSystem } from "./install.ts";
 import type { TalosSession, TalosSessions } from "./session.ts";
 import type { TalosTarget } from "./target.ts";
+import { type UpgradeCalls, upgradeCalls } from "./upgrade.ts";
 import { clusterVolumes, type MachineDisk, readDisks } from "./volumes.ts";
 
 /** Options of each call. */
@@ -70,7 +71,7 @@ export interface LinksAnswer {
 }
 
 /** Calls on machines. */
-export interface TalosApi {
+export interface TalosApi extends UpgradeCalls {
   version(target: TalosTarget, options?: TalosCallOptions): Promise<TalosVersionAnswer>;
   /** The network links of a machine, physical or not. */
   links(target: TalosTarget, options?: TalosCallOptions): Promise<LinksAnswer>;
@@ -264,6 +265,7 @@ export function createTalosApi(sessions: TalosSessions): TalosApi {
     etcdRemoveMember: async (target, memberId, options) => {
       await machine(target).etcdRemoveMemberByID({ memberId }, bounded(options, ETCD_TIMEOUT_MS));
     },
+    ...upgradeCalls(sessions),
     readDisks: (target, options) => readDisks(sessions.open(target).state, bounded(options)),
     install: (target, what, options) =>
       installSystem(sessions.open(target), what, bounded(options, INSTALL_TIMEOUT_MS)),

@@ -8,6 +8,7 @@
 
 import { CodedError, codeOf } from "../base/errors.ts";
 import { ContainerdNamespace, ContainerDriver } from "../proto/gen/talos/common_pb.ts";
+import type { LifecycleServiceInstallProgress } from "../proto/gen/talos/machine_pb.ts";
 import type { TalosSession } from "./session.ts";
 
 /** What is installed, and where. */
@@ -18,7 +19,7 @@ export interface Installation {
 }
 
 /** The system's own containers, not those of Kubernetes. */
-const CONTAINERD = {
+export const CONTAINERD = {
   driver: ContainerDriver.CONTAINERD,
   namespace: ContainerdNamespace.NS_SYSTEM,
 };
@@ -40,26 +41,34 @@ export async function installSystem(
   options: { readonly timeoutMs: number; readonly signal?: AbortSignal },
 ): Promise<void> {
   for await (const _ of images.pull({ containerd: CONTAINERD, imageRef: image }, options));
-  const lines: string[] = [];
-  let exitCode: number | undefined;
   try {
-    const progress = lifecycle.install({
+    const { exitCode, words } = await followInstaller(lifecycle.install({
       containerd: CONTAINERD,
       source: { imageName: image },
       destination: { disk },
-    }, options);
-    for await (const { progress: step } of progress) {
-      if (step?.response.case === "message") lines.push(step.response.value.trim());
-      if (step?.response.case === "exitCode") exitCode = step.response.value;
-    }
+    }, options));
+    if (exitCode !== 0) throw new CodedError("unavailable", words);
   } catch (error) {
     if (codeOf(error) !== "alreadyExists") throw error;
-    exitCode = 0;
-  }
-  if (exitCode !== 0) {
-    const words = lines.filter((line) => line !== "").slice(-LAST_LINES).join("; ");
-    const how = exitCode === undefined ? "did not end" : `ended with code ${exitCode}`;
-    throw new CodedError("unavailable", `The installer ${how}${words && `: ${words}`}`);
   }
   await machine.reboot({}, { ...options, timeoutMs: REBOOT_TIMEOUT_MS });
+}
+
+/** Reads what an installer says until it ends; the code is absent where it was not told. */
+export async function followInstaller(
+  stream: AsyncIterable<{ readonly progress?: LifecycleServiceInstallProgress | undefined }>,
+): Promise<{ readonly exitCode: number | undefined; readonly words: string }> {
+  let lines: string[] = [];
+  let exitCode: number | undefined;
+  for await (const { progress } of stream) {
+    const response = progress?.response;
+    if (response?.case === "exitCode") exitCode = response.value;
+    if (response?.case !== "message" || response.value.trim() === "") continue;
+    lines = [...lines, response.value.trim()].slice(-LAST_LINES);
+  }
+  const how = exitCode === undefined ? "did not end" : `ended with code ${exitCode}`;
+  return {
+    exitCode,
+    words: `The installer ${how}${lines.length > 0 ? `: ${lines.join("; ")}` : ""}`,
+  };
 }

@@ -28,6 +28,7 @@ import {
   LABEL_MACHINE_SET,
   LABEL_NODE_NAME,
 } from "../../resources/labels.ts";
+import { isPending, MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { clusterLockOf, machineLockOf } from "../rollout/turn.ts";
 import { allocationOf, sizeOf } from "./allocation.ts";
 import { listed } from "./listed.ts";
@@ -38,6 +39,7 @@ const INPUTS = {
   /** All machines of the cluster: names are unique among them. */
   clusterMachines: siblings(ClusterMachineStatus, LABEL_CLUSTER),
   pending: many(MachinePendingUpdate, LABEL_MACHINE_SET),
+  upgrades: many(MachineUpgrade, LABEL_MACHINE_SET),
   cluster: parent(Cluster, LABEL_CLUSTER),
   allocation: one(MachineSetAllocation),
 };
@@ -69,7 +71,7 @@ export function machineSetStatusController(
 
 function membersOf(
   { metadata: { id } }: Resource<typeof MachineSet>,
-  { nodes, clusterMachines, pending, cluster }: FactsOf<typeof INPUTS>,
+  { nodes, clusterMachines, pending, upgrades, cluster }: FactsOf<typeof INPUTS>,
 ) {
   const isClusterLocked = clusterLockOf(cluster?.metadata) !== undefined;
   const locked = new Set(
@@ -83,13 +85,14 @@ function membersOf(
   const machines: typeof clusterMachines = clusterMachines.filter(({ metadata }) =>
     metadata.labels[LABEL_MACHINE_SET] === id
   );
-  return { nodes, machines, clusterMachines, lockedUpdates };
+  const isUpgrading = upgrades.some(({ spec }) => isPending(spec, cluster?.spec.talosVersion));
+  return { nodes, machines, clusterMachines, lockedUpdates, ...(isUpgrading && { isUpgrading }) };
 }
 
 /** Derives the status, and what to give up when the set is being removed. */
 export function planMachineSetStatus(
   set: Resource<typeof MachineSet>,
-  { nodes, machines, clusterMachines, lockedUpdates, allocation }: MachineSetFacts,
+  { nodes, machines, clusterMachines, lockedUpdates, allocation, isUpgrading }: MachineSetFacts,
 ): Plan<typeof MachineSetStatus, TearDownNodes> {
   const requested = nodes.filter(({ metadata }) => metadata.phase === "running");
   const wanted = wantedOf(set, requested.length);
@@ -131,7 +134,7 @@ export function planMachineSetStatus(
     ? MachineSetPhase.ScalingUp
     : nodes.length > wanted
     ? MachineSetPhase.ScalingDown
-    : phaseOf(wanted, machines, error !== "", lockedUpdates);
+    : phaseOf(wanted, machines, error !== "", lockedUpdates, isUpgrading);
   const shortage = isLacking ? allocation?.spec.reason ?? "" : "";
   const ready = phase === MachineSetPhase.Running && spec.machines.healthy === requested.length;
   return {
@@ -155,6 +158,7 @@ function phaseOf(
   machines: readonly Resource<typeof ClusterMachineStatus>[],
   hasError: boolean,
   lockedUpdates: ReadonlySet<string>,
+  isUpgrading = false,
 ): MachineSetPhase {
   const present = machines.filter(({ spec }) => !spec.isRemoved);
   if (present.length < requested) return MachineSetPhase.ScalingUp;
@@ -166,6 +170,7 @@ function phaseOf(
   if (present.some(({ metadata }) => !(ANNOTATION_WAS_READY in metadata.annotations))) {
     return MachineSetPhase.ScalingUp;
   }
+  if (isUpgrading) return MachineSetPhase.Upgrading;
   // What is locked is where its user wants it.
   return present.every(({ metadata, spec }) =>
       spec.configUpToDate || lockedUpdates.has(metadata.id)

@@ -15,6 +15,7 @@ import { type FactsOf, one, parent } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
 import { CodedError, codeOf, formatError } from "../../base/errors.ts";
 import type { Resource } from "../../cosi/resource.ts";
+import { talosMinor } from "../../lang/version.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
@@ -25,6 +26,7 @@ import { ClusterMachineConfigPatch } from "../../resources/config/cluster_machin
 import { MachineConfigGenOption } from "../../resources/config/machine_config_gen_option.ts";
 import {
   ANNOTATION_HOSTNAME,
+  ANNOTATION_TALOS_VERSION,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
 } from "../../resources/labels.ts";
@@ -95,6 +97,7 @@ export function planClusterMachineConfig(
     const text = generate(machine, { secrets, version, balancer, joinConfig, patches }, {
       image,
       disk,
+      upgradedTo: genOptions?.metadata.annotations[ANNOTATION_TALOS_VERSION] ?? "",
       isDiscoverable: features?.disablePublicDiscoveryService !== true,
     });
     const hostname = configFacts(parseDocuments(text)).hostname;
@@ -133,7 +136,12 @@ type Sources = {
 function generate(
   machine: Resource<typeof ClusterMachine>,
   { secrets, version, balancer, joinConfig, patches }: Sources,
-  install: { readonly image: string; readonly disk: string; readonly isDiscoverable: boolean },
+  install: {
+    readonly image: string;
+    readonly disk: string;
+    readonly upgradedTo: string;
+    readonly isDiscoverable: boolean;
+  },
 ): string {
   const { labels } = machine.metadata;
   const contract = parseContract(version.spec.version);
@@ -157,7 +165,9 @@ function generate(
   const content = patches.spec.patches.filter((patch) => installDiskOf(patch) === undefined);
   const own = patchedDiskSelector(content) === undefined ? [] : [WITHOUT_DISK_SELECTOR];
   const text = applyPatches(base, [...join, ...content, ...own]);
-  refuseInvalid(text, version.spec.version);
+  // Patches may use what an upgrade has brought; what is generated stays with the contract.
+  const isNewer = talosMinor(install.upgradedTo) > talosMinor(version.spec.version);
+  refuseInvalid(text, isNewer ? install.upgradedTo : version.spec.version);
   return text;
 }
 

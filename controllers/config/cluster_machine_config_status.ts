@@ -21,6 +21,7 @@ import type { Plan } from "../../cosi/plan.ts";
 import type { Clock } from "../../base/clock.ts";
 import { codeOf, formatError } from "../../base/errors.ts";
 import type { Resource } from "../../cosi/resource.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
@@ -69,6 +70,7 @@ const INPUTS = {
   current: one(ClusterMachineConfigStatus),
   status: PRESENT_STATUS,
   installation: one(MachineInstallation),
+  contract: quiet(parent(ClusterConfigVersion, LABEL_CLUSTER)),
   wishes: quiet(group(DISK_WISH_INPUTS)),
   leaving: unread(group(REMOVAL_INPUTS)),
   live: LIVE_STATUS,

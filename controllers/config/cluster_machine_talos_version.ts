@@ -3,17 +3,14 @@
 /** Names the Talos version and the schematic that a machine of a cluster is to run. @module */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { type FactsOf, one, parent } from "../../cosi/inputs.ts";
+import { type FactsOf, one } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
-import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterMachineTalosVersion } from "../../resources/talos/cluster_machine_talos_version.ts";
 import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
 
 const INPUTS = {
-  cluster: parent(Cluster, LABEL_CLUSTER),
   schematic: one(SchematicConfiguration),
 };
 
@@ -31,16 +28,15 @@ export function clusterMachineTalosVersionController(): Controller {
   });
 }
 
-/** Derives the version from the cluster. */
+/** Takes the version that the schematic was checked for. */
 export function planClusterMachineTalosVersion(
   { metadata: { labels } }: Resource<typeof ClusterMachine>,
-  { cluster, schematic }: TalosVersionFacts,
+  { schematic }: TalosVersionFacts,
 ): Plan<typeof ClusterMachineTalosVersion> {
-  if (cluster === undefined) return wait("the cluster does not exist");
   if (schematic === undefined) return wait("the schematic of its image is not decided yet");
   return {
     kind: "write",
     labels,
-    spec: { talosVersion: cluster.spec.talosVersion, schematicId: schematic.spec.schematicId },
+    spec: { talosVersion: schematic.spec.talosVersion, schematicId: schematic.spec.schematicId },
   };
 }

@@ -24,7 +24,7 @@ export interface InstallerFields {
 }
 
 /** The schematic without any extension or argument, for machines whose image names none. */
-const PLAIN_SCHEMATIC = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba";
+export const PLAIN_SCHEMATIC = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba";
 
 /** A site's own rule. */
 export type InstallerTemplate = (fields: InstallerFields) => string;

@@ -6,14 +6,17 @@
  * @module
  */
 
+import type { Found } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
+import type { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
 import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { ANNOTATION_APPLIED_IN_BOOT, ANNOTATION_APPLYING_SHA256 } from "../../resources/labels.ts";
 import type { MachineInstallation } from "../../resources/machine/machine_installation.ts";
 import type { TalosApi } from "../../talos/api.ts";
+import { isTooOld } from "../upgrade/fitness.ts";
 import {
   type ApplyAction,
   type ConfigAction,
@@ -27,6 +30,7 @@ import { failureText, needsInstallCall, systemDiskOf } from "./installation_plan
 /** What is decided here, beside the facts of the configuration. */
 export interface GateFacts extends ConfigStatusFacts {
   readonly installation: Resource<typeof MachineInstallation> | undefined;
+  readonly contract?: Found<typeof ClusterConfigVersion>;
   /** Which disk users want the system on. */
   readonly wishes: DiskWishes;
 }
@@ -66,6 +70,11 @@ export function planInstalled<F extends GateFacts>(
   const isRestarting = installation !== undefined && installation.spec.installingInBoot === boot;
   if (isRestarting || needsInstallCall(facts.status) && systemDiskOf(facts.status) === "") {
     return pause("the system is being installed");
+  }
+  if (current === undefined && isTooOld(facts.status, facts.contract)) {
+    return wait(
+      "the machine is upgraded first: its Talos is older than the cluster's configurations",
+    );
   }
   const annotations = current?.metadata.annotations ?? {};
   const wasTold = current !== undefined &&

@@ -7,11 +7,15 @@ import { type FactsOf, one } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { MachineConfigGenOption } from "../../resources/config/machine_config_gen_option.ts";
+import { ANNOTATION_TALOS_VERSION } from "../../resources/labels.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterMachineTalosVersion } from "../../resources/talos/cluster_machine_talos_version.ts";
 
 const INPUTS = {
   wanted: one(ClusterMachineTalosVersion),
+  upgrade: one(MachineUpgrade),
+  current: one(MachineConfigGenOption),
 };
 
 /** What the options follow from besides the machine. */
@@ -31,14 +35,22 @@ export function machineConfigGenOptionsController(): Controller {
 /** Collects the facts of the install image; a machine outside a cluster names no version. */
 export function planMachineConfigGenOptions(
   { spec }: Resource<typeof MachineStatus>,
-  { wanted }: GenOptionsFacts,
+  { wanted, upgrade, current }: GenOptionsFacts,
 ): Plan<typeof MachineConfigGenOption> {
+  const before = current?.spec.installImage;
+  const installed = upgrade?.spec.installed;
+  // The image in a configuration serves the first installation only: an upgrade changes none.
+  const isKept = wanted !== undefined && Boolean(before?.talosVersion) &&
+    (upgrade === undefined || installed !== undefined);
+  const image = isKept ? before : wanted?.spec;
+  const isUpgraded = installed !== undefined && installed.version !== image?.talosVersion;
   return {
     kind: "write",
+    annotations: isUpgraded ? { [ANNOTATION_TALOS_VERSION]: installed.talos } : {},
     spec: {
       installImage: {
-        talosVersion: wanted?.spec.talosVersion ?? "",
-        schematicId: wanted?.spec.schematicId ?? "",
+        talosVersion: image?.talosVersion ?? "",
+        schematicId: image?.schematicId ?? "",
         schematicInitialized: spec.schematic !== undefined,
         schematicInvalid: spec.schematic?.invalid ?? false,
         platform: spec.platformMetadata?.platform ?? "",

@@ -7,14 +7,16 @@
  */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { type FactsOf, one } from "../../cosi/inputs.ts";
+import { type FactsOf, type Found, one } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { MachinePendingUpdate } from "../../resources/config/machine_pending_update.ts";
+import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { diffWithHeader } from "../../talos/config/diff.ts";
+import { isSameImage } from "../upgrade/system_image.ts";
 import { redactedText } from "./config_text.ts";
 
 const INPUTS = {
@@ -30,10 +32,10 @@ export function machinePendingUpdatesController(): Controller {
   return defineController({
     name: "config.MachinePendingUpdatesController",
     primary: ClusterMachine,
-    inputs: INPUTS,
+    inputs: { ...INPUTS, upgrade: one(MachineUpgrade) },
     output: MachinePendingUpdate,
     keepsPrimary: false,
-    plan: planMachinePendingUpdate,
+    plan: (machine, facts) => withUpgrade(planMachinePendingUpdate(machine, facts), facts.upgrade),
   });
 }
 
@@ -54,4 +56,20 @@ export function planMachinePendingUpdate(
   return configDiff === ""
     ? { kind: "destroy", reason: "the machine runs with an equal configuration" }
     : { kind: "write", labels, spec: { configDiff } };
+}
+
+function withUpgrade(
+  plan: Plan<typeof MachinePendingUpdate>,
+  record: Found<typeof MachineUpgrade>,
+): Plan<typeof MachinePendingUpdate> {
+  const { installed, target } = record?.spec ?? {};
+  if (!record || !installed || !target || isSameImage(installed, target)) return plan;
+  const upgrade = {
+    fromVersion: installed.version,
+    toVersion: target.version,
+    fromSchematic: installed.schematic,
+    toSchematic: target.schematic,
+  };
+  const configDiff = plan.kind === "write" ? plan.spec.configDiff ?? "" : "";
+  return { kind: "write", labels: record.metadata.labels, spec: { configDiff, upgrade } };
 }

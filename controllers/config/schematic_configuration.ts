@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Names the schematic of the image that a machine is installed with, and has it made.
+ * Names the schematic of the image that a machine shall run, and has it made.
  *
  * It is decided before the machine gets its configuration: where no image can lead the machine back,
  * the cluster waits with that reason instead of taking the machine for good.
@@ -11,33 +11,38 @@
 
 import { createHash } from "node:crypto";
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { derived, type FactsOf, many, one, parent, quiet } from "../../cosi/inputs.ts";
+import { derived, type FactsOf, follow, many, one, parent, quiet } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
 import { CodedError, codeOf } from "../../base/errors.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import {
+  ANNOTATION_EARLIER_SCHEMATICS,
+  ANNOTATION_SCHEMATIC_ERROR,
   ANNOTATION_SCHEMATIC_SHA256,
+  ANNOTATION_SCHEMATIC_WISH,
   LABEL_CLUSTER,
   LABEL_MIRROR_MACHINE,
 } from "../../resources/labels.ts";
 import { MachineJoinConfig } from "../../resources/link/machine_join_config.ts";
+import { talosOf } from "../../resources/talos/compatibility.ts";
+import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { PRESENT_STATUS } from "../machine/present_status.ts";
 import { TalosExtensionStatus } from "../../resources/mirror/extension_status.ts";
 import { ClusterMachineTalosVersion } from "../../resources/talos/cluster_machine_talos_version.ts";
 import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
 import { talosMinor } from "../../lang/version.ts";
+import { IMAGE_WISHES, wishKey } from "./image_wishes.ts";
 import { type InstallerTemplate, namesSchematic } from "./install_image.ts";
+import {
+  findSchematic,
+  type SchematicAnswer,
+  type SchematicPort,
+  type SchematicQuestion,
+} from "./schematic_change.ts";
 import { schematicLeadingBack } from "./way_back.ts";
-
-/** The image factory. */
-export interface SchematicPort {
-  /** Stores a schematic and returns its ID. */
-  upload(schematic: Uint8Array, signal: AbortSignal): Promise<string>;
-  /** The text of a schematic. */
-  read(id: string, signal: AbortSignal): Promise<string>;
-}
 
 const INPUTS = {
   cluster: parent(Cluster, LABEL_CLUSTER),
@@ -57,6 +62,20 @@ const INPUTS = {
 
 /** What the schematic follows from besides the ClusterMachine. */
 export type SchematicFacts = FactsOf<typeof INPUTS>;
+
+const CHANGE_INPUTS = {
+  ...INPUTS,
+  wishes: IMAGE_WISHES,
+  contract: parent(ClusterConfigVersion, LABEL_CLUSTER),
+  offered: follow(INPUTS.cluster, OfferedTalosVersion, (cluster) => cluster?.spec.talosVersion),
+};
+
+type ChangeFacts = FactsOf<typeof CHANGE_INPUTS>;
+
+/** So many earlier wishes can be gone back to without the factory. */
+const EARLIER_KEPT = 4;
+/** Until the factory is asked again for an image that it could not make, in ms. */
+const ASK_AGAIN_MS = 30_000;
 
 /** A schematic to make of the one that the machine runs. */
 export interface MakeSchematic {
@@ -82,14 +101,120 @@ export function schematicConfigurationController(
   return defineController({
     name: "config.SchematicConfigurationController",
     primary: ClusterMachine,
-    inputs: INPUTS,
+    inputs: CHANGE_INPUTS,
     output: SchematicConfiguration,
-    plan: (machine, facts) => planSchematicConfiguration(machine, facts, installImages.template),
+    gather: async (_machine, _reader, { inputs, signal }) => {
+      const question = questionOf(inputs, installImages.template);
+      return { answer: question && await findSchematic(schematics, question, signal) };
+    },
+    plan: (machine, facts) => planChange(machine, facts, installImages.template),
     act: (_machine, action, { signal }) => makeSchematic(schematics, action, signal),
   });
 }
 
-/** Decides which schematic the machine shall have. */
+/** The wishes that the stored schematic is for. Those that an earlier release only stored reboot nobody. */
+function fulfilledWish({ current, given, wishes }: ChangeFacts): string {
+  if (current === undefined && given === undefined) return "";
+  return current?.metadata.annotations[ANNOTATION_SCHEMATIC_WISH] ?? wishKey(wishes);
+}
+
+function hasChanged(facts: ChangeFacts): boolean {
+  const { current, cluster, wishes } = facts;
+  return fulfilledWish(facts) !== wishKey(wishes) ||
+    current !== undefined && current.spec.talosVersion !== cluster?.spec.talosVersion;
+}
+
+/** The schematic that the machine came with, and what wishes came to, the latest first. */
+function historyOf(facts: ChangeFacts) {
+  const { current, status } = facts;
+  const stored = current?.metadata.annotations[ANNOTATION_EARLIER_SCHEMATICS]?.split(" ");
+  const [original = current?.spec.schematicId ?? status?.spec.schematic?.fullId ?? "", ...earlier] =
+    stored ?? [];
+  const present = current === undefined
+    ? []
+    : [`${fulfilledWish(facts)}=${current.spec.schematicId}`];
+  return { original, earlier: [...new Set([...present, ...earlier])] };
+}
+
+/** Absent where nothing has changed, or too little is known of the machine. */
+function questionOf(
+  facts: ChangeFacts,
+  template: InstallerTemplate | undefined,
+): SchematicQuestion | undefined {
+  const { cluster, status, wishes, contract, offered } = facts;
+  const joinArgs = facts.joinConfig?.spec.config?.kernelArgs ?? [];
+  if (
+    !hasChanged(facts) || !cluster || !contract || !status?.spec.schematic || joinArgs.length === 0
+  ) return undefined;
+  const version = cluster.spec.talosVersion;
+  const talos = offered === undefined ? version : talosOf(offered);
+  const { original, earlier } = historyOf(facts);
+  const minor = talosMinor(status.spec.talosVersion);
+  // From here on the way back to the server has to be in the image.
+  const losesArgs = minor >= 0 && minor <= LAST_MINOR_THAT_COPIES &&
+    talosMinor(talos) > LAST_MINOR_THAT_COPIES;
+  return {
+    version,
+    wishes,
+    original,
+    joinArgs,
+    known: losesArgs
+      ? undefined
+      : earlier.find((each) => each.startsWith(`${wishKey(wishes)}=`))?.split("=")[1],
+    running: {
+      id: status.spec.schematic.fullId,
+      text: facts.running,
+      hasVersion: status.spec.talosVersion === `v${version}`,
+    },
+    takesArgs: status.spec.securityState?.bootedWithUki === true ||
+      talosMinor(contract.spec.version) >= 12,
+    isNamed: namesSchematic(template),
+  };
+}
+
+function planChange(
+  machine: Resource<typeof ClusterMachine>,
+  facts: ChangeFacts & { readonly answer: SchematicAnswer | undefined },
+  template: InstallerTemplate | undefined,
+): Plan<typeof SchematicConfiguration, MakeSchematic> {
+  const { current, cluster, answer } = facts;
+  const { labels } = machine.metadata;
+  const wish = { [ANNOTATION_SCHEMATIC_WISH]: wishKey(facts.wishes) };
+  if (cluster === undefined || !hasChanged(facts)) {
+    const plan = planSchematicConfiguration(machine, facts, template);
+    if (plan.kind !== "write") return plan;
+    const { [ANNOTATION_SCHEMATIC_ERROR]: _, ...annotations } = plan.annotations ?? {};
+    return { ...plan, annotations: { ...annotations, ...wish } };
+  }
+  if (answer === undefined) return wait("the machine has not told its extensions yet");
+  if ("error" in answer) {
+    if (current === undefined) return wait(answer.error, { retryAfterMs: ASK_AGAIN_MS });
+    const annotations = {
+      ...current.metadata.annotations,
+      [ANNOTATION_SCHEMATIC_ERROR]: answer.error,
+    };
+    return {
+      kind: "write",
+      labels,
+      annotations,
+      spec: current.spec,
+      waiting: answer.error,
+      retryAfterMs: ASK_AGAIN_MS,
+    };
+  }
+  const { original, earlier } = historyOf(facts);
+  return {
+    kind: "write",
+    labels,
+    annotations: {
+      ...wish,
+      [ANNOTATION_EARLIER_SCHEMATICS]: [original, ...earlier.slice(0, EARLIER_KEPT)].join(" "),
+    },
+    spec: { schematicId: answer.id, talosVersion: cluster.spec.talosVersion },
+  };
+}
+
+/** Decides which schematic a machine has of which nothing is wished. */
 export function planSchematicConfiguration(
   { metadata: { labels } }: Resource<typeof ClusterMachine>,
   { cluster, status, joinConfig, running, current, given }: SchematicFacts,

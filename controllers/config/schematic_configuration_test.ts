@@ -12,11 +12,11 @@ import { TalosExtensionStatus } from "../../resources/mirror/extension_status.ts
 import { TalosVersion } from "../../resources/mirror/version.ts";
 import { ClusterMachineTalosVersion } from "../../resources/talos/cluster_machine_talos_version.ts";
 import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
+import type { SchematicPort } from "./schematic_change.ts";
 import {
   planSchematicConfiguration,
   schematicConfigurationController,
   type SchematicFacts,
-  type SchematicPort,
 } from "./schematic_configuration.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
@@ -34,6 +34,11 @@ function fakeFactory(known: Record<string, string> = {}) {
       if (!factory.isThere) return Promise.reject(new CodedError("unavailable", "It is away"));
       factory.uploads.push(new TextDecoder().decode(schematic));
       return Promise.resolve(MADE);
+    },
+    names: (kind: string, version: string) => {
+      if (!factory.isThere) return Promise.reject(new CodedError("unavailable", "It is away"));
+      const names = kind === "overlays" ? ["rpi_generic"] : ["siderolabs/i915", "siderolabs/zfs"];
+      return Promise.resolve(version === "1.14.0" ? [] : names);
     },
     read: (id: string) => Promise.resolve(known[id] ?? ""),
   };

@@ -10,11 +10,7 @@
  * @module
  */
 
-import { codeOf } from "../../base/errors.ts";
-import { parseSimpleYaml } from "../../talos/config/yaml_read.ts";
-import { writeYaml, type YamlValue } from "../../lang/yaml/write.ts";
-
-type Tree = Readonly<Record<string, unknown>>;
+import { changeSchematic, schematicParts } from "./schematic_text.ts";
 
 /**
  * Adds arguments by which a machine finds the server to a schematic; everything else of it stays.
@@ -26,33 +22,11 @@ export function schematicLeadingBack(
   text: string,
   joinArgs: readonly string[],
 ): string | undefined {
-  const { owner: _, ...schematic } = readTree(text);
-  const customization = isTree(schematic.customization) ? schematic.customization : {};
-  const present = Array.isArray(customization.extraKernelArgs)
-    ? customization.extraKernelArgs.map(String)
-    : [];
+  const present = schematicParts(text).args;
   if (joinArgs.every((wanted) => present.some((arg) => leadsAlike(arg, wanted)))) return undefined;
   const names = new Set(joinArgs.map(nameOf));
   const kept = present.filter((arg) => !names.has(nameOf(arg)));
-  return writeYaml({
-    ...schematic,
-    customization: { ...customization, extraKernelArgs: [...kept, ...joinArgs] },
-  } as YamlValue);
-}
-
-/** A text that is none is the plain schematic: nothing of it could be kept. */
-function readTree(text: string): Tree {
-  try {
-    const value = text.trim() === "" ? {} : parseSimpleYaml(text);
-    return isTree(value) ? value : {};
-  } catch (error) {
-    if (codeOf(error) === "invalidArgument") return {};
-    throw error;
-  }
-}
-
-function isTree(value: unknown): value is Tree {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
+  return changeSchematic(text, [...kept, ...joinArgs]);
 }
 
 function nameOf(arg: string): string {

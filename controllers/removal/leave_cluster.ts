@@ -4,6 +4,7 @@
 
 import { CodedError, codeOf } from "../../base/errors.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
+import type { KubernetesPod } from "../../kubernetes/objects.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import { MAIN_KIND } from "../../talos/config/schema.ts";
 import type { TalosTarget } from "../../talos/target.ts";
@@ -69,8 +70,8 @@ function wayOut({ machineId }: TalosTarget): string {
 }
 
 /** Keeps new pods away from a node, or lets them in; one that never came about gets none. */
-async function setClosed(
-  kubernetes: RemovalPorts["kubernetes"],
+export async function setClosed(
+  kubernetes: Pick<KubernetesApi, "setUnschedulable">,
   { cluster, name }: NodeReference,
   isClosed: boolean,
   signal: AbortSignal,
@@ -82,13 +83,13 @@ async function setClosed(
   }
 }
 
-/** Asks each pod to go once; throws with the names of those that may not. */
-async function evictPods(
-  kubernetes: RemovalPorts["kubernetes"],
-  { cluster, name }: NodeReference,
-  pods: Extract<RemovalAction, { kind: "evict" }>["pods"],
+/** Asks each pod to go once; returns those that may not, with their budgets. */
+export async function askToLeave(
+  kubernetes: Pick<KubernetesApi, "evict">,
+  { cluster }: NodeReference,
+  pods: readonly KubernetesPod[],
   signal: AbortSignal,
-): Promise<void> {
+): Promise<string[]> {
   const blocked: string[] = [];
   for (const pod of pods) {
     if (pod.isTerminating) continue;
@@ -97,10 +98,20 @@ async function evictPods(
     const budget = eviction.budget === "" ? "" : ` (disruption budget "${eviction.budget}")`;
     blocked.push(`${pod.namespace}/${pod.name}${budget}`);
   }
+  return blocked;
+}
+
+async function evictPods(
+  kubernetes: RemovalPorts["kubernetes"],
+  node: NodeReference,
+  pods: readonly KubernetesPod[],
+  signal: AbortSignal,
+): Promise<void> {
+  const blocked = await askToLeave(kubernetes, node, pods, signal);
   if (blocked.length === 0) return;
   throw new CodedError(
     "unavailable",
-    `Pods cannot leave node "${name}" yet: ${blocked.join(", ")}; ` +
+    `Pods cannot leave node "${node.name}" yet: ${blocked.join(", ")}; ` +
       "let more of them run elsewhere, or wait: the machine is not kept for long",
   );
 }

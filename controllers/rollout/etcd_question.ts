@@ -64,8 +64,8 @@ function isHealthy(status: EtcdMemberStatus | undefined): boolean {
 }
 
 /** `undefined` where no member answers. */
-async function findStatus(
-  talos: EtcdPort,
+export async function findStatus(
+  talos: Pick<EtcdPort, "etcdStatus">,
   peer: TalosTarget,
   signal: AbortSignal,
 ): Promise<EtcdMemberStatus | undefined> {

@@ -11,6 +11,7 @@ import { parseVersion } from "../../lang/version.ts";
 import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { ANNOTATION_CLUSTER_LOCKED } from "../labels.ts";
 import { defineRules, hasChanged, onRemoval, onWrite, type Rule } from "../rules.ts";
+import { upgradeChoices } from "../talos/upgrade_rules.ts";
 import { Cluster } from "./cluster.ts";
 import { checkVersionChoice } from "./version_rules.ts";
 
@@ -53,6 +54,12 @@ const checkLockedRemoval: ClusterRule = ({ metadata }, refuse) => {
 /** Rules of a Cluster. */
 export const clusterRules = defineRules({
   type: Cluster,
-  form: [checkName, onWrite(checkVersions), onWrite(checkLock), onRemoval(checkLockedRemoval)],
+  form: [
+    checkName,
+    upgradeChoices(),
+    onWrite(checkVersions),
+    onWrite(checkLock),
+    onRemoval(checkLockedRemoval),
+  ],
   meaning: [onWrite(checkVersionChoice)],
 });

@@ -6,8 +6,6 @@ import { writable } from "../access.ts";
 import { fulfilled, readBy, refused } from "../fates.ts";
 import { IN_CLUSTER } from "../rights.ts";
 
-const NO_UPGRADES = "no version of a running machine is changed, and so never of too many at once";
-
 /** Machines of one role in a cluster: the control plane or a group of workers. */
 export const MachineSet = defineResource({
   type: "MachineSets.omni.sidero.dev",
@@ -20,8 +18,8 @@ export const MachineSet = defineResource({
     fields: {
       updateStrategy: readBy("rollout.MachineSetSlotsController"),
       updateStrategyConfig: readBy("rollout.MachineSetSlotsController"),
-      upgradeStrategy: fulfilled(NO_UPGRADES),
-      upgradeStrategyConfig: fulfilled(NO_UPGRADES),
+      upgradeStrategy: fulfilled("machines are upgraded in turn: one, or as many as are named"),
+      upgradeStrategyConfig: readBy("rollout.MachineSetSlotsController"),
       deleteStrategy: readBy("cluster.MachineSetNodeController"),
       deleteStrategyConfig: readBy("cluster.MachineSetNodeController"),
       machineClass: readBy("cluster.MachineSetNodeController"),

@@ -12,6 +12,7 @@ import { MachineUpgradeSpec_Standing as Standing } from "../../proto/gen/batuta/
 import type { ClusterSpec } from "../../proto/gen/omni/specs_pb.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../labels.ts";
 import { MachineUpgrade } from "../machine/machine_upgrade.ts";
+import { ClusterSecretsRotationStatus } from "../rotation/cluster_secrets_rotation_status.ts";
 import type { RuleContext } from "../rules.ts";
 import {
   talosOf,
@@ -53,6 +54,9 @@ export function whyNoTalosChange(
     ...[...running].map((host) => whyNoTalosStep(host, talos)),
     // Talos goes first where both change.
     whyNoKubernetesOn(talos, spec.kubernetesVersion),
+    context.find(ClusterSecretsRotationStatus, id)?.spec.phase
+      ? "the rotation of an authority has to end first"
+      : undefined,
     controlPlanes.length === 2 ? TWO_CONTROL_PLANES : undefined,
   ].filter((reason) => reason !== undefined);
 }

@@ -28,10 +28,9 @@ export const checkVersionChoice: Rule<typeof ClusterSpecSchema> = (change, refus
   if (!hasNewTalos && !hasNewKubernetes) return;
   const machines = context.list(ClusterMachine, { [LABEL_CLUSTER]: metadata.id }).length;
   if (stored !== undefined && machines > 0) {
-    const { talosVersion, kubernetesVersion } = stored.spec;
+    const { kubernetesVersion } = stored.spec;
     const rule = (before: string): string =>
       upgradeRule(before, machines === 1 ? "a machine" : `${machines} machines`);
-    if (hasNewTalos) refuse("spec.talosVersion", rule(talosVersion), spec.talosVersion);
     if (hasNewKubernetes) {
       refuse("spec.kubernetesVersion", rule(kubernetesVersion), spec.kubernetesVersion);
     }

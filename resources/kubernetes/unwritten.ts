@@ -10,18 +10,15 @@ import {
   ImagePullRequestSpecSchema,
   ImagePullStatusSpecSchema,
   KubeconfigSpecSchema,
-  KubernetesHealthCheckSpecSchema,
-  KubernetesHealthCheckStatusSpecSchema,
   KubernetesManifestGroupSpecSchema,
   KubernetesNodeAuditResultSpecSchema,
   KubernetesStatusSpecSchema,
   KubernetesUpgradeManifestStatusSpecSchema,
   KubernetesUpgradeStatusSpecSchema,
   KubernetesUsageSpecSchema,
-  KubernetesVersionSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { refusedType } from "../access.ts";
-import { FOR_EVERYBODY, IN_CLUSTER, OF_CLUSTER, SECRET_IN_CLUSTER } from "../rights.ts";
+import { IN_CLUSTER, OF_CLUSTER, SECRET_IN_CLUSTER } from "../rights.ts";
 
 /** Types about what runs in Kubernetes that clients may ask for and nobody writes yet. */
 export const UNWRITTEN_KUBERNETES: readonly ResourceType[] = [
@@ -121,34 +118,6 @@ export const UNWRITTEN_KUBERNETES: readonly ResourceType[] = [
     writer: "nobody",
     access: "hidden",
   }),
-  // A job that must succeed before the next machine is upgraded.
-  defineResource({
-    type: "KubernetesHealthChecks.omni.sidero.dev",
-    namespace: "default",
-    schema: KubernetesHealthCheckSpecSchema,
-    writer: "nobody",
-    rights: IN_CLUSTER,
-    access: refusedType(
-      "is not supported yet: it would gate upgrades, which this server does not make",
-    ),
-  }),
-  // How the last run of a health check ended.
-  defineResource({
-    type: "KubernetesHealthCheckStatuses.omni.sidero.dev",
-    namespace: "ephemeral",
-    schema: KubernetesHealthCheckStatusSpecSchema,
-    writer: "nobody",
-    rights: IN_CLUSTER,
-    access: "readOnly",
-    display: {
-      displayType: "KubernetesHealthCheckStatus",
-      printColumns: [{ name: "State", jsonPath: "{.state}" }, {
-        name: "Error",
-        jsonPath: "{.error}",
-      }],
-    },
-    ephemeral: true,
-  }),
   // Manifests that a cluster shall have.
   defineResource({
     type: "KubernetesManifestGroups.omni.sidero.dev",
@@ -219,14 +188,5 @@ export const UNWRITTEN_KUBERNETES: readonly ResourceType[] = [
     rights: OF_CLUSTER,
     access: "readOnly",
     ephemeral: true,
-  }),
-  // A version of Kubernetes that clusters may have; the ID is the version.
-  defineResource({
-    type: "KubernetesVersions.omni.sidero.dev",
-    namespace: "default",
-    schema: KubernetesVersionSpecSchema,
-    writer: "nobody",
-    rights: FOR_EVERYBODY,
-    access: "readOnly",
   }),
 ];

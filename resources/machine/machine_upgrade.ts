@@ -1,7 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+/** The record of a machine's upgrade. @module */
+
 import { defineResource } from "../../cosi/resource.ts";
-import { MachineUpgradeSpecSchema } from "../../proto/gen/batuta/upgrade_pb.ts";
+import {
+  type MachineUpgradeSpec,
+  MachineUpgradeSpec_Standing as Standing,
+  MachineUpgradeSpecSchema,
+} from "../../proto/gen/batuta/upgrade_pb.ts";
 import { OF_MACHINE } from "../rights.ts";
 
 /** How a machine gets to the system that it shall run; the ID is the machine's UUID. */
@@ -9,7 +15,7 @@ export const MachineUpgrade = defineResource({
   type: "MachineUpgrades.batuta.altlinux.org",
   namespace: "default",
   schema: MachineUpgradeSpecSchema,
-  writer: "nobody",
+  writer: "controller",
   rights: OF_MACHINE,
   access: "readOnly",
   display: {
@@ -20,3 +26,17 @@ export const MachineUpgrade = defineResource({
     ],
   },
 });
+
+/** What is wrong, or else what happens or is waited for; empty for a machine that needs nothing. */
+export function describeUpgrade({ failure, error, status, obstacle }: MachineUpgradeSpec): string {
+  return failure || error || [status, obstacle].filter((text) => text !== "").join(": ");
+}
+
+/** Whether a machine is still to get another system for a version, and is not locked. */
+export function isPending(
+  { standing, target }: MachineUpgradeSpec,
+  version = target?.version,
+): boolean {
+  if (standing === Standing.NEW || standing === Standing.LOCKED) return false;
+  return standing !== Standing.CURRENT || target?.version !== version;
+}

@@ -5,7 +5,6 @@ import { defineResource, type ResourceType } from "../../cosi/resource.ts";
 import {
   MachineStatusLinkSpecSchema,
   MachineStatusMetricsSpecSchema,
-  MachineUpgradeStatusSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { OF_MACHINE, OF_SERVER } from "../rights.ts";
 
@@ -45,24 +44,5 @@ export const UNWRITTEN_MACHINE: readonly ResourceType[] = [
     rights: OF_SERVER,
     access: "readOnly",
     ephemeral: true,
-  }),
-  // How far the upgrade of a machine is; the ID is the machine's UUID.
-  defineResource({
-    type: "MachineUpgradeStatuses.omni.sidero.dev",
-    namespace: "default",
-    schema: MachineUpgradeStatusSpecSchema,
-    writer: "nobody",
-    rights: OF_MACHINE,
-    access: "readOnly",
-    display: {
-      displayType: "MachineUpgradeStatus",
-      printColumns: [
-        { name: "Schematic ID", jsonPath: "{.schematicid}" },
-        { name: "Talos Version", jsonPath: "{.talosversion}" },
-        { name: "Phase", jsonPath: "{.phase}" },
-        { name: "Status", jsonPath: "{.status}" },
-        { name: "Error", jsonPath: "{.error}" },
-      ],
-    },
   }),
 ];

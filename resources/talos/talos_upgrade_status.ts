@@ -15,7 +15,7 @@ export const TalosUpgradeStatus = defineResource({
   type: "TalosUpgradeStatuses.omni.sidero.dev",
   namespace: "default",
   schema: TalosUpgradeStatusSpecSchema,
-  writer: "nobody",
+  writer: "controller",
   rights: OF_CLUSTER,
   access: "readOnly",
   display: { displayType: "TalosUpgradeStatus" },
@@ -29,4 +29,12 @@ export function isTalosUpgrading(
   if (status === undefined) return false;
   return status.spec.phase !== Phase.Done ||
     status.spec.lastUpgradeVersion !== cluster.spec.talosVersion;
+}
+
+/** Whether a version is the one that a cluster had before an upgrade which has not ended. */
+export function isReverting(
+  version: string,
+  status: Resource<typeof TalosUpgradeStatus> | undefined,
+): boolean {
+  return status?.spec.lastUpgradeVersion === version && status.spec.currentUpgradeVersion !== "";
 }

@@ -9,6 +9,7 @@
 import { fromBinary, type Message } from "@bufbuild/protobuf";
 import { checkPolicy } from "../../access/rights/policy.ts";
 import { CodedError, formatError } from "../../base/errors.ts";
+import { checkJobProblem } from "../../controllers/upgrade/check_job.ts";
 import type { AccessTarget } from "../../cosi/remote/access_policy.ts";
 import type { Change, Ref, ResourceType } from "../../cosi/resource.ts";
 import { parseSelector } from "../../cosi/state/label_selector.ts";
@@ -25,6 +26,7 @@ import { faultsBySchema } from "./provider_schemas.ts";
 const PROBLEM_OF: RuleContext["problemOf"] = {
   patch: (text) => refusalOf(() => checkUserPatch(text)),
   labelSelector: (text) => refusalOf(() => parseSelector(text)),
+  job: checkJobProblem,
   diskSelector: (text) => celProblem(text, CEL_PLACES.disk),
 };
 

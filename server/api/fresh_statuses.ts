@@ -21,13 +21,21 @@ import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { MachineSetStatus } from "../../resources/cluster/machine_set_status.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { ExtensionsConfiguration } from "../../resources/talos/extensions_configuration.ts";
+import { KernelArgs } from "../../resources/talos/kernel_args.ts";
+import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
 
 /** What clusters are made of. */
-const CAUSES = new Set<string>([Cluster, MachineSet, MachineSetNode, ConfigPatch].map(typeOf));
+const CAUSES = new Set<string>(
+  [Cluster, MachineSet, MachineSetNode, ConfigPatch, ExtensionsConfiguration, KernelArgs].map(
+    typeOf,
+  ),
+);
 
 /** What sums them up. */
 const STATUSES = new Set<string>(
-  [ClusterStatus, MachineSetStatus, ClusterMachineStatus, ControlPlaneStatus].map(typeOf),
+  [ClusterStatus, MachineSetStatus, ClusterMachineStatus, ControlPlaneStatus, TalosUpgradeStatus]
+    .map(typeOf),
 );
 
 /** A read waits no longer than this after the last write, in ms: controllers may be busy for long. */

@@ -23,6 +23,17 @@ export interface ImageFactory {
   extensions(version: string, signal: AbortSignal): Promise<string>;
 }
 
+/** Tells what a factory has; an answer, and a failure too, is used for some seconds by all who ask. */
+export interface FactoryLists {
+  names(
+    kind: "extensions" | "overlays",
+    version: string,
+    signal: AbortSignal,
+  ): Promise<readonly string[]>;
+  /** Without `v`. */
+  versions(signal: AbortSignal): Promise<readonly string[]>;
+}
+
 /** Options of {@linkcode connectImageFactory}. */
 export interface ImageFactoryOptions {
   /** Address of the factory without a slash at the end. */
@@ -38,6 +49,7 @@ const MAX_REPLY_BYTES = 8 * MAX_SCHEMATIC_BYTES;
 /** So much of the factory's error is passed on, in characters. */
 const MAX_ERROR_LENGTH = 2000;
 const TIMEOUT_MS = 30_000;
+const SHARED_MS = 20_000;
 
 async function readReply(response: Response): Promise<string> {
   const parts: Uint8Array[] = [];
@@ -70,10 +82,35 @@ function refusal(what: string, status: number, text: string): CodedError {
   return new CodedError(status >= 400 && status < 500 ? "invalidArgument" : "unavailable", message);
 }
 
+function readNames(text: string): string[] {
+  try {
+    return (JSON.parse(text) as (string | { name: unknown })[] | null ?? []).map((item) =>
+      typeof item === "string" ? item : String(item.name)
+    );
+  } catch (cause) {
+    throw new CodedError("unavailable", "The reply of the image factory is no list", { cause });
+  }
+}
+
+/** All machines of a cluster ask the same at once. */
+function sharedLists(get: (path: string, signal: AbortSignal) => Promise<string>) {
+  const asked = new Map<string, { readonly names: Promise<string[]>; untilMs: number }>();
+  return (path: string, signal: AbortSignal): Promise<string[]> => {
+    const known = asked.get(path);
+    if (known !== undefined && performance.now() < known.untilMs) return known.names;
+    const names = get(path, signal).then(readNames).finally(() => {
+      entry.untilMs = signal.aborted ? 0 : performance.now() + SHARED_MS;
+    });
+    const entry = { names, untilMs: Infinity };
+    asked.set(path, entry);
+    return names;
+  };
+}
+
 /** Calls one factory; nothing is sent before the first call. */
 export function connectImageFactory(
   { baseUrl, timeoutMs = TIMEOUT_MS }: ImageFactoryOptions,
-): ImageFactory {
+): ImageFactory & FactoryLists {
   const call = async (path: string, init: RequestInit, signal: AbortSignal): Promise<string> => {
     const timeout = AbortSignal.timeout(timeoutMs);
     let response: Response;
@@ -92,11 +129,24 @@ export function connectImageFactory(
       const why = timeout.aborted ? `did not answer within ${timeoutMs} ms` : "cannot be reached";
       throw new CodedError("unavailable", `The image factory at ${baseUrl} ${why}`, { cause });
     }
-    const what = path.startsWith("/schematics") ? "the schematic" : "the list of extensions";
+    const what = path.startsWith("/schematics")
+      ? "the schematic"
+      : `the list of ${path.split("/")[3] ?? "versions"}`;
     if (!response.ok) throw refusal(what, response.status, text);
     return text;
   };
+  const list = sharedLists((path, signal) => call(path, {}, signal));
   return {
+    names: (kind, version, signal) => list(`/version/v${version}/${kind}/official`, signal),
+    versions: async (signal) => {
+      const all = await list("/versions", signal);
+      const broken = await list("/versions?broken=true", signal);
+      // A factory that does not know the question answers with all of them.
+      const hidden = all.every((version) => broken.includes(version)) ? [] : broken;
+      return all.filter((version) => !hidden.includes(version)).map((version) =>
+        version.replace(/^v/, "")
+      );
+    },
     upload: async (schematic, signal) => {
       if (schematic.length > MAX_SCHEMATIC_BYTES) {
         throw new CodedError(

@@ -316,6 +316,12 @@ export const DOCUMENT = section({
         "`{{.SecureBoot}}`, `{{.Schematic}}`, `{{.Version}}`; empty: the factory's usual names.",
       parse: parseInstallerTemplate,
     }),
+    kubernetesVersions: list(requiredKey({
+      syntax: "version",
+      doc: "With any, the factory's releases of Talos are offered beside `talosVersions`, each " +
+        "with those of these versions of Kubernetes that it runs.",
+      parse: parseVersion,
+    })),
   }),
   compression: section({
     dictionaryPath: key({

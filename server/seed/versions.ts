@@ -1,33 +1,134 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The versions that clusters may have, from the configuration.
+ * The versions that clusters may have: those of the configuration, and on request the factory's.
+ *
+ * What the factory last said is stored with the versions, so no start waits for it.
  *
  * @module
  */
 
+import type { Clock } from "../../base/clock.ts";
+import { CodedError } from "../../base/errors.ts";
+import type { Logger } from "../../base/log.ts";
+import type { ResourceType } from "../../cosi/resource.ts";
 import type { State } from "../../cosi/state/state.ts";
-import { putResource, removeResource } from "../../cosi/typed.ts";
+import { findResources, putResource, removeResource } from "../../cosi/typed.ts";
+import { talosMinor } from "../../lang/version.ts";
+import { compareKeys } from "../../lang/yaml/key_order.ts";
+import { KubernetesVersion } from "../../resources/kubernetes/kubernetes_version.ts";
 import { ANNOTATION_TALOS_VERSION } from "../../resources/labels.ts";
+import { whyNoKubernetesOn } from "../../resources/talos/compatibility.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
-import type { OfferedVersion } from "../config/parse_config.ts";
+import type { Config, OfferedVersion } from "../config/parse_config.ts";
 
-/** Writes a resource for each offered version and removes those that are no longer offered. */
+type Offers = Pick<Config, "talosVersions" | "imageFactory" | "factoryUrls">;
+
+/** The minors of Talos for which configurations are made and checked. */
+const [FIRST_MINOR, LAST_MINOR] = [9, 14];
+const MAX_RELEASES = 500;
+const ASK_AGAIN_MS = 3_600_000;
+const RETRY_MS = 300_000;
+
+/**
+ * Writes a resource for each offered version and removes those that are no longer offered.
+ *
+ * @param releases What the factory has; what it last had when absent.
+ */
 export async function seedTalosVersions(
   state: State,
-  { talosVersions }: { readonly talosVersions: readonly OfferedVersion[] },
+  config: Offers,
+  releases?: readonly string[],
 ): Promise<void> {
-  const offered = new Set(talosVersions.map(({ version }) => version));
-  for (const { metadata } of await state.list(OfferedTalosVersion)) {
-    if (!offered.has(metadata.id)) {
-      await removeResource(state, OfferedTalosVersion, metadata.id, metadata.owner);
-    }
-  }
-  for (const { version, talos, kubernetes, deprecated } of talosVersions) {
+  const { base } = config.factoryUrls;
+  const stored = await findResources(state, OfferedTalosVersion);
+  const known = stored.filter(({ spec }) => spec.imageFactoryUrl === base).map(({ metadata }) =>
+    metadata.id
+  );
+  const fetched = offersOf(releases ?? known, config);
+  const offered = [...config.talosVersions, ...fetched];
+  for (const offer of offered) {
+    const { version, talos, kubernetes, deprecated } = offer;
     await putResource(state, OfferedTalosVersion, {
       id: version,
-      spec: { version, compatibleKubernetesVersions: [...kubernetes], deprecated },
+      spec: {
+        version,
+        compatibleKubernetesVersions: [...kubernetes],
+        deprecated,
+        upgradableTalosVersions: advisedAfter(offer, offered),
+        imageFactoryUrl: fetched.includes(offer) ? base : "",
+      },
       annotations: { [ANNOTATION_TALOS_VERSION]: talos },
     });
+  }
+  const kubernetes = new Set(offered.flatMap(({ kubernetes }) => kubernetes));
+  for (const version of kubernetes) {
+    await putResource(state, KubernetesVersion, { id: version, spec: { version } });
+  }
+  await keepOnly(state, OfferedTalosVersion, new Set(offered.map(({ version }) => version)));
+  await keepOnly(state, KubernetesVersion, kubernetes);
+}
+
+async function keepOnly(state: State, type: ResourceType, ids: ReadonlySet<string>): Promise<void> {
+  for (const { metadata } of await state.list(type)) {
+    if (!ids.has(metadata.id)) await removeResource(state, type, metadata.id, metadata.owner);
+  }
+}
+
+/** Pre-releases, and images with numbers of their own, are offered by the configuration only. */
+function offersOf(
+  releases: readonly string[],
+  { talosVersions, imageFactory }: Offers,
+): OfferedVersion[] {
+  return [...new Set(releases)]
+    .filter((version) =>
+      /^1\.\d+\.\d{1,3}$/.test(version) && talosMinor(version) >= FIRST_MINOR &&
+      talosMinor(version) <= LAST_MINOR
+    )
+    .filter((release) => !talosVersions.some(({ version }) => version === release))
+    .map((version) => ({
+      version,
+      talos: version,
+      kubernetes: imageFactory.kubernetesVersions.filter((each) =>
+        whyNoKubernetesOn(version, each) === undefined
+      ),
+      deprecated: false,
+    }))
+    .filter(({ kubernetes }) => kubernetes.length > 0).slice(-MAX_RELEASES);
+}
+
+/** The makers of Talos test steps between neighbouring minors only. */
+function advisedAfter(from: OfferedVersion, offered: readonly OfferedVersion[]): string[] {
+  return offered
+    .filter((to) =>
+      to !== from && !to.deprecated && Math.abs(talosMinor(to.talos) - talosMinor(from.talos)) <= 1
+    )
+    .map(({ version }) => version).sort((a, b) => compareKeys(a, b));
+}
+
+/** Offers the factory's releases until the signal aborts, where the configuration asks for them. */
+export async function followFactoryVersions(
+  state: State,
+  config: Offers,
+  { factory, clock, log, signal }: {
+    readonly factory: { versions(signal: AbortSignal): Promise<readonly string[]> };
+    readonly clock: Clock;
+    readonly log: Logger;
+    readonly signal: AbortSignal;
+  },
+): Promise<void> {
+  while (config.imageFactory.kubernetesVersions.length > 0 && !signal.aborted) {
+    try {
+      const releases = await factory.versions(signal);
+      // A factory that has just started may know none yet.
+      if (releases.length === 0) {
+        throw new CodedError("unavailable", "The image factory lists no version");
+      }
+      await seedTalosVersions(state, config, releases);
+      await clock.sleep(ASK_AGAIN_MS, signal);
+    } catch (error) {
+      if (!signal.aborted) log.warn("versions of the image factory are not known", { error });
+      await clock.sleep(RETRY_MS, signal);
+    }
   }
 }

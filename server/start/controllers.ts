@@ -24,6 +24,9 @@ import {
   LABEL_ITEM_TYPE,
 } from "../../resources/system/controller_wait.ts";
 import { connectImageFactory } from "../api/schematics.ts";
+import { knownTokens } from "../join/known_tokens.ts";
+import { readLastLines } from "../mirror/last_lines.ts";
+import { followFactoryVersions } from "../seed/versions.ts";
 import type { Context } from "./context.ts";
 import type { KubernetesAccess } from "./kubernetes_access.ts";
 import type { MachineChannel } from "./machine_channel.ts";
@@ -38,7 +41,7 @@ import { createVisit } from "../../talos/visit.ts";
 export function startControllers(
   context: Context,
   { state, backend }: WatchedState,
-  { tunnel, talos, mirror }: MachineChannel,
+  { tunnel, talos, mirror, logs }: MachineChannel,
   kubernetes: KubernetesAccess,
 ): Pick<Runtime, "isIdle"> {
   const { config, log, telemetry, decompressor, cleanup, registry, fail } = context;
@@ -64,7 +67,13 @@ export function startControllers(
       factoryHost: new URL(config.factoryUrls.base).host,
       template: config.imageFactory.installerImage,
     },
-    schematics: connectImageFactory({ baseUrl: config.factoryUrls.base }),
+    schematics: startFactory(context, state),
+    lastLogLines: (machine, isOfBootBefore, signal) =>
+      readLastLines(logs, machine, {
+        isOfBootBefore,
+        secrets: knownTokens(state, machine),
+        signal,
+      }),
     teardown: createTeardownPort(state),
     nodes: createNodePort(state),
     providers: startProviders(context, state),
@@ -97,4 +106,21 @@ export function startControllers(
   });
   cleanup.defer(() => runtime.stop());
   return runtime;
+}
+
+/** Connects the image factory, and keeps the versions up to date that come from it. */
+function startFactory({ config, log, cleanup }: Context, state: WatchedState["state"]) {
+  const factory = connectImageFactory({ baseUrl: config.factoryUrls.base });
+  const stop = new AbortController();
+  const following = followFactoryVersions(state, config, {
+    factory,
+    clock: systemClock,
+    log,
+    signal: stop.signal,
+  });
+  cleanup.defer(() => {
+    stop.abort();
+    return following;
+  });
+  return factory;
 }

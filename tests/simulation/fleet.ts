@@ -9,6 +9,7 @@
  */
 
 import { CodedError } from "../../base/errors.ts";
+import type { Controller } from "../../cosi/controller.ts";
 import type { Resource, ResourceType } from "../../cosi/resource.ts";
 import { type Runtime, startRuntime } from "../../cosi/engine/runtime.ts";
 import { openState, type StateCore } from "../../cosi/state/core.ts";
@@ -67,6 +68,10 @@ export class Fleet {
   readonly sets: readonly FleetSet[];
   /** The probability that a call of the state or of a machine fails. */
   faultRate = 0;
+  /** Further controllers of the server. */
+  more = (_talos: EtcdPort): Controller[] => [];
+  /** Writes what else a session tells of a machine. */
+  onSession = (_machine: FleetMachine): Promise<void> => Promise.resolve();
   #state: StateCore | undefined;
   #runtime: Runtime | undefined;
   #isDead = false;
@@ -161,6 +166,7 @@ export class Fleet {
           clock: this.clock,
         }),
         clusterMachineStatusController({ clock: this.clock }),
+        ...this.more(talos),
       ],
       clock: this.clock,
       random: this.chance.next,
@@ -169,6 +175,11 @@ export class Fleet {
       sliceMs: Number.POSITIVE_INFINITY,
       onFatal: (error) => this.violate(`fatal: ${error}`),
     });
+  }
+
+  /** From this moment on the server reaches nothing; `kill` clears it away. */
+  cutOff(): void {
+    this.#isDead = true;
   }
 
   /** Kills the server in the middle of what it does; what lives in memory only is lost. */
@@ -214,17 +225,21 @@ export class Fleet {
     }
     const spec = { stage: STAGES[stage], status: { ready: isReady } };
     await this.put(TalosMachineStatus, `${id}/machine`, spec, { [LABEL_MIRROR_MACHINE]: id });
+    await this.onSession(machine);
     await session(true);
   }
 
+  /** The machine that a call of the server reaches. */
+  machineOf = ({ machineId, boot }: TalosTarget): FleetMachine => {
+    const machine = this.machines.find(({ id }) => id === machineId);
+    if (this.#isDead || machine === undefined || machine.boot !== boot) {
+      throw new CodedError("unavailable", "There is no connection to this boot");
+    }
+    return machine;
+  };
+
   #port(): ConfigPort & EtcdPort {
-    const machineOf = ({ machineId, boot }: TalosTarget): FleetMachine => {
-      const machine = this.machines.find(({ id }) => id === machineId);
-      if (this.#isDead || machine === undefined || machine.boot !== boot) {
-        throw new CodedError("unavailable", "There is no connection to this boot");
-      }
-      return machine;
-    };
+    const { machineOf } = this;
     const members = this.sets[0]?.machines ?? [];
     const refuse = () => Promise.reject(new CodedError("unsupported", "Nobody leaves here"));
     const hasMember = ({ isReady, isUnplugged }: FleetMachine): boolean => isReady && !isUnplugged;
@@ -242,7 +257,12 @@ export class Fleet {
         await machine.read();
         if (!hasMember(machine)) throw new CodedError("unavailable", "etcd is not running");
         const leader = members.filter(hasMember).length > 1 ? 1n : 0n;
-        return { memberId: 1n, leader, isLearner: false, errors: [] };
+        return {
+          memberId: BigInt(members.indexOf(machine) + 1),
+          leader,
+          isLearner: false,
+          errors: [],
+        };
       },
       etcdMembers: async (target) => {
         await machineOf(target).read();

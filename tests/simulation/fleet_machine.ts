@@ -39,6 +39,8 @@ export class FleetMachine {
   isUnplugged = false;
   /** It went down because of what it was told, and is not ready again. */
   isAway = false;
+  /** Runs at each boot, and says whether its system lets it get ready. */
+  onBoot = (): boolean => true;
   #boots = 1;
   #isBusy = false;
   readonly #options: FleetMachineOptions;
@@ -60,23 +62,23 @@ export class FleetMachine {
 
   /** What a configuration would do; only the first line matters for a reboot. */
   async tryConfig(config: string): Promise<ApplyEffect> {
-    return await this.#call(() => this.#needsReboot(config) ? "reboots" : "atOnce");
+    return await this.call(() => this.#needsReboot(config) ? "reboots" : "atOnce");
   }
 
   async apply(config: string): Promise<void> {
-    await this.#call(() => {
+    await this.call(() => {
       const reboots = this.#needsReboot(config);
       this.config = config;
-      if (reboots) void this.#reboot();
+      if (reboots) void this.reboot();
     });
   }
 
   async read(): Promise<string> {
-    return await this.#call(() => this.config);
+    return await this.call(() => this.config);
   }
 
   /** Fails where the machine would; an answer may be lost although the call was heard. */
-  async #call<T>(answer: () => T): Promise<T> {
+  async call<T>(answer: () => T): Promise<T> {
     const { clock, chance, faultRate } = this.#options;
     await clock.sleep(chance.below(200));
     if (!this.isUp || this.isUnplugged || chance.happens(faultRate())) {
@@ -95,7 +97,7 @@ export class FleetMachine {
     return rebootingPart(config) !== rebootingPart(this.config);
   }
 
-  async #reboot(): Promise<void> {
+  async reboot(): Promise<void> {
     const { clock, chance, onLeave } = this.#options;
     this.#isBusy = true;
     // It has answered, and looks well for a while yet.
@@ -108,13 +110,14 @@ export class FleetMachine {
     this.stage = "off";
     await clock.sleep(1_000 + chance.below(15_000));
     this.#boots += 1;
+    const isSound = this.onBoot();
     this.stage = "booting";
     this.#isBusy = false;
     await clock.sleep(500 + chance.below(4_000));
     this.stage = "running";
     await clock.sleep(chance.below(4_000));
     // With a mistake in its configuration it stays ill until it gets another one.
-    if (this.config.includes(MISTAKE)) return;
+    if (this.config.includes(MISTAKE) || !isSound) return;
     this.isReady = true;
     this.isAway = false;
   }

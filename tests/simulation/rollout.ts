@@ -34,7 +34,8 @@ import { Fleet, type FleetSet } from "./fleet.ts";
 import { type FleetMachine, MISTAKE } from "./fleet_machine.ts";
 import type { SimulationResult } from "./simulation.ts";
 
-const CLUSTER = "one";
+/** The name of the cluster. */
+export const CLUSTER = "one";
 const OWNER = "config.ClusterMachineConfigStatusController";
 const FAULT_RATES = [0, 0, 0.05, 0.2] as const;
 /** Virtual time between two looks at the machines. */
@@ -57,6 +58,7 @@ export async function simulateRollout(seed: number, steps = 300): Promise<Simula
   await life.begin();
   try {
     for (let step = 0; step < steps; step++) await life.step();
+    life.fleet.note("rest");
     const problems = await life.rest();
     return { seed, problems: [...life.fleet.violations, ...problems], trace: life.fleet.trace };
   } finally {
@@ -64,9 +66,12 @@ export async function simulateRollout(seed: number, steps = 300): Promise<Simula
   }
 }
 
-class Life {
+/** The cluster with its users. */
+export class Life {
   readonly fleet: Fleet;
   readonly #locked = new Set<string>();
+  /** The probability that the configuration changes in a step. */
+  changeRate = 0.02;
   #reboots = 0;
   #other = 0;
   #hasMistake = false;
@@ -118,7 +123,7 @@ class Life {
       await fleet.kill();
     }
     if (chance.happens(0.1)) fleet.start();
-    if (chance.happens(0.02)) await this.#change();
+    if (chance.happens(this.changeRate)) await this.#change();
     if (chance.happens(0.02)) await this.#disturb();
     await fleet.report();
     await fleet.clock.advance(STEP_MS);
@@ -171,7 +176,6 @@ class Life {
   /** Lets everything come to rest; returns what is not as it should be. */
   async rest(): Promise<string[]> {
     const { fleet } = this;
-    fleet.note("rest");
     fleet.faultRate = 0;
     fleet.start();
     if (this.#hasMistake) await this.#change();

@@ -3,10 +3,11 @@
 /**
  * Runs simulations from the command line.
  *
- * Usage: `simulate.ts [rollout|clusters] [--minutes N] [--runs N] [--seed S] [--steps N]`. A seed replays one
+ * Usage: `simulate.ts [NAME] [--minutes N] [--runs N] [--seed S] [--steps N]`. A seed replays one
  * run and prints what happened; without one, runs of new seeds follow each other until there are
  * enough, the time is over (one minute by default) or one of them fails. `rollout` simulates a cluster
- * whose configuration changes, `clusters` some that come, scale and go, in place of the engine.
+ * whose configuration changes, `upgrade` one whose Talos does too,
+ * `clusters` some that come, scale and go, in place of the engine.
  *
  * @module
  */
@@ -15,6 +16,7 @@ import { parseArgs } from "node:util";
 import { simulateClusters } from "./clusters/life.ts";
 import { simulateRollout } from "./rollout.ts";
 import { simulate, type SimulationResult } from "./simulation.ts";
+import { simulateUpgrade } from "./upgrade.ts";
 
 /** Runs one seed; a number of steps says how long it lives. */
 export type Simulation = (seed: number, steps?: number) => Promise<SimulationResult>;
@@ -24,6 +26,7 @@ const SIMULATIONS: ReadonlyMap<string, Simulation> = new Map([
   ["clusters", simulateClusters],
   ["engine", simulate],
   ["rollout", simulateRollout],
+  ["upgrade", simulateUpgrade],
 ]);
 
 /** When a series of runs ends. */

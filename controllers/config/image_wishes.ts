@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What users wish of the image of a machine in a cluster. @module */
+
+import { createHash } from "node:crypto";
+import { derived, one, siblings } from "../../cosi/inputs.ts";
+import {
+  ANNOTATION_SCHEMATIC,
+  LABEL_CLUSTER,
+  LABEL_CLUSTER_MACHINE,
+  LABEL_MACHINE_SET,
+} from "../../resources/labels.ts";
+import { ExtensionsConfiguration } from "../../resources/talos/extensions_configuration.ts";
+import { KernelArgs } from "../../resources/talos/kernel_args.ts";
+import {
+  extensionNames,
+  isServersArgument,
+  splitArguments,
+} from "../../resources/talos/upgrade_rules.ts";
+import { CHOICES } from "../upgrade/choices.ts";
+
+/** What is absent stays as the machine came. */
+export interface ImageWishes {
+  readonly extensions: readonly string[] | undefined;
+  readonly args: readonly string[] | undefined;
+  /** The schematic that overlay, META and all else are taken from. */
+  readonly schematic: string | undefined;
+}
+
+/** The extensions of a ClusterMachine: the narrowest scope wins, and lists of one scope add up. */
+export const WISHED_EXTENSIONS = derived(
+  { all: siblings(ExtensionsConfiguration, LABEL_CLUSTER) },
+  ({ all }, { metadata: { id, labels } }) => {
+    const byScope = Map.groupBy(
+      all.filter(({ metadata }) => metadata.phase === "running"),
+      ({ metadata }) =>
+        metadata.labels[LABEL_CLUSTER_MACHINE]?.toLowerCase() ??
+          metadata.labels[LABEL_MACHINE_SET] ?? "",
+    );
+    const own = byScope.get(id) ?? byScope.get(labels[LABEL_MACHINE_SET] ?? "") ?? byScope.get("");
+    return own && extensionNames(own.flatMap(({ spec }) => spec.extensions));
+  },
+);
+
+/** All wishes for a ClusterMachine. */
+export const IMAGE_WISHES = derived({
+  extensions: WISHED_EXTENSIONS,
+  args: one(KernelArgs),
+  choices: CHOICES,
+}, ({ extensions, args, choices }): ImageWishes => ({
+  extensions,
+  args: args?.metadata.phase === "running"
+    ? splitArguments(args.spec.args).filter((arg) => !isServersArgument(arg))
+    : undefined,
+  schematic: choices[ANNOTATION_SCHEMATIC],
+}));
+
+/** Tells wishes apart; empty for none. Stored. */
+export function wishKey({ extensions, args, schematic }: ImageWishes): string {
+  if ((extensions ?? args ?? schematic) === undefined) return "";
+  return createHash("sha256").update(JSON.stringify([extensions, args, schematic])).digest("hex")
+    .slice(0, 16);
+}
+
+/** Whether a wish names an extension, with or without its maker. */
+export function namesExtension(wish: string, name: string): boolean {
+  return name === wish || name.endsWith(`/${wish}`);
+}

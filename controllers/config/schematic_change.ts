@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Finds the schematic of a machine after users have changed their wishes or the version.
+ *
+ * Only a schematic that the machine never had needs the factory. Another version, and the way back to
+ * earlier wishes, are checked against its lists when it answers and go on without them when not.
+ *
+ * @module
+ */
+
+import { codeOf, formatError } from "../../base/errors.ts";
+import { redactParameters } from "../../base/redact.ts";
+import { isServersArgument } from "../../resources/talos/upgrade_rules.ts";
+import { isSameSchematic } from "../upgrade/system_image.ts";
+import { type ImageWishes, namesExtension, wishKey } from "./image_wishes.ts";
+import { changeSchematic, schematicParts } from "./schematic_text.ts";
+import { schematicLeadingBack } from "./way_back.ts";
+
+/** The image factory. */
+export interface SchematicPort {
+  /** Stores a schematic and returns its ID. */
+  upload(schematic: Uint8Array, signal: AbortSignal): Promise<string>;
+  /** The text of a schematic. */
+  read(id: string, signal: AbortSignal): Promise<string>;
+  /** The names of what it has for a version. */
+  names(
+    kind: "extensions" | "overlays",
+    version: string,
+    signal: AbortSignal,
+  ): Promise<readonly string[]>;
+}
+
+/** What a schematic is looked for by. */
+export interface SchematicQuestion {
+  readonly version: string;
+  readonly wishes: ImageWishes;
+  /** The schematic that these wishes came to before. */
+  readonly known: string | undefined;
+  /** The schematic that the machine came with. */
+  readonly original: string;
+  /** What the machine runs; the text is absent where it does not tell it. */
+  readonly running: {
+    readonly id: string;
+    readonly text: string | undefined;
+    readonly hasVersion: boolean;
+  };
+  readonly joinArgs: readonly string[];
+  /** The machine boots with the command line of its image. */
+  readonly takesArgs: boolean;
+  /** The names of the site's images hold a schematic. */
+  readonly isNamed: boolean;
+}
+
+/** The schematic, or why there is none. */
+export type SchematicAnswer = { readonly id: string } | { readonly error: string };
+
+/** Finds or makes the schematic. */
+export async function findSchematic(
+  factory: SchematicPort,
+  question: SchematicQuestion,
+  signal: AbortSignal,
+): Promise<SchematicAnswer> {
+  const { known, original, running, wishes, isNamed } = question;
+  if (!isNamed) {
+    return known !== undefined || wishKey(wishes) === "" ? { id: known ?? original } : {
+      error: "extensions, kernel arguments and schematics need an image factory, " +
+        'and "imageFactory.installerImage" names images without {{.Schematic}}',
+    };
+  }
+  if (known === running.id && running.hasVersion) return { id: known };
+  try {
+    return await ask(factory, question, signal);
+  } catch (error) {
+    if (codeOf(error) === undefined || signal.aborted) throw error;
+    return known === undefined
+      ? { error: `another image needs the image factory: ${redactParameters(formatError(error))}` }
+      : { id: known };
+  }
+}
+
+async function ask(
+  factory: SchematicPort,
+  question: SchematicQuestion,
+  signal: AbortSignal,
+): Promise<SchematicAnswer> {
+  const { known, running, wishes, version, joinArgs } = question;
+  const sourceId = known ?? wishes.schematic ?? question.original;
+  const told = sourceId === running.id ? running.text : undefined;
+  const source = told ??
+    (isSameSchematic(sourceId, "") ? "" : await factory.read(sourceId, signal));
+  const parts = schematicParts(source);
+  const wished = (known === undefined ? wishes.extensions : undefined) ?? parts.extensions;
+  const offered = wished.length === 0 ? [] : await factory.names("extensions", version, signal);
+  const resolved = wished.map((wish) =>
+    offered.includes(wish) ? [wish] : offered.filter((name) => namesExtension(wish, name))
+  );
+  const problems = resolved.flatMap((names, index) =>
+    names.length === 1
+      ? []
+      : names.length === 0
+      ? `the image factory has no extension "${wished[index]}" for ${version}`
+      : `extension "${wished[index]}" may be ${names.join(" or ")}`
+  );
+  if (
+    parts.overlay !== "" &&
+    !(await factory.names("overlays", version, signal)).includes(parts.overlay)
+  ) {
+    problems.push(`the image factory has no overlay "${parts.overlay}" for ${version}`);
+  }
+  const usersArgs = parts.args.filter((arg) => !isServersArgument(arg));
+  const hasOtherArgs = known === undefined &&
+    (wishes.args ?? usersArgs).join(" ") !== usersArgs.join(" ");
+  if (hasOtherArgs && !question.takesArgs) problems.push(NO_OWN_COMMAND_LINE);
+  if (problems.length > 0) return { error: problems.join("; ") };
+  if (known !== undefined) return { id: known };
+  const extensions = [...new Set(resolved.flat())].sort();
+  // A wish for what the machine has must not reboot it.
+  const isSame = !hasOtherArgs && extensions.join() === parts.extensions.toSorted().join();
+  const args = hasOtherArgs
+    ? [...wishes.args ?? [], ...parts.args.filter(isServersArgument)]
+    : parts.args;
+  const changed = isSame ? source : changeSchematic(source, args, extensions);
+  const text = schematicLeadingBack(changed, joinArgs) ?? changed;
+  if (text === source) return { id: sourceId };
+  // Later wishes start from it again, when the machine no longer tells it.
+  if (told !== undefined) await factory.upload(new TextEncoder().encode(told), signal);
+  return { id: await factory.upload(new TextEncoder().encode(text), signal) };
+}
+
+const NO_OWN_COMMAND_LINE =
+  "kernel arguments need a machine that boots with the command line of its image " +
+  "(by UEFI, or in a cluster created with Talos 1.12 or later): remove its KernelArgs";

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reads and changes the text of a schematic; what is not named here stays as it is. @module */
+
+import { codeOf } from "../../base/errors.ts";
+import { writeYaml, type YamlValue } from "../../lang/yaml/write.ts";
+import { parseSimpleYaml } from "../../talos/config/yaml_read.ts";
+
+/** A mapping of YAML. */
+export type Tree = Readonly<Record<string, unknown>>;
+
+/** The value as a mapping, or an empty one. */
+export function treeOf(value: unknown): Tree {
+  return typeof value === "object" && value !== null && !Array.isArray(value) ? value as Tree : {};
+}
+
+/** What the server looks at in a schematic. */
+export interface SchematicParts {
+  readonly extensions: readonly string[];
+  readonly args: readonly string[];
+  /** The name of the overlay; empty for none. */
+  readonly overlay: string;
+}
+
+/** A text that is none is the plain schematic: nothing of it could be kept. */
+function readTree(text: string): Tree {
+  try {
+    return text.trim() === "" ? {} : treeOf(parseSimpleYaml(text));
+  } catch (error) {
+    if (codeOf(error) === "invalidArgument") return {};
+    throw error;
+  }
+}
+
+/** Reads a schematic. */
+export function schematicParts(text: string): SchematicParts {
+  const { customization, overlay } = readTree(text);
+  const { extraKernelArgs, systemExtensions } = treeOf(customization);
+  const texts = (value: unknown) => Array.isArray(value) ? value.map(String) : [];
+  return {
+    extensions: texts(treeOf(systemExtensions).officialExtensions),
+    args: texts(extraKernelArgs),
+    overlay: String(treeOf(overlay).name ?? ""),
+  };
+}
+
+/** A schematic with other arguments, and other extensions if any are named; it has no owner. */
+export function changeSchematic(
+  text: string,
+  args: readonly string[],
+  extensions?: readonly string[],
+): string {
+  const { owner: _, ...schematic } = readTree(text);
+  const customization = {
+    ...treeOf(schematic.customization),
+    extraKernelArgs: args,
+    ...(extensions === undefined ? {} : { systemExtensions: { officialExtensions: extensions } }),
+  };
+  return writeYaml({ ...schematic, customization } as YamlValue);
+}

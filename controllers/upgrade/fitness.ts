@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What is checked of every machine before the first of its cluster is upgraded. @module */
+
+import type { Found } from "../../cosi/inputs.ts";
+import { talosMinor } from "../../lang/version.ts";
+import type { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
+import type { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { whyNoTalosStep } from "../../resources/talos/compatibility.ts";
+import { validateConfig } from "../../talos/config/validate.ts";
+import { listedNames } from "../cluster/listed.ts";
+import { systemDiskOf } from "../config/installation_plan.ts";
+import type { Image, Seen } from "./system_image.ts";
+
+/** Why an image would fail on a machine or take something from it; absent where it fits. */
+export function whyUnfit(
+  wanted: Image,
+  seen: Seen | undefined,
+  status: Found<typeof MachineStatus>,
+  config: string,
+): string | undefined {
+  if (seen === undefined) return undefined;
+  if (systemDiskOf(status) === "") {
+    return "the machine runs from a medium, not from a disk: there is nothing to upgrade";
+  }
+  const extensions = status?.spec.schematic?.extensions ?? [];
+  if (seen.schematic === "" && wanted.schematic === "" && extensions.length > 0) {
+    return `the machine's image is of no factory, and it would lose ${listedNames(extensions)}: ` +
+      "name its extensions in an ExtensionsConfiguration";
+  }
+  return whyNoTalosStep(seen.talos, wanted.talos) ??
+    whyUnreadable(config, seen.talos, wanted.talos);
+}
+
+/** A system reads what earlier ones read; the other way round it may not boot. */
+function whyUnreadable(config: string, running: string, talosVersion: string): string | undefined {
+  if (config === "" || talosMinor(talosVersion) >= talosMinor(running)) return undefined;
+  const errorsIn = (talosVersion: string) =>
+    validateConfig(config, { talosVersion, mode: "cloud" }).filter(({ severity }) =>
+      severity === "error"
+    );
+  const borne = new Set(errorsIn(running).map(({ message }) => message));
+  const errors = errorsIn(talosVersion).filter(({ message }) => !borne.has(message));
+  if (errors.length === 0) return undefined;
+  return `Talos ${talosVersion} would refuse the machine's configuration ` +
+    `(${listedNames(errors.map(({ message }) => message))}): change its patches first`;
+}
+
+/** Whether an installed machine runs a Talos from before its cluster's configurations. */
+export function isTooOld(
+  status: Found<typeof MachineStatus>,
+  contract: Found<typeof ClusterConfigVersion>,
+): boolean {
+  const minor = talosMinor(status?.spec.talosVersion ?? "");
+  return Boolean(systemDiskOf(status)) && minor >= 0 &&
+    minor < talosMinor(contract?.spec.version ?? "");
+}

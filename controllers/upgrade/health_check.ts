@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Runs a user's job in its cluster whenever the next machine is about to be upgraded.
+ *
+ * A check has one job, of a fixed name and marked with what it was made for: one that a killed server
+ * left behind is replaced, and never taken for the answer to a later question.
+ *
+ * @module
+ */
+
+import { durationMs } from "@bufbuild/protobuf/wkt";
+import { createHash } from "node:crypto";
+import type { Clock } from "../../base/clock.ts";
+import { codeOf, formatError } from "../../base/errors.ts";
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { type FactsOf, one, parent } from "../../cosi/inputs.ts";
+import type { Plan } from "../../cosi/plan.ts";
+import type { Resource } from "../../cosi/resource.ts";
+import type { JobCalls, JobRun } from "../../kubernetes/jobs.ts";
+import type { KubernetesTarget } from "../../kubernetes/target.ts";
+import { KubernetesHealthCheckStatusSpec_State as CheckState } from "../../proto/gen/omni/specs_pb.ts";
+import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
+import { KubernetesHealthCheckStatus } from "../../resources/kubernetes/kubernetes_health_check_status.ts";
+import { ANNOTATION_CHECK_ROUND, LABEL_CLUSTER } from "../../resources/labels.ts";
+import { UpgradeRollout } from "../../resources/talos/upgrade_rollout.ts";
+import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
+import { readCheckJob } from "./check_job.ts";
+
+const INPUTS = {
+  rollout: parent(UpgradeRollout, LABEL_CLUSTER),
+  current: one(KubernetesHealthCheckStatus),
+  ...KUBERNETES_TARGET_INPUTS,
+};
+
+type CheckFacts = FactsOf<typeof INPUTS> & {
+  readonly target: KubernetesTarget | undefined;
+  readonly nowMs: number;
+};
+
+/** A job to look at, which is started if it is not there. */
+interface RunJob {
+  readonly target: KubernetesTarget;
+  readonly job: JobRun;
+}
+
+const INTERVAL_MS = 30_000;
+/** Until a job that runs is looked at again, in ms. */
+const POLL_MS = 1_000;
+
+/** Creates the controller. */
+export function healthCheckController(
+  { kubernetes, clock }: { readonly kubernetes: JobCalls; readonly clock: Clock },
+): Controller {
+  return defineController({
+    name: "upgrade.HealthCheckController",
+    primary: KubernetesHealthCheck,
+    inputs: INPUTS,
+    output: KubernetesHealthCheckStatus,
+    gather: async ({ metadata: { labels } }, reader) => ({
+      target: await findKubernetesTarget(labels[LABEL_CLUSTER] ?? "", reader),
+      nowMs: clock.nowMs(),
+    }),
+    plan: planHealthCheck,
+    act: async (_check, { target, job }, { signal }) => {
+      try {
+        const result = await kubernetes.runJob(target, job, { signal });
+        if (result.kind === "running") return;
+        return result.kind === "passed"
+          ? { state: CheckState.PASSED, error: "", output: "" }
+          : { state: CheckState.FAILED, error: result.reason, output: result.output };
+      } catch (error) {
+        if (codeOf(error) === undefined || signal.aborted) throw error;
+        return { state: CheckState.FAILED, error: formatError(error), output: "" };
+      }
+    },
+  });
+}
+
+function planHealthCheck(
+  { metadata, spec }: Resource<typeof KubernetesHealthCheck>,
+  { rollout, current, target, nowMs }: CheckFacts,
+): Plan<typeof KubernetesHealthCheckStatus, RunJob> {
+  const round = rollout?.metadata.annotations[ANNOTATION_CHECK_ROUND];
+  const labels = { [LABEL_CLUSTER]: metadata.labels[LABEL_CLUSTER] ?? "" };
+  if (round === undefined || target === undefined) {
+    return {
+      kind: "write",
+      labels,
+      spec: current?.spec.state === CheckState.RUNNING ? {} : current?.spec ?? {},
+    };
+  }
+  const write = {
+    kind: "write",
+    labels,
+    annotations: { [ANNOTATION_CHECK_ROUND]: round },
+  } as const;
+  const before = current?.metadata.annotations[ANNOTATION_CHECK_ROUND] === round
+    ? current.spec
+    : undefined;
+  if (before?.state === CheckState.PASSED) return { ...write, spec: before };
+  const job = readCheckJob(spec.job);
+  if (typeof job === "string") {
+    return { ...write, spec: { state: CheckState.FAILED, error: `spec.job ${job}` } };
+  }
+  const intervalMs = spec.interval && durationMs(spec.interval) || INTERVAL_MS;
+  const leftMs = Number(current?.metadata.updated?.seconds ?? 0n) * 1_000 + intervalMs - nowMs;
+  if (before?.state === CheckState.FAILED && leftMs > 0) {
+    return { ...write, spec: before, retryAfterMs: leftMs };
+  }
+  const name = `batuta-check-${shortHash(metadata.id)}`;
+  // What the run before said stays until this one says something else.
+  const running = {
+    state: CheckState.RUNNING,
+    error: before?.error ?? "",
+    output: before?.output ?? "",
+    jobNamespace: job.namespace,
+    jobName: name,
+  };
+  if (before?.state !== CheckState.RUNNING) return { ...write, spec: running, retryAfterMs: 0 };
+  const action = { target, job: { ...job, name, mark: shortHash(round + spec.job) } };
+  return { ...write, spec: running, action, retryAfterMs: POLL_MS };
+}
+
+function shortHash(text: string): string {
+  return createHash("sha256").update(text).digest("hex").slice(0, 16);
+}

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Shows which extensions users wish for a machine. @module */
+
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { MachineExtensions } from "../../resources/talos/machine_extensions.ts";
+import { WISHED_EXTENSIONS } from "../config/image_wishes.ts";
+
+/** Creates the controller. */
+export function machineExtensionsController(): Controller {
+  return defineController({
+    name: "upgrade.MachineExtensionsController",
+    primary: ClusterMachine,
+    inputs: { extensions: WISHED_EXTENSIONS },
+    output: MachineExtensions,
+    keepsPrimary: false,
+    plan: ({ metadata: { labels } }, { extensions }) =>
+      extensions === undefined
+        ? { kind: "destroy", reason: "no extensions are wished" }
+        : { kind: "write", labels, spec: { extensions } },
+  });
+}

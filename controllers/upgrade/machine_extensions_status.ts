@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Shows which of the wished extensions a machine runs with. @module */
+
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { one } from "../../cosi/inputs.ts";
+import { MachineExtensionsStatusSpec_Item_Phase as Phase } from "../../proto/gen/omni/specs_pb.ts";
+import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { MachineExtensions } from "../../resources/talos/machine_extensions.ts";
+import { MachineExtensionsStatus } from "../../resources/talos/machine_extensions_status.ts";
+import { namesExtension } from "../config/image_wishes.ts";
+import { schematicParts } from "../config/schematic_text.ts";
+
+/** Creates the controller. */
+export function machineExtensionsStatusController(): Controller {
+  return defineController({
+    name: "upgrade.MachineExtensionsStatusController",
+    primary: MachineExtensions,
+    inputs: { status: one(MachineStatus) },
+    output: MachineExtensionsStatus,
+    keepsPrimary: false,
+    plan: ({ metadata: { labels }, spec: { extensions: wished } }, { status }) => {
+      // Machines list extensions that no schematic holds, and others by other names.
+      const running = schematicParts(status?.spec.schematic?.raw ?? "").extensions;
+      const extensions = [
+        ...running.map((name) => ({
+          name,
+          phase: wished.some((wish) => namesExtension(wish, name))
+            ? Phase.Installed
+            : Phase.Removing,
+        })),
+        ...wished.filter((wish) => !running.some((name) => namesExtension(wish, name))).map((
+          name,
+        ) => ({ name, phase: Phase.Installing })),
+      ];
+      return {
+        kind: "write",
+        labels,
+        spec: { extensions, talosVersion: status?.spec.talosVersion ?? "" },
+      };
+    },
+  });
+}

@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Brings every machine of a cluster to the version and the schematic that it shall run. @module */
+
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { wait } from "../../cosi/plan.ts";
+import { parseDuration } from "../../lang/duration.ts";
+import { MachineUpgradeSpec_Step as Step } from "../../proto/gen/batuta/upgrade_pb.ts";
+import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
+import { type FactsOf, lookup, one, parent, quiet, type ReaderOf } from "../../cosi/inputs.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
+import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { MachineConfigGenOption } from "../../resources/config/machine_config_gen_option.ts";
+import {
+  ANNOTATION_ADMITTED,
+  ANNOTATION_DRAIN_TIMEOUT,
+  ANNOTATION_REBOOT_ANYWAY,
+  ANNOTATION_SCHEMATIC_ERROR,
+  ANNOTATION_UPGRADE_ATTEMPT,
+  LABEL_CLUSTER,
+} from "../../resources/labels.ts";
+import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
+import { talosOf } from "../../resources/talos/compatibility.ts";
+import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
+import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
+import { UpgradeRollout } from "../../resources/talos/upgrade_rollout.ts";
+import { parseContract } from "../../talos/config/contract.ts";
+import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
+import { installImage, type InstallImageSource, namesSchematic } from "../config/install_image.ts";
+import { PRESENT_STATUS } from "../machine/present_status.ts";
+import type { NodeReference } from "../removal/removal_facts.ts";
+import { turnOf } from "../rollout/turn.ts";
+import { LIVE_STATUS } from "../talos/live_status.ts";
+import { TARGET } from "../talos/target.ts";
+import { CHOICES } from "./choices.ts";
+import { isTooOld, whyUnfit } from "./fitness.ts";
+import type { Image } from "./system_image.ts";
+import { type CallFacts, carryOut, type UpgradePorts } from "./upgrade_calls.ts";
+import { ticketOf } from "./upgrade_facts.ts";
+import { planMachineUpgrade } from "./upgrade_plan.ts";
+
+const INPUTS = {
+  current: one(MachineUpgrade),
+  cluster: parent(Cluster, LABEL_CLUSTER),
+  choices: CHOICES,
+  contract: quiet(parent(ClusterConfigVersion, LABEL_CLUSTER)),
+  rollout: parent(UpgradeRollout, LABEL_CLUSTER),
+  schematic: one(SchematicConfiguration),
+  genOptions: quiet(one(MachineConfigGenOption)),
+  config: one(ClusterMachineConfig),
+  told: one(ClusterMachineConfigStatus),
+  identity: quiet(one(ClusterMachineIdentity)),
+  status: PRESENT_STATUS,
+  live: LIVE_STATUS,
+  turn: turnOf(MachineUpgrade, "upgrade"),
+  target: TARGET,
+  offered: lookup(OfferedTalosVersion),
+  ...KUBERNETES_TARGET_INPUTS,
+};
+
+/** A machine that pulls its image over a slow line is no reason for others to wait. */
+const CONCURRENCY = 256;
+const ACT_TIMEOUT_MS = 65 * 60_000;
+const DRAIN_SECONDS = 300;
+
+/** Creates the controller. */
+export function machineUpgradeController(
+  ports: UpgradePorts & { readonly installImages: InstallImageSource },
+): Controller {
+  return defineController({
+    name: "upgrade.MachineUpgradeController",
+    primary: ClusterMachine,
+    inputs: INPUTS,
+    output: MachineUpgrade,
+    concurrency: CONCURRENCY,
+    actTimeoutMs: ACT_TIMEOUT_MS,
+    gather: async ({ metadata: { id } }, reader, { inputs }) => ({
+      upgrade: await gatherFacts(id, inputs, reader, ports.installImages, ports.clock.nowMs()),
+    }),
+    plan: (machine, { upgrade }) =>
+      upgrade === undefined
+        ? wait("the schematic of its image is not decided yet")
+        : planMachineUpgrade(machine, upgrade),
+    act: async (_machine, action, { facts: { upgrade }, signal }) =>
+      upgrade && await carryOut(ports, action, upgrade, signal),
+  });
+}
+
+async function gatherFacts(
+  machineId: string,
+  inputs: FactsOf<typeof INPUTS>,
+  reader: ReaderOf<typeof INPUTS>,
+  source: InstallImageSource,
+  nowMs: number,
+): Promise<CallFacts | undefined> {
+  const { current, cluster, choices, contract, schematic, status, live, told } = inputs;
+  if (cluster === undefined || schematic === undefined || contract === undefined) return undefined;
+  const imageOf = async (version: string, schematic: string): Promise<Image> => {
+    const offered = await reader.find(OfferedTalosVersion, version);
+    // A version that is no longer offered is still what its machines run.
+    const known = [current?.spec.installed, current?.spec.target].find((image) =>
+      image?.version === version
+    );
+    return {
+      version,
+      schematic,
+      talos: offered === undefined ? known?.talos ?? version : talosOf(offered),
+    };
+  };
+  const wanted = await imageOf(cluster.spec.talosVersion, schematic.spec.schematicId);
+  const first = inputs.genOptions?.spec.installImage;
+  const seen = live && status?.spec.schematic && {
+    talos: status.spec.talosVersion.replace(/^v/, ""),
+    schematic: namesSchematic(source.template) ? status.spec.schematic.fullId : undefined,
+  };
+  const target = inputs.target ?? { machineId, address: "", boot: "" };
+  const config = (): string => new TextDecoder().decode(inputs.config?.spec.data);
+  const admitted = inputs.rollout?.metadata.annotations[ANNOTATION_ADMITTED]?.split(" ") ?? [];
+  return {
+    current,
+    wanted,
+    live,
+    seen,
+    target,
+    nowMs,
+    turn: inputs.turn,
+    boot: target.boot,
+    isDecided: schematic.spec.talosVersion === wanted.version,
+    schematicError: schematic.metadata.annotations[ANNOTATION_SCHEMATIC_ERROR],
+    whyUnfit: () => whyUnfit(wanted, seen, status, config()),
+    first: first?.talosVersion ? await imageOf(first.talosVersion, first.schematicId) : undefined,
+    isConfigured: (told?.spec.clusterMachineConfigSha256 ?? "") !== "",
+    isTooOld: live?.stage === Stage.MACHINE_STAGE_MAINTENANCE && told === undefined &&
+      isTooOld(status, contract),
+    isAdmitted: current !== undefined && admitted.includes(ticketOf(current)),
+    attempt: cluster.metadata.annotations[ANNOTATION_UPGRADE_ATTEMPT] ?? "",
+    drainMs: (parseDuration(choices[ANNOTATION_DRAIN_TIMEOUT] ?? "") ?? DRAIN_SECONDS) * 1_000,
+    rebootsAnyway: ["always", wanted.version].includes(choices[ANNOTATION_REBOOT_ANYWAY] ?? ""),
+    node: await findNode(cluster.metadata.id, inputs, reader),
+    hasInstallArgs: () => /^\s+extraKernelArgs:/m.test(config()),
+    referenceOf: ({ version, schematic }) =>
+      installImage(
+        {
+          Host: source.factoryHost,
+          Platform: status?.spec.platformMetadata?.platform || first?.platform || "",
+          SecureBoot: (status?.spec.securityState ?? first?.securityState)?.secureBoot ?? false,
+          Schematic: schematic,
+          Version: version,
+        },
+        parseContract(wanted.talos),
+        source.template,
+      ),
+  };
+}
+
+/** The machine's node, while there is anything to do with it. */
+async function findNode(
+  clusterId: string,
+  { current, identity }: FactsOf<typeof INPUTS>,
+  reader: ReaderOf<typeof INPUTS>,
+): Promise<NodeReference | undefined> {
+  const name = identity?.spec.nodename ?? "";
+  if (name === "" || current === undefined) return undefined;
+  if (current.spec.step === Step.NONE && !current.spec.cordoned) return undefined;
+  const cluster = await findKubernetesTarget(clusterId, reader);
+  return cluster && { cluster, name };
+}

@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Sums up how far the machines of a cluster are with their systems, and why they wait. @module */
+
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import type { Plan } from "../../cosi/plan.ts";
+import type { Resource } from "../../cosi/resource.ts";
+import { talosMinor } from "../../lang/version.ts";
+import {
+  MachineUpgradeSpec_Standing as Standing,
+  MachineUpgradeSpec_Step as Step,
+} from "../../proto/gen/batuta/upgrade_pb.ts";
+import { every, type FactsOf, many, one } from "../../cosi/inputs.ts";
+import { TalosUpgradeStatusSpec_Phase as Phase } from "../../proto/gen/omni/specs_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
+import { ANNOTATION_ADMITTED, ANNOTATION_HELD_BY, LABEL_CLUSTER } from "../../resources/labels.ts";
+import {
+  describeUpgrade,
+  isPending,
+  MachineUpgrade,
+} from "../../resources/machine/machine_upgrade.ts";
+import { talosOf } from "../../resources/talos/compatibility.ts";
+import { isReverting, TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
+import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
+import { UpgradeRollout } from "../../resources/talos/upgrade_rollout.ts";
+import { listed } from "../cluster/listed.ts";
+import { ticketOf } from "./upgrade_facts.ts";
+import { troubled } from "./upgrade_order.ts";
+
+const INPUTS = {
+  machines: many(MachineUpgrade, LABEL_CLUSTER),
+  rollout: one(UpgradeRollout),
+  current: one(TalosUpgradeStatus),
+  contract: one(ClusterConfigVersion),
+  offered: every(OfferedTalosVersion),
+};
+
+type StatusFacts = FactsOf<typeof INPUTS>;
+type Upgrades = StatusFacts["machines"];
+
+/** Creates the controller. */
+export function talosUpgradeStatusController(): Controller {
+  return defineController({
+    name: "upgrade.TalosUpgradeStatusController",
+    primary: Cluster,
+    inputs: INPUTS,
+    output: TalosUpgradeStatus,
+    plan: planTalosUpgradeStatus,
+  });
+}
+
+function planTalosUpgradeStatus(
+  cluster: Resource<typeof Cluster>,
+  facts: StatusFacts,
+): Plan<typeof TalosUpgradeStatus> {
+  const { machines, current, rollout } = facts;
+  const version = cluster.spec.talosVersion;
+  const labels = { [LABEL_CLUSTER]: cluster.metadata.id };
+  const pending = machines.filter(({ spec }) => isPending(spec, version));
+  const aside = [
+    ...named("locked", Standing.LOCKED, machines),
+    ...named("away", Standing.AWAY, machines),
+  ];
+  if (pending.length === 0) {
+    const spec = {
+      phase: Phase.Done,
+      status: aside.join("; "),
+      lastUpgradeVersion: version,
+      upgradeVersions: targetsOf(cluster, facts),
+    };
+    return { kind: "write", labels, spec };
+  }
+  const last = current?.spec.lastUpgradeVersion ?? pending[0]?.spec.installed?.version ?? version;
+  const error = doings(troubled(machines, version));
+  const { [ANNOTATION_ADMITTED]: admitted = "", [ANNOTATION_HELD_BY]: heldBy } =
+    rollout?.metadata.annotations ?? {};
+  const active = pending.filter((machine) =>
+    machine.spec.step !== Step.NONE || admitted.includes(ticketOf(machine))
+  );
+  const isAllAway = pending.every(({ spec }) => spec.standing === Standing.AWAY);
+  const step = doings(active) || heldBy ||
+    (isAllAway ? doings(pending) : "the next machine is being chosen");
+  const done = machines.filter(({ spec }) =>
+    spec.standing === Standing.CURRENT && !isPending(spec, version)
+  );
+  return {
+    kind: "write",
+    labels,
+    waiting: error || step,
+    spec: {
+      phase: error === "" ? phaseOf(version, last, pending, facts) : Phase.Failed,
+      error,
+      step,
+      status: [`${done.length} of ${machines.length} machines are up to date`, ...aside].join("; "),
+      lastUpgradeVersion: last,
+      // On the way back it stays the version that was given up.
+      currentUpgradeVersion: version === last ? current?.spec.currentUpgradeVersion ?? "" : version,
+    },
+  };
+}
+
+function phaseOf(
+  version: string,
+  last: string,
+  pending: Upgrades,
+  { current }: StatusFacts,
+): Phase {
+  if (isReverting(version, current)) return Phase.Reverting;
+  return version === last && pending.every(({ spec }) => spec.installed?.version === version)
+    ? Phase.UpdatingMachineSchematics
+    : Phase.Upgrading;
+}
+
+function named(word: string, standing: Standing, machines: Upgrades): string[] {
+  const some = machines.filter(({ spec }) => spec.standing === standing);
+  return some.length === 0 ? [] : [`${word}: ${listed(some)}`];
+}
+
+/** What some machines are at, once for each text. */
+function doings(machines: Upgrades): string {
+  return [...Map.groupBy(machines, ({ spec }) => describeUpgrade(spec))].slice(0, 3)
+    .map(([text, some]) => `${listed(some)}: ${text}`).join("; ");
+}
+
+/** The versions that are advised from here and run the cluster's Kubernetes. */
+function targetsOf(
+  { spec }: Resource<typeof Cluster>,
+  { offered, contract }: StatusFacts,
+): string[] {
+  const byId = new Map(offered.map((version) => [version.metadata.id, version]));
+  return (byId.get(spec.talosVersion)?.spec.upgradableTalosVersions ?? []).filter((id) => {
+    const target = byId.get(id);
+    return target?.spec.compatibleKubernetesVersions.includes(spec.kubernetesVersion) &&
+      talosMinor(talosOf(target)) >= talosMinor(contract?.spec.version ?? "");
+  });
+}

@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What the upgrade of a machine is decided by, and what a decision is made of. @module */
+
+import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
+import type { Resource } from "../../cosi/resource.ts";
+import {
+  type MachineUpgradeSpec,
+  MachineUpgradeSpec_Step as Step,
+  type MachineUpgradeSpecSchema,
+} from "../../proto/gen/batuta/upgrade_pb.ts";
+import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
+import type { Message, MessageInitShape } from "@bufbuild/protobuf";
+import type { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
+import type { Turn } from "../rollout/turn.ts";
+import type { LiveStatus } from "../talos/live_status.ts";
+import type { Image, Seen } from "./system_image.ts";
+
+/** What the upgrade depends on besides the ClusterMachine. */
+export interface UpgradeFacts {
+  readonly current: Resource<typeof MachineUpgrade> | undefined;
+  /** What the machine shall run; with the schematic of before while that is not decided. */
+  readonly wanted: Image;
+  readonly isDecided: boolean;
+  /** Why the wanted image is not for this machine; costly, and asked only where it is due. */
+  readonly whyUnfit: () => string | undefined;
+  /** Why no schematic can be made of what users wish. */
+  readonly schematicError: string | undefined;
+  /** The image that its configuration names. */
+  readonly first: Image | undefined;
+  /** It has taken a configuration. */
+  readonly isConfigured: boolean;
+  /** It waits in maintenance with a system that cannot read the cluster's configurations. */
+  readonly isTooOld: boolean;
+  readonly boot: string;
+  readonly live: LiveStatus | undefined;
+  /** Absent without a session with this boot. */
+  readonly seen: Seen | undefined;
+  readonly turn: Turn;
+  /** The order of its cluster lets it begin. */
+  readonly isAdmitted: boolean;
+  /** Changes when a user asks for another try; empty when none did. */
+  readonly attempt: string;
+  readonly drainMs: number;
+  readonly rebootsAnyway: boolean;
+  readonly nowMs: number;
+}
+
+/** Fields of the record that change. */
+export type Changes = Exclude<MessageInitShape<typeof MachineUpgradeSpecSchema>, Message>;
+
+/** A call to the outside, whose result changes the record further. */
+export type UpgradeCall =
+  | "pull"
+  | "inspect"
+  | "drain"
+  | "install"
+  | "reboot"
+  | "tidy"
+  | "readLog"
+  | "readLogBefore";
+
+/** A call with the record that it is made by. */
+export interface UpgradeAction {
+  readonly call: UpgradeCall;
+  readonly record: MachineUpgradeSpec;
+}
+
+/** A decision about a machine. */
+export interface Move {
+  readonly changes: Changes;
+  readonly call?: UpgradeCall;
+  readonly wantsSlot?: boolean;
+  /** Others go on although it keeps its slot. */
+  readonly isSkipped?: boolean;
+  readonly retryAfterMs?: number;
+}
+
+/** A machine that is not ready is taken for ill after so long, in ms. */
+export const CONVALESCENCE_MS = 60_000;
+
+/** Until a machine is looked at again whose time may run out, in ms. */
+export const LOOK_AGAIN_MS = 10_000;
+
+/** Until a call is made again that ran into something, in ms. */
+const CALL_AGAIN_MS = 2_000;
+
+/** For how long the machine has been at its step, or in its standing. */
+export function elapsedMs({ since }: MachineUpgradeSpec, { nowMs }: UpgradeFacts): number {
+  return since === undefined ? 0 : nowMs - timestampMs(since);
+}
+
+const DOINGS: Readonly<Record<Step, string>> = {
+  [Step.NONE]: "",
+  [Step.INSPECT]: "the node is being closed to new pods",
+  [Step.DRAIN]: "the node is being drained",
+  [Step.INSTALL]: "the system is being installed",
+  [Step.REBOOT]: "the machine is told to reboot",
+  [Step.RETURN]: "the machine reboots",
+  [Step.RECOVER]: "the machine is back and not ready yet",
+  [Step.RELEASE]: "the node is being opened to pods",
+};
+
+/** The beginning of a step. */
+export function entering(step: Step, nowMs: number): Changes {
+  return { step, since: timestampFromMs(nowMs), status: DOINGS[step], obstacle: "", error: "" };
+}
+
+/** Writes down that a step begins; its call is made by the next decision. */
+export function goTo(step: Step, { nowMs }: UpgradeFacts, changes: Changes = {}): Move {
+  return { changes: { ...entering(step, nowMs), ...changes }, retryAfterMs: 0 };
+}
+
+/** Makes a call, which either ends the step or names an obstacle. */
+export function calling(
+  call: UpgradeCall,
+  { obstacle }: MachineUpgradeSpec,
+  changes: Changes = {},
+): Move {
+  return { changes, call, retryAfterMs: obstacle === "" ? 0 : CALL_AGAIN_MS };
+}
+
+/** Whether a machine answers as one of its cluster and is not on its way down. */
+export function isUp({ live }: UpgradeFacts): boolean {
+  return live?.stage === Stage.MACHINE_STAGE_RUNNING || live?.stage === Stage.MACHINE_STAGE_BOOTING;
+}
+
+/** What lets a machine begin once, and to one version only. */
+export function ticketOf({ metadata, spec }: Resource<typeof MachineUpgrade>): string {
+  return `${metadata.id}/${spec.rounds}/${spec.target?.version}`;
+}

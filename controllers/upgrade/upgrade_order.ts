@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Which machines of a cluster are upgraded next: control planes one by one with the leader of etcd
+ * last, then workers by the strategy of their sets, and nobody after a failure.
+ *
+ * This is order, not safety: that no two are away at once is up to the slots of their sets.
+ *
+ * @module
+ */
+
+import type { Resource } from "../../cosi/resource.ts";
+import {
+  MachineUpgradeSpec_Standing as Standing,
+  MachineUpgradeSpec_Step as Step,
+} from "../../proto/gen/batuta/upgrade_pb.ts";
+import type { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { TWO_CONTROL_PLANES } from "../../resources/cluster/version_change.ts";
+import { LABEL_CONTROL_PLANE_ROLE, LABEL_MACHINE_SET } from "../../resources/labels.ts";
+import { isPending, type MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
+import { listed } from "../cluster/listed.ts";
+import { upgradeLimitOf } from "../rollout/parallelism.ts";
+type Upgrade = Resource<typeof MachineUpgrade>;
+
+/** What the order follows from. */
+export interface OrderFacts {
+  readonly version: string;
+  readonly machines: readonly Upgrade[];
+  readonly sets: readonly Resource<typeof MachineSet>[];
+  /** The cluster goes back to the version that it last had, which nothing but a failure holds up. */
+  readonly isReverting: boolean;
+  /** The machine whose member leads etcd, where that was asked and is known. */
+  readonly leader?: string | undefined;
+}
+
+/** Who may begin, or else why nobody does; neither while machines are under way. */
+export interface Order {
+  readonly next: readonly Upgrade[];
+  readonly reason: string;
+}
+
+/** Whether a machine is a control plane. */
+export function hasEtcd({ metadata }: Upgrade): boolean {
+  return LABEL_CONTROL_PLANE_ROLE in metadata.labels;
+}
+
+function standing(machines: readonly Upgrade[], wanted: Standing): Upgrade[] {
+  return machines.filter(({ spec }) => spec.standing === wanted);
+}
+
+/** The machines that need a user before they run a version. */
+export function troubled(machines: readonly Upgrade[], version: string): Upgrade[] {
+  return machines.filter(({ spec }) =>
+    isPending(spec) && spec.target?.version === version && (spec.failure || spec.error) !== ""
+  );
+}
+
+function held(reason: string): Order {
+  return { next: [], reason };
+}
+
+/** Decides who is next. */
+export function orderUpgrades(facts: OrderFacts): Order {
+  const { version, machines, isReverting } = facts;
+  const pending = machines.filter(({ spec }) => isPending(spec, version));
+  const unchecked = pending.filter(({ spec }) =>
+    spec.standing === Standing.CHECKING ||
+    spec.step === Step.NONE && spec.target?.version !== version
+  );
+  if (unchecked.length > 0) return held("the images of the machines are being checked");
+  const stopped = troubled(machines, version).filter(({ spec }) =>
+    !isReverting || spec.standing !== Standing.UNFIT
+  );
+  // Those that are still due could not pull their image, and go on trying.
+  const pulling = standing(stopped, Standing.DUE);
+  if (pulling.length < stopped.length) return held(`the upgrade has stopped at ${listed(stopped)}`);
+  const controlPlanes = pending.filter(hasEtcd);
+  const isMoving = controlPlanes.some(({ spec }) =>
+    spec.standing === Standing.DUE || spec.standing === Standing.UPGRADING
+  );
+  const order = (isReverting ? isMoving : controlPlanes.length > 0)
+    ? nextControlPlane(controlPlanes, facts)
+    : nextWorkers(pending.filter((machine) => !hasEtcd(machine)), facts);
+  return pulling.length === 0
+    ? order
+    : { ...order, next: order.next.filter((machine) => pulling.includes(machine)) };
+}
+
+/** One that is ill takes nothing away, and may be cured. */
+function dueOf(machines: readonly Upgrade[]): Upgrade[] {
+  return standing(machines, Standing.DUE).sort((a, b) => Number(b.spec.ill) - Number(a.spec.ill));
+}
+
+function nextControlPlane(
+  pending: readonly Upgrade[],
+  { machines, isReverting, leader }: OrderFacts,
+): Order {
+  if (standing(pending, Standing.UPGRADING).length > 0) return held("");
+  const due = dueOf(pending);
+  const away = standing(pending, Standing.AWAY);
+  const next = due.find(({ metadata, spec }) => spec.ill || metadata.id !== leader) ??
+    (away.length === 0 || isReverting ? due[0] : undefined);
+  if (next === undefined) {
+    return held(
+      `control planes go first: bring ${listed(away)} back, or take it out of the cluster`,
+    );
+  }
+  const isPair = machines.filter(hasEtcd).length === 2;
+  return isPair && !isReverting && !next.spec.ill
+    ? held(TWO_CONTROL_PLANES)
+    : { next: [next], reason: "" };
+}
+
+function nextWorkers(pending: readonly Upgrade[], { sets }: OrderFacts): Order {
+  const bySet = Map.groupBy(pending, ({ metadata }) => metadata.labels[LABEL_MACHINE_SET]);
+  const next = sets.flatMap((set) => {
+    const own = bySet.get(set.metadata.id) ?? [];
+    const room = upgradeLimitOf(set) - standing(own, Standing.UPGRADING).length;
+    return dueOf(own).slice(0, Math.max(room, 0));
+  });
+  return { next, reason: "" };
+}

@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Whether a machine needs another system, and when its upgrade begins.
+ *
+ * The image is pulled before the machine asks for a slot: a registry that is away holds none. A target
+ * that failed is not tried again by itself, because another installation overwrites the system that
+ * works.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
+import type { Write } from "../../cosi/plan.ts";
+import type { Resource } from "../../cosi/resource.ts";
+import {
+  type MachineUpgradeSpec,
+  MachineUpgradeSpec_Standing as Standing,
+  MachineUpgradeSpec_Step as Step,
+  MachineUpgradeSpecSchema,
+} from "../../proto/gen/batuta/upgrade_pb.ts";
+import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
+import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import {
+  ANNOTATION_RETURNED_SLOT,
+  ANNOTATION_SETTLING,
+  ANNOTATION_WANTS_SLOT,
+} from "../../resources/labels.ts";
+import { describeUpgrade, type MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
+import { isWell } from "../config/return_plan.ts";
+import { isLocked, whyNoTurn } from "../rollout/turn.ts";
+import { identify, isSameImage } from "./system_image.ts";
+import {
+  type Changes,
+  CONVALESCENCE_MS,
+  elapsedMs,
+  goTo,
+  isUp,
+  LOOK_AGAIN_MS,
+  type Move,
+  type UpgradeAction,
+  type UpgradeFacts,
+} from "./upgrade_facts.ts";
+import { underWay, wentBack } from "./upgrade_steps.ts";
+/** Decides about the system of a machine. */
+export function planMachineUpgrade(
+  { metadata: { labels } }: Resource<typeof ClusterMachine>,
+  facts: UpgradeFacts,
+): Write<typeof MachineUpgrade, UpgradeAction> {
+  const before = facts.current?.spec ?? firstRecord(facts);
+  const move = before.step === Step.NONE ? atRest(before, facts) : underWay(before, facts);
+  const record = changed(before, move.changes);
+  if (
+    before.step === Step.NONE && (record.standing !== before.standing || record.ill !== before.ill)
+  ) {
+    record.since = timestampFromMs(facts.nowMs);
+  }
+  const waiting = describeUpgrade(record);
+  const { $typeName: _, $unknown: __, ...spec } = record;
+  return {
+    kind: "write",
+    labels,
+    spec,
+    annotations: slotMarks(record, move, facts),
+    ...(waiting === "" ? {} : { waiting }),
+    ...(move.call === undefined ? {} : { action: { call: move.call, record } }),
+    ...(move.retryAfterMs === undefined ? {} : { retryAfterMs: move.retryAfterMs }),
+  };
+}
+
+function changed(record: MachineUpgradeSpec, changes: Changes): MachineUpgradeSpec {
+  const { $typeName: _, $unknown: __, ...fields } = record;
+  return create(MachineUpgradeSpecSchema, { ...fields, ...changes });
+}
+
+/** A machine that ran before the server made upgrades stays as it is until a user changes something. */
+function firstRecord({ isConfigured, first, wanted }: UpgradeFacts): MachineUpgradeSpec {
+  return create(
+    MachineUpgradeSpecSchema,
+    isConfigured ? { adopted: true, installed: first ?? wanted } : {},
+  );
+}
+
+function slotMarks(
+  { step, ill }: MachineUpgradeSpec,
+  { wantsSlot, isSkipped }: Move,
+  { current, turn: { slot } }: UpgradeFacts,
+): Record<string, string> {
+  const returned = step === Step.NONE && slot !== undefined
+    ? String(slot.number)
+    : current?.metadata.annotations[ANNOTATION_RETURNED_SLOT];
+  return {
+    ...(returned === undefined ? {} : { [ANNOTATION_RETURNED_SLOT]: returned }),
+    ...(wantsSlot ? { [ANNOTATION_WANTS_SLOT]: ill ? "unwell" : "well" } : {}),
+    ...(step === Step.NONE ? {} : { [ANNOTATION_SETTLING]: isSkipped ? "skipped" : "" }),
+  };
+}
+
+function atRest(before: MachineUpgradeSpec, facts: UpgradeFacts): Move {
+  const learnt = learn(before, facts);
+  const record = changed(before, learnt);
+  const move = record.installed === undefined ? beforeEntry(record, facts) : judge(record, facts);
+  const changes = { ...learnt, error: "", obstacle: "", ill: false, ...move.changes };
+  const isUntidy = record.cordoned || record.hasFallback && isWell(facts.live);
+  if (!isUntidy || move.call !== undefined || changes.step !== undefined) {
+    return { ...move, changes };
+  }
+  return { ...move, changes, call: "tidy", retryAfterMs: move.retryAfterMs ?? LOOK_AGAIN_MS };
+}
+
+/** Brings the record up to what the machine shows and users want. */
+function learn(record: MachineUpgradeSpec, facts: UpgradeFacts): Changes {
+  const { wanted, seen, live, attempt } = facts;
+  // A template that is synchronized takes the annotation away, which asks for nothing.
+  const isFresh = !isSameImage(record.target, wanted) ||
+    attempt !== "" && attempt !== record.attempt;
+  const aim = isFresh
+    ? { target: wanted, attempt, failure: "", obstacle: "", boot: "", log: [] }
+    : {};
+  if (seen === undefined || live?.stage !== Stage.MACHINE_STAGE_RUNNING || !facts.isConfigured) {
+    return aim;
+  }
+  const known = record.installed ?? facts.first;
+  const installed = identify(seen, known, wanted);
+  if (isSameImage(installed, wanted)) {
+    return { ...aim, installed, ...(isWell(live) ? { failure: "", log: [] } : {}) };
+  }
+  if (record.adopted) return aim;
+  if (!isSameImage(record.installed, wanted)) return { ...aim, installed };
+  return { ...aim, installed, failure: wentBack(installed, wanted) };
+}
+
+/** A machine in maintenance takes nothing away from its cluster, and needs no slot. */
+function beforeEntry({ failure }: MachineUpgradeSpec, facts: UpgradeFacts): Move {
+  if (!facts.isTooOld || !facts.isDecided || failure !== "") return stands(Standing.NEW, "");
+  const obstacle = facts.turn.clusterLock ?? facts.whyUnfit();
+  return obstacle === undefined
+    ? goTo(Step.INSTALL, facts, { boot: facts.boot })
+    : stands(Standing.NEW, obstacle);
+}
+
+function stands(standing: Standing, status: string, changes: Changes = {}): Move {
+  return { changes: { standing, status, ...changes } };
+}
+
+function judge(record: MachineUpgradeSpec, facts: UpgradeFacts): Move {
+  const { wanted, turn, schematicError } = facts;
+  if (
+    isSameImage(record.installed, wanted) && record.failure === "" && schematicError === undefined
+  ) {
+    return stands(Standing.CURRENT, "");
+  }
+  if (turn.machineLock !== undefined) return stands(Standing.LOCKED, turn.machineLock);
+  if (record.failure !== "") return stands(Standing.FAILED, "");
+  if (!isUp(facts)) return stands(Standing.AWAY, "the machine is upgraded when it is back");
+  if (schematicError !== undefined) return stands(Standing.UNFIT, "", { error: schematicError });
+  if (!facts.isDecided) return stands(Standing.CHECKING, "its image is being checked");
+  const error = facts.whyUnfit();
+  if (error !== undefined) return stands(Standing.UNFIT, "", { error });
+  const ill = !isWell(facts.live);
+  const move = whenDue(record, ill, facts);
+  return { ...move, changes: { standing: Standing.DUE, ill, ...move.changes } };
+}
+
+const PULLING = "the image is being pulled";
+
+function whenDue(record: MachineUpgradeSpec, ill: boolean, facts: UpgradeFacts): Move {
+  const { turn, boot, nowMs } = facts;
+  if (!facts.isAdmitted || !isSameImage(facts.current?.spec.target, facts.wanted)) {
+    const status = "the machine waits for its turn in the upgrade of its cluster";
+    return { changes: { status }, ...(facts.isAdmitted ? { retryAfterMs: 0 } : {}) };
+  }
+  // One that has just started is not ill, and is drained like any other once it is ready.
+  if (ill && (!record.ill || elapsedMs(record, facts) < CONVALESCENCE_MS)) {
+    return {
+      changes: { status: "the machine is given a minute to get ready" },
+      retryAfterMs: LOOK_AGAIN_MS,
+    };
+  }
+  if (record.boot !== boot) {
+    const { obstacle, retryAt } = record;
+    const changes = { status: PULLING, obstacle, error: obstacle && `${PULL_FAILED}: ${obstacle}` };
+    const leftMs = obstacle === "" || retryAt === undefined ? 0 : timestampMs(retryAt) - nowMs;
+    return leftMs > 0 || record.status !== PULLING
+      ? { changes, retryAfterMs: Math.max(leftMs, 0) }
+      : { changes, call: "pull", retryAfterMs: 0 };
+  }
+  const status = whyNoTurn(turn);
+  if (status !== undefined) return { changes: { status }, wantsSlot: !isLocked(turn) };
+  return goTo(Step.INSPECT, facts, { standing: Standing.UPGRADING });
+}
+
+const PULL_FAILED = "the image cannot be pulled, which is tried again";

@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Lets the machines of a cluster begin their upgrades in order, behind the user's checks. @module */
+
+import type { Clock } from "../../base/clock.ts";
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { type FactsOf, many, one, quiet } from "../../cosi/inputs.ts";
+import type { Plan } from "../../cosi/plan.ts";
+import type { Resource } from "../../cosi/resource.ts";
+import { KubernetesHealthCheckStatusSpec_State as CheckState } from "../../proto/gen/omni/specs_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
+import { KubernetesHealthCheckStatus } from "../../resources/kubernetes/kubernetes_health_check_status.ts";
+import {
+  ANNOTATION_ADMITTED,
+  ANNOTATION_CHECK_ROUND,
+  ANNOTATION_HELD_BY,
+  LABEL_CLUSTER,
+  LABEL_MACHINE_SET,
+} from "../../resources/labels.ts";
+import { Machine } from "../../resources/machine/machine.ts";
+import { isPending, MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { findHold } from "../../resources/maintenance/hold.ts";
+import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
+import { isReverting, TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
+import { UpgradeRollout } from "../../resources/talos/upgrade_rollout.ts";
+import type { TalosApi } from "../../talos/api.ts";
+import { findStatus } from "../rollout/etcd_question.ts";
+import { clusterLockOf } from "../rollout/turn.ts";
+import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
+import { ticketOf } from "./upgrade_facts.ts";
+import { hasEtcd, type Order, orderUpgrades } from "./upgrade_order.ts";
+
+const INPUTS = {
+  machines: many(MachineUpgrade, LABEL_CLUSTER),
+  sets: many(MachineSet, LABEL_CLUSTER),
+  status: quiet(one(TalosUpgradeStatus)),
+  current: one(UpgradeRollout),
+  bootstrap: one(ClusterBootstrapStatus),
+  maintenance: one(ClusterMaintenance),
+  rotation: one(ClusterSecretsRotationStatus),
+  checks: many(KubernetesHealthCheck, LABEL_CLUSTER),
+  results: many(KubernetesHealthCheckStatus, LABEL_CLUSTER),
+  peers: OTHER_TARGETS,
+};
+
+type RolloutFacts = FactsOf<typeof INPUTS> & {
+  readonly order: Order;
+  readonly isReverting: boolean;
+  readonly nowMs: number;
+};
+
+/** So much of what a check said stands in the status of the upgrade, in characters. */
+const MAX_WORDS = 256;
+
+/** Creates the controller. */
+export function upgradeRolloutController(
+  { talos, clock }: { readonly talos: Pick<TalosApi, "etcdStatus">; readonly clock: Clock },
+): Controller {
+  return defineController({
+    name: "upgrade.UpgradeRolloutController",
+    primary: Cluster,
+    inputs: INPUTS,
+    output: UpgradeRollout,
+    keepsPrimary: false,
+    gather: async ({ spec: { talosVersion: version } }, reader, { inputs, signal }) => {
+      const facts = { ...inputs, version, isReverting: isReverting(version, inputs.status) };
+      const [next] = orderUpgrades(facts).next;
+      const machine = next && hasEtcd(next)
+        ? await reader.find(Machine, next.metadata.id)
+        : undefined;
+      // A member that does not answer leads nobody.
+      const member = machine && await findStatus(talos, await findTarget(machine, reader), signal);
+      const leader = member !== undefined && member.leader === member.memberId
+        ? machine?.metadata.id
+        : undefined;
+      return {
+        order: orderUpgrades({ ...facts, leader }),
+        isReverting: facts.isReverting,
+        nowMs: clock.nowMs(),
+      };
+    },
+    plan: planUpgradeRollout,
+  });
+}
+
+function planUpgradeRollout(
+  cluster: Resource<typeof Cluster>,
+  facts: RolloutFacts,
+): Plan<typeof UpgradeRollout> {
+  const { machines, order, sets, nowMs } = facts;
+  const { talosVersion } = cluster.spec;
+  if (!machines.some(({ spec }) => isPending(spec, talosVersion))) {
+    return { kind: "destroy", reason: "no machine needs another system" };
+  }
+  const hold = findHold(facts.maintenance?.spec, nowMs);
+  const obstacle = order.reason ||
+    (clusterLockOf(cluster.metadata) ?? hold?.reason ?? whyBusy(facts));
+  const isChecked = obstacle === "" && order.next.length > 0 && !facts.isReverting &&
+    facts.checks.length > 0;
+  const round = isChecked ? roundOf(talosVersion, facts) : undefined;
+  const reason = round === undefined ? obstacle : whyNotPassed(round, facts);
+  const admitted = reason === "" ? order.next : [];
+  const quotas = sets.map(({ metadata: { id } }) =>
+    [
+      id,
+      admitted.filter(({ metadata }) => metadata.labels[LABEL_MACHINE_SET] === id).length,
+    ] as const
+  );
+  return {
+    kind: "write",
+    spec: { machineSetsUpgradeQuota: Object.fromEntries(quotas) },
+    annotations: {
+      [ANNOTATION_ADMITTED]: admitted.map(ticketOf).join(" "),
+      [ANNOTATION_HELD_BY]: reason,
+      ...(round === undefined ? {} : { [ANNOTATION_CHECK_ROUND]: round }),
+    },
+    // A window opens and closes without an event.
+    ...(facts.maintenance === undefined ? {} : { retryAfterMs: hold?.retryAfterMs ?? 60_000 }),
+  };
+}
+
+function whyBusy({ bootstrap, rotation }: RolloutFacts): string {
+  if (bootstrap?.spec.bootstrapped !== true) return "etcd is not started yet";
+  return rotation?.spec.phase ? "the rotation of an authority has to end first" : "";
+}
+
+/** A result counts until a machine ends its upgrade, or the upgrade has to wait for something else. */
+function roundOf(version: string, { machines, current, nowMs }: RolloutFacts): string {
+  const progress = `${version}/${machines.reduce((sum, { spec }) => sum + spec.rounds, 0)}/`;
+  const before = current?.metadata.annotations[ANNOTATION_CHECK_ROUND];
+  return before?.startsWith(progress) ? before : `${progress}${nowMs}`;
+}
+
+function whyNotPassed(round: string, { checks, results }: RolloutFacts): string {
+  return checks.flatMap(({ metadata: { id } }) => {
+    const result = results.find(({ metadata }) =>
+      metadata.id === id && metadata.annotations[ANNOTATION_CHECK_ROUND] === round
+    )?.spec;
+    if (result?.state === CheckState.PASSED) return [];
+    const words = (result?.output || result?.error || "").slice(0, MAX_WORDS);
+    return `health check "${id}" ${words === "" ? "runs" : `fails: ${words}`}`;
+  }).join("; ");
+}

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Runs jobs for their result. @module */
+
+import type { CallOptions, KubernetesCaller } from "./caller.ts";
+import { asText, asTree, asTrees, parseTree } from "./objects.ts";
+import { MAX_REASON, succeeded } from "./refusal.ts";
+import type { KubernetesTarget } from "./target.ts";
+
+/** One run of a job. */
+export interface JobRun {
+  readonly namespace: string;
+  readonly name: string;
+  /** Tells this run from others of the same name. */
+  readonly mark: string;
+  /** The Job as its user wrote it. */
+  readonly object: Readonly<Record<string, unknown>>;
+}
+
+/** How far a job is. */
+export type JobResult =
+  | { readonly kind: "running" }
+  | { readonly kind: "passed" }
+  | { readonly kind: "failed"; readonly reason: string; readonly output: string };
+
+/** The calls about jobs. */
+export interface JobCalls {
+  /** Starts a job that is not there, and removes one that has ended; it waits for neither. */
+  runJob(target: KubernetesTarget, run: JobRun, options?: CallOptions): Promise<JobResult>;
+}
+
+const LABEL_RUN = "batuta.altlinux.org/run";
+
+/** Where the user says nothing, a job runs once, does not hang for ever, and does not stay. */
+const DEFAULTS = { backoffLimit: 0, activeDeadlineSeconds: 600 };
+const KEPT_SECONDS = 600;
+/** What a kubelet keeps of a container's last words, in characters. */
+const MAX_OUTPUT = 4_096;
+
+/** Creates the calls over a caller. */
+export function jobCalls(caller: KubernetesCaller): JobCalls {
+  return {
+    runJob: async (target, run, options) => {
+      const call = async (method: string, path: string, body?: unknown) => {
+        const content = body === undefined
+          ? {}
+          : { headers: { "content-type": "application/json" }, body: JSON.stringify(body) };
+        const reply = await caller.call(target, { method, target: path, ...content }, options);
+        if (reply.status === (method === "POST" ? 409 : 404)) return undefined;
+        succeeded(`run job "${run.namespace}/${run.name}"`, target, reply);
+        return parseTree(reply.text);
+      };
+      const namespace = `namespaces/${encodeURIComponent(run.namespace)}`;
+      const jobs = `/apis/batch/v1/${namespace}/jobs`;
+      const job = await call("GET", `${jobs}/${run.name}`) ??
+        await call("POST", jobs, completed(run));
+      if (job === undefined) return { kind: "running" };
+      const { labels, uid } = asTree(job.metadata);
+      const end = asTrees(asTree(job.status).conditions).find(({ type, status }) =>
+        status === "True" && (type === "Complete" || type === "Failed")
+      );
+      let result: JobResult = { kind: "running" };
+      if (asTree(labels)[LABEL_RUN] === run.mark) {
+        if (end === undefined) return result;
+        const selector = encodeURIComponent(`batch.kubernetes.io/controller-uid=${asText(uid)}`);
+        result = end.type === "Complete" ? { kind: "passed" } : {
+          kind: "failed",
+          reason: (asText(end.message) || "the job has failed").slice(0, MAX_REASON),
+          output: lastWords(
+            await call("GET", `/api/v1/${namespace}/pods?labelSelector=${selector}`),
+          ),
+        };
+      }
+      await call("DELETE", `${jobs}/${run.name}?propagationPolicy=Background`);
+      return result;
+    },
+  };
+}
+
+function completed({ namespace, name, mark, object }: JobRun): unknown {
+  const { labels, annotations } = asTree(object.metadata);
+  const spec = asTree(object.spec);
+  const template = asTree(spec.template);
+  const pod = asTree(template.spec);
+  const containers = asTrees(pod.containers).map((container) => ({
+    terminationMessagePolicy: "FallbackToLogsOnError",
+    ...container,
+  }));
+  return {
+    apiVersion: "batch/v1",
+    kind: "Job",
+    metadata: { namespace, name, annotations, labels: { ...asTree(labels), [LABEL_RUN]: mark } },
+    spec: {
+      ...DEFAULTS,
+      ...spec,
+      // A job that goes as soon as it ends would never be seen to end.
+      ttlSecondsAfterFinished: KEPT_SECONDS,
+      template: { ...template, spec: { restartPolicy: "Never", ...pod, containers } },
+    },
+  };
+}
+
+function lastWords(pods: unknown): string {
+  const messages = asTrees(asTree(pods).items)
+    .flatMap(({ status }) => asTrees(asTree(status).containerStatuses))
+    .map(({ state }) => asText(asTree(asTree(state).terminated).message).trim());
+  return (messages.findLast((message) => message !== "") ?? "").slice(0, MAX_OUTPUT);
+}

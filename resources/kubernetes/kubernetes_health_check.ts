@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { KubernetesHealthCheckSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { writable } from "../access.ts";
+import { readBy } from "../fates.ts";
+import { IN_CLUSTER } from "../rights.ts";
+
+/** A job that must succeed before the next machine is upgraded. */
+export const KubernetesHealthCheck = defineResource({
+  type: "KubernetesHealthChecks.omni.sidero.dev",
+  namespace: "default",
+  schema: KubernetesHealthCheckSpecSchema,
+  writer: "clients",
+  rights: IN_CLUSTER,
+  access: writable(KubernetesHealthCheckSpecSchema, {
+    reader: readBy("upgrade.UpgradeRolloutController"),
+    fields: {
+      job: readBy("upgrade.HealthCheckController"),
+      interval: readBy("upgrade.HealthCheckController"),
+    },
+  }),
+});

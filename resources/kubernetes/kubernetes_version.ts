@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { KubernetesVersionSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { FOR_EVERYBODY } from "../rights.ts";
+
+/** A version of Kubernetes that clusters may have; the ID is the version. */
+export const KubernetesVersion = defineResource({
+  type: "KubernetesVersions.omni.sidero.dev",
+  namespace: "default",
+  schema: KubernetesVersionSpecSchema,
+  writer: "server/seed/versions.ts",
+  rights: FOR_EVERYBODY,
+  access: "readOnly",
+});

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { ExtensionsConfigurationSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { writable } from "../access.ts";
+import { readBy } from "../fates.ts";
+import { IN_CLUSTER } from "../rights.ts";
+
+/** System extensions that the user wants, by scope. */
+export const ExtensionsConfiguration = defineResource({
+  type: "ExtensionsConfigurations.omni.sidero.dev",
+  namespace: "default",
+  schema: ExtensionsConfigurationSpecSchema,
+  writer: "clients",
+  rights: IN_CLUSTER,
+  access: writable(ExtensionsConfigurationSpecSchema, {
+    reader: readBy("config.SchematicConfigurationController"),
+    fields: { extensions: readBy("config.SchematicConfigurationController") },
+  }),
+});

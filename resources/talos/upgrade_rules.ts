@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Rules of what users wish of images and upgrades. @module */
+
+import type { DescMessage } from "@bufbuild/protobuf";
+import { durationMs } from "@bufbuild/protobuf/wkt";
+import { parseDuration, printDuration } from "../../lang/duration.ts";
+import { KubernetesHealthCheck } from "../kubernetes/kubernetes_health_check.ts";
+import {
+  ANNOTATION_DRAIN_TIMEOUT,
+  ANNOTATION_REBOOT_ANYWAY,
+  ANNOTATION_SCHEMATIC,
+  LABEL_CLUSTER,
+} from "../labels.ts";
+import { defineRules, onWrite, requireLabel, requireMachineId, type Rule } from "../rules.ts";
+import { ExtensionsConfiguration } from "./extensions_configuration.ts";
+import { KernelArgs } from "./kernel_args.ts";
+
+const MAX_EXTENSIONS = 128;
+/** The kernel reads 2,048 bytes of its command line, of which Talos and the server need a part. */
+const MAX_ARGS_LENGTH = 1_024;
+const MIN_INTERVAL_MS = 5_000;
+
+/** Whether a kernel argument tells a machine where its server is, or which platform it is on. */
+export function isServersArgument(arg: string): boolean {
+  return /^-?(?:siderolink\.api|talos\.(?:events\.sink|logging\.kernel|platform|config(?:\.early|\.inline)?))(?:=|$)/
+    .test(arg);
+}
+
+/** The arguments in a list whose items may hold none or several. */
+export function splitArguments(items: readonly string[]): string[] {
+  return items.flatMap((item) => item.match(/(?:[^\s"]|"[^"]*")+/g) ?? []);
+}
+
+/** The names in a list, each once and sorted: another order is no other image. */
+export function extensionNames(items: readonly string[]): string[] {
+  return [...new Set(items.map((item) => item.trim().toLowerCase()))].filter((name) => name !== "")
+    .sort();
+}
+
+/** Rules of an ExtensionsConfiguration. */
+export const extensionsRules = defineRules({
+  type: ExtensionsConfiguration,
+  form: [onWrite(({ metadata, spec: { extensions } }, refuse) => {
+    requireLabel(metadata, LABEL_CLUSTER, refuse);
+    if (extensions.length > MAX_EXTENSIONS) {
+      return refuse(
+        "spec.extensions",
+        `has ${extensions.length} items, the limit is ${MAX_EXTENSIONS}`,
+      );
+    }
+    for (const name of extensionNames(extensions)) {
+      if (/^[a-z0-9][a-z0-9._/-]{0,127}$/.test(name)) continue;
+      refuse(
+        "spec.extensions",
+        "must hold one name an item, such as siderolabs/iscsi-tools, without a version",
+        name.slice(0, 128),
+      );
+    }
+  })],
+});
+
+/** Rules of KernelArgs. */
+export const kernelArgsRules = defineRules({
+  type: KernelArgs,
+  form: [
+    requireMachineId(),
+    onWrite(({ spec: { args } }, refuse) => {
+      const { length } = args.join(" ");
+      if (length > MAX_ARGS_LENGTH) {
+        return refuse("spec.args", `has ${length} characters, the limit is ${MAX_ARGS_LENGTH}`);
+      }
+      for (const [index, item] of args.entries()) {
+        const [field, words] = [`spec.args[${index}]`, splitArguments([item])];
+        if (item.split('"').length % 2 === 0) {
+          refuse(field, "has a quote that is not closed");
+        }
+        if (/[^ -~]/.test(words.join(""))) refuse(field, "must hold only printable ASCII");
+        // The value may be a token.
+        const name = words.find(isServersArgument)?.split("=", 1)[0];
+        if (name !== undefined) {
+          refuse(field, `must not set ${name}: the machine finds its server by it`);
+        }
+      }
+    }),
+  ],
+});
+
+/** Rules of a KubernetesHealthCheck. */
+export const healthCheckRules = defineRules({
+  type: KubernetesHealthCheck,
+  form: [onWrite(({ metadata, spec: { job, interval } }, refuse, { problemOf }) => {
+    requireLabel(metadata, LABEL_CLUSTER, refuse);
+    const problem = problemOf.job(job);
+    if (problem !== undefined) refuse("spec.job", problem);
+    const ms = interval === undefined ? 0 : durationMs(interval);
+    if (ms !== 0 && ms < MIN_INTERVAL_MS) {
+      refuse("spec.interval", "must be at least 5s", printDuration(ms / 1_000));
+    }
+  })],
+});
+
+const CHOICES: readonly (readonly [string, string, (value: string) => boolean])[] = [
+  [
+    ANNOTATION_DRAIN_TIMEOUT,
+    "a duration such as 10m",
+    (value) => (parseDuration(value) ?? -1) >= 0,
+  ],
+  [
+    ANNOTATION_REBOOT_ANYWAY,
+    '"always" or a version without v',
+    (value) => /^(?:always|\d+\.\d+\S*)$/.test(value),
+  ],
+  [
+    ANNOTATION_SCHEMATIC,
+    "the ID of a schematic, 64 digits of 0-9 and a-f",
+    (value) => /^[0-9a-f]{64}$/.test(value),
+  ],
+];
+
+/** The annotations by which users choose how machines are upgraded. */
+export function upgradeChoices<S extends DescMessage>(): Rule<S> {
+  return onWrite(({ metadata: { annotations } }, refuse) => {
+    for (const [name, syntax, isValid] of CHOICES) {
+      const value = annotations[name];
+      if (value !== undefined && !isValid(value)) {
+        refuse(`metadata.annotations["${name}"]`, `must be ${syntax}`, value);
+      }
+    }
+  });
+}

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What a machine said last before it failed. @module */
+
+import { asText, parseTree } from "../../kubernetes/objects.ts";
+import { redactLogLine } from "../../link/log_secrets.ts";
+import type { MachineStore } from "../../link/machine_store.ts";
+
+const SHOWN_LINES = 15;
+const MAX_LINE = 300;
+/** More than a machine writes from power-on until it is ready. */
+const BOOT_LINES = 5_000;
+
+/** The messages of the last lines of a kernel log, or of those before its last boot, without secrets. */
+export async function readLastLines(
+  logs: Pick<MachineStore, "readLog">,
+  machine: string,
+  { isOfBootBefore, secrets, signal }: {
+    readonly isOfBootBefore: boolean;
+    readonly secrets: readonly string[];
+    readonly signal: AbortSignal;
+  },
+): Promise<string[]> {
+  const tailLines = isOfBootBefore ? BOOT_LINES : SHOWN_LINES;
+  const lines = await Array.fromAsync(
+    logs.readLog(machine, { tailLines, follow: false, signal }),
+    ({ text }) => text,
+  );
+  const numbers = lines.map((line) => Number(parseTree(line).seq));
+  // Each boot counts its lines from the beginning.
+  const boot = isOfBootBefore
+    ? numbers.findLastIndex((number, index) => number < (numbers[index - 1] ?? 0))
+    : -1;
+  return (boot < 0 ? lines : lines.slice(0, boot)).slice(-SHOWN_LINES)
+    .map((line) => redactLogLine(line, secrets))
+    .map((line) => (asText(parseTree(line).msg) || line).trim().slice(0, MAX_LINE));
+}

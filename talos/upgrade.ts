@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Replaces the system of an installed machine: by `MachineService.Upgrade`, after which it reboots by
+ * itself, or from Talos 1.13 on by `LifecycleService.Upgrade`, after which it is told to.
+ *
+ * @module
+ */
+
+import { fromBinary } from "@bufbuild/protobuf";
+import { CodedError, codeOf, formatError } from "../base/errors.ts";
+import { talosMinor } from "../lang/version.ts";
+import { RuntimeMachineStage as Stage } from "../proto/gen/talos/resource/enums_pb.ts";
+import { MachineStatusSpecSchema } from "../proto/gen/talos/resource/runtime_pb.ts";
+import { CONTAINERD, followInstaller } from "./install.ts";
+import type { TalosSession, TalosSessions } from "./session.ts";
+import type { TalosTarget } from "./target.ts";
+
+/** A system for a machine. */
+export interface NewSystem {
+  readonly image: string;
+  /** The version that the machine runs. */
+  readonly running: string;
+  /** Its configuration has `machine.install.extraKernelArgs`, which only the older call passes on. */
+  readonly hasInstallArgs: boolean;
+  readonly state: "maintenance" | "well" | "ill";
+  readonly hasEtcd: boolean;
+}
+
+/** What is certain after the call; where nothing is, it throws. */
+export type Replaced =
+  | { readonly kind: "installed" }
+  | { readonly kind: "reboots" }
+  | { readonly kind: "refused"; readonly words: string };
+
+interface Signalled {
+  readonly signal: AbortSignal;
+}
+
+/** The calls of an upgrade. */
+export interface UpgradeCalls {
+  /** Has the image on the machine, as far as the machine can pull ahead. */
+  pullInstaller(target: TalosTarget, what: NewSystem, options: Signalled): Promise<void>;
+  /** Writes the system beside the one that runs, and makes it the one to boot. */
+  replaceSystem(target: TalosTarget, what: NewSystem, options: Signalled): Promise<Replaced>;
+  bootNewSystem(target: TalosTarget, options: Signalled): Promise<void>;
+  /** Keeps a later crash from bringing the system before back. */
+  dropFallback(target: TalosTarget, options: Signalled): Promise<void>;
+}
+
+const FIRST_WITH_LIFECYCLE = 13;
+/** The key of META that names the boot entry to go back to. */
+const META_UPGRADE = 0x06;
+const CALL_MS = 30_000;
+/** Machines at the end of a slow line pull an image for that long. */
+const PULL_MS = 30 * 60_000;
+
+const STATUS = { namespace: "runtime", type: "MachineStatuses.runtime.talos.dev", id: "machine" };
+
+/** Answers of a machine, as opposed to what a connection that breaks ends in. */
+const REFUSALS = [
+  "unknown",
+  "invalidArgument",
+  "notFound",
+  "failedPrecondition",
+  "unimplemented",
+  "permissionDenied",
+];
+
+/** Creates the calls over a table of sessions. */
+export function upgradeCalls(sessions: Pick<TalosSessions, "open">): UpgradeCalls {
+  return {
+    pullInstaller: (target, what, { signal }) => pull(sessions.open(target), what, signal),
+    replaceSystem: async (target, what, { signal }) => {
+      const session = sessions.open(target);
+      if (await isGoingDown(session, signal)) return { kind: "reboots" };
+      try {
+        return await replace(session, what, signal);
+      } catch (error) {
+        // A call whose answer was lost may be what this one runs into.
+        const words = formatError(error);
+        if (!REFUSALS.includes(codeOf(error) ?? "") || /in progress|\block(?:ed)?\b/.test(words)) {
+          throw error;
+        }
+        return await isGoingDown(session, signal)
+          ? { kind: "reboots" }
+          : { kind: "refused", words };
+      }
+    },
+    bootNewSystem: async (target, { signal }) => {
+      await sessions.open(target).machine.reboot({}, { signal, timeoutMs: CALL_MS });
+    },
+    dropFallback: async (target, { signal }) => {
+      try {
+        await sessions.open(target).machine.metaDelete({ key: META_UPGRADE }, {
+          signal,
+          timeoutMs: CALL_MS,
+        });
+      } catch (error) {
+        if (codeOf(error) !== "notFound") throw error;
+      }
+    },
+  };
+}
+
+function usesLifecycle({ running, hasInstallArgs, state }: NewSystem): boolean {
+  return talosMinor(running) >= FIRST_WITH_LIFECYCLE &&
+    (!hasInstallArgs || state === "maintenance");
+}
+
+async function pull(
+  { machine, images }: TalosSession,
+  what: NewSystem,
+  signal: AbortSignal,
+): Promise<void> {
+  const options = { signal, timeoutMs: PULL_MS };
+  if (usesLifecycle(what)) {
+    for await (const _ of images.pull({ containerd: CONTAINERD, imageRef: what.image }, options));
+    return;
+  }
+  // The older call needs the containerd of Kubernetes, which may be what the machine lacks.
+  if (what.state !== "well") return;
+  try {
+    await machine.imagePull({ namespace: CONTAINERD.namespace, reference: what.image }, options);
+  } catch (error) {
+    if (codeOf(error) !== "unimplemented") throw error;
+  }
+}
+
+async function replace(
+  session: TalosSession,
+  what: NewSystem,
+  signal: AbortSignal,
+): Promise<Replaced> {
+  const { machine, lifecycle } = session;
+  const { image, state } = what;
+  const options = { signal, timeoutMs: PULL_MS };
+  if (state !== "well") await pull(session, what, signal);
+  else if (what.hasEtcd) {
+    // Where the leadership cannot be handed on, there is one member or an election.
+    await machine.etcdForfeitLeadership({}, { signal, timeoutMs: CALL_MS }).catch(() =>
+      signal.throwIfAborted()
+    );
+  }
+  if (!usesLifecycle(what)) {
+    // etcd was asked before the machine got its turn; an ill member could not take its lock.
+    await machine.upgrade(
+      { image, preserve: state !== "maintenance", force: state === "ill" },
+      options,
+    );
+    return { kind: "reboots" };
+  }
+  const { exitCode, words } = await followInstaller(
+    lifecycle.upgrade({ containerd: CONTAINERD, source: { imageName: image } }, options),
+  );
+  if (exitCode === undefined) throw new CodedError("unavailable", words);
+  return exitCode === 0 ? { kind: "installed" } : { kind: "refused", words };
+}
+
+async function isGoingDown({ state }: TalosSession, signal: AbortSignal): Promise<boolean> {
+  const { resource } = await state.get(STATUS, { signal, timeoutMs: CALL_MS });
+  const { stage } = fromBinary(
+    MachineStatusSpecSchema,
+    resource?.spec?.protoSpec ?? new Uint8Array(),
+  );
+  return stage === Stage.MACHINE_STAGE_UPGRADING || stage === Stage.MACHINE_STAGE_REBOOTING;
+}

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The life of `rollout.ts`, in which the cluster's Talos is changed too, repeatable by its seed.
+ *
+ * Some versions fail in one way or another, and the server also dies between a call and its answer.
+ * No set has too many away, no ready machine is installed with its pods, none is given a version again
+ * that it went back from, and an upgrade that has not ended says why. In the end a good version is
+ * asked for, which every machine must get, with its node open.
+ *
+ * @module
+ */
+
+import { machineUpgradeController } from "../../controllers/upgrade/machine_upgrade.ts";
+import { talosUpgradeStatusController } from "../../controllers/upgrade/talos_upgrade_status.ts";
+import { upgradeRolloutController } from "../../controllers/upgrade/upgrade_rollout.ts";
+import { TalosUpgradeStatusSpec_Phase as Phase } from "../../proto/gen/omni/specs_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
+import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
+import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
+import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { MachineConfigGenOption } from "../../resources/config/machine_config_gen_option.ts";
+import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
+import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
+import { type Bundle, bundleToJson, generateBundle } from "../../talos/config/bundle.ts";
+import { parseContract } from "../../talos/config/contract.ts";
+import { CLUSTER, Life } from "./rollout.ts";
+import type { SimulationResult } from "./simulation.ts";
+import {
+  CRASHING,
+  installSystems,
+  REFUSED,
+  SICKENING,
+  type System,
+  upgradePorts,
+} from "./upgrade_systems.ts";
+import type { Fleet } from "./fleet.ts";
+
+const GOOD = ["1.12.11", "1.12.12", "1.13.9"] as const;
+/** Virtual time in which everything must have come to rest. */
+const REST_MS = 3_600_000;
+
+let bundle: Promise<Bundle> | undefined;
+
+/** Runs one seed. */
+export async function simulateUpgrade(seed: number, steps = 600): Promise<SimulationResult> {
+  const life = new Life(seed);
+  const { fleet } = life;
+  const { chance } = fleet;
+  const systemOf = installSystems(fleet, GOOD[0]);
+  let [deathRate, isDying, crashingWishes] = [0.08, false, 0];
+  life.changeRate = chance.pick([0, 0.003]);
+  await begin(life, systemOf, (call) => {
+    if (!chance.happens(deathRate)) return;
+    fleet.note(`the server dies at ${call}`);
+    fleet.cutOff();
+    isDying = true;
+  });
+  try {
+    for (let step = 0; step < steps; step++) {
+      if (step === 20 || step > 20 && chance.happens(0.004)) {
+        const version = chance.pick([...GOOD, ...GOOD, CRASHING, SICKENING, REFUSED]);
+        if (version === CRASHING) crashingWishes += 1;
+        await wish(fleet, version);
+      }
+      await life.step();
+      if (isDying) await fleet.kill();
+      isDying = false;
+      const status = fleet.list(TalosUpgradeStatus)[0]?.spec;
+      if (status?.phase !== Phase.Done && status?.step === "") fleet.violate("no reason is named");
+    }
+    deathRate = 0;
+    const problems = await rest(life, systemOf, chance.pick(GOOD));
+    const repeated = fleet.machines.filter(({ id }) => systemOf(id).crashes > crashingWishes).map((
+      { id },
+    ) => `${id} was tried again`);
+    return { seed, problems: [...fleet.violations, ...repeated, ...problems], trace: fleet.trace };
+  } finally {
+    await fleet.close();
+  }
+}
+
+async function begin(
+  life: Life,
+  systemOf: (id: string) => System,
+  heard: (call: string) => void,
+): Promise<void> {
+  const { fleet } = life;
+  const secrets = bundleToJson(
+    await (bundle ??= generateBundle({ contract: parseContract("v1.6"), nowMs: Date.now() })),
+  );
+  await life.begin();
+  await fleet.kill();
+  await fleet.put(ClusterSecret, CLUSTER, { data: new TextEncoder().encode(secrets) });
+  await fleet.put(LoadBalancerConfig, CLUSTER, { endpoints: ["c1"] });
+  await fleet.put(ClusterConfigVersion, CLUSTER, { version: "v1.12" });
+  for (const { metadata: { id, labels }, spec } of fleet.list(MachineSet)) {
+    await fleet.put(
+      MachineSet,
+      id,
+      { ...spec, upgradeStrategyConfig: spec.updateStrategyConfig },
+      labels,
+    );
+  }
+  for (const { id } of fleet.machines) {
+    await fleet.put(ClusterMachineIdentity, id, { nodename: id });
+    await fleet.put(MachineConfigGenOption, id, { installImage: { talosVersion: GOOD[0] } });
+  }
+  await wish(fleet, GOOD[0]);
+  fleet.onSession = ({ id }) =>
+    fleet.put(MachineStatus, id, { talosVersion: `v${systemOf(id).running}`, schematic: {} });
+  fleet.more = (talos) => [
+    machineUpgradeController({
+      ...upgradePorts(fleet, systemOf, heard),
+      installImages: { factoryHost: "", template: ({ Version }) => Version },
+    }),
+    upgradeRolloutController({ talos, clock: fleet.clock }),
+    talosUpgradeStatusController(),
+  ];
+  fleet.start();
+}
+
+async function wish(fleet: Fleet, talosVersion: string): Promise<void> {
+  fleet.note(`version ${talosVersion}`);
+  await fleet.put(Cluster, CLUSTER, { talosVersion });
+  for (const { id } of fleet.machines) {
+    await fleet.put(SchematicConfiguration, id, { talosVersion });
+  }
+}
+
+async function rest(
+  life: Life,
+  systemOf: (id: string) => System,
+  version: string,
+): Promise<string[]> {
+  const { fleet } = life;
+  await fleet.kill();
+  await wish(fleet, version);
+  const endMs = fleet.clock.nowMs() + REST_MS;
+  for (;;) {
+    const problems = await life.rest();
+    const status = fleet.list(TalosUpgradeStatus)[0]?.spec;
+    if (status?.phase !== Phase.Done || status.lastUpgradeVersion !== version) {
+      problems.push(`the upgrade has not ended: ${status?.error || status?.step}`);
+    }
+    for (const { id } of fleet.machines) {
+      const { running, written, isClosed } = systemOf(id);
+      if (running !== version || written !== version) {
+        problems.push(`${id} runs ${running} and boots ${written}`);
+      }
+      if (isClosed) problems.push(`${id} is closed to pods`);
+    }
+    if (problems.length === 0 || fleet.clock.nowMs() > endMs) return problems;
+    await fleet.report();
+    await fleet.clock.advance(500);
+  }
+}

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The systems and nodes of simulated machines, behind the ports of an upgrade. @module */
+
+import { CodedError } from "../../base/errors.ts";
+import type { UpgradePorts } from "../../controllers/upgrade/upgrade_calls.ts";
+import type { Eviction } from "../../kubernetes/api.ts";
+import { readNode, readPod } from "../../kubernetes/objects.ts";
+import { talosMinor } from "../../lang/version.ts";
+import type { TalosTarget } from "../../talos/target.ts";
+import type { Replaced } from "../../talos/upgrade.ts";
+import type { Fleet } from "./fleet.ts";
+import { FleetMachine } from "./fleet_machine.ts";
+
+/** Versions with which a machine goes back, stays ill, or is not installed. */
+export const [CRASHING, SICKENING, REFUSED] = ["1.13.1", "1.13.2", "1.13.3"] as const;
+
+/** What a machine has beside its configuration. */
+export interface System {
+  running: string;
+  /** What boots next. */
+  written: string;
+  isClosed: boolean;
+  pods: number;
+  /** How often it went back from a version that crashes. */
+  crashes: number;
+}
+
+/** Gives each machine a system. */
+export function installSystems(fleet: Fleet, version: string): (id: string) => System {
+  const systems = new Map(fleet.machines.map((machine) => {
+    const system = { running: version, written: version, isClosed: false, pods: 2, crashes: 0 };
+    machine.onBoot = () => {
+      if (system.written === CRASHING) {
+        system.crashes += 1;
+        system.written = system.running;
+      }
+      system.running = system.written;
+      return system.running !== SICKENING;
+    };
+    return [machine.id, system];
+  }));
+  return (id) => {
+    const system = systems.get(id);
+    if (system === undefined) throw new TypeError(`There is no machine ${id}`);
+    return system;
+  };
+}
+
+/** @param heard Is told each call after its effect, and before the server has the answer. */
+export function upgradePorts(
+  fleet: Fleet,
+  systemOf: (id: string) => System,
+  heard: (call: string) => void,
+): UpgradePorts {
+  const onMachine = async <T>(
+    name: string,
+    target: TalosTarget,
+    run: (machine: FleetMachine, system: System) => T,
+  ): Promise<T> => {
+    const machine = fleet.machineOf(target);
+    return await machine.call(() => {
+      fleet.note(`${machine.id}: ${name}`);
+      heard(name);
+      return run(machine, systemOf(machine.id));
+    });
+  };
+  const onCluster = async <T>(name: string, run: () => T): Promise<T> => {
+    await fleet.clock.sleep(fleet.chance.below(100));
+    const result = run();
+    heard(name);
+    if (fleet.chance.happens(fleet.faultRate)) {
+      throw new CodedError("unavailable", "The answer is lost");
+    }
+    return result;
+  };
+  return {
+    clock: fleet.clock,
+    lastLogLines: () => Promise.resolve([]),
+    talos: {
+      pullInstaller: (target) => onMachine("pull", target, () => {}),
+      dropFallback: (target) => onMachine("drop", target, () => {}),
+      bootNewSystem: (target) => onMachine("reboot", target, (machine) => void machine.reboot()),
+      replaceSystem: (target, { image }) =>
+        onMachine("install", target, (machine, system): Replaced => {
+          if (machine.isReady && system.pods > 0) fleet.violate(`${machine.id} is not drained`);
+          if (image === REFUSED) return { kind: "refused", words: "no space left" };
+          system.written = image;
+          if (talosMinor(system.running) >= 13) return { kind: "installed" };
+          void machine.reboot();
+          return { kind: "reboots" };
+        }),
+    },
+    kubernetes: {
+      listNodes: () =>
+        onCluster(
+          "inspect",
+          () =>
+            fleet.machines.map(({ id }) =>
+              readNode({ metadata: { name: id }, spec: { unschedulable: systemOf(id).isClosed } })
+            ),
+        ),
+      setUnschedulable: (_cluster, id, isClosed) =>
+        onCluster(isClosed ? "cordon" : "uncordon", () => {
+          systemOf(id).isClosed = isClosed;
+          if (!isClosed) systemOf(id).pods = 2;
+        }),
+      listLeavingPods: (_cluster, nodeName) =>
+        Promise.resolve(
+          Array.from({ length: systemOf(nodeName).pods }, () => readPod({ spec: { nodeName } })),
+        ),
+      evict: (_cluster, { node }) =>
+        onCluster("evict", (): Eviction => {
+          if (fleet.chance.happens(0.2)) {
+            return { kind: "blocked", budget: "db", reason: "", retryAfterMs: 0 };
+          }
+          systemOf(node).pods -= 1;
+          return { kind: "evicted" };
+        }),
+    },
+  };
+}

@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// Upgrades of Talos by a real server on emulated machines.
+
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { refOf } from "../../cosi/resource.ts";
+import { findResource, putResource } from "../../cosi/typed.ts";
+import type { EmulatedMachine } from "../../lab/machine.ts";
+import { META_UPGRADE } from "../../lab/status.ts";
+import type { ClusterWorld } from "../../lab/world.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
+import {
+  ANNOTATION_DRAIN_TIMEOUT,
+  ANNOTATION_REBOOT_ANYWAY,
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
+} from "../../resources/labels.ts";
+import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
+import { ExtensionsConfiguration } from "../../resources/talos/extensions_configuration.ts";
+import { KernelArgs } from "../../resources/talos/kernel_args.ts";
+import { KernelArgsStatus } from "../../resources/talos/kernel_args_status.ts";
+import { MachineExtensionsStatus } from "../../resources/talos/machine_extensions_status.ts";
+import { CLUSTER, DEADLINE_MS, isReady } from "../integration/emulated_cluster.ts";
+import { createResource, JOIN_TOKEN, within } from "../integration/server_process.ts";
+import { bringUp, setVersion, type Site, startSite, untilStatus } from "./talos_site.ts";
+
+const IN_CLUSTER = { [LABEL_CLUSTER]: CLUSTER };
+const JOB =
+  "kind: Job\nspec: {backoffLimit: 1, template: {spec: {containers: [{name: a, image: a}]}}}";
+
+function versionsOf({ machines }: Site): string[] {
+  return machines.map((machine) => machine.view().version);
+}
+
+Deno.test("a cluster is upgraded in order, behind its check, by a server that is killed", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const site = await startSite(cleanup, 4);
+  const { server, state, machines } = site;
+  const { etcd, nodes, pods } = await bringUp(site, 3);
+  const leader = machines.find(({ disk: { etcdMemberId: id } }) =>
+    id !== undefined && etcd.status(id).leader === id
+  );
+  const configs = machines.map(({ config }) => config);
+  const closed = machines[1]?.view().hostname ?? "";
+  nodes.edit(closed, { unschedulable: true });
+  const order = new Set<EmulatedMachine>();
+  let mostAway = 0;
+  for (const machine of machines) {
+    machine.quirks.keepsFallback = true;
+    cleanup.defer(machine.onChange(() => {
+      const away = machines.filter((each) => each.view().stage !== "running");
+      mostAway = Math.max(mostAway, away.length);
+      for (const each of away) order.add(each);
+    }));
+  }
+  pods.jobs.failure = "ceph is degraded";
+  await createResource(state, KubernetesHealthCheck, "ceph", {
+    job: JOB,
+    interval: { seconds: 5n },
+  }, IN_CLUSTER);
+  await setVersion(site, "1.13.9");
+  await untilStatus(site, /^Upgrading 1.12.11: health check "ceph" fails: ceph is degraded/);
+  strictEqual(order.size, 0);
+  strictEqual(await isReady(state), false);
+  pods.jobs.failure = undefined;
+  await within(DEADLINE_MS, "a machine leaves", () => order.size > 0);
+  await server.end("SIGKILL");
+  await server.start();
+  await untilStatus(site, /^Done 1.13.9/);
+  strictEqual(mostAway, 1);
+  deepStrictEqual([...order].slice(2).map(({ uuid }) => uuid), [leader?.uuid, machines[3]?.uuid]);
+  ok(pods.jobs.passed >= machines.length);
+  for (const [index, { installation, meta, config }] of machines.entries()) {
+    deepStrictEqual([installation?.version, installation?.other?.version, meta.has(META_UPGRADE)], [
+      "v1.13.9",
+      "v1.12.11",
+      false,
+    ]);
+    ok(config === configs[index], "the configuration is as before");
+  }
+  deepStrictEqual(nodes.list().filter((node) => node.unschedulable).map(({ spec }) => spec.name), [
+    closed,
+  ]);
+  await within(DEADLINE_MS, "the cluster is ready", () => isReady(state));
+});
+
+interface Pair extends Site {
+  readonly cluster: ClusterWorld;
+  readonly control: EmulatedMachine;
+  readonly worker: EmulatedMachine;
+}
+
+async function stopsAtAPull(site: Pair): Promise<void> {
+  const { bootId } = site.control;
+  site.control.quirks.badImages = { "v1.12.12": "pull" };
+  await setVersion(site, "1.12.12");
+  await untilStatus(site, /^Failed 1.12.11: .*cannot be pulled.*v1.12.12": not found/);
+  await setVersion(site, "1.12.11");
+  await untilStatus(site, /^Done 1.12.11/);
+  strictEqual(site.control.bootId, bootId);
+}
+
+async function marksARevert(site: Pair): Promise<void> {
+  const { state, worker } = site;
+  worker.quirks.badImages = { "v1.13.9": "boot" };
+  await setVersion(site, "1.13.9");
+  await untilStatus(site, /^Failed .*went back to 1.12.11 instead of running 1.13.9/);
+  const log = (await findResource(state, MachineUpgrade, worker.uuid))?.spec.log.join("\n") ?? "";
+  match(log, /v1.13.9 cannot mount EPHEMERAL/);
+  ok(!log.includes(JOIN_TOKEN));
+  await setVersion(site, "1.12.11");
+  await untilStatus(site, /^Done 1.12.11/);
+  deepStrictEqual(versionsOf(site), ["v1.12.11", "v1.12.11"]);
+  strictEqual(worker.calls.get("Upgrade"), 1);
+  strictEqual(site.control.calls.get("LifecycleService/Upgrade"), 1);
+  worker.quirks.badImages = {};
+}
+
+async function changesAnImage(site: Pair): Promise<void> {
+  const { state, worker, control } = site;
+  const { bootId } = control;
+  const labels = { ...IN_CLUSTER, [LABEL_MACHINE_SET]: "one-workers" };
+  const wish = (name: string) =>
+    putResource(state, ExtensionsConfiguration, { id: "w", labels, spec: { extensions: [name] } });
+  await wish("iscsi");
+  await untilStatus(site, /^Failed .*no extension "iscsi" for 1.12.11/);
+  await createResource(state, KernelArgs, worker.uuid, { args: ["quiet  nosmt", ""] });
+  await wish(" ISCSI-tools");
+  await within(DEADLINE_MS, "the machine runs with what is wished", async () => {
+    const [item] =
+      (await findResource(state, MachineExtensionsStatus, worker.uuid))?.spec.extensions ?? [];
+    const args = (await findResource(state, KernelArgsStatus, worker.uuid))?.spec;
+    return item?.name === "siderolabs/iscsi-tools" &&
+      /quiet nosmt .*jointoken=REDACTED/.test(args?.currentCmdline ?? "");
+  });
+  await untilStatus(site, /^Done/);
+  strictEqual(control.bootId, bootId);
+}
+
+async function stopsAtABudget(site: Pair): Promise<void> {
+  site.cluster.pods.deploy({ namespace: "shop", name: "db", replicas: 1, minAvailable: 1 });
+  await setVersion(site, "1.13.9", { [ANNOTATION_DRAIN_TIMEOUT]: "1s" });
+  await untilStatus(site, /^Failed .*shop\/db-\d+ \(disruption budget "db"\)/);
+  deepStrictEqual(versionsOf(site), ["v1.13.9", "v1.12.11"]);
+  await setVersion(site, "1.13.9", {
+    [ANNOTATION_DRAIN_TIMEOUT]: "1s",
+    [ANNOTATION_REBOOT_ANYWAY]: "1.13.9",
+  });
+  await untilStatus(site, /^Done 1.13.9/);
+  match(site.worker.installation?.schematicText ?? "", /iscsi-tools/);
+}
+
+async function upgradesInMaintenance({ state, worker }: Pair): Promise<void> {
+  await state.teardownAndDestroy(refOf(Cluster, CLUSTER));
+  const labels = { [LABEL_CLUSTER]: "two", [LABEL_CONTROL_PLANE_ROLE]: "" };
+  let stage = "";
+  const stop = worker.onChange(() => {
+    if (worker.installation?.version === "v1.14.0") stage ||= worker.view().stage;
+  });
+  await createResource(state, Cluster, "two", {
+    talosVersion: "1.14.0",
+    kubernetesVersion: "1.34.1",
+  });
+  await createResource(state, MachineSet, "two-control-planes", {}, labels);
+  await createResource(state, MachineSetNode, worker.uuid, {}, {
+    ...labels,
+    [LABEL_MACHINE_SET]: "two-control-planes",
+  });
+  await within(DEADLINE_MS, "the cluster is ready", () => isReady(state));
+  stop();
+  deepStrictEqual([worker.view().version, stage], ["v1.14.0", "maintenance"]);
+}
+
+Deno.test("an upgrade stops at what goes wrong, and says so", async (t) => {
+  await using cleanup = new AsyncDisposableStack();
+  const site = await startSite(cleanup, 2);
+  const [control, worker] = site.machines;
+  ok(control && worker);
+  const pair = { ...site, control, worker, cluster: await bringUp(site, 1) };
+  const steps = {
+    "an image that cannot be pulled disturbs no machine": stopsAtAPull,
+    "a machine that went back is marked, and the cluster is reverted": marksARevert,
+    "extensions and kernel arguments come by one upgrade": changesAnImage,
+    "a disruption budget holds until its user says otherwise": stopsAtABudget,
+    "an installed machine is upgraded before it joins a newer cluster": upgradesInMaintenance,
+  };
+  for (const [name, step] of Object.entries(steps)) {
+    if (!await t.step(name, () => step(pair))) break;
+  }
+});
