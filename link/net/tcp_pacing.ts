@@ -18,6 +18,9 @@ const GAIN = 1.2;
 /** What was missed while the timer was late, or there was nothing to send, may be made up for. */
 const CREDIT_MS = 4;
 
+/** A call or an answer of no more than a first window goes out at once: any queue takes that. */
+export const BURST_SEGMENTS = 10;
+
 /** The pace of one connection. */
 export class Pacing {
   #nextMs = 0;

@@ -10,7 +10,7 @@ import { NEVER } from "../../base/timers.ts";
 import { Ring, type RingPool } from "./ring.ts";
 import { Congestion } from "./tcp_congestion.ts";
 import { type Flight, Flights, lengthOf } from "./tcp_flights.ts";
-import { Pacing } from "./tcp_pacing.ts";
+import { BURST_SEGMENTS, Pacing } from "./tcp_pacing.ts";
 import { RoundTrip } from "./tcp_rtt.ts";
 import { SlowStart } from "./tcp_slow_start.ts";
 import { type SackBlock, seqAdd, seqDiff } from "./tcp_segment.ts";
@@ -131,6 +131,8 @@ export class TcpSender {
 
   /** The piece that may go out at this moment: lost ones first, then new ones. */
   nextPiece(nowMs: number): Piece | undefined {
+    const isShort = seqDiff(this.next, this.unacked) + this.unsent <= BURST_SEGMENTS * this.#mss;
+    if (isShort) this.#pacing.reset();
     if (this.#pacing.isHeld(nowMs)) return undefined;
     const pipe = this.#pipe();
     if (pipe === 0 && nowMs - this.#lastSentMs > this.rtt.timeoutMs) this.#congestion.idle();
