@@ -53,6 +53,8 @@ export function nodeTokenStatusController(
     primary: NodeUniqueToken,
     inputs: INPUTS,
     output: NodeUniqueTokenStatus,
+    // Each waits for a machine, and a fleet that is powered on needs them all.
+    concurrency: 256,
     plan: planNodeTokenStatus,
     act: (token, { target }, { signal }) =>
       talos.metaWrite(target, META_NODE_TOKEN, new TextEncoder().encode(token.spec.token), {

@@ -48,7 +48,7 @@ interface Following {
   ended: Promise<void>;
 }
 
-/** A start is four round trips: over 100 ms these are as many a second as one core can take. */
+/** A start is five round trips: over 100 ms these are as many a second as one core can take. */
 const STARTS = { atOnce: 128, patienceMs: 10_000 };
 
 const BACKOFF = { initialMs: 1_000, maximumMs: 60_000 };
@@ -130,11 +130,13 @@ async function followMachine(
     try {
       signal.throwIfAborted();
       const { channel, isAuthenticated } = sessions.open(target);
-      const version = talos.version(target, { signal });
-      // No resource tells it; a machine that answers no such call may do without.
-      const told = version.then(({ arch }) => arch, () => "");
+      let asked: ReturnType<typeof talos.version> | undefined;
       await mirrorMachine(channel, kinds, async (events) => {
         if (signal.aborted) return;
+        // After the first news: TLS keeps room for its last record, 28 KB, until a short one follows.
+        const version = asked ??= talos.version(target, { signal });
+        // No resource tells it; a machine that answers no such call may do without.
+        const told = version.then(({ arch }) => arch, () => "");
         await copies.apply(machineId, events, () => version);
         const architecture = await told;
         if (signal.aborted || attempt === 0) return;
