@@ -4,13 +4,23 @@ import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { CodedError } from "../../base/errors.ts";
 import { fakeResource, type Harness, startHarness } from "../../cosi/testing.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { LABEL_CLUSTER, LABEL_MIRROR_MACHINE } from "../../resources/labels.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import {
+  ANNOTATION_SCHEMATIC,
+  ANNOTATION_SCHEMATIC_ERROR,
+  LABEL_CLUSTER,
+  LABEL_CLUSTER_MACHINE,
+  LABEL_MIRROR_MACHINE,
+} from "../../resources/labels.ts";
 import { MachineJoinConfig } from "../../resources/link/machine_join_config.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { TalosExtensionStatus } from "../../resources/mirror/extension_status.ts";
 import { TalosVersion } from "../../resources/mirror/version.ts";
 import { ClusterMachineTalosVersion } from "../../resources/talos/cluster_machine_talos_version.ts";
+import { ExtensionsConfiguration } from "../../resources/talos/extensions_configuration.ts";
+import { KernelArgs } from "../../resources/talos/kernel_args.ts";
 import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
 import type { SchematicPort } from "./schematic_change.ts";
 import {
@@ -18,6 +28,7 @@ import {
   schematicConfigurationController,
   type SchematicFacts,
 } from "./schematic_configuration.ts";
+import { schematicParts } from "./schematic_text.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 const IN_CLUSTER = { labels: { [LABEL_CLUSTER]: "c" } };
@@ -163,4 +174,90 @@ Deno.test("planSchematicConfiguration() keeps what a machine was installed with"
   });
   const decision = plan({ current, status });
   strictEqual(decision.kind === "write" && decision.spec.schematicId, MADE);
+});
+
+const BOARD = `overlay: {name: rpi_generic, image: a}
+customization:
+  extraKernelArgs: [quiet, "${KERNEL_ARGS[0]}"]
+  meta: [{key: 12, value: rack}]
+  systemExtensions: {officialExtensions: [siderolabs/i915]}
+`;
+
+/** The schematic and its version, or else the error, once all is done. */
+async function decision(harness: Harness): Promise<string> {
+  await harness.settled();
+  const { metadata, spec } = await harness.eventually(SchematicConfiguration, ID);
+  return metadata.annotations[ANNOTATION_SCHEMATIC_ERROR] ??
+    `${spec.schematicId[0]} ${spec.talosVersion}`;
+}
+
+async function startBoard(factory: SchematicPort, version = "v1.12"): Promise<Harness> {
+  const harness = await startWith(factory, BOARD);
+  await harness.create(ClusterConfigVersion, "c", { version });
+  strictEqual(await decision(harness), "a 1.12.11");
+  return harness;
+}
+
+Deno.test("wishes change their part of a schematic, and are undone without the factory", async () => {
+  const factory = fakeFactory();
+  await using harness = await startBoard(factory);
+  await harness.create(ExtensionsConfiguration, "all", { extensions: ["i915"] }, IN_CLUSTER);
+  strictEqual(await decision(harness), "a 1.12.11");
+  const own = { labels: { ...IN_CLUSTER.labels, [LABEL_CLUSTER_MACHINE]: ID } };
+  await harness.create(ExtensionsConfiguration, "own", { extensions: ["zfs"] }, own);
+  strictEqual(await decision(harness), "b 1.12.11");
+  const made = factory.uploads.at(-1) ?? "";
+  deepStrictEqual(schematicParts(made), {
+    extensions: ["siderolabs/zfs"],
+    args: ["quiet", ...KERNEL_ARGS],
+    overlay: "rpi_generic",
+  });
+  match(made, /key: 12\s+value: rack/);
+  factory.isThere = false;
+  await harness.update(ExtensionsConfiguration, "own", { extensions: [] }, own);
+  match(await decision(harness), /needs the image factory: It is away/);
+  await harness.update(ExtensionsConfiguration, "own", { extensions: ["i915"] }, own);
+  strictEqual(await decision(harness), "a 1.12.11");
+});
+
+Deno.test("another version is checked against the factory's lists where it answers", async () => {
+  const factory = fakeFactory();
+  await using harness = await startBoard(factory);
+  await harness.update(Cluster, "c", { talosVersion: "1.14.0" });
+  match(
+    await decision(harness),
+    /no extension "siderolabs\/i915" for 1.14.0; .*no overlay "rpi_generic"/,
+  );
+  factory.isThere = false;
+  await harness.update(Cluster, "c", { talosVersion: "1.13.9" });
+  strictEqual(await decision(harness), "a 1.13.9");
+});
+
+Deno.test("a schematic that an annotation names takes the place of the machine's own", async () => {
+  const id = "c".repeat(64);
+  const factory = fakeFactory({ [id]: "customization: {meta: [{key: 12, value: hall}]}" });
+  await using harness = await startBoard(factory);
+  await harness.create(MachineSetNode, ID, {}, { annotations: { [ANNOTATION_SCHEMATIC]: id } });
+  strictEqual(await decision(harness), "b 1.12.11");
+  match(factory.uploads.at(-1) ?? "", /value: hall.*siderolink\.api/s);
+});
+
+Deno.test("kernel arguments are not promised to a machine that would not boot with them", async () => {
+  await using harness = await startBoard(fakeFactory(), "v1.11");
+  await harness.create(KernelArgs, ID, { args: ["nosmt"] });
+  match(await decision(harness), /command line of its image/);
+});
+
+Deno.test("wishes that an earlier release only stored change no image", async () => {
+  await using harness = startHarness(
+    schematicConfigurationController({
+      schematics: fakeFactory(),
+      installImages: { template: undefined },
+    }),
+  );
+  await harness.create(Cluster, "c", { talosVersion: "1.12.11" });
+  await harness.create(ExtensionsConfiguration, "all", { extensions: ["zfs"] }, IN_CLUSTER);
+  await harness.create(ClusterMachineTalosVersion, ID, { schematicId: RUNNING });
+  await harness.create(ClusterMachine, ID, {}, IN_CLUSTER);
+  strictEqual(await decision(harness), "a 1.12.11");
 });

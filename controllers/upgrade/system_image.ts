@@ -29,7 +29,9 @@ export function isSameImage(one: Image | undefined, other: Image | undefined): b
 
 /** Whether a machine may be running an image: it tells the image's version or that of its Talos. */
 export function shows(seen: Seen, image: Image | undefined): boolean {
-  return image !== undefined && [image.talos, image.version].includes(seen.talos) &&
+  // Those who build Talos themselves add a suffix of their own.
+  const told = [seen.talos, seen.talos.replace(/[-+](?!alpha|beta|rc).*/, "")];
+  return image !== undefined && (told.includes(image.talos) || told.includes(image.version)) &&
     isSameSchematic(seen.schematic ?? image.schematic, image.schematic);
 }
 

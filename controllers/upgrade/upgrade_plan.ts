@@ -30,7 +30,7 @@ import {
 import { describeUpgrade, type MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { isWell } from "../config/return_plan.ts";
 import { isLocked, whyNoTurn } from "../rollout/turn.ts";
-import { identify, isSameImage } from "./system_image.ts";
+import { identify, isSameImage, shows } from "./system_image.ts";
 import {
   type Changes,
   CONVALESCENCE_MS,
@@ -113,19 +113,26 @@ function atRest(before: MachineUpgradeSpec, facts: UpgradeFacts): Move {
 function learn(record: MachineUpgradeSpec, facts: UpgradeFacts): Changes {
   const { wanted, seen, live, attempt } = facts;
   // A template that is synchronized takes the annotation away, which asks for nothing.
-  const isFresh = !isSameImage(record.target, wanted) ||
-    attempt !== "" && attempt !== record.attempt;
+  const isRetried = record.target !== undefined && attempt !== "" && attempt !== record.attempt;
+  const isFresh = isRetried || !isSameImage(record.target, wanted);
   const aim = isFresh
-    ? { target: wanted, attempt, failure: "", obstacle: "", boot: "", log: [] }
+    ? {
+      target: wanted,
+      attempt: attempt || record.attempt,
+      failure: "",
+      obstacle: "",
+      boot: "",
+      log: [],
+    }
     : {};
   if (seen === undefined || live?.stage !== Stage.MACHINE_STAGE_RUNNING || !facts.isConfigured) {
     return aim;
   }
-  const known = record.installed ?? facts.first;
-  const installed = identify(seen, known, wanted);
+  const installed = identify(seen, record.installed ?? facts.first, wanted);
   if (isSameImage(installed, wanted)) {
     return { ...aim, installed, ...(isWell(live) ? { failure: "", log: [] } : {}) };
   }
+  if (isRetried) return { ...aim, installed, adopted: false };
   if (record.adopted) return aim;
   if (!isSameImage(record.installed, wanted)) return { ...aim, installed };
   return { ...aim, installed, failure: wentBack(installed, wanted) };
@@ -140,6 +147,9 @@ function beforeEntry({ failure }: MachineUpgradeSpec, facts: UpgradeFacts): Move
     : stands(Standing.NEW, obstacle);
 }
 
+const LEFT_AS_IT_IS = "the machine runs another image than its cluster names, and keeps it until " +
+  'the next upgrade or "batuta ctl cluster upgrade --retry"';
+
 function stands(standing: Standing, status: string, changes: Changes = {}): Move {
   return { changes: { standing, status, ...changes } };
 }
@@ -149,7 +159,8 @@ function judge(record: MachineUpgradeSpec, facts: UpgradeFacts): Move {
   if (
     isSameImage(record.installed, wanted) && record.failure === "" && schematicError === undefined
   ) {
-    return stands(Standing.CURRENT, "");
+    const isOther = record.adopted && facts.seen !== undefined && !shows(facts.seen, wanted);
+    return stands(Standing.CURRENT, isOther ? LEFT_AS_IT_IS : "");
   }
   if (turn.machineLock !== undefined) return stands(Standing.LOCKED, turn.machineLock);
   if (record.failure !== "") return stands(Standing.FAILED, "");

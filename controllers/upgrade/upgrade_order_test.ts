@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { fakeResource } from "../../cosi/testing.ts";
+import { MachineUpgradeSpec_Standing as Standing } from "../../proto/gen/batuta/upgrade_pb.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { LABEL_CONTROL_PLANE_ROLE, LABEL_MACHINE_SET } from "../../resources/labels.ts";
+import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
+import { orderUpgrades } from "./upgrade_order.ts";
+
+const SPECS = {
+  "+": { standing: Standing.CURRENT },
+  ".": { standing: Standing.DUE },
+  "i": { standing: Standing.DUE, ill: true },
+  "p": { standing: Standing.DUE, error: "cannot pull" },
+  ">": { standing: Standing.UPGRADING, step: 3 },
+  "?": { standing: Standing.CHECKING },
+  "a": { standing: Standing.AWAY },
+  "l": { standing: Standing.LOCKED, failure: "went back" },
+  "f": { standing: Standing.FAILED, failure: "went back" },
+  "u": { standing: Standing.UNFIT, error: "no extension" },
+};
+
+/** Control planes, of which the first leads, and workers that go two at a time: a sign each. */
+function order(picture: string, isReverting = false): string {
+  const machines = picture.split(" ").flatMap((signs, isWorker) =>
+    [...signs].map((sign, index) =>
+      fakeResource(MachineUpgrade, `${isWorker ? "w" : "c"}${index}`, {
+        ...SPECS[sign as keyof typeof SPECS],
+        target: { version: "2" },
+      }, {
+        labels: isWorker ? { [LABEL_MACHINE_SET]: "w" } : { [LABEL_CONTROL_PLANE_ROLE]: "" },
+      })
+    )
+  );
+  const sets = [
+    fakeResource(MachineSet, "w", { upgradeStrategyConfig: { rolling: { maxParallelism: 2 } } }),
+  ];
+  const { next, reason } = orderUpgrades({
+    version: "2",
+    machines,
+    sets,
+    isReverting,
+    leader: "c0",
+  });
+  return reason || next.map(({ metadata }) => metadata.id).join();
+}
+
+Deno.test("orderUpgrades() takes the ill first, the leader last, then workers by their strategy", () => {
+  const cases = {
+    "... .": "c1",
+    "..i .": "c2",
+    ".>. .": "",
+    ".++ .": "c0",
+    "+++ ...": "w0,w1",
+    "+++ >..": "w1",
+    "+++ al..": "w2,w3",
+    "+++ p..": "w0",
+  };
+  for (const [picture, next] of Object.entries(cases)) strictEqual(order(picture), next, picture);
+});
+
+Deno.test("orderUpgrades() says why nobody begins", () => {
+  match(order("... ?"), /being checked/);
+  match(order("... u"), /stopped at w0/);
+  match(order("+++ f."), /stopped at w0/);
+  match(order("++a ."), /bring c2 back/);
+  match(order(".. ."), /two control planes/);
+});
+
+Deno.test("orderUpgrades() lets only a failure hold up the way back", () => {
+  deepStrictEqual(["... u", "++a .", ".. ."].map((picture) => order(picture, true)), [
+    "c1",
+    "w0",
+    "c1",
+  ]);
+  match(order("+++ f.", true), /stopped at w0/);
+});

@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { create } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { match } from "node:assert/strict";
+import { fakeResource } from "../../cosi/testing.ts";
+import { MachineSlotSchema } from "../../proto/gen/batuta/rollout_pb.ts";
+import {
+  MachineUpgradeSpec_Standing as Standing,
+  MachineUpgradeSpec_Step as Step,
+} from "../../proto/gen/batuta/upgrade_pb.ts";
+import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import {
+  ANNOTATION_RETURNED_SLOT,
+  ANNOTATION_SETTLING,
+  ANNOTATION_WANTS_SLOT,
+} from "../../resources/labels.ts";
+import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
+import { TalosMachineStatus } from "../../resources/mirror/machine_status.ts";
+import type { Turn } from "../rollout/turn.ts";
+import type { LiveStatus } from "../talos/live_status.ts";
+import type { Changes, UpgradeFacts } from "./upgrade_facts.ts";
+import { planMachineUpgrade } from "./upgrade_plan.ts";
+
+const OLD = { version: "1.12.11", talos: "1.12.11", schematic: "a" };
+const NEW = { version: "1.13.9", talos: "1.13.9", schematic: "a" };
+const LATE = { nowMs: 16 * 60_000 };
+const OFF = { live: undefined, seen: undefined };
+const TURN: Turn = {
+  slot: create(MachineSlotSchema, { number: 7n }),
+  others: [],
+  reason: "",
+  joinsEtcd: false,
+  clusterLock: undefined,
+  machineLock: undefined,
+};
+const LOCKED = { turn: { ...TURN, machineLock: "locked" } };
+
+function running(ready: boolean): LiveStatus {
+  return create(TalosMachineStatus.schema, {
+    stage: Stage.MACHINE_STAGE_RUNNING,
+    status: { ready },
+  });
+}
+
+/** Standing, step, call and what becomes of the slot, for a machine that may begin. */
+function decide(record: Changes, facts: Partial<UpgradeFacts>): string {
+  const stored = { installed: OLD, target: NEW, boot: "1", since: timestampFromMs(0), ...record };
+  const { spec, action, annotations = {}, waiting } = planMachineUpgrade(
+    fakeResource(ClusterMachine, "m", {}),
+    {
+      current: fakeResource(MachineUpgrade, "m", stored),
+      wanted: NEW,
+      isDecided: true,
+      whyUnfit: () => undefined,
+      schematicError: undefined,
+      first: OLD,
+      isConfigured: true,
+      isTooOld: false,
+      boot: "1",
+      live: running(true),
+      seen: OLD,
+      turn: TURN,
+      isAdmitted: true,
+      attempt: "",
+      drainMs: 300_000,
+      rebootsAnyway: false,
+      nowMs: 0,
+      ...facts,
+    },
+  );
+  const slot = ANNOTATION_RETURNED_SLOT in annotations
+    ? "returned"
+    : annotations[ANNOTATION_SETTLING];
+  const words = [
+    Standing[spec.standing ?? 0],
+    Step[spec.step ?? 0],
+    action?.call,
+    slot,
+    annotations[ANNOTATION_WANTS_SLOT],
+  ];
+  return `${words.filter(Boolean).join(" ")}: ${waiting ?? ""}`;
+}
+
+const ORCHESTRA = { version: "11.0", talos: "1.12.10", schematic: "a" };
+const BLOCKED = { step: Step.DRAIN, obstacle: "a/b" };
+const BACK_ILL = { boot: "2", seen: NEW, live: running(false) };
+
+const CASES: Readonly<Record<string, readonly [Changes, Partial<UpgradeFacts>, RegExp]>> = {
+  "begins with its slot": [{}, {}, /^UPGRADING INSPECT:/],
+  "asks for a slot": [{}, { turn: { ...TURN, slot: undefined } }, /^DUE NONE well:/],
+  "gives a slot back that comes out of order": [{}, { isAdmitted: false }, /^DUE NONE returned:/],
+  "holds no slot while it is off": [{}, OFF, /^AWAY NONE returned/],
+  "holds no slot while it is locked": [{}, LOCKED, /^LOCKED NONE returned/],
+  "leaves a machine of an earlier release alone": [
+    {},
+    { current: undefined, first: NEW },
+    /^CURRENT .*keeps it/,
+  ],
+  "upgrades that machine on request": [{ adopted: true, installed: NEW }, { attempt: "1" }, /^DUE/],
+  "marks one that went back later": [{ installed: NEW }, {}, /^FAILED .*went back to 1.12.11/],
+  "does not try a failure again": [{ failure: "no", attempt: "1" }, LATE, /^FAILED/],
+  "tries it again on request": [{ failure: "no" }, { attempt: "1" }, /^DUE/],
+  "knows an image by the Talos in it": [{ installed: ORCHESTRA }, {
+    wanted: ORCHESTRA,
+    seen: { talos: "1.12.10-alt1", schematic: undefined },
+  }, /^CURRENT/],
+  "tells two images with one Talos apart": [{ installed: ORCHESTRA }, {
+    wanted: { ...ORCHESTRA, version: "11.1" },
+    seen: ORCHESTRA,
+  }, /^DUE/],
+  "goes on asking pods that may not leave": [
+    BLOCKED,
+    LATE,
+    /DRAIN drain: .*cannot be drained: a\/b/,
+  ],
+  "gives pods their time before it reboots anyway": [
+    BLOCKED,
+    { rebootsAnyway: true },
+    /DRAIN drain/,
+  ],
+  "gives a drain up when the change is undone": [BLOCKED, { wanted: OLD }, /RELEASE:/],
+  "finishes an installation that is undone": [
+    { step: Step.REBOOT },
+    { wanted: OLD },
+    /REBOOT reboot:/,
+  ],
+  "keeps the slot of one that is lost": [
+    { step: Step.RETURN },
+    { ...OFF, ...LATE },
+    /RETURN readLog: .*not back since/,
+  ],
+  "goes on without it once it is locked": [
+    { step: Step.RETURN },
+    { ...OFF, ...LATE, ...LOCKED },
+    /^LOCKED RETURN skipped/,
+  ],
+  "goes back without it": [
+    { step: Step.RETURN },
+    { ...OFF, ...LATE, wanted: OLD },
+    /^AWAY .*skipped/,
+  ],
+  "knows one that kept its key by its version": [{ step: Step.RETURN }, { seen: NEW }, /RECOVER:/],
+  "fails one that does not get ready": [
+    { step: Step.RECOVER },
+    { ...BACK_ILL, ...LATE },
+    /RELEASE readLog: .*does not get ready/,
+  ],
+  "reverts that one by the slot that it has": [{ step: Step.RECOVER }, {
+    ...BACK_ILL,
+    nowMs: 61_000,
+    wanted: OLD,
+  }, /INSTALL:/],
+};
+
+for (const [name, [record, facts, expected]] of Object.entries(CASES)) {
+  Deno.test(`planMachineUpgrade() ${name}`, () => match(decide(record, facts), expected));
+}

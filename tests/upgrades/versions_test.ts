@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// Versions that come from the image factory.
+
+import { deepStrictEqual } from "node:assert/strict";
+import { systemClock } from "../../base/clock.ts";
+import { silentLogger } from "../../base/log.ts";
+import { openState } from "../../cosi/state/core.ts";
+import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { listResources } from "../../cosi/typed.ts";
+import { startImageFactory } from "../../lab/image_factory.ts";
+import { KubernetesVersion } from "../../resources/kubernetes/kubernetes_version.ts";
+import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
+import { connectImageFactory } from "../../server/api/schematics.ts";
+import { parseConfig } from "../../server/config/parse_config.ts";
+import { followFactoryVersions, seedTalosVersions } from "../../server/seed/versions.ts";
+import { within } from "../integration/server_process.ts";
+
+Deno.test("the factory's releases are offered beside the configured ones, also while it is away", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const { url } = cleanup.use(await startImageFactory());
+  const state = await openState({ store: openMemoryStore(), clock: systemClock });
+  cleanup.defer(() => state.close());
+  const configWith = (kubernetesVersions: string[]) =>
+    parseConfig(JSON.stringify({
+      machineApiAdvertisedUrl: "grpc://127.0.0.1:1",
+      siderolink: { allowLocalAdvertised: true },
+      wireguard: { enabled: false, advertisedEndpoint: "127.0.0.1:1" },
+      state: { kind: "memory" },
+      imageFactory: { baseUrl: url, pxeBaseUrl: url, kubernetesVersions },
+      talosVersions: [{ version: "11.0", talos: "1.12.10", kubernetes: ["1.34.1"] }],
+    }));
+  const offered = () =>
+    listResources(state, OfferedTalosVersion).map(({ spec }) =>
+      `${spec.version} runs ${spec.compatibleKubernetesVersions}, then ${spec.upgradableTalosVersions}`
+    );
+  const config = configWith(["1.31.0", "1.36.0"]);
+  const stop = new AbortController();
+  const following = followFactoryVersions(state, config, {
+    factory: connectImageFactory({ baseUrl: url }),
+    clock: systemClock,
+    log: silentLogger,
+    signal: stop.signal,
+  });
+  await within(60_000, "the factory is asked", () => offered().length > 1).finally(() =>
+    stop.abort()
+  );
+  await following;
+  // As at a start, which asks nobody.
+  await seedTalosVersions(state, config);
+  deepStrictEqual(offered(), [
+    "1.12.11 runs 1.31.0, then 1.13.9,11.0",
+    "1.13.9 runs 1.31.0,1.36.0, then 1.12.11,1.14.0,11.0",
+    "1.14.0 runs 1.36.0, then 1.13.9",
+    "11.0 runs 1.34.1, then 1.12.11,1.13.9",
+  ]);
+  await seedTalosVersions(state, configWith([]));
+  deepStrictEqual(offered(), ["11.0 runs 1.34.1, then "]);
+  deepStrictEqual(listResources(state, KubernetesVersion).map(({ spec }) => spec.version), [
+    "1.34.1",
+  ]);
+});
