@@ -4,6 +4,7 @@
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { wait } from "../../cosi/plan.ts";
+import type { Resource } from "../../cosi/resource.ts";
 import { parseDuration } from "../../lang/duration.ts";
 import { MachineUpgradeSpec_Step as Step } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
@@ -29,8 +30,15 @@ import { SchematicConfiguration } from "../../resources/talos/schematic_configur
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { UpgradeRollout } from "../../resources/talos/upgrade_rollout.ts";
 import { parseContract } from "../../talos/config/contract.ts";
+import { configFacts } from "../../talos/config/documents.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
-import { installImage, type InstallImageSource, namesSchematic } from "../config/install_image.ts";
+import { documentsOf } from "../config/config_text.ts";
+import {
+  imageOfMachine,
+  installImage,
+  type InstallImageSource,
+  namesSchematic,
+} from "../config/install_image.ts";
 import { PRESENT_STATUS } from "../machine/present_status.ts";
 import type { NodeReference } from "../removal/removal_facts.ts";
 import { turnOf } from "../rollout/turn.ts";
@@ -141,17 +149,31 @@ async function gatherFacts(
     drainMs: (parseDuration(choices[ANNOTATION_DRAIN_TIMEOUT] ?? "") ?? DRAIN_SECONDS) * 1_000,
     rebootsAnyway: ["always", wanted.version].includes(choices[ANNOTATION_REBOOT_ANYWAY] ?? ""),
     node: await findNode(cluster.metadata.id, inputs, reader),
-    hasInstallArgs: () => /^\s+extraKernelArgs:/m.test(config()),
-    referenceOf: ({ version, schematic }) =>
+    ...installerFacts(inputs, contract, source),
+  };
+}
+
+function installerFacts(
+  { config, genOptions, status }: FactsOf<typeof INPUTS>,
+  contract: Resource<typeof ClusterConfigVersion>,
+  source: InstallImageSource,
+): Pick<CallFacts, "hasInstallArgs" | "hasOwnImage" | "referenceOf"> {
+  const text = (): string => new TextDecoder().decode(config?.spec.data);
+  return {
+    hasInstallArgs: () => /^\s+extraKernelArgs:/m.test(text()),
+    hasOwnImage: () =>
+      !text().includes(imageOfMachine(genOptions, contract, source) ?? "") &&
+      configFacts(documentsOf(text()) ?? []).installImage !== undefined,
+    referenceOf: ({ version, talos, schematic }) =>
       installImage(
         {
           Host: source.factoryHost,
-          Platform: status?.spec.platformMetadata?.platform || first?.platform || "",
-          SecureBoot: (status?.spec.securityState ?? first?.securityState)?.secureBoot ?? false,
+          Platform: status?.spec.platformMetadata?.platform ?? "",
+          SecureBoot: status?.spec.securityState?.secureBoot ?? false,
           Schematic: schematic,
           Version: version,
         },
-        parseContract(wanted.talos),
+        parseContract(talos),
         source.template,
       ),
   };

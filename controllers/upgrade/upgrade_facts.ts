@@ -28,6 +28,8 @@ export interface UpgradeFacts {
   readonly schematicError: string | undefined;
   /** The image that its configuration names. */
   readonly first: Image | undefined;
+  /** A patch has put an image of its user in that place. */
+  readonly hasOwnImage: () => boolean;
   /** It has taken a configuration. */
   readonly isConfigured: boolean;
   /** It waits in maintenance with a system that cannot read the cluster's configurations. */

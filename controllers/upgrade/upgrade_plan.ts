@@ -132,6 +132,9 @@ function learn(record: MachineUpgradeSpec, facts: UpgradeFacts): Changes {
   if (isSameImage(installed, wanted)) {
     return { ...aim, installed, ...(isWell(live) ? { failure: "", log: [] } : {}) };
   }
+  if (record.installed === undefined && facts.hasOwnImage()) {
+    return { ...aim, installed: facts.first ?? wanted, adopted: true };
+  }
   if (isRetried) return { ...aim, installed, adopted: false };
   if (record.adopted) return aim;
   if (!isSameImage(record.installed, wanted)) return { ...aim, installed };
@@ -150,6 +153,10 @@ function beforeEntry({ failure }: MachineUpgradeSpec, facts: UpgradeFacts): Move
 const LEFT_AS_IT_IS = "the machine runs another image than its cluster names, and keeps it until " +
   'the next upgrade or "batuta ctl cluster upgrade --retry"';
 
+const OWN_IMAGE =
+  "a patch sets machine.install.image, and an upgrade would replace that image: remove " +
+  'it, and name images of your own in "imageFactory.installerImage"';
+
 function stands(standing: Standing, status: string, changes: Changes = {}): Move {
   return { changes: { standing, status, ...changes } };
 }
@@ -167,7 +174,10 @@ function judge(record: MachineUpgradeSpec, facts: UpgradeFacts): Move {
   if (!isUp(facts)) return stands(Standing.AWAY, "the machine is upgraded when it is back");
   if (schematicError !== undefined) return stands(Standing.UNFIT, "", { error: schematicError });
   if (!facts.isDecided) return stands(Standing.CHECKING, "its image is being checked");
-  const error = facts.whyUnfit();
+  // It is woken by each step of the others; what was checked is checked again at its turn.
+  const isChecked = record.standing === Standing.DUE && !facts.isAdmitted &&
+    isSameImage(facts.current?.spec.target, wanted);
+  const error = isChecked ? undefined : facts.hasOwnImage() ? OWN_IMAGE : facts.whyUnfit();
   if (error !== undefined) return stands(Standing.UNFIT, "", { error });
   const ill = !isWell(facts.live);
   const move = whenDue(record, ill, facts);

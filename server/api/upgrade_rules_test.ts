@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
+import { ANNOTATION_REBOOT_ANYWAY } from "../../resources/labels.ts";
+import { ExtensionsConfiguration } from "../../resources/talos/extensions_configuration.ts";
+import { KernelArgs } from "../../resources/talos/kernel_args.ts";
+import { CLUSTER, MACHINE, of, testRules, VERSIONS } from "./testing_rules.ts";
+
+const labels = { [CLUSTER]: "a" };
+const job = "spec: {template: {spec: {containers: [{name: a, image: a}]}}}\r\n";
+const extensions = { type: ExtensionsConfiguration, id: "e", labels };
+const args = { type: KernelArgs, id: MACHINE };
+const check = { type: KubernetesHealthCheck, id: "c", labels };
+
+testRules([
+  of({ ...extensions, spec: { extensions: [" Siderolabs/ZFS", ""] } }),
+  of({ ...extensions, spec: { extensions: ["zfs, i915"] }, refused: ["spec.extensions"] }),
+  of({ ...args, spec: { args: ['a b="c d"', "-console\r"] } }),
+  of({
+    ...args,
+    spec: { args: ["a -siderolink.api", 'b="c'] },
+    refused: ["spec.args[0]", "spec.args[1]"],
+  }),
+  of({ ...args, spec: { args: ["a".repeat(1_025)] }, refused: ["spec.args"] }),
+  of({ ...check, spec: { job } }),
+  of({ ...check, spec: { job: `kind: Pod\n${job}` }, refused: ["spec.job"] }),
+  of({
+    ...check,
+    spec: { job: "[", interval: { seconds: 1n } },
+    refused: ["spec.job", "spec.interval"],
+  }),
+  of({
+    type: Cluster,
+    id: "n",
+    spec: VERSIONS,
+    annotations: { [ANNOTATION_REBOOT_ANYWAY]: "true" },
+    refused: [`${ANNOTATION_REBOOT_ANYWAY}"]`],
+  }),
+]);
