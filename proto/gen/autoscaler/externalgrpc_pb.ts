@@ -16,14 +16,13 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file autoscaler/externalgrpc.proto.
  */
 export const file_autoscaler_externalgrpc: GenFile = /*@__PURE__*/
-  fileDesc(
-    "Ch1hdXRvc2NhbGVyL2V4dGVybmFsZ3JwYy5wcm90bxIvY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMiCQoHTm90aGluZyJGCgVHcm91cBIKCgJpZBgBIAEoCRIQCghtaW5fc2l6ZRgCIAEoBRIQCghtYXhfc2l6ZRgDIAEoBRINCgVkZWJ1ZxgEIAEoCSJVCgZHcm91cHMSSwoLbm9kZV9ncm91cHMYASADKAsyNi5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5Hcm91cCIuCglOYW1lZE5vZGUSEwoLcHJvdmlkZXJfaWQYASABKAkSDAoEbmFtZRgCIAEoCSJSCgZPZk5vZGUSSAoEbm9kZRgBIAEoCzI6LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLk5hbWVkTm9kZSJYCgpGb3VuZEdyb3VwEkoKCm5vZGVfZ3JvdXAYASABKAsyNi5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5Hcm91cCIVCgdPZkdyb3VwEgoKAmlkGAEgASgJIiEKClRhcmdldFNpemUSEwoLdGFyZ2V0X3NpemUYASABKAUiIwoGUmVzaXplEg0KBWRlbHRhGAEgASgFEgoKAmlkGAIgASgJImEKCERlbGV0aW9uEkkKBW5vZGVzGAEgAygLMjouY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuTmFtZWROb2RlEgoKAmlkGAIgASgJIroDCghJbnN0YW5jZRIKCgJpZBgBIAEoCRJQCgZzdGF0dXMYAiABKAsyQC5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5JbnN0YW5jZS5TdGF0dXMaUgoHRmFpbHVyZRISCgplcnJvcl9jb2RlGAEgASgJEhUKDWVycm9yX21lc3NhZ2UYAiABKAkSHAoUaW5zdGFuY2VfZXJyb3JfY2xhc3MYAyABKAUauAEKBlN0YXR1cxJXCg5pbnN0YW5jZV9zdGF0ZRgBIAEoDjI/LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLkluc3RhbmNlLlN0YXRlElUKCmVycm9yX2luZm8YAiABKAsyQS5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5JbnN0YW5jZS5GYWlsdXJlIkEKBVN0YXRlEg8KC1VOU1BFQ0lGSUVEEAASCwoHUlVOTklORxABEgwKCENSRUFUSU5HEAISDAoIREVMRVRJTkcQAyJZCglJbnN0YW5jZXMSTAoJaW5zdGFuY2VzGAEgAygLMjkuY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuSW5zdGFuY2UimAcKBE5vZGUSUAoIbWV0YWRhdGEYASABKAsyPi5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5Ob2RlLk1ldGFkYXRhEkwKBnN0YXR1cxgDIAEoCzI8LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLk5vZGUuU3RhdHVzGqMBCghNZXRhZGF0YRIMCgRuYW1lGAEgASgJEloKBmxhYmVscxgLIAMoCzJKLmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLk5vZGUuTWV0YWRhdGEuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ARoYCghRdWFudGl0eRIMCgR0ZXh0GAEgASgJGikKCUNvbmRpdGlvbhIMCgR0eXBlGAEgASgJEg4KBnN0YXR1cxgCIAEoCRqEBAoGU3RhdHVzElwKCGNhcGFjaXR5GAEgAygLMkouY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuTm9kZS5TdGF0dXMuQ2FwYWNpdHlFbnRyeRJiCgthbGxvY2F0YWJsZRgCIAMoCzJNLmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLk5vZGUuU3RhdHVzLkFsbG9jYXRhYmxlRW50cnkSUwoKY29uZGl0aW9ucxgEIAMoCzI/LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLk5vZGUuQ29uZGl0aW9uGm8KDUNhcGFjaXR5RW50cnkSCwoDa2V5GAEgASgJEk0KBXZhbHVlGAIgASgLMj4uY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuTm9kZS5RdWFudGl0eToCOAEacgoQQWxsb2NhdGFibGVFbnRyeRILCgNrZXkYASABKAkSTQoFdmFsdWUYAiABKAsyPi5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5Ob2RlLlF1YW50aXR5OgI4ASKfAQoIVGVtcGxhdGUSSAoJbm9kZV9pbmZvGAEgASgLMjUuY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuTm9kZRJJCgpub2RlX2J5dGVzGAIgASgLMjUuY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuTm9kZTL/DAoNQ2xvdWRQcm92aWRlchJ/CgpOb2RlR3JvdXBzEjguY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuTm90aGluZxo3LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLkdyb3VwcxKIAQoQTm9kZUdyb3VwRm9yTm9kZRI3LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLk9mTm9kZRo7LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLkZvdW5kR3JvdXASfgoIR1BVTGFiZWwSOC5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5Ob3RoaW5nGjguY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuTm90aGluZxKKAQoUR2V0QXZhaWxhYmxlR1BVVHlwZXMSOC5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5Ob3RoaW5nGjguY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuTm90aGluZxJ9CgdDbGVhbnVwEjguY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuTm90aGluZxo4LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLk5vdGhpbmcSfQoHUmVmcmVzaBI4LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLk5vdGhpbmcaOC5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5Ob3RoaW5nEowBChNOb2RlR3JvdXBUYXJnZXRTaXplEjguY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuT2ZHcm91cBo7LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLlRhcmdldFNpemUSigEKFU5vZGVHcm91cEluY3JlYXNlU2l6ZRI3LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLlJlc2l6ZRo4LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLk5vdGhpbmcSkAEKG05vZGVHcm91cERlY3JlYXNlVGFyZ2V0U2l6ZRI3LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLlJlc2l6ZRo4LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLk5vdGhpbmcSiwEKFE5vZGVHcm91cERlbGV0ZU5vZGVzEjkuY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuRGVsZXRpb24aOC5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5Ob3RoaW5nEoYBCg5Ob2RlR3JvdXBOb2RlcxI4LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLk9mR3JvdXAaOi5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5JbnN0YW5jZXMSkAEKGU5vZGVHcm91cFRlbXBsYXRlTm9kZUluZm8SOC5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5PZkdyb3VwGjkuY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuVGVtcGxhdGViBnByb3RvMw",
-  );
+  fileDesc("Ch1hdXRvc2NhbGVyL2V4dGVybmFsZ3JwYy5wcm90bxIvY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMiCQoHTm90aGluZyJGCgVHcm91cBIKCgJpZBgBIAEoCRIQCghtaW5fc2l6ZRgCIAEoBRIQCghtYXhfc2l6ZRgDIAEoBRINCgVkZWJ1ZxgEIAEoCSJVCgZHcm91cHMSSwoLbm9kZV9ncm91cHMYASADKAsyNi5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5Hcm91cCIuCglOYW1lZE5vZGUSEwoLcHJvdmlkZXJfaWQYASABKAkSDAoEbmFtZRgCIAEoCSJSCgZPZk5vZGUSSAoEbm9kZRgBIAEoCzI6LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLk5hbWVkTm9kZSJYCgpGb3VuZEdyb3VwEkoKCm5vZGVfZ3JvdXAYASABKAsyNi5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5Hcm91cCIVCgdPZkdyb3VwEgoKAmlkGAEgASgJIiEKClRhcmdldFNpemUSEwoLdGFyZ2V0X3NpemUYASABKAUiIwoGUmVzaXplEg0KBWRlbHRhGAEgASgFEgoKAmlkGAIgASgJImEKCERlbGV0aW9uEkkKBW5vZGVzGAEgAygLMjouY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuTmFtZWROb2RlEgoKAmlkGAIgASgJIroDCghJbnN0YW5jZRIKCgJpZBgBIAEoCRJQCgZzdGF0dXMYAiABKAsyQC5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5JbnN0YW5jZS5TdGF0dXMaUgoHRmFpbHVyZRISCgplcnJvcl9jb2RlGAEgASgJEhUKDWVycm9yX21lc3NhZ2UYAiABKAkSHAoUaW5zdGFuY2VfZXJyb3JfY2xhc3MYAyABKAUauAEKBlN0YXR1cxJXCg5pbnN0YW5jZV9zdGF0ZRgBIAEoDjI/LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLkluc3RhbmNlLlN0YXRlElUKCmVycm9yX2luZm8YAiABKAsyQS5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5JbnN0YW5jZS5GYWlsdXJlIkEKBVN0YXRlEg8KC1VOU1BFQ0lGSUVEEAASCwoHUlVOTklORxABEgwKCENSRUFUSU5HEAISDAoIREVMRVRJTkcQAyJZCglJbnN0YW5jZXMSTAoJaW5zdGFuY2VzGAEgAygLMjkuY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuSW5zdGFuY2UimAcKBE5vZGUSUAoIbWV0YWRhdGEYASABKAsyPi5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5Ob2RlLk1ldGFkYXRhEkwKBnN0YXR1cxgDIAEoCzI8LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLk5vZGUuU3RhdHVzGqMBCghNZXRhZGF0YRIMCgRuYW1lGAEgASgJEloKBmxhYmVscxgLIAMoCzJKLmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLk5vZGUuTWV0YWRhdGEuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ARoYCghRdWFudGl0eRIMCgR0ZXh0GAEgASgJGikKCUNvbmRpdGlvbhIMCgR0eXBlGAEgASgJEg4KBnN0YXR1cxgCIAEoCRqEBAoGU3RhdHVzElwKCGNhcGFjaXR5GAEgAygLMkouY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuTm9kZS5TdGF0dXMuQ2FwYWNpdHlFbnRyeRJiCgthbGxvY2F0YWJsZRgCIAMoCzJNLmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLk5vZGUuU3RhdHVzLkFsbG9jYXRhYmxlRW50cnkSUwoKY29uZGl0aW9ucxgEIAMoCzI/LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLk5vZGUuQ29uZGl0aW9uGm8KDUNhcGFjaXR5RW50cnkSCwoDa2V5GAEgASgJEk0KBXZhbHVlGAIgASgLMj4uY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuTm9kZS5RdWFudGl0eToCOAEacgoQQWxsb2NhdGFibGVFbnRyeRILCgNrZXkYASABKAkSTQoFdmFsdWUYAiABKAsyPi5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5Ob2RlLlF1YW50aXR5OgI4ASKfAQoIVGVtcGxhdGUSSAoJbm9kZV9pbmZvGAEgASgLMjUuY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuTm9kZRJJCgpub2RlX2J5dGVzGAIgASgLMjUuY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuTm9kZTL/DAoNQ2xvdWRQcm92aWRlchJ/CgpOb2RlR3JvdXBzEjguY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuTm90aGluZxo3LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLkdyb3VwcxKIAQoQTm9kZUdyb3VwRm9yTm9kZRI3LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLk9mTm9kZRo7LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLkZvdW5kR3JvdXASfgoIR1BVTGFiZWwSOC5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5Ob3RoaW5nGjguY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuTm90aGluZxKKAQoUR2V0QXZhaWxhYmxlR1BVVHlwZXMSOC5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5Ob3RoaW5nGjguY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuTm90aGluZxJ9CgdDbGVhbnVwEjguY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuTm90aGluZxo4LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLk5vdGhpbmcSfQoHUmVmcmVzaBI4LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLk5vdGhpbmcaOC5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5Ob3RoaW5nEowBChNOb2RlR3JvdXBUYXJnZXRTaXplEjguY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuT2ZHcm91cBo7LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLlRhcmdldFNpemUSigEKFU5vZGVHcm91cEluY3JlYXNlU2l6ZRI3LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLlJlc2l6ZRo4LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLk5vdGhpbmcSkAEKG05vZGVHcm91cERlY3JlYXNlVGFyZ2V0U2l6ZRI3LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLlJlc2l6ZRo4LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLk5vdGhpbmcSiwEKFE5vZGVHcm91cERlbGV0ZU5vZGVzEjkuY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuRGVsZXRpb24aOC5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5Ob3RoaW5nEoYBCg5Ob2RlR3JvdXBOb2RlcxI4LmNsdXN0ZXJhdXRvc2NhbGVyLmNsb3VkcHJvdmlkZXIudjEuZXh0ZXJuYWxncnBjLk9mR3JvdXAaOi5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5JbnN0YW5jZXMSkAEKGU5vZGVHcm91cFRlbXBsYXRlTm9kZUluZm8SOC5jbHVzdGVyYXV0b3NjYWxlci5jbG91ZHByb3ZpZGVyLnYxLmV4dGVybmFsZ3JwYy5PZkdyb3VwGjkuY2x1c3RlcmF1dG9zY2FsZXIuY2xvdWRwcm92aWRlci52MS5leHRlcm5hbGdycGMuVGVtcGxhdGViBnByb3RvMw");
 
 /**
  * @generated from message clusterautoscaler.cloudprovider.v1.externalgrpc.Nothing
  */
-export type Nothing = Message<"clusterautoscaler.cloudprovider.v1.externalgrpc.Nothing"> & {};
+export type Nothing = Message<"clusterautoscaler.cloudprovider.v1.externalgrpc.Nothing"> & {
+};
 
 /**
  * Describes the message clusterautoscaler.cloudprovider.v1.externalgrpc.Nothing.
@@ -242,24 +241,22 @@ export const InstanceSchema: GenMessage<Instance> = /*@__PURE__*/
 /**
  * @generated from message clusterautoscaler.cloudprovider.v1.externalgrpc.Instance.Failure
  */
-export type Instance_Failure =
-  & Message<"clusterautoscaler.cloudprovider.v1.externalgrpc.Instance.Failure">
-  & {
-    /**
-     * @generated from field: string error_code = 1;
-     */
-    errorCode: string;
+export type Instance_Failure = Message<"clusterautoscaler.cloudprovider.v1.externalgrpc.Instance.Failure"> & {
+  /**
+   * @generated from field: string error_code = 1;
+   */
+  errorCode: string;
 
-    /**
-     * @generated from field: string error_message = 2;
-     */
-    errorMessage: string;
+  /**
+   * @generated from field: string error_message = 2;
+   */
+  errorMessage: string;
 
-    /**
-     * @generated from field: int32 instance_error_class = 3;
-     */
-    instanceErrorClass: number;
-  };
+  /**
+   * @generated from field: int32 instance_error_class = 3;
+   */
+  instanceErrorClass: number;
+};
 
 /**
  * Describes the message clusterautoscaler.cloudprovider.v1.externalgrpc.Instance.Failure.
@@ -271,19 +268,17 @@ export const Instance_FailureSchema: GenMessage<Instance_Failure> = /*@__PURE__*
 /**
  * @generated from message clusterautoscaler.cloudprovider.v1.externalgrpc.Instance.Status
  */
-export type Instance_Status =
-  & Message<"clusterautoscaler.cloudprovider.v1.externalgrpc.Instance.Status">
-  & {
-    /**
-     * @generated from field: clusterautoscaler.cloudprovider.v1.externalgrpc.Instance.State instance_state = 1;
-     */
-    instanceState: Instance_State;
+export type Instance_Status = Message<"clusterautoscaler.cloudprovider.v1.externalgrpc.Instance.Status"> & {
+  /**
+   * @generated from field: clusterautoscaler.cloudprovider.v1.externalgrpc.Instance.State instance_state = 1;
+   */
+  instanceState: Instance_State;
 
-    /**
-     * @generated from field: clusterautoscaler.cloudprovider.v1.externalgrpc.Instance.Failure error_info = 2;
-     */
-    errorInfo?: Instance_Failure | undefined;
-  };
+  /**
+   * @generated from field: clusterautoscaler.cloudprovider.v1.externalgrpc.Instance.Failure error_info = 2;
+   */
+  errorInfo?: Instance_Failure | undefined;
+};
 
 /**
  * Describes the message clusterautoscaler.cloudprovider.v1.externalgrpc.Instance.Status.
@@ -367,19 +362,17 @@ export const NodeSchema: GenMessage<Node> = /*@__PURE__*/
 /**
  * @generated from message clusterautoscaler.cloudprovider.v1.externalgrpc.Node.Metadata
  */
-export type Node_Metadata =
-  & Message<"clusterautoscaler.cloudprovider.v1.externalgrpc.Node.Metadata">
-  & {
-    /**
-     * @generated from field: string name = 1;
-     */
-    name: string;
+export type Node_Metadata = Message<"clusterautoscaler.cloudprovider.v1.externalgrpc.Node.Metadata"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
 
-    /**
-     * @generated from field: map<string, string> labels = 11;
-     */
-    labels: { [key: string]: string };
-  };
+  /**
+   * @generated from field: map<string, string> labels = 11;
+   */
+  labels: { [key: string]: string };
+};
 
 /**
  * Describes the message clusterautoscaler.cloudprovider.v1.externalgrpc.Node.Metadata.
@@ -391,14 +384,12 @@ export const Node_MetadataSchema: GenMessage<Node_Metadata> = /*@__PURE__*/
 /**
  * @generated from message clusterautoscaler.cloudprovider.v1.externalgrpc.Node.Quantity
  */
-export type Node_Quantity =
-  & Message<"clusterautoscaler.cloudprovider.v1.externalgrpc.Node.Quantity">
-  & {
-    /**
-     * @generated from field: string text = 1;
-     */
-    text: string;
-  };
+export type Node_Quantity = Message<"clusterautoscaler.cloudprovider.v1.externalgrpc.Node.Quantity"> & {
+  /**
+   * @generated from field: string text = 1;
+   */
+  text: string;
+};
 
 /**
  * Describes the message clusterautoscaler.cloudprovider.v1.externalgrpc.Node.Quantity.
@@ -410,19 +401,17 @@ export const Node_QuantitySchema: GenMessage<Node_Quantity> = /*@__PURE__*/
 /**
  * @generated from message clusterautoscaler.cloudprovider.v1.externalgrpc.Node.Condition
  */
-export type Node_Condition =
-  & Message<"clusterautoscaler.cloudprovider.v1.externalgrpc.Node.Condition">
-  & {
-    /**
-     * @generated from field: string type = 1;
-     */
-    type: string;
+export type Node_Condition = Message<"clusterautoscaler.cloudprovider.v1.externalgrpc.Node.Condition"> & {
+  /**
+   * @generated from field: string type = 1;
+   */
+  type: string;
 
-    /**
-     * @generated from field: string status = 2;
-     */
-    status: string;
-  };
+  /**
+   * @generated from field: string status = 2;
+   */
+  status: string;
+};
 
 /**
  * Describes the message clusterautoscaler.cloudprovider.v1.externalgrpc.Node.Condition.
@@ -498,7 +487,7 @@ export const CloudProvider: GenService<{
     methodKind: "unary";
     input: typeof NothingSchema;
     output: typeof GroupsSchema;
-  };
+  },
   /**
    * @generated from rpc clusterautoscaler.cloudprovider.v1.externalgrpc.CloudProvider.NodeGroupForNode
    */
@@ -506,7 +495,7 @@ export const CloudProvider: GenService<{
     methodKind: "unary";
     input: typeof OfNodeSchema;
     output: typeof FoundGroupSchema;
-  };
+  },
   /**
    * @generated from rpc clusterautoscaler.cloudprovider.v1.externalgrpc.CloudProvider.GPULabel
    */
@@ -514,7 +503,7 @@ export const CloudProvider: GenService<{
     methodKind: "unary";
     input: typeof NothingSchema;
     output: typeof NothingSchema;
-  };
+  },
   /**
    * @generated from rpc clusterautoscaler.cloudprovider.v1.externalgrpc.CloudProvider.GetAvailableGPUTypes
    */
@@ -522,7 +511,7 @@ export const CloudProvider: GenService<{
     methodKind: "unary";
     input: typeof NothingSchema;
     output: typeof NothingSchema;
-  };
+  },
   /**
    * @generated from rpc clusterautoscaler.cloudprovider.v1.externalgrpc.CloudProvider.Cleanup
    */
@@ -530,7 +519,7 @@ export const CloudProvider: GenService<{
     methodKind: "unary";
     input: typeof NothingSchema;
     output: typeof NothingSchema;
-  };
+  },
   /**
    * @generated from rpc clusterautoscaler.cloudprovider.v1.externalgrpc.CloudProvider.Refresh
    */
@@ -538,7 +527,7 @@ export const CloudProvider: GenService<{
     methodKind: "unary";
     input: typeof NothingSchema;
     output: typeof NothingSchema;
-  };
+  },
   /**
    * @generated from rpc clusterautoscaler.cloudprovider.v1.externalgrpc.CloudProvider.NodeGroupTargetSize
    */
@@ -546,7 +535,7 @@ export const CloudProvider: GenService<{
     methodKind: "unary";
     input: typeof OfGroupSchema;
     output: typeof TargetSizeSchema;
-  };
+  },
   /**
    * @generated from rpc clusterautoscaler.cloudprovider.v1.externalgrpc.CloudProvider.NodeGroupIncreaseSize
    */
@@ -554,7 +543,7 @@ export const CloudProvider: GenService<{
     methodKind: "unary";
     input: typeof ResizeSchema;
     output: typeof NothingSchema;
-  };
+  },
   /**
    * @generated from rpc clusterautoscaler.cloudprovider.v1.externalgrpc.CloudProvider.NodeGroupDecreaseTargetSize
    */
@@ -562,7 +551,7 @@ export const CloudProvider: GenService<{
     methodKind: "unary";
     input: typeof ResizeSchema;
     output: typeof NothingSchema;
-  };
+  },
   /**
    * @generated from rpc clusterautoscaler.cloudprovider.v1.externalgrpc.CloudProvider.NodeGroupDeleteNodes
    */
@@ -570,7 +559,7 @@ export const CloudProvider: GenService<{
     methodKind: "unary";
     input: typeof DeletionSchema;
     output: typeof NothingSchema;
-  };
+  },
   /**
    * @generated from rpc clusterautoscaler.cloudprovider.v1.externalgrpc.CloudProvider.NodeGroupNodes
    */
@@ -578,7 +567,7 @@ export const CloudProvider: GenService<{
     methodKind: "unary";
     input: typeof OfGroupSchema;
     output: typeof InstancesSchema;
-  };
+  },
   /**
    * @generated from rpc clusterautoscaler.cloudprovider.v1.externalgrpc.CloudProvider.NodeGroupTemplateNodeInfo
    */
@@ -586,6 +575,7 @@ export const CloudProvider: GenService<{
     methodKind: "unary";
     input: typeof OfGroupSchema;
     output: typeof TemplateSchema;
-  };
+  },
 }> = /*@__PURE__*/
   serviceDesc(file_autoscaler_externalgrpc, 0);
+

@@ -18,10 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/maintenance.proto.
  */
 export const file_batuta_maintenance: GenFile = /*@__PURE__*/
-  fileDesc(
-    "ChhiYXR1dGEvbWFpbnRlbmFuY2UucHJvdG8SBmJhdHV0YSLRAQoWQ2x1c3Rlck1haW50ZW5hbmNlU3BlYxIqCgd3aW5kb3dzGAEgAygLMhkuYmF0dXRhLk1haW50ZW5hbmNlV2luZG93EicKBXBhdXNlGAIgASgLMhguYmF0dXRhLk1haW50ZW5hbmNlUGF1c2USLgoKb3Blbl91bnRpbBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASFQoNbmV0d29ya190cmlhbBgEIAEoCRIbChNjb250cm9sX3BsYW5lX3dhdGNoGAUgASgJIkYKEU1haW50ZW5hbmNlV2luZG93EgwKBGNyb24YASABKAkSEAoIZHVyYXRpb24YAiABKAkSEQoJdGltZV96b25lGAMgASgJIk0KEE1haW50ZW5hbmNlUGF1c2USDgoGcmVhc29uGAEgASgJEikKBXVudGlsGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcGIGcHJvdG8z",
-    [file_google_protobuf_timestamp],
-  );
+  fileDesc("ChhiYXR1dGEvbWFpbnRlbmFuY2UucHJvdG8SBmJhdHV0YSLRAQoWQ2x1c3Rlck1haW50ZW5hbmNlU3BlYxIqCgd3aW5kb3dzGAEgAygLMhkuYmF0dXRhLk1haW50ZW5hbmNlV2luZG93EicKBXBhdXNlGAIgASgLMhguYmF0dXRhLk1haW50ZW5hbmNlUGF1c2USLgoKb3Blbl91bnRpbBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASFQoNbmV0d29ya190cmlhbBgEIAEoCRIbChNjb250cm9sX3BsYW5lX3dhdGNoGAUgASgJIkYKEU1haW50ZW5hbmNlV2luZG93EgwKBGNyb24YASABKAkSEAoIZHVyYXRpb24YAiABKAkSEQoJdGltZV96b25lGAMgASgJIk0KEE1haW50ZW5hbmNlUGF1c2USDgoGcmVhc29uGAEgASgJEikKBXVudGlsGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcGIGcHJvdG8z", [file_google_protobuf_timestamp]);
 
 /**
  * When a cluster may be disrupted.
@@ -133,3 +130,4 @@ export type MaintenancePause = Message<"batuta.MaintenancePause"> & {
  */
 export const MaintenancePauseSchema: GenMessage<MaintenancePause> = /*@__PURE__*/
   messageDesc(file_batuta_maintenance, 2);
+

@@ -18,10 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/rollout.proto.
  */
 export const file_batuta_rollout: GenFile = /*@__PURE__*/
-  fileDesc(
-    "ChRiYXR1dGEvcm9sbG91dC5wcm90bxIGYmF0dXRhIl4KE01hY2hpbmVTZXRTbG90c1NwZWMSIgoFc2xvdHMYASADKAsyEy5iYXR1dGEuTWFjaGluZVNsb3QSDgoGcmVhc29uGAIgASgJEhMKC2xhc3RfbnVtYmVyGAMgASgEInwKC01hY2hpbmVTbG90Eg8KB21hY2hpbmUYASABKAkSEAoId2FzX3dlbGwYAiABKAgSKQoFc2luY2UYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBm51bWJlchgEIAEoBBIPCgdwdXJwb3NlGAUgASgJYgZwcm90bzM",
-    [file_google_protobuf_timestamp],
-  );
+  fileDesc("ChRiYXR1dGEvcm9sbG91dC5wcm90bxIGYmF0dXRhIl4KE01hY2hpbmVTZXRTbG90c1NwZWMSIgoFc2xvdHMYASADKAsyEy5iYXR1dGEuTWFjaGluZVNsb3QSDgoGcmVhc29uGAIgASgJEhMKC2xhc3RfbnVtYmVyGAMgASgEInwKC01hY2hpbmVTbG90Eg8KB21hY2hpbmUYASABKAkSEAoId2FzX3dlbGwYAiABKAgSKQoFc2luY2UYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBm51bWJlchgEIAEoBBIPCgdwdXJwb3NlGAUgASgJYgZwcm90bzM", [file_google_protobuf_timestamp]);
 
 /**
  * The machines of a machine set that may be changed at this moment.
@@ -104,3 +101,4 @@ export type MachineSlot = Message<"batuta.MachineSlot"> & {
  */
 export const MachineSlotSchema: GenMessage<MachineSlot> = /*@__PURE__*/
   messageDesc(file_batuta_rollout, 1);
+
