@@ -15,7 +15,12 @@ import type { Logger } from "../base/log.ts";
 import { backoffMs } from "../base/retry.ts";
 import type { StreamListener } from "../rpc/stream/stream.ts";
 import { pipeBoth } from "../rpc/stream/pipe.ts";
-import { type UpstreamCheck, type UpstreamDialer, watchUpstreams } from "./upstreams.ts";
+import {
+  type UpstreamCheck,
+  type UpstreamDialer,
+  type UpstreamsOptions,
+  watchUpstreams,
+} from "./upstreams.ts";
 
 /** Where connections come from and go to. */
 export interface BalancerNet extends UpstreamDialer {
@@ -48,6 +53,8 @@ export interface Balancers {
   remove(id: string): void;
   /** A stopped, unhealthy one for an ID that is not there. */
   health(id: string): BalancerHealth;
+  /** Tells whose health may have changed, until the signal aborts. */
+  onChange(listener: (id: string) => void, signal: AbortSignal): void;
   close(): void;
 }
 
@@ -65,8 +72,15 @@ export interface BalancersOptions {
 
 const PROBE_EVERY_MS = 5_000;
 const PROBE_DOWN_EVERY_MS = 1_000;
+/**
+ * Rounds of probes a second, of all entries together: of those that are well, and of the others. In a
+ * large fleet an upstream that hangs is found later; one that refuses, by the first connection.
+ */
+const ROUNDS_PER_SECOND = { well: 4, down: 50 };
 const NOTHING: BalancerHealth = { stopped: true, healthy: false, reason: "" };
 const LISTEN_BACKOFF = { initialMs: 1_000, maximumMs: 60_000 };
+
+type Share = Pick<UpstreamsOptions, "onChange" | "pauseMs">;
 
 interface RunningEntry {
   readonly port: number;
@@ -78,7 +92,21 @@ interface RunningEntry {
 /** Creates an empty set of balancers. */
 export function createBalancers(options: BalancersOptions): Balancers {
   const running = new Map<string, RunningEntry>();
+  const { probeEveryMs = PROBE_EVERY_MS, probeDownEveryMs = PROBE_DOWN_EVERY_MS } = options;
+  const listeners = new Set<(id: string) => void>();
+  const down = new Set<string>();
+  const shareOf = (id: string): Share => ({
+    onChange: () => listeners.forEach((listener) => listener(id)),
+    pauseMs: (isWell) => {
+      if (!isWell) {
+        return Math.max(probeDownEveryMs, (down.add(id).size - 1) * 1000 / ROUNDS_PER_SECOND.down);
+      }
+      down.delete(id);
+      return Math.max(probeEveryMs, (running.size - 1) * 1000 / ROUNDS_PER_SECOND.well);
+    },
+  });
   const remove = (id: string): void => {
+    down.delete(id);
     running.get(id)?.close();
     running.delete(id);
   };
@@ -87,10 +115,14 @@ export function createBalancers(options: BalancersOptions): Balancers {
       const present = running.get(id);
       if (present?.port === entry.port) return present.setUpstreams(entry.upstreams);
       remove(id);
-      running.set(id, startEntry(id, entry, options));
+      running.set(id, startEntry(id, entry, options, shareOf(id)));
     },
     remove,
     health: (id) => running.get(id)?.health() ?? NOTHING,
+    onChange: (listener, signal) => {
+      listeners.add(listener);
+      signal.addEventListener("abort", () => listeners.delete(listener), { once: true });
+    },
     close: () => [...running.keys()].forEach(remove),
   };
 }
@@ -98,14 +130,8 @@ export function createBalancers(options: BalancersOptions): Balancers {
 function startEntry(
   id: string,
   entry: BalancerEntry,
-  {
-    net,
-    clock,
-    log,
-    check,
-    probeEveryMs = PROBE_EVERY_MS,
-    probeDownEveryMs = PROBE_DOWN_EVERY_MS,
-  }: BalancersOptions,
+  { net, clock, log, check }: BalancersOptions,
+  share: Share,
 ): RunningEntry {
   const stop = new AbortController();
   const { signal } = stop;
@@ -113,8 +139,7 @@ function startEntry(
     net,
     clock,
     check: (upstream) => check(id, upstream, { signal }),
-    probeEveryMs,
-    probeDownEveryMs,
+    ...share,
     signal,
   });
   let isListening = false;
@@ -123,6 +148,7 @@ function startEntry(
     const close = (): void => listener.close();
     signal.addEventListener("abort", close, { once: true });
     isListening = true;
+    share.onChange();
     try {
       for await (const { stream: client } of listener) {
         void upstreams.connect().then((server) =>
@@ -132,6 +158,7 @@ function startEntry(
     } finally {
       signal.removeEventListener("abort", close);
       isListening = false;
+      share.onChange();
     }
   };
   const serveUntilStopped = async (): Promise<void> => {

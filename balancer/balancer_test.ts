@@ -208,3 +208,27 @@ Deno.test("a balancer that is removed while its port opens does not keep the por
   await closed.promise;
   balancers.close();
 });
+
+Deno.test("many balancers share their probes, and tell of changes only", async () => {
+  const sleeps: { ms: number; end: () => void }[] = [];
+  const sleep = (ms: number) => new Promise<void>((end) => sleeps.push({ ms, end }));
+  let hanging = "";
+  const balancers = createBalancers({
+    net: { ...loopbackNet(), listen: () => new Promise(() => {}) },
+    clock: { ...systemClock, sleep },
+    log: silentLogger,
+    check: (id) => Promise.resolve(id === hanging ? "it hangs" : ""),
+  });
+  for (let port = 0; port <= 400; port++) balancers.put(`c${port}`, { port, upstreams: ["a:1"] });
+  await until(() => sleeps.length === 401);
+  deepStrictEqual(new Set(sleeps.map(({ ms }) => ms)), new Set([100_000]));
+
+  const changed: string[] = [];
+  balancers.onChange((id) => changed.push(id), new AbortController().signal);
+  hanging = "c7";
+  for (const { end } of sleeps.splice(0)) end();
+  await until(() => sleeps.length === 401);
+  deepStrictEqual(changed, ["c7"]);
+  deepStrictEqual(sleeps.map(({ ms }) => ms).filter((ms) => ms < 100_000), [1_000]);
+  balancers.close();
+});

@@ -28,10 +28,10 @@ export interface UpstreamsOptions {
   readonly net: UpstreamDialer;
   readonly clock: Clock;
   readonly check: (upstream: string) => Promise<string>;
-  /** Between two probes while all upstreams are healthy, in ms. */
-  readonly probeEveryMs: number;
-  /** Between two probes while one is not, in ms. */
-  readonly probeDownEveryMs: number;
+  /** Until the next probes, by whether all upstreams are healthy. */
+  readonly pauseMs: (isWell: boolean) => number;
+  /** Is told when a verdict has changed. */
+  readonly onChange: () => void;
   readonly signal: AbortSignal;
 }
 
@@ -59,19 +59,22 @@ export function watchUpstreams(first: readonly string[], options: UpstreamsOptio
   let turn = 0;
   let pause = new AbortController();
   const isHealthy = (upstream: string): boolean => verdicts.get(upstream) === "";
-  const probe = async (upstream: string): Promise<void> => {
-    const verdict = await check(upstream).catch(formatError);
-    // The set may have changed while a former member was probed.
-    if (upstreams.includes(upstream)) verdicts.set(upstream, verdict);
+  const judge = (upstream: string, verdict: string): void => {
+    // The set may have changed while a former member was asked.
+    if ((verdicts.get(upstream) ?? verdict) === verdict) return;
+    verdicts.set(upstream, verdict);
+    options.onChange();
   };
+  const probe = async (upstream: string): Promise<void> =>
+    judge(upstream, await check(upstream).catch(formatError));
   const probeUntilStopped = async (): Promise<void> => {
     while (!signal.aborted) {
       pause = new AbortController();
       const wake = AbortSignal.any([signal, pause.signal]);
       // Each result counts as it comes: one that hangs holds up no other.
       await Promise.all(upstreams.map(probe));
-      const pauseMs = upstreams.every(isHealthy) ? options.probeEveryMs : options.probeDownEveryMs;
-      await options.clock.sleep(pauseMs, wake);
+      if (signal.aborted) return;
+      await options.clock.sleep(options.pauseMs(upstreams.every(isHealthy)), wake);
     }
   };
   void probeUntilStopped();
@@ -81,6 +84,7 @@ export function watchUpstreams(first: readonly string[], options: UpstreamsOptio
       upstreams = [...wanted];
       for (const known of verdicts.keys()) if (!wanted.includes(known)) verdicts.delete(known);
       for (const added of wanted) if (!verdicts.has(added)) verdicts.set(added, UNCHECKED);
+      options.onChange();
       pause.abort();
     },
     isAnyHealthy: () => upstreams.some(isHealthy),
@@ -99,7 +103,8 @@ export function watchUpstreams(first: readonly string[], options: UpstreamsOptio
           return await dial(upstream, net, signal);
         } catch (error) {
           // Behind all others until a probe finds it again; the next one is tried.
-          if (verdicts.has(upstream)) verdicts.set(upstream, formatError(error));
+          if (isHealthy(upstream)) pause.abort();
+          judge(upstream, formatError(error));
         }
       }
       return undefined;

@@ -50,6 +50,8 @@ interface Declaration<
    * default. `write` and `wait` then keep the outputs and the finalizer, `destroy` lets go.
    */
   readonly plansTeardown?: boolean;
+  /** Called at the start: tells whose `outside` inputs have changed, until the signal aborts. */
+  readonly listen?: (wake: (id: string) => void, signal: AbortSignal) => void;
   /** Bounds one call of `act` or `finalize`, in milliseconds; five minutes by default. */
   readonly actTimeoutMs?: number;
   /**

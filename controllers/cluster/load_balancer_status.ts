@@ -21,6 +21,7 @@ export interface BalancerPort {
   put(id: string, entry: BalancerEntry): void;
   remove(id: string): void;
   health(id: string): BalancerHealth;
+  onChange(listener: (id: string) => void, signal: AbortSignal): void;
 }
 
 function inputsOf(balancers: BalancerPort) {
@@ -38,12 +39,6 @@ export type BalancerAction =
   | { readonly kind: "put"; readonly entry: BalancerEntry }
   | { readonly kind: "remove" };
 
-/** How often the health of a balancer is looked at, in ms. */
-const LOOK_AGAIN_MS = 3_000;
-
-/** While a balancer is not healthy yet its cluster waits for it: looked at more often, in ms. */
-const LOOK_AGAIN_SOON_MS = 500;
-
 /** Creates the controller; the balancer closes before its configuration may be destroyed. */
 export function loadBalancerStatusController(
   { balancers }: { readonly balancers: BalancerPort },
@@ -52,6 +47,7 @@ export function loadBalancerStatusController(
     name: "cluster.LoadBalancerStatusController",
     primary: LoadBalancerConfig,
     inputs: inputsOf(balancers),
+    listen: (wake, signal) => balancers.onChange(wake, signal),
     output: LoadBalancerStatus,
     plan: planLoadBalancerStatus,
     act: ({ metadata: { id } }, action) => {
@@ -84,6 +80,5 @@ export function planLoadBalancerStatus(
     action: { kind: "put", entry: { port: Number(spec.bindPort), upstreams: spec.endpoints } },
     spec: { stopped: health.stopped, healthy: health.healthy },
     ...(health.reason === "" ? {} : { waiting: health.reason }),
-    retryAfterMs: health.healthy ? LOOK_AGAIN_MS : LOOK_AGAIN_SOON_MS,
   };
 }

@@ -124,15 +124,22 @@ export class ControllerRun {
   start(): void {
     this.#queue.start();
     this.#mappings.start();
+    const controller = this.#controller;
+    if (controller.shape !== "collector") {
+      controller.listen?.(this.#wakes.concerned, this.#shared.signal);
+    }
     this.#background = this.#work.run?.(this.#shared.signal, (id) => this.#queue.add(id)) ??
       this.#background;
   }
 
-  /** Looks at every item again when there is nothing else to do. */
-  async resync(): Promise<void> {
+  /** Looks at every item again when there is nothing else to do; returns how many there are. */
+  async resync(): Promise<number> {
+    let count = 0;
     for (const id of await this.#work.allIds()) {
+      count++;
       if (!this.#stopped.has(id)) this.#queue.add(id, true);
     }
+    return count;
   }
 
   /** Waits for the items in work; the shared signal must have aborted. */

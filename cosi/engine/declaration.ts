@@ -34,6 +34,7 @@ export interface DerivingController {
   readonly plansTeardown: boolean;
   readonly actTimeoutMs: number;
   readonly rushDelayMs?: number | undefined;
+  readonly listen?: (wake: (id: string) => void, signal: AbortSignal) => void;
   outputId?(primary: Resource<ResourceType>): string;
   gather?(
     primary: Resource<ResourceType>,

@@ -42,7 +42,7 @@ export interface RuntimeOptions {
   readonly destroys?: readonly ResourceType[];
   /** The types by which clients see what controllers do and wait for; not shown when absent. */
   readonly shows?: StatusTypes;
-  /** Between two looks at every item, in milliseconds; ten minutes by default. */
+  /** Between two looks at each of up to 2,000 items, in milliseconds; ten minutes by default. */
   readonly resyncMs?: number;
   /** Bounds of the wait after a failed attempt; 100 ms to one minute by default. */
   readonly backoff?: BackoffBounds;
@@ -80,12 +80,14 @@ interface Run {
   readonly queueDepth: number;
   readonly isIdle: boolean;
   start(): void;
-  resync(): Promise<void>;
+  resync(): Promise<number | void>;
   stop(): Promise<void>;
 }
 
 const STOP_MS = 3_000;
 const RESYNC_MS = 600_000;
+/** A controller with more items looks at them more seldom, so that a large state can rest. */
+const RESYNC_ITEMS = 2_000;
 const BACKOFF: BackoffBounds = { initialMs: 100, maximumMs: 60_000 };
 
 /** Starts controllers; throws `invalidArgument` when they cannot run together. */
@@ -104,7 +106,7 @@ export function startRuntime(options: RuntimeOptions): Runtime {
   const resync = async (): Promise<void> => {
     await Promise.all(runs.map((run) => run.resync()));
   };
-  scheduleResync(options.resyncMs ?? RESYNC_MS, shared, resync);
+  for (const run of runs) scheduleResync(run, options.resyncMs ?? RESYNC_MS, shared);
   let stopped: Promise<void> | undefined;
   const stop = async (): Promise<void> => {
     abort.abort();
@@ -210,13 +212,13 @@ async function patiently(
   else logger.warn("controllers did not stop in time", { durationMs: ms });
 }
 
-function scheduleResync(ms: number, shared: RunShared, resync: () => Promise<void>): void {
+function scheduleResync(run: Run, ms: number, shared: RunShared, items = 0): void {
   const { timers, random, logger, signal } = shared;
-  // A tenth of jitter, so that several servers do not look at the same moment.
-  timers.after(ms * (0.95 + random() / 10), () => {
+  // A tenth of jitter, so that the controllers do not look at the same moment.
+  timers.after(ms * Math.max(1, items / RESYNC_ITEMS) * (0.95 + random() / 10), async () => {
     if (signal.aborted) return;
-    resync().catch((error) => logger.warn("resync failed", { error }));
-    scheduleResync(ms, shared, resync);
+    const count = await run.resync().catch((error) => logger.warn("resync failed", { error }));
+    scheduleResync(run, ms, shared, count ?? 0);
   });
 }
 
