@@ -122,3 +122,17 @@ for (const [removed, provider, phase] of REMOVALS) {
     );
   });
 }
+
+Deno.test("the last error of a provider stays while it tries again, without its token", async () => {
+  await using harness = startRequestHarness();
+  await createRequest(harness);
+  const errorAfter = async (stage: RequestStage, error = "") => {
+    await harness.update(MachineRequestStatus, "one", { stage, error });
+    await harness.settled();
+    return (await harness.find(ClusterMachineRequestStatus, "one"))?.spec.error ?? "";
+  };
+  const shown = await errorAfter(RequestStage.FAILED, "too long: grpc://a?jointoken=secret");
+  match(shown, /^too long(?!.*secret)/);
+  strictEqual(await errorAfter(RequestStage.PROVISIONING), shown);
+  strictEqual(await errorAfter(RequestStage.PROVISIONED), "");
+});

@@ -47,6 +47,9 @@ import type { TeardownPort } from "../cluster/teardown_port.ts";
 import { originLabels, placeLabels } from "./provider_labels.ts";
 import { takerOf } from "./static_machine.ts";
 
+/** A request to stay off ends when a cluster takes the machine or gives it up. */
+const ENDED_POWER_OFF = "batuta.altlinux.org/ended-power-off";
+
 const NODE = one(MachineSetNode);
 
 const INPUTS = {
@@ -107,6 +110,7 @@ function planInfraMachine(
     cordoned = false,
     powerOffRequestId = "",
   } = config?.spec ?? {};
+  const ended = isReleased || isTaken && !isKept ? powerOffRequestId : before[ENDED_POWER_OFF];
   return {
     kind: "write",
     spec: {
@@ -114,8 +118,7 @@ function planInfraMachine(
       extraKernelArgs,
       requestedRebootId,
       cordoned,
-      // A free machine that was shut down starts for the cluster that takes it.
-      powerOffRequestId: isTaken && !wasShutDownInUse(facts) ? "" : powerOffRequestId,
+      powerOffRequestId: powerOffRequestId === ended ? "" : powerOffRequestId,
       preferredPowerState: powerOf(facts),
       clusterTalosVersion: isTaken
         ? facts.cluster?.spec.talosVersion ?? current?.spec.clusterTalosVersion ?? ""
@@ -131,12 +134,8 @@ function planInfraMachine(
       ...(acceptanceStatus === Acceptance.PENDING ? { [LABEL_ACCEPT_PENDING]: "" } : {}),
     },
     annotations: {
-      ...(isTaken
-        ? {
-          [ANNOTATION_TAKEN_BY]: asking ?? had ?? "",
-          [VOID_POWER_OFF]: before[VOID_POWER_OFF] ?? powerOffRequestId,
-        }
-        : {}),
+      ...(isTaken ? { [ANNOTATION_TAKEN_BY]: asking ?? had ?? "" } : {}),
+      ...(ended ? { [ENDED_POWER_OFF]: ended } : {}),
       ...(isUnanswered ? { [ANNOTATION_STATUS_BEFORE_WIPE]: answer } : {}),
       ...(obstacle === undefined ? {} : { [ANNOTATION_NOT_READY_REASON]: obstacle }),
     },
@@ -144,14 +143,6 @@ function planInfraMachine(
       ? {}
       : { waiting: obstacle }),
   };
-}
-
-/** The request to stay off that stood when the machine was taken. */
-const VOID_POWER_OFF = "batuta.altlinux.org/void-power-off";
-
-function wasShutDownInUse({ current, config }: Facts): boolean {
-  const earlier = current?.metadata.annotations[VOID_POWER_OFF];
-  return earlier !== undefined && earlier !== config?.spec.powerOffRequestId;
 }
 
 /** Why no cluster may take the machine. */

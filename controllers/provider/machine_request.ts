@@ -98,7 +98,10 @@ async function gatherStandings(
 ): Promise<Standing[]> {
   const known = new Map<string | undefined, Standing["standing"]>();
   for (const { metadata: { id }, spec } of statuses) {
-    if (spec.stage === Stage.PROVISIONED) known.set(id, "made");
+    // A machine that was forgotten and has joined anew is known by the status alone.
+    const node = await reader.find(MachineSetNode, spec.id.toLowerCase());
+    if (node?.metadata.phase === "running") known.set(id, "used");
+    else if (spec.stage === Stage.PROVISIONED) known.set(id, "made");
     else if (spec.stage === Stage.FAILED || spec.error !== "") known.set(id, "failed");
   }
   for (const { metadata: { id, labels } } of machines) {

@@ -2,9 +2,11 @@
 
 /** The annotations by which a machine set lets an autoscaler choose its size. @module */
 
-import type { Refuse, Resource } from "../../cosi/resource.ts";
-import { MachineSetSpec_MachineAllocation_Type } from "../../proto/gen/omni/specs_pb.ts";
-import type { MachineSet } from "../cluster/machine_set.ts";
+import type { Metadata, Refuse } from "../../cosi/resource.ts";
+import {
+  type MachineSetSpec,
+  MachineSetSpec_MachineAllocation_Type,
+} from "../../proto/gen/omni/specs_pb.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../labels.ts";
 import { MAX_REQUESTS } from "./machine_request_set.ts";
 
@@ -24,7 +26,7 @@ const QUANTITY = /^\d+(?:\.\d+)?(?:[mkMGTP]|[KMGTP]i)?$/;
 
 /** Reads them; `undefined` for a set without them, or with a mistake, which `refuse` is told. */
 export function readAutoscaling(
-  { metadata, spec }: Resource<typeof MachineSet>,
+  { metadata, spec }: { metadata: Pick<Metadata, "labels" | "annotations">; spec: MachineSetSpec },
   refuse?: Refuse,
 ): Autoscaling | undefined {
   const given = new Map(

@@ -198,6 +198,10 @@ function resized(
   else if (size < staying) {
     throw refusal(id, `${size} would remove some of ${staying} machines that were not named`);
   }
+  // A set gives a machine up only when it has too many.
+  if (size > staying && leaving.some(({ isMachine }) => isMachine)) {
+    throw refusal(id, "it still waits for machines; decrease its target size first");
+  }
   const field = spec.machineAllocation === undefined ? "machineClass" : "machineAllocation";
   const annotations = { ...metadata.annotations };
   delete annotations[ANNOTATION_LEAVE_FIRST];
