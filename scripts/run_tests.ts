@@ -35,6 +35,7 @@ const APART = {
   "--durability": "tests/durability/",
   "--hosts": "tests/hosts/",
   "--install": "tests/install/",
+  "--providers": "tests/providers/",
   "--keeper": "tests/keeper/",
   "--upgrades": "tests/upgrades/",
 } as const;

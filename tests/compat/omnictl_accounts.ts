@@ -58,7 +58,12 @@ export async function managesAccounts(client: Client, home: string): Promise<voi
   await run(admin, "user delete a@example.com");
   await run(admin, "serviceaccount create ci --use-user-role=false --role None");
   const ci = keyIn(await run(admin, "serviceaccount renew ci"));
-  match(await run(admin, "infraprovider create q", 1), /infraProviders of the server's/);
+  const created = keyIn(await run(admin, "infraprovider create q"));
+  match(await run(admin, "infraprovider list"), /^p +false[^]*^q +false/m);
+  await run(created, "get machinerequests -n infra-provider");
+  await run(admin, "infraprovider delete q");
+  await run(created, "get machinerequests -n infra-provider", 1);
+  match(await run(admin, "infraprovider delete p", 1), /infraProviders of the server's/);
   const provider = keyIn(await run(admin, "infraprovider renewkey p"));
   match(await run(provider, "get clusters", 1), /not for providers/);
   match(await run(admin, "serviceaccount list"), /ci +None[^]*infra-provider:p +InfraProvider/);
