@@ -43,6 +43,8 @@ const KEPT: Readonly<Record<string, readonly Permission[]>> = {
   "key provider": ["env", "net", "read", "sys"],
   "key rotate": [...SERVE, "run"],
   "soul apply": [...SERVE, "run", "ffi"],
+  "soul init": [...SERVE, "run"],
+  "soul run": [...SERVE, "run", "ffi"],
   "soul facts": ["env", "read", "run", "sys"],
   "ctl kubeconfig": ["env", "net", "read", "sys", "write"],
   "ctl kubetoken": ["env", "net", "read", "sys", "write"],

@@ -24,6 +24,7 @@ import { Session } from "./http2/session.ts";
 import { Code } from "./grpc/status.ts";
 import type { IncomingStream, StreamListener } from "./stream/stream.ts";
 import { coarseTimers } from "./stream/timers.ts";
+import type { TlsStream } from "./stream/tls.ts";
 import { lineTurn } from "./stream/turns.ts";
 
 /** Options of {@linkcode createRpcServer}. */
@@ -183,6 +184,7 @@ class Server implements RpcServer {
       interceptors: this.#options.interceptors ?? [],
       remoteAddress,
       remotePort,
+      peerCertificate: (stream as Partial<TlsStream>).peerCertificate,
     };
     const session = new Session({
       stream,

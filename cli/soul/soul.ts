@@ -11,16 +11,29 @@ import { FromKeeperSchema, FromSoulSchema } from "../../proto/gen/soul/keeper_pb
 import { factsToJson, formatLine, readMessages } from "../../soulstack/destiny/modules/wire.ts";
 import { writeOutput } from "../output_write.ts";
 import { usageError } from "../usage.ts";
+import { versionCommand } from "../version.ts";
 
 export function soulCommand(): Command {
   const soul = new Command("soul").description("the agent of Soul Stack on this host");
+  const configured = (name: string, description: string) =>
+    soul.command(name).description(description).option(
+      "--config <file>",
+      "configuration document",
+      "/etc/soul/soul.yml",
+    );
+  configured("init", "exchange the one-time token in SOUL_BOOTSTRAP_TOKEN for a certificate")
+    .option("--token <token>", 'the token; "-" reads it from standard input')
+    .option("--force", "replace the certificate that is there")
+    .action(async (options) => await (await import("./daemon.ts")).init(options));
+  configured("run", "hold a stream to a Keeper and apply what it sends")
+    .action(async (options) => await (await import("./daemon.ts")).run(options));
   soul.command("apply").description(
     "apply finished tasks from standard input, one JSON message a line",
   ).action(apply);
   soul.command("facts").description("print what sources see of this host as soulprint.self").action(
     printFacts,
   );
-  return soul;
+  return soul.addCommand(versionCommand());
 }
 
 async function printFacts(): Promise<void> {

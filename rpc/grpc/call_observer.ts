@@ -40,4 +40,5 @@ export interface CallEnvironment {
   readonly interceptors: readonly Interceptor[];
   readonly remoteAddress: string;
   readonly remotePort: number;
+  readonly peerCertificate?: CallContext["peerCertificate"];
 }

@@ -106,6 +106,14 @@ export class ServerCall implements CallContext, StreamEvents, MessageSink, Intak
     return this.#environment.remotePort;
   }
 
+  get peerCertificate(): CallContext["peerCertificate"] {
+    return this.#environment.peerCertificate;
+  }
+
+  get lastReadMs(): number {
+    return this.#stream.session.lastReadMs;
+  }
+
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
       this.#controller = new AbortController();

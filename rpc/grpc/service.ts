@@ -16,6 +16,7 @@ import {
   type MessageShape,
   toBinary,
 } from "@bufbuild/protobuf";
+import type { X509Certificate } from "node:crypto";
 import { CodedError } from "../../base/errors.ts";
 import type { Caller } from "./caller.ts";
 import type { MetadataValue } from "./metadata.ts";
@@ -37,6 +38,10 @@ export interface CallContext extends Caller {
   fail(error: CodedError): void;
   /** Lets the connection of the call use `reservedBufferBytes` of the limits from now on. */
   trustConnection?(): void;
+  /** What the client showed in TLS; verified only where the listener requires one. */
+  readonly peerCertificate?: X509Certificate | undefined;
+  /** When the connection last brought a byte, keepalive included, by `performance.now()`. */
+  readonly lastReadMs?: number;
   /** Time that the client gave the whole call, in milliseconds; `undefined` without a deadline. */
   readonly deadlineMs: number | undefined;
   /** Adds a header to the reply. Throws `TypeError` once headers are sent or when it cannot be sent. */

@@ -13,7 +13,7 @@ import { Buffer } from "node:buffer";
 import { REDACTED } from "../../base/redact.ts";
 import { isList, isMap, type Value } from "../../lang/template/values.ts";
 import { type Place, refusal } from "./finding.ts";
-import { fieldOf, textsOf } from "./value.ts";
+import { fieldOf, showValue, textsOf } from "./value.ts";
 
 /** What begins a reference. */
 export const VAULT_PREFIX = "vault:";
@@ -27,8 +27,8 @@ const MIN_DERIVED_LENGTH = 4;
 
 const START_LENGTH = 4;
 
-/** Gives the fields at `mount/path`, or `undefined`. */
-export type ReadSecret = (path: string) => Value | undefined;
+/** Gives the fields at `mount/path`, `undefined`, or why they may not be read. */
+export type ReadSecret = (path: string, field: string | undefined) => Value | Error | undefined;
 
 /** Reads `mount/path#field`. */
 export function parseReference(
@@ -57,7 +57,8 @@ export class Secrets {
   resolve(text: string, place: Place): Value {
     const reference = parseReference(text);
     if (reference === undefined) throw refusal(place, "vault_ref_invalid_format", REFERENCE_FORM);
-    const fields = this.#read(reference.path);
+    const fields = this.#read(reference.path, reference.field);
+    if (fields instanceof Error) throw refusal(place, "vault_ref_not_allowed", fields.message);
     const value = reference.field === undefined ? fields : fieldOf(fields, reference.field);
     // YAML reads a password that begins with "#" or "&" as null, which a module takes for absence.
     if (value === undefined || value === null) {
@@ -101,6 +102,12 @@ export class Secrets {
     this.#texts.add(text);
     this.#startLengths.add(start.length);
     this.#lengths.set(start, (this.#lengths.get(start) ?? new Set<number>()).add(text.length));
+  }
+
+  /** Those that stand in a value, for a later run that reads it. */
+  listIn(value: Value): string[] {
+    const all = showValue(value);
+    return [...this.#texts].filter((text) => all.includes(JSON.stringify(text).slice(1, -1)));
   }
 
   /** Whether a secret stands anywhere in a value. */

@@ -6,10 +6,12 @@ import type { Logger } from "../../base/log.ts";
 import { requireOperator } from "./access/first_operator.ts";
 import { type Backends, openBackends } from "./backends.ts";
 import type { KeeperConfig } from "./config/config.ts";
+import { type RunningFleet, startFleet } from "./start_fleet.ts";
 
 /** A running instance. */
 export interface Keeper {
   readonly backends: Backends;
+  readonly fleet: RunningFleet;
   close(): Promise<void>;
 }
 
@@ -21,7 +23,8 @@ export async function startKeeper(
   await using stack = new AsyncDisposableStack();
   const backends = await openBackends(config, log, stack);
   await requireOperator(backends.sql);
+  const fleet = stack.adopt(await startFleet(backends), (each) => each.stop());
   const started = stack.move();
   log.info("keeper started", { id: config.kid });
-  return { backends, close: () => started.disposeAsync() };
+  return { backends, fleet, close: () => started.disposeAsync() };
 }

@@ -23,7 +23,9 @@ import { findPlanner } from "./modules/catalogue.ts";
 const DEFAULT_TIMEOUT = "1h";
 
 /** What the tasks of one request share. */
-export type Run = Pick<Host, "os" | "isDryRun" | "memory" | "signal">;
+export type Run = Pick<Host, "os" | "isDryRun" | "memory" | "signal"> & {
+  readonly findPlanner?: typeof findPlanner | undefined;
+};
 
 /** How a task ended. One that failed half-way still names the changes that it made. */
 export interface Outcome {
@@ -46,7 +48,10 @@ function malformed(what: string, message: string): CodedError {
   return new CodedError("invalidArgument", message, { details: { what } });
 }
 
-async function prepare(task: RenderedTask): Promise<(host: Host) => Plan | Promise<Plan>> {
+async function prepare(
+  task: RenderedTask,
+  run: Run,
+): Promise<(host: Host) => Plan | Promise<Plan>> {
   const state = MODULE_STATES.get(task.module);
   if (state === undefined) {
     const nearest = findNearest(task.module, MODULE_STATES.keys());
@@ -55,7 +60,7 @@ async function prepare(task: RenderedTask): Promise<(host: Host) => Plan | Promi
       `Module "${task.module}" is unknown${nearest ? `: did you mean "${nearest}"?` : ""}`,
     );
   }
-  const planner = await findPlanner(task.module);
+  const planner = await (run.findPlanner ?? findPlanner)(task.module);
   if (planner === undefined) {
     throw malformed(
       "not_on_host",
@@ -102,15 +107,15 @@ export function passOver(task: RenderedTask, { memory }: Run): void {
   memory.unforeseenTask = task.name || task.module;
 }
 
-async function carryOut(task: RenderedTask, host: Host, outcome: Outcome): Promise<void> {
-  const makePlan = await prepare(task);
+async function carryOut(task: RenderedTask, host: Host & Run, outcome: Outcome): Promise<void> {
+  const makePlan = await prepare(task, host);
   const plan = await makePlan(host);
   if (host.isDryRun) doubt(task, plan, host);
   if (plan.failure) {
     outcome.result = plan.result;
     throw plan.failure;
   }
-  const forbidden = Deno.uid() === 0 ? undefined : plan.steps.find((step) => step.needsRoot);
+  const forbidden = plan.steps.find((step) => step.needsRoot && Deno.uid() !== 0);
   if (forbidden) throw failure("needs_root", `Cannot ${forbidden.summary}: only root may`);
   for (const step of plan.steps) {
     host.signal.throwIfAborted();
@@ -135,7 +140,7 @@ async function carryOut(task: RenderedTask, host: Host, outcome: Outcome): Promi
 }
 
 function explain(error: unknown, task: RenderedTask): [what: string, message: string] {
-  if (error instanceof CodedError) return [String(error.details.what), error.message];
+  if (error instanceof CodedError) return [String(error.details.what ?? error.code), error.message];
   const action = `Cannot apply ${task.module}${
     task.params?.path ? ` to "${task.params.path}"` : ""
   }`;

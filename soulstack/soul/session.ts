@@ -18,6 +18,7 @@ import {
   type SoulprintFacts,
 } from "../../proto/gen/soul/keeper_pb.ts";
 import { applyRequest } from "./apply_request.ts";
+import type { Run } from "./attempt.ts";
 import { RunMemory } from "./host/host.ts";
 
 export interface SessionOptions {
@@ -26,7 +27,12 @@ export interface SessionOptions {
   readonly send: (message: MessageInitShape<typeof FromSoulSchema>) => void;
   /** Cancels all runs and ends the session. */
   readonly signal: AbortSignal;
+  /** Other modules than those of a host. */
+  readonly findPlanner?: Run["findPlanner"];
 }
+
+/** A daemon's session lasts for months, and nobody tells it that a run is over. */
+const MAX_IDLE_RUNS = 64;
 
 interface KnownRun {
   readonly cancel: AbortController;
@@ -34,11 +40,13 @@ interface KnownRun {
   readonly attempts: Map<number, number>;
   memory: RunMemory;
   isDryRun: boolean;
+  /** Its requests that are at work or wait for their turn. */
+  open: number;
 }
 
 /** Ends when the messages do and all are worked off; tells whether every request succeeded. */
 export async function runSession(
-  { facts, messages, send, signal }: SessionOptions,
+  { facts, messages, send, signal, findPlanner }: SessionOptions,
 ): Promise<boolean> {
   const runs = new Map<string, KnownRun>();
   const os = facts.os ?? create(OsFactsSchema);
@@ -51,27 +59,40 @@ export async function runSession(
     if (run.isDryRun !== isDryRun) Object.assign(run, { isDryRun, memory: new RunMemory() });
     const status = await applyRequest(
       request,
-      { os, isDryRun, memory: run.memory, signal: AbortSignal.any([signal, run.cancel.signal]) },
+      {
+        os,
+        isDryRun,
+        findPlanner,
+        memory: run.memory,
+        signal: AbortSignal.any([signal, run.cancel.signal]),
+      },
       (value) => send({ payload: { case: "taskEvent", value } }),
     );
+    run.open--;
     isSuccess &&= status === RunStatus.SUCCESS;
     send({ payload: { case: "runResult", value: { applyId, attempt, passage, status } } });
   };
 
   const read = async () => {
     for await (const { payload } of messages) {
-      if (payload.case === undefined) continue;
+      if (payload.case !== "applyRequest" && payload.case !== "cancelApply") continue;
       const run = runs.get(payload.value.applyId) ??
         {
           cancel: new AbortController(),
           attempts: new Map(),
           memory: new RunMemory(),
           isDryRun: false,
+          open: 0,
         };
+      runs.delete(payload.value.applyId);
+      for (const [id] of [...runs].filter(([, { open }]) => open === 0).slice(0, -MAX_IDLE_RUNS)) {
+        runs.delete(id);
+      }
       runs.set(payload.value.applyId, run);
       if (payload.case === "cancelApply") run.cancel.abort();
       else if (payload.value.attempt >= (run.attempts.get(payload.value.passage) ?? -Infinity)) {
         run.attempts.set(payload.value.passage, payload.value.attempt);
+        run.open++;
         queue = queue.then(() => apply(payload.value, run));
       }
     }

@@ -8,7 +8,7 @@ function read(text: string): Promise<unknown[]> {
   const bytes = [...new TextEncoder().encode(text)].map((byte) => Uint8Array.of(byte));
   return Array.fromAsync(
     readMessages(FromKeeperSchema, ReadableStream.from(bytes)),
-    ({ payload }) => payload.value?.applyId,
+    ({ payload }) => Object(payload.value).applyId,
   );
 }
 

@@ -14,7 +14,7 @@ import {
 import { refusal } from "../finding.ts";
 import type { Contract } from "../input/field.ts";
 import { failureOf, judge, type Sent } from "./judge.ts";
-import { chainOf, type Entry, needsVerdict } from "./outline.ts";
+import { chainOf, type Entry, mayMakeSecrets, needsVerdict } from "./outline.ts";
 import { lengthOf, MAX_REQUEST_LENGTH, renderTask } from "./render.ts";
 import { hasFailed, type Result } from "./results.ts";
 import type { Turn, View } from "./view.ts";
@@ -192,6 +192,12 @@ export class Lane {
       const failure = failureOf(error);
       // What stands before it runs first, and may make it needless.
       if (this.#out.length > 0) return LATER;
+      if (plan.isDry && failure.faults?.[0]?.code === "secret_missing") {
+        const makers = plan.leaves.filter(mayMakeSecrets);
+        if (results.of(makers, this.sid).some(({ status }) => status === "changed")) {
+          return unknown(makers);
+        }
+      }
       const lacksFields = plan.isDry && failure.faults?.[0]?.code === "expression_failed" &&
         results.of(entry.reads, this.sid).some(({ status }) => status === "changed");
       return lacksFields ? unknown(entry.reads) : failure;

@@ -51,6 +51,17 @@ export function needsVerdict({ failedWhen, until, output }: ModuleAction): boole
   return typeof failedWhen === "object" || until !== undefined || output.size > 0;
 }
 
+/** Whether a task may give the run other hosts. */
+export function mayChangeHosts({ task: { action, node } }: Entry): boolean {
+  return action.kind === "module" && action.module === "core.soul.registered" &&
+    Boolean(node.get("params")?.get("refresh_soulprint")?.value);
+}
+
+/** Whether a task may make secrets that later ones read. */
+export function mayMakeSecrets({ task: { action } }: Entry): boolean {
+  return action.kind === "module" && action.module === "core.vault.kv-present";
+}
+
 /** @throws SourceError where a destiny is not at hand. */
 export function outlineOf(tasks: readonly Task[]): Outline {
   const leaves: Entry[] = [];
@@ -114,6 +125,7 @@ function groupsOf(leaves: readonly Entry[]): Group[] {
 
 function canFollow(entry: Entry, before: Entry, step: ReadonlySet<Entry>): boolean {
   const { action } = before.task;
+  if (mayChangeHosts(before) || mayMakeSecrets(before)) return false;
   if (entry.isOnKeeper !== before.isOnKeeper || entry.reads.some((each) => step.has(each))) {
     return false;
   }

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Value, ValueMap } from "../../../lang/template/values.ts";
+import { isList, type Value, type ValueMap } from "../../../lang/template/values.ts";
 import { type Cells, renderCell } from "../expression/cell.ts";
 import { holds, placeOf } from "../expression/expression.ts";
 import { extend, lazyMap, type Scope } from "../expression/scope.ts";
@@ -17,9 +17,9 @@ import type { Secrets } from "../secrets.ts";
 import type { ServiceDefinition } from "../source/definition.ts";
 import type { Scenario } from "../source/scenario.ts";
 import type { Destiny, Unit } from "../source/task.ts";
-import { fieldOf, mapOf, mergeDeeply } from "../value.ts";
+import { fieldOf, mapOf, mergeDeeply, textsOf } from "../value.ts";
 import { mergeEssence } from "./essence.ts";
-import { type Outline, outlineOf } from "./outline.ts";
+import { mayChangeHosts, type Outline, outlineOf } from "./outline.ts";
 import { KEEPER } from "./results.ts";
 
 /** A host as the registry knows it, with the facts that it has told. */
@@ -29,6 +29,19 @@ export interface Member {
   readonly role: string;
   readonly traits: ValueMap;
   readonly facts: ValueMap;
+}
+
+/** Members as they were stored or sent. */
+export function membersOf(list: Value): Member[] {
+  return (isList(list) ? list : []).map(mapOf).map((
+    { sid, covens = [], role = "", traits, facts },
+  ) => ({
+    sid: String(sid),
+    covens: textsOf(covens),
+    role: String(role),
+    traits: mapOf(traits),
+    facts: mapOf(facts),
+  }));
 }
 
 /** A scenario for an incarnation of its service. */
@@ -47,6 +60,8 @@ export interface Order {
   readonly secrets: Secrets;
   readonly nowMs: number;
   readonly isDry: boolean;
+  /** A host that fails stops no other. */
+  readonly areHostsApart?: boolean;
   readonly onReference?: OnReference;
 }
 
@@ -59,8 +74,8 @@ export interface Plan extends Outline, Pick<Order, "what" | "secrets" | "isDry">
 }
 
 /** @throws SourceError with all that is wrong with the input. */
-export function makePlan(order: Order): Plan {
-  const { what, secrets, nowMs, isDry, onReference } = order;
+export function acceptInput(order: Order): ValueMap {
+  const { what, secrets, nowMs, onReference } = order;
   const unit = "scenario" in what ? what.scenario : what;
   const bare = { values: {}, secrets, nowMs };
   const input = checkInput(unit.input, order.input, {
@@ -69,6 +84,21 @@ export function makePlan(order: Order): Plan {
     origin: "operator",
     onReference,
   });
+  const findings = new Findings();
+  for (const { that, message } of "scenario" in what ? what.scenario.validate : []) {
+    if (findings.attempt(() => holds(that, extend(bare, { input }))) === false) {
+      findings.error(placeOf(that), "validate_failed", message);
+    }
+  }
+  findings.throwErrors();
+  return input;
+}
+
+/** @throws SourceError */
+export function makePlan(order: Order): Plan {
+  const { what, secrets, nowMs, isDry } = order;
+  const unit = "scenario" in what ? what.scenario : what;
+  const [bare, input] = [{ values: {}, secrets, nowMs }, acceptInput(order)];
   const members = order.hosts.toSorted((a, b) => a.sid < b.sid ? -1 : 1);
   const hosts = members.map(({ facts, ...registered }) => ({ ...facts, ...registered }));
   const scopeFor = (member: Member | undefined, soulprint: ValueMap): Scope => {
@@ -78,7 +108,7 @@ export function makePlan(order: Order): Plan {
   // What is done once a run has no facts of its own, and the essence of the first host.
   const ofFirst = scopeFor(members[0], { self: hosts[0] ?? {}, hosts });
   const ofRun = withFileVars(unit, extend(ofFirst, { soulprint: { hosts } }));
-  const compute = "scenario" in what ? prepare(what.scenario, ofRun) : {};
+  const compute = "scenario" in what ? computeOf(what.scenario, ofRun) : {};
   const scopes = new Map(
     members.map((
       member,
@@ -86,7 +116,8 @@ export function makePlan(order: Order): Plan {
     ) => [member.sid, scopeFor(member, { self: hosts[index] ?? {}, hosts })]),
   );
   const outline = outlineOf(unit.tasks);
-  if (members.length === 0 && outline.leaves.some(({ isOnKeeper }) => !isOnKeeper)) {
+  const first = outline.leaves.find((entry) => !entry.isOnKeeper || mayChangeHosts(entry));
+  if (members.length === 0 && first?.isOnKeeper === false) {
     throw refusal(
       unit.place,
       "no_hosts",
@@ -98,15 +129,7 @@ export function makePlan(order: Order): Plan {
   return { ...outline, what, secrets, isDry, sids: [...scopes.keys()], scopeOf };
 }
 
-/** Checks `validate` and gives `compute`. */
-function prepare({ validate, compute }: Scenario, scope: Scope): ValueMap {
-  const findings = new Findings();
-  for (const { that, message } of validate) {
-    if (findings.attempt(() => holds(that, scope)) === false) {
-      findings.error(placeOf(that), "validate_failed", message);
-    }
-  }
-  findings.throwErrors();
+function computeOf({ compute }: Scenario, scope: Scope): ValueMap {
   const made = new Map<string, Value>();
   const sofar = lazyMap(() => made.keys(), (name) => made.get(name));
   for (const [name, cell] of compute) {

@@ -9,9 +9,10 @@
 
 import type { ValueMap } from "../../../lang/template/values.ts";
 import { extend, type Scope } from "../expression/scope.ts";
-import { Findings } from "../finding.ts";
+import { Findings, findingsOf, SourceError } from "../finding.ts";
 import type { StateChange } from "../source/state_changes.ts";
 import { changeState } from "../state/change.ts";
+import { mayChangeHosts, mayMakeSecrets } from "./outline.ts";
 import type { Plan } from "./plan.ts";
 import { renderTask } from "./render.ts";
 import { KEEPER } from "./results.ts";
@@ -20,12 +21,26 @@ import { View, viewOf } from "./view.ts";
 /** @throws SourceError with every fault that can be known by now. */
 export function rehearse(plan: Plan): void {
   const [view, findings] = [new View(plan), new Findings()];
+  let areSecretsDue = false;
+  const attempt = (work: () => void) =>
+    findings.attempt(() => {
+      try {
+        work();
+      } catch (error) {
+        throw new SourceError(
+          findingsOf(error).filter(({ code }) => !areSecretsDue || code !== "secret_missing"),
+        );
+      }
+    });
   for (const entry of plan.leaves) {
+    // What follows depends on hosts that are not known yet.
+    if (mayChangeHosts(entry)) return findings.throwErrors();
+    areSecretsDue ||= mayMakeSecrets(entry);
     const { task, reads, onchanges, onfail } = entry;
     if (reads.length > 0 || task.action.kind === "assert" && onchanges.length + onfail.length > 0) {
       continue;
     }
-    findings.attempt(() => {
+    attempt(() => {
       for (const sid of entry.isOnKeeper ? [KEEPER] : plan.sids) {
         if (view.isFor(entry, sid)) {
           view.turnsOf(entry, sid).forEach(({ scope }) => renderTask(task, scope));
@@ -33,7 +48,7 @@ export function rehearse(plan: Plan): void {
       }
     });
   }
-  findings.attempt(() => rehearseState(view));
+  attempt(() => rehearseState(view));
   findings.throwErrors();
 }
 

@@ -11,13 +11,13 @@
  * @module
  */
 
-import type { ValueMap } from "../../../lang/template/values.ts";
+import type { Value, ValueMap } from "../../../lang/template/values.ts";
 import type { TaskEvent } from "../../../proto/gen/soul/keeper_pb.ts";
 import { type Finding, Findings, findingsOf, type Place, SourceError } from "../finding.ts";
 import type { Secrets } from "../secrets.ts";
 import { type HostRequest, type Job, Lane } from "./lane.ts";
-import type { Entry, Group } from "./outline.ts";
-import { makePlan, type Order, type Plan } from "./plan.ts";
+import { type Entry, type Group, mayChangeHosts } from "./outline.ts";
+import { acceptInput, makePlan, membersOf, type Order, type Plan } from "./plan.ts";
 import { finalState, rehearse } from "./rehearse.ts";
 import { hasFailed, KEEPER, type Result, type Status } from "./results.ts";
 import { View } from "./view.ts";
@@ -34,6 +34,8 @@ export type Move =
 export interface TaskReport {
   readonly sid: string;
   readonly name: string;
+  /** Or `assert`. */
+  readonly module: string;
   /** Its `id` or `register`. */
   readonly address: string | undefined;
   readonly place: Place;
@@ -46,33 +48,30 @@ export interface TaskReport {
 
 /** One run. */
 export class Run {
-  readonly plan: Plan;
+  readonly #order: Order;
+  readonly #onReport: (report: TaskReport) => void;
   readonly #view: View;
-  readonly #lanes: ReadonlyMap<string, Lane>;
+  readonly #lanes = new Map<string, Lane>();
   readonly #steps: Iterator<readonly [readonly Entry[], readonly string[]], undefined>;
   readonly #busy = new Set<string>();
   #ready: Lane[] = [];
-  #hasFailed = false;
+  readonly #failed = new Set<string>();
+  /** The members that a task has read anew, for the next step. */
+  #newHosts: Value | undefined;
 
   /** @throws SourceError with all that speaks against it before anything is sent. */
   constructor(order: Order, onReport: (report: TaskReport) => void) {
     try {
-      this.plan = makePlan(order);
+      this.#view = new View(makePlan(order));
       rehearse(this.plan);
     } catch (error) {
       throw new SourceError(masked(findingsOf(error), order.secrets));
     }
-    this.#view = new View(this.plan);
-    this.#steps = this.#walk();
-    this.#lanes = new Map(
-      [KEEPER, ...this.plan.sids].map((sid) => [
-        sid,
-        new Lane(sid, this.#view, (job, result) => {
-          this.#hasFailed ||= hasFailed(result);
-          onReport(reportOf(sid, job, result, order.secrets));
-        }),
-      ]),
-    );
+    [this.#order, this.#onReport, this.#steps] = [order, onReport, this.#walk()];
+  }
+
+  get plan(): Plan {
+    return this.#view.plan;
   }
 
   /** Renders one request at most, so a driver can cut its work into slices. */
@@ -85,10 +84,13 @@ export class Run {
         return { kind: "request", request };
       }
       if (this.#busy.size > 0) return { kind: "wait", sids: this.#busy };
+      const faults = this.#adoptHosts();
+      if (faults.length > 0) return { kind: "lock", faults };
       const [entries, sids] = this.#steps.next().value ?? [];
       if (entries === undefined || sids === undefined) return this.#end();
-      this.#ready = sids.flatMap((sid) => this.#lanes.get(sid) ?? []).reverse();
-      for (const lane of this.#ready) lane.begin(entries, this.#hasFailed);
+      this.#ready = sids.map((sid) => this.#lanes.get(sid) ?? this.#openLane(sid)).reverse();
+      const stopsAll = this.#order.areHostsApart ? this.#failed.has(KEEPER) : this.#failed.size > 0;
+      for (const lane of this.#ready) lane.begin(entries, stopsAll || this.#failed.has(lane.sid));
     }
   }
 
@@ -106,10 +108,35 @@ export class Run {
     this.#ready.push(lane);
   }
 
+  #openLane(sid: string): Lane {
+    const lane = new Lane(sid, this.#view, (job, result) => {
+      if (hasFailed(result)) this.#failed.add(sid);
+      if (sid === KEEPER && mayChangeHosts(job.entry)) {
+        this.#newHosts = result.fields?.["members"] ?? this.#newHosts;
+      }
+      this.#onReport(reportOf(sid, job, result, this.#order.secrets));
+    });
+    this.#lanes.set(sid, lane);
+    return lane;
+  }
+
+  #adoptHosts(): Finding[] {
+    if (this.#newHosts === undefined) return [];
+    try {
+      this.#view.adoptHosts(makePlan({ ...this.#order, hosts: membersOf(this.#newHosts) }));
+      this.#newHosts = undefined;
+      return [];
+    } catch (error) {
+      return masked(findingsOf(error), this.#order.secrets);
+    }
+  }
+
   *#walk(): Generator<readonly [readonly Entry[], readonly string[]], undefined> {
     for (const group of this.plan.groups) {
       for (const wave of this.#wavesOf(group)) {
-        for (const step of group.steps) yield [step, step[0]?.isOnKeeper ? [KEEPER] : wave];
+        for (const step of group.steps) {
+          yield [step, step[0]?.isOnKeeper ? [KEEPER] : group.pacer ? wave : this.plan.sids];
+        }
       }
     }
   }
@@ -134,12 +161,22 @@ export class Run {
 
   #end(): Move {
     try {
-      return this.#hasFailed
+      return this.#failed.size > 0
         ? { kind: "lock", faults: [] }
         : { kind: "commit", state: finalState(this.#view) };
     } catch (error) {
       return { kind: "lock", faults: masked(findingsOf(error), this.plan.secrets) };
     }
+  }
+}
+
+/** @throws SourceError with what speaks against an order, or against its input alone. */
+export function checkOrder(order: Order, isInputOnly: boolean): void {
+  try {
+    if (isInputOnly) acceptInput(order);
+    else rehearse(makePlan(order));
+  } catch (error) {
+    throw new SourceError(masked(findingsOf(error), order.secrets));
   }
 }
 
@@ -158,6 +195,7 @@ function reportOf(
   const head = {
     sid,
     name,
+    module: action.kind === "module" ? action.module : action.kind,
     address: task.register ?? node.get("id")?.text,
     place: node.place,
     status,

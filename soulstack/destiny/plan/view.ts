@@ -38,7 +38,13 @@ export class View {
   readonly #insides = new Map<Entry, Map<string, Scope>>();
   readonly #firsts = new Map<Entry, string | undefined>();
 
-  constructor(readonly plan: Plan) {}
+  constructor(public plan: Plan) {}
+
+  /** Goes on with the hosts of another plan of the same tasks. */
+  adoptHosts({ sids, scopeOf }: Plan): void {
+    this.plan = { ...this.plan, sids, scopeOf };
+    this.#insides.clear();
+  }
 
   /** Whether `when`, `on`, `where` and `run_once` of a task and of all around it let a host do it. */
   isFor(entry: Entry, sid: string): boolean {

@@ -30,6 +30,8 @@ export interface ServiceDefinition {
   readonly name: string;
   readonly place: Place;
   readonly stateVersion: number;
+  /** Whether making and removing an incarnation run their scenarios. */
+  readonly lifecycle: { readonly creates: boolean; readonly destroys: boolean };
   readonly checkState: CheckState;
   readonly essence: Essence;
   readonly migrations: Migrations;
@@ -88,6 +90,10 @@ export function readDefinition(
     name: node.get("name")?.text ?? "",
     place: node.place,
     stateVersion: typeof version?.value === "bigint" ? Number(version.value) : 1,
+    lifecycle: {
+      creates: node.get("lifecycle")?.get("auto_create")?.value !== false,
+      destroys: node.get("lifecycle")?.get("auto_destroy")?.value !== false,
+    },
     checkState: readStateSchema(schema, findings),
     essence,
     migrations,

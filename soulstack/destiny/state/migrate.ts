@@ -20,6 +20,7 @@ export function migrateState(
   service: ServiceDefinition,
   before: ValueMap,
   version: number,
+  secrets: Secrets = new Secrets(() => undefined),
 ): ValueMap {
   const { stateVersion, migrations, place } = service;
   if (version > stateVersion) {
@@ -30,7 +31,7 @@ export function migrateState(
     );
   }
   try {
-    const scope = { values: {}, secrets: new Secrets(() => undefined), nowMs: 0 };
+    const scope = { values: {}, secrets, nowMs: 0 };
     let state = before;
     for (let from = version; from < stateVersion; from++) {
       state = transform(state, migrations.get(from) ?? [], scope);
@@ -39,7 +40,11 @@ export function migrateState(
     return state;
   } catch (error) {
     throw new SourceError(
-      findingsOf(error).map((finding) => ({ ...finding, code: "migration_failed" })),
+      findingsOf(error).map((finding) => ({
+        ...finding,
+        message: secrets.mask(finding.message),
+        code: "migration_failed",
+      })),
     );
   }
 }

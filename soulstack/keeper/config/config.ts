@@ -15,6 +15,7 @@ import {
 } from "../../../lang/config/schema.ts";
 import { parseEndpoint, parseOneOf, parseWebUrl } from "../../../lang/config/values.ts";
 import type { HostPort } from "../../../lang/host_port.ts";
+import { PUSH, TIMINGS } from "./fleet_sections.ts";
 import { bind, duration, file, flag, matching, reference, text, whole } from "./keys.ts";
 
 const PAIR = {
@@ -31,7 +32,7 @@ const LISTEN = section({
     event_stream: section({
       addr: bind("0.0.0.0:9443", "Where agents open their stream."),
       tls: section({ ...PAIR, ca: requiredKey(file("The root of the agents' certificates.")) }),
-      max_apply_size_mb: whole(8, 1, 256, "The largest message, in MiB."),
+      max_apply_size_mb: whole(8, 1, 256, "The largest message of an agent, in MiB."),
     }),
   }),
   openapi: section({
@@ -158,6 +159,9 @@ export const KEEPER_DOCUMENT = section({
     allow_local: flag(false, "Whether a repository may be a folder of the Keeper's machine."),
     timeout: duration("60s", "For one command of git."),
   }),
+  timings: TIMINGS,
+  max_await_timeout: duration("30m", "The longest `await_timeout` of `core.soul.registered`."),
+  push: PUSH,
   reaper: REAPER,
   logging: section({
     level: key({

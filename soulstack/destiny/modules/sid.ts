@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The name of a host, on which an agent and a Keeper have to agree.
+ *
+ * @module
+ */
+
+export const SID_FORM = 'the full domain name of the host, such as "web-1.example.org"';
+
+const LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
+
+/** In lower case and without a dot at its end; `undefined` for a short name or an address. */
+export function parseSid(text: string): string | undefined {
+  const sid = text.trim().toLowerCase().replace(/\.$/, "");
+  const labels = sid.split(".");
+  return sid.length <= 253 && labels.length > 1 && labels.every((label) => LABEL.test(label)) &&
+      !/\.\d+$/.test(sid)
+    ? sid
+    : undefined;
+}

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Wakes a loop that also looks by itself, because signals may be lost.
+ *
+ * @module
+ */
+
+import { systemClock } from "../../../base/clock.ts";
+import type { Logger } from "../../../base/log.ts";
+
+/** For one waiter; a ring while it works ends its next wait. */
+export class Bell {
+  #hasRung = false;
+  #wake: (() => void) | undefined;
+
+  readonly ring = (): void => {
+    this.#hasRung = true;
+    this.#wake?.();
+  };
+
+  async wait(ms: number, signal: AbortSignal): Promise<void> {
+    if (!this.#hasRung && !signal.aborted) {
+      const timer = setTimeout(this.ring, ms);
+      signal.addEventListener("abort", this.ring);
+      await new Promise<void>((resolve) => this.#wake = resolve);
+      clearTimeout(timer);
+      signal.removeEventListener("abort", this.ring);
+    }
+    this.#hasRung = false;
+  }
+}
+
+export interface Repetition {
+  /** The message of the first failure in a row. */
+  readonly failure: string;
+  readonly everyMs: number;
+  readonly bell?: Bell;
+}
+
+/** Does some work again and again until the signal, whatever it throws. */
+export async function repeat(
+  { log, signal }: { log: Logger; signal: AbortSignal },
+  { failure, everyMs, bell = new Bell() }: Repetition,
+  work: () => Promise<unknown>,
+): Promise<void> {
+  for (let hasFailed = false; !signal.aborted;) {
+    try {
+      await work();
+      hasFailed = false;
+      await bell.wait(everyMs, signal);
+    } catch (error) {
+      if (!hasFailed && !signal.aborted) log.warn(failure, { error });
+      hasFailed = true;
+      await systemClock.sleep(Math.min(everyMs, 2000), signal);
+    }
+  }
+}

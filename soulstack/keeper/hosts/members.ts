@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The hosts of an incarnation or a push, as a run sees them.
+ *
+ * @module
+ */
+
+import type { MemberRow } from "../store/runs.ts";
+import { parseSid } from "../../destiny/modules/sid.ts";
+import { problem } from "../problem.ts";
+import type { Queries } from "../store/database.ts";
+import { jsonb } from "../store/records.ts";
+
+export interface Choice {
+  readonly hosts?:
+    | readonly { readonly sid: string; readonly role?: string | undefined }[]
+    | undefined;
+  readonly covens?: readonly string[] | undefined;
+}
+
+/** The named hosts, or without any those that carry all the covens. No coven chooses nobody. */
+export async function chooseMembers(
+  sql: Queries,
+  { hosts = [], covens = [] }: Choice,
+): Promise<MemberRow[]> {
+  if (hosts.length === 0 && covens.length > 0) {
+    hosts = await sql<{ sid: string }[]>`
+      select sid from souls where covens @> ${[...covens]} and status <> 'revoked'`;
+  }
+  const roles = new Map(hosts.map(({ sid, role = "" }) => [parseSid(sid) ?? sid, role]));
+  const rows = await sql<(MemberRow & { status: string | null })[]>`
+    select key as sid, value as role, status, covens, traits,
+      case when transport = 'agent' then facts end as facts,
+      case when transport = 'ssh' then coalesce(ssh_target, '{}') end as ssh_target
+    from jsonb_each_text(${jsonb(sql, Object.fromEntries(roles))}) left join souls on sid = key
+    order by key`;
+  const faults = rows.filter(({ status }) => status === null || status === "revoked").map((
+    { sid, status },
+  ) => ({
+    path: "$.hosts",
+    message: status === null
+      ? `"${sid}" is not registered`
+      : `"${sid}" is revoked: onboard it again, or leave it out`,
+  }));
+  if (faults.length > 0) {
+    throw problem(
+      "validation-failed",
+      `Cannot use ${faults.length} of the hosts: ${faults[0]?.message}`,
+      faults,
+    );
+  }
+  return rows.map(({ status: _, ...member }) => member);
+}
+
+export async function listMembers(sql: Queries, incarnation: string): Promise<MemberRow[]> {
+  const hosts = await sql<{ sid: string; role: string }[]>`
+    select sid, role from incarnation_members where incarnation = ${incarnation}`;
+  return await chooseMembers(sql, { hosts });
+}

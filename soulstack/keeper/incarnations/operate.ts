@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * What an operator does with an incarnation: run, repeat, cancel, unlock, destroy.
+ *
+ * @module
+ */
+
+import type { JsonObject } from "@bufbuild/protobuf";
+import { CHANNELS } from "../cluster/channels.ts";
+import type { Fleet } from "../fleet.ts";
+import { listMembers } from "../hosts/members.ts";
+import { problem } from "../problem.ts";
+import type { StoredOrder } from "../runs/order.ts";
+import { startRun } from "../runs/start.ts";
+import { type Actor, writeAudit } from "../store/audit.ts";
+import {
+  FREE,
+  getIncarnation,
+  type Incarnation,
+  LOCKED,
+  takeIncarnation,
+} from "../store/incarnations.ts";
+
+/** Reads the service anew at the incarnation's ref: a branch may have moved. */
+export async function orderFor(
+  { catalogue, sql }: Fleet,
+  incarnation: Incarnation,
+  scenario: string,
+  input: object,
+  isDry = false,
+): Promise<StoredOrder> {
+  const { name, service, ref, spec, state, hidden, state_schema_version: version } = incarnation;
+  const pin = await catalogue.pinService(service, ref);
+  const { stateVersion } = await catalogue.service(pin);
+  if (stateVersion !== version) {
+    throw problem(
+      "validation-failed",
+      `The state of "${name}" has version ${version}, and the service at "${ref}" has ${stateVersion} by now: upgrade the incarnation first`,
+    );
+  }
+  return {
+    pin,
+    isDry,
+    input: input as JsonObject,
+    operation: { name, scenario, spec, state, hidden },
+    hosts: await listMembers(sql, name),
+    nowMs: Date.now(),
+  };
+}
+
+/** A dry run changes nothing, so it neither takes nor locks the incarnation, and may look at a locked one. */
+export async function runScenario(
+  fleet: Fleet,
+  actor: Actor,
+  name: string,
+  scenario: string,
+  { input = {}, dry_run = false }: { input?: object | undefined; dry_run?: boolean | undefined } =
+    {},
+): Promise<string> {
+  const incarnation = await getIncarnation(
+    fleet.sql,
+    fleet.seal,
+    name,
+    dry_run ? [...FREE, ...LOCKED] : FREE,
+  );
+  const order = await orderFor(fleet, incarnation, scenario, input, dry_run);
+  return await startRun(fleet, actor, "scenario", order, async (sql, run) => {
+    if (!dry_run) await takeIncarnation(sql, fleet.seal, incarnation, run, "applying");
+    await writeAudit(sql, actor, "incarnation.scenario_started", {
+      incarnation: name,
+      scenario,
+      dry_run,
+    }, run);
+  });
+}
+
+/** The scenario and input of the run that locked it, with today's sources, hosts and secrets. */
+export async function rerunLast(
+  fleet: Fleet,
+  actor: Actor,
+  name: string,
+  reason: string,
+): Promise<string> {
+  const incarnation = await getIncarnation(fleet.sql, fleet.seal, name, ["error_locked"]);
+  const { last_run } = incarnation;
+  const [last] = await fleet
+    .sql`select scenario, sealed_order from runs where apply_id = ${last_run}`;
+  if (!last?.sealed_order) {
+    throw problem(
+      "rerun-input-unavailable",
+      `The input of run ${last_run} is no longer kept: unlock "${name}" and run the scenario`,
+    );
+  }
+  const { input } = fleet.seal.openJson<StoredOrder>(`${last_run} order`, last.sealed_order);
+  const order = await orderFor(fleet, incarnation, last.scenario, input);
+  return await startRun(fleet, actor, "scenario", order, async (sql, run) => {
+    await takeIncarnation(sql, fleet.seal, incarnation, run, "applying");
+    await sql`update runs set sealed_order = null where apply_id = ${last_run}`;
+    await writeAudit(sql, actor, "incarnation.rerun_last", {
+      incarnation: name,
+      scenario: last.scenario,
+      reason,
+    }, run);
+  });
+}
+
+export function unlock(
+  fleet: Fleet,
+  actor: Actor,
+  name: string,
+  reason: string,
+): Promise<
+  { previous_status: string; status: "ready"; unlocked_by_aid: string | null; unlocked_at: Date }
+> {
+  return fleet.sql.begin(async (sql) => {
+    const { status: previous_status, last_run } = await getIncarnation(
+      sql,
+      fleet.seal,
+      name,
+      LOCKED,
+    );
+    await sql`
+      update incarnations set status = 'ready', status_details = null, updated_at = now()
+      where name = ${name}`;
+    await sql`update runs set sealed_order = null where apply_id = ${last_run}`;
+    await writeAudit(sql, actor, "incarnation.unlocked", {
+      incarnation: name,
+      previous_status,
+      reason,
+    }, last_run ?? undefined);
+    return {
+      previous_status,
+      status: "ready" as const,
+      unlocked_by_aid: actor.aid,
+      unlocked_at: new Date(),
+    };
+  });
+}
+
+/** Gives the run of its scenario `destroy`. Removing the rows alone needs neither git nor hosts. */
+export async function destroyIncarnation(
+  fleet: Fleet,
+  actor: Actor,
+  name: string,
+  isRowsOnly: boolean,
+): Promise<string | undefined> {
+  if (!isRowsOnly) {
+    const incarnation = await getIncarnation(fleet.sql, fleet.seal, name, [
+      ...FREE,
+      "destroy_failed",
+    ]);
+    const order = await orderFor(fleet, incarnation, "destroy", {});
+    const { lifecycle, scenarios } = await fleet.catalogue.service(order.pin);
+    if (lifecycle.destroys && !scenarios.has("destroy")) {
+      throw problem(
+        "validation-failed",
+        `Service "${incarnation.service}" has no scenario "destroy": allow_destroy removes the incarnation and leaves its hosts as they are`,
+      );
+    }
+    if (lifecycle.destroys) {
+      return await startRun(fleet, actor, "destroy", order, async (sql, run) => {
+        await takeIncarnation(sql, fleet.seal, incarnation, run, "destroying");
+        await writeAudit(sql, actor, "incarnation.destroy_started", { incarnation: name }, run);
+      });
+    }
+  }
+  await fleet.sql.begin(async (sql) => {
+    const { last_run } = await getIncarnation(sql, fleet.seal, name, [...FREE, ...LOCKED]);
+    await sql`delete from incarnations where name = ${name}`;
+    await sql`update runs set sealed_order = null where apply_id = ${last_run}`;
+    await writeAudit(sql, actor, "incarnation.destroy_completed", {
+      incarnation: name,
+      rows_only: true,
+    });
+  });
+  return undefined;
+}
+
+export async function cancelRun(fleet: Fleet, actor: Actor, run: string): Promise<void> {
+  await fleet.sql.begin(async (sql) => {
+    const [row] = await sql`
+      update runs set cancel_requested = true where apply_id = ${run} returning status, incarnation`;
+    if (row === undefined) throw problem("not-found", `There is no run ${run}`);
+    if (row.status !== "applying") {
+      throw problem("conflict", `Cannot cancel run ${run}: it has ended with status ${row.status}`);
+    }
+    await writeAudit(
+      sql,
+      actor,
+      "incarnation.run_cancelled",
+      { incarnation: row.incarnation },
+      run,
+    );
+  });
+  fleet.signals.send(CHANNELS.review, run);
+}

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Takes an incarnation to another ref of its service, and its state along: all or nothing. No host
+ * is touched, which the status `drift` says afterwards.
+ *
+ * @module
+ */
+
+import { newUlid } from "../../../base/ulid.ts";
+import { Findings, formatFinding } from "../../destiny/finding.ts";
+import { Secrets } from "../../destiny/secrets.ts";
+import { migrateState } from "../../destiny/state/migrate.ts";
+import { fromJson, mapOf } from "../../destiny/value.ts";
+import type { Fleet } from "../fleet.ts";
+import { problem } from "../problem.ts";
+import { commitState } from "../runs/ending.ts";
+import { type Actor, writeAudit } from "../store/audit.ts";
+import { FREE, getIncarnation, takeIncarnation } from "../store/incarnations.ts";
+import { jsonb } from "../store/records.ts";
+
+/** Gives the run under which the journal has it; that has ended already. */
+export async function upgradeIncarnation(
+  { sql: database, seal, catalogue }: Fleet,
+  actor: Actor,
+  name: string,
+  ref: string,
+): Promise<string> {
+  const incarnation = await getIncarnation(database, seal, name, FREE);
+  const { service, state_schema_version: version } = incarnation;
+  const pin = await catalogue.pinService(service, ref);
+  const definition = await catalogue.service(pin);
+  if (definition.stateVersion < version) {
+    throw problem(
+      "validation-failed",
+      `The state of "${name}" has version ${version}, the service at "${ref}" ${definition.stateVersion}: migrations go forward only`,
+    );
+  }
+  const [findings, secrets] = [new Findings(), new Secrets(() => undefined)];
+  secrets.hide(incarnation.hidden);
+  // One whose creation has never succeeded has nothing to migrate, and needs a mended service most.
+  const [reached] = await database`
+    select 1 from state_history where incarnation = ${name} and not is_migration limit 1`;
+  const state = !reached && Object.keys(incarnation.state).length === 0
+    ? {}
+    : findings.attempt(() =>
+      migrateState(definition, mapOf(fromJson(incarnation.state)), version, secrets)
+    );
+  const error = findings.list().map(formatFinding).join("\n") || null;
+  const run = {
+    apply_id: newUlid(),
+    kind: "upgrade",
+    incarnation: name,
+    scenario: "migration",
+    commit: pin.commit,
+    started_by: actor.aid,
+  } as const;
+  await database.begin(async (sql) => {
+    await takeIncarnation(
+      sql,
+      seal,
+      incarnation,
+      run.apply_id,
+      state ? "applying" : "migration_failed",
+    );
+    await sql`
+      insert into runs (apply_id, kind, incarnation, service, scenario, ref, commit, is_dry, input,
+        status, error, started_by, finished_at)
+      values (${run.apply_id}, ${run.kind}, ${name}, ${service}, ${run.scenario}, ${ref}, ${pin.commit},
+        false, '{}', ${state ? "success" : "failed"}, ${error}, ${actor.aid}, now())`;
+    if (state === undefined) {
+      const details = { apply_id: run.apply_id, to_version: ref, reason: error };
+      await sql`update incarnations set status_details = ${
+        jsonb(sql, details)
+      } where name = ${name}`;
+    } else {
+      await commitState(sql, seal, run, state, secrets);
+      await sql`
+        update incarnations set ref = ${ref}, state_schema_version = ${definition.stateVersion}
+        where name = ${name}`;
+    }
+    await writeAudit(sql, actor, "incarnation.upgrade_started", {
+      incarnation: name,
+      from_version: incarnation.ref,
+      to_version: ref,
+      migrated: state !== undefined,
+    }, run.apply_id);
+  });
+  return run.apply_id;
+}

@@ -1,0 +1,236 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Drives one run under one lease: brings it the stored answers and writes what it asks for.
+ *
+ * A new driver plays the run from its start, and has to arrive at the very requests that are stored.
+ * After any error a driver is spent, because it cannot know what was written.
+ *
+ * @module
+ */
+
+import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { CodedError } from "../../../base/errors.ts";
+import { loopTurn } from "../../../base/turn.ts";
+import { ApplyRequestSchema, TaskEventSchema } from "../../../proto/gen/soul/keeper_pb.ts";
+import { formatFinding } from "../../destiny/finding.ts";
+import type { HostRequest } from "../../destiny/plan/lane.ts";
+import type { Order } from "../../destiny/plan/plan.ts";
+import { type Move, Run, type TaskReport } from "../../destiny/plan/run.ts";
+import type { Secrets } from "../../destiny/secrets.ts";
+import {
+  END,
+  type Fate,
+  type Lease,
+  type Ledger,
+  nameOf,
+  type NewRequest,
+  type TaskResult,
+} from "./ledger.ts";
+import { type FetchSecret, PinnedSecrets } from "./pinned_secrets.ts";
+import type { Seal } from "./seal.ts";
+
+export interface DriverOptions {
+  readonly ledger: Ledger;
+  readonly seal: Seal;
+  readonly lease: Lease;
+  readonly orderWith: (secrets: Secrets) => Order;
+  readonly fetchSecret: FetchSecret;
+  readonly routeOf: (sid: string) => string;
+  /** Hears that requests were written, and when the first is due. */
+  readonly onPlanned: (delayMs: number) => void;
+}
+
+/** How a run has ended, with the secrets that it has met. */
+export type Verdict = Extract<Move, { kind: "commit" | "lock" }> & { readonly secrets: Secrets };
+
+/** One statement stays small, and the first hosts work while the last are rendered. */
+const BATCH = { rows: 500, length: 8 << 20 };
+const SLICE_MS = 15;
+
+export class Driver {
+  readonly #options: DriverOptions;
+  readonly #secrets: PinnedSecrets;
+  readonly #digests: Map<string, string>;
+  /** Sealed, by request and place. */
+  readonly #answers = new Map<string, Map<number, string>>();
+  /** The request that each busy host owes, and how many of its events the run has had. */
+  readonly #out = new Map<
+    string,
+    { readonly passage: number; readonly writesSecrets: boolean; told: number }
+  >();
+  #run: Run | undefined;
+  #requests: NewRequest[] = [];
+  #results: TaskResult[] = [];
+  #length = 0;
+
+  private constructor(
+    options: DriverOptions,
+    { secrets, requests }: Awaited<ReturnType<Ledger["recall"]>>,
+  ) {
+    const { fetchSecret, seal, lease } = this.#options = options;
+    this.#secrets = new PinnedSecrets(
+      fetchSecret,
+      secrets === null ? {} : seal.openJson(`${lease.run} secrets`, secrets),
+    );
+    this.#digests = new Map(requests.map((request) => [nameOf(request), request.digest]));
+  }
+
+  static async resume(options: DriverOptions): Promise<Driver> {
+    return new Driver(options, await options.ledger.recall(options.lease));
+  }
+
+  /** The hosts that the run waits for. */
+  get busy(): string[] {
+    return [...this.#out.keys()];
+  }
+
+  /** Goes as far as the answers allow. @throws SourceError where the run cannot begin. */
+  async step(): Promise<Verdict | undefined> {
+    const { ledger, lease } = this.#options;
+    const answers = await ledger.hear(lease);
+    for (const answer of answers) {
+      const name = nameOf(answer);
+      this.#answers.set(
+        name,
+        (this.#answers.get(name) ?? new Map()).set(answer.place, answer.sealed_body),
+      );
+    }
+    let heard = [...new Set(answers.map(({ sid }) => sid))];
+    while (true) {
+      const run = this.#run ??= await this.#begin();
+      const move = await this.#advance(run, heard);
+      if (!this.#secrets.isLacking) {
+        await this.#write();
+        return move.kind === "wait" ? undefined : { ...move, secrets: run.plan.secrets };
+      }
+      [this.#run, heard] = [undefined, []];
+    }
+  }
+
+  /** Ends the requests of hosts, each for its reason, if they have come as far as `fate` says. */
+  async giveUp(
+    reasons: ReadonlyMap<string, string>,
+    fate: Exclude<Fate, "answered">,
+  ): Promise<void> {
+    const { ledger, lease, seal } = this.#options;
+    const ends = [...reasons].flatMap(([sid, reason]) => {
+      const passage = this.#out.get(sid)?.passage;
+      if (passage === undefined) return [];
+      const key = { run: lease.run, sid, passage };
+      return { ...key, place: END, sealed_body: seal.close(nameOf(key), reason) };
+    });
+    if (ends.length > 0) await ledger.answer(ends, fate, lease);
+  }
+
+  async #begin(): Promise<Run> {
+    const { ledger, lease, seal, orderWith } = this.#options;
+    const { values } = this.#secrets;
+    const [known, counts] = [Object.keys(values).length, new Map<string, number>()];
+    [this.#requests, this.#results, this.#length] = [[], [], 0];
+    this.#out.clear();
+    await this.#secrets.fetchLacking();
+    const run = await this.#secrets.settle((secrets) =>
+      new Run(orderWith(secrets), (report) => {
+        const index = counts.get(report.sid) ?? 0;
+        counts.set(report.sid, index + 1);
+        this.#results.push(resultOf(report, index));
+        this.#length += report.diff.length;
+      })
+    );
+    if (Object.keys(values).length > known) {
+      await ledger.pinSecrets(lease, seal.closeJson(`${lease.run} secrets`, values));
+    }
+    return run;
+  }
+
+  async #advance(run: Run, heard: string[]): Promise<Exclude<Move, { kind: "request" }>> {
+    for (let sinceMs = performance.now();;) {
+      const sid = heard.pop();
+      if (sid !== undefined) this.#tell(run, sid);
+      else {
+        const move = run.next();
+        if (move.kind !== "request") return move;
+        if (!this.#secrets.isLacking) heard.push(this.#take(move.request, run.plan.isDry));
+      }
+      const isFull = this.#requests.length + this.#results.length >= BATCH.rows ||
+        this.#length >= BATCH.length;
+      if (isFull && !this.#secrets.isLacking) await this.#write();
+      else if (performance.now() - sinceMs > SLICE_MS) await loopTurn();
+      else continue;
+      sinceMs = performance.now();
+    }
+  }
+
+  #take({ sid, passage, tasks, delayMs }: HostRequest, dryRun: boolean): string {
+    const { seal, lease: { run }, routeOf } = this.#options;
+    const name = nameOf({ run, sid, passage });
+    const digest = seal.digest(
+      JSON.stringify([name, tasks.map(({ module, params }) => [module, params])]),
+    );
+    const stored = this.#digests.get(name);
+    if (stored === undefined) {
+      const body = toBinary(
+        ApplyRequestSchema,
+        create(ApplyRequestSchema, { applyId: run, passage, tasks, dryRun }),
+      );
+      this.#length += body.length;
+      this.#requests.push({
+        run,
+        sid,
+        passage,
+        digest,
+        route: routeOf(sid),
+        task_count: tasks.length,
+        delay_ms: delayMs,
+        sealed_body: seal.close(name, body),
+      });
+    } else if (stored !== digest) {
+      throw new CodedError(
+        "dataLoss",
+        `Cannot take the run over: this Keeper renders request ${passage} of "${sid}" otherwise than it was sent`,
+      );
+    }
+    this.#out.set(sid, {
+      passage,
+      told: 0,
+      writesSecrets: tasks.some(({ module }) => module === "core.vault.kv-present"),
+    });
+    return sid;
+  }
+
+  #tell(run: Run, sid: string): void {
+    const [{ seal, lease }, out] = [this.#options, this.#out.get(sid)];
+    if (out === undefined) return;
+    const name = nameOf({ run: lease.run, sid, passage: out.passage });
+    const answers = this.#answers.get(name);
+    for (let body; (body = answers?.get(out.told)) !== undefined; out.told++) {
+      run.record(sid, fromBinary(TaskEventSchema, seal.open(name, body)));
+    }
+    const end = answers?.get(END);
+    if (end === undefined) return;
+    this.#out.delete(sid);
+    if (out.writesSecrets) this.#secrets.beginEra();
+    run.finish(sid, out.passage, seal.open(name, end).toString() || undefined);
+  }
+
+  async #write(): Promise<void> {
+    const { ledger, lease, onPlanned } = this.#options;
+    const [requests, results] = [this.#requests.splice(0), this.#results.splice(0)];
+    this.#length = 0;
+    if (requests.length + results.length === 0) return;
+    await ledger.plan(lease, requests, results);
+    for (const request of requests) this.#digests.set(nameOf(request), request.digest);
+    if (requests.length > 0) onPlanned(Math.min(...requests.map((each) => each.delay_ms)));
+  }
+}
+
+function resultOf({ place, faults, address: _, ...report }: TaskReport, index: number): TaskResult {
+  return {
+    ...report,
+    plan_index: index,
+    place: `${place.file}:${place.line}:${place.column}`,
+    error_code: faults[0]?.code ?? null,
+    error: faults.map(formatFinding).join("\n") || null,
+  };
+}

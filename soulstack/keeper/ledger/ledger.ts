@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The rows through which the driver of a run and the senders of its hosts work together.
+ *
+ * Each call happens as a whole or not at all, and one that throws may have happened. A call with a
+ * lease throws `conflict` and changes nothing once the run has a later one.
+ *
+ * @module
+ */
+
+import type { Status } from "../../destiny/plan/results.ts";
+
+/** The right to drive a run. */
+export interface Lease {
+  readonly run: string;
+  readonly epoch: number;
+}
+
+export interface RequestKey {
+  readonly run: string;
+  readonly sid: string;
+  readonly passage: number;
+}
+
+export function nameOf({ run, sid, passage }: RequestKey): string {
+  return `${run} ${sid} ${passage}`;
+}
+
+export interface NewRequest extends RequestKey {
+  /** The link that carries it. */
+  readonly route: string;
+  readonly digest: string;
+  readonly task_count: number;
+  readonly delay_ms: number;
+  readonly sealed_body: string;
+}
+
+export interface OpenRequest extends RequestKey {
+  readonly route: string;
+  /** The agent's process that may have it; `null` while it is only planned. */
+  readonly process: string | null;
+  /** Since it was first dispatched. */
+  readonly age_ms: number;
+  readonly is_cancelled: boolean;
+}
+
+/** The place of the answer that ends a request. Its body is empty, or says why it was given up. */
+export const END = -1;
+
+export interface Answer extends RequestKey {
+  readonly place: number;
+  readonly sealed_body: string;
+}
+
+/** `unsent` ends planned requests only, the others dispatched ones. */
+export type Fate = "answered" | "orphaned" | "unsent";
+
+export interface TaskResult {
+  readonly sid: string;
+  readonly plan_index: number;
+  readonly name: string;
+  readonly module: string;
+  readonly place: string;
+  readonly status: Status;
+  readonly attempts: number;
+  readonly notes: readonly string[];
+  readonly diff: string;
+  readonly error_code: string | null;
+  readonly error: string | null;
+}
+
+export interface Ledger {
+  /** What earlier drivers have written. */
+  recall(
+    lease: Lease,
+  ): Promise<{ secrets: string | null; requests: readonly (RequestKey & { digest: string })[] }>;
+  /** The answers that this lease has not heard yet. */
+  hear(lease: Lease): Promise<readonly Answer[]>;
+  pinSecrets(lease: Lease, sealed: string): Promise<void>;
+  /** Rows that are there already stay as they are. */
+  plan(
+    lease: Lease,
+    requests: readonly NewRequest[],
+    results: readonly TaskResult[],
+  ): Promise<void>;
+  /** The requests that are due, and on demand those that were dispatched and have no end. */
+  listOpen(withDispatched: boolean): Promise<readonly OpenRequest[]>;
+  /** Binds requests to a process for good; gives those that are open and bound to no other. */
+  dispatch(
+    claims: readonly (RequestKey & { process: string })[],
+  ): Promise<readonly (RequestKey & { route: string; attempt: number; sealed_body: string })[]>;
+  /** Drops doubles, and all that comes after the end of its request. */
+  answer(answers: readonly Answer[], fate: Fate, lease?: Lease): Promise<void>;
+}

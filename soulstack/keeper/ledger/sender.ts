@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Carries requests from the ledger to the hosts that this instance has links to, and answers back.
+ *
+ * A request is bound to one process of an agent before it leaves. It is sent again only to that
+ * process, when its roster shows that it never arrived; with any other it is orphaned.
+ *
+ * @module
+ */
+
+import { fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
+import {
+  ApplyRequestSchema,
+  type FromKeeperSchema,
+  type FromSoul,
+  TaskEventSchema,
+} from "../../../proto/gen/soul/keeper_pb.ts";
+import { type Answer, END, type Ledger, nameOf, type OpenRequest } from "./ledger.ts";
+import type { Seal } from "./seal.ts";
+
+/** One conversation with an agent: a stream, or a program behind SSH. */
+export interface Link {
+  readonly sid: string;
+  readonly route: string;
+  readonly process: string;
+  /** The names of the requests in its roster, and of those sent since. */
+  readonly known: Set<string>;
+  /** Since the agent was last heard. */
+  silentMs(): number;
+  send(message: MessageInitShape<typeof FromKeeperSchema>): void;
+}
+
+/** An agent that lasts for one run. */
+export interface Visit extends Pick<Link, "process" | "send"> {
+  /** They begin with its facts, and end after `close`, when it has gone. */
+  readonly messages: AsyncIterable<FromSoul>;
+  readonly close: () => void;
+}
+
+const BATCH = { rows: 1000, length: 16 << 20 };
+
+/** Requests may have 8 MiB each. */
+const CLAIMS_AT_ONCE = 100;
+
+const RESTARTED =
+  "the agent was restarted or its connection by SSH ended, so nobody can tell how far it came";
+
+export class Sender {
+  readonly #ledger: Ledger;
+  readonly #seal: Seal;
+  readonly #onAnswered: (runs: ReadonlySet<string>) => void;
+  readonly #links = new Map<string, Link>();
+  readonly #unstored: { readonly link: Link; readonly answer: Answer }[] = [];
+  #unstoredLength = 0;
+
+  constructor(ledger: Ledger, seal: Seal, onAnswered: (runs: ReadonlySet<string>) => void) {
+    [this.#ledger, this.#seal, this.#onAnswered] = [ledger, seal, onAnswered];
+  }
+
+  /** Whether links should be left unread for a while. */
+  get isFull(): boolean {
+    return this.#unstoredLength > 4 * BATCH.length;
+  }
+
+  attach(link: Link): void {
+    this.#links.set(link.route, link);
+  }
+
+  detach(link: Link): void {
+    if (this.#links.get(link.route) === link) this.#links.delete(link.route);
+  }
+
+  /** Keeps an event or a result for the next step. */
+  receive(link: Link, { payload }: FromSoul): void {
+    if (payload.case !== "taskEvent" && payload.case !== "runResult") return;
+    const key = { run: payload.value.applyId, sid: link.sid, passage: payload.value.passage };
+    const isEvent = payload.case === "taskEvent";
+    if (!link.known.has(nameOf(key)) || isEvent && payload.value.taskIdx < 0) return;
+    const sealed_body = this.#seal.close(
+      nameOf(key),
+      isEvent ? toBinary(TaskEventSchema, payload.value) : "",
+    );
+    this.#unstoredLength += sealed_body.length;
+    this.#unstored.push({
+      link,
+      answer: { ...key, place: isEvent ? payload.value.taskIdx : END, sealed_body },
+    });
+  }
+
+  /** Stores and sends; a review also looks at what was sent before. One step at a time. */
+  async step(isReview: boolean): Promise<void> {
+    await this.#store();
+    if (this.#links.size === 0) return;
+    const claims: [OpenRequest, Link][] = [];
+    const orphans: Answer[] = [];
+    for (const request of await this.#ledger.listOpen(isReview)) {
+      const [link, name] = [this.#links.get(request.route), nameOf(request)];
+      if (link === undefined) continue;
+      if (request.is_cancelled) {
+        link.send({
+          payload: {
+            case: "cancelApply",
+            value: { applyId: request.run, reason: "cancelled by an operator" },
+          },
+        });
+      }
+      if (link.known.has(name)) continue;
+      if ((request.process ?? link.process) === link.process) claims.push([request, link]);
+      // A link that was silent ever since may be the dead one, and the other process alive.
+      else if (link.silentMs() < request.age_ms) {
+        orphans.push({ ...request, place: END, sealed_body: this.#seal.close(name, RESTARTED) });
+      }
+    }
+    while (claims.length > 0) await this.#dispatch(claims.splice(0, CLAIMS_AT_ONCE));
+    if (orphans.length === 0) return;
+    await this.#store();
+    await this.#ledger.answer(orphans, "orphaned");
+    this.#onAnswered(new Set(orphans.map(({ run }) => run)));
+  }
+
+  async #dispatch(claims: readonly [OpenRequest, Link][]): Promise<void> {
+    const links = new Map(claims.map(([, link]) => [link.route, link]));
+    const bound = await this.#ledger.dispatch(
+      claims.map(([{ run, sid, passage }, { process }]) => ({ run, sid, passage, process })),
+    );
+    for (const request of bound) {
+      const [link, name] = [links.get(request.route), nameOf(request)];
+      const value = fromBinary(ApplyRequestSchema, this.#seal.open(name, request.sealed_body));
+      value.attempt = request.attempt;
+      link?.known.add(name);
+      link?.send({ payload: { case: "applyRequest", value } });
+    }
+  }
+
+  async #store(): Promise<void> {
+    for (let left = this.#unstored.length; left > 0;) {
+      let length = 0;
+      const batch = this.#unstored.slice(0, BATCH.rows).filter(({ answer }) =>
+        length < BATCH.length && (length += answer.sealed_body.length)
+      );
+      await this.#ledger.answer(batch.map(({ answer }) => answer), "answered");
+      left -= this.#unstored.splice(0, batch.length).length;
+      this.#unstoredLength -= length;
+      for (const { link, answer } of batch) {
+        if (answer.place !== END) continue;
+        link.known.delete(nameOf(answer));
+        link.send({
+          payload: { case: "receipt", value: { applyId: answer.run, passage: answer.passage } },
+        });
+      }
+      this.#onAnswered(new Set(batch.map(({ answer }) => answer.run)));
+    }
+  }
+}

@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Reaches a host without an agent: one connection of the system's `ssh` for a whole run, with
+ * `soul apply` at its other end. Secrets travel on its standard input only.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import { promisify } from "node:util";
+import { gzip } from "node:zlib";
+import { CodedError } from "../../../base/errors.ts";
+import { VERSION } from "../../../base/version.ts";
+import {
+  FromKeeperSchema,
+  type FromSoul,
+  FromSoulSchema,
+} from "../../../proto/gen/soul/keeper_pb.ts";
+import { formatLine, readMessages } from "../../destiny/modules/wire.ts";
+import type { Backends } from "../backends.ts";
+import type { SshIdentity } from "../config/fleet_sections.ts";
+import type { SshTarget } from "../store/runs.ts";
+import type { Program } from "../programs/programs.ts";
+import { problem } from "../problem.ts";
+import type { Visit } from "../ledger/sender.ts";
+import { credentialOptions } from "./ssh_credentials.ts";
+import { MARK, remoteCommand } from "./ssh_command.ts";
+
+const OPTIONS = [
+  "BatchMode=yes",
+  "ConnectTimeout=20",
+  "ServerAliveInterval=15",
+  "ClearAllForwardings=yes",
+  "LogLevel=ERROR",
+];
+const MAX_BANNER_BYTES = 64 << 10;
+const CHUNK_BYTES = 1 << 20;
+
+/** For the agent to end and its folder to go. */
+const PARTING_MS = 10_000;
+
+export class Ssh {
+  readonly #backends: Backends;
+  readonly #waiting: (() => void)[] = [];
+  #opening = 0;
+  /** Some 45 MB, kept only while connections are being opened. */
+  #packed: Promise<Uint8Array> | undefined;
+
+  constructor(backends: Backends) {
+    this.#backends = backends;
+  }
+
+  getIdentity({ ssh_provider }: SshTarget): SshIdentity {
+    const name = ssh_provider || "default";
+    const identity = this.#backends.config.push.identities.get(name);
+    if (identity !== undefined) return identity;
+    throw problem(
+      "validation-failed",
+      `There is no identity "${name}" for SSH: add it to push.identities in keeper.yml`,
+    );
+  }
+
+  /** At most `push.max_hosts` are opened at a time; any number stay open. */
+  async visit(sid: string, target: SshTarget, signal: AbortSignal): Promise<Visit> {
+    if (++this.#opening > this.#backends.config.push.max_hosts) {
+      await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    }
+    try {
+      signal.throwIfAborted();
+      const folder = await Deno.makeTempDir({ prefix: "keeper-ssh-" });
+      return await this.#open(sid, target, folder, signal).finally(() =>
+        Deno.remove(folder, { recursive: true })
+      );
+    } catch (cause) {
+      throw new CodedError("unavailable", `Cannot reach "${sid}" by SSH`, { cause });
+    } finally {
+      if (--this.#opening === 0) this.#packed = undefined;
+      this.#waiting.shift()?.();
+    }
+  }
+
+  async #open(sid: string, target: SshTarget, folder: string, signal: AbortSignal): Promise<Visit> {
+    const { programs, config: { push, timings } } = this.#backends;
+    const { ssh_port = 22, ssh_user = "root", soul_path = "/usr/local/bin/soul" } = target;
+    const options = [
+      ...OPTIONS,
+      ...await credentialOptions(this.#backends, this.getIdentity(target), ssh_user, folder),
+    ];
+    signal.throwIfAborted();
+    const ssh = programs.start("ssh", [
+      ...["-T", "-a", "-F", push.ssh_config_file ?? "none", "-p", String(ssh_port), "-l", ssh_user],
+      ...options.map((option) => `-o${option}`),
+      "--",
+      sid,
+      remoteCommand(soul_path, push.keep),
+    ]);
+    const [writer, kill] = [ssh.stdin.getWriter(), () => ssh.kill()];
+    // A pipe that broke shows as the end of the output.
+    const write = (bytes: Uint8Array | string) =>
+      writer.write(new Uint8Array(Buffer.from(bytes))).catch(() => {});
+    const limit = setTimeout(kill, timings.lost);
+    signal.addEventListener("abort", kill);
+    try {
+      const { answer, rest } = await readAnswer(ssh);
+      if (answer !== "present") {
+        const packed = await this.#pack(answer, soul_path);
+        await write(`${packed.length}\n`);
+        for (let at = 0; at < packed.length; at += CHUNK_BYTES) {
+          await write(packed.subarray(at, at + CHUNK_BYTES));
+        }
+      }
+      const messages = readMessages(FromSoulSchema, prefixed(rest, ssh.stdout));
+      const first = await messages.next();
+      if (first.done) throw await endOf(ssh);
+      return {
+        process: crypto.randomUUID(),
+        messages: untilEnd(prefixed(first.value, messages), ssh),
+        send: (message) =>
+          void (message.payload?.case === "receipt" ||
+            write(formatLine(FromKeeperSchema, message))),
+        close: () => {
+          const timer = setTimeout(kill, PARTING_MS);
+          void Promise.allSettled([writer.close(), ssh.exit]).then(() => clearTimeout(timer));
+        },
+      };
+    } catch (error) {
+      kill();
+      throw error;
+    } finally {
+      clearTimeout(limit);
+      signal.removeEventListener("abort", kill);
+    }
+  }
+
+  #pack(system: string, soulPath: string): Promise<Uint8Array> {
+    const fits = Deno.build.standalone &&
+      system.toLowerCase() === `${Deno.build.os} ${Deno.build.arch}`;
+    const path = this.#backends.config.push.executable ?? (fits ? Deno.execPath() : undefined);
+    if (path !== undefined) {
+      return this.#packed ??= Deno.readFile(path).then((bytes) =>
+        promisify(gzip)(bytes, { level: 1 })
+      );
+    }
+    throw new CodedError(
+      "failedPrecondition",
+      `This Keeper has no executable to send to ${system}: install version ${VERSION} as "${soulPath}" there, or set push.executable`,
+    );
+  }
+}
+
+async function readAnswer(ssh: Program): Promise<{ answer: string; rest: Uint8Array }> {
+  let head = Buffer.alloc(0);
+  for await (const chunk of ssh.stdout.values({ preventCancel: true })) {
+    head = Buffer.concat([head, chunk]);
+    const found = new RegExp(`^${MARK} ([ -~]*)\n`, "m").exec(head.toString("latin1"));
+    if (found) {
+      return { answer: found[1] ?? "", rest: head.subarray(found.index + found[0].length) };
+    }
+    if (head.length > MAX_BANNER_BYTES) {
+      throw new CodedError("unavailable", "Its login prints more than 64 KiB");
+    }
+  }
+  throw await endOf(ssh);
+}
+
+async function* prefixed<T>(first: T, others: AsyncIterable<T>): AsyncGenerator<T> {
+  yield first;
+  yield* others;
+}
+
+async function* untilEnd(
+  messages: AsyncIterable<FromSoul>,
+  ssh: Program,
+): AsyncGenerator<FromSoul> {
+  yield* messages;
+  throw await endOf(ssh);
+}
+
+async function endOf(ssh: Program): Promise<CodedError> {
+  const { code, stderr } = await ssh.exit;
+  const said = stderr.trim().slice(-600).replace(/\p{Cc}+/gu, " ");
+  const advice = said.includes("Host key verification failed")
+    ? " Pin its key in push.known_hosts_file, or name its authority in push.host_ca_refs"
+    : "";
+  return new CodedError(
+    "unavailable",
+    `ssh ended with code ${code}${said && `: ${said}`}${advice}`,
+  );
+}

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * What the shell of a host is told: start the agent that is there, or take one and remove it again.
+ *
+ * @module
+ */
+
+import { basename } from "node:path/posix";
+import { VERSION } from "../../../base/version.ts";
+
+/** Begins the line with which the command answers; a login script may print others before it. */
+export const MARK = "soul-stack:";
+
+function quoted(text: string): string {
+  return `'${text.replaceAll("'", `'\\''`)}'`;
+}
+
+/**
+ * It answers `present`, or with its system and machine. Then it reads a line with a number, and as
+ * many bytes of gzip. One line, so that any login shell passes it on.
+ */
+export function remoteCommand(soulPath: string, keeps: boolean): string {
+  const installed = `"$1" ${basename(soulPath) === "soul" ? "" : "soul "}apply`;
+  const script = [
+    `case " $("$1" version 2>/dev/null </dev/null) " in *" ${VERSION} "*) echo; echo ${MARK} present; exec ${installed};; esac`,
+    "set -e",
+    'd=$(mktemp -d "${TMPDIR:-/var/tmp}/soul.XXXXXXXX")',
+    `trap 'rm -rf "$d"' EXIT`,
+    "trap exit HUP INT TERM PIPE",
+    `echo; echo ${MARK} $(uname -sm)`,
+    "read -r size",
+    'head -c "$size" | gzip -d >"$d/batuta"',
+    'chmod 755 "$d/batuta"',
+    ...keeps ? ['cp "$d/batuta" "$1.$$"', 'mv -f "$1.$$" "$1"'] : [],
+    // The runtime keeps caches, which have to go with the folder.
+    'TMPDIR="$d" DENO_DIR="$d" "$d/batuta" soul apply',
+  ];
+  return `exec sh -c ${quoted(script.join("; "))} soul ${quoted(soulPath)}`;
+}

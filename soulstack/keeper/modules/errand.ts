@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * What a module of the Keeper is given.
+ *
+ * @module
+ */
+
+import type { KEEPER_STATES } from "../../destiny/modules/keeper_states.ts";
+import type { ParamsOf } from "../../destiny/modules/module_state.ts";
+import type { Host } from "../../soul/host/host.ts";
+import type { MemberRow } from "../store/runs.ts";
+import type { Actor } from "../store/audit.ts";
+import type { Queries } from "../store/database.ts";
+
+/** The run on whose behalf a module works. */
+export interface Mandate {
+  readonly run: string;
+  readonly incarnation: string;
+  readonly actor: Actor;
+  /** A transaction under its lease. */
+  readonly write: (work: (sql: Queries) => Promise<unknown>) => Promise<unknown>;
+  /** Makes hosts a part of it, and gives them with their facts. */
+  readonly adopt: (hosts: MemberRow[]) => Promise<MemberRow[]>;
+}
+
+export type States = typeof KEEPER_STATES;
+export type KeeperParams<Name extends keyof States> = ParamsOf<States[Name]>;
+export type Errand = Mandate & Pick<Host, "signal" | "isDryRun">;

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Tasks with `on: keeper`, applied by the code that an agent applies its tasks with.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import {
+  type FromKeeper,
+  FromKeeperSchema,
+  type FromSoul,
+  FromSoulSchema,
+  SoulprintFactsSchema,
+} from "../../../proto/gen/soul/keeper_pb.ts";
+import { MessageQueue } from "../../../rpc/stream/message_queue.ts";
+import { failure } from "../../soul/host/failure.ts";
+import type { Plan } from "../../soul/host/plan.ts";
+import { runSession } from "../../soul/session.ts";
+import type { Fleet } from "../fleet.ts";
+import type { Visit } from "../ledger/sender.ts";
+import type { Errand, KeeperParams, Mandate, States } from "./errand.ts";
+import { registerSouls } from "./soul.ts";
+import { makeSecrets, readSecret } from "./vault.ts";
+
+function withoutDriver(_: Fleet, { provider }: { provider: string }): never {
+  throw failure(
+    "no_driver",
+    `There is no driver for provider "${provider}": make the machines elsewhere, and add them with core.soul.registered`,
+  );
+}
+
+/** All of them may run twice, so a take-over repeats them. */
+const MODULES: {
+  readonly [Name in keyof States]: (
+    fleet: Fleet,
+    params: KeeperParams<Name>,
+    errand: Errand,
+  ) => Promise<Plan>;
+} = {
+  "core.soul.registered": registerSouls,
+  "core.vault.kv-read": readSecret,
+  "core.vault.kv-present": makeSecrets,
+  "core.cloud.created": withoutDriver,
+  "core.cloud.destroyed": withoutDriver,
+};
+
+export function startKeeperSession(fleet: Fleet, mandate: Mandate): Visit {
+  const [requests, messages] = [new MessageQueue<FromKeeper>({}), new MessageQueue<FromSoul>({})];
+  const stop = new AbortController();
+  runSession({
+    facts: create(SoulprintFactsSchema),
+    messages: requests,
+    send: (message) => messages.push(create(FromSoulSchema, message)),
+    signal: stop.signal,
+    findPlanner: (name) =>
+      Promise.resolve((params, { signal, isDryRun }) => {
+        if (Object.hasOwn(MODULES, name)) {
+          return MODULES[name as keyof States](fleet, params as never, {
+            ...mandate,
+            signal,
+            isDryRun,
+          });
+        }
+        if (name === "core.noop.run") return { steps: [], result: {} };
+        throw failure(
+          "not_on_keeper",
+          `Module "${name}" is the work of a host: leave "on: keeper" out`,
+        );
+      }),
+  }).then(() => messages.end(), (error) => messages.fail(error));
+  return {
+    messages,
+    process: "keeper",
+    send: (message) => requests.push(create(FromKeeperSchema, message)),
+    close: () => stop.abort(),
+  };
+}

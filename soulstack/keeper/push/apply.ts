@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * One destiny for listed hosts, without an incarnation: a run that commits nothing and locks nothing.
+ *
+ * @module
+ */
+
+import type { JsonObject } from "@bufbuild/protobuf";
+import type { Fleet } from "../fleet.ts";
+import { chooseMembers } from "../hosts/members.ts";
+import { problem } from "../problem.ts";
+import { startRun } from "../runs/start.ts";
+import { type Actor, writeAudit } from "../store/audit.ts";
+
+export interface Push {
+  readonly inventory: readonly string[];
+  /** `name@ref`. */
+  readonly destiny: string;
+  readonly input?: object | undefined;
+  readonly ssh_provider?: string | undefined;
+  readonly dry_run?: boolean | undefined;
+}
+
+/** Each host is reached by its own transport. */
+export async function pushDestiny(
+  fleet: Fleet,
+  actor: Actor,
+  { inventory, destiny, input = {}, ssh_provider, dry_run = false }: Push,
+): Promise<string> {
+  const [, name, ref] = /^([a-z][a-z0-9-]*)@(.+)$/.exec(destiny.trim()) ?? [];
+  if (name === undefined || ref === undefined) {
+    throw problem(
+      "validation-failed",
+      `A destiny is named as "name@ref": current value is "${destiny}"`,
+    );
+  }
+  const hosts = await chooseMembers(fleet.sql, { hosts: inventory.map((sid) => ({ sid })) });
+  for (const { ssh_target } of hosts) {
+    if (ssh_target && ssh_provider) ssh_target.ssh_provider = ssh_provider;
+    if (ssh_target) fleet.ssh.getIdentity(ssh_target);
+  }
+  const order = {
+    pin: await fleet.catalogue.pinDestiny(name, ref),
+    hosts,
+    input: input as JsonObject,
+    isDry: dry_run,
+    nowMs: Date.now(),
+  };
+  return await startRun(
+    fleet,
+    actor,
+    "push",
+    order,
+    (sql, run) =>
+      writeAudit(sql, actor, "push.applied", {
+        destiny,
+        dry_run,
+        inventory: hosts.map(({ sid }) => sid),
+      }, run),
+  );
+}

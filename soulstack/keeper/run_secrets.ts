@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * What runs do with Vault: read the secrets of services, add missing ones, and seal their rows.
+ *
+ * @module
+ */
+
+import { randomBytes } from "node:crypto";
+import { CodedError, codeOf, formatError } from "../../base/errors.ts";
+import type { Json } from "../destiny/value.ts";
+import type { Backends } from "./backends.ts";
+import { Seal } from "./ledger/seal.ts";
+
+/** Whoever may write a service must not become the Keeper by it. */
+function isClosed({ vault, postgres, redis, auth }: Backends["config"], path: string): boolean {
+  const own = [postgres.dsn_ref, redis.password_ref, auth.jwt.signing_key_ref];
+  const plain = (text: string) =>
+    text.replace(/^vault:|#.*/g, "").replace("/data/", "/").toLowerCase();
+  return own.some((reference) => reference && plain(reference) === plain(path)) ||
+    [`${vault.kv_mount}/keeper`, `${vault.kv_mount}/internal`].some((folder) =>
+      `${plain(path)}/`.startsWith(`${plain(folder)}/`)
+    );
+}
+
+/** The fields at a path, `null`, or why a source may not have them. Only an outage throws. */
+export async function fetchSecret({ vault, config }: Backends, path: string): Promise<Json> {
+  if (isClosed(config, path)) return `No source may use "${path}": it is the Keeper's own`;
+  try {
+    return await vault.read(path) as Json ?? null;
+  } catch (error) {
+    if (codeOf(error) === "unavailable") throw error;
+    return formatError(error);
+  }
+}
+
+/** Stores a field unless it is there, and gives what is there then. Instances take turns. */
+export function addField(
+  { sql: database, vault }: Backends,
+  path: string,
+  field: string,
+  value: string,
+): Promise<string> {
+  return database.begin(async (sql) => {
+    await sql`select pg_advisory_xact_lock(hashtextextended(${`vault ${path}`}, 0))`;
+    const fields = await vault.read(path) ?? {};
+    const there = Object.hasOwn(fields, field) ? String(fields[field] ?? "") : "";
+    if (there === "") await vault.write(path, { ...fields, [field]: value });
+    return there || value;
+  });
+}
+
+/** The first start makes the key. A later one with another key is refused. */
+export async function openSeal(backends: Backends): Promise<Seal> {
+  const { sql, vault, config } = backends;
+  const path = `${config.vault.kv_mount}/keeper/seal-key`;
+  const [check] = await sql`select sealed_text from seal_check`;
+  if (check === undefined) {
+    const seal = new Seal(await addField(backends, path, "key", randomBytes(32).toString("hex")));
+    await sql`
+      insert into seal_check (sealed_text) values (${
+      seal.close("check", "")
+    }) on conflict do nothing`;
+    return await openSeal(backends);
+  }
+  const seal = new Seal(String((await vault.read(path))?.key));
+  try {
+    seal.open("check", check.sealed_text);
+    return seal;
+  } catch {
+    throw new CodedError(
+      "failedPrecondition",
+      `Cannot start: "${path}" in Vault is not the key that the secrets in this database are sealed with; restore it`,
+    );
+  }
+}

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The one transaction in which a run ends: state, history, status and audit together, or the lock.
+ *
+ * @module
+ */
+
+import type { JsonObject } from "@bufbuild/protobuf";
+import { newUlid } from "../../../base/ulid.ts";
+import type { ValueMap } from "../../../lang/template/values.ts";
+import { formatFinding } from "../../destiny/finding.ts";
+import type { Secrets } from "../../destiny/secrets.ts";
+import { toJson } from "../../destiny/value.ts";
+import { writeAudit } from "../store/audit.ts";
+import type { Database, Queries } from "../store/database.ts";
+import { conceal } from "../store/incarnations.ts";
+import { jsonb, storableText } from "../store/records.ts";
+import { underLease } from "../store/run_ledger.ts";
+import { closeRunHosts, type RunHost, type RunRow } from "../store/runs.ts";
+import type { Verdict } from "../ledger/driver.ts";
+import type { Seal } from "../ledger/seal.ts";
+
+export type Ending = Verdict | { readonly kind: "fault"; readonly reason: string };
+
+const MAX_NAMED_HOSTS = 20;
+
+/** The only writer of states. */
+export async function commitState(
+  sql: Queries,
+  seal: Seal,
+  run: Pick<RunRow, "apply_id" | "incarnation" | "scenario" | "kind" | "commit" | "started_by">,
+  state: ValueMap,
+  secrets: Secrets,
+): Promise<void> {
+  const { shown, sealed } = conceal(
+    seal,
+    `${run.incarnation} state`,
+    toJson(state) as JsonObject,
+    secrets,
+  );
+  const isMigration = run.kind === "upgrade";
+  await sql`
+    with noted as (
+      insert into state_history
+        (history_id, incarnation, run, scenario, is_migration, state_before, state_after, changed_by)
+      select ${newUlid()}, name, last_run, ${run.scenario}, ${isMigration}, state,
+        ${jsonb(sql, shown)}, ${run.started_by}
+      from incarnations where name = ${run.incarnation} and last_run = ${run.apply_id}
+      returning incarnation, state_after)
+    update incarnations set state = state_after, sealed_state = ${sealed}, commit = ${run.commit},
+      status = ${isMigration ? "drift" : "ready"}, updated_at = now()
+    from noted where name = incarnation`;
+}
+
+async function reasonOf(
+  sql: Queries,
+  run: string,
+  ending: Ending,
+  failed: readonly RunHost[],
+): Promise<string | null> {
+  if (ending.kind === "fault") return ending.reason;
+  if (ending.kind === "lock" && ending.faults.length > 0) {
+    return ending.faults.map(formatFinding).join("\n");
+  }
+  const others = failed.length > 1 ? ` (${failed.length} hosts failed)` : "";
+  if (ending.kind === "commit") return failed[0] ? `${failed[0].error_summary}${others}` : null;
+  const [first] = await sql`
+    select sid, name, error from task_results
+    where run = ${run} and status in ('failed', 'timed_out') order by id limit 1`;
+  return `Task "${first?.name}" failed on ${first?.sid}${others}: ${first?.error}`;
+}
+
+/** Gives the result by which metrics count it. */
+export function endRun(
+  database: Database,
+  seal: Seal,
+  row: RunRow,
+  ending: Ending,
+): Promise<"ok" | "failed" | "locked"> {
+  const { apply_id: run, epoch, incarnation, scenario, kind } = row;
+  return underLease(database, { run, epoch }, async (sql) => {
+    const [now] = await sql`select cancel_requested from runs where apply_id = ${run}`;
+    const failure = now?.cancel_requested ? "cancelled" : "failed";
+    const hosts = await closeRunHosts(sql, run, failure);
+    const failed = hosts.filter(({ status }) => status !== "success" && status !== "no_match");
+    const reason = await reasonOf(sql, run, ending, failed);
+    const isPartial = kind === "push" && failure === "failed" &&
+      hosts.some(({ status }) => status === "success");
+    const status = reason === null ? "success" : isPartial ? "partial_failed" : failure;
+    const holds = incarnation !== null && !row.is_dry;
+    await sql`
+      update runs set status = ${status}, error = ${reason && storableText(reason)}, waiting = null,
+        finished_at = now(), sealed_secrets = null,
+        sealed_order = case when ${holds && reason !== null} then sealed_order end
+      where apply_id = ${run}`;
+    if (holds && reason !== null) {
+      const details = {
+        apply_id: run,
+        scenario,
+        reason,
+        failed_hosts: failed.slice(0, MAX_NAMED_HOSTS).map(({ sid }) => sid),
+      };
+      await sql`
+        update incarnations set status = ${kind === "destroy" ? "destroy_failed" : "error_locked"},
+          status_details = ${jsonb(sql, details)}, updated_at = now()
+        where name = ${incarnation} and last_run = ${run}`;
+    } else if (kind === "destroy") {
+      await sql`delete from incarnations where name = ${incarnation} and last_run = ${run}`;
+    } else if (ending.kind === "commit" && ending.state !== undefined) {
+      await commitState(sql, seal, row, ending.state, ending.secrets);
+    }
+    const event = kind === "push"
+      ? "push.completed"
+      : kind === "destroy"
+      ? "incarnation.destroy_completed"
+      : "incarnation.run_completed";
+    await writeAudit(sql, { aid: row.started_by, source: "keeper_internal" }, event, {
+      incarnation,
+      scenario,
+      status,
+      dry_run: row.is_dry,
+      hosts: hosts.length,
+      failed_hosts: failed.length,
+    }, run);
+    return reason === null ? "ok" : holds ? "locked" : "failed";
+  });
+}

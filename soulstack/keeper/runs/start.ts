@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Accepts a run: whatever can be known to be wrong refuses it before a row is written.
+ *
+ * @module
+ */
+
+import { newUlid } from "../../../base/ulid.ts";
+import { Findings } from "../../destiny/finding.ts";
+import { outlineOf } from "../../destiny/plan/outline.ts";
+import { checkOrder } from "../../destiny/plan/run.ts";
+import type { Secrets } from "../../destiny/secrets.ts";
+import type { Fleet } from "../fleet.ts";
+import { type Actor, writeAudit } from "../store/audit.ts";
+import type { Queries } from "../store/database.ts";
+import { shownOf } from "../store/incarnations.ts";
+import { jsonb } from "../store/records.ts";
+import { addRunHosts, type RunRow } from "../store/runs.ts";
+import { fetchSecret } from "../run_secrets.ts";
+import { loadOrder, type StoredOrder } from "./order.ts";
+import { PinnedSecrets } from "../ledger/pinned_secrets.ts";
+
+/** Without the facts of every host only the input is judged; the driver does the rest. */
+export async function judgeOrder(
+  fleet: Fleet,
+  actor: Actor,
+  order: StoredOrder,
+  isInputOnly: boolean,
+): Promise<{ secrets: Secrets; pinned: PinnedSecrets }> {
+  const { unit, orderWith } = await loadOrder(fleet.catalogue, order);
+  const findings = new Findings();
+  for (const { task: { action, node } } of outlineOf(unit.tasks).leaves) {
+    if (action.kind === "module" && action.state === undefined) {
+      findings.error(
+        node.place,
+        "module_unknown",
+        `Agents have the core modules only, and no "${action.module}"`,
+      );
+    }
+  }
+  findings.throwErrors();
+  const pinned = new PinnedSecrets((path) => fetchSecret(fleet, path));
+  const references = new Map<string, boolean>();
+  try {
+    return await pinned.settle((secrets) => {
+      checkOrder({
+        ...orderWith(secrets),
+        onReference: (path, isAllowed) => references.set(path, isAllowed),
+      }, isInputOnly);
+      return { secrets, pinned };
+    });
+  } finally {
+    for (const [path, allowed] of references) {
+      await writeAudit(fleet.sql, actor, "input.vault_resolved", {
+        path,
+        allowed,
+        incarnation: order.operation?.name ?? null,
+      });
+    }
+  }
+}
+
+/** `alongside` writes what has to begin with the run, or refuses it. Gives the run's identifier. */
+export async function startRun(
+  fleet: Fleet,
+  actor: Actor,
+  kind: RunRow["kind"],
+  order: StoredOrder,
+  alongside: (sql: Queries, run: string, secrets: Secrets) => Promise<unknown>,
+): Promise<string> {
+  const { pin, operation, input, hosts, isDry } = order;
+  const { secrets, pinned } = await judgeOrder(
+    fleet,
+    actor,
+    order,
+    hosts.some(({ facts }) => facts === null),
+  );
+  const [run, { seal }] = [newUlid(), fleet];
+  await fleet.sql.begin(async (sql) => {
+    await alongside(sql, run, secrets);
+    await sql`
+      insert into runs (apply_id, kind, incarnation, service, scenario, ref, commit, is_dry, input,
+        sealed_order, sealed_secrets, started_by, waiting)
+      values (${run}, ${kind}, ${operation?.name ?? null}, ${pin.name}, ${
+      operation?.scenario ?? ""
+    },
+        ${pin.ref}, ${pin.commit}, ${isDry}, ${jsonb(sql, shownOf(input, secrets))},
+        ${seal.closeJson(`${run} order`, order)}, ${
+      seal.closeJson(`${run} secrets`, pinned.values)
+    },
+        ${actor.aid}, 'starting')`;
+    await addRunHosts(sql, run, hosts);
+  });
+  fleet.newRuns.ring();
+  return run;
+}

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Wires the side of a Keeper that faces hosts: streams, runs and push.
+ *
+ * @module
+ */
+
+import type { Backends } from "./backends.ts";
+import { Bell } from "./cluster/bell.ts";
+import { Presence } from "./cluster/presence.ts";
+import { Ssh } from "./links/ssh.ts";
+import { createCounters } from "./counters.ts";
+import { Exchange } from "./links/exchange.ts";
+import { holdLeases } from "./runs/leases.ts";
+import type { Fleet } from "./fleet.ts";
+import { type AgentPorts, listenForAgents } from "./stream/listeners.ts";
+import { Streams } from "./stream/streams.ts";
+import { openSeal } from "./run_secrets.ts";
+
+export interface RunningFleet extends Fleet {
+  readonly ports: AgentPorts;
+  /** Hands its runs and agents over to the other instances. */
+  readonly stop: () => Promise<void>;
+}
+
+export async function startFleet(backends: Backends): Promise<RunningFleet> {
+  const { config, redis, log, metrics } = backends;
+  const [seal, stopping] = [await openSeal(backends), new AbortController()];
+  const presence = new Presence(redis, config.kid, config.timings.lease);
+  const fleet: Fleet = {
+    ...backends,
+    seal,
+    presence,
+    exchange: new Exchange(backends, seal),
+    ssh: new Ssh(backends),
+    counters: createCounters(metrics),
+    newRuns: new Bell(),
+    signal: stopping.signal,
+  };
+  const [streams, loops] = [new Streams(fleet), [] as Promise<void>[]];
+  const stop = async () => {
+    stopping.abort();
+    await Promise.all(loops);
+    await presence.leave().catch((error) =>
+      log.warn("lease of the instance not released", { error })
+    );
+  };
+  await presence.enter(log);
+  try {
+    const ports = listenForAgents(fleet, streams);
+    log.info("listening for agents", { address: `:${ports.bootstrap} :${ports.eventStream}` });
+    loops.push(streams.maintain(), fleet.exchange.work(fleet.signal), holdLeases(fleet));
+    return { ...fleet, ports, stop };
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+}

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The row of an incarnation, with the secrets of its spec and state out of sight.
+ *
+ * @module
+ */
+
+import type { JsonObject } from "@bufbuild/protobuf";
+import type { Secrets } from "../../destiny/secrets.ts";
+import { fromJson, toJson } from "../../destiny/value.ts";
+import { problem } from "../problem.ts";
+import type { Seal } from "../ledger/seal.ts";
+import type { Queries } from "./database.ts";
+import { mapTexts, storableText } from "./records.ts";
+
+export type IncarnationStatus =
+  | "ready"
+  | "applying"
+  | "error_locked"
+  | "migration_failed"
+  | "drift"
+  | "destroying"
+  | "destroy_failed";
+
+/** The statuses from which a run may begin. */
+export const FREE: readonly IncarnationStatus[] = ["ready", "drift"];
+
+/** Those that an operator has to release. */
+export const LOCKED: readonly IncarnationStatus[] = [
+  "error_locked",
+  "migration_failed",
+  "destroy_failed",
+];
+
+export interface Incarnation {
+  readonly name: string;
+  readonly service: string;
+  readonly ref: string;
+  readonly state_schema_version: number;
+  readonly status: IncarnationStatus;
+  readonly last_run: string | null;
+  readonly created_at: Date;
+  readonly spec: JsonObject;
+  readonly state: JsonObject;
+  /** The secrets in those two. */
+  readonly hidden: string[];
+}
+
+type Concealed = { value: JsonObject; hidden: string[] };
+
+/** What anybody may see of a value. */
+export function shownOf(value: JsonObject, secrets: Secrets): JsonObject {
+  const masked = mapTexts(value, (text) => storableText(secrets.mask(text)));
+  return toJson(secrets.maskValue(fromJson(masked))) as JsonObject;
+}
+
+/** A value for its two columns. One without a secret needs no key to be read again. */
+export function conceal(
+  seal: Seal,
+  owner: `${string} ${"spec" | "state"}`,
+  value: JsonObject,
+  secrets: Secrets,
+): { shown: JsonObject; sealed: string | null } {
+  const shown = shownOf(value, secrets);
+  if (JSON.stringify(shown) === JSON.stringify(value)) return { shown, sealed: null };
+  return {
+    shown,
+    sealed: seal.closeJson(
+      owner,
+      { value, hidden: secrets.listIn(fromJson(value)) } satisfies Concealed,
+    ),
+  };
+}
+
+/** Refuses one whose status is not among `allowed`; in a transaction it stays as it was read. */
+export async function getIncarnation(
+  sql: Queries,
+  seal: Seal,
+  name: string,
+  allowed: readonly IncarnationStatus[],
+): Promise<Incarnation> {
+  const [row] = await sql<(Incarnation & Record<"sealed_spec" | "sealed_state", string | null>)[]>`
+    select * from incarnations where name = ${name} for no key update`;
+  if (row === undefined) throw problem("not-found", `There is no incarnation "${name}"`);
+  const { status, last_run } = row;
+  if (!allowed.includes(status)) {
+    const advice = FREE.includes(status)
+      ? "it is not locked"
+      : LOCKED.includes(status)
+      ? `look at run ${last_run}, then unlock it with a reason`
+      : `wait for run ${last_run}, or cancel it`;
+    throw problem(
+      status === "migration_failed" ? "migration-failed" : "incarnation-locked",
+      `Incarnation "${name}" has status ${status}: ${advice}`,
+    );
+  }
+  const reveal = (key: "spec" | "state"): Concealed => {
+    const sealed = row[`sealed_${key}`];
+    return sealed === null
+      ? { value: row[key], hidden: [] }
+      : seal.openJson(`${name} ${key}`, sealed);
+  };
+  const [spec, state] = [reveal("spec"), reveal("state")];
+  return {
+    ...row,
+    spec: spec.value,
+    state: state.value,
+    hidden: [...spec.hidden, ...state.hidden],
+  };
+}
+
+/** Gives it to a run, if no other has had it since it was read. */
+export async function takeIncarnation(
+  sql: Queries,
+  seal: Seal,
+  read: Incarnation,
+  run: string,
+  status: IncarnationStatus,
+): Promise<void> {
+  const { name, last_run, created_at } = await getIncarnation(sql, seal, read.name, [
+    read.status,
+    ...FREE,
+  ]);
+  if (last_run !== read.last_run || created_at.getTime() !== read.created_at.getTime()) {
+    throw problem("incarnation-locked", `Incarnation "${name}" was changed meanwhile: try again`);
+  }
+  await sql`
+    update incarnations
+    set status = ${status}, status_details = null, last_run = ${run}, updated_at = now()
+    where name = ${name}`;
+}

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Values on their way into PostgreSQL, which takes neither NUL nor half a surrogate pair.
+ *
+ * @module
+ */
+
+import type postgres from "postgres";
+import type { Json } from "../../destiny/value.ts";
+import type { Queries } from "./database.ts";
+
+export function storableText(text: string): string {
+  return text.toWellFormed().replaceAll("\0", "\ufffd");
+}
+
+/** The same value with other texts and keys. */
+export function mapTexts(value: Json, change: (text: string) => string): Json {
+  if (typeof value === "string") return change(value);
+  if (value === null || typeof value !== "object") return value;
+  if (Array.isArray(value)) return value.map((item) => mapTexts(item, change));
+  return Object.fromEntries(
+    Object.entries(value).map(([key, item]) => [change(key), mapTexts(item, change)]),
+  );
+}
+
+/** Any number of rows as one parameter: a statement may have only 65,535. */
+export function jsonb(sql: Queries, value: object): postgres.Fragment {
+  return sql`${JSON.stringify(mapTexts(value as Json, storableText))}::text::jsonb`;
+}

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The ledger of runs in PostgreSQL.
+ *
+ * @module
+ */
+
+import { CodedError } from "../../../base/errors.ts";
+import {
+  type Answer,
+  END,
+  type Fate,
+  type Lease,
+  type Ledger,
+  type OpenRequest,
+  type RequestKey,
+} from "../ledger/ledger.ts";
+import type { Database, Queries } from "./database.ts";
+import { jsonb } from "./records.ts";
+
+/** A transaction during which nobody can take the run over. */
+export async function underLease<T>(
+  database: Database,
+  { run, epoch }: Lease,
+  work: (sql: Queries) => Promise<T>,
+): Promise<T> {
+  const { result } = await database.begin(async (sql) => {
+    const held = await sql`
+      select from runs where apply_id = ${run} and epoch = ${epoch} and status = 'applying'
+      for no key update`;
+    if (held.count === 0) throw new CodedError("conflict", `Run ${run} has another driver`);
+    return { result: await work(sql) };
+  });
+  return result;
+}
+
+export function runLedger(database: Database): Ledger {
+  return {
+    recall: async ({ run }) => ({
+      secrets: (await database`select sealed_secrets from runs where apply_id = ${run}`)[0]
+        ?.sealed_secrets ?? null,
+      requests: await database<(RequestKey & { digest: string })[]>`
+        select run, sid, passage, digest from run_requests where run = ${run}`,
+    }),
+    // A counter would not do: answers of several instances are not committed in its order.
+    hear: ({ run, epoch }) =>
+      database<Answer[]>`
+        update run_answers set heard_in = ${epoch} where run = ${run} and heard_in < ${epoch}
+        returning run, sid, passage, place, sealed_body`,
+    pinSecrets: (lease, sealed) =>
+      underLease(database, lease, async (sql) => {
+        await sql`update runs set sealed_secrets = ${sealed} where apply_id = ${lease.run}`;
+      }),
+    plan: (lease, requests, results) =>
+      underLease(database, lease, async (sql) => {
+        await sql`
+          with planned as (
+            insert into run_requests (run, sid, passage, route, digest, task_count, sealed_body, due_at)
+            select run, sid, passage, route, digest, task_count, sealed_body,
+              now() + delay_ms * interval '1 ms'
+            from jsonb_to_recordset(${
+          jsonb(sql, requests)
+        }) as given(run text, sid text, passage int,
+              route text, digest text, task_count int, sealed_body text, delay_ms float8)
+            on conflict do nothing)
+          insert into task_results
+            (run, sid, plan_index, name, module, place, status, attempts, notes, diff, error_code, error)
+          select ${lease.run}, sid, plan_index, name, module, place, status, attempts, notes, diff,
+            error_code, error
+          from jsonb_populate_recordset(null::task_results, ${jsonb(sql, results)})
+          on conflict do nothing`;
+      }),
+    listOpen: (withDispatched) =>
+      database<OpenRequest[]>`
+        select run, sid, passage, route, process, cancel_requested as is_cancelled,
+          coalesce(extract(epoch from now() - dispatched_at) * 1000, 0)::float8 as age_ms
+        from run_requests request join runs on apply_id = run
+        where request.status = 'planned' and due_at <= now() and not cancel_requested
+          or request.status = 'dispatched' and ${withDispatched}`,
+    dispatch: (claims) =>
+      database<Awaited<ReturnType<Ledger["dispatch"]>>>`
+        update run_requests request
+        set status = 'dispatched', process = claim.process, attempt = request.attempt + 1,
+          dispatched_at = coalesce(request.dispatched_at, now())
+        from jsonb_populate_recordset(null::run_requests, ${jsonb(database, claims)}) claim
+        where (request.run, request.sid, request.passage) = (claim.run, claim.sid, claim.passage)
+          and (request.status = 'planned'
+            or request.status = 'dispatched' and request.process = claim.process)
+        returning request.run, request.sid, request.passage, request.route, request.attempt,
+          request.sealed_body`,
+    answer: (answers, fate, lease) =>
+      lease === undefined
+        ? storeAnswers(database, answers, fate)
+        : underLease(database, lease, (sql) => storeAnswers(sql, answers, fate)),
+  };
+}
+
+/** Each request is found by its key: statistics know nothing of rows that live for a second. */
+async function storeAnswers(sql: Queries, answers: readonly Answer[], fate: Fate): Promise<void> {
+  await sql`
+    with taken as (
+      select given.* from jsonb_populate_recordset(null::run_answers, ${jsonb(sql, answers)}) given,
+        lateral (
+          select status, task_count from run_requests
+          where (run, sid, passage) = (given.run, given.sid, given.passage)
+          offset 0 for no key update) request
+      where status = ${fate === "unsent" ? "planned" : "dispatched"} and place < task_count),
+    ended as (
+      update run_requests request set status = ${fate}, sealed_body = null from taken
+      where (request.run, request.sid, request.passage) = (taken.run, taken.sid, taken.passage)
+        and place = ${END})
+    insert into run_answers (run, sid, passage, place, sealed_body)
+    select run, sid, passage, place, sealed_body from taken on conflict do nothing`;
+}

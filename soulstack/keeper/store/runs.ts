@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The row of a run from its lease to its end.
+ *
+ * @module
+ */
+
+import type { JsonObject } from "@bufbuild/protobuf";
+import type { Queries } from "./database.ts";
+import { jsonb } from "./records.ts";
+
+export type SshTarget = {
+  ssh_port?: number;
+  ssh_user?: string;
+  soul_path?: string;
+  ssh_provider?: string | null;
+};
+
+export type MemberRow = {
+  sid: string;
+  role: string;
+  covens: string[];
+  traits: JsonObject;
+  /** `null` until its agent has told them; over SSH they are asked for in each run. */
+  facts: JsonObject | null;
+  /** `null` for a host with an agent. */
+  ssh_target: SshTarget | null;
+};
+
+export interface RunRow {
+  readonly apply_id: string;
+  readonly kind: "scenario" | "destroy" | "drift" | "upgrade" | "push";
+  readonly incarnation: string | null;
+  readonly scenario: string;
+  readonly commit: string;
+  readonly is_dry: boolean;
+  readonly sealed_order: string;
+  readonly epoch: number;
+  readonly started_by: string | null;
+  readonly started_at: Date;
+}
+
+export interface RunHost {
+  readonly sid: string;
+  readonly status: "success" | "failed" | "cancelled" | "orphaned" | "no_match";
+  readonly error_summary: string | null;
+}
+
+/** A new lease, if the run is free or the holder's own: its late writes must fail like any other's. */
+export async function takeRun(
+  sql: Queries,
+  run: string,
+  holder: string,
+  leaseMs: number,
+): Promise<RunRow | undefined> {
+  const [row] = await sql<RunRow[]>`
+    update runs
+    set driver = ${holder}, driver_until = now() + ${leaseMs} * interval '1 ms', epoch = epoch + 1
+    where apply_id = ${run} and status = 'applying' and (driver_until <= now() or driver = ${holder})
+    returning *`;
+  return row;
+}
+
+export async function addRunHosts(
+  sql: Queries,
+  run: string,
+  hosts: readonly MemberRow[],
+): Promise<void> {
+  const rows = hosts.map(({ sid, ssh_target }) => ({ sid, ssh_target }));
+  await sql`
+    insert into run_hosts (run, sid, ssh_target)
+    select ${run}, sid, ssh_target from jsonb_populate_recordset(null::run_hosts, ${
+    jsonb(sql, rows)
+  })
+    on conflict do nothing`;
+}
+
+/** Notes the hosts that a run never reached, each with its reason. */
+export async function failRunHosts(
+  sql: Queries,
+  run: string,
+  reasons: ReadonlyMap<string, string>,
+): Promise<void> {
+  await sql`
+    update run_hosts set status = 'failed', error_summary = value
+    from jsonb_each_text(${
+    jsonb(sql, Object.fromEntries(reasons))
+  }) where run = ${run} and sid = key`;
+}
+
+/** Sums up each host, and removes the requests and answers. */
+export async function closeRunHosts(
+  sql: Queries,
+  run: string,
+  failure: "failed" | "cancelled",
+): Promise<RunHost[]> {
+  await sql`
+    update run_hosts host set (status, passage, attempt, error_summary, failed_plan_index) = (
+      select case when last.status in ('orphaned', 'dispatched') then 'orphaned'
+          when fault.plan_index is not null or last.status = 'planned' then ${failure}
+          when last.passage is null then 'no_match' else 'success' end,
+        last.passage, last.attempt, fault.error, fault.plan_index
+      from (select) one
+      left join (
+        select status, passage, attempt from run_requests where run = host.run and sid = host.sid
+        order by passage desc limit 1) last on true
+      left join (
+        select plan_index, error from task_results
+        where run = host.run and sid = host.sid and status in ('failed', 'timed_out')
+        order by plan_index limit 1) fault on true)
+    where run = ${run} and status = 'applying'`;
+  await sql`delete from run_requests where run = ${run}`;
+  return await sql<RunHost[]>`
+    select sid, status, error_summary from run_hosts where run = ${run} order by sid`;
+}

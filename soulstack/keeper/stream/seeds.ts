@@ -1,0 +1,202 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Certificates of agents: the first for a token, the next for the one before. Rows hold fingerprints.
+ *
+ * Vault signs before the transaction begins: a certificate without a row opens nothing, and a token
+ * stays good when signing fails.
+ *
+ * @module
+ */
+
+// @peculiar/x509 finds its implementations through decorators, which need this polyfill first.
+import "reflect-metadata";
+import { Buffer } from "node:buffer";
+import { createHash, X509Certificate } from "node:crypto";
+import { type Timestamp, timestampFromDate } from "@bufbuild/protobuf/wkt";
+import { Pkcs10CertificateRequest, SubjectAlternativeNameExtension } from "@peculiar/x509";
+import { CodedError } from "../../../base/errors.ts";
+import type { BootstrapRequest } from "../../../proto/gen/soul/keeper_pb.ts";
+import { parseSid, SID_FORM } from "../../destiny/modules/sid.ts";
+import type { Backends } from "../backends.ts";
+import { CHANNELS } from "../cluster/channels.ts";
+import { hashOfToken, lockHost } from "../hosts/registry.ts";
+import { writeAudit } from "../store/audit.ts";
+import type { Queries } from "../store/database.ts";
+
+const AGENT = { aid: null, source: "soul_grpc" } as const;
+const ALTERNATIVE_NAMES = "2.5.29.17";
+const MAX_REQUEST_BYTES = 8192;
+
+export interface IssuedSeed {
+  readonly certificatePem: Uint8Array;
+  readonly caChainPem: Uint8Array;
+  readonly notAfter: Timestamp;
+}
+
+/** Who is at the other end of a stream. */
+export interface Identity {
+  readonly sid: string;
+  readonly fingerprint: string;
+}
+
+function fingerprintOf({ publicKey }: X509Certificate): string {
+  return createHash("sha256").update(publicKey.export({ type: "spki", format: "der" })).digest(
+    "hex",
+  );
+}
+
+async function isRequestOf(sid: string, pem: string): Promise<boolean> {
+  const request = new Pkcs10CertificateRequest(pem);
+  const names = request.getExtensions(ALTERNATIVE_NAMES).flatMap(({ rawData }) =>
+    new SubjectAlternativeNameExtension(rawData).names.items
+  ).map(({ type, value }) => `${type}:${value}`);
+  return request.subject === `CN=${sid}` && names.join() === `dns:${sid}` &&
+    (request.publicKey.algorithm as EcKeyAlgorithm).namedCurve === "P-256" &&
+    await request.verify();
+}
+
+async function readRequest(sid: string, bytes: Uint8Array): Promise<string> {
+  const pem = new TextDecoder().decode(bytes);
+  if (bytes.length <= MAX_REQUEST_BYTES && await isRequestOf(sid, pem).catch(() => false)) {
+    return pem;
+  }
+  throw new CodedError(
+    "invalidArgument",
+    `The signing request must be PEM, signed by its ECDSA P-256 key, with "${sid}" as common name and as only DNS name`,
+  );
+}
+
+async function issue(
+  { vault, config, sql: database }: Backends,
+  sid: string,
+  request: string,
+  status: "active" | "issued",
+  makeWay: (sql: Queries) => Promise<void>,
+): Promise<IssuedSeed> {
+  const { certificate, chain, serial } = await vault.sign(request, sid, config.timings.seed_ttl)
+    .catch((cause) => {
+      throw new CodedError("unavailable", "Cannot have the certificate signed", { cause });
+    });
+  const parsed = new X509Certificate(certificate);
+  const [fingerprint, end] = [fingerprintOf(parsed), new Date(parsed.validTo)];
+  await database.begin(async (sql) => {
+    await lockHost(sql, sid);
+    await makeWay(sql);
+    await sql`update soul_seeds set status = 'orphaned' where sid = ${sid} and status = 'issued'`;
+    const made = await sql`
+      insert into soul_seeds (fingerprint, sid, serial, status, expires_at, issued_by)
+      values (${fingerprint}, ${sid}, ${serial}, ${status}, ${end}, ${config.kid})
+      on conflict do nothing`;
+    if (made.count === 0) {
+      throw new CodedError("invalidArgument", "The key was used before: make a new one");
+    }
+    await writeAudit(sql, AGENT, status === "active" ? "soul.onboarded" : "soul.seed-rotated", {
+      sid,
+      fingerprint,
+    });
+  });
+  return {
+    certificatePem: Buffer.from(certificate),
+    caChainPem: Buffer.from(chain),
+    notAfter: timestampFromDate(end),
+  };
+}
+
+/** A stranger gets the same words for every reason; the true one is in the log. */
+export async function onboard(
+  backends: Backends,
+  { sid, bootstrapToken, csrPem }: BootstrapRequest,
+): Promise<IssuedSeed> {
+  if (parseSid(sid) !== sid) throw new CodedError("invalidArgument", `The SID must be ${SID_FORM}`);
+  const [request, hash] = [await readRequest(sid, csrPem), hashOfToken(bootstrapToken)];
+  const check = async (sql: Queries) => {
+    const [{ reason } = { reason: "the token is unknown" }] = await sql<
+      { reason: string | null }[]
+    >`
+      select case when sid <> ${sid} then 'the token is that of another host'
+        when used_at is not null then 'the token was used'
+        when expires_at <= now() then 'the token has expired'
+        when transport <> 'agent' then 'the host is reached by SSH' end as reason
+      from bootstrap_tokens join souls using (sid) where token_hash = ${hash}`;
+    if (reason === null) return;
+    backends.log.warn("onboarding refused", { host: sid, reason });
+    throw new CodedError(
+      "permissionDenied",
+      `The token is not good for "${sid}": it works once, for its own host, until it expires; have another one issued`,
+    );
+  };
+  await check(backends.sql);
+  const seed = await issue(backends, sid, request, "active", async (sql) => {
+    await check(sql);
+    await sql`
+      update bootstrap_tokens set used_at = now(), used_by = ${backends.config.kid}
+      where token_hash = ${hash}`;
+    await sql`update soul_seeds set status = 'superseded' where sid = ${sid} and status = 'active'`;
+    await sql`update souls set status = 'connected' where sid = ${sid}`;
+  });
+  backends.signals.send(CHANNELS.revoked, sid);
+  return seed;
+}
+
+/** The old certificate stays good until the new one is shown: a lost reply locks nobody out. */
+export async function rotate(
+  backends: Backends,
+  { sid, fingerprint }: Identity,
+  csrPem: Uint8Array,
+): Promise<IssuedSeed> {
+  return await issue(backends, sid, await readRequest(sid, csrPem), "issued", async (sql) => {
+    if ((await listGood(sql, [fingerprint])).size === 0) throw refusalOf(sid);
+  });
+}
+
+export function refusalOf(sid: string, status = "revoked, replaced or expired"): CodedError {
+  return new CodedError(
+    "permissionDenied",
+    `The certificate of "${sid}" is ${status}: onboard the host with a new token and "soul init --force"`,
+  );
+}
+
+/** The owner of a certificate that TLS has verified, and the digest of its stored facts. */
+export async function identify(
+  { sql: database }: Backends,
+  certificate: X509Certificate | undefined,
+): Promise<Identity & { factsDigest: string | null }> {
+  const sid = parseSid(/^DNS:(.*)$/.exec(certificate?.subjectAltName ?? "")?.[1] ?? "");
+  if (certificate === undefined || sid === undefined) {
+    throw new CodedError("permissionDenied", "The certificate must name one host");
+  }
+  const fingerprint = fingerprintOf(certificate);
+  const read = async (sql: Queries) => {
+    const [row] = await sql`
+      select seed.status, transport, facts_digest from soul_seeds seed join souls using (sid)
+      where fingerprint = ${fingerprint} and sid = ${sid}`;
+    if (!row || !["issued", "active"].includes(row.status)) {
+      throw refusalOf(sid, row?.status ?? "unknown");
+    }
+    if (row.transport === "agent") return row;
+    throw new CodedError(
+      "permissionDenied",
+      `Host "${sid}" is reached by SSH: stop its agent, or change its transport`,
+    );
+  };
+  const { status, facts_digest: factsDigest } = await read(database);
+  if (status === "issued") {
+    await database.begin(async (sql) => {
+      await lockHost(sql, sid);
+      await read(sql);
+      await sql`update soul_seeds set status = 'superseded' where sid = ${sid} and status = 'active'`;
+      await sql`update soul_seeds set status = 'active' where fingerprint = ${fingerprint}`;
+    });
+  }
+  return { sid, fingerprint, factsDigest };
+}
+
+/** Those fingerprints that may keep a stream. */
+export async function listGood(sql: Queries, fingerprints: string[]): Promise<Set<string>> {
+  const rows = await sql`
+    select fingerprint from soul_seeds seed join souls using (sid)
+    where fingerprint = any(${fingerprints}) and seed.status = 'active' and expires_at > now()
+      and transport = 'agent'`;
+  return new Set(rows.map((row) => row.fingerprint));
+}

@@ -1,0 +1,231 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The streams that agents hold to this instance, one each. Coming, staying and going write to Redis
+ * only; PostgreSQL hears of an agent when it has something new to tell.
+ *
+ * @module
+ */
+
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { timestampNow } from "@bufbuild/protobuf/wkt";
+import { systemClock } from "../../../base/clock.ts";
+import { CodedError } from "../../../base/errors.ts";
+import { newUlid } from "../../../base/ulid.ts";
+import type { FromKeeperSchema, FromSoul, Hello } from "../../../proto/gen/soul/keeper_pb.ts";
+import type { CallContext } from "../../../rpc/grpc/service.ts";
+import { MessageQueue } from "../../../rpc/stream/message_queue.ts";
+import { Bell, repeat } from "../cluster/bell.ts";
+import { CHANNELS } from "../cluster/channels.ts";
+import type { Fleet } from "../fleet.ts";
+import { type Soulprint, soulprintOf, storeSoulprints } from "../hosts/soulprints.ts";
+import { nameOf } from "../ledger/ledger.ts";
+import type { Link } from "../ledger/sender.ts";
+import { identify, type Identity, listGood, refusalOf, rotate } from "./seeds.ts";
+
+type Reply = MessageInitShape<typeof FromKeeperSchema>;
+
+interface Stream extends Link, Identity {
+  readonly end: (error: CodedError) => void;
+  /** Of the stored facts, until the first report. */
+  factsDigest: string | null;
+  isRotating: boolean;
+}
+
+/** After so many an instance sends its agents on to one that reaches PostgreSQL and Redis. */
+const MAX_FAILED_RENEWALS = 3;
+
+/** What an agent may know of an error: only what it can mend. */
+export function forAgent({ log }: Fleet, error: unknown): CodedError {
+  if (
+    error instanceof CodedError &&
+    ["permissionDenied", "alreadyExists", "invalidArgument", "cancelled"].includes(error.code)
+  ) return error;
+  log.warn("agent not served", { error });
+  return new CodedError(
+    "unavailable",
+    "The Keeper cannot use one of its services: its log says which; try again",
+  );
+}
+
+function taken(sid: string): CodedError {
+  return new CodedError(
+    "alreadyExists",
+    `Host "${sid}" has a stream already: if this lasts, two agents share its certificate`,
+  );
+}
+
+export class Streams {
+  readonly #fleet: Fleet;
+  readonly #streams = new Map<string, Stream>();
+  readonly #prints = new Map<string, Soulprint>();
+  readonly #printsBell = new Bell();
+  #failures = 0;
+
+  constructor(fleet: Fleet) {
+    this.#fleet = fleet;
+  }
+
+  serve(messages: AsyncIterable<FromSoul>, context: CallContext): AsyncIterable<Reply> {
+    const replies = new MessageQueue<Reply>({});
+    this.#converse(messages, context, replies).then(
+      () => replies.end(),
+      (error) => context.ended ? replies.end() : replies.fail(forAgent(this.#fleet, error)),
+    );
+    return replies;
+  }
+
+  /** Keeps leases and facts up to date until the instance stops. */
+  async maintain(): Promise<void> {
+    const [fleet, bell] = [this.#fleet, new Bell()];
+    const everyMs = fleet.config.timings.lease / 3;
+    const unsubscribe = fleet.signals.on(
+      CHANNELS.revoked,
+      (sid) => this.#streams.has(sid) && bell.ring(),
+    );
+    await Promise.all([
+      repeat(fleet, { failure: "presence not renewed", everyMs, bell }, () => this.#renew()),
+      repeat(fleet, { failure: "facts not stored", everyMs, bell: this.#printsBell }, async () => {
+        const prints = [...this.#prints.values()];
+        await storeSoulprints(fleet.sql, prints);
+        for (const print of prints) {
+          if (this.#prints.get(print.sid) === print) this.#prints.delete(print.sid);
+        }
+      }),
+    ]);
+    unsubscribe();
+  }
+
+  async #renew(): Promise<void> {
+    const { presence, sql } = this.#fleet;
+    try {
+      await presence.stay();
+      const streams = [...this.#streams.values()];
+      const lost = new Set(
+        await presence.hold(
+          streams.map((each) => [each.sid, Math.round(Date.now() - each.silentMs())]),
+        ),
+      );
+      const good = await listGood(sql, streams.map(({ fingerprint }) => fingerprint));
+      for (const { sid, fingerprint, end } of streams) {
+        if (!good.has(fingerprint)) end(refusalOf(sid));
+        else if (lost.has(sid)) end(taken(sid));
+      }
+      this.#failures = 0;
+    } catch (error) {
+      if (++this.#failures >= MAX_FAILED_RENEWALS) {
+        for (const { end } of this.#streams.values()) {
+          end(new CodedError("unavailable", "The Keeper has lost PostgreSQL or Redis"));
+        }
+      }
+      throw error;
+    }
+  }
+
+  async #converse(
+    messages: AsyncIterable<FromSoul>,
+    context: CallContext,
+    replies: MessageQueue<Reply>,
+  ): Promise<void> {
+    const { presence, exchange, counters, config, signal, log } = this.#fleet;
+    const identity = await identify(this.#fleet, context.peerCertificate);
+    const { sid } = identity;
+    let stream: Stream | undefined;
+    try {
+      for await (const message of messages) {
+        if (context.ended) return;
+        counters.messages.inc({ direction: "received" });
+        if (stream !== undefined) this.#take(stream, message);
+        else if (message.payload.case === "hello") {
+          stream = this.#open(identity, message.payload.value, context, replies);
+          if ((await presence.hold([[sid, Date.now()]])).length > 0) throw taken(sid);
+          stream.send({
+            payload: {
+              case: "helloReply",
+              value: { sessionId: newUlid(), kid: config.kid, serverTime: timestampNow() },
+            },
+          });
+          log.debug("agent connected", { host: sid, address: context.remoteAddress });
+        } else throw new CodedError("invalidArgument", "A stream begins with Hello");
+        while (exchange.sender.isFull && !signal.aborted) await systemClock.sleep(100, signal);
+      }
+    } finally {
+      if (stream !== undefined) exchange.sender.detach(stream);
+      if (stream !== undefined && this.#streams.get(sid) === stream) {
+        this.#streams.delete(sid);
+        counters.streams.set(this.#streams.size);
+        // The lease ends by itself too, and all of them with that of the instance.
+        if (!signal.aborted) presence.release(sid).catch(() => {});
+      }
+    }
+  }
+
+  #open(
+    identity: Awaited<ReturnType<typeof identify>>,
+    hello: Hello,
+    context: CallContext,
+    replies: MessageQueue<Reply>,
+  ): Stream {
+    const [{ sid }, { counters }] = [identity, this.#fleet];
+    if (hello.sidEcho !== sid) {
+      throw new CodedError(
+        "permissionDenied",
+        `The certificate is that of "${sid}": a host with another name is a new one, to be registered and onboarded`,
+      );
+    }
+    // An agent that promises nothing counts as restarted with each stream.
+    const process = /^[\w-]{1,64}$/.test(hello.process) ? hello.process : newUlid();
+    const before = this.#streams.get(sid);
+    if (before?.fingerprint === identity.fingerprint && before.process !== process) {
+      throw taken(sid);
+    }
+    before?.end(taken(sid));
+    const stream: Stream = {
+      ...identity,
+      process,
+      route: sid,
+      known: new Set(),
+      isRotating: false,
+      silentMs: () => performance.now() - (context.lastReadMs ?? 0),
+      end: (error) => context.fail(error),
+      send: (message) => {
+        counters.messages.inc({ direction: "sent" });
+        if (message.payload?.case === "applyRequest") {
+          counters.dispatches.inc({ result: context.ended ? "lost" : "sent" });
+        }
+        replies.push(message);
+      },
+    };
+    counters.streams.set(this.#streams.set(sid, stream).size);
+    return stream;
+  }
+
+  #take(stream: Stream, message: FromSoul): void {
+    const [{ exchange, log }, { sid }, { payload }] = [this.#fleet, stream, message];
+    if (payload.case === "wardRoster") {
+      for (const { applyId: run, passage } of payload.value.active) {
+        if (/^\w{26}$/.test(run)) stream.known.add(nameOf({ run, sid, passage }));
+      }
+      exchange.attach(stream);
+    } else if (payload.case === "soulprintReport") {
+      const print = soulprintOf(sid, payload.value);
+      if (print === undefined) {
+        return log.warn("facts are empty or larger than 256 KiB", { host: sid });
+      }
+      if (print.facts_digest !== stream.factsDigest) {
+        this.#prints.set(sid, print);
+        this.#printsBell.ring();
+      }
+      stream.factsDigest = null;
+    } else if (payload.case === "seedRotationRequest" && !stream.isRotating) {
+      stream.isRotating = true;
+      rotate(this.#fleet, stream, payload.value.csrPem).then(
+        (value) => stream.send({ payload: { case: "seedRotationReply", value } }),
+        (error) => {
+          stream.isRotating = false;
+          log.warn("certificate not rotated", { host: sid, error });
+        },
+      );
+    } else exchange.receive(stream, message);
+  }
+}

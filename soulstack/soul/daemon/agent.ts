@@ -1,0 +1,269 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * `soul run`: one session for the life of the process, and at any time one stream to some Keeper.
+ *
+ * @module
+ */
+
+import { X509Certificate } from "node:crypto";
+import { timestampNow } from "@bufbuild/protobuf/wkt";
+import { systemClock } from "../../../base/clock.ts";
+import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log.ts";
+import { backoffMs } from "../../../base/retry.ts";
+import { VERSION } from "../../../base/version.ts";
+import { formatHostPort } from "../../../lang/host_port.ts";
+import type { FromKeeper, SoulprintFacts } from "../../../proto/gen/soul/keeper_pb.ts";
+import { MessageQueue } from "../../../rpc/stream/message_queue.ts";
+import { MAX_TIMER_MS } from "../host/deadline.ts";
+import { runSession } from "../session.ts";
+import { type Told, Ward } from "../ward.ts";
+import type { Endpoint, SoulConfig } from "./config.ts";
+import { dialKeeper, inTurn } from "./dial.ts";
+import { findSeed, type Seed, writeSeed } from "./seed.ts";
+
+export interface AgentOptions {
+  readonly config: SoulConfig;
+  readonly sid: string;
+  readonly log: Logger;
+  readonly collectFacts: () => Promise<SoulprintFacts>;
+  /** Cancels the task at work and ends the agent. */
+  readonly signal: AbortSignal;
+  /** The time by which its certificate is judged. */
+  readonly nowMs?: () => number;
+}
+
+/** One stream. */
+interface Conversation {
+  readonly endpoint: Endpoint;
+  readonly seed: Seed;
+  readonly outbox: MessageQueue<Told>;
+  readonly end: AbortController;
+  /** One key for all tries on this stream, so that a late reply fits too. */
+  rotation?: { key: string; csrPem: Uint8Array };
+}
+
+const WORTH_A_RETRY = ["unavailable", "deadlineExceeded", "internal", "unknown", "aborted"];
+const ROTATE_BEFORE_MS = 86_400_000;
+const LEASE_PAUSE_MS = 3000;
+const PARTING_MS = 2000;
+
+/** Throws only where it cannot begin. */
+export function runAgent(options: AgentOptions): Promise<void> {
+  return new Agent(options).run();
+}
+
+class Agent {
+  readonly #options: AgentOptions;
+  readonly #ward = new Ward();
+  readonly #work = new MessageQueue<FromKeeper>({});
+  readonly #gone = new AbortController();
+  readonly #nowMs: () => number;
+  /** The last fault of each endpoint, which is logged once. */
+  readonly #faults = new Map<Endpoint, string>();
+  #rotatedMs = -Infinity;
+
+  constructor(options: AgentOptions) {
+    [this.#options, this.#nowMs] = [options, options.nowMs ?? Date.now];
+  }
+
+  async run(): Promise<void> {
+    const { signal, collectFacts } = this.#options;
+    this.#getSeed();
+    const facts = await collectFacts();
+    const dialling = this.#keepDialling();
+    try {
+      await runSession({
+        facts,
+        signal,
+        messages: this.#work,
+        send: (message) => this.#ward.tell(message),
+      });
+      for (let ms = 0; ms < PARTING_MS && !this.#ward.isIdle; ms += 20) await systemClock.sleep(20);
+    } finally {
+      this.#gone.abort();
+      await dialling;
+    }
+  }
+
+  /** Read for each stream, so that `soul init --force` needs no restart. */
+  #getSeed(): Seed {
+    const { sid, config: { paths } } = this.#options;
+    const seed = findSeed(paths.seed);
+    const refuse = (message: string) => new CodedError("failedPrecondition", message);
+    if (seed === undefined) {
+      throw refuse(`This host is not onboarded, "${paths.seed}" has no SoulSeed: run "soul init"`);
+    }
+    const { subjectAltName, validTo } = new X509Certificate(seed.cert);
+    if (subjectAltName !== `DNS:${sid}`) {
+      throw refuse(
+        `The SoulSeed is for ${subjectAltName}, this host is "${sid}": register the new name and run "soul init --force"`,
+      );
+    }
+    if (Date.parse(validTo) < this.#nowMs()) {
+      throw refuse(
+        `The SoulSeed expired on ${validTo}: have a token issued and run "soul init --force"`,
+      );
+    }
+    return seed;
+  }
+
+  async #keepDialling(): Promise<void> {
+    const { initial, max, jitter } = this.#options.config.keeper.retry.backoff;
+    for (let round = 1; !this.#gone.signal.aborted; round++) {
+      const codes = await this.#tryAll();
+      if (codes.length === 0) round = 1;
+      const maximumMs = Math.min(
+        max,
+        codes.includes("alreadyExists") ? LEASE_PAUSE_MS : MAX_TIMER_MS,
+      );
+      await systemClock.sleep(
+        backoffMs(round, { initialMs: initial, maximumMs, random: jitter ? Math.random : () => 0 }),
+        this.#gone.signal,
+      );
+    }
+  }
+
+  /** Gives the codes of the refusals; none after a stream that was accepted. */
+  async #tryAll(): Promise<string[]> {
+    const [{ log, config: { keeper } }, codes] = [this.#options, [] as string[]];
+    for (const endpoint of inTurn(keeper.endpoints)) {
+      const address = formatHostPort({ host: endpoint.host, port: endpoint.event_stream_port });
+      for (let tries = keeper.retry.max_attempts; tries > 0; tries--) {
+        try {
+          await this.#converse(endpoint, address);
+          return [];
+        } catch (error) {
+          if (this.#gone.signal.aborted) return [];
+          const [code, text] = [codeOf(error) ?? "unknown", formatError(error)];
+          if (this.#faults.get(endpoint) !== text) {
+            log.warn("keeper not reached", { address, error });
+          }
+          this.#faults.set(endpoint, text);
+          codes.push(code);
+          if (!WORTH_A_RETRY.includes(code)) break;
+        }
+      }
+    }
+    return codes;
+  }
+
+  /** Throws unless the Keeper has accepted the stream. */
+  async #converse(endpoint: Endpoint, address: string): Promise<void> {
+    const { config, sid, log } = this.#options;
+    const own = this.#getSeed();
+    // Vault may know only an intermediate authority; a host that has lost the file has the chain.
+    const seed = {
+      ...own,
+      ca: `${own.ca}\n${await Deno.readTextFile(config.keeper.tls.ca).catch(() => "")}`,
+    };
+    const talk: Conversation = {
+      endpoint,
+      seed,
+      outbox: new MessageQueue({}),
+      end: new AbortController(),
+    };
+    const signal = AbortSignal.any([talk.end.signal, this.#gone.signal]);
+    const client = dialKeeper(config, endpoint.host, endpoint.event_stream_port, seed);
+    const timer = setTimeout(() => talk.end.abort(), config.keeper.retry.handshake_timeout);
+    let chores: Promise<unknown> | undefined;
+    talk.outbox.push({
+      payload: {
+        case: "hello",
+        value: { sidEcho: sid, soulVersion: VERSION, process: this.#ward.process },
+      },
+    });
+    this.#ward.attach((message) => talk.outbox.push(message));
+    try {
+      for await (const message of client.eventStream(talk.outbox, { signal })) {
+        const { payload } = message;
+        if (payload.case === "helloReply") {
+          clearTimeout(timer);
+          this.#faults.clear();
+          log.info("connected", { address, id: payload.value.kid });
+          chores ??= this.#doChores(talk);
+        } else if (payload.case === "seedRotationReply" && talk.rotation) {
+          this.#rotatedMs = this.#nowMs();
+          await writeSeed(config.paths.seed, talk.rotation.key, payload.value);
+          return log.info("certificate rotated");
+        } else if (this.#ward.admit(message)) {
+          if (payload.case === "applyRequest") {
+            log.info("applying", { run: payload.value.applyId, count: payload.value.tasks.length });
+          }
+          this.#work.push(message);
+        }
+      }
+      throw new CodedError("unavailable", "The Keeper ended the stream");
+    } catch (error) {
+      if (chores === undefined) {
+        throw signal.aborted
+          ? new CodedError("deadlineExceeded", "No answer within keeper.retry.handshake_timeout")
+          : error;
+      }
+      if (!signal.aborted) log.warn("stream lost", { address, error });
+    } finally {
+      clearTimeout(timer);
+      talk.end.abort();
+      talk.outbox.end();
+      client.close();
+      await chores;
+    }
+  }
+
+  #doChores(talk: Conversation): Promise<unknown> {
+    const { sid, log, collectFacts, config: { soulprint, keeper: { failback, retry } } } =
+      this.#options;
+    const { signal } = talk.end;
+    const every = async (
+      firstMs: number,
+      ms: number,
+      failure: string,
+      work: () => Promise<void>,
+    ) => {
+      for (let pauseMs = firstMs;; pauseMs = ms) {
+        await systemClock.sleep(Math.min(pauseMs, MAX_TIMER_MS), signal);
+        if (signal.aborted) return;
+        await work().catch((error) => log.warn(failure, { error }));
+      }
+    };
+    const { validFrom, validTo } = new X509Certificate(talk.seed.cert);
+    const endMs = Date.parse(validTo);
+    // Authorities date certificates back, so that a short one would be due as soon as it is there.
+    const dueMs = endMs -
+      Math.min(ROTATE_BEFORE_MS, (endMs - Math.max(Date.parse(validFrom), this.#rotatedMs)) / 3);
+    const failbackMs = failback.interval +
+      (2 * Math.random() - 1) * Math.min(failback.spray, failback.interval / 2);
+    return Promise.all([
+      every(0, soulprint.refresh_interval, "facts not collected", async () => {
+        talk.outbox.push({
+          payload: {
+            case: "soulprintReport",
+            value: { collectedAt: timestampNow(), typedFacts: await collectFacts() },
+          },
+        });
+      }),
+      // A timer to the very moment would sleep through a suspended machine and a corrected clock.
+      every(0, retry.backoff.max, "certificate not rotated", async () => {
+        if (this.#nowMs() < dueMs) return;
+        const { csrPem } = talk.rotation ??= await (await import("./signing_request.ts"))
+          .makeSigningRequest(sid);
+        talk.outbox.push({ payload: { case: "seedRotationRequest", value: { csrPem } } });
+      }),
+      failback.enabled &&
+      every(failbackMs, failbackMs, "failback not tried", () => this.#failBack(talk)),
+    ]);
+  }
+
+  async #failBack({ endpoint, seed, end }: Conversation): Promise<void> {
+    const { config } = this.#options;
+    const options = { signal: end.signal, timeoutMs: config.keeper.retry.handshake_timeout };
+    for (const { host, event_stream_port, priority } of config.keeper.endpoints) {
+      if (priority >= endpoint.priority) continue;
+      const client = dialKeeper(config, host, event_stream_port, seed);
+      if (await client.ping({}, options).catch(() => false).finally(client.close)) {
+        return end.abort();
+      }
+    }
+  }
+}

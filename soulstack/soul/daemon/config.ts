@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The keys of `soul.yml`. Durations are read in ms.
+ *
+ * @module
+ */
+
+import { readConfigText } from "../../../lang/config/read.ts";
+import {
+  key,
+  list,
+  optionalKey,
+  requiredKey,
+  section,
+  type ValueOf,
+} from "../../../lang/config/schema.ts";
+import {
+  parseFlag,
+  parseOneOf,
+  parseText,
+  parseTimeSpan,
+  parseWhole,
+} from "../../../lang/config/values.ts";
+import { parseSid, SID_FORM } from "../../destiny/modules/sid.ts";
+
+function duration(fallback: string, doc: string) {
+  return key({ syntax: "duration", doc, fallback, parse: parseTimeSpan(1, "above zero") });
+}
+
+function whole(fallback: number, least: number, most: number, doc: string) {
+  return key({ syntax: `${least} to ${most}`, doc, fallback, parse: parseWhole(least, most) });
+}
+
+function flag(doc: string) {
+  return key({ syntax: "true or false", doc, fallback: true, parse: parseFlag });
+}
+
+function path(fallback: string, doc: string) {
+  return key({ syntax: "path", doc, fallback, parse: parseText });
+}
+
+const ENDPOINT = section({
+  host: requiredKey<string>({
+    syntax: "name or address",
+    doc: "As it stands in the Keeper's certificate.",
+    parse: (value) =>
+      typeof value === "string" && /^(?:[\w.-]+|[\da-f]*:[\da-f]*:[\da-f:.]*)$/i.test(value)
+        ? { ok: value }
+        : { rule: "must be a name or an address, without scheme, port and brackets" },
+  }),
+  event_stream_port: whole(9443, 1, 65535, "For `soul run`."),
+  bootstrap_port: whole(9442, 1, 65535, "For `soul init`."),
+  priority: whole(1, 0, 1000, "The lowest is tried first, equals in random order."),
+});
+
+export const SOUL_DOCUMENT = section({
+  sid: optionalKey<string>({
+    syntax: "domain name",
+    doc: "By default the full name of the host.",
+    parse(value) {
+      const sid = typeof value === "string" ? parseSid(value) : undefined;
+      return sid === undefined ? { rule: `must be ${SID_FORM}` } : { ok: sid };
+    },
+  }),
+  paths: section({ seed: path("/var/lib/soul-stack/seed", "The folder of certificate and key.") }),
+  keeper: section({
+    endpoints: list(ENDPOINT),
+    tls: section({ ca: path("/etc/soul/ca.pem", "The root of the Keepers' certificates.") }),
+    retry: section({
+      max_attempts: whole(2, 1, 100, "Tries of an endpoint before the next."),
+      backoff: section({
+        initial: duration("1s", "After a round over all endpoints; it doubles."),
+        max: duration("30s", "Its bound."),
+        jitter: flag("Takes up to half of it off at random."),
+      }),
+      handshake_timeout: duration("10s", "From dialling to the Keeper's answer."),
+    }),
+    failback: section({
+      enabled: flag("Returns to an endpoint of better priority."),
+      interval: duration("1h", "How often those are tried."),
+      spray: duration("10m", "That much earlier or later, at random."),
+    }),
+    max_apply_size_mb: whole(8, 8, 256, "The largest request, in Mi characters."),
+  }),
+  soulprint: section({ refresh_interval: duration("5m", "How often the facts are told.") }),
+  logging: section({
+    level: key({
+      syntax: "debug, info, warn or error",
+      doc: "How much is written.",
+      fallback: "info",
+      parse: parseOneOf(["debug", "info", "warn", "error"]),
+    }),
+  }),
+});
+
+export type SoulConfig = ValueOf<typeof SOUL_DOCUMENT>;
+export type Endpoint = ValueOf<typeof ENDPOINT>;
+
+/** @throws CodedError `invalidArgument` that names every violation. */
+export function parseSoulConfig(text: string): SoulConfig {
+  return readConfigText(text, SOUL_DOCUMENT, ({ keeper }, _, report) => {
+    if (keeper?.endpoints?.length === 0) {
+      report({ path: "keeper.endpoints", value: undefined, rule: "needs at least one Keeper" });
+    }
+  });
+}

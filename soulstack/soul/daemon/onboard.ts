@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * `soul init`: a one-time token becomes a SoulSeed.
+ *
+ * @module
+ */
+
+import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
+import { makePrivateDirectory } from "../../../base/private_directory.ts";
+import { VERSION } from "../../../base/version.ts";
+import type { SoulConfig } from "./config.ts";
+import { dialKeeper, inTurn } from "./dial.ts";
+import { findSeed, writeSeed } from "./seed.ts";
+import { makeSigningRequest } from "./signing_request.ts";
+
+/** Longer than a Keeper waits for its services: to give up earlier could waste the token. */
+const TIMEOUT_MS = 60_000;
+
+/** Gives the KID of the Keeper that answered. */
+export async function onboard(
+  config: SoulConfig,
+  sid: string,
+  token: string,
+  replaces = false,
+): Promise<string> {
+  const { paths, keeper } = config;
+  if (!replaces && findSeed(paths.seed)) {
+    throw new CodedError(
+      "alreadyExists",
+      `There is a SoulSeed in "${paths.seed}": start "soul run", or replace it with --force`,
+    );
+  }
+  const ca = await Deno.readTextFile(keeper.tls.ca).catch((cause) => {
+    throw new CodedError("failedPrecondition", "Cannot read keeper.tls.ca", { cause });
+  });
+  // A folder that cannot be written has to show before the token is used up.
+  await makePrivateDirectory(paths.seed);
+  const [{ key, csrPem }, faults] = [await makeSigningRequest(sid), [] as string[]];
+  for (const { host, bootstrap_port: port } of inTurn(keeper.endpoints)) {
+    const client = dialKeeper(config, host, port, { ca });
+    const reply = await client.bootstrap({
+      sid,
+      csrPem,
+      bootstrapToken: token.trim(),
+      soulVersion: VERSION,
+    }, { timeoutMs: TIMEOUT_MS }).catch((error) => {
+      if (codeOf(error) === "permissionDenied") throw error;
+      faults.push(`\n  ${host}, port ${port}: ${formatError(error)}`);
+    }).finally(client.close);
+    if (!reply) continue;
+    await writeSeed(paths.seed, key, reply);
+    return reply.kid;
+  }
+  throw new CodedError("unavailable", `Cannot onboard "${sid}":${faults.join("")}`);
+}

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * What an agent remembers across its streams: work goes on when one breaks, no request is taken
+ * twice, and answers are repeated until a Keeper has stored them.
+ *
+ * @module
+ */
+
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import type { FromKeeper, FromSoulSchema } from "../../proto/gen/soul/keeper_pb.ts";
+
+export type Told = MessageInitShape<typeof FromSoulSchema>;
+
+/** A stream keeps its order, so only a faulty Keeper repeats a request after its receipt. */
+const MAX_SETTLED = 1000;
+
+export class Ward {
+  readonly process = crypto.randomUUID();
+  readonly #open = new Map<
+    string,
+    { applyId: string; passage: number; attempt: number; answers: Told[] }
+  >();
+  readonly #settled = new Set<string>();
+  #send: ((message: Told) => void) | undefined;
+
+  /** Whether no Keeper waits for anything. */
+  get isIdle(): boolean {
+    return this.#open.size === 0;
+  }
+
+  /** Begins a stream. Nothing of an earlier one may be admitted from here on. */
+  attach(send: (message: Told) => void): void {
+    this.#send = send;
+    const open = [...this.#open.values()];
+    send({
+      payload: {
+        case: "wardRoster",
+        value: { active: open.map(({ answers: _, ...request }) => request) },
+      },
+    });
+    for (const { answers } of open) answers.forEach((answer) => send(answer));
+  }
+
+  /** Whether a message is work for the session. */
+  admit({ payload }: FromKeeper): boolean {
+    if (payload.case !== "applyRequest" && payload.case !== "receipt") {
+      return payload.case === "cancelApply";
+    }
+    const { applyId, passage } = payload.value;
+    const name = `${applyId} ${passage}`;
+    if (payload.case === "receipt") {
+      if (this.#open.delete(name)) this.#settled.add(name);
+      if (this.#settled.size > MAX_SETTLED) {
+        this.#settled.delete(this.#settled.values().next().value ?? "");
+      }
+      return false;
+    }
+    if (this.#open.has(name) || this.#settled.has(name)) return false;
+    this.#open.set(name, { applyId, passage, attempt: payload.value.attempt, answers: [] });
+    return true;
+  }
+
+  /** Takes what the session says. */
+  tell(message: Told): void {
+    const { payload } = message;
+    if (payload?.case !== "taskEvent" && payload?.case !== "runResult") return;
+    this.#open.get(`${payload.value.applyId} ${payload.value.passage}`)?.answers.push(message);
+    this.#send?.(message);
+  }
+}

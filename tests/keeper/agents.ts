@@ -1,0 +1,207 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Real agents in this process, with made-up facts, and small services for them.
+ *
+ * @module
+ */
+
+import { ok } from "node:assert";
+import { create } from "@bufbuild/protobuf";
+import { systemClock } from "../../base/clock.ts";
+import { type SoulprintFacts, SoulprintFactsSchema } from "../../proto/gen/soul/keeper_pb.ts";
+import { registerHost } from "../../soulstack/keeper/hosts/registry.ts";
+import type { RunningFleet } from "../../soulstack/keeper/start_fleet.ts";
+import type { AgentPorts } from "../../soulstack/keeper/stream/listeners.ts";
+import { type AgentOptions, runAgent } from "../../soulstack/soul/daemon/agent.ts";
+import { parseSoulConfig } from "../../soulstack/soul/daemon/config.ts";
+import { onboard } from "../../soulstack/soul/daemon/onboard.ts";
+import type { Stack } from "./harness.ts";
+
+export const ADMIN = { aid: "admin", source: "api" } as const;
+
+/** Overrides for a Keeper that notices things soon. */
+export const BRISK = { timings: { lease: "3s", look: "200ms" } };
+
+/** The first value that is true in JavaScript's sense. */
+export async function until<T>(what: string, look: () => T | Promise<T>): Promise<NonNullable<T>> {
+  for (const limit = Date.now() + 120_000;; await systemClock.sleep(25)) {
+    const value = await look();
+    if (value) return value;
+    ok(Date.now() < limit, `waited in vain until ${what}`);
+  }
+}
+
+export function factsOf(sid: string): Promise<SoulprintFacts> {
+  return Promise.resolve(
+    create(SoulprintFactsSchema, {
+      sid,
+      hostname: sid.replace(/\..*/, ""),
+      os: { family: "debian" },
+      memory: { totalMb: 4096n, availableMb: BigInt(Date.now() % 4096) },
+    }),
+  );
+}
+
+/** A `soul.yml` that prefers the Keepers in this order. */
+export function soulDocument(
+  { folder, caFile }: Pick<Stack, "folder" | "caFile">,
+  sid: string,
+  keepers: readonly AgentPorts[],
+  more: object = {},
+): string {
+  return JSON.stringify({
+    sid,
+    paths: { seed: `${folder}/seeds/${sid}` },
+    keeper: {
+      endpoints: keepers.map((ports, priority) => ({
+        host: "127.0.0.1",
+        bootstrap_port: ports.bootstrap,
+        event_stream_port: ports.eventStream,
+        priority,
+      })),
+      tls: { ca: caFile },
+      retry: { backoff: { initial: "50ms", max: "500ms" } },
+      ...more,
+    },
+  });
+}
+
+/** Runs the agent of an onboarded host; gives what stops it. */
+export function startAgent(
+  stack: Stack,
+  document: string,
+  options: Partial<AgentOptions> = {},
+): () => Promise<void> {
+  const [config, stopping] = [parseSoulConfig(document), new AbortController()];
+  const { sid = "" } = config;
+  const done = runAgent({
+    config,
+    sid,
+    log: stack.log,
+    collectFacts: () => factsOf(sid),
+    signal: stopping.signal,
+    ...options,
+  });
+  const stop = () => {
+    stopping.abort();
+    return done;
+  };
+  stack.defer(stop);
+  return stop;
+}
+
+/** Registers and onboards a host. */
+export async function enrol(
+  stack: Stack,
+  fleet: RunningFleet,
+  sid: string,
+  covens: string[] = [],
+): Promise<void> {
+  const { bootstrap_token = "" } = await registerHost(fleet, ADMIN, {
+    sid,
+    covens,
+    transport: "agent",
+  });
+  await onboard(parseSoulConfig(soulDocument(stack, sid, [fleet.ports])), sid, bootstrap_token);
+}
+
+export async function untilOnline(
+  { presence, sql }: RunningFleet,
+  ...sids: string[]
+): Promise<void> {
+  await until(
+    `${sids[0]} is online`,
+    async () =>
+      (await presence.online(sids)).size === sids.length &&
+      (await sql`select from souls where sid = any(${sids}) and facts is null`).count === 0,
+  );
+}
+
+/** A new host whose agent is online. */
+export async function addHost(
+  stack: Stack,
+  fleet: RunningFleet,
+  sid: string,
+  covens: string[] = [],
+  keepers = [fleet.ports],
+): Promise<() => Promise<void>> {
+  await enrol(stack, fleet, sid, covens);
+  const stop = startAgent(stack, soulDocument(stack, sid, keepers));
+  await untilOnline(fleet, sid);
+  return stop;
+}
+
+/** The files of a service; JSON is YAML. */
+export function serviceFiles(
+  scenarios: Record<string, object>,
+  manifest: object = {},
+): Record<string, string> {
+  return {
+    "service.yml": JSON.stringify({
+      name: "app",
+      state_schema_version: 1,
+      state_schema: { type: "object" },
+      ...manifest,
+    }),
+    ...Object.fromEntries(
+      Object.entries(scenarios).map((
+        [name, body],
+      ) => [`scenario/${name}/main.yml`, JSON.stringify({ name, ...body })]),
+    ),
+  };
+}
+
+/** A task that runs a command in `cwd`, with `$H` for its host and `$I` for its incarnation. */
+export function shell(name: string, cwd: string, cmd: string, keys: object = {}): object {
+  return {
+    name,
+    module: "core.cmd.shell",
+    params: { cmd, cwd, env: { H: "${ soulprint.self.sid }", I: "${ incarnation.name }" } },
+    failed_when: "register.self.exit_code != 0",
+    ...keys,
+  };
+}
+
+/** A command that leaves `$I.$H.began`, and ends when there is a file `$I.go`. */
+export const GATE =
+  'echo >>"$I.$H.began"; until [ -e "$I.go" ] || [ ! -e "$I.$H.began" ]; do sleep 0.1; done';
+
+export interface Ended {
+  readonly status: string;
+  readonly error: string;
+  /** Their statuses, in the order of their names. */
+  readonly hosts: string;
+}
+
+export function ended({ sql }: Pick<Stack, "sql">, run: string | undefined): Promise<Ended> {
+  ok(run);
+  return until(`run ${run} has ended`, async () =>
+    (await sql<Ended[]>`
+      select status, coalesce(error, '') as error,
+        (select string_agg(status, ' ' order by sid) from run_hosts where run = apply_id) as hosts
+      from runs where apply_id = ${run} and status <> 'applying'`)[0]);
+}
+
+export async function succeeds(
+  stack: Pick<Stack, "sql">,
+  started: Promise<string | undefined> | string | undefined,
+): Promise<Ended> {
+  const end = await ended(stack, await started);
+  ok(end.status === "success", end.error);
+  return end;
+}
+
+/** Status and state of an incarnation. */
+export async function standing({ sql }: Stack, name: string): Promise<[string, unknown]> {
+  const [row] = await sql`select status, state from incarnations where name = ${name}`;
+  return [row?.status, row?.state];
+}
+
+/** Every row of every table. */
+export async function dumpRows({ sql }: Stack): Promise<string> {
+  const rows = await sql`
+    select query_to_xml('select xmin, * from ' || tablename, false, false, '') as text
+    from pg_tables where schemaname = 'public' order by tablename`;
+  return rows.map((row) => row.text).join("");
+}
