@@ -63,6 +63,7 @@ const ROOMS: Readonly<Record<string, Floors>> = {
     ["modules/", "stream/"],
     ["runs/"],
     ["incarnations/", "push/", "reaper/", "start_fleet.ts"],
+    ["operations/"],
     ["api/"],
     ["serve.ts", "check.ts"],
   ],

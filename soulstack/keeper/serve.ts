@@ -4,14 +4,20 @@
 
 import type { Logger } from "../../base/log.ts";
 import { requireOperator } from "./access/first_operator.ts";
+import { openTokens } from "./access/tokens.ts";
+import { listenForMetrics, listenForOperators } from "./api/listen.ts";
 import { type Backends, openBackends } from "./backends.ts";
 import type { KeeperConfig } from "./config/config.ts";
+import { Reaper } from "./reaper/reaper.ts";
 import { type RunningFleet, startFleet } from "./start_fleet.ts";
 
 /** A running instance. */
 export interface Keeper {
   readonly backends: Backends;
   readonly fleet: RunningFleet;
+  /** Of REST and MCP. */
+  readonly url: string;
+  readonly metricsUrl: string;
   close(): Promise<void>;
 }
 
@@ -23,8 +29,12 @@ export async function startKeeper(
   await using stack = new AsyncDisposableStack();
   const backends = await openBackends(config, log, stack);
   await requireOperator(backends.sql);
+  const tokens = await openTokens(config, backends.vault);
   const fleet = stack.adopt(await startFleet(backends), (each) => each.stop());
+  const { url } = stack.use(listenForOperators(fleet, tokens));
+  const metricsUrl = stack.use(listenForMetrics(fleet)).url;
+  if (config.reaper.enabled) stack.use(new Reaper(fleet));
   const started = stack.move();
-  log.info("keeper started", { id: config.kid });
-  return { backends, fleet, close: () => started.disposeAsync() };
+  log.info("keeper started", { id: config.kid, address: url });
+  return { backends, fleet, url, metricsUrl, close: () => started.disposeAsync() };
 }

@@ -106,7 +106,6 @@ const REAPER = section({
     used_tokens: rule("90d", "used bootstrap tokens"),
     dead_souls: rule("30d", "disconnected agents that are in no incarnation"),
     old_seeds: rule("90d", "the records of expired certificates"),
-    registers: rule("1h", "what the tasks of finished runs returned"),
     runs: rule("30d", "finished runs, but for the last of each incarnation"),
     state_history: rule("1h", "states before the newest 50 of an incarnation, but no migration"),
     audit: rule("365d", "audit events"),

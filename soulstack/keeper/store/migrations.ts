@@ -5,10 +5,11 @@
 import { CodedError } from "../../../base/errors.ts";
 import operators from "./001_operators.sql" with { type: "text" };
 import hosts from "./002_hosts.sql" with { type: "text" };
+import runScopes from "./003_run_scopes.sql" with { type: "text" };
 import type { Database, Queries } from "./database.ts";
 
 /** Version N is what the first N make. */
-export const MIGRATIONS: readonly string[] = [operators, hosts];
+export const MIGRATIONS: readonly string[] = [operators, hosts, runScopes];
 
 /** The version of a database, 0 for an empty one; refuses one that is newer than `known`. */
 export async function readSchemaVersion(sql: Queries, known = MIGRATIONS.length): Promise<number> {

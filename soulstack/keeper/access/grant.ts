@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * One right of one operator as a condition of SQL, so that lists, single rows and rows still to be
+ * made are judged alike.
+ *
+ * @module
+ */
+
+import type postgres from "postgres";
+import { problem } from "../problem.ts";
+import type { Queries } from "../store/database.ts";
+import { findScope } from "./permission.ts";
+import { covensOf, type Scope } from "./scope.ts";
+
+/** What a scope is asked about, as values or columns; a condition on what it lacks is false. */
+export interface Subject {
+  readonly host?: string | postgres.Fragment;
+  readonly service?: string | postgres.Fragment;
+  readonly incarnation?: string | postgres.Fragment;
+  readonly covens?: string[] | postgres.Fragment;
+  readonly traits?: postgres.Parameter | postgres.Fragment;
+}
+
+function compile(sql: Queries, scope: Scope, subject: Subject): postgres.Fragment {
+  if ("parts" in scope) {
+    const parts = scope.parts.map((part) => compile(sql, part, subject));
+    return parts.reduce((all, part) =>
+      scope.kind === "or" ? sql`(${all} or ${part})` : sql`(${all} and ${part})`
+    );
+  }
+  const { key, value } = scope;
+  if (key === "coven") return sql`${value} = any(${subject.covens ?? null}::text[])`;
+  if (key.startsWith("trait.")) {
+    return sql`${subject.traits ?? null}::jsonb ->> ${key.slice("trait.".length)} = ${value}`;
+  }
+  const own = subject[key as "host" | "service" | "incarnation"] ?? null;
+  if (scope.kind === "is") return sql`${own}::text = ${value}`;
+  return sql`${own}::text like ${value.replaceAll("*", "%").replaceAll("?", "_")}`;
+}
+
+export class Grant {
+  readonly #scope: Scope | "everywhere";
+
+  /** Refuses whoever has the right nowhere; `null` is what every operator may. */
+  constructor(
+    readonly sql: Queries,
+    permissions: readonly string[],
+    readonly right: string | null,
+  ) {
+    const scope = right === null ? "everywhere" : findScope(permissions, right);
+    if (scope === undefined) {
+      throw problem("forbidden", `You lack the right "${right}": ask for a role that has it`);
+    }
+    this.#scope = scope;
+  }
+
+  covers(subject: Subject): postgres.Fragment {
+    const { sql } = this;
+    return this.#scope === "everywhere"
+      ? sql`true`
+      : sql`coalesce(${compile(sql, this.#scope, subject)}, false)`;
+  }
+
+  /** For a row of `souls s`. */
+  coversHost(more: Subject = {}): postgres.Fragment {
+    const { sql } = this;
+    return this.covers({ host: sql`s.sid`, covens: sql`s.covens`, traits: sql`s.traits`, ...more });
+  }
+
+  /** For a row of `incarnations i`. */
+  coversIncarnation(): postgres.Fragment {
+    const { sql } = this;
+    return this.covers({
+      incarnation: sql`i.name`,
+      service: sql`i.service`,
+      covens: sql`i.covens`,
+      traits: sql`i.traits`,
+    });
+  }
+
+  #refuse(what: string): never {
+    throw problem("forbidden", `Your right "${this.right}" does not reach ${what}`);
+  }
+
+  async require(subject: Subject, what: string): Promise<void> {
+    if ((await this.sql`select 1 where ${this.covers(subject)}`).length === 0) this.#refuse(what);
+  }
+
+  /** A host that does not exist is refused in the same words, so that none can be guessed. */
+  async requireHosts(sids: string[], more: Subject = {}): Promise<void> {
+    if (this.#scope === "everywhere") return;
+    const [outside] = await this.sql`select unnest(${sids}::text[]) as sid
+      except select sid from souls s where ${this.coversHost(more)} limit 1`;
+    if (outside !== undefined) this.#refuse(`host "${outside.sid}"`);
+  }
+
+  /** A coven draws the runs of others, with their secrets, so it has to be named in the scope. */
+  requireCovens(covens: readonly string[]): void {
+    if (this.#scope === "everywhere") return;
+    const named = covensOf(this.#scope);
+    for (const coven of covens) if (!named.includes(coven)) this.#refuse(`coven "${coven}"`);
+  }
+}

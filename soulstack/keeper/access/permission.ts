@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The rights that there are, and the permissions by which roles give them. @module */
+
+import { CodedError } from "../../../base/errors.ts";
+import { suggest } from "../../destiny/finding.ts";
+import { liesWithin, parseScope, type Scope } from "./scope.ts";
+
+const ACTIONS = {
+  soul: [
+    "create",
+    "list",
+    "issue-token",
+    "coven-assign",
+    "ssh-target-update",
+    "transport",
+    "revoke",
+    "delete",
+  ],
+  incarnation: [
+    "create",
+    "list",
+    "get",
+    "run",
+    "unlock",
+    "rerun-last",
+    "upgrade",
+    "check-drift",
+    "update-hosts",
+    "destroy",
+    "history",
+  ],
+  service: ["register", "list", "update", "deregister"],
+  push: ["apply", "read"],
+  operator: ["create", "list", "issue-token", "revoke"],
+  role: ["create", "list", "delete", "update", "grant-operator", "revoke-operator"],
+  provider: ["create", "read", "delete"],
+  profile: ["create", "read", "delete"],
+  audit: ["read"],
+} as const;
+
+export type Right = {
+  [R in keyof typeof ACTIONS]: `${R}.${(typeof ACTIONS)[R][number]}`;
+}[keyof typeof ACTIONS];
+
+export const RIGHTS: readonly string[] = Object.entries(ACTIONS).flatMap(([resource, actions]) =>
+  actions.map((action) => `${resource}.${action}`)
+);
+
+const PATTERNS = ["*", ...Object.keys(ACTIONS).map((resource) => `${resource}.*`), ...RIGHTS];
+
+export interface Permission {
+  /** A right, `resource.*` or `*`. */
+  readonly pattern: string;
+  readonly scope: Scope | undefined;
+}
+
+/** Whether a scope can say anything of what a right is about. */
+export function takesScope(pattern: string): boolean {
+  return /^(?:\*|(?:soul|incarnation|service|push)\.)/.test(pattern);
+}
+
+/** @throws CodedError `invalidArgument` */
+export function parsePermission(text: string): Permission {
+  const [, pattern = text.trim(), scope] = /^(\S+)\s+on\b(.*)$/is.exec(text.trim()) ?? [];
+  if (!PATTERNS.includes(pattern)) {
+    throw new CodedError(
+      "invalidArgument",
+      `There is no right "${pattern}": ${suggest(pattern, PATTERNS)}`,
+    );
+  }
+  if (scope === undefined) return { pattern, scope };
+  if (!takesScope(pattern)) throw new CodedError("invalidArgument", `"${pattern}" takes no scope`);
+  return { pattern, scope: parseScope(scope) };
+}
+
+/** Where stored permissions give a right or a pattern. One that cannot be read gives nothing. */
+export function findScope(
+  held: readonly string[],
+  wanted: string,
+): Scope | "everywhere" | undefined {
+  const parts: Scope[] = [];
+  for (const text of held) {
+    try {
+      const { pattern, scope } = parsePermission(text);
+      if (!(pattern.endsWith("*") ? wanted.startsWith(pattern.slice(0, -1)) : pattern === wanted)) {
+        continue;
+      }
+      if (scope === undefined) return "everywhere";
+      if (takesScope(wanted)) parts.push(scope);
+    } catch {
+      continue;
+    }
+  }
+  return parts.length === 0 ? undefined : { kind: "or", parts };
+}
+
+/** Nobody hands on more than they hold. */
+export function mayGrant(held: readonly string[], text: string): boolean {
+  if (held.includes("*")) return true;
+  const { pattern, scope } = parsePermission(text);
+  const own = findScope(held, pattern);
+  return own === "everywhere" || own !== undefined && scope !== undefined && liesWithin(scope, own);
+}

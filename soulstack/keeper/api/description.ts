@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The operations, described from the schemas that check them: as OpenAPI, and as a table.
+ *
+ * @module
+ */
+
+import * as z from "zod";
+import { VERSION } from "../../../base/version.ts";
+import { OPERATIONS } from "../operations/catalogue.ts";
+import { TEXT } from "../operations/fields.ts";
+import type { Operation } from "../operations/operation.ts";
+import { PROBLEMS } from "../problem.ts";
+import { EVENT_ROUTES } from "./events.ts";
+
+const PROBLEM = z.object({
+  type: z.enum(Object.keys(PROBLEMS).map((word) => `/problems/${word}`)),
+  title: TEXT,
+  status: z.int(),
+  detail: TEXT,
+  instance: TEXT,
+  errors: z.array(z.object({ path: TEXT, message: TEXT })).optional(),
+});
+const REFUSED = { default: { $ref: "#/components/responses/Problem" } };
+
+/** Replies too are described as input: they stay open for further fields. */
+export function jsonSchemaOf(schema: z.ZodType): z.core.JSONSchema.BaseSchema {
+  const { $schema: _, ...rest } = z.toJSONSchema(schema, {
+    io: "input",
+    override({ jsonSchema }) {
+      if (jsonSchema.format === "date-time") delete jsonSchema.pattern;
+    },
+  });
+  return rest;
+}
+
+function contentOf(schema: z.ZodType, type = "application/json") {
+  return { [type]: { schema: jsonSchemaOf(schema) } };
+}
+
+function describe({ name, summary, right, input, placeOf, status, reply }: Operation): object {
+  const { required = [] } = jsonSchemaOf(input);
+  const fields = Object.entries(input.shape);
+  const body = fields.filter(([field]) => placeOf(field) === "body");
+  return {
+    operationId: name,
+    summary,
+    tags: [name.split(".")[1]],
+    "x-right": right,
+    parameters: fields.filter(([field]) => placeOf(field) !== "body").map(([field, schema]) => ({
+      name: field,
+      in: placeOf(field),
+      required: required.includes(field),
+      schema: jsonSchemaOf(schema),
+    })),
+    requestBody: body.length === 0 ? undefined : {
+      required: body.some(([field]) => required.includes(field)),
+      content: contentOf(z.strictObject(Object.fromEntries(body))),
+    },
+    responses: {
+      [status]: {
+        description: status === 202 ? "Begun" : "Done",
+        content: reply && contentOf(reply),
+      },
+      ...REFUSED,
+    },
+  };
+}
+
+export function describeOpenApi(): object {
+  const paths: Record<string, Record<string, object>> = {};
+  for (const each of OPERATIONS) {
+    (paths[each.path] ??= {})[each.method.toLowerCase()] = describe(each);
+  }
+  for (const [path, right] of Object.entries(EVENT_ROUTES)) {
+    paths[path] = {
+      get: {
+        operationId: `keeper.${right}.events`,
+        summary: "Follow a run, from its start or from Last-Event-ID",
+        tags: ["run"],
+        "x-right": right,
+        parameters: [...path.matchAll(/\{(\w+)\}/g)].map(([, name]) => ({
+          name,
+          in: "path",
+          required: true,
+          schema: jsonSchemaOf(TEXT),
+        })),
+        responses: {
+          200: { description: "Events", content: contentOf(TEXT, "text/event-stream") },
+          ...REFUSED,
+        },
+      },
+    };
+  }
+  return {
+    openapi: "3.1.0",
+    info: { title: "Keeper", version: VERSION },
+    security: [{ token: [] }],
+    paths,
+    components: {
+      securitySchemes: { token: { type: "http", scheme: "bearer", bearerFormat: "JWT" } },
+      responses: {
+        Problem: {
+          description: "Refused",
+          content: contentOf(PROBLEM, "application/problem+json"),
+        },
+      },
+    },
+  };
+}
+
+/** As Markdown. */
+export function describeOperations(): string {
+  const rows = OPERATIONS.map(({ method, path, summary, right, name, input, placeOf }) => {
+    const { required } = jsonSchemaOf(input);
+    const fields = Object.keys(input.shape).filter((field) => placeOf(field) !== "path").map((
+      field,
+    ) =>
+      `\`${placeOf(field) === "query" ? "?" : ""}${field}${required?.includes(field) ? "*" : ""}\``
+    );
+    return `| \`${method} ${path}\` | ${summary} | ${fields.join(" ")} | ${
+      right ?? "any token"
+    } | ${name} |`;
+  });
+  return [
+    "# The API of a Keeper",
+    "",
+    "Send `Authorization: Bearer TOKEN`. `/openapi.json` and `/openapi.yaml` have all schemas; the",
+    "tools are at `/mcp`. A field with `*` is required, one with `?` stands in the query.",
+    "",
+    "| route | does | fields | right | tool |",
+    "|---|---|---|---|---|",
+    ...rows,
+    ...Object.entries(EVENT_ROUTES).map(([path, right]) =>
+      `| \`GET ${path}\` | Follow a run as server-sent events | | ${right} | |`
+    ),
+    "",
+  ].join("\n");
+}

@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * A run as server-sent events. They are read from its rows, so any instance tells all of them, at
+ * any time; none holds what a program printed.
+ *
+ * @module
+ */
+
+import * as z from "zod";
+import { systemClock } from "../../../base/clock.ts";
+import { authenticate } from "../access/caller.ts";
+import { Grant } from "../access/grant.ts";
+import { APPLY_ID, NAME } from "../operations/fields.ts";
+import { getRun } from "../operations/runs.ts";
+import { problem } from "../problem.ts";
+import { type Admitted, checkInput } from "./perform.ts";
+
+/** Where events are, with the right that they need. */
+export const EVENT_ROUTES = {
+  "/v1/incarnations/{name}/runs/{apply_id}/events": "incarnation.history",
+  "/v1/push/{apply_id}/events": "push.read",
+};
+
+const KEY = z.object({ name: NAME.optional(), apply_id: APPLY_ID });
+const POLL_MS = 250;
+const COMMENT_MS = 30_000;
+/** A shorter wait is not worth telling. */
+const QUIET_MS = 2000;
+const BATCH = 1000;
+const ENDS: Readonly<Record<string, string>> = {
+  success: "apply.completed",
+  cancelled: "apply.cancelled",
+};
+
+async function* tell(
+  { sql, tokens, caller, signal }: Admitted,
+  request: Request,
+  apply_id: string,
+  after: string,
+): AsyncGenerator<string> {
+  const event = (kind: string, fields: object) =>
+    `event: ${kind}\ndata: ${JSON.stringify({ apply_id, kind, ...fields })}\n\n`;
+  yield event("apply.started", {});
+  let [reason, toldMs] = [null, Date.now()];
+  while (!signal.aborted) {
+    // Whose rights changed has to ask again.
+    if (JSON.stringify(await authenticate(sql, tokens, request)) !== JSON.stringify(caller)) return;
+    // The status is read first: once it is final, all results are there.
+    const [run] = await sql`select status, waiting from runs where apply_id = ${apply_id}`;
+    if (run === undefined) return;
+    const tasks = await sql`select id, sid, plan_index, name, module, status, error_code
+      from task_results where run = ${apply_id} and id > ${after} order by id limit ${BATCH}`;
+    for (const { id, sid, plan_index, name, module, status, error_code: code } of tasks) {
+      [after, toldMs] = [id, Date.now()];
+      yield `id: ${id}\n` +
+        event("task.executed", {
+          sid,
+          name,
+          task_idx: plan_index,
+          task_status: status,
+          error: code ? { code, module } : undefined,
+        });
+    }
+    if (tasks.length === BATCH) continue;
+    if (run.status !== "applying") return yield event(ENDS[run.status] ?? "apply.failed", {});
+    if (run.waiting !== reason && Date.now() - toldMs > QUIET_MS) {
+      reason = run.waiting;
+      if (reason) yield event("apply.waiting", { reason });
+    } else if (Date.now() - toldMs > COMMENT_MS) {
+      toldMs = Date.now();
+      yield ":\n\n";
+    }
+    await systemClock.sleep(POLL_MS, signal);
+  }
+}
+
+/** A stream that ends before the run does is taken up again with `Last-Event-ID`. */
+export async function streamEvents(
+  admitted: Admitted,
+  request: Request,
+  given: object,
+): Promise<Response> {
+  const { sql, caller, fleet } = admitted;
+  const { name, apply_id } = checkInput(KEY, given);
+  const [run] = await sql`select incarnation from runs where apply_id = ${apply_id}`;
+  const key = { apply_id, name: name ?? run?.incarnation ?? undefined };
+  await getRun({
+    sql,
+    grant: new Grant(sql, caller.permissions, key.name ? "incarnation.history" : "push.read"),
+  }, key);
+  const after = request.headers.get("last-event-id") || "0";
+  if (!/^\d{1,18}$/.test(after)) {
+    throw problem("malformed-request", "Last-Event-ID must be the id of an event");
+  }
+  const left = new AbortController();
+  const signal = AbortSignal.any([admitted.signal, left.signal]);
+  const texts = tell({ ...admitted, signal }, request, apply_id, after);
+  const body = new ReadableStream<Uint8Array>({
+    async pull(stream) {
+      const next = await texts.next().catch((error) =>
+        fleet.log.debug("events ended early", { run: apply_id, error })
+      );
+      if (next?.done === false) stream.enqueue(new TextEncoder().encode(next.value));
+      else stream.close();
+    },
+    cancel: () => left.abort(),
+  });
+  return new Response(body, {
+    headers: { "content-type": "text/event-stream", "x-accel-buffering": "no" },
+  });
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The operations as tools of MCP. There are no sessions, so any instance takes any message.
+ *
+ * @module
+ */
+
+import { Server } from "@modelcontextprotocol/sdk/server/index.js";
+import { WebStandardStreamableHTTPServerTransport } from "@modelcontextprotocol/sdk/server/webStandardStreamableHttp.js";
+import {
+  type CallToolRequest,
+  CallToolRequestSchema,
+  ErrorCode,
+  ListToolsRequestSchema,
+  McpError,
+} from "@modelcontextprotocol/sdk/types.js";
+import { VERSION } from "../../../base/version.ts";
+import { findScope } from "../access/permission.ts";
+import { OPERATIONS } from "../operations/catalogue.ts";
+import { jsonSchemaOf } from "./description.ts";
+import { type Admitted, perform } from "./perform.ts";
+import { refusalOf } from "./refusal.ts";
+import { readBody } from "./request.ts";
+
+const INSTRUCTIONS =
+  "A reply with _apply_id means that a run has begun, not that it succeeded: follow it with keeper.run.get or keeper.push.get.";
+
+function resultOf(value: object, isError: boolean) {
+  return {
+    content: [{ type: "text" as const, text: JSON.stringify(value) }],
+    structuredContent: { ...value },
+    isError,
+  };
+}
+
+async function callTool(admitted: Admitted, { params }: CallToolRequest) {
+  const operation = OPERATIONS.find(({ name }) => name === params.name);
+  if (operation === undefined) {
+    throw new McpError(ErrorCode.InvalidParams, `There is no tool "${params.name}"`);
+  }
+  try {
+    const reply = await perform(operation, admitted, params.arguments ?? {}) ?? {};
+    return resultOf(
+      operation.status === 202 && "apply_id" in reply
+        ? { ...reply, _apply_id: reply.apply_id }
+        : reply,
+      false,
+    );
+  } catch (error) {
+    return resultOf(await refusalOf(error, admitted.fleet), true);
+  }
+}
+
+export async function answerMcp(admitted: Admitted, request: Request): Promise<Response> {
+  const server = new Server({ name: "keeper", version: VERSION }, {
+    capabilities: { tools: {} },
+    instructions: INSTRUCTIONS,
+  });
+  server.setRequestHandler(ListToolsRequestSchema, () => ({
+    tools: OPERATIONS.filter(({ right }) =>
+      right === null || findScope(admitted.caller.permissions, right)
+    ).map(({ name, summary, input, method }) => ({
+      name,
+      description: summary,
+      inputSchema: jsonSchemaOf(input),
+      annotations: { readOnlyHint: method === "GET" },
+    })),
+  }));
+  server.setRequestHandler(
+    CallToolRequestSchema,
+    (call: CallToolRequest) => callTool(admitted, call),
+  );
+  const transport = new WebStandardStreamableHTTPServerTransport({ enableJsonResponse: true });
+  await server.connect(transport);
+  try {
+    return await transport.handleRequest(request, { parsedBody: await readBody(request) });
+  } finally {
+    await server.close();
+  }
+}

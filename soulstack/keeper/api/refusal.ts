@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What an operator is told of an error. @module */
+
+import { CodedError, codeOf } from "../../../base/errors.ts";
+import { newUlid } from "../../../base/ulid.ts";
+import { SourceError } from "../../destiny/finding.ts";
+import type { Backends } from "../backends.ts";
+import { type Fault, PROBLEMS, type ProblemType } from "../problem.ts";
+
+export interface Refusal {
+  readonly code: ProblemType;
+  readonly message: string;
+  readonly errors?: readonly Fault[] | undefined;
+}
+
+const MAX_FAULTS = 100;
+const PROBE_MS = 2000;
+
+/** The services that do not answer now. */
+export async function listUnreachable({ sql, redis, vault }: Backends): Promise<string[]> {
+  const late = Promise.withResolvers<never>();
+  const timer = setTimeout(late.reject, PROBE_MS);
+  const probes = {
+    Vault: vault.call("GET", "auth/token/lookup-self"),
+    PostgreSQL: sql`select 1`,
+    Redis: redis.ping(),
+  };
+  const names = await Promise.all(
+    Object.entries(probes).map(([name, probe]) =>
+      Promise.race([probe, late.promise]).then(() => [], () => [name])
+    ),
+  );
+  clearTimeout(timer);
+  return names.flat();
+}
+
+/** What is not meant for operators goes to the log, under a number that they are told. */
+export async function refusalOf(error: unknown, backends: Backends): Promise<Refusal> {
+  if (error instanceof SourceError) {
+    const errors = error.findings.slice(0, MAX_FAULTS).map((
+      { file, line, column, code, message },
+    ) => ({ path: `${file}:${line}:${column}`, message: `${code}: ${message}` }));
+    return { code: "validation-failed", message: "The sources cannot be carried out", errors };
+  }
+  if (error instanceof CodedError && error.details.problem !== undefined) {
+    return {
+      code: error.details.problem as ProblemType,
+      message: error.message,
+      errors: (error.details.errors as Fault[] | undefined)?.slice(0, MAX_FAULTS),
+    };
+  }
+  const id = newUlid();
+  backends.log.error("request failed", { id, error });
+  const hint = `the log of Keeper "${backends.config.kid}" has the cause under ${id}`;
+  const away = await listUnreachable(backends);
+  if (away.length === 0 && codeOf(error) !== "unavailable") {
+    return { code: "internal-error", message: `The request failed: ${hint}` };
+  }
+  return {
+    code: "unavailable",
+    message: `Cannot reach ${away.join(" and ") || "a service"}: ${hint}`,
+  };
+}
+
+/** As RFC 9457 has it. */
+export function problemResponse({ code, message, errors }: Refusal, instance: string): Response {
+  const status = PROBLEMS[code];
+  return Response.json({
+    type: `/problems/${code}`,
+    title: code.replaceAll("-", " "),
+    status,
+    detail: message,
+    instance,
+    errors,
+  }, {
+    status,
+    headers: {
+      "content-type": "application/problem+json",
+      ...(status === 401 ? { "www-authenticate": "Bearer" } : {}),
+      ...(status === 429 || status === 503 ? { "retry-after": "1" } : {}),
+    },
+  });
+}

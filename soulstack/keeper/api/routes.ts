@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Which request goes where. @module */
+
+import { type Context, Hono, type MiddlewareHandler } from "hono";
+import { routePath } from "hono/route";
+import { Counter, Gauge, Histogram, type Registry } from "prom-client";
+import { systemClock } from "../../../base/clock.ts";
+import { createRateLimit } from "../../../base/rate_limit.ts";
+import { authenticate } from "../access/caller.ts";
+import type { Tokens } from "../access/tokens.ts";
+import type { Fleet } from "../fleet.ts";
+import { OPERATIONS } from "../operations/catalogue.ts";
+import { problem } from "../problem.ts";
+import { describeOpenApi, describeOperations } from "./description.ts";
+import { EVENT_ROUTES, streamEvents } from "./events.ts";
+import { type Admitted, perform } from "./perform.ts";
+import { listUnreachable, problemResponse, refusalOf } from "./refusal.ts";
+import { readInput } from "./request.ts";
+
+const METHODS = ["GET", "POST", "PUT", "PATCH", "DELETE"];
+
+function patternOf(path: string): string {
+  return path.replace(/\{(\w+)\}/g, ":$1");
+}
+
+function observe(metrics: Registry): MiddlewareHandler {
+  const registers = [metrics];
+  const total = new Counter({
+    name: "keeper_http_requests_total",
+    help: "Requests of operators.",
+    labelNames: ["method", "route", "status"],
+    registers,
+  });
+  const durations = new Histogram({
+    name: "keeper_http_request_duration_seconds",
+    help: "Time until the answer begins.",
+    labelNames: ["method", "route"],
+    registers,
+  });
+  const open = new Gauge({
+    name: "keeper_http_in_flight_requests",
+    help: "Requests without an answer yet.",
+    registers,
+  });
+  return async (context, next) => {
+    const done = durations.startTimer();
+    open.inc();
+    await next().finally(() => open.dec());
+    const labels = {
+      method: METHODS.find((each) => each === context.req.method) ?? "other",
+      route: routePath(context),
+    };
+    done(labels);
+    total.inc({ ...labels, status: context.res.status });
+    context.res.headers.set("cache-control", "no-store");
+    context.res.headers.set("x-content-type-options", "nosniff");
+  };
+}
+
+function refuseRoute(app: Hono, { method, path }: Context["req"]): Response {
+  const allowed = METHODS.filter((each) =>
+    app.router.match(each, path)[0].some(([[, route]]) => route.method === each)
+  ).join(", ");
+  if (allowed === "") {
+    return problemResponse({
+      code: "not-found",
+      message: "There is no such route: /docs lists them",
+    }, path);
+  }
+  const response = problemResponse({
+    code: "method-not-allowed",
+    message: `The route takes ${allowed}, not ${method}`,
+  }, path);
+  response.headers.set("allow", allowed);
+  return response;
+}
+
+/** `signal` ends what would go on for long. */
+export function createRoutes(fleet: Fleet, tokens: Tokens, signal: AbortSignal): Hono {
+  const perSecond = fleet.config.listen.openapi.requests_per_second;
+  const isInTempo = createRateLimit({
+    perSecond,
+    burst: 10 * perSecond,
+    sources: 10_000,
+    clock: systemClock,
+  });
+  const admit = async (request: Request, source: "api" | "mcp" = "api"): Promise<Admitted> => {
+    const caller = await authenticate(fleet.sql, tokens, request);
+    if (!isInTempo(caller.aid)) {
+      throw problem("tempo-exceeded", `An operator may make ${perSecond} requests a second`);
+    }
+    return { fleet, sql: fleet.sql, tokens, caller, actor: { aid: caller.aid, source }, signal };
+  };
+  const app = new Hono({ strict: false }).use(observe(fleet.metrics));
+  for (const operation of OPERATIONS) {
+    app.on(operation.method, patternOf(operation.path), async ({ req }) => {
+      const reply = await perform(
+        operation,
+        await admit(req.raw),
+        await readInput(operation, req.raw, req.param()),
+      );
+      const { status } = operation;
+      return reply === undefined
+        ? new Response(null, { status })
+        : Response.json(reply, { status });
+    });
+  }
+  for (const path of [...Object.keys(EVENT_ROUTES), "/mcp/events"]) {
+    app.get(
+      patternOf(path),
+      async ({ req }) =>
+        streamEvents(await admit(req.raw), req.raw, { ...req.query(), ...req.param() }),
+    );
+  }
+  app.post("/mcp", async ({ req }) => {
+    const admitted = await admit(req.raw, "mcp");
+    return (await import("./mcp.ts")).answerMcp(admitted, req.raw);
+  });
+  app.on("GET", ["/openapi.json", "/openapi.yaml"], async ({ req }) => {
+    await admit(req.raw);
+    if (req.path.endsWith("json")) return Response.json(describeOpenApi());
+    const text = (await import("yaml")).stringify(describeOpenApi(), {
+      aliasDuplicateObjects: false,
+    });
+    return new Response(text, { headers: { "content-type": "application/yaml" } });
+  });
+  // Anybody may ask for these, so many requests cost no more than one.
+  let docs: string | undefined, probing: Promise<string[]> | undefined;
+  app.get("/docs", () => new Response(docs ??= describeOperations()));
+  app.get("/healthz", () => Response.json({ status: "ok" }));
+  app.get("/readyz", async () => {
+    const away = await (probing ??= listUnreachable(fleet).finally(() => probing = undefined));
+    if (away.length > 0) throw problem("unavailable", `Cannot reach ${away.join(" and ")}`);
+    return Response.json({ status: "ok" });
+  });
+  app.notFound(({ req }) => refuseRoute(app, req));
+  app.onError(async (error, { req }) => problemResponse(await refusalOf(error, fleet), req.path));
+  return app;
+}

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Fields that several operations have. @module */
+
+import * as z from "zod";
+import { COVEN as COVEN_FORM } from "../../destiny/source/shapes.ts";
+import type { Json } from "../../destiny/value.ts";
+import { AID as AID_FORM } from "../access/first_operator.ts";
+import { mask } from "../mask.ts";
+
+export const NAME = z.string().regex(
+  /^[a-z0-9][a-z0-9-]{0,62}$/,
+  'must be a name such as "web-1", of at most 63 characters',
+);
+export const AID = z.string().trim().toLowerCase().regex(
+  AID_FORM,
+  "must be 2 to 128 of a-z, 0-9 and ._@-",
+);
+export const SID = z.string().trim().toLowerCase().overwrite((sid) => sid.replace(/\.$/, "")).min(1)
+  .max(253).describe("The fully qualified domain name of a host.");
+export const COVEN = z.string().regex(COVEN_FORM.pattern, `must be ${COVEN_FORM.advice}`);
+export const COVENS = setOf(COVEN, 64);
+export const SIDS = setOf(SID, 10_000);
+export const REF = z.string().max(255).regex(
+  /^\w[\w./+@-]*$/,
+  "must be a tag, a branch or a whole commit, and no range",
+);
+export const APPLY_ID = z.string().toUpperCase().regex(
+  /^[0-9A-HJKMNP-TV-Z]{26}$/,
+  "must be the 26 characters that name a run",
+);
+export const REASON = z.string().trim().min(1).max(500);
+export const TRAITS = z.record(
+  z.string().regex(/^[\w.-]{1,63}$/),
+  z.union([z.string().max(255), z.number(), z.boolean()]),
+);
+/** Requests are JSON, so each value is. */
+export const VALUES = z.record(z.string(), z.unknown() as z.ZodType<Json>);
+const TIME_FORM = 'must be a time such as "2026-01-31T12:00:00Z"';
+/** PostgreSQL knows no year 0, and no zone further than 15 hours away. */
+export const TIME = z.iso.datetime({ offset: true, error: TIME_FORM }).refine(
+  (text) => !/^0000|[+-](?:1[6-9]|2\d):/.test(text),
+  TIME_FORM,
+);
+
+/** In replies. */
+export const TEXT = z.string();
+export const TEXTS = z.array(TEXT);
+export const MAYBE_TEXT = TEXT.nullable();
+export const MASKED = z.unknown().overwrite(mask).describe("Secrets are masked.");
+
+/** A list in which what is given twice counts once. */
+export function setOf(item: z.ZodString, most: number): z.ZodArray<z.ZodString> {
+  return z.array(item).max(most).overwrite((items) => [...new Set(items)]);
+}

@@ -1,0 +1,313 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Incarnations. Whoever brings a host into one runs code on it, so it has to be in their scope too.
+ *
+ * @module
+ */
+
+import * as z from "zod";
+import { chooseMembers } from "../hosts/members.ts";
+import { createIncarnation } from "../incarnations/create.ts";
+import { checkDrift } from "../incarnations/drift.ts";
+import { destroyIncarnation, rerunLast, runScenario, unlock } from "../incarnations/operate.ts";
+import { upgradeIncarnation } from "../incarnations/upgrade.ts";
+import { writeAudit } from "../store/audit.ts";
+import { json } from "../store/database.ts";
+import { FREE, getIncarnation, LOCKED } from "../store/incarnations.ts";
+import {
+  COVENS,
+  MASKED,
+  MAYBE_TEXT,
+  NAME,
+  REASON,
+  REF,
+  SID,
+  TEXT,
+  TEXTS,
+  TIME,
+  TRAITS,
+  VALUES,
+} from "./fields.ts";
+import { type Call, found, operation } from "./operation.ts";
+import { filters, pageOf, PAGING, readPage } from "./page.ts";
+import { TASK } from "./runs.ts";
+
+const STATUS = z.enum([
+  "ready",
+  "applying",
+  "error_locked",
+  "migration_failed",
+  "drift",
+  "destroying",
+  "destroy_failed",
+]);
+const INCARNATION = z.object({
+  name: TEXT,
+  service: TEXT,
+  service_version: TEXT,
+  commit: TEXT,
+  state_schema_version: z.int(),
+  status: STATUS,
+  status_details: VALUES.nullable(),
+  last_run: MAYBE_TEXT,
+  covens: TEXTS,
+  traits: VALUES,
+  spec: MASKED,
+  state: MASKED,
+  created_scenario: MAYBE_TEXT,
+  created_by_aid: MAYBE_TEXT,
+  created_at: TIME,
+  updated_at: TIME,
+});
+const MEMBERS = z.array(z.object({ sid: TEXT, role: TEXT }));
+const HOSTS = z.array(z.strictObject({ sid: SID, role: TEXT.max(63).optional() })).max(10_000)
+  .refine(
+    (hosts) => new Set(hosts.map(({ sid }) => sid)).size === hosts.length,
+    "must name each host once",
+  );
+const BEGUN = z.object({
+  incarnation: TEXT,
+  apply_id: TEXT.optional().describe("Absent where nothing has to run."),
+});
+const SCENARIO = TEXT.max(100);
+const DRIFT = z.enum(["clean", "drifted", "unsupported", "failed"]);
+
+function selectIncarnations({ sql, grant }: Call) {
+  return sql`select *, ref as service_version, created_by as created_by_aid from incarnations i
+    where ${grant.coversIncarnation()}`;
+}
+
+async function requireIncarnation(call: Call, name: string) {
+  return found(await call.sql`${selectIncarnations(call)} and name = ${name}`, "incarnation", name);
+}
+
+function selectMembers({ sql }: Call, name: string) {
+  return sql`select sid, role from incarnation_members where incarnation = ${name} order by sid`;
+}
+
+export const INCARNATION_OPERATIONS = [
+  operation({
+    route: "POST /incarnations",
+    right: "incarnation.create",
+    summary: "Create an instance of a service, and run the scenario that makes it",
+    input: {
+      name: NAME,
+      service: NAME,
+      create_scenario: SCENARIO.optional(),
+      input: VALUES.optional(),
+      essence: VALUES.optional(),
+      covens: COVENS.default([]),
+      traits: TRAITS.default({}),
+      hosts: HOSTS.optional().describe("By default those that carry all the covens now."),
+    },
+    status: 202,
+    reply: BEGUN,
+    async run({ sql, grant, fleet, actor }, wish) {
+      const { name: incarnation, service, covens } = wish;
+      await grant.require(
+        { incarnation, service, covens, traits: json(sql, wish.traits) },
+        `incarnation "${incarnation}" with this service, these covens and traits`,
+      );
+      const hosts = wish.hosts?.length ? wish.hosts : await chooseMembers(sql, wish);
+      await grant.requireHosts(hosts.map(({ sid }) => sid), { incarnation, service });
+      return { incarnation, apply_id: await createIncarnation(fleet, actor, { ...wish, hosts }) };
+    },
+  }),
+  operation({
+    route: "GET /incarnations",
+    right: "incarnation.list",
+    summary: "List incarnations",
+    input: {
+      service: NAME.optional(),
+      status: STATUS.optional(),
+      coven: COVENS.default([]),
+      ...PAGING,
+    },
+    reply: pageOf(INCARNATION),
+    run: (call, { service, status, coven, ...paging }) =>
+      readPage(
+        call.sql,
+        paging,
+        call.sql`${selectIncarnations(call)} and ${filters(call.sql, { service, status })}
+          and covens @> ${coven} order by name`,
+      ),
+  }),
+  operation({
+    route: "GET /incarnations/{name}",
+    right: "incarnation.get",
+    summary: "Show an incarnation with its state and hosts",
+    input: { name: NAME },
+    reply: INCARNATION.extend({ hosts: MEMBERS }),
+    run: async (call, { name }) => ({
+      ...await requireIncarnation(call, name),
+      hosts: await selectMembers(call, name),
+    }),
+  }),
+  operation({
+    route: "POST /incarnations/{name}/scenarios/{scenario}",
+    right: "incarnation.run",
+    summary: "Run a scenario",
+    input: {
+      name: NAME,
+      scenario: SCENARIO,
+      input: VALUES.optional(),
+      dry_run: z.boolean().optional(),
+    },
+    status: 202,
+    reply: BEGUN.extend({ scenario: TEXT }),
+    async run(call, { name, scenario, ...options }) {
+      await requireIncarnation(call, name);
+      return {
+        incarnation: name,
+        scenario,
+        apply_id: await runScenario(call.fleet, call.actor, name, scenario, options),
+      };
+    },
+  }),
+  operation({
+    route: "POST /incarnations/{name}/unlock",
+    right: "incarnation.unlock",
+    summary: "Release an incarnation that a failure locked",
+    input: { name: NAME, reason: REASON },
+    reply: z.object({
+      previous_status: STATUS,
+      status: STATUS,
+      unlocked_by_aid: TEXT,
+      unlocked_at: TIME,
+    }),
+    async run(call, { name, reason }) {
+      await requireIncarnation(call, name);
+      return await unlock(call.fleet, call.actor, name, reason);
+    },
+  }),
+  operation({
+    route: "POST /incarnations/{name}/rerun-last",
+    right: "incarnation.rerun-last",
+    summary: "Repeat the run that locked an incarnation, with the same input",
+    input: { name: NAME, reason: REASON },
+    status: 202,
+    reply: BEGUN,
+    async run(call, { name, reason }) {
+      await requireIncarnation(call, name);
+      return { incarnation: name, apply_id: await rerunLast(call.fleet, call.actor, name, reason) };
+    },
+  }),
+  operation({
+    route: "POST /incarnations/{name}/upgrade",
+    right: "incarnation.upgrade",
+    summary: "Move to another ref and migrate the state; no host is touched",
+    input: { name: NAME, to_version: REF },
+    status: 202,
+    reply: BEGUN,
+    async run(call, { name, to_version }) {
+      await requireIncarnation(call, name);
+      return {
+        incarnation: name,
+        apply_id: await upgradeIncarnation(call.fleet, call.actor, name, to_version),
+      };
+    },
+  }),
+  operation({
+    route: "POST /incarnations/{name}/check-drift",
+    right: "incarnation.check-drift",
+    summary: "Compare the hosts with the state, by a dry run of the scenario converge",
+    input: { name: NAME, input: VALUES.optional() },
+    reply: z.object({
+      apply_id: TEXT,
+      checked_at: TIME,
+      hosts: z.array(
+        z.object({
+          sid: TEXT,
+          status: DRIFT,
+          error: MAYBE_TEXT,
+          tasks: z.array(TASK.omit({ place: true, attempts: true, error_code: true })),
+        }),
+      ),
+      summary: z.record(DRIFT, z.int()),
+    }),
+    async run(call, { name, input }) {
+      await requireIncarnation(call, name);
+      return await checkDrift(call.fleet, call.actor, name, input, call.signal);
+    },
+  }),
+  operation({
+    route: "PATCH /incarnations/{name}/hosts",
+    right: "incarnation.update-hosts",
+    summary: "Change which hosts later runs reach; nothing is run",
+    input: { name: NAME, mode: z.enum(["replace", "append", "remove"]), hosts: HOSTS },
+    reply: z.object({ hosts: MEMBERS }),
+    async run(call, { name, mode, hosts }) {
+      const { service } = await requireIncarnation(call, name);
+      const sids = hosts.map(({ sid }) => sid);
+      if (mode !== "remove") await call.grant.requireHosts(sids, { incarnation: name, service });
+      await call.sql.begin(async (sql) => {
+        await getIncarnation(sql, call.fleet.seal, name, [...FREE, ...LOCKED]);
+        const taken = await sql`delete from incarnation_members where incarnation = ${name}
+          and (${mode === "replace"} or sid = any(${sids})) returning sid, role`;
+        const roles = new Map(taken.map(({ sid, role }) => [sid, role]));
+        if (mode === "remove") sids.forEach((sid) => found([roles.get(sid)], "member", sid));
+        else {
+          await chooseMembers(sql, { hosts });
+          const rows = hosts.map(({ sid, role }) => ({ sid, role: role ?? roles.get(sid) ?? "" }));
+          await sql`insert into incarnation_members (incarnation, sid, role, bound_by)
+            select ${name}, sid, role, ${call.caller.aid}
+            from jsonb_to_recordset(${json(sql, rows)}) as given(sid text, role text)`;
+        }
+        await sql`update incarnations set updated_at = now() where name = ${name}`;
+        await writeAudit(sql, call.actor, "incarnation.hosts_updated", {
+          incarnation: name,
+          mode,
+          hosts,
+        });
+      });
+      return { hosts: await selectMembers(call, name) };
+    },
+  }),
+  operation({
+    route: "DELETE /incarnations/{name}",
+    right: "incarnation.destroy",
+    summary: "Destroy an incarnation",
+    input: {
+      name: NAME,
+      allow_destroy: z.boolean().describe(
+        "False runs the scenario destroy first; true removes the records alone.",
+      ),
+    },
+    status: 202,
+    reply: BEGUN,
+    async run(call, { name, allow_destroy }) {
+      await requireIncarnation(call, name);
+      return {
+        incarnation: name,
+        apply_id: await destroyIncarnation(call.fleet, call.actor, name, allow_destroy),
+      };
+    },
+  }),
+  operation({
+    route: "GET /incarnations/{name}/history",
+    right: "incarnation.history",
+    summary: "List the states of an incarnation, newest first",
+    input: { name: NAME, ...PAGING },
+    reply: pageOf(
+      z.object({
+        history_id: TEXT,
+        scenario: TEXT,
+        state_before: MASKED,
+        state_after: MASKED,
+        changed_by_aid: MAYBE_TEXT,
+        apply_id: TEXT,
+        created_at: TIME,
+      }),
+    ),
+    async run(call, { name, ...paging }) {
+      await requireIncarnation(call, name);
+      return await readPage(
+        call.sql,
+        paging,
+        call.sql`select *, run as apply_id, changed_by as changed_by_aid from state_history
+          where incarnation = ${name} order by created_at desc, history_id`,
+      );
+    },
+  }),
+];

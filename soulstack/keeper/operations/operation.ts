@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * What an operator can ask for. One declaration gives the route, the tool, their checks and their
+ * description.
+ *
+ * @module
+ */
+
+import * as z from "zod";
+import type { Caller } from "../access/caller.ts";
+import type { Grant } from "../access/grant.ts";
+import type { Right } from "../access/permission.ts";
+import type { Tokens } from "../access/tokens.ts";
+import type { Fleet } from "../fleet.ts";
+import { problem } from "../problem.ts";
+import type { Actor } from "../store/audit.ts";
+import type { Database } from "../store/database.ts";
+
+/** One request of one operator. */
+export interface Call {
+  readonly fleet: Fleet;
+  readonly sql: Database;
+  readonly tokens: Tokens;
+  readonly caller: Caller;
+  readonly actor: Actor;
+  /** The caller has the right somewhere; the operation has to ask where. */
+  readonly grant: Grant;
+  readonly signal: AbortSignal;
+}
+
+interface Declaration<Shape extends z.ZodRawShape> {
+  readonly route: `${"GET" | "POST" | "PUT" | "PATCH" | "DELETE"} /${string}`;
+  readonly right: Right | null;
+  /** Of the tool, after `keeper.`; by default the right. */
+  readonly name?: string;
+  readonly summary: string;
+  /** Path, query and body together. */
+  readonly input: Shape;
+  /** What stands in the query although the method has a body. */
+  readonly query?: readonly string[];
+  readonly status?: 201 | 202;
+  /** Whatever it does not name is left out of the answer; without it there is none. */
+  readonly reply?: z.ZodType<object>;
+  run(call: Call, input: z.output<z.ZodObject<Shape>>): unknown;
+}
+
+export interface Operation
+  extends Pick<Declaration<z.ZodRawShape>, "right" | "summary" | "reply" | "run"> {
+  readonly name: string;
+  readonly method: string;
+  readonly path: string;
+  readonly status: number;
+  readonly input: z.ZodObject;
+  placeOf(field: string): "path" | "query" | "body";
+}
+
+export function operation<Shape extends z.ZodRawShape>(declared: Declaration<Shape>): Operation {
+  const [method = "", path = ""] = declared.route.split(" ");
+  return {
+    ...declared,
+    method,
+    path: `/v1${path}`,
+    name: `keeper.${declared.name ?? declared.right}`,
+    status: declared.status ?? (declared.reply ? 200 : 204),
+    input: z.strictObject(declared.input),
+    placeOf(field) {
+      if (path.includes(`{${field}}`)) return "path";
+      return ["GET", "DELETE"].includes(method) || declared.query?.includes(field)
+        ? "query"
+        : "body";
+    },
+  };
+}
+
+/** The first row; what lies outside a scope is told as what does not exist. */
+export function found<Row>([row]: readonly Row[], kind: string, name: string): NonNullable<Row> {
+  if (row === undefined || row === null) {
+    throw problem("not-found", `There is no ${kind} "${name}"`);
+  }
+  return row;
+}
+
+/** The row of an `insert … on conflict do nothing returning`. */
+export function inserted<Row>(
+  [row]: readonly Row[],
+  kind: "operator" | "role" | "service" | "provider" | "profile",
+  name: string,
+): Row {
+  if (row === undefined) {
+    throw problem(`${kind}-already-exists`, `The ${kind} "${name}" exists already`);
+  }
+  return row;
+}

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Operators and their tokens. @module */
+
+import * as z from "zod";
+import { findCaller } from "../access/caller.ts";
+import { RIGHTS, takesScope } from "../access/permission.ts";
+import { writeAudit } from "../store/audit.ts";
+import type { Queries } from "../store/database.ts";
+import { AID, MAYBE_TEXT, NAME, REASON, setOf, TEXT, TEXTS, TIME } from "./fields.ts";
+import { found, inserted, operation } from "./operation.ts";
+import { pageOf, PAGING, readPage } from "./page.ts";
+import { changeRights, grantRole, requireHeld } from "./roles.ts";
+
+const OPERATOR = z.object({
+  aid: TEXT,
+  display_name: TEXT,
+  roles: TEXTS,
+  created_by_aid: MAYBE_TEXT,
+  created_at: TIME,
+  revoked_at: TIME.nullable(),
+});
+const TOKEN = { jwt: TEXT.describe("Shown only here."), expires_at: TIME };
+
+function selectOperators(sql: Queries) {
+  return sql`select *, created_by as created_by_aid,
+    array(select role from role_operators where aid = o.aid order by role) as roles
+    from operators o`;
+}
+
+export const OPERATOR_OPERATIONS = [
+  operation({
+    route: "POST /operators",
+    right: "operator.create",
+    summary: "Make an operator and their first token",
+    input: {
+      aid: AID,
+      display_name: TEXT.max(200).default(""),
+      roles: setOf(NAME, 64).default([]),
+    },
+    status: 201,
+    reply: OPERATOR.extend(TOKEN),
+    run: (call, { aid, display_name, roles }) =>
+      changeRights(call, "operator.created", { aid, roles }, async (sql) => {
+        const rows = await sql`insert into operators (aid, display_name, created_by)
+          values (${aid}, ${display_name}, ${call.caller.aid})
+          on conflict do nothing returning *, created_by as created_by_aid`;
+        const operator = inserted(rows, "operator", aid);
+        for (const role of roles) await grantRole(call, sql, role, aid);
+        return { ...operator, roles, ...await call.tokens.issue(aid) };
+      }),
+  }),
+  operation({
+    route: "GET /operators",
+    right: "operator.list",
+    summary: "List operators",
+    input: PAGING,
+    reply: pageOf(OPERATOR),
+    run: ({ sql }, paging) => readPage(sql, paging, sql`${selectOperators(sql)} order by aid`),
+  }),
+  operation({
+    route: "GET /operators/{aid}",
+    right: "operator.list",
+    name: "operator.get",
+    summary: "Show an operator",
+    input: { aid: AID },
+    reply: OPERATOR,
+    run: async ({ sql }, { aid }) =>
+      found(await sql`${selectOperators(sql)} where aid = ${aid}`, "operator", aid),
+  }),
+  operation({
+    route: "POST /operators/{aid}/issue-token",
+    right: "operator.issue-token",
+    summary: "Issue a token for an operator who may do no more than you",
+    input: { aid: AID },
+    reply: z.object(TOKEN),
+    async run(call, { aid }) {
+      requireHeld(
+        call,
+        found([await findCaller(call.sql, aid)], "active operator", aid).permissions,
+      );
+      await writeAudit(call.sql, call.actor, "operator.token-issued", { aid });
+      return await call.tokens.issue(aid);
+    },
+  }),
+  operation({
+    route: "POST /operators/{aid}/revoke",
+    right: "operator.revoke",
+    summary: "Refuse all tokens of an operator, for good",
+    input: { aid: AID, reason: REASON.optional() },
+    run: (call, { aid, reason }) =>
+      changeRights(call, "operator.revoked", { aid, reason }, async (sql) => {
+        const rows = await sql`update operators set revoked_at = coalesce(revoked_at, now())
+          where aid = ${aid} returning aid`;
+        found(rows, "operator", aid);
+      }),
+  }),
+  operation({
+    route: "GET /me/permissions",
+    right: null,
+    name: "me.permissions",
+    summary: "Show who you are and what you may do",
+    input: {},
+    reply: z.object({ aid: TEXT, roles: TEXTS, permissions: TEXTS }),
+    run: ({ caller }) => caller,
+  }),
+  operation({
+    route: "GET /permissions",
+    right: null,
+    name: "permission.list",
+    summary: "List the rights that roles can give",
+    input: {},
+    reply: z.object({ items: z.array(z.object({ name: TEXT, takes_scope: z.boolean() })) }),
+    run: () => ({ items: RIGHTS.map((name) => ({ name, takes_scope: takesScope(name) })) }),
+  }),
+];

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** One destiny for listed hosts, without an incarnation. @module */
+
+import * as z from "zod";
+import { pushDestiny } from "../push/apply.ts";
+import { APPLY_ID, NAME, REF, SIDS, TEXT, VALUES } from "./fields.ts";
+import { operation } from "./operation.ts";
+import { pageOf, PAGING, readPage } from "./page.ts";
+import {
+  cancel,
+  getRunWithHosts,
+  listTasks,
+  RUN,
+  RUN_HOSTS,
+  selectRuns,
+  TASK,
+  TASK_FILTERS,
+} from "./runs.ts";
+import { describeContract } from "./services.ts";
+
+const PUSH = RUN.omit({ kind: true, incarnation: true, service: true, scenario: true }).extend({
+  destiny: TEXT,
+  status: z.enum(["running", "success", "partial_failed", "failed", "cancelled"]),
+});
+const ONE = { apply_id: APPLY_ID };
+
+function asPush(run: Record<string, unknown>): object {
+  return {
+    ...run,
+    destiny: run.service,
+    status: run.status === "applying" ? "running" : run.status,
+  };
+}
+
+export const PUSH_OPERATIONS = [
+  operation({
+    route: "POST /push/apply",
+    right: "push.apply",
+    summary: "Apply a destiny to hosts, each by its own transport",
+    input: {
+      inventory: SIDS.min(1),
+      destiny: TEXT.max(320).describe("name@ref"),
+      input: VALUES.optional(),
+      ssh_provider: TEXT.max(63).optional(),
+      dry_run: z.boolean().optional(),
+    },
+    status: 202,
+    reply: z.object(ONE),
+    async run({ grant, fleet, actor }, push) {
+      await grant.requireHosts(push.inventory);
+      return { apply_id: await pushDestiny(fleet, actor, push) };
+    },
+  }),
+  operation({
+    route: "GET /destinies/{name}",
+    right: "push.apply",
+    name: "destiny.get",
+    summary: "Show the input that a destiny takes",
+    input: { name: NAME, ref: REF },
+    reply: z.object({ commit: TEXT, input_schema: VALUES }),
+    async run({ fleet: { catalogue } }, { name, ref }) {
+      const pin = await catalogue.pinDestiny(name, ref);
+      return {
+        commit: pin.commit,
+        input_schema: describeContract((await catalogue.destiny(pin)).input),
+      };
+    },
+  }),
+  operation({
+    route: "GET /push-runs",
+    right: "push.read",
+    name: "push.list",
+    summary: "List pushes, newest first",
+    input: PAGING,
+    reply: pageOf(PUSH),
+    async run(call, paging) {
+      const page = await readPage(
+        call.sql,
+        paging,
+        call.sql`${selectRuns(call, true)} order by started_at desc, apply_id`,
+      );
+      return { ...page, items: page.items.map(asPush) };
+    },
+  }),
+  operation({
+    route: "GET /push/{apply_id}",
+    right: "push.read",
+    name: "push.get",
+    summary: "Show a push and its hosts",
+    input: ONE,
+    reply: PUSH.extend({ hosts: RUN_HOSTS }),
+    run: async (call, key) => asPush(await getRunWithHosts(call, key)),
+  }),
+  operation({
+    route: "GET /push/{apply_id}/tasks",
+    right: "push.read",
+    name: "push.tasks",
+    summary: "List the result of each task of a push on each host",
+    input: { ...ONE, ...TASK_FILTERS },
+    reply: pageOf(TASK),
+    run: listTasks,
+  }),
+  operation({
+    route: "POST /push/{apply_id}/cancel",
+    right: "push.apply",
+    name: "push.cancel",
+    summary: "Cancel a push",
+    input: ONE,
+    status: 202,
+    reply: z.object(ONE),
+    run: cancel,
+  }),
+];

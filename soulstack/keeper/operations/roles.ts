@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Roles, and who has them. @module */
+
+import * as z from "zod";
+import { formatError } from "../../../base/errors.ts";
+import { mayGrant, parsePermission } from "../access/permission.ts";
+import { problem } from "../problem.ts";
+import { writeAudit } from "../store/audit.ts";
+import type { Queries } from "../store/database.ts";
+import { AID, NAME, setOf, TEXT, TEXTS } from "./fields.ts";
+import { type Call, found, inserted, operation } from "./operation.ts";
+import { pageOf, PAGING, readPage } from "./page.ts";
+
+const PERMISSIONS = setOf(
+  z.string().trim().max(2000).superRefine((text, context) => {
+    try {
+      parsePermission(text);
+    } catch (error) {
+      context.addIssue(formatError(error));
+    }
+  }),
+  100,
+).describe('Such as "soul.list" or "incarnation.* on coven=dev AND service in (web, db)".');
+
+const ROLE = z.object({ name: TEXT, description: TEXT, builtin: z.boolean(), permissions: TEXTS });
+
+/** Changes of rights take turns, so that the last two administrators cannot remove each other. */
+export function changeRights(
+  call: Call,
+  event: string,
+  payload: object,
+  change: (sql: Queries) => Promise<unknown>,
+): Promise<unknown> {
+  return call.sql.begin(async (sql) => {
+    await sql`select pg_advisory_xact_lock(hashtext('keeper rights'))`;
+    const result = await change(sql);
+    const left = await sql`select 1 from operators join role_operators using (aid)
+      join roles on name = role where revoked_at is null and '*' = any(permissions) limit 1`;
+    if (left.length === 0) {
+      throw problem(
+        "would-lock-out-cluster",
+        'Nobody would be left with "*": give the role cluster-admin to another operator first',
+      );
+    }
+    await writeAudit(sql, call.actor, event, payload);
+    return result;
+  });
+}
+
+export function requireHeld({ caller }: Call, permissions: readonly string[]): void {
+  const lacking = permissions.filter((each) => !mayGrant(caller.permissions, each));
+  if (lacking.length > 0) {
+    throw problem(
+      "forbidden",
+      `You cannot hand on what you do not hold: "${lacking.join('", "')}"`,
+    );
+  }
+}
+
+async function getRole(sql: Queries, name: string) {
+  return found(
+    await sql<z.output<typeof ROLE>[]>`select * from roles where name = ${name}`,
+    "role",
+    name,
+  );
+}
+
+async function requireChangeable(sql: Queries, name: string): Promise<void> {
+  if ((await getRole(sql, name)).builtin) {
+    throw problem("role-builtin", `The role "${name}" is built in: make another one`);
+  }
+}
+
+export async function grantRole(
+  call: Call,
+  sql: Queries,
+  name: string,
+  aid: string,
+): Promise<void> {
+  requireHeld(call, (await getRole(sql, name)).permissions);
+  found(
+    await sql`select 1 from operators where aid = ${aid} and revoked_at is null`,
+    "active operator",
+    aid,
+  );
+  await sql`insert into role_operators (aid, role, granted_by)
+    values (${aid}, ${name}, ${call.caller.aid}) on conflict do nothing`;
+}
+
+export const ROLE_OPERATIONS = [
+  operation({
+    route: "POST /roles",
+    right: "role.create",
+    summary: "Make a role",
+    input: {
+      name: NAME,
+      description: TEXT.max(500).default(""),
+      permissions: PERMISSIONS.default([]),
+    },
+    status: 201,
+    reply: ROLE,
+    run: (call, role) =>
+      changeRights(call, "role.created", role, async (sql) => {
+        requireHeld(call, role.permissions);
+        return inserted(
+          await sql`insert into roles ${sql(role)} on conflict do nothing returning *`,
+          "role",
+          role.name,
+        );
+      }),
+  }),
+  operation({
+    route: "GET /roles",
+    right: "role.list",
+    summary: "List roles with their operators",
+    input: PAGING,
+    reply: pageOf(ROLE.extend({ operators: TEXTS })),
+    run: ({ sql }, paging) =>
+      readPage(
+        sql,
+        paging,
+        sql`select *,
+          array(select aid from role_operators where role = name order by aid) as operators
+          from roles order by name`,
+      ),
+  }),
+  operation({
+    route: "PATCH /roles/{name}/permissions",
+    right: "role.update",
+    summary: "Replace the permissions of a role",
+    input: { name: NAME, permissions: PERMISSIONS },
+    reply: ROLE,
+    run: (call, { name, permissions }) =>
+      changeRights(call, "role.permissions-updated", { name, permissions }, async (sql) => {
+        await requireChangeable(sql, name);
+        requireHeld(call, permissions);
+        await sql`update roles set permissions = ${permissions} where name = ${name}`;
+        return await getRole(sql, name);
+      }),
+  }),
+  operation({
+    route: "DELETE /roles/{name}",
+    right: "role.delete",
+    summary: "Delete a role; its operators lose it",
+    input: { name: NAME },
+    run: (call, { name }) =>
+      changeRights(call, "role.deleted", { name }, async (sql) => {
+        await requireChangeable(sql, name);
+        await sql`delete from roles where name = ${name}`;
+      }),
+  }),
+  operation({
+    route: "POST /roles/{name}/operators",
+    right: "role.grant-operator",
+    summary: "Give a role to an operator",
+    input: { name: NAME, aid: AID },
+    run: (call, input) =>
+      changeRights(
+        call,
+        "role.operator-granted",
+        input,
+        (sql) => grantRole(call, sql, input.name, input.aid),
+      ),
+  }),
+  operation({
+    route: "DELETE /roles/{name}/operators/{aid}",
+    right: "role.revoke-operator",
+    summary: "Take a role from an operator",
+    input: { name: NAME, aid: AID },
+    run: (call, { name, aid }) =>
+      changeRights(call, "role.operator-revoked", { name, aid }, async (sql) => {
+        const { count } =
+          await sql`delete from role_operators where role = ${name} and aid = ${aid}`;
+        if (count === 0) throw problem("not-found", `Operator "${aid}" has no role "${name}"`);
+      }),
+  }),
+];

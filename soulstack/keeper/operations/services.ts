@@ -1,0 +1,264 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Where services and destinies are. What they hold is changed in git alone. @module */
+
+import * as z from "zod";
+import { parseDuration } from "../../../lang/duration.ts";
+import { parseDocument } from "../../destiny/document/node.ts";
+import type { Contract, Field } from "../../destiny/input/field.ts";
+import { toJson } from "../../destiny/value.ts";
+import { problem } from "../problem.ts";
+import type { Registration } from "../sources/catalogue.ts";
+import { writeAudit } from "../store/audit.ts";
+import { MAYBE_TEXT, NAME, REF, TEXT, TIME, VALUES } from "./fields.ts";
+import { type Call, found, inserted, operation } from "./operation.ts";
+import { pageOf, PAGING, readPage } from "./page.ts";
+
+const GIT = TEXT.trim().max(1000);
+const REFRESH = TEXT.max(32).refine(
+  (text) => (parseDuration(text) ?? -1) >= 0,
+  'must be a duration such as "5m"',
+).describe("For how long a ref is not looked up again; by default each run asks git.");
+const SERVICE = z.object({
+  name: TEXT,
+  git: TEXT,
+  ref: TEXT,
+  refresh: MAYBE_TEXT,
+  created_at: TIME,
+  updated_at: TIME,
+});
+const SETTINGS = z.object({ default_destiny_source: TEXT });
+const AT_REF = { name: NAME, ref: REF.optional() };
+
+function selectServices({ sql, grant }: Call) {
+  return sql`select * from services where ${grant.covers({ service: sql`name` })}`;
+}
+
+async function getService(call: Call, name: string): Promise<Registration> {
+  return found(
+    await call.sql<Registration[]>`${selectServices(call)} and name = ${name}`,
+    "service",
+    name,
+  );
+}
+
+async function load({ fleet: { catalogue } }: Call, service: Registration, ref = service.ref) {
+  const pin = await catalogue.pin({ ...service, ref });
+  return { pin, definition: await catalogue.service(pin) };
+}
+
+function describeField(field: Field): object {
+  return {
+    type: field.type,
+    required: field.isRequired,
+    secret: field.isSecret,
+    default: field.default === undefined || holdsSecret(field) ? undefined : toJson(field.default),
+    enum: field.choices?.map(toJson),
+    pattern: field.pattern,
+    format: field.format,
+    ...Object.fromEntries([...field.bounds].map(([key, bound]) => [key, Number(bound)])),
+    items: field.items && describeField(field.items),
+    properties: field.type === "object" ? describeContract(field.properties) : undefined,
+  };
+}
+
+function holdsSecret(field: Field | boolean | undefined): boolean {
+  return typeof field === "object" &&
+    (field.isSecret ||
+      [field.items, field.additional, ...field.properties.values()].some(holdsSecret));
+}
+
+/** Fields by name, with the keys that a source gives them. */
+export function describeContract(contract: Contract): object {
+  return Object.fromEntries([...contract].map(([name, field]) => [name, describeField(field)]));
+}
+
+export const SERVICE_OPERATIONS = [
+  operation({
+    route: "POST /services",
+    right: "service.register",
+    summary: "Register a service; its sources are fetched and checked",
+    input: { name: NAME, git: GIT, ref: REF, refresh: REFRESH.nullable().default(null) },
+    status: 201,
+    reply: SERVICE,
+    async run(call, service) {
+      await call.grant.require({ service: service.name }, `service "${service.name}"`);
+      await load(call, service);
+      return await call.sql.begin(async (sql) => {
+        await writeAudit(sql, call.actor, "service.registered", service);
+        return inserted(
+          await sql`insert into services ${sql(service)} on conflict do nothing returning *`,
+          "service",
+          service.name,
+        );
+      });
+    },
+  }),
+  operation({
+    route: "GET /services",
+    right: "service.list",
+    summary: "List services",
+    input: PAGING,
+    reply: pageOf(SERVICE),
+    run: (call, paging) =>
+      readPage(call.sql, paging, call.sql`${selectServices(call)} order by name`),
+  }),
+  operation({
+    route: "GET /services/{name}",
+    right: "service.list",
+    name: "service.get",
+    summary: "Show a service",
+    input: { name: NAME },
+    reply: SERVICE,
+    run: (call, { name }) => getService(call, name),
+  }),
+  operation({
+    route: "PATCH /services/{name}",
+    right: "service.update",
+    summary: "Change the repository, or the ref that new incarnations get",
+    input: {
+      name: NAME,
+      git: GIT.exactOptional(),
+      ref: REF.exactOptional(),
+      refresh: REFRESH.nullable().exactOptional(),
+    },
+    reply: SERVICE,
+    async run(call, { name, ...change }) {
+      if (Object.keys(change).length === 0) {
+        throw problem("validation-failed", "There is nothing to change: give git, ref or refresh");
+      }
+      await load(call, { ...await getService(call, name), ...change });
+      return await call.sql.begin(async (sql) => {
+        await writeAudit(sql, call.actor, "service.updated", { name, ...change });
+        const rows = await sql`update services set ${sql(change)}, updated_at = now()
+          where name = ${name} returning *`;
+        return found(rows, "service", name);
+      });
+    },
+  }),
+  operation({
+    route: "DELETE /services/{name}",
+    right: "service.deregister",
+    summary: "Forget a service that has no incarnation",
+    input: { name: NAME },
+    run: (call, { name }) =>
+      call.sql.begin(async (sql) => {
+        found(await sql`${selectServices(call)} and name = ${name} for update`, "service", name);
+        const { count } = await sql`select 1 from incarnations where service = ${name}`;
+        if (count > 0) {
+          throw problem(
+            "conflict",
+            `Service "${name}" has incarnations (${count}): destroy them first`,
+          );
+        }
+        await sql`delete from services where name = ${name}`;
+        await writeAudit(sql, call.actor, "service.deregistered", { name });
+      }),
+  }),
+  operation({
+    route: "GET /services/{name}/refs",
+    right: "service.list",
+    name: "service.refs",
+    summary: "List the tags and branches of a service",
+    input: { name: NAME },
+    reply: z.object({ items: z.array(z.object({ name: TEXT, type: TEXT, commit: TEXT })) }),
+    run: async (call, { name }) => ({
+      items: await call.fleet.catalogue.git.listRefs((await getService(call, name)).git),
+    }),
+  }),
+  operation({
+    route: "GET /services/{name}/scenarios",
+    right: "service.list",
+    name: "service.scenarios",
+    summary: "List the scenarios of a service with the input that they take",
+    input: AT_REF,
+    reply: z.object({
+      commit: TEXT,
+      items: z.array(
+        z.object({
+          name: TEXT,
+          kind: z.enum(["create", "destroy", "operation"]),
+          input_schema: VALUES,
+        }),
+      ),
+    }),
+    async run(call, { name, ref }) {
+      const { pin, definition } = await load(call, await getService(call, name), ref);
+      const items = [...definition.scenarios.values()].map(({ name, creates, input }) => ({
+        name,
+        kind: creates ? "create" : name === "destroy" ? name : "operation",
+        input_schema: describeContract(input),
+      }));
+      return { commit: pin.commit, items };
+    },
+  }),
+  operation({
+    route: "GET /services/{name}/state-schema",
+    right: "service.list",
+    name: "service.state-schema",
+    summary: "Show the shape of a service's state",
+    input: AT_REF,
+    reply: z.object({ state_schema_version: z.int(), state_schema: VALUES }),
+    async run(call, { name, ref }) {
+      const { pin, definition } = await load(call, await getService(call, name), ref);
+      const manifest = parseDocument(
+        "service.yml",
+        String((await call.fleet.catalogue.files(pin)).get("service.yml")),
+      );
+      return {
+        state_schema_version: definition.stateVersion,
+        state_schema: toJson(manifest?.get("state_schema")?.value ?? {}),
+      };
+    },
+  }),
+  operation({
+    route: "GET /services/{name}/dependencies",
+    right: "service.list",
+    name: "service.dependencies",
+    summary: "List the destinies that a service takes from other repositories",
+    input: AT_REF,
+    reply: z.object({
+      items: z.array(z.object({ name: TEXT, git: TEXT, ref: TEXT, commit: TEXT })),
+    }),
+    run: async (call, { name, ref }) => ({
+      items: (await load(call, await getService(call, name), ref)).pin.destinies,
+    }),
+  }),
+  operation({
+    route: "GET /settings",
+    right: "service.list",
+    name: "settings.get",
+    summary: "Show where destinies are looked for",
+    input: {},
+    reply: SETTINGS,
+    async run({ sql, grant }) {
+      await grant.require({}, "the settings of all services");
+      const [row] = await sql`select value from settings where key = 'default_destiny_source'`;
+      return { default_destiny_source: row?.value ?? "" };
+    },
+  }),
+  operation({
+    route: "PUT /settings",
+    right: "service.update",
+    name: "settings.update",
+    summary: "Say where destinies without an address of their own are",
+    input: {
+      default_destiny_source: GIT.regex(
+        /^$|\{name\}/,
+        'must be empty, or an address with "{name}" in it',
+      ),
+    },
+    reply: SETTINGS,
+    async run(call, settings) {
+      await call.grant.require({}, "the settings of all services");
+      const source = settings.default_destiny_source;
+      if (source !== "") call.fleet.catalogue.git.checkAddress(source);
+      await call.sql.begin(async (sql) => {
+        await sql`insert into settings values ('default_destiny_source', ${source})
+          on conflict (key) do update set value = excluded.value`;
+        await writeAudit(sql, call.actor, "settings.updated", settings);
+      });
+      return settings;
+    },
+  }),
+];

@@ -1,0 +1,267 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The registry of hosts. Who is connected is asked of Redis, not of its late copy in the rows.
+ *
+ * @module
+ */
+
+import * as z from "zod";
+import { CHANNELS } from "../cluster/channels.ts";
+import { deleteHost, issueToken, lockHost, registerHost, revokeHost } from "../hosts/registry.ts";
+import { problem } from "../problem.ts";
+import { writeAudit } from "../store/audit.ts";
+import { json } from "../store/database.ts";
+import { COVENS, MAYBE_TEXT, REASON, SID, TEXT, TEXTS, TIME, TRAITS, VALUES } from "./fields.ts";
+import { type Call, found, operation } from "./operation.ts";
+import { filters, pageOf, PAGING, readPage } from "./page.ts";
+
+export const SOUL_STATUS = z.enum(["pending", "connected", "disconnected", "revoked", "expired"]);
+const TRANSPORT = z.enum(["agent", "ssh"]);
+const SOUL = z.object({
+  sid: TEXT,
+  transport: TRANSPORT,
+  status: SOUL_STATUS,
+  online: z.boolean().nullable().describe("Null while Redis does not answer."),
+  covens: TEXTS,
+  traits: VALUES,
+  note: TEXT,
+  ssh_target: VALUES.nullable(),
+  last_seen_at: TIME.nullable(),
+  last_seen_by_kid: MAYBE_TEXT,
+  registered_at: TIME,
+  created_by_aid: MAYBE_TEXT,
+});
+const TOKEN = z.object({ bootstrap_token: TEXT.describe("Shown only here."), expires_at: TIME });
+const ONBOARDED = ["connected", "disconnected"];
+
+function selectSouls({ sql, grant }: Call) {
+  return sql`select sid, transport, status, covens, traits, note, ssh_target, last_seen_at,
+    last_seen_by as last_seen_by_kid, created_at as registered_at, created_by as created_by_aid
+    from souls s where ${grant.coversHost()}`;
+}
+
+async function withPresence(
+  { fleet: { presence } }: Call,
+  rows: readonly Record<string, unknown>[],
+): Promise<object[]> {
+  const sids = rows.map(({ sid }) => String(sid));
+  const [present, seen] = await Promise.all([presence.online(sids), presence.lastSeen(sids)]).catch(
+    () => [],
+  );
+  return rows.map((row) => {
+    const [online = null, last] = [present?.has(String(row.sid)), seen?.get(String(row.sid))];
+    const isCopy = online !== null && ONBOARDED.includes(String(row.status));
+    return {
+      ...row,
+      online,
+      ...isCopy && { status: online ? "connected" : "disconnected" },
+      ...last && { last_seen_at: new Date(last.atMs), last_seen_by_kid: last.kid },
+    };
+  });
+}
+
+async function requireSoul(call: Call, sid: string) {
+  return found(await call.sql`${selectSouls(call)} and sid = ${sid}`, "host", sid);
+}
+
+async function showSoul(call: Call, sid: string): Promise<object | undefined> {
+  return (await withPresence(call, [await requireSoul(call, sid)]))[0];
+}
+
+/** The condition that a host has a status now; wrapped, since an awaited fragment would be run. */
+export async function askStatus({ sql, fleet }: Call, status: string | undefined) {
+  if (status === undefined || !ONBOARDED.includes(status)) {
+    return { hasStatus: filters(sql, { status }) };
+  }
+  const sids = (await sql`select sid from souls where status = any(${ONBOARDED})`).map(({ sid }) =>
+    String(sid)
+  );
+  const online = await fleet.presence.online(sids);
+  const chosen = sids.filter((sid) => online.has(sid) === (status === "connected"));
+  return { hasStatus: sql`sid = any(${chosen})` };
+}
+
+export const SOUL_OPERATIONS = [
+  operation({
+    route: "POST /souls",
+    right: "soul.create",
+    summary: "Register a host; one with an agent gets its one-time token",
+    input: {
+      sid: SID,
+      transport: TRANSPORT,
+      covens: COVENS.default([]),
+      traits: TRAITS.default({}),
+      note: TEXT.max(1000).optional(),
+    },
+    status: 201,
+    reply: SOUL.extend(TOKEN.partial().shape),
+    async run(call, host) {
+      await call.grant.require({
+        host: host.sid,
+        covens: host.covens,
+        traits: json(call.sql, host.traits),
+      }, `host "${host.sid}" with these covens and traits`);
+      call.grant.requireCovens(host.covens);
+      return {
+        ...await registerHost(call.fleet, call.actor, host),
+        ...await showSoul(call, host.sid),
+      };
+    },
+  }),
+  operation({
+    route: "GET /souls",
+    right: "soul.list",
+    summary: "List hosts",
+    input: {
+      coven: COVENS.default([]).describe("Hosts that carry all of them."),
+      status: SOUL_STATUS.optional(),
+      transport: TRANSPORT.optional(),
+      ...PAGING,
+    },
+    reply: pageOf(SOUL),
+    async run(call, { coven, status, transport, ...paging }) {
+      const [{ sql }, { hasStatus }] = [call, await askStatus(call, status)];
+      const page = await readPage(
+        sql,
+        paging,
+        sql`${selectSouls(call)} and covens @> ${coven} and ${hasStatus}
+          and ${filters(sql, { transport })} order by sid`,
+      );
+      return { ...page, items: await withPresence(call, page.items) };
+    },
+  }),
+  operation({
+    route: "GET /souls/{sid}",
+    right: "soul.list",
+    name: "soul.get",
+    summary: "Show a host",
+    input: { sid: SID },
+    reply: SOUL,
+    run: (call, { sid }) => showSoul(call, sid),
+  }),
+  operation({
+    route: "GET /souls/{sid}/soulprint",
+    right: "soul.list",
+    name: "soul.soulprint",
+    summary: "Show the facts that a host reported",
+    input: { sid: SID },
+    reply: z.object({ typed_facts: VALUES, collected_at: TIME.nullable(), received_at: TIME }),
+    async run(call, { sid }) {
+      await requireSoul(call, sid);
+      const [row] = await call.sql`select facts as typed_facts, facts_collected_at as collected_at,
+        facts_received_at as received_at from souls where sid = ${sid} and facts is not null`;
+      if (row === undefined) {
+        throw problem("soulprint-not-received", `Host "${sid}" has reported no facts yet`);
+      }
+      return row;
+    },
+  }),
+  operation({
+    route: "GET /souls/{sid}/history",
+    right: "soul.list",
+    name: "soul.history",
+    summary: "List the runs that touched a host, newest first",
+    input: { sid: SID, ...PAGING },
+    reply: pageOf(
+      z.object({
+        apply_id: TEXT,
+        kind: TEXT,
+        incarnation: MAYBE_TEXT,
+        scenario: TEXT,
+        dry_run: z.boolean(),
+        status: TEXT,
+        started_at: TIME,
+      }),
+    ),
+    async run(call, { sid, ...paging }) {
+      await requireSoul(call, sid);
+      return await readPage(
+        call.sql,
+        paging,
+        call
+          .sql`select apply_id, kind, incarnation, scenario, is_dry as dry_run, h.status, started_at
+          from run_hosts h join runs on apply_id = run where sid = ${sid}
+          order by started_at desc, apply_id`,
+      );
+    },
+  }),
+  operation({
+    route: "POST /souls/{sid}/issue-token",
+    right: "soul.issue-token",
+    summary: "Issue a one-time token for an agent that is installed again",
+    input: { sid: SID, force: z.boolean().default(false).describe("Replaces an unused one.") },
+    query: ["force"],
+    reply: TOKEN.extend({ sid: TEXT }),
+    async run(call, { sid, force }) {
+      await requireSoul(call, sid);
+      return { sid, ...await issueToken(call.fleet, call.actor, sid, force) };
+    },
+  }),
+  operation({
+    route: "PUT /souls/{sid}/ssh-target",
+    right: "soul.ssh-target-update",
+    name: "soul.ssh-target.update",
+    summary: "Say how a host is reached by SSH; what is left out stays",
+    input: {
+      sid: SID,
+      ssh_port: z.int().min(1).max(65535).exactOptional(),
+      ssh_user: TEXT.regex(/^\w[\w.@-]{0,63}$/, "must be the name of a user").exactOptional(),
+      soul_path: TEXT.regex(
+        /^\/[\w./+-]{1,255}$/,
+        "must be an absolute path of letters, digits and ._+-",
+      ).exactOptional(),
+      ssh_provider: TEXT.max(63).nullable().exactOptional(),
+    },
+    reply: SOUL,
+    async run(call, { sid, ...target }) {
+      await requireSoul(call, sid);
+      if (target.ssh_provider) call.fleet.ssh.getIdentity(target);
+      await call.sql.begin(async (sql) => {
+        await sql`update souls set ssh_target = coalesce(ssh_target, '{}') || ${json(sql, target)}
+          where sid = ${sid}`;
+        await writeAudit(sql, call.actor, "soul.ssh-target-updated", { sid, ...target });
+      });
+      return await showSoul(call, sid);
+    },
+  }),
+  operation({
+    route: "PUT /souls/{sid}/transport",
+    right: "soul.transport",
+    summary: "Reach a host by its agent or by SSH; its history stays",
+    input: { sid: SID, transport: TRANSPORT },
+    reply: SOUL,
+    async run(call, { sid, transport }) {
+      await requireSoul(call, sid);
+      const isChanged = await call.sql.begin(async (sql) => {
+        if (await lockHost(sql, sid) === transport) return false;
+        await sql`update souls set transport = ${transport} where sid = ${sid}`;
+        await sql`delete from bootstrap_tokens where sid = ${sid} and used_at is null`;
+        await writeAudit(sql, call.actor, "soul.transport-changed", { sid, transport });
+        return true;
+      });
+      if (isChanged) call.fleet.signals.send(CHANNELS.revoked, sid);
+      return await showSoul(call, sid);
+    },
+  }),
+  operation({
+    route: "POST /souls/{sid}/revoke",
+    right: "soul.revoke",
+    summary: "Refuse the certificate of a host and end its stream",
+    input: { sid: SID, reason: REASON },
+    async run(call, { sid, reason }) {
+      await requireSoul(call, sid);
+      await revokeHost(call.fleet, call.actor, sid, reason);
+    },
+  }),
+  operation({
+    route: "DELETE /souls/{sid}",
+    right: "soul.delete",
+    summary: "Forget a host that is in no incarnation",
+    input: { sid: SID },
+    async run(call, { sid }) {
+      await requireSoul(call, sid);
+      await deleteHost(call.fleet, call.actor, sid);
+    },
+  }),
+];
