@@ -57,6 +57,8 @@ export interface ChildOptions {
   readonly onLine?: ((line: string) => void) | undefined;
   /** `KILL` for a program that has nothing to save. */
   readonly endsBy?: "TERM" | "INT" | "KILL";
+  /** Its environment, beside `PATH`. */
+  readonly env?: Readonly<Record<string, string>>;
   /** For a program that refuses to be root. */
   readonly user?: Pick<Deno.CommandOptions, "uid" | "gid" | "cwd">;
 }
@@ -65,9 +67,9 @@ export interface ChildOptions {
 export function startChild(
   binary: string,
   args: readonly string[],
-  { onLine, endsBy = "TERM", user }: ChildOptions,
+  { onLine, endsBy = "TERM", ...options }: ChildOptions,
 ): Child {
-  const child = spawn(binary, args, endsBy, user);
+  const child = spawn(binary, args, endsBy, options);
   const tail: string[] = [];
   const reading = readLines(child.stderr, (line) => {
     tail.push(line);
@@ -91,14 +93,14 @@ function spawn(
   binary: string,
   args: readonly string[],
   signal: string,
-  user: ChildOptions["user"],
+  { user, env }: ChildOptions,
 ): Deno.ChildProcess {
   const command = new Deno.Command("sh", {
     ...user,
     args: ["-c", SHELL, "sh", signal, binary, ...args],
     // The environment of the server holds the key of the state, and ETCD_… may mean another etcd.
     clearEnv: true,
-    env: { PATH: Deno.env.get("PATH") ?? "/usr/local/bin:/usr/bin:/bin" },
+    env: { PATH: Deno.env.get("PATH") ?? "/usr/local/bin:/usr/bin:/bin", ...env },
     // What a terminal sends to the server would end the child before the server has written its last.
     detached: true,
     stdin: "piped",

@@ -1,17 +1,26 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Lets the options that most commands of `ctl` share stand in front of the command, where aliases of a
- * shell and the habits of `kubectl` put them.
+ * Lets the options that most commands of `ctl` or `soulctl` share stand in front of the command,
+ * where aliases of a shell and the habits of `kubectl` put them.
  *
  * @module
  */
 
 /** Such an option; the groups hold a value that is part of the same word. */
 const SHARED = /^(?:--(?:endpoint|ca|namespace|output)(=.*)?|-[no](.+)?)$/s;
+const OF_SOULCTL = /^(?:--(?:config|output)(=.*)?|-o(.+)?)$/s;
 
 /** Moves them behind the command, which reads them as its own or refuses them. */
 export function moveLeadingOptions(args: readonly string[]): readonly string[] {
+  if (args[0] === "soulctl") {
+    // Its commands have up to three words, so the options go to the very end.
+    let at = 1;
+    for (let option; (option = OF_SOULCTL.exec(args[at] ?? ""));) {
+      at += (option[1] ?? option[2]) ? 1 : 2;
+    }
+    return ["soulctl", ...args.slice(at), ...args.slice(1, at)];
+  }
   const rest = [...args];
   const words: string[] = [];
   const options: string[] = [];

@@ -50,6 +50,8 @@ const KEPT: Readonly<Record<string, readonly Permission[]>> = {
   "ctl kubetoken": ["env", "net", "read", "sys", "write"],
   "ctl talosconfig": ["env", "net", "read", "sys", "write"],
   "soulctl apply": ["env", "read", "run", "sys", "write"],
+  soulctl: ["env", "net", "read", "sys"],
+  "soulctl archon": SERVE,
   state: ["env", "read", "sys", "write"],
 };
 

@@ -27,7 +27,7 @@ const SUBCOMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
     ),
   soul: async () => (await import("./soul/soul.ts")).soulCommand(),
   "soul-lint": async () => (await import("./soul/lint.ts")).soulLintCommand(),
-  soulctl: async () => (await import("./soul/soulctl.ts")).soulctlCommand(),
+  soulctl: async () => (await import("./soulctl/command.ts")).soulctlCommand(),
   state: async () => (await import("./state.ts")).stateCommand(),
   version: async () => (await import("./version.ts")).versionCommand(),
 };
@@ -38,7 +38,7 @@ export const LINK_NAMES = ["keeper", "soul", "soulctl", "soul-lint"];
 /** Exit codes: 0 success, 1 failure, 2 wrong usage or configuration. */
 export async function run(typed: readonly string[]): Promise<void> {
   const link = basename(process.argv0);
-  const args = LINK_NAMES.includes(link) ? [link, ...typed] : moveLeadingOptions(typed);
+  const args = moveLeadingOptions(LINK_NAMES.includes(link) ? [link, ...typed] : typed);
   keepPermissions(permissionsOf(args));
   if (args[0] !== "soul") giveUpHostFacts();
   const name = args[0] ?? "";

@@ -3,6 +3,7 @@
 /** `batuta keeper`: the server of Soul Stack. @module */
 
 import { Command } from "commander";
+import { versionCommand } from "../version.ts";
 
 export function keeperCommand(): Command {
   const keeper = new Command("keeper").description("the server of Soul Stack");
@@ -22,5 +23,9 @@ export function keeperCommand(): Command {
     .action(async (options) => await (await import("./actions.ts")).init(options));
   configured("check", "try the configuration, Vault, PostgreSQL and Redis, and change nothing")
     .action(async (options) => await (await import("./actions.ts")).check(options));
-  return keeper;
+  keeper.command("lab").description("show two Keepers and three agents at work on this machine")
+    .option("--once", "end after the tour").action(async (options) =>
+      await (await import("./lab.ts")).runLab(options)
+    );
+  return keeper.addCommand(versionCommand());
 }

@@ -14,23 +14,28 @@ const INHERITED =
   /^(?:PATH|HOME|TMPDIR|SSH_AUTH_SOCK|XDG_CACHE_HOME|SSL_CERT_(?:FILE|DIR)|DENO_(?:DIR|CERT|TLS_CA_STORE)|NPM_CONFIG_REGISTRY|(?:https?|no|all)_proxy)$/i;
 
 /** What stands before the subcommand: nothing in the one executable. */
-function ownArguments(): string[] {
+export function ownArguments(): string[] {
   if (Deno.build.standalone || !import.meta.url.endsWith("/agent_process.ts")) return [];
   const root = fileURLToPath(new URL("../../", import.meta.url));
   return ["run", "--quiet", `--config=${root}deno.json`, ...PERMISSIONS, `${root}main.ts`];
+}
+
+/** What this program needs of the environment to be started again. */
+export function ownEnvironment(): Record<string, string> {
+  return {
+    ...Object.fromEntries(
+      Object.entries(Deno.env.toObject()).filter(([name]) => INHERITED.test(name)),
+    ),
+    DENO_NO_UPDATE_CHECK: "1",
+    NO_COLOR: "1",
+  };
 }
 
 export function startAgent(): Deno.ChildProcess {
   return new Deno.Command(Deno.execPath(), {
     args: [...ownArguments(), "soul", "apply"],
     clearEnv: true,
-    env: {
-      ...Object.fromEntries(
-        Object.entries(Deno.env.toObject()).filter(([name]) => INHERITED.test(name)),
-      ),
-      DENO_NO_UPDATE_CHECK: "1",
-      NO_COLOR: "1",
-    },
+    env: ownEnvironment(),
     stdin: "piped",
     stdout: "piped",
     stderr: "piped",

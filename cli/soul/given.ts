@@ -9,7 +9,6 @@
 import { formatError } from "../../base/errors.ts";
 import { isMap, type Value, type ValueMap } from "../../lang/template/values.ts";
 import { type Node, parseDocument } from "../../soulstack/destiny/document/node.ts";
-import type { Contract, Field } from "../../soulstack/destiny/input/field.ts";
 import { Secrets } from "../../soulstack/destiny/secrets.ts";
 import { mapOf } from "../../soulstack/destiny/value.ts";
 import { readText } from "../input_file.ts";
@@ -40,9 +39,15 @@ export function readSecrets(file: string | undefined): Secrets {
   });
 }
 
+/** As much of a field of the contract as says what a word means. */
+export interface Typed {
+  readonly type: string;
+  readonly items?: Typed | undefined;
+}
+
 /** Files first, then each `--input`; a later value of a field replaces an earlier one. */
 export function readInput(
-  contract: Contract,
+  contract: ReadonlyMap<string, Typed>,
   files: readonly string[],
   words: readonly string[],
 ): ValueMap {
@@ -63,7 +68,7 @@ export function readInput(
 }
 
 /** The contract says what a word means: `1.10` is a text for a string and a number for a number. */
-function typed(text: string, field: Field | undefined, name: string): Value {
+function typed(text: string, field: Typed | undefined, name: string): Value {
   if (field === undefined || field.type === "string") return text;
   if (field.type === "array" && !text.trimStart().startsWith("[")) {
     return text.split(",").map((item) => item.trim()).filter(Boolean).map((item) =>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * `batuta soulctl`: the operator's command of Soul Stack.
+ * `soulctl apply`: a run on this host, without a Keeper.
  *
  * @module
  */
@@ -15,9 +15,8 @@ const EXIT_CODES = `
 Exit codes: 0 done, 1 a task failed, 2 refused before any change;
 with --check: 3 something would change, 4 nothing known would, but a task cannot tell.`;
 
-export function soulctlCommand(): Command {
-  const soulctl = new Command("soulctl").description("apply services and destinies of Soul Stack");
-  soulctl.command("apply")
+export function applyCommand(): Command {
+  return new Command("apply")
     .description("bring this host into the state that a service or a destiny describes")
     .argument("<folder>", "a service or a destiny")
     .argument("[scenario]", 'of a service; by default the one with "create: true"')
@@ -59,5 +58,4 @@ export function soulctlCommand(): Command {
       const { apply } = await import("./apply.ts");
       Deno.exitCode = await apply(agent, folder, scenario, options);
     });
-  return soulctl;
 }

@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * `keeper lab`: two Keepers and three agents on this machine, and a tour by the commands that it
+ * prints.
+ *
+ * @module
+ */
+
+import { join } from "node:path";
+import { systemClock } from "../../base/clock.ts";
+import { CodedError, codeOf, formatError } from "../../base/errors.ts";
+import converge from "../../docs/examples/notice/scenario/converge/main.yml" with { type: "text" };
+import create from "../../docs/examples/notice/scenario/create/main.yml" with { type: "text" };
+import manifest from "../../docs/examples/notice/service.yml" with { type: "text" };
+import { findEntry } from "../soul/folders.ts";
+import { KeeperClient } from "../soulctl/client.ts";
+import { soulctlCommand } from "../soulctl/command.ts";
+import { writeCredentials } from "../soulctl/credentials.ts";
+import { usageError } from "../usage.ts";
+import { LabStage } from "./lab_stage.ts";
+
+const SIDS = ["web-1.lab.test", "web-2.lab.test", "web-3.lab.test"] as const;
+const SOURCES = {
+  "service.yml": manifest,
+  "scenario/create/main.yml": create,
+  "scenario/converge/main.yml": converge,
+};
+const WAIT_MS = 120_000;
+
+function say(text: string): void {
+  console.log(`\n# ${text}`);
+}
+
+/** A command that ends otherwise than the tour tells ends the lab. `last` may hold spaces. */
+async function soulctl(
+  words: string,
+  { last, code = 0 }: { last?: string; code?: number } = {},
+): Promise<void> {
+  console.log(`$ soulctl ${words}${last ? ` '${last}'` : ""}`);
+  await soulctlCommand().parseAsync(words.split(" ").concat(last ?? []), { from: "user" }).catch(
+    (error) => {
+      if (codeOf(error) !== "conflict") throw error;
+      console.log(formatError(error));
+      Deno.exitCode = 1;
+    },
+  );
+  if (Deno.exitCode !== code) {
+    throw new CodedError("internal", `The command ended with ${Deno.exitCode}, not ${code}`);
+  }
+  Deno.exitCode = 0;
+}
+
+async function until(what: string, holds: () => unknown): Promise<void> {
+  for (const limit = Date.now() + WAIT_MS; !await holds(); await systemClock.sleep(50)) {
+    if (Date.now() > limit) {
+      throw new CodedError("deadlineExceeded", `Waited in vain until ${what}`);
+    }
+  }
+}
+
+async function tour(stage: LabStage): Promise<void> {
+  const { folder, first, second } = stage;
+  const [credentials, git, root] = [
+    join(folder, "credentials.yaml"),
+    join(folder, "notice"),
+    join(folder, "hosts"),
+  ];
+  const noticeOf = (sid: string) => join(root, sid, "notice.txt");
+  const archon_jwt = (await stage.run([
+    "keeper",
+    "init",
+    "--config",
+    first.config,
+    "--archon",
+    "admin",
+    "--jwt-file",
+    "-",
+  ])).trim();
+  const killFirst = await stage.startKeeper(first);
+  writeCredentials(credentials, { keeper_url: first.url, archon_jwt });
+  Deno.env.set("SOULCTL_CONFIG", credentials);
+
+  say("Three agents exchange their one-time tokens for certificates, and dial in");
+  const client = new KeeperClient({ keeper_url: first.url, archon_jwt });
+  await Promise.all(SIDS.map(async (sid) => {
+    const { bootstrap_token } = await client.ask("POST /souls", {
+      sid,
+      transport: "agent",
+      covens: ["web"],
+    });
+    await stage.startAgent(sid, String(bootstrap_token));
+    await until(
+      `${sid} has told its facts`,
+      () => client.ask("GET /souls/{sid}/soulprint", { sid }).catch(() => false),
+    );
+  }));
+  await soulctl("souls list");
+
+  say("A service comes from git, and gets an incarnation on the coven web");
+  await (await import("../../lab/services/repository.ts")).commitFiles(git, SOURCES);
+  await soulctl("service register notice --ref main --git", { last: git });
+  await soulctl("incarnation create demo --service notice --coven web --wait -i", {
+    last: `root=${root}`,
+  });
+
+  say(`On ${SIDS[2]} a folder is in the way: nothing is committed, and the incarnation locks`);
+  await Deno.mkdir(noticeOf(SIDS[2]));
+  await soulctl("incarnation run demo converge -i text=Hello --wait", { code: 1 });
+  await soulctl("incarnation run demo converge -i text=Hello --wait", { code: 1 });
+
+  say("The operator removes the folder and releases the lock");
+  await Deno.remove(noticeOf(SIDS[2]));
+  await soulctl("incarnation unlock demo --reason", { last: "removed the folder" });
+  await soulctl("incarnation run demo converge -i text=Hello --wait");
+
+  say("Somebody removes a file by hand");
+  await Deno.remove(noticeOf(SIDS[0]));
+  await soulctl("incarnation check-drift demo", { code: 3 });
+
+  say(`${first.kid} is killed in the middle of a run; ${second.kid} takes run and agents over`);
+  await stage.startKeeper(second);
+  await soulctl("incarnation run demo converge -i text=Again -i pause_seconds=3");
+  await until("the run has begun", () => findEntry(noticeOf(SIDS[0])));
+  await killFirst();
+  writeCredentials(credentials, { keeper_url: second.url, archon_jwt });
+  await soulctl("incarnation watch demo");
+  await soulctl("souls list");
+  await soulctl("incarnation list");
+}
+
+async function stay(stage: LabStage): Promise<never> {
+  await stage.startKeeper(stage.first);
+  say(`Both Keepers run. Ctrl-C ends the lab and removes ${stage.folder}. In another terminal:
+export SOULCTL_CONFIG='${Deno.env.get("SOULCTL_CONFIG")}'
+batuta soulctl incarnation run demo converge -i text=Mine --dry-run
+batuta soulctl incarnation history demo
+batuta soulctl audit list
+curl ${stage.first.url}/docs`);
+  return await new Promise(() => {});
+}
+
+export async function runLab({ once }: { once?: true }): Promise<void> {
+  const { listMissingPrograms, startServices } = await import("../../lab/services/services.ts");
+  const missing = listMissingPrograms();
+  if (missing.length > 0) {
+    throw usageError(`The lab needs ${missing.join(", ")}. Install them with
+  sudo apt-get install -y postgresql redis-server git
+or, without root, in an environment of
+  micromamba create -n soul -c conda-forge postgresql redis-server git`);
+  }
+  const stopped = new Promise<void>((resolve) => {
+    for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
+      Deno.addSignalListener(signal, resolve);
+    }
+  });
+  Deno.env.set("NO_PROXY", "127.0.0.1");
+  const stack = new AsyncDisposableStack();
+  try {
+    console.log("# Starting PostgreSQL, Redis, a small Vault and a Keeper");
+    const folder = stack.adopt(
+      await Deno.makeTempDir({ prefix: "keeper-lab-" }),
+      (path) => Deno.remove(path, { recursive: true }),
+    );
+    const stage = new LabStage(
+      folder,
+      stack.adopt(await startServices(folder), (each) => each.close()),
+      stack,
+    );
+    await Promise.race([stopped, tour(stage).then(() => once ? undefined : stay(stage))]);
+  } catch (error) {
+    console.error(`batuta: ${formatError(error)}`);
+    Deno.exitCode = 1;
+  }
+  await stack.disposeAsync();
+  // A tour that was interrupted is still waiting.
+  Deno.exit();
+}

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The processes of `keeper lab`: each is this program, started as an operator would start it.
+ *
+ * @module
+ */
+
+import { join } from "node:path";
+import { freePort, startChild } from "../../base/child.ts";
+import { CodedError } from "../../base/errors.ts";
+import type { Services } from "../../lab/services/services.ts";
+import type { ValueMap } from "../../lang/template/values.ts";
+import { mergeDeeply } from "../../soulstack/destiny/value.ts";
+import { ownArguments, ownEnvironment } from "../soul/agent_process.ts";
+
+/** Short, so that a take-over can be watched. */
+const LEASE = "4s";
+
+export class LabKeeper {
+  readonly ports = { bootstrap_port: freePort(), event_stream_port: freePort() };
+  readonly url = `http://127.0.0.1:${freePort()}`;
+  readonly config: string;
+
+  constructor(readonly kid: string, folder: string, services: Services) {
+    const at = (port: number) => ({ addr: `127.0.0.1:${port}` });
+    const grpc = {
+      bootstrap: at(this.ports.bootstrap_port),
+      event_stream: at(this.ports.event_stream_port),
+    };
+    const document = mergeDeeply(services.document(kid) as ValueMap, {
+      listen: { grpc, openapi: { addr: new URL(this.url).host } },
+      timings: { lease: LEASE, look: "500ms" },
+      reaper: { lock_ttl: LEASE },
+    });
+    this.config = join(folder, `${kid}.yml`);
+    Deno.writeTextFileSync(this.config, JSON.stringify(document, null, 2));
+  }
+}
+
+export class LabStage {
+  readonly first: LabKeeper;
+  readonly second: LabKeeper;
+
+  constructor(
+    readonly folder: string,
+    readonly services: Services,
+    readonly stack: AsyncDisposableStack,
+  ) {
+    this.first = new LabKeeper("keeper-1", folder, services);
+    this.second = new LabKeeper("keeper-2", folder, services);
+  }
+
+  /** Runs a subcommand to its end. */
+  async run(args: readonly string[], env: Record<string, string> = {}): Promise<string> {
+    const { runProgram } = await import("../../lab/services/daemon.ts");
+    return await runProgram(Deno.execPath(), [...ownArguments(), ...args], {
+      clearEnv: true,
+      env: { ...environment(), ...env },
+    });
+  }
+
+  /** Waits for a line of its log, and gives what kills it. */
+  async #start(name: string, args: readonly string[], ready: RegExp): Promise<() => Promise<void>> {
+    const started = Promise.withResolvers<undefined>();
+    const child = startChild(Deno.execPath(), [...ownArguments(), ...args], {
+      env: environment(),
+      endsBy: args[0] === "keeper" ? "KILL" : "TERM",
+      onLine: (line) => {
+        if (!this.stack.disposed) {
+          Deno.writeTextFileSync(join(this.folder, `${name}.log`), `${line}\n`, { append: true });
+        }
+        if (ready.test(line)) started.resolve(undefined);
+      },
+    });
+    this.stack.defer(child.close);
+    const last = await Promise.race([started.promise, child.ended]);
+    if (last !== undefined) throw new CodedError("unavailable", `Cannot start ${name}: ${last}`);
+    return child.close;
+  }
+
+  startKeeper({ kid, config }: LabKeeper): Promise<() => Promise<void>> {
+    return this.#start(kid, ["keeper", "run", "--config", config], /keeper started/);
+  }
+
+  async startAgent(sid: string, token: string): Promise<void> {
+    const config = join(this.folder, `${sid}.yml`);
+    const endpoints = [this.first, this.second].map(({ ports }, priority) => ({
+      host: "127.0.0.1",
+      ...ports,
+      priority,
+    }));
+    const keeper = {
+      endpoints,
+      tls: { ca: this.services.caFile },
+      retry: { backoff: { max: "1s" } },
+    };
+    await Deno.writeTextFile(
+      config,
+      JSON.stringify({ sid, paths: { seed: join(this.folder, "seeds", sid) }, keeper }, null, 2),
+    );
+    await this.run(["soul", "init", "--config", config], { SOUL_BOOTSTRAP_TOKEN: token });
+    await this.#start(sid, ["soul", "run", "--config", config], /"level":"info"/);
+  }
+}
+
+function environment(): Record<string, string> {
+  return { ...ownEnvironment(), NO_PROXY: "127.0.0.1" };
+}

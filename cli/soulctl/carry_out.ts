@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** From the words of a command to its request, its output and its exit code. @module */
+
+import { codeOf, formatError } from "../../base/errors.ts";
+import type { Value } from "../../lang/template/values.ts";
+import { SourceError } from "../../soulstack/destiny/finding.ts";
+import { fitsJson, type Json, toJson } from "../../soulstack/destiny/value.ts";
+import { readText } from "../input_file.ts";
+import { readInput, readMapFile, type Typed } from "../soul/given.ts";
+import { usageError } from "../usage.ts";
+import { type Fields, KeeperClient } from "./client.ts";
+import { readCredentials } from "./credentials.ts";
+import { followRun, printDifferences } from "./follow.ts";
+import { printLines, printReply } from "./output.ts";
+import type { Verb } from "./verb.ts";
+
+/** The options that are not fields, beside those that are. */
+export interface Given extends Fields {
+  readonly config?: string;
+  readonly output?: string;
+  readonly wait?: true;
+  readonly wait_timeout?: number;
+  readonly input?: readonly string[];
+  readonly input_file?: readonly string[];
+}
+
+function exactJson(value: Value): Json {
+  if (fitsJson(value)) return toJson(value);
+  throw usageError("A number is beyond 2^53 or not finite: give it as a text");
+}
+
+async function gather(
+  client: KeeperClient,
+  verb: Verb,
+  { input = [], input_file = [], ...given }: Given,
+): Promise<Fields> {
+  const fields = Object.fromEntries(
+    Object.entries(given).map(([name, value]) => {
+      if (name === "cloud_init_file") return ["cloud_init", readText(String(value))];
+      if (name.endsWith("_file")) {
+        return [name.replace(/_file$/, ""), exactJson(readMapFile(String(value))?.value ?? {})];
+      }
+      return [verb.rename?.[name] ?? name, value];
+    }),
+  );
+  if (verb.contract === undefined) return fields;
+  // For whoever may not read the contract, words stay texts; the Keeper says what does not fit.
+  const contract = input.length > 0 && await verb.contract(client, fields).catch((error) => {
+    if (codeOf(error) === "unavailable") throw error;
+  });
+  return {
+    ...fields,
+    input: exactJson(
+      readInput(new Map(Object.entries<Typed>({ ...contract as object })), input_file, input),
+    ),
+  };
+}
+
+function tellDrift(report: Fields, format: string): number {
+  const hosts = report.hosts as (Fields & { tasks: Fields[] })[];
+  if (format === "table") printDifferences(hosts.flatMap(({ tasks }) => tasks));
+  printReply(format === "table" ? { items: hosts } : report, format, "sid status error");
+  const has = (status: string) => hosts.some((host) => host.status === status);
+  return has("failed") ? 1 : has("drifted") ? 3 : has("unsupported") ? 4 : 0;
+}
+
+/** Gives the exit code. */
+export async function carryOut(
+  verb: Verb,
+  { config, output = "table", wait, wait_timeout, ...given }: Given,
+): Promise<number> {
+  const client = new KeeperClient(readCredentials(config));
+  try {
+    const [{ ask, options, follows }, fields] = [verb, await gather(client, verb, given)];
+    const isPaged = options?.some(({ long }) => long === "--limit");
+    const reply: Fields = await (typeof ask !== "string"
+      ? ask(client, fields)
+      : isPaged
+      ? client.list(ask, fields)
+      : client.ask(ask, fields));
+    if ("checked_at" in reply) {
+      return tellDrift(reply, output);
+    }
+    const { apply_id, incarnation } = reply;
+    if (follows && apply_id && (follows === "always" || wait || wait_timeout || fields.dry_run)) {
+      const signal = wait_timeout
+        ? AbortSignal.timeout(wait_timeout)
+        : new AbortController().signal;
+      return await followRun(client, reply, output, signal).then(
+        (isWell) =>
+          isWell ? 0 : 1,
+        (cause) => {
+          throw new Error(`Cannot tell how run ${apply_id} ends`, { cause });
+        },
+      );
+    }
+    if (follows && apply_id && output === "table") {
+      printLines(
+        `Begun; follow it with: soulctl ${
+          incarnation ? `incarnation watch ${incarnation}` : "push watch"
+        } ${apply_id}`,
+      );
+    } else printReply(reply, output, verb.columns);
+    return 0;
+  } catch (error) {
+    throw error instanceof SourceError || codeOf(error) === "invalidArgument"
+      ? usageError(formatError(error))
+      : error;
+  } finally {
+    client.close();
+  }
+}

@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Requests to a Keeper. @module */
+
+import { CodedError, type ErrorCode } from "../../base/errors.ts";
+import { oneLine } from "../ctl/words.ts";
+
+/** An object of JSON. */
+export type Fields = Record<string, unknown>;
+
+/** As they stand in their file. */
+export interface Credentials {
+  readonly keeper_url: string;
+  readonly archon_jwt: string;
+  /** PEM. */
+  readonly ca?: string | undefined;
+}
+
+const PAGE = 1000;
+const TIMEOUT_MS = 300_000;
+const CODES: Readonly<Record<number, ErrorCode>> = {
+  401: "unauthenticated",
+  403: "permissionDenied",
+  404: "notFound",
+  409: "conflict",
+  429: "unavailable",
+};
+
+export class KeeperClient {
+  readonly #credentials: Credentials;
+  readonly #http: Deno.HttpClient;
+
+  constructor(credentials: Credentials) {
+    this.#credentials = credentials;
+    this.#http = Deno.createHttpClient({ caCerts: credentials.ca ? [credentials.ca] : [] });
+  }
+
+  /** Fields fill the `{names}` of a route such as `GET /souls/{sid}`; the rest is query or body. */
+  async open(
+    route: string,
+    fields: Fields,
+    signal: AbortSignal,
+    headers: Record<string, string> = {},
+  ): Promise<Response> {
+    const { keeper_url, archon_jwt } = this.#credentials;
+    const [method = "", pattern = ""] = route.split(" ");
+    const url = new URL(
+      `${keeper_url}/v1${
+        pattern.replace(/\{(\w+)\}/g, (_, name) => segmentOf(name, fields[name]))
+      }`,
+    );
+    const rest = Object.entries(fields).filter(([name, value]) =>
+      value !== undefined && !pattern.includes(`{${name}}`)
+    );
+    const hasBody = method !== "GET" && method !== "DELETE";
+    for (const [name, value] of hasBody ? [] : rest) url.searchParams.set(name, String(value));
+    const response = await fetch(url, {
+      method,
+      signal,
+      client: this.#http,
+      redirect: "manual",
+      headers: {
+        ...headers,
+        authorization: `Bearer ${archon_jwt}`,
+        "content-type": "application/json",
+      },
+      body: hasBody ? JSON.stringify(Object.fromEntries(rest)) : null,
+    }).catch((cause) => {
+      throw new CodedError("unavailable", `Cannot reach the Keeper at "${keeper_url}"`, { cause });
+    });
+    if (response.ok) return response;
+    const { status } = response;
+    const { detail, errors = [], type } = await response.json().catch(() => null) ?? {};
+    const lines = [
+      String(detail ?? `"${keeper_url}" answers with ${status}, and not as a Keeper does`) +
+      (status === 401 ? ': log in with "soulctl archon login"' : ""),
+      ...errors.map(({ path, message }: Fields) => `${path}: ${message}`),
+    ];
+    throw new CodedError(
+      CODES[status] ?? (status >= 500 ? "unavailable" : "invalidArgument"),
+      lines.map(oneLine).join("\n  "),
+      { details: { status, type } },
+    );
+  }
+
+  async ask<Reply = Fields>(route: string, fields: Fields = {}): Promise<Reply> {
+    const stop = new AbortController();
+    const timer = setTimeout(
+      () => stop.abort(new Error("No answer within five minutes")),
+      TIMEOUT_MS,
+    );
+    try {
+      const text = await (await this.open(route, fields, stop.signal)).text() || "{}";
+      if (text.startsWith("{")) return JSON.parse(text);
+      throw new CodedError(
+        "unavailable",
+        `"${this.#credentials.keeper_url}" does not answer as a Keeper does`,
+      );
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  /** All pages of a list, or its first `limit` items. */
+  async list(
+    route: string,
+    { limit = Infinity, ...fields }: Fields = {},
+  ): Promise<{ items: Fields[]; total: number }> {
+    for (const items: Fields[] = [];;) {
+      const page = await this.ask<{ items: Fields[]; total: number }>(route, {
+        ...fields,
+        offset: items.length,
+        limit: Math.min(PAGE, Number(limit) - items.length),
+      });
+      items.push(...page.items);
+      if (page.items.length < PAGE || items.length >= Number(limit)) {
+        return { items, total: page.total };
+      }
+    }
+  }
+
+  close(): void {
+    this.#http.close();
+  }
+}
+
+/** An empty name, or dots alone, would lead to another route. */
+function segmentOf(name: string, value: unknown): string {
+  if (!/^\.*$/.test(String(value))) return encodeURIComponent(String(value));
+  throw new CodedError("invalidArgument", `The ${name} is missing: current value is "${value}"`);
+}

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Which Keeper `soulctl` talks to, and as whom. @module */
+
+import { join } from "node:path";
+import { formatError } from "../../base/errors.ts";
+import { isSafeUrl } from "../../lang/config/address.ts";
+import { parseWebUrl } from "../../lang/config/values.ts";
+import { readText } from "../input_file.ts";
+import { replacePrivateFile } from "../replace_file.ts";
+import { findEntry } from "../soul/folders.ts";
+import { readMapFile } from "../soul/given.ts";
+import { usageError } from "../usage.ts";
+import { type Credentials, KeeperClient } from "./client.ts";
+
+function pathOf(config: string | undefined): string {
+  return config || Deno.env.get("SOULCTL_CONFIG") ||
+    join(
+      Deno.env.get("XDG_CONFIG_HOME") || join(Deno.env.get("HOME") ?? ".", ".config"),
+      "soul-stack/credentials.yaml",
+    );
+}
+
+function check(url: string, jwt: string, ca: string | undefined): Credentials {
+  const parsed = parseWebUrl(url.trim());
+  if (!("ok" in parsed)) throw usageError(`The address of the Keeper ${parsed.rule}`);
+  const archon_jwt = jwt.trim().replace(/^bearer\s+/i, "");
+  if (!/^[\w-]+\.[\w-]+\.[\w-]+$/.test(archon_jwt)) {
+    throw usageError(
+      "The token must be one JWT and nothing else: three parts with dots between them",
+    );
+  }
+  return { keeper_url: parsed.ok.replace(/\/v1$/, ""), archon_jwt, ca };
+}
+
+export function readCredentials(config: string | undefined): Credentials {
+  const path = pathOf(config);
+  if (!findEntry(path)) {
+    throw usageError(
+      `There is no "${path}": log in with "soulctl archon login --keeper-url URL --jwt-file FILE"`,
+    );
+  }
+  const file = readMapFile(path);
+  return check(
+    file?.get("keeper_url")?.text ?? "",
+    file?.get("archon_jwt")?.text ?? "",
+    file?.get("ca")?.text,
+  );
+}
+
+export function writeCredentials(path: string, credentials: Credentials): void {
+  replacePrivateFile(
+    path,
+    Object.entries(credentials).flatMap(([key, value]) =>
+      value ? `${key}: ${JSON.stringify(value)}\n` : []
+    ).join(""),
+  );
+}
+
+/** Keeps nothing that the Keeper has not accepted. */
+export async function logIn(
+  options: { config?: string; keeperUrl: string; jwtFile: string; ca?: string },
+): Promise<void> {
+  const credentials = check(
+    options.keeperUrl,
+    readText(options.jwtFile),
+    options.ca && readText(options.ca),
+  );
+  if (!isSafeUrl(credentials.keeper_url)) {
+    console.error("warning: without https:// the token travels in the clear");
+  }
+  const { aid } = await new KeeperClient(credentials).ask("GET /me/permissions");
+  writeCredentials(pathOf(options.config), credentials);
+  console.log(`Logged in to ${credentials.keeper_url} as ${JSON.stringify(aid)}`);
+}
+
+export function logOut({ config }: { config?: string }): void {
+  const path = pathOf(config);
+  if (!findEntry(path)) return console.log("Not logged in");
+  // A mistaken --config must not cost another file.
+  readCredentials(path);
+  try {
+    Deno.removeSync(path);
+  } catch (error) {
+    throw usageError(`Cannot log out: ${formatError(error)}`);
+  }
+  console.log("Logged out; the token itself holds until it expires");
+}

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Follows a run to its end, also over the restart of a Keeper. @module */
+
+import { systemClock } from "../../base/clock.ts";
+import { CodedError, codeOf } from "../../base/errors.ts";
+import { oneLine } from "../ctl/words.ts";
+import type { Fields, KeeperClient } from "./client.ts";
+import { printLines, printReply } from "./output.ts";
+
+const RETRY_MS = 1000;
+/** A Keeper says something every 30 s. */
+const SILENCE_MS = 75_000;
+
+async function* readEvents(
+  client: KeeperClient,
+  route: string,
+  key: Fields,
+  signal: AbortSignal,
+): AsyncIterable<Fields> {
+  let [last, failure]: [string, unknown] = ["0", undefined];
+  for (; !signal.aborted; await systemClock.sleep(RETRY_MS, signal)) {
+    const silent = new AbortController();
+    let timer = setTimeout(() => silent.abort(), SILENCE_MS);
+    try {
+      const { body } = await client.open(
+        `${route}/events`,
+        key,
+        AbortSignal.any([signal, silent.signal]),
+        { "last-event-id": last },
+      );
+      let rest = "";
+      for await (const part of body?.pipeThrough(new TextDecoderStream()) ?? []) {
+        clearTimeout(timer);
+        [timer, failure] = [setTimeout(() => silent.abort(), SILENCE_MS), undefined];
+        const blocks = (rest + part).split("\n\n");
+        rest = blocks.pop() ?? "";
+        for (const block of blocks) {
+          last = /^id: (\d+)/.exec(block)?.[1] ?? last;
+          const data = block.split("\ndata: ")[1];
+          if (data !== undefined) yield JSON.parse(data);
+        }
+      }
+    } catch (error) {
+      if ((codeOf(error) ?? "unavailable") !== "unavailable") throw error;
+      if (signal.aborted) break;
+      if (failure === undefined) console.error("The Keeper does not answer; trying again");
+      failure = error;
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+  const again = key.incarnation ? `incarnation watch ${key.incarnation}` : "push watch";
+  throw new CodedError(
+    "deadlineExceeded",
+    `Stopped waiting, and the run goes on: follow it with "soulctl ${again} ${key.apply_id}"`,
+    { cause: failure },
+  );
+}
+
+/** What tasks would change, or failed with. */
+export function printDifferences(tasks: readonly Fields[]): void {
+  for (const { sid, name, notes, diff, error } of tasks) {
+    const text = [notes, diff, error].flat().filter(Boolean).join("\n");
+    printLines(`${sid}: ${name}\n${text.replace(/^/gm, "    ")}`);
+  }
+}
+
+/** Tells whether the run succeeded; without an incarnation it is a push. */
+export async function followRun(
+  client: KeeperClient,
+  { incarnation, apply_id }: Fields,
+  format: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const [key, route] = [
+    { incarnation, apply_id },
+    incarnation ? "GET /incarnations/{incarnation}/runs/{apply_id}" : "GET /push/{apply_id}",
+  ];
+  const counts = new Map<unknown, number>();
+  for await (
+    const { kind, sid, name, task_status: status, reason } of readEvents(client, route, key, signal)
+  ) {
+    if (/^apply\.(?:completed|failed|cancelled)$/.test(String(kind))) break;
+    if (format !== "table") continue;
+    if (kind === "apply.waiting") printLines(`waiting   ${oneLine(String(reason))}`);
+    if (kind !== "task.executed") continue;
+    counts.set(status, (counts.get(status) ?? 0) + 1);
+    printLines(`${String(status).padEnd(9)} ${sid}  ${oneLine(String(name))}`);
+  }
+  const run = await client.ask(route, key);
+  const changes = run.dry_run
+    ? (await client.list(`${route}/tasks`, { ...key, status: "changed" })).items
+    : undefined;
+  if (format !== "table") printReply({ ...run, changes }, format);
+  else {
+    printDifferences(changes ?? []);
+    const tally = [...counts].map(([status, count]) => `, ${count} ${status}`).join("");
+    printLines(
+      `${run.dry_run ? "Dry run" : "Run"} ${apply_id}: ${run.status}${tally}\n${run.error ?? ""}`,
+    );
+  }
+  return run.status === "success";
+}

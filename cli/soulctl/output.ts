@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Replies of a Keeper, for people and for programs. @module */
+
+import { stringify } from "yaml";
+import { createTable } from "../ctl/output_table.ts";
+import { isFancy, writeOutput } from "../output_write.ts";
+import type { Fields } from "./client.ts";
+
+/** Hosts write some of it, and must not steer the terminal. */
+export function printLines(text: string): void {
+  writeOutput(
+    `${
+      text.trimEnd().replace(
+        /[^\P{Cc}\n\t]/gu,
+        (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`,
+      )
+    }\n`,
+  );
+}
+
+function cellOf(value: unknown): string {
+  if (Array.isArray(value)) return value.map(cellOf).join(", ") || "-";
+  if (value === null || value === undefined || value === "") return "-";
+  return typeof value === "object"
+    ? JSON.stringify(value)
+    : String(value).replace(/^(\d{4}-.{14})\.\d+Z$/, "$1Z");
+}
+
+/** As a table, what is no list is YAML without its empty fields. */
+export function printReply(reply: Fields, format: string, columns?: string): void {
+  if (format === "json") return printLines(JSON.stringify(reply, null, 2));
+  if (format === "yaml") return printLines(stringify(reply, { lineWidth: 0 }));
+  const { items, total } = reply;
+  if (columns === undefined || !Array.isArray(items)) {
+    const filled = Object.entries(reply).filter(([, value]) =>
+      !["-", "{}"].includes(cellOf(value))
+    );
+    return filled.length === 0
+      ? printLines("Done")
+      : printReply(Object.fromEntries(filled), "yaml");
+  }
+  const names = columns.split(" ");
+  writeOutput(
+    createTable(names, { bold: isFancy() }).render(
+      items.map((item) => names.map((name) => cellOf(item[name]))),
+    ),
+  );
+  if (Number(total) > items.length) {
+    console.error(`${items.length} of ${total}; --limit shows more`);
+  }
+}

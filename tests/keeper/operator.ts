@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The three ways of an operator to a Keeper: REST, the MCP client of the SDK, and `soulctl`.
+ *
+ * @module
+ */
+
+import assert from "node:assert/strict";
+import { Client } from "@modelcontextprotocol/sdk/client/index.js";
+import { StreamableHTTPClientTransport } from "@modelcontextprotocol/sdk/client/streamableHttp.js";
+import { ownArguments } from "../../cli/soul/agent_process.ts";
+import { OPERATIONS } from "../../soulstack/keeper/operations/catalogue.ts";
+import type { Stack } from "./harness.ts";
+
+/** Parsed JSON; the assertions are its check. */
+export type Reply = ReturnType<typeof JSON.parse>;
+
+/** Asks for an operation by the name of its tool; a refusal is thrown as "word: all that it says". */
+export type Ask = (name: string, fields?: Record<string, unknown>) => Promise<Reply>;
+
+export async function request(url: string, token: string, init: RequestInit = {}) {
+  const response = await fetch(url, {
+    ...init,
+    headers: { authorization: `Bearer ${token}`, ...init.headers },
+  });
+  return { status: response.status, headers: response.headers, text: await response.text() };
+}
+
+export function byRest(base: string, token: string): Ask {
+  return async (name, fields = {}) => {
+    const operation = OPERATIONS.find((each) => each.name === `keeper.${name}`);
+    assert.ok(operation, name);
+    const { query = [], body } = Object.groupBy(
+      Object.entries(fields),
+      ([field]) => operation.placeOf(field),
+    );
+    const path = operation.path.replace(
+      /\{(\w+)\}/g,
+      (_, field) => encodeURIComponent(String(fields[field])),
+    );
+    const { status, text } = await request(
+      `${base}${path}?${new URLSearchParams(query as string[][])}`,
+      token,
+      { method: operation.method, body: body ? JSON.stringify(Object.fromEntries(body)) : null },
+    );
+    const reply = JSON.parse(text || "{}");
+    if (status === operation.status) return reply;
+    throw new Error(
+      `${reply.type.split("/").at(-1)}: ${reply.detail} ${JSON.stringify(reply.errors)}`,
+    );
+  };
+}
+
+export async function byMcp(
+  stack: Stack,
+  base: string,
+  token: string,
+): Promise<Ask & { client: Client }> {
+  const client = new Client({ name: "test", version: "1" });
+  await client.connect(
+    new StreamableHTTPClientTransport(new URL(`${base}/mcp`), {
+      requestInit: { headers: { authorization: `Bearer ${token}` } },
+    }) as Parameters<Client["connect"]>[0],
+  );
+  stack.defer(() => client.close());
+  const ask: Ask = async (name, fields = {}) => {
+    const { isError, structuredContent: reply }: Reply = await client.callTool({
+      name: `keeper.${name}`,
+      arguments: fields,
+    });
+    if (isError) throw new Error(`${reply.code}: ${reply.message} ${JSON.stringify(reply.errors)}`);
+    return reply;
+  };
+  return Object.assign(ask, { client });
+}
+
+/** One field of each item of a list. */
+export async function column(list: Promise<Reply>, field: string): Promise<unknown[]> {
+  return (await list).items.map((item: Reply) => item[field]);
+}
+
+/** Runs the program in the stack's folder, demands its exit code, and gives all that it printed. */
+export async function batuta(
+  { folder }: Stack,
+  words: string | string[],
+  expected = 0,
+): Promise<string> {
+  const { code, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
+    args: [...ownArguments(), ...typeof words === "string" ? words.split(" ") : words],
+    cwd: folder,
+    stdin: "null",
+    env: { SOULCTL_CONFIG: `${folder}/credentials.yaml` },
+  }).output();
+  const text = [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes)).join("");
+  assert.equal(code, expected, `${words} ended with ${code}: ${text}`);
+  return text;
+}

@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import assert from "node:assert/strict";
+import { SignJWT, UnsecuredJWT } from "jose";
+import { RIGHTS } from "../../soulstack/keeper/access/permission.ts";
+import { openTokens } from "../../soulstack/keeper/access/tokens.ts";
+import { OPERATIONS } from "../../soulstack/keeper/operations/catalogue.ts";
+import { addHost, serviceFiles, shell, succeeds, until } from "./agents.ts";
+import { stackTest } from "./harness.ts";
+import { byMcp, byRest, column, request } from "./operator.ts";
+
+const [DEV, PROD] = ["web-1.example.org", "db-1.example.org"];
+
+stackTest("rights", async (stack, t) => {
+  const [a, b] = [await stack.startKeeper("a"), await stack.startKeeper("b")];
+  const admin = byRest(a.url, stack.token);
+  await admin("role.create", { name: "some" });
+  const { jwt } = await admin("operator.create", { aid: "other", roles: ["some"] });
+  const [other, mcp] = [byRest(b.url, jwt), await byMcp(stack, b.url, jwt)];
+  const allow = (...permissions: string[]) => admin("role.update", { name: "some", permissions });
+  await admin("soul.create", {
+    sid: DEV,
+    transport: "agent",
+    covens: ["dev"],
+    traits: { team: "Blue" },
+  });
+  await addHost(stack, a.fleet, PROD, ["prod"]);
+  await stack.register(
+    "app",
+    serviceFiles({ look: { tasks: [shell("Look", stack.folder, "true")] } }),
+  );
+  await admin("incarnation.create", { name: "app", service: "app", covens: ["prod"] });
+  const { apply_id } = await admin("incarnation.run", { name: "app", scenario: "look" });
+  await succeeds(stack, apply_id);
+  const git = await stack.commit("none", {
+    "destiny.yml": "name: none",
+    "tasks/main.yml": "[{ name: Nothing, module: core.exec.run, params: { cmd: 'true' } }]",
+  });
+  await admin("settings.update", { default_destiny_source: git.replace(/none$/, "{name}") });
+  const pushed = await admin("push.apply", { inventory: [PROD], destiny: "none@main" });
+
+  await t.step("S68: each operation needs a token and its own right, by REST and MCP", async () => {
+    assert.deepEqual(new Set(OPERATIONS.flatMap(({ right }) => right ?? [])), new Set(RIGHTS));
+    for (const { name, right } of OPERATIONS) {
+      const tool = name.replace("keeper.", "");
+      await assert.rejects(byRest(a.url, "")(tool), /unauthenticated/);
+      if (right === null) continue;
+      await allow(...RIGHTS.filter((each) => each !== right));
+      for (const ask of [other, mcp]) {
+        await assert.rejects(ask(tool), new RegExp(`forbidden.*"${right}"`));
+      }
+    }
+    await allow("audit.read");
+    assert.equal(
+      (await mcp.client.listTools()).tools.length,
+      OPERATIONS.filter(({ right }) => right === null).length + 1,
+    );
+  });
+
+  await t.step("a list shows what is in scope", async () => {
+    for (
+      const [scope, sids] of Object.entries({
+        "coven in (dev, prod)": [PROD, DEV],
+        "host matches WEB-?.*": [DEV],
+        "host matches web": [],
+        "trait.team=Blue": [DEV],
+        "coven=prod OR coven=dev AND trait.team=Red": [PROD],
+        "(coven=prod OR coven=dev) AND trait.team=Blue": [DEV],
+        "service=app OR incarnation matches *": [],
+      })
+    ) {
+      await allow(`soul.list on ${scope}`);
+      assert.deepEqual(await column(other("soul.list"), "sid"), sids, scope);
+    }
+  });
+
+  await t.step("whatever names something outside the scope finds nothing", async () => {
+    await allow("* on coven=dev");
+    const known = {
+      name: "app",
+      sid: PROD,
+      apply_id,
+      scenario: "look",
+      reason: "why",
+      transport: "agent",
+      to_version: "main",
+      ref: "main",
+      mode: "append",
+      hosts: [],
+      allow_destroy: true,
+    };
+    for (const { name, path, input } of OPERATIONS) {
+      if (!/(?:souls|incarnations|services|push)\/\{/.test(path)) continue;
+      const fields = Object.entries({ ...known, ...path.includes("push") && pushed }).filter((
+        [field],
+      ) => field in input.shape);
+      await assert.rejects(
+        other(name.replace("keeper.", ""), Object.fromEntries(fields)),
+        /not-found/,
+        name,
+      );
+    }
+    for (const id of [apply_id, pushed.apply_id]) {
+      assert.equal((await request(`${b.url}/mcp/events?apply_id=${id}`, jwt)).status, 404);
+    }
+    for (const kind of ["incarnation", "run", "push", "service"]) {
+      assert.equal((await other(`${kind}.list`)).total, 0);
+    }
+  });
+
+  await t.step("a scope cannot be widened from within", async () => {
+    const wish = { name: "mine", service: "app", covens: ["dev"] };
+    await other("incarnation.create", wish);
+    for (
+      const [tool, fields] of [
+        ["incarnation.create", { ...wish, covens: ["prod"] }],
+        ["incarnation.create", { ...wish, hosts: [{ sid: PROD }] }],
+        ["incarnation.update-hosts", { name: "mine", mode: "append", hosts: [{ sid: PROD }] }],
+        ["push.apply", { inventory: [DEV, PROD], destiny: "none@main" }],
+        ["soul.create", { sid: "new.example.org", transport: "agent", covens: ["dev", "prod"] }],
+        ["soul.coven-assign", { mode: "append", label: "prod", selector: { all: true } }],
+        ["settings.update", { default_destiny_source: "" }],
+        ["role.create", { name: "more" }],
+      ] as const
+    ) await assert.rejects(other(tool, fields), /forbidden/, tool);
+    assert.deepEqual(
+      await other("soul.coven-assign", { mode: "append", label: "dev", selector: { all: true } }),
+      { matched: 1, changed: 0, status: "completed" },
+    );
+  });
+
+  await t.step(
+    "the runs of a destroyed incarnation stay with those who could see them",
+    async () => {
+      await admin("incarnation.destroy", { name: "app", allow_destroy: true });
+      await other("incarnation.create", { name: "app", service: "app", covens: ["dev"] });
+      assert.equal((await other("incarnation.runs", { name: "app" })).total, 0);
+      await allow("* on coven=prod");
+      assert.equal((await other("run.get", { name: "app", apply_id })).status, "success");
+    },
+  );
+
+  await t.step("nobody hands on more than they hold", async () => {
+    await allow("role.*", "operator.*", "soul.* on coven=dev");
+    await other("role.create", { name: "less", permissions: ["soul.list on coven=dev"] });
+    for (
+      const [tool, fields] of Object.entries({
+        "role.create": { name: "more", permissions: ["soul.list"] },
+        "role.update": { name: "some", permissions: ["*"] },
+        "role.grant-operator": { name: "cluster-admin", aid: "other" },
+        "operator.create": { aid: "third", roles: ["cluster-admin"] },
+        "operator.issue-token": { aid: "admin" },
+      })
+    ) await assert.rejects(other(tool, fields), /cannot hand on/, tool);
+    assert.equal((await admin("operator.list")).total, 2);
+  });
+
+  await t.step(
+    "tokens that expired, are unsigned or foreign, or come too fast, are refused",
+    async () => {
+      const claims = { sub: "admin", exp: Date.now() / 1000 + 600 };
+      const { jwt: expired } = await (await openTokens(a.fleet.config, a.fleet.vault)).issue(
+        "admin",
+        -5000,
+      );
+      for (
+        const token of [
+          expired,
+          new UnsecuredJWT(claims).encode(),
+          await new SignJWT(claims).setProtectedHeader({ alg: "HS256" }).sign(new Uint8Array(32)),
+        ]
+      ) {
+        await assert.rejects(
+          byRest(a.url, token)("soul.list"),
+          token === expired ? /has expired/ : /not one of this/,
+        );
+      }
+      const slow = await stack.startKeeper("slow", {
+        listen: { openapi: { requests_per_second: 1 } },
+      });
+      await until(
+        "it is too much",
+        async () => (await request(`${slow.url}/v1/cluster`, jwt)).status === 429,
+      );
+      await byRest(slow.url, stack.token)("cluster.get");
+    },
+  );
+
+  await t.step("of the last two administrators who revoke each other, one stays", async () => {
+    await assert.rejects(admin("role.delete", { name: "cluster-admin" }), /role-builtin/);
+    await assert.rejects(admin("operator.revoke", { aid: "admin" }), /would-lock-out-cluster/);
+    await allow("*");
+    await Promise.allSettled([
+      admin("operator.revoke", { aid: "other" }),
+      other("operator.revoke", { aid: "admin" }),
+    ]);
+    const after = await Promise.allSettled([admin("soul.list"), other("soul.list")]);
+    assert.deepEqual(after.map(({ status }) => status).sort(), ["fulfilled", "rejected"]);
+  });
+});
