@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// One cluster through templates of every kind, by the unmodified command line of the public client.
+
+import { deepStrictEqual, match, notDeepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { createWorld } from "../../lab/world.ts";
+import { CATALOGUE } from "../../resources/catalogue.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetStatus } from "../../resources/cluster/machine_set_status.ts";
+import { LABEL_CONTROL_PLANE_ROLE, LABEL_MEM, LABEL_WORKER_ROLE } from "../../resources/labels.ts";
+import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { ControllerWait } from "../../resources/system/controller_wait.ts";
+import {
+  DEADLINE_MS,
+  startTestMachine,
+  untilInventoried,
+} from "../integration/emulated_cluster.ts";
+import {
+  createResource,
+  listResources,
+  startServerProcess,
+  TALOS_VERSION,
+  within,
+} from "../integration/server_process.ts";
+import { buildGo, hasProgram } from "./lab_server.ts";
+
+const NAME = "everyday";
+
+const CLUSTER = `kind: Cluster
+name: ${NAME}
+talos: {version: v${TALOS_VERSION}}
+kubernetes:
+  version: v1.34.1
+patches:
+  - name: alone
+    inline: {cluster: {discovery: {enabled: false}}}
+`;
+
+const named = (ids: readonly string[]): string => `machines: [${ids.join(", ")}]`;
+const ofClass = (size: number | string): string => `machineClass: {name: any, size: ${size}}`;
+
+async function startSite() {
+  await using cleanup = new AsyncDisposableStack();
+  const home = cleanup.adopt(
+    await Deno.makeTempDir(),
+    (path) => Deno.remove(path, { recursive: true }),
+  );
+  await buildGo("omnictl", `${home}/omnictl`);
+  const server = cleanup.use(await startServerProcess());
+  const world = createWorld(() => Date.now());
+  const machines = Array.from({ length: 5 }, () => cleanup.use(startTestMachine(server, world)));
+  for (const { uuid } of machines) await untilInventoried(server.state, uuid);
+  await createResource(server.state, MachineClass, "any", {
+    matchLabels: [`${LABEL_MEM} >= 1GiB`],
+  });
+  const run = async (args: string, expected = 0): Promise<string> => {
+    const { code, stdout, stderr } = await new Deno.Command(`${home}/omnictl`, {
+      args: ["cluster", ...args.split(" ")],
+      cwd: home,
+      env: {
+        OMNI_ENDPOINT: `http://127.0.0.1:${server.apiPort}`,
+        OMNICONFIG: `${home}/config`,
+        HOME: home,
+      },
+      signal: AbortSignal.timeout(DEADLINE_MS + 10_000),
+    }).output();
+    const [out = "", errors = ""] = [stdout, stderr].map((bytes) =>
+      new TextDecoder().decode(bytes)
+    );
+    const waits = code === expected ? [] : await listResources(server.state, ControllerWait);
+    strictEqual(
+      code,
+      expected,
+      [args, errors, out.slice(-2000), ...new Set(waits.map(({ spec }) => spec.reason))].join("\n"),
+    );
+    return out;
+  };
+  const running = cleanup.move();
+  return {
+    home,
+    state: server.state,
+    world,
+    machines,
+    run,
+    [Symbol.asyncDispose]: () => running.disposeAsync(),
+  };
+}
+
+type Site = Awaited<ReturnType<typeof startSite>>;
+
+/** Afterwards neither the template nor the export of the cluster differs from the server. */
+async function sync(
+  { home, run }: Site,
+  planes: string,
+  workers: string,
+  cluster = CLUSTER,
+): Promise<void> {
+  const documents = [
+    cluster,
+    `kind: ControlPlane\n${planes}`,
+    `kind: Workers\ndeleteStrategy: {type: Rolling, rolling: {maxParallelism: 1}}\n${workers}`,
+  ];
+  await Deno.writeTextFile(`${home}/cluster.yaml`, documents.join("\n---\n"));
+  ok(await run("template diff -f cluster.yaml") !== "");
+  await run("template sync -f cluster.yaml");
+  await Deno.writeTextFile(`${home}/export.yaml`, await run(`template export -c ${NAME}`));
+  for (const file of ["cluster", "export"]) {
+    strictEqual(await run(`template diff -f ${file}.yaml`), "");
+  }
+}
+
+/** The machines at the moment at which the client's wait ends; etcd must be theirs by then. */
+async function untilReady({ run, state, world }: Site) {
+  match(await run(`status ${NAME} --wait ${DEADLINE_MS}ms`), /Load Balancer Ready/);
+  const nodes = (await listResources(state, MachineSetNode)).map(({ metadata }) => metadata);
+  const idsOf = (role: string) => nodes.filter(({ labels }) => role in labels).map(({ id }) => id);
+  const [planes, workers] = [idsOf(LABEL_CONTROL_PLANE_ROLE), idsOf(LABEL_WORKER_ROLE)];
+  const [cluster] = world.clusters().values();
+  deepStrictEqual(cluster?.etcd.members().map(({ machineId }) => machineId).sort(), planes);
+  return { planes, workers };
+}
+
+function callsOf({ machines }: Site, name: string): number {
+  return machines.reduce((sum, { calls }) => sum + (calls.get(name) ?? 0), 0);
+}
+
+const STEPS: Readonly<Record<string, (site: Site) => Promise<void>>> = {
+  "workers that take all of a class leave the control plane its share": async (site) => {
+    await sync(site, ofClass(3), ofClass("unlimited"));
+    const { planes, workers } = await untilReady(site);
+    deepStrictEqual([planes.length, workers.length], [3, 2]);
+  },
+  "a cluster that lacks machines is not ready, and says why": async (site) => {
+    await sync(site, ofClass(3), ofClass(3));
+    await site.run(`status ${NAME} --wait 1s`, 1);
+    const sets = await listResources(site.state, MachineSetStatus);
+    match(sets.map(({ spec }) => spec.error).join(), /2 of 3 machines: 5 machines fit class "any"/);
+  },
+  "both sets shrink, and a machine of a class that is locked stays": async (site) => {
+    const nodes = await listResources(site.state, MachineSetNode);
+    const youngest = nodes.findLast(({ metadata }) => LABEL_WORKER_ROLE in metadata.labels)
+      ?.metadata.id;
+    await site.run(`machine lock ${youngest}`);
+    await sync(site, ofClass(1), ofClass(1));
+    const { planes, workers } = await untilReady(site);
+    deepStrictEqual([planes.length, workers], [1, [youngest]]);
+    await site.run(`machine unlock ${youngest}`);
+  },
+  "the machines of a class become named ones as they are": async (site) => {
+    const [before, resets] = [await untilReady(site), callsOf(site, "Reset")];
+    await sync(site, named(before.planes), named(before.workers));
+    deepStrictEqual([await untilReady(site), callsOf(site, "Reset")], [before, resets]);
+  },
+  "a class takes etcd over from the named control plane that the client removes": async (site) => {
+    const before = await untilReady(site);
+    await sync(site, ofClass(1), named(before.workers));
+    notDeepStrictEqual((await untilReady(site)).planes, before.planes);
+    strictEqual(callsOf(site, "Bootstrap"), 1);
+  },
+  "nothing of a deleted cluster stays": async ({ run, state, machines }) => {
+    await run("template delete -f cluster.yaml");
+    deepStrictEqual(machines.filter((machine) => machine.view().stage !== "maintenance"), []);
+    for (
+      const type of CATALOGUE.filter(({ access, namespace }) =>
+        access !== "hidden" && namespace !== "virtual"
+      )
+    ) {
+      await within(
+        DEADLINE_MS,
+        `no ${type.type} is left`,
+        async () =>
+          (await state.list(type)).every(({ metadata: { id, labels } }) =>
+            ![id, ...Object.values(labels)].join().includes(NAME)
+          ),
+      );
+    }
+  },
+};
+
+const missing = hasProgram("go", "version") ? "" : " (skipped: go is not installed)";
+
+Deno.test({
+  name: `cluster templates of every kind sync, diff, export and delete${missing}`,
+  ignore: missing !== "",
+  async fn(test) {
+    await using site = await startSite();
+    for (const [name, step] of Object.entries(STEPS)) {
+      if (!await test.step(name, () => step(site))) break;
+    }
+  },
+});
