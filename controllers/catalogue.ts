@@ -63,6 +63,7 @@ import { nodeTokenController, type NodeTokenPort } from "./link/node_token.ts";
 import { nodeTokenStatusController } from "./link/node_token_status.ts";
 import { machineController } from "./machine/machine.ts";
 import { machineStatusController } from "./machine/machine_status.ts";
+import { clusterRepairStatusController } from "./repair/cluster_repair_status.ts";
 import { machineSetConfigStatusController } from "./rollout/machine_set_config_status.ts";
 import { machineSetSlotsController } from "./rollout/machine_set_slots.ts";
 import { clusterMachineRequestStatusController } from "./provider/cluster_machine_request_status.ts";
@@ -142,6 +143,7 @@ export function controllerCatalogue(adapters: Adapters): Controller[] {
     serviceAccountStatusController(),
     clusterMachineConfigPatchesController({ textOf: adapters.patchText }),
     clusterMachineConfigController(adapters.installImages),
+    clusterRepairStatusController(adapters),
     machineSetSlotsController(adapters),
     clusterMachineConfigStatusController(adapters),
     machineConfigDiffsController(adapters),

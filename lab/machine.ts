@@ -22,7 +22,7 @@ import type { MachineCore, Quirks } from "./machine_core.ts";
 import { createCore, type MachineOptions } from "./machine_options.ts";
 import { requestReboot } from "./power.ts";
 import { runSequences } from "./sequences.ts";
-import { unmetConditions } from "./status.ts";
+import { setService, unmetConditions } from "./status.ts";
 
 /** What can be seen of a machine from outside. */
 export interface MachineView {
@@ -67,6 +67,8 @@ export interface EmulatedMachine {
   onChange(listener: () => void): () => void;
   /** An orderly restart, as if typed at its console. */
   reboot(): void;
+  /** Lets a service die; the next boot starts it again. */
+  failService(id: string): void;
   /** Pulls the plug; resolves when nothing runs any more. */
   powerOff(): Promise<void>;
   powerOn(): void;
@@ -168,6 +170,10 @@ class Machine implements EmulatedMachine {
 
   reboot(): void {
     if (this.#boot !== undefined) requestReboot(this.#boot);
+  }
+
+  failService(id: string): void {
+    if (this.#boot !== undefined) setService(this.#boot, id, "Failed");
   }
 
   async powerOff(): Promise<void> {

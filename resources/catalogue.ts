@@ -56,6 +56,7 @@ import { ClusterDestroyStatus } from "./cluster/cluster_destroy_status.ts";
 import { MachineSetDestroyStatus } from "./cluster/machine_set_destroy_status.ts";
 import { EtcdRoster } from "./cluster/etcd_roster.ts";
 import { MachineSetAllocation } from "./cluster/machine_set_allocation.ts";
+import { ClusterRepairStatus } from "./maintenance/cluster_repair_status.ts";
 import { MachineSetSlots } from "./cluster/machine_set_slots.ts";
 import { MachineSetStatus } from "./cluster/machine_set_status.ts";
 import { NodeForceDestroyRequest } from "./cluster/node_force_destroy_request.ts";
@@ -177,6 +178,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   MachineSetAllocation,
   MachineSetSlots,
   ClusterMaintenance,
+  ClusterRepairStatus,
   MachineSetStatus,
   NodeForceDestroyRequest,
   ClusterMachineConfig,

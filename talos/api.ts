@@ -100,6 +100,8 @@ export interface TalosApi extends UpgradeCalls {
    * etcd runs, or has data, is left alone: it was started by a call whose answer was lost.
    */
   bootstrap(target: TalosTarget, options?: TalosCallOptions): Promise<void>;
+  /** Returns before the machine goes down. */
+  reboot(target: TalosTarget, options?: TalosCallOptions): Promise<void>;
   /** Wipes the state of a machine, which then reboots into maintenance; its install stays. */
   reset(target: TalosTarget, graceful: boolean, options?: TalosCallOptions): Promise<void>;
   /** The members of etcd as this machine sees them. */
@@ -231,6 +233,9 @@ export function createTalosApi(sessions: TalosSessions): TalosApi {
         // A machine whose etcd already has data was bootstrapped by an attempt before.
         if (codeOf(error) !== "alreadyExists") throw error;
       }
+    },
+    reboot: async (target, options) => {
+      await machine(target).reboot({}, bounded(options));
     },
     reset: async (target, graceful, options) => {
       const volumes = await clusterVolumes(sessions.open(target).state, bounded(options));

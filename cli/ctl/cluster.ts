@@ -5,6 +5,7 @@
 import { Command, Option } from "commander";
 import { withConnection } from "./connect.ts";
 import { overviewCommand } from "./machine.ts";
+import { addMaintenanceCommands } from "./maintenance.ts";
 
 /** The command `cluster` with what is under it. */
 export function clusterCommand(): Command {
@@ -25,8 +26,10 @@ export function clusterCommand(): Command {
       const { runClusterStatus } = await import("./cluster_status.ts");
       await runClusterStatus(cluster, options);
     });
-  return new Command("cluster").description("look at clusters").addCommand(list).addCommand(status)
+  const cluster = new Command("cluster").description("work on clusters").addCommand(list)
+    .addCommand(status)
     .addCommand(releaseCommand());
+  return addMaintenanceCommands(cluster);
 }
 
 function releaseCommand(): Command {

@@ -55,7 +55,8 @@ function rebootCommand(): Command {
   return onMachine("reboot", "reboot a machine and wait until it is ready again")
     .option("--no-wait", "only set it off")
     .option("--timeout <duration>", "how long to wait", "15m")
-    .option("--force", "also when etcd loses its quorum")
+    .option("--now", "also during a pause, and outside of the maintenance windows")
+    .option("--force", "now, and also when etcd loses its quorum")
     .action(async (machine: string, options: object) => {
       const { runMachineReboot } = await import("./machine_power.ts");
       await runMachineReboot(machine, options);
@@ -64,7 +65,8 @@ function rebootCommand(): Command {
 
 function shutdownCommand(): Command {
   return onMachine("shutdown", "drain a machine and switch it off")
-    .option("--force", "without draining, and also when etcd loses its quorum")
+    .option("--now", "also during a pause, and outside of the maintenance windows")
+    .option("--force", "now, without draining, and also when etcd loses its quorum")
     .action(async (machine: string, options: object) => {
       const { runMachineShutdown } = await import("./machine_power.ts");
       await runMachineShutdown(machine, options);
@@ -78,6 +80,45 @@ function powerOnCommand(): Command {
     .action(async (machine, options) => {
       const { runMachinePowerOn } = await import("./provider_machines.ts");
       await runMachinePowerOn(machine, options);
+    });
+}
+
+function lockCommand(name: "lock" | "unlock", description: string): Command {
+  return onMachine(name, description).action(async (machine: string, options: object) => {
+    const { runMachineLock } = await import("./machine_node.ts");
+    await runMachineLock(machine, name === "lock", options);
+  });
+}
+
+function replaceCommand(): Command {
+  return onMachine("replace", "let a new machine take its place in its cluster; then it leaves")
+    .option("--with <machine>", "this one, instead of one of its set's class")
+    .addOption(new Option("--cancel", "keep it after all").conflicts("with"))
+    .option("--no-wait", "only set it off")
+    .option("--timeout <duration>", "how long to wait", "30m")
+    .action(async (machine: string, options: object) => {
+      const { runMachineReplace } = await import("./machine_node.ts");
+      await runMachineReplace(machine, options);
+    });
+}
+
+function wipeCommand(): Command {
+  return onMachine("wipe", "drain a machine, take it out of its cluster, and wipe its state")
+    .option("--yes", "do it; without this it only says what would be lost")
+    .option("--no-wait", "only set it off")
+    .option("--timeout <duration>", "how long to wait", "30m")
+    .action(async (machine: string, options: object) => {
+      const { runMachineWipe } = await import("./machine_node.ts");
+      await runMachineWipe(machine, options);
+    });
+}
+
+function diffCommand(): Command {
+  return onMachine("diff", "show the change of its configuration that a machine is still to take")
+    .option("--history", "also those that it has taken")
+    .action(async (machine: string, options: object) => {
+      const { runMachineDiff } = await import("./machine_diff.ts");
+      await runMachineDiff(machine, options);
     });
 }
 
@@ -141,6 +182,11 @@ export function machineCommand(): Command {
     )
     .addCommand(removeCommand())
     .addCommand(powerOnCommand())
+    .addCommand(replaceCommand())
+    .addCommand(wipeCommand())
+    .addCommand(lockCommand("lock", "leave a worker as it is, whatever changes in its cluster"))
+    .addCommand(lockCommand("unlock", "let a locked machine change again"))
+    .addCommand(diffCommand())
     .addCommand(releaseCommand())
     .addCommand(readmitCommand())
     .addCommand(revokeCommand())

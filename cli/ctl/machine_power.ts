@@ -4,11 +4,19 @@
 
 import { systemClock } from "../../base/clock.ts";
 import { CodedError, codeOf, formatError } from "../../base/errors.ts";
+import type { Metadata } from "../../cosi/resource.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { findResource, findResources, selectionOf } from "../../cosi/typed.ts";
 import { MachineService } from "../../proto/gen/talos/machine_pb.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
+} from "../../resources/labels.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { findMachineHold } from "../../resources/maintenance/hold.ts";
 import { type CallOptions, type Client, createClient } from "../../rpc/client.ts";
 import { reasonsOfMember, stageOfMember } from "./cluster_tree.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
@@ -18,6 +26,7 @@ import { InfraMachineConfig } from "../../resources/provider/infra_machine_confi
 
 interface PowerOptions extends ConnectOptions {
   readonly force?: boolean;
+  readonly now?: boolean;
   readonly wait: boolean;
   readonly timeout: string;
 }
@@ -34,7 +43,7 @@ export async function runMachineReboot(word: string, parsed: object): Promise<vo
     const id = await resolveMachine(state, word);
     const machines = createClient(MachineService, channel);
     const before = await attempt(`reboot machine "${word}"`, async () => {
-      if (options.force !== true) await protectQuorum(state, id);
+      await checkMoment(state, id, options);
       const boot = options.wait ? await readBootId(machines, id) : "";
       await machines.reboot({}, to(id));
       return boot;
@@ -61,7 +70,7 @@ export async function runMachineShutdown(word: string, parsed: object): Promise<
   await withState(options, async (state, channel) => {
     const id = await resolveMachine(state, word);
     await attempt(`shut down machine "${word}"`, async () => {
-      if (!force) await protectQuorum(state, id);
+      await checkMoment(state, id, options);
       await createClient(MachineService, channel).shutdown({ force }, to(id));
     });
     const wayBack = await findResource(state, InfraMachineConfig, id) === undefined
@@ -88,16 +97,29 @@ async function attempt<T>(action: string, work: () => Promise<T>): Promise<T> {
   }
 }
 
+async function checkMoment(state: State, id: string, { force, now }: PowerOptions): Promise<void> {
+  const member = force === true ? undefined : await findResource(state, ClusterMachineStatus, id);
+  if (member === undefined) return;
+  const { labels } = member.metadata;
+  if (LABEL_CONTROL_PLANE_ROLE in labels) await protectQuorum(state, member.metadata);
+  if (now === true) return;
+  const maintenance = await findResource(state, ClusterMaintenance, labels[LABEL_CLUSTER] ?? "");
+  const hold = findMachineHold(maintenance?.spec, id, Date.now());
+  if (hold === undefined) return;
+  throw new CodedError("failedPrecondition", `${hold.reason}; add --now to do it all the same`);
+}
+
 /** A single control plane has no better moment to go; one of several has. */
-async function protectQuorum(state: State, id: string): Promise<void> {
-  const labels = (await findResource(state, ClusterMachineStatus, id))?.metadata.labels ?? {};
-  if (!(LABEL_CONTROL_PLANE_ROLE in labels)) return;
+async function protectQuorum(state: State, { id, labels }: Metadata): Promise<void> {
+  // One that has its turn may look ready, and go down the next moment.
+  const turns = await findResource(state, MachineSetSlots, labels[LABEL_MACHINE_SET] ?? "");
+  const away = new Set(turns?.spec.slots.map(({ machine }) => machine)).add(id);
   const cluster = labels[LABEL_CLUSTER] ?? "";
   const all =
     (await findResources(state, ClusterMachineStatus, selectionOf({ [LABEL_CLUSTER]: cluster })))
       .filter(({ metadata }) => LABEL_CONTROL_PLANE_ROLE in metadata.labels);
   const left =
-    all.filter((other) => other.metadata.id !== id && stageOfMember(other) === "ready").length;
+    all.filter((other) => !away.has(other.metadata.id) && stageOfMember(other) === "ready").length;
   if (all.length === 1 || left > all.length / 2) return;
   throw new CodedError(
     "failedPrecondition",

@@ -285,14 +285,13 @@ function pause(
   const { current, live, turn } = facts;
   if (current === undefined) return wait(waiting);
   const { preRebootBootId, annotations, retryAfterMs } = planReturn(current, facts);
-  const { [ANNOTATION_WANTS_SLOT]: _, ...others } = annotations;
   const wants = isReachable && !isLocked(turn)
     ? { [ANNOTATION_WANTS_SLOT]: isWell(live) ? "well" : "unwell" }
     : {};
   return {
     ...kept(machine, current),
     spec: { ...current.spec, preRebootBootId },
-    annotations: { ...others, ...wants },
+    annotations: { ...annotations, ...wants },
     waiting,
     ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
   };

@@ -234,3 +234,12 @@ Deno.test("planApply() gives a locked machine its first configuration, but none 
     strictEqual(plan.kind === "write" && plan.action, undefined);
   }
 });
+
+Deno.test("planApply() asks for no slot once a change is taken back before its turn", () => {
+  const current = fakeResource(ClusterMachineConfigStatus, ID, {
+    clusterMachineConfigSha256: SHA256,
+  }, { annotations: { [ANNOTATION_WANTS_SLOT]: "well" } });
+  const turn = { ...TURN, slot: undefined };
+  const plan = planApply(MACHINE, { ...FACTS, current, turn, stage: Stage.MACHINE_STAGE_RUNNING });
+  deepStrictEqual(plan.kind === "write" && plan.annotations, {});
+});

@@ -48,7 +48,8 @@ export function planMachinePendingUpdate(
     return { kind: "destroy", reason: "the machine has no configuration to change yet" };
   }
   // A number that is known is that of a configuration that was taken, or refused.
-  if (applied?.spec.clusterMachineConfigVersion === String(config.metadata.version)) {
+  const isKnown = applied?.spec.clusterMachineConfigVersion === String(config.metadata.version);
+  if (isKnown && applied.spec.lastConfigError === "") {
     return { kind: "destroy", reason: "the machine has been told its configuration" };
   }
   const before = applied?.spec.redactedCurrentMachineConfig ?? "";

@@ -11,7 +11,11 @@
 import type { Resource } from "../../cosi/resource.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import { ANNOTATION_RETURNED_SLOT, ANNOTATION_SETTLING } from "../../resources/labels.ts";
+import {
+  ANNOTATION_RETURNED_SLOT,
+  ANNOTATION_SETTLING,
+  ANNOTATION_WANTS_SLOT,
+} from "../../resources/labels.ts";
 import type { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { controlPlaneWatchMsOf } from "../../resources/maintenance/timings.ts";
 import { isLocked, type Turn } from "../rollout/turn.ts";
@@ -56,7 +60,9 @@ export function planReturn(
   { metadata, spec: { preRebootBootId } }: Resource<typeof ClusterMachineConfigStatus>,
   facts: ReturnFacts,
 ): Return {
-  const { [ANNOTATION_SETTLING]: settling, ...annotations } = metadata.annotations;
+  // The wish for a slot is renewed by each plan that still has it.
+  const { [ANNOTATION_SETTLING]: settling, [ANNOTATION_WANTS_SLOT]: _, ...annotations } =
+    metadata.annotations;
   const { slot } = facts.turn;
   const atRest = {
     annotations: slot === undefined

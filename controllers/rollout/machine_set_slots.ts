@@ -32,7 +32,12 @@ import {
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { findHold } from "../../resources/maintenance/hold.ts";
+import {
+  ClusterRepairStatus,
+  needsSlot,
+  REPAIR_PURPOSE,
+} from "../../resources/maintenance/cluster_repair_status.ts";
+import { findHold, findMachineHold, findRepairHold } from "../../resources/maintenance/hold.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
 import { askEtcd, type EtcdPort } from "./etcd_question.ts";
@@ -45,6 +50,7 @@ const INPUTS = {
   upgrades: many(MachineUpgrade, LABEL_MACHINE_SET),
   bootstrap: parent(ClusterBootstrapStatus, LABEL_CLUSTER),
   maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
+  repairs: parent(ClusterRepairStatus, LABEL_CLUSTER),
   stored: one(MachineSetSlots),
   // They change with every breath of a machine; what counts here comes with the statuses above.
   summaries: quiet(many(ClusterMachineStatus, LABEL_MACHINE_SET)),
@@ -93,7 +99,7 @@ async function gatherSlotFacts(
         isConnected: connected.has(machine.metadata.id),
         hasExample: hasExample && etcd === undefined,
       })
-    ),
+    ).map((member) => withExemption(withRepair(member, inputs), inputs, clock.nowMs())),
     current: stored?.spec ?? { slots: [], reason: "", lastNumber: 0n },
     limit: limitOf(set, etcd !== undefined),
     upgradeLimit: upgradeLimitOf(set),
@@ -131,6 +137,30 @@ function memberOf(
     isConnected,
     isLeaving,
   };
+}
+
+/** A repair has its slot for as long as its case says so. */
+function withRepair(member: SlotMember, { repairs, stored }: FactsOf<typeof INPUTS>): SlotMember {
+  const open = repairs?.spec.cases.find((each) => each.machine === member.id && needsSlot(each));
+  const slot = stored?.spec.slots.find(({ machine }) => machine === member.id);
+  if (slot?.purpose === REPAIR_PURPOSE) {
+    return { ...member, returned: open === undefined ? String(slot.number) : undefined };
+  }
+  if (open?.step !== "queued" || member.isLeaving) return member;
+  return { ...member, wants: "unwell", purpose: REPAIR_PURPOSE };
+}
+
+function withExemption(
+  member: SlotMember,
+  { maintenance }: FactsOf<typeof INPUTS>,
+  nowMs: number,
+): SlotMember {
+  const spec = maintenance?.spec;
+  if (member.purpose === REPAIR_PURPOSE) {
+    return { ...member, isExempt: findRepairHold(spec, nowMs) === undefined };
+  }
+  if (!spec?.pause?.except.includes(member.id)) return member;
+  return { ...member, isExempt: findMachineHold(spec, member.id, nowMs) === undefined };
 }
 
 /** The members of etcd that could be asked; absent where there is no etcd to lose. */

@@ -24,7 +24,7 @@ import type { Hold } from "../../resources/maintenance/hold.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 
 /** Who works by a slot; empty for the configuration. Stored. */
-export type SlotPurpose = "" | "upgrade";
+export type SlotPurpose = "" | "upgrade" | "repair";
 
 /** How a machine of the set stands. */
 export interface SlotMember {
@@ -33,6 +33,8 @@ export interface SlotMember {
   readonly wants: "well" | "unwell" | undefined;
   /** What it wants a slot for; the configuration when absent. */
   readonly purpose?: SlotPurpose;
+  /** What holds the others does not hold it. */
+  readonly isExempt?: boolean;
   /** The number of the slot that was given back last. */
   readonly returned: string | undefined;
   /** It is away after it was told something, and others go on without it. */
@@ -110,10 +112,11 @@ function giveOut(facts: SlotFacts): SlotPlan {
   const { slots, reason } = current;
   const holders = new Set(slots.map(({ machine }) => machine));
   // A machine that is not well takes nothing away by its change, and may be mended by it.
-  const next = members.filter(({ id, wants }) => wants !== undefined && !holders.has(id))
+  const wanting = members.filter(({ id, wants }) => wants !== undefined && !holders.has(id))
     .toSorted((a, b) => Number(a.wants === "well") - Number(b.wants === "well"));
-  if (next.length === 0) return write(current, slots, "");
-  if (facts.hold !== undefined) {
+  if (wanting.length === 0) return write(current, slots, "");
+  const next = wanting.filter(({ isExempt }) => facts.hold === undefined || isExempt);
+  if (facts.hold !== undefined && next.length === 0) {
     const { reason: waiting, retryAfterMs } = facts.hold;
     return { ...write(current, slots, waiting), waiting, retryAfterMs };
   }
@@ -134,7 +137,7 @@ function giveOut(facts: SlotFacts): SlotPlan {
   const plan = write(current, [...slots, ...given], "");
   const [first] = next;
   if (etcd === undefined || first === undefined) {
-    return given.length < next.length ? { ...plan, retryAfterMs: 0 } : plan;
+    return given.length < wanting.length ? { ...plan, retryAfterMs: 0 } : plan;
   }
   return {
     ...plan,

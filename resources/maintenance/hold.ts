@@ -62,6 +62,26 @@ export function findHold(
   };
 }
 
+/** The same for a change of one machine, which a pause may leave out. */
+export function findMachineHold(
+  maintenance: ClusterMaintenanceSpec | undefined,
+  machine: string,
+  nowMs: number,
+): Hold | undefined {
+  if (!maintenance?.pause?.except.includes(machine)) return findHold(maintenance, nowMs);
+  const { pause: _, ...others } = maintenance;
+  return findHold(others, nowMs);
+}
+
+/** The same for a repair, which its rule may free from the windows. */
+export function findRepairHold(
+  maintenance: ClusterMaintenanceSpec | undefined,
+  nowMs: number,
+): Hold | undefined {
+  const hold = findHold(maintenance, nowMs);
+  return hold?.kind === "window" && maintenance?.repair?.outsideWindows ? undefined : hold;
+}
+
 /** The opening of a window that `nowMs` lies in, or else the next one. */
 export function findOpening(
   { cron, duration, timeZone }: MaintenanceWindow,

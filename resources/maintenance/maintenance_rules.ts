@@ -8,12 +8,15 @@ import { findCronProblem, isTimeZone } from "../../lang/cron.ts";
 import { parseDuration } from "../../lang/duration.ts";
 import type { ClusterMaintenanceSpecSchema } from "../../proto/gen/batuta/maintenance_pb.ts";
 import { Cluster } from "../cluster/cluster.ts";
+import { MachineSetNode } from "../cluster/machine_set_node.ts";
+import { LABEL_CLUSTER } from "../labels.ts";
 import { defineRules, onWrite, type Rule } from "../rules.ts";
 import { ClusterMaintenance } from "./cluster_maintenance.ts";
 
 type MaintenanceRule = Rule<typeof ClusterMaintenanceSpecSchema>;
 
 const MAX_WINDOWS = 16;
+const MAX_EXCEPTIONS = 100;
 const MAX_REASON_LENGTH = 200;
 const LAST_YEAR = 2999;
 
@@ -66,6 +69,26 @@ const checkTimings: MaintenanceRule = ({ spec: { networkTrial, controlPlaneWatch
   }
 };
 
+const checkRepair: MaintenanceRule = ({ spec: { repair } }, refuse) => {
+  if (repair === undefined) return;
+  checkDuration("spec.repair.after", repair.after, ["1s", "744h"], refuse);
+  if (repair.replaceAfter === "") return;
+  checkDuration("spec.repair.replaceAfter", repair.replaceAfter, ["1s", "744h"], refuse);
+};
+
+const checkExceptions: MaintenanceRule = ({ metadata, spec, stored }, refuse, context) => {
+  const { except = [] } = spec.pause ?? {};
+  if (except.length > MAX_EXCEPTIONS) {
+    return refuse("spec.pause.except", `must be at most ${MAX_EXCEPTIONS} machines`, except.length);
+  }
+  for (const id of except) {
+    // One that has left since does not stand in the way of other changes.
+    if (stored?.spec.pause?.except.includes(id)) continue;
+    if (context.find(MachineSetNode, id)?.metadata.labels[LABEL_CLUSTER] === metadata.id) continue;
+    refuse("spec.pause.except", "must hold UUIDs of this cluster's machines, in lower case", id);
+  }
+};
+
 const checkCluster: MaintenanceRule = ({ verb, metadata: { id } }, refuse, context) => {
   if (verb !== "create" || context.find(Cluster, id)?.metadata.phase === "running") return;
   refuse("metadata.id", "must be the name of a cluster that is not being removed", id);
@@ -74,6 +97,6 @@ const checkCluster: MaintenanceRule = ({ verb, metadata: { id } }, refuse, conte
 /** Rules of a ClusterMaintenance. */
 export const clusterMaintenanceRules = defineRules({
   type: ClusterMaintenance,
-  form: [onWrite(checkWindows), onWrite(checkPause), onWrite(checkTimings)],
-  meaning: [checkCluster],
+  form: [onWrite(checkWindows), onWrite(checkPause), onWrite(checkTimings), onWrite(checkRepair)],
+  meaning: [checkCluster, onWrite(checkExceptions)],
 });

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/maintenance.proto.
  */
 export const file_batuta_maintenance: GenFile = /*@__PURE__*/
-  fileDesc("ChhiYXR1dGEvbWFpbnRlbmFuY2UucHJvdG8SBmJhdHV0YSLRAQoWQ2x1c3Rlck1haW50ZW5hbmNlU3BlYxIqCgd3aW5kb3dzGAEgAygLMhkuYmF0dXRhLk1haW50ZW5hbmNlV2luZG93EicKBXBhdXNlGAIgASgLMhguYmF0dXRhLk1haW50ZW5hbmNlUGF1c2USLgoKb3Blbl91bnRpbBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASFQoNbmV0d29ya190cmlhbBgEIAEoCRIbChNjb250cm9sX3BsYW5lX3dhdGNoGAUgASgJIkYKEU1haW50ZW5hbmNlV2luZG93EgwKBGNyb24YASABKAkSEAoIZHVyYXRpb24YAiABKAkSEQoJdGltZV96b25lGAMgASgJIk0KEE1haW50ZW5hbmNlUGF1c2USDgoGcmVhc29uGAEgASgJEikKBXVudGlsGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcGIGcHJvdG8z", [file_google_protobuf_timestamp]);
+  fileDesc("ChhiYXR1dGEvbWFpbnRlbmFuY2UucHJvdG8SBmJhdHV0YSL1AQoWQ2x1c3Rlck1haW50ZW5hbmNlU3BlYxIqCgd3aW5kb3dzGAEgAygLMhkuYmF0dXRhLk1haW50ZW5hbmNlV2luZG93EicKBXBhdXNlGAIgASgLMhguYmF0dXRhLk1haW50ZW5hbmNlUGF1c2USLgoKb3Blbl91bnRpbBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASFQoNbmV0d29ya190cmlhbBgEIAEoCRIbChNjb250cm9sX3BsYW5lX3dhdGNoGAUgASgJEiIKBnJlcGFpchgGIAEoCzISLmJhdHV0YS5SZXBhaXJSdWxlIkYKEU1haW50ZW5hbmNlV2luZG93EgwKBGNyb24YASABKAkSEAoIZHVyYXRpb24YAiABKAkSEQoJdGltZV96b25lGAMgASgJIl0KEE1haW50ZW5hbmNlUGF1c2USDgoGcmVhc29uGAEgASgJEikKBXVudGlsGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZleGNlcHQYAyADKAkiYAoKUmVwYWlyUnVsZRINCgVhZnRlchgBIAEoCRIVCg1yZXBsYWNlX2FmdGVyGAIgASgJEhMKC3JlYm9vdF9vbmx5GAMgASgIEhcKD291dHNpZGVfd2luZG93cxgEIAEoCCJxChdDbHVzdGVyUmVwYWlyU3RhdHVzU3BlYxIhCgVjYXNlcxgBIAMoCzISLmJhdHV0YS5SZXBhaXJDYXNlEiMKBmV2ZW50cxgCIAMoCzITLmJhdHV0YS5SZXBhaXJFdmVudBIOCgZyZWFzb24YAyABKAkidQoKUmVwYWlyQ2FzZRIPCgdtYWNoaW5lGAEgASgJEgwKBHN0ZXAYAiABKAkSKQoFc2luY2UYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEgwKBGJvb3QYBCABKAkSDwoHd2FpdGluZxgFIAEoCSJmCgtSZXBhaXJFdmVudBIoCgR0aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIPCgdtYWNoaW5lGAIgASgJEgwKBHdoYXQYAyABKAkSDgoGcmVhc29uGAQgASgJYgZwcm90bzM", [file_google_protobuf_timestamp]);
 
 /**
  * When a cluster may be disrupted.
@@ -59,6 +59,13 @@ export type ClusterMaintenanceSpec = Message<"batuta.ClusterMaintenanceSpec"> & 
    * @generated from field: string control_plane_watch = 5;
    */
   controlPlaneWatch: string;
+
+  /**
+   * Nothing is repaired without it.
+   *
+   * @generated from field: batuta.RepairRule repair = 6;
+   */
+  repair?: RepairRule | undefined;
 };
 
 /**
@@ -122,6 +129,13 @@ export type MaintenancePause = Message<"batuta.MaintenancePause"> & {
    * @generated from field: google.protobuf.Timestamp until = 2;
    */
   until?: Timestamp | undefined;
+
+  /**
+   * UUIDs of machines that take changes all the same, to try them there first.
+   *
+   * @generated from field: repeated string except = 3;
+   */
+  except: string[];
 };
 
 /**
@@ -130,4 +144,156 @@ export type MaintenancePause = Message<"batuta.MaintenancePause"> & {
  */
 export const MaintenancePauseSchema: GenMessage<MaintenancePause> = /*@__PURE__*/
   messageDesc(file_batuta_maintenance, 2);
+
+/**
+ * What is done with a machine that stays not ready.
+ *
+ * @generated from message batuta.RepairRule
+ */
+export type RepairRule = Message<"batuta.RepairRule"> & {
+  /**
+   * After how long it is rebooted, such as 10m.
+   *
+   * @generated from field: string after = 1;
+   */
+  after: string;
+
+  /**
+   * How long after that it is replaced; as long again when empty.
+   *
+   * @generated from field: string replace_after = 2;
+   */
+  replaceAfter: string;
+
+  /**
+   * @generated from field: bool reboot_only = 3;
+   */
+  rebootOnly: boolean;
+
+  /**
+   * Only a pause holds a repair.
+   *
+   * @generated from field: bool outside_windows = 4;
+   */
+  outsideWindows: boolean;
+};
+
+/**
+ * Describes the message batuta.RepairRule.
+ * Use `create(RepairRuleSchema)` to create a new message.
+ */
+export const RepairRuleSchema: GenMessage<RepairRule> = /*@__PURE__*/
+  messageDesc(file_batuta_maintenance, 3);
+
+/**
+ * The repairs of a cluster.
+ *
+ * @generated from message batuta.ClusterRepairStatusSpec
+ */
+export type ClusterRepairStatusSpec = Message<"batuta.ClusterRepairStatusSpec"> & {
+  /**
+   * @generated from field: repeated batuta.RepairCase cases = 1;
+   */
+  cases: RepairCase[];
+
+  /**
+   * The last ones, oldest first.
+   *
+   * @generated from field: repeated batuta.RepairEvent events = 2;
+   */
+  events: RepairEvent[];
+
+  /**
+   * Why a machine that is not ready has no case.
+   *
+   * @generated from field: string reason = 3;
+   */
+  reason: string;
+};
+
+/**
+ * Describes the message batuta.ClusterRepairStatusSpec.
+ * Use `create(ClusterRepairStatusSpecSchema)` to create a new message.
+ */
+export const ClusterRepairStatusSpecSchema: GenMessage<ClusterRepairStatusSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_maintenance, 4);
+
+/**
+ * A machine that is not ready.
+ *
+ * @generated from message batuta.RepairCase
+ */
+export type RepairCase = Message<"batuta.RepairCase"> & {
+  /**
+   * @generated from field: string machine = 1;
+   */
+  machine: string;
+
+  /**
+   * @generated from field: string step = 2;
+   */
+  step: string;
+
+  /**
+   * When the step began.
+   *
+   * @generated from field: google.protobuf.Timestamp since = 3;
+   */
+  since?: Timestamp | undefined;
+
+  /**
+   * The WireGuard key of the boot that is told to reboot.
+   *
+   * @generated from field: string boot = 4;
+   */
+  boot: string;
+
+  /**
+   * What the next step waits for.
+   *
+   * @generated from field: string waiting = 5;
+   */
+  waiting: string;
+};
+
+/**
+ * Describes the message batuta.RepairCase.
+ * Use `create(RepairCaseSchema)` to create a new message.
+ */
+export const RepairCaseSchema: GenMessage<RepairCase> = /*@__PURE__*/
+  messageDesc(file_batuta_maintenance, 5);
+
+/**
+ * A step of a repair.
+ *
+ * @generated from message batuta.RepairEvent
+ */
+export type RepairEvent = Message<"batuta.RepairEvent"> & {
+  /**
+   * @generated from field: google.protobuf.Timestamp time = 1;
+   */
+  time?: Timestamp | undefined;
+
+  /**
+   * @generated from field: string machine = 2;
+   */
+  machine: string;
+
+  /**
+   * @generated from field: string what = 3;
+   */
+  what: string;
+
+  /**
+   * @generated from field: string reason = 4;
+   */
+  reason: string;
+};
+
+/**
+ * Describes the message batuta.RepairEvent.
+ * Use `create(RepairEventSchema)` to create a new message.
+ */
+export const RepairEventSchema: GenMessage<RepairEvent> = /*@__PURE__*/
+  messageDesc(file_batuta_maintenance, 6);
 

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Repairs the machines of those clusters whose users have given a rule for it. @module */
+
+import type { Clock } from "../../base/clock.ts";
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { group, unread } from "../../cosi/inputs.ts";
+import { ANNOTATION_REPLACE } from "../../resources/labels.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { ClusterRepairStatus } from "../../resources/maintenance/cluster_repair_status.ts";
+import type { TalosApi } from "../../talos/api.ts";
+import type { NodePort } from "../allocation/node_port.ts";
+import { gatherRepairFacts, REPAIR_INPUTS } from "./repair_facts.ts";
+import { planRepair, type RepairAction } from "./repair_plan.ts";
+
+/** What a repair reaches outside the state. */
+export interface RepairPorts {
+  readonly talos: Pick<TalosApi, "reboot">;
+  readonly nodes: Pick<NodePort, "edit">;
+  readonly clock: Clock;
+}
+
+/** Creates the controller. */
+export function clusterRepairStatusController({ talos, nodes, clock }: RepairPorts): Controller {
+  const startedMs = clock.nowMs();
+  return defineController({
+    name: "repair.ClusterRepairStatusController",
+    primary: ClusterMaintenance,
+    inputs: { cluster: unread(group(REPAIR_INPUTS)) },
+    output: ClusterRepairStatus,
+    gather: async (maintenance, reader) => ({
+      found: maintenance.spec.repair && await gatherRepairFacts(maintenance, reader),
+      nowMs: clock.nowMs(),
+    }),
+    plan: ({ spec }, { found, nowMs }) =>
+      found === undefined
+        ? { kind: "destroy", reason: "the cluster has no rule of repair" }
+        : planRepair(spec, { ...found, nowMs, startedMs }),
+    act: async (_maintenance, action: RepairAction, { signal }) => {
+      if (action.kind === "reboot") return await talos.reboot(action.target, { signal });
+      const { [ANNOTATION_REPLACE]: successor = "", ...others } = action.node.metadata.annotations;
+      // A successor with a name is a user's wish.
+      if (successor !== "") return;
+      const mark = action.kind === "replace" ? { [ANNOTATION_REPLACE]: "" } : {};
+      await nodes.edit(action.node, { annotations: { ...others, ...mark } });
+    },
+  });
+}

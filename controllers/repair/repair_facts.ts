@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What the repair of a cluster depends on. @module */
+
+import { type FactsOf, lookup, many, one, type ReaderOf, readInputs } from "../../cosi/inputs.ts";
+import type { Resource } from "../../cosi/resource.ts";
+import type { ClusterRepairStatusSpec } from "../../proto/gen/batuta/maintenance_pb.ts";
+import { ClusterMachineStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
+import {
+  ANNOTATION_NOT_READY_REASON,
+  ANNOTATION_REPLACE,
+  ANNOTATION_REPLACES,
+  ANNOTATION_SILENT_SINCE,
+  ANNOTATION_WAS_READY,
+  LABEL_CLUSTER,
+  LABEL_CONNECTED,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_FROM_CLASS,
+  LABEL_MACHINE_SET,
+} from "../../resources/labels.ts";
+import { Machine } from "../../resources/machine/machine.ts";
+import type { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import {
+  ClusterRepairStatus,
+  REPAIR_PURPOSE,
+} from "../../resources/maintenance/cluster_repair_status.ts";
+import type { TalosTarget } from "../../talos/target.ts";
+import { clusterLockOf, machineLockOf } from "../rollout/turn.ts";
+import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
+
+/** Read only for clusters that have a rule. */
+export const REPAIR_INPUTS = {
+  cluster: one(Cluster),
+  statuses: many(ClusterMachineStatus, LABEL_CLUSTER),
+  nodes: many(MachineSetNode, LABEL_CLUSTER),
+  stored: one(ClusterRepairStatus),
+  slots: lookup(MachineSetSlots),
+  targets: OTHER_TARGETS,
+};
+
+/** A machine of the cluster. */
+export interface RepairMember {
+  readonly id: string;
+  readonly isControlPlane: boolean;
+  /** Why it is not ready; absent when it is. */
+  readonly ailment: string | undefined;
+  /** Why that is nothing to repair. */
+  readonly excuse: string | undefined;
+  /** Absent once it leaves the cluster. */
+  readonly node: Resource<typeof MachineSetNode> | undefined;
+  readonly isConnected: boolean;
+  /** Of a machine with a case, as long as it would take a reboot. */
+  readonly target: TalosTarget | undefined;
+  /** It has a slot for its repair. */
+  readonly hasSlot: boolean;
+  readonly isFromClass: boolean;
+  readonly replacement: "none" | "asked" | "begun";
+}
+
+/** What a repair is planned from, besides its rule. */
+export interface RepairFacts {
+  readonly members: readonly RepairMember[];
+  readonly current: Pick<ClusterRepairStatusSpec, "cases" | "events">;
+  /** Why the whole cluster is to be left alone. */
+  readonly lock: string | undefined;
+  readonly nowMs: number;
+  /** Time in which no server looked does not count against a machine. */
+  readonly startedMs: number;
+}
+
+type Reader = ReaderOf<typeof REPAIR_INPUTS>;
+type Status = Resource<typeof ClusterMachineStatus>;
+
+/** Machines write the reason, and it is kept in events. */
+const MAX_AILMENT_LENGTH = 300;
+
+/** Reads the cluster. */
+export async function gatherRepairFacts(
+  maintenance: Resource<typeof ClusterMaintenance>,
+  reader: Reader,
+): Promise<Omit<RepairFacts, "nowMs" | "startedMs">> {
+  const inputs = await readInputs(REPAIR_INPUTS, maintenance, reader);
+  const current = inputs.stored?.spec ?? { cases: [], events: [] };
+  const nodes = new Map(inputs.nodes.map((node) => [node.metadata.id, node]));
+  const replaced = new Set(
+    inputs.nodes.map(({ metadata }) => metadata.annotations[ANNOTATION_REPLACES]),
+  );
+  const purposes = await purposesOf(inputs.statuses, reader);
+  const withCase = new Set(current.cases.map(({ machine }) => machine));
+  const members: RepairMember[] = [];
+  for (const status of inputs.statuses) {
+    const { id, labels, annotations } = status.metadata;
+    const node = nodes.get(id);
+    const reason = annotations[ANNOTATION_NOT_READY_REASON] ?? "the machine is not ready";
+    const isAsked = ANNOTATION_REPLACE in (node?.metadata.annotations ?? {});
+    members.push({
+      id,
+      isControlPlane: LABEL_CONTROL_PLANE_ROLE in labels,
+      ailment: status.spec.ready ? undefined : reason.slice(0, MAX_AILMENT_LENGTH),
+      excuse: excuseOf(status, node, purposes.get(id)),
+      node: node?.metadata.phase === "running" ? node : undefined,
+      isConnected: LABEL_CONNECTED in labels,
+      target: withCase.has(id) ? await findRebootable(status, reader) : undefined,
+      hasSlot: purposes.get(id) === REPAIR_PURPOSE,
+      isFromClass: LABEL_FROM_CLASS in (node?.metadata.labels ?? {}),
+      replacement: !isAsked ? "none" : replaced.has(id) ? "begun" : "asked",
+    });
+  }
+  return { members, current, lock: lockOf(inputs) };
+}
+
+function lockOf({ cluster }: FactsOf<typeof REPAIR_INPUTS>): string | undefined {
+  if (cluster?.metadata.phase !== "running") return "the cluster is being removed";
+  return clusterLockOf(cluster.metadata);
+}
+
+/** What machines hold slots for. */
+async function purposesOf(
+  statuses: readonly Status[],
+  reader: Reader,
+): Promise<Map<string, string>> {
+  const sets = new Set(statuses.map(({ metadata }) => metadata.labels[LABEL_MACHINE_SET] ?? ""));
+  const found = await Promise.all([...sets].map((set) => reader.find(MachineSetSlots, set)));
+  const slots = found.flatMap((each) => each?.spec.slots ?? []);
+  return new Map(slots.map(({ machine, purpose }) => [machine, purpose]));
+}
+
+function excuseOf(
+  { metadata, spec }: Status,
+  node: RepairMember["node"],
+  purpose = REPAIR_PURPOSE,
+): string | undefined {
+  // What keeps it from getting ready would keep its successors too, until the class is used up.
+  if (!(ANNOTATION_WAS_READY in metadata.annotations)) return "it has never been ready";
+  if (purpose !== REPAIR_PURPOSE) return "it is going through a change";
+  if (machineLockOf(node?.metadata) !== undefined) return "it is locked";
+  const isOff = spec.stage === Stage.SHUTTING_DOWN || spec.stage === Stage.POWERED_OFF;
+  return isOff ? "it was shut down" : undefined;
+}
+
+async function findRebootable(
+  { metadata, spec: { stage } }: Status,
+  reader: Reader,
+): Promise<TalosTarget | undefined> {
+  const isUp = stage === Stage.RUNNING || stage === Stage.BOOTING;
+  if (!isUp || ANNOTATION_SILENT_SINCE in metadata.annotations) return undefined;
+  const machine = await reader.find(Machine, metadata.id);
+  return machine?.spec.connected === true ? await findTarget(machine, reader) : undefined;
+}

@@ -1,0 +1,250 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * A machine that stays not ready is rebooted, and then replaced from its class.
+ *
+ * One plan takes one step of one machine, and each step is stored before the next is planned: so there
+ * is one repair at a time, and a reboot is asked of one boot only, whenever the server is killed.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import type { Write } from "../../cosi/plan.ts";
+import { printDuration } from "../../lang/duration.ts";
+import {
+  type ClusterMaintenanceSpec,
+  type RepairCase,
+  RepairCaseSchema,
+} from "../../proto/gen/batuta/maintenance_pb.ts";
+import type {
+  ClusterRepairStatus,
+  RepairStep,
+} from "../../resources/maintenance/cluster_repair_status.ts";
+import { findRepairHold } from "../../resources/maintenance/hold.ts";
+import { findMs } from "../../resources/maintenance/timings.ts";
+import type { TalosTarget } from "../../talos/target.ts";
+import { msOf } from "../cluster/instant.ts";
+import type { RepairFacts, RepairMember } from "./repair_facts.ts";
+import { findOutage, findRival } from "./repair_limits.ts";
+
+/** What is done to a machine. */
+export type RepairAction =
+  | { readonly kind: "reboot"; readonly target: TalosTarget }
+  | { readonly kind: "replace" | "keep"; readonly node: NonNullable<RepairMember["node"]> };
+
+interface Move {
+  readonly to: RepairStep | "closed";
+  readonly event?: readonly [what: string, reason: string];
+  readonly action?: RepairAction;
+}
+
+interface Stay {
+  readonly waiting: string;
+  readonly forMs?: number;
+}
+
+/** A machine with a case that stays in its cluster and is not ready. */
+interface Situation {
+  readonly open: RepairCase;
+  readonly member: RepairMember;
+  readonly node: NonNullable<RepairMember["node"]>;
+  readonly ailment: string;
+  readonly elapsedMs: number;
+  readonly afterMs: number;
+  readonly replaceAfterMs: number;
+  readonly isRebootOnly: boolean;
+  /** Why nothing may begin. */
+  readonly obstacle: string | undefined;
+}
+
+const MAX_EVENTS = 100;
+/** How long a machine is asked to reboot, and may go on running after it said yes. */
+const REBOOT_MS = 120_000;
+/** Slots wake nobody here. */
+const SLOT_MS = 2_000;
+const LOOK_AGAIN_MS = 30_000;
+
+function spanOf(ms: number): string {
+  return printDuration(ms / 1000);
+}
+
+const STEPS: Readonly<Record<RepairStep, (situation: Situation) => Move | Stay>> = {
+  "watched": ({ member, ailment, elapsedMs, afterMs, obstacle }) => {
+    if (elapsedMs < afterMs) {
+      return { waiting: `it has ${spanOf(afterMs)} to get ready`, forMs: afterMs - elapsedMs };
+    }
+    const reason = `not ready for ${spanOf(afterMs)}: ${ailment}`;
+    if (member.target === undefined) return { to: "unreachable", event: ["unreachable", reason] };
+    if (obstacle !== undefined) return { waiting: obstacle };
+    if (member.hasSlot) return { waiting: "its last slot is being taken back", forMs: SLOT_MS };
+    return { to: "queued" };
+  },
+  "queued": ({ member, ailment, afterMs, obstacle }) => {
+    if (obstacle !== undefined || member.target === undefined) return { to: "watched" };
+    if (!member.hasSlot) {
+      return { waiting: "its reboot waits for a turn in its set", forMs: SLOT_MS };
+    }
+    return { to: "rebooting", event: ["reboot", `not ready for ${spanOf(afterMs)}: ${ailment}`] };
+  },
+  "rebooting": ({ open, member: { target, hasSlot }, elapsedMs }) => {
+    if (target !== undefined && target.boot !== open.boot) return { to: "rebooted" };
+    if (!hasSlot) return { to: "watched" };
+    if (elapsedMs > REBOOT_MS) {
+      return { to: "unreachable", event: ["unreachable", "it does not take the reboot"] };
+    }
+    if (target === undefined) return { waiting: "it may have been told to reboot, and is silent" };
+    return { to: "rebooted", action: { kind: "reboot", target } };
+  },
+  "rebooted": lastChance,
+  // One that answers again has not had its reboot yet.
+  "unreachable": (situation) =>
+    situation.member.target !== undefined && situation.open.boot === ""
+      ? { to: "queued" }
+      : lastChance(situation),
+  "failed": (situation) => {
+    const { node, ailment, replaceAfterMs, obstacle } = situation;
+    const why = whyNoReplacement(situation);
+    if (why !== undefined) return { to: "given up", event: ["given up", `${why}: ${ailment}`] };
+    if (obstacle !== undefined) return { waiting: obstacle };
+    const reason = `not ready after another ${spanOf(replaceAfterMs)}: ${ailment}`;
+    return { to: "replacing", event: ["replace", reason], action: { kind: "replace", node } };
+  },
+  "replacing": ({ member: { replacement } }) => {
+    if (replacement === "none") return { to: "failed" };
+    return {
+      waiting: replacement === "asked"
+        ? "its replacement waits for a free machine of its class"
+        : "another machine is taking its place",
+    };
+  },
+  "given up": (situation) => {
+    const why = whyNoReplacement(situation);
+    return why === undefined ? { to: "failed" } : { waiting: `it needs a person, for ${why}` };
+  },
+};
+
+function lastChance({ elapsedMs, replaceAfterMs }: Situation): Move | Stay {
+  if (elapsedMs >= replaceAfterMs) return { to: "failed" };
+  const waiting = `it has another ${spanOf(replaceAfterMs)} to get ready`;
+  return { waiting, forMs: replaceAfterMs - elapsedMs };
+}
+
+function whyNoReplacement({ member, isRebootOnly }: Situation): string | undefined {
+  if (isRebootOnly) return "the rule allows reboots only";
+  return member.isFromClass ? undefined : "its set has no class to take another machine from";
+}
+
+/** Takes the next step in a cluster that has a rule. */
+export function planRepair(
+  maintenance: ClusterMaintenanceSpec,
+  facts: RepairFacts,
+): Write<typeof ClusterRepairStatus, RepairAction> {
+  const { members, current, nowMs } = facts;
+  const outage = findOutage(facts);
+  const known = new Set(current.cases.map(({ machine }) => machine));
+  const fresh = members.filter(({ id, ailment, node }) => ailment && node && !known.has(id));
+  const opened = fresh.filter((member) => outage === undefined && !excuseOf(member)).map(({ id }) =>
+    create(RepairCaseSchema, { machine: id, step: "watched", since: timestampFromMs(nowMs) })
+  );
+  const cases = [...current.cases, ...opened];
+  const hold = facts.lock ?? outage ?? findRepairHold(maintenance, nowMs)?.reason;
+  const byId = new Map(members.map((member) => [member.id, member]));
+  const waits: RepairCase[] = [];
+  let retryAfterMs = LOOK_AGAIN_MS;
+  for (const open of cases) {
+    const member = byId.get(open.machine);
+    const next = decide(open, member, { ...facts, maintenance, outage, hold });
+    if ("to" in next) return move(cases, open, next, member, facts);
+    waits.push({ ...open, waiting: next.waiting });
+    retryAfterMs = Math.min(retryAfterMs, next.forMs ?? Infinity);
+  }
+  const [spared] = fresh.flatMap((member) => {
+    const excuse = excuseOf(member) ?? outage;
+    return excuse === undefined ? [] : `${member.id} is not repaired: ${excuse}`;
+  });
+  const [first] = waits;
+  return {
+    kind: "write",
+    spec: { cases: waits, events: current.events, reason: spared ?? "" },
+    ...(first === undefined
+      ? {}
+      : { waiting: `repair of ${first.machine}: ${first.waiting}`, retryAfterMs }),
+  };
+}
+
+function excuseOf({ excuse, replacement }: RepairMember): string | undefined {
+  return excuse ?? (replacement === "none" ? undefined : "a user has it replaced");
+}
+
+interface Surroundings extends RepairFacts {
+  readonly maintenance: ClusterMaintenanceSpec;
+  readonly outage: string | undefined;
+  readonly hold: string | undefined;
+}
+
+function decide(
+  open: RepairCase,
+  member: RepairMember | undefined,
+  facts: Surroundings,
+): Move | Stay {
+  const step = open.step as RepairStep;
+  const isUntouched = step === "watched" || step === "queued";
+  const close = (what: string, reason: string): Move =>
+    isUntouched ? { to: "closed" } : { to: "closed", event: [what, reason] };
+  if (member?.node === undefined) {
+    return close(step === "replacing" ? "replaced" : "ended", "it leaves the cluster");
+  }
+  const { node, ailment, replacement } = member;
+  if (replacement === "begun" && step === "replacing") {
+    return { waiting: "another machine is taking its place" };
+  }
+  const elapsedMs = facts.nowMs - Math.max(msOf(open.since), facts.startedMs);
+  const isTold = step === "rebooting" || step === "rebooted";
+  const withdrawal = step === "replacing" ? { action: { kind: "keep", node } as const } : {};
+  if (ailment === undefined) {
+    const mayGoDown = isTold && (member.target?.boot ?? open.boot) === open.boot;
+    if (mayGoDown && elapsedMs < REBOOT_MS) return { waiting: "it is about to reboot" };
+    return { ...close("recovered", "it is ready again"), ...withdrawal };
+  }
+  // In these steps the mark on the node may be this repair's own.
+  const isOwn = step === "failed" || step === "replacing";
+  const excuse = (isOwn ? member.excuse : excuseOf(member)) ?? facts.outage;
+  if (excuse !== undefined && !isTold) return { ...close("ended", excuse), ...withdrawal };
+  const { after, replaceAfter, rebootOnly = false } = facts.maintenance.repair ?? {};
+  const afterMs = findMs(after) ?? Infinity;
+  return STEPS[step]({
+    open,
+    member,
+    node,
+    ailment,
+    elapsedMs,
+    afterMs,
+    replaceAfterMs: findMs(replaceAfter) ?? afterMs,
+    isRebootOnly: rebootOnly,
+    obstacle: facts.hold ?? findRival(member, facts),
+  });
+}
+
+function move(
+  cases: readonly RepairCase[],
+  open: RepairCase,
+  { to, event, action }: Move,
+  member: RepairMember | undefined,
+  { current: { events }, nowMs }: RepairFacts,
+): Write<typeof ClusterRepairStatus, RepairAction> {
+  const time = timestampFromMs(nowMs);
+  const boot = to === "rebooting" ? member?.target?.boot ?? "" : open.boot;
+  const moved = to === "closed" ? [] : [{ ...open, step: to, since: time, boot, waiting: "" }];
+  const told = event && { time, machine: open.machine, what: event[0], reason: event[1] };
+  return {
+    kind: "write",
+    spec: {
+      cases: cases.flatMap((each) => each === open ? moved : [each]),
+      events: told === undefined ? events : [...events, told].slice(-MAX_EVENTS),
+    },
+    ...(action === undefined ? {} : { action }),
+    retryAfterMs: 0,
+  };
+}

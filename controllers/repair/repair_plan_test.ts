@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import assert from "node:assert/strict";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { fakeResource } from "../../cosi/testing.ts";
+import {
+  ClusterMaintenanceSpecSchema as Schema,
+  ClusterRepairStatusSpecSchema,
+} from "../../proto/gen/batuta/maintenance_pb.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { needsSlot } from "../../resources/maintenance/cluster_repair_status.ts";
+import type { RepairMember } from "./repair_facts.ts";
+import { planRepair } from "./repair_plan.ts";
+
+const ILL = { ailment: "kubelet not healthy" };
+const DEAD = { ailment: "not connected", target: undefined, isConnected: false };
+const repair = { after: "10m" };
+const targetOf = (machineId: string, boot: string) => ({ machineId, address: "fdae::2", boot });
+
+function memberOf(id: string): RepairMember {
+  return {
+    id,
+    isControlPlane: id.startsWith("c"),
+    ailment: undefined,
+    excuse: undefined,
+    node: fakeResource(MachineSetNode, id, {}),
+    isConnected: true,
+    target: targetOf(id, "first"),
+    hasSlot: false,
+    isFromClass: true,
+    replacement: "none",
+  };
+}
+
+/** Three control planes and four workers, whose sets give every slot that is asked for. */
+class Ward {
+  readonly deeds: string[] = [];
+  current = create(ClusterRepairStatusSpecSchema);
+  startedMs = 0;
+  /** The server dies between the next action and its write. */
+  losesWrite = false;
+  #members = ["c1", "c2", "c3", "w1", "w2", "w3", "w4"].map(memberOf);
+  #minute = 0;
+  readonly #spec: MessageInitShape<typeof Schema>;
+
+  constructor(spec: MessageInitShape<typeof Schema> = { repair }) {
+    this.#spec = spec;
+  }
+
+  get events(): string[] {
+    return this.current.events.map(({ what, machine }) => `${what} ${machine}`);
+  }
+
+  set(ids: string, change: Partial<RepairMember>): this {
+    this.#members = this.#members.map((one) => ids.includes(one.id) ? { ...one, ...change } : one);
+    return this;
+  }
+
+  runTo(minute: number): this {
+    for (; this.#minute <= minute; this.#minute++) {
+      for (let turn = 0; turn < 8; turn++) this.#plan();
+    }
+    return this;
+  }
+
+  #plan(): void {
+    const { current, startedMs } = this;
+    const holders = current.cases.filter(needsSlot).map(({ machine }) => machine);
+    const members = this.#members.map((one) => ({ ...one, hasSlot: holders.includes(one.id) }));
+    const facts = { members, current, lock: undefined, nowMs: this.#minute * 60_000, startedMs };
+    const { spec, action } = planRepair(create(Schema, this.#spec), facts);
+    if (action !== undefined) {
+      const id = action.kind === "reboot" ? action.target.machineId : action.node.metadata.id;
+      this.deeds.push(`${this.#minute} ${action.kind} ${id}`);
+      if (action.kind === "reboot") this.set(id, { target: targetOf(id, `at ${this.#minute}`) });
+      else this.set(id, { replacement: action.kind === "replace" ? "asked" : "none" });
+      if (this.losesWrite) return void (this.losesWrite = false);
+    }
+    this.current = create(ClusterRepairStatusSpecSchema, spec);
+  }
+}
+
+Deno.test("planRepair() reboots, then replaces, one machine after the other", () => {
+  const ward = new Ward().set("c1 w1", ILL).runTo(60);
+  assert.deepEqual(ward.deeds, ["10 reboot c1", "20 replace c1"]);
+  assert.equal(ward.current.cases[1]?.waiting, "c1 is replaced first");
+  ward.set("c1", { node: undefined, isConnected: false }).runTo(62);
+  ward.set("w1", { ailment: undefined }).runTo(90);
+  assert.deepEqual(ward.events, [
+    "reboot c1",
+    "replace c1",
+    "replaced c1",
+    "reboot w1",
+    "recovered w1",
+  ]);
+  assert.equal(ward.current.events[0]?.reason, "not ready for 10m0s: kubelet not healthy");
+  assert.deepEqual(ward.current.cases, []);
+});
+
+Deno.test("planRepair() keeps a dead machine that is back before its successor is found", () => {
+  const ward = new Ward().set("w1", DEAD).runTo(30).set("w1", { ailment: undefined }).runTo(40);
+  assert.deepEqual(ward.deeds, ["20 replace w1", "31 keep w1"]);
+});
+
+Deno.test("planRepair() reboots once when the server dies before it writes that down", () => {
+  const ward = new Ward().set("w1", ILL);
+  ward.losesWrite = true;
+  assert.deepEqual(ward.runTo(19).deeds, ["10 reboot w1"]);
+});
+
+Deno.test("planRepair() counts anew after a recovery, an outage and a start of the server", () => {
+  const breaks: ((ward: Ward) => void)[] = [
+    (ward) => ward.set("w1", { ailment: undefined }).runTo(8).set("w1", ILL),
+    (ward) => ward.set("c1 c2", ILL).runTo(8).set("c1 c2", { ailment: undefined }),
+    (ward) => ward.runTo(8).startedMs = 9 * 60_000,
+  ];
+  for (const interrupt of breaks) {
+    const ward = new Ward().set("w1", ILL).runTo(5);
+    interrupt(ward);
+    assert.deepEqual(ward.runTo(25).deeds, ["19 reboot w1"]);
+  }
+});
+
+const windows = [{ cron: "0 2 * * *", duration: "1h" }];
+const ANY_TIME = { ...repair, outsideWindows: true };
+
+Deno.test("planRepair() says why it leaves a machine alone", () => {
+  const cases: [Ward, RegExp][] = [
+    [new Ward().set("c1 c2", ILL), /1 of 3 control planes/],
+    [
+      new Ward().set("c3", { node: undefined, isConnected: false }).set("c1", ILL),
+      /1 of 2 control/,
+    ],
+    [new Ward().set("w1 w2 w3 w4", DEAD), /most machines/],
+    [new Ward().set("w1", { ...ILL, excuse: "it is locked" }), /locked/],
+    [new Ward().set("w1", ILL).set("w2", { node: undefined }), /w2 leaves first/],
+    [new Ward().set("w1", { ...DEAD, isFromClass: false }), /no class/],
+    [new Ward({ repair: { ...repair, rebootOnly: true } }).set("w1", DEAD), /reboots only/],
+    [new Ward({ repair: ANY_TIME, pause: {} }).set("w1", ILL), /paused/],
+    [new Ward({ repair, windows }).set("w1", DEAD), /window opens/],
+  ];
+  for (const [ward, reason] of cases) {
+    const { deeds, current } = ward.runTo(40);
+    assert.deepEqual(deeds, [], String(reason));
+    assert.match(current.cases[0]?.waiting ?? current.reason, reason);
+  }
+});
+
+Deno.test("planRepair() works outside of the windows where the rule says so", () => {
+  const ward = new Ward({ repair: ANY_TIME, windows }).set("w1", ILL);
+  assert.deepEqual(ward.runTo(15).deeds, ["10 reboot w1"]);
+});

@@ -1,0 +1,196 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// One cluster goes through pauses, windows, a patch that cuts it off, repairs and operations, by `ctl`.
+
+import assert from "node:assert/strict";
+import { findResource, findResources, putResource, removeResource } from "../../cosi/typed.ts";
+import { startFleet } from "../../lab/fleet.ts";
+import type { EmulatedMachine } from "../../lab/machine.ts";
+import { MachineSetSpec_UpdateStrategy as Strategy } from "../../proto/gen/omni/specs_pb.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
+import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET, LABEL_WORKER_ROLE } from "../../resources/labels.ts";
+import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { ClusterRepairStatus } from "../../resources/maintenance/cluster_repair_status.ts";
+import {
+  CLUSTER,
+  createCluster,
+  DEADLINE_MS,
+  untilInventoried,
+} from "../integration/emulated_cluster.ts";
+import {
+  ctl,
+  type ServerProcess,
+  startServerProcess,
+  within,
+} from "../integration/server_process.ts";
+
+const WORKERS = "one-workers";
+
+interface Site {
+  readonly server: ServerProcess;
+  readonly machines: readonly EmulatedMachine[];
+}
+
+async function says({ server }: Site, command: string, text: RegExp, code = 0): Promise<string> {
+  const words = command.split(" ").map((word) => word.replaceAll("~", " "));
+  const [actual, output] = await ctl(server, ...words);
+  assert.match(output, text);
+  assert.equal(actual, code, output);
+  return output;
+}
+
+function patchWorkers({ server }: Site, id: string, data: string): Promise<void> {
+  const labels = { [LABEL_CLUSTER]: CLUSTER, [LABEL_MACHINE_SET]: WORKERS };
+  return putResource(server.state, ConfigPatch, { id, spec: { data }, labels });
+}
+
+function untilHeld({ server }: Site, reason: RegExp): Promise<void> {
+  return within(
+    DEADLINE_MS,
+    `workers wait: ${reason}`,
+    async () =>
+      reason.test((await findResource(server.state, MachineSetSlots, WORKERS))?.spec.reason ?? ""),
+  );
+}
+
+/** The two workers, once the cluster is at rest. */
+async function settled({ server: { state }, machines }: Site) {
+  await within(DEADLINE_MS, "the cluster is at rest", async () => {
+    const statuses = await findResources(state, ClusterMachineStatus);
+    const slots = (await findResources(state, MachineSetSlots)).flatMap(({ spec }) => spec.slots);
+    return statuses.length === 3 && slots.length === 0 &&
+      statuses.every(({ spec }) => spec.ready && spec.configUpToDate);
+  });
+  const [first, second] = machines.slice(1).filter(({ config }) => config !== undefined);
+  assert.ok(first && second);
+  return [first, second] as const;
+}
+
+async function holdChanges(site: Site): Promise<void> {
+  const [other, chosen] = await settled(site);
+  await says(
+    site,
+    `cluster pause --reason sale --except ${chosen.uuid.toUpperCase()},`,
+    /paused.*sale/,
+  );
+  const registry = "registries: {config: {r.test: {auth: {username: u, password: hunter2}}}}";
+  await patchWorkers(site, "label", `machine: {nodeLabels: {tier: gold}, ${registry}}`);
+  await within(DEADLINE_MS, "one machine has it", () => /tier: gold/.test(chosen.config ?? ""));
+  await untilHeld(site, /paused/);
+  const diffs = await says(site, `machine diff ${other.uuid}`, /^# pending\n.*\+ +tier: gold/s) +
+    await says(
+      site,
+      `machine diff ${chosen.uuid} --history`,
+      /^# confirmed .*gold.*nothing is pending/s,
+    );
+  assert.doesNotMatch(diffs, /hunter2/);
+  await says(site, `machine reboot ${other.uuid}`, /paused.*--now/, 1);
+
+  const add = "cluster window add --cron";
+  await says(site, `${add} 0~25~*~*~* --for 2d --time-zone Mars`, /cron.*duration.*timeZone/, 1);
+  await says(site, `${add} 0~${(new Date().getUTCHours() + 12) % 24}~*~*~* --for 1h`, /next at/);
+  await says(site, "cluster resume", /window opens at/);
+  await untilHeld(site, /window opens at/);
+  assert.doesNotMatch(other.config ?? "", /tier: gold/);
+  await says(site, "cluster pause --for 2s", /^cluster one: /);
+  await says(site, "cluster window open", /opened by hand/);
+  await settled(site);
+  assert.match(other.config ?? "", /tier: gold/);
+}
+
+async function cutOff(site: Site): Promise<void> {
+  const workers = await settled(site);
+  const look = () => workers.map(({ config, disk, bootId }) => [config, disk.config, bootId]);
+  const before = look();
+  const hit = new Set<EmulatedMachine>();
+  for (const one of workers) one.onChange(() => one.config?.includes("up: false") && hit.add(one));
+  await says(site, "cluster maintenance --trial 6s", /network trial +6s/);
+  await patchWorkers(
+    site,
+    "down",
+    "apiVersion: v1alpha1\nkind: LinkConfig\nname: eth0\nup: false\n",
+  );
+  await within(
+    DEADLINE_MS,
+    "the change is taken back",
+    async () =>
+      (await findResources(site.server.state, ClusterMachineStatus)).some(({ spec }) =>
+        spec.lastConfigError
+      ),
+  );
+  await says(site, `machine diff ${[...hit][0]?.uuid}`, /^# failed: .*took it back.*\+up: false/s);
+  assert.deepEqual(look(), before);
+  await removeResource(site.server.state, ConfigPatch, "down");
+  await settled(site);
+  assert.equal(hit.size, 1);
+}
+
+async function repair(site: Site): Promise<void> {
+  const [cured, lost] = await settled(site);
+  const untilEvent = (what: string) =>
+    within(
+      DEADLINE_MS,
+      what,
+      async () =>
+        (await findResource(site.server.state, ClusterRepairStatus, CLUSTER))?.spec.events.at(-1)
+          ?.what === what,
+    );
+  await says(site, "cluster repair --after 1s --replace-after 5m", /reboot after 1s/);
+  cured.failService("kubelet");
+  await untilEvent("recovered");
+  await says(site, "cluster repair --after 1s", /reboot +not ready for 1s: .*kubelet/);
+  const mend = lost.onChange(() => {
+    if (lost.view().services.kubelet === "Running") lost.failService("kubelet");
+  });
+  lost.failService("kubelet");
+  await untilEvent("replaced");
+  const workers = await settled(site);
+  mend();
+  assert.deepEqual([cured, lost].map((one) => workers.includes(one)), [true, false]);
+  assert.deepEqual([cured, lost].map(({ calls }) => calls.get("Reboot")), [1, 1]);
+  await says(site, "cluster repair --off", /: off/);
+}
+
+async function operate(site: Site): Promise<void> {
+  const [replaced, wiped] = await settled(site);
+  await says(site, `machine lock ${replaced.uuid}`, /is locked/);
+  await says(site, `machine replace ${replaced.uuid}`, /it is locked/, 1);
+  await says(site, `machine unlock ${replaced.uuid}`, /unlocked/);
+  await says(site, `machine replace ${replaced.uuid} --timeout 2m`, /has left cluster "one"/);
+  assert.ok(!(await settled(site)).includes(replaced));
+  await says(site, `machine wipe ${site.machines[0]?.uuid} --yes`, /only control plane/, 1);
+  await says(site, `machine wipe ${wiped.uuid}`, /add --yes/, 1);
+  await says(site, `machine wipe ${wiped.uuid} --yes --timeout 2m`, /has left/);
+  assert.equal(wiped.calls.get("Reset"), 1);
+}
+
+Deno.test("a cluster is cared for", async (t) => {
+  await using server = await startServerProcess();
+  const { state, kernelArgs } = server;
+  await using cleanup = new AsyncDisposableStack();
+  const { machines, close } = startFleet({ kernelArgs, count: 5, bindAddress: "127.0.0.1" });
+  cleanup.defer(close);
+  for (const { uuid } of machines) await untilInventoried(state, uuid);
+  await createCluster(state, [machines[0]?.uuid ?? ""]);
+  await putResource(state, MachineClass, {
+    id: "any",
+    spec: { matchLabels: ["omni.sidero.dev/arch"] },
+  });
+  await putResource(state, MachineSet, {
+    id: WORKERS,
+    spec: { updateStrategy: Strategy.Rolling, machineAllocation: { name: "any", machineCount: 2 } },
+    labels: { [LABEL_CLUSTER]: CLUSTER, [LABEL_WORKER_ROLE]: "" },
+  });
+  const steps = {
+    "a patch goes to one machine first, and to the others when pause and window allow": holdChanges,
+    "a patch that cuts a machine off is taken back, and spares the others": cutOff,
+    "a machine that is not ready is rebooted, and replaced where that does not help": repair,
+    "machines are locked, replaced and wiped": operate,
+  };
+  for (const [name, step] of Object.entries(steps)) {
+    if (!await t.step(name, () => step({ server, machines }))) return;
+  }
+});
