@@ -61,6 +61,8 @@ export type CandidateReader = ReaderOf<typeof CANDIDATE_INPUTS>;
 /** What a set asks of a machine. */
 export interface Demand {
   readonly set: string;
+  /** Its machines are made for it, so that it competes with no other set. */
+  readonly isProvided: boolean;
   /** One of them must hold. */
   readonly queries: readonly LabelQuery[];
   /** Of Talos; empty while it is not known. */
@@ -94,7 +96,12 @@ export async function findDemand(
   const queries: LabelQuery[] = autoProvision === undefined
     ? matchLabels.map(parseSelector)
     : [{ terms: [{ key: LABEL_MACHINE_REQUEST_SET, op: "equal", values: [id], invert: false }] }];
-  return { set: id, queries, version: await versionOf(labels[LABEL_CLUSTER] ?? "", reader) };
+  return {
+    set: id,
+    isProvided: autoProvision !== undefined,
+    queries,
+    version: await versionOf(labels[LABEL_CLUSTER] ?? "", reader),
+  };
 }
 
 async function versionOf(cluster: string, reader: CandidateReader): Promise<string> {
@@ -109,10 +116,11 @@ export async function listFitting(
   { queries }: Demand,
   labels: Readonly<Record<string, string>>,
   reader: CandidateReader,
-): Promise<Resource<typeof MachineStatus>[]> {
+): Promise<readonly Resource<typeof MachineStatus>[]> {
   const lists = await Promise.all(
     queries.map(({ terms }) => reader.list(MachineStatus, { labels, terms })),
   );
+  if (lists.length === 1) return lists[0] ?? [];
   return [...new Map(lists.flat().map((status) => [status.metadata.id, status])).values()];
 }
 

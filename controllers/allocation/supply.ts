@@ -14,12 +14,7 @@ import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetAllocation } from "../../resources/cluster/machine_set_allocation.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { isControlPlane } from "../../resources/cluster/machine_set_rules.ts";
-import {
-  LABEL_CLUSTER,
-  LABEL_MACHINE_REQUEST_SET,
-  LABEL_MACHINE_SET,
-  LABEL_READY_TO_USE,
-} from "../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET, LABEL_READY_TO_USE } from "../../resources/labels.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { allocationOf, sizeOf } from "../cluster/allocation.ts";
 import { clusterLockOf } from "../rollout/turn.ts";
@@ -103,12 +98,13 @@ async function findReserved(
 ): Promise<ReadonlySet<string>> {
   const reserved = new Set<string>();
   if (rankOf(set) === 0) return reserved;
-  const [sets, allocations, ready] = await Promise.all([
+  const [sets, allocations] = await Promise.all([
     reader.list(MachineSet),
     reader.list(MachineSetAllocation),
-    reader.list(MachineStatus, { labels: READY }),
   ]);
   const known = new Map(allocations.map(({ metadata, spec }) => [metadata.id, spec]));
+  // Sets that ask for the same are served in one pass over the machines.
+  const claims = new Map<string, { readonly demand: Demand; readonly count: number }>();
   for (const other of sets) {
     const { id, phase, labels } = other.metadata;
     if (phase !== "running" || rankOf(other) >= rankOf(set)) continue;
@@ -116,9 +112,14 @@ async function findReserved(
     const { wanted = 0, missing = 0 } = known.get(id) ?? {};
     const count = missing + Math.max(0, sizeOf(other) - wanted);
     const demand = count === 0 ? undefined : await findDemand(other, reader);
-    if (demand === undefined) continue;
+    if (demand === undefined || demand.isProvided) continue;
     const cluster = await reader.find(Cluster, labels[LABEL_CLUSTER] ?? "");
     if (clusterLockOf(cluster?.metadata) !== undefined) continue;
+    const key = `${demand.version} ${allocationOf(other)?.name}`;
+    claims.set(key, { demand, count: count + (claims.get(key)?.count ?? 0) });
+  }
+  const ready = claims.size === 0 ? [] : await reader.list(MachineStatus, { labels: READY });
+  for (const { demand, count } of claims.values()) {
     for (const machine of await pick(ready, demand, count, reserved, reader)) reserved.add(machine);
   }
   return reserved;
@@ -144,9 +145,12 @@ async function explainShortage(
 }
 
 /** Names the first condition that no machine meets by itself: a slip of the pen, most often. */
-async function explainLabels({ queries }: Demand, reader: CandidateReader): Promise<string> {
+async function explainLabels(
+  { queries, isProvided }: Demand,
+  reader: CandidateReader,
+): Promise<string> {
+  if (isProvided) return ": none has come from its provider yet";
   for (const term of queries.flatMap(({ terms }) => terms)) {
-    if (term.key === LABEL_MACHINE_REQUEST_SET) return ": none has come from its provider yet";
     if ((await reader.list(MachineStatus, { terms: [term] })).length > 0) continue;
     const labelled = await reader.list(MachineStatus, {
       terms: [{ ...term, op: "exists", invert: false }],

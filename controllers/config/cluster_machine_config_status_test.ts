@@ -9,6 +9,7 @@ import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enu
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import {
@@ -16,6 +17,7 @@ import {
   ANNOTATION_SESSION_BOOT,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
   LABEL_MIRROR_MACHINE,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
@@ -310,4 +312,28 @@ Deno.test("a control plane that never told its member is reset only where etcd h
   await harness.update(TalosMachineStatus, `${ID}/machine`, { stage: Stage.MACHINE_STAGE_RUNNING });
   await becomesReset(harness);
   strictEqual(calls.at(-1), "reset");
+});
+
+Deno.test("the last member is not wiped while its set is to have machines", async () => {
+  const { calls, machine, harness } = startFixture();
+  await using _ = harness;
+  machine.members = [2n];
+  await harness.create(MachineSet, "p", { machineAllocation: { machineCount: 1 } });
+  await harness.create(ClusterBootstrapStatus, "c", { bootstrapped: true });
+  await createMachine(harness, {
+    [LABEL_CLUSTER]: "c",
+    [LABEL_MACHINE_SET]: "p",
+    [LABEL_CONTROL_PLANE_ROLE]: "",
+  });
+  await harness.eventually(
+    ClusterMachineConfigStatus,
+    ID,
+    ({ spec }) => match(spec.clusterMachineConfigSha256, /./),
+  );
+  await enterStage(harness, "boot-2", Stage.MACHINE_STAGE_RUNNING);
+  await harness.teardown(ClusterMachine, ID);
+  await harness.eventuallyWaits(CONTROLLER, ID, ({ reason }) => match(reason, /last member/));
+  deepStrictEqual(calls, ["apply"]);
+  await harness.teardown(MachineSet, "p");
+  await becomesReset(harness);
 });

@@ -5,7 +5,16 @@
 import type { Clock } from "../../base/clock.ts";
 import { CodedError, formatError } from "../../base/errors.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { group, many, one, parent, type ReaderOf, readInputs, unread } from "../../cosi/inputs.ts";
+import {
+  group,
+  lookup,
+  many,
+  one,
+  parent,
+  type ReaderOf,
+  readInputs,
+  unread,
+} from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -16,13 +25,15 @@ import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_st
 import { EtcdRoster } from "../../resources/cluster/etcd_roster.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../resources/cluster/machine_set_rules.ts";
-import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET, LABEL_MIRROR_MACHINE } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../resources/maintenance/hold.ts";
+import { TalosNodeAddress } from "../../resources/mirror/node_address.ts";
 import type { EtcdMember, TalosApi } from "../../talos/api.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { msOf } from "../cluster/instant.ts";
+import { formatIp } from "../machine/inventory.ts";
 import { clusterLockOf } from "../rollout/turn.ts";
 import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
 import { type AuditedMachine, type AuditFacts, planAudit } from "./audit_plan.ts";
@@ -42,6 +53,7 @@ const AUDITED = {
 const INPUTS = {
   bootstrap: parent(ClusterBootstrapStatus, LABEL_CLUSTER),
   audited: unread(group(AUDITED)),
+  copies: lookup(TalosNodeAddress),
   targets: OTHER_TARGETS,
 };
 
@@ -107,13 +119,24 @@ async function gatherAudit(
     current,
     nowMs,
     lock: clusterLockOf(cluster?.metadata) ?? (hold?.kind === "pause" ? hold.reason : undefined),
-    machines: machines.map(({ metadata: { id, created } }): AuditedMachine => {
-      const { etcdMemberId = 0n, nodename = "", nodeIps = [] } = identities.find(({ metadata }) =>
-        metadata.id === id
-      )?.spec ?? {};
-      return { id, sinceMs: msOf(created), memberId: etcdMemberId, nodename, addresses: nodeIps };
-    }),
+    machines: await Promise.all(
+      machines.map(async ({ metadata: { id, created } }): Promise<AuditedMachine> => {
+        const { etcdMemberId = 0n, nodename = "", nodeIps = [] } = identities.find(({ metadata }) =>
+          metadata.id === id
+        )?.spec ?? {};
+        const addresses = [...nodeIps, ...await addressesOf(id, reader)];
+        return { id, sinceMs: msOf(created), memberId: etcdMemberId, nodename, addresses };
+      }),
+    ),
   };
+}
+
+/** A machine that left before it had an identity in the cluster has still told these. */
+async function addressesOf(id: string, reader: ReaderOf<typeof INPUTS>): Promise<string[]> {
+  const copies = await reader.list(TalosNodeAddress, { labels: { [LABEL_MIRROR_MACHINE]: id } });
+  return copies.flatMap(({ spec }) => spec.addresses.map(({ ip }) => formatIp(ip))).filter((ip) =>
+    ip !== ""
+  );
 }
 
 /** Asks again: a control plane may have left since the plan was made. */

@@ -14,8 +14,10 @@ import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
+  LABEL_MIRROR_MACHINE,
 } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
+import { TalosNodeAddress } from "../../resources/mirror/node_address.ts";
 import { etcdAuditResultController } from "./etcd_audit_result.ts";
 import { etcdRosterController } from "./etcd_roster.ts";
 import { fakeEtcd, fakeMember } from "./testing.ts";
@@ -107,4 +109,13 @@ Deno.test("the audit of a locked cluster removes nothing", async () => {
   await using audit = await startAudit("ab", "a b z!");
   await audit.create(Cluster, "c", {}, { annotations: { [ANNOTATION_CLUSTER_LOCKED]: "" } });
   strictEqual(await audit.after(9999), "a b z!");
+});
+
+Deno.test("a machine without an identity is told from a member by its addresses", async () => {
+  await using audit = await startAudit("abc", "a b z!");
+  await audit.create(TalosNodeAddress, "c/default", {
+    addresses: [{ ip: Uint8Array.of(10, 0, 0, 3) }],
+  }, { labels: { [LABEL_MIRROR_MACHINE]: "c" } });
+  await audit.destroy(ClusterMachineIdentity, "c");
+  strictEqual(await audit.after(301), "a b");
 });

@@ -93,8 +93,9 @@ export function memberOf(
   const found = told ?? left.find((member) => hasName(member) && hasAddress(member));
   if (found !== undefined) return found;
   // A member that is neither the machine's nor anybody else's may be its, unless it told another.
+  // A learner that is left behind costs no vote.
   const isUnclear = memberId === 0n
-    ? left.length > 0
+    ? left.some(({ isLearner }) => !isLearner)
     : left.some((member) => member.hostname === nodename || hasAddress(member));
   if (!isUnclear) return undefined;
   const names = left.map(memberName).join(", ");

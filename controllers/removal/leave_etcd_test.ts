@@ -33,6 +33,7 @@ Deno.test("memberOf() finds the member of a machine, and never one of another", 
     ["it joined anew and did not tell", [member(7n, "a", "[fd00::1]")], {}, 7n],
     ["it never told", [member(7n, "", "10.0.0.1")], { memberId: 0n }, 7n],
     ["it never told, and all are known", [], { memberId: 0n }],
+    ["it never told, beside a strange learner", [fakeMember("z+")], { memberId: 0n }],
     ["a stranger stays what it is", [member(9n, "z", "10.0.0.9")], {}],
     ["told by another machine too", [], { memberId: 2n }],
   ];

@@ -19,6 +19,7 @@ import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstra
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import { NodeForceDestroyRequest } from "../../resources/cluster/node_force_destroy_request.ts";
 import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
@@ -32,6 +33,7 @@ import {
 import { Machine } from "../../resources/machine/machine.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import type { TalosTarget } from "../../talos/target.ts";
+import { sizeOf } from "../cluster/allocation.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
 import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
 
@@ -40,7 +42,7 @@ export const REMOVAL_INPUTS = {
   forced: one(NodeForceDestroyRequest),
   cluster: quiet(parent(Cluster, LABEL_CLUSTER)),
   set: quiet(parent(MachineSet, LABEL_MACHINE_SET)),
-  slots: lookup(MachineSetSlots),
+  ofSet: lookup(MachineSetSlots, MachineSetNode),
   // Wakes nobody: a call that fails because of it is made again anyway.
   bootstrap: lookup(ClusterBootstrapStatus),
   // Which member of etcd the machine is, and which node, has to be known until it has left.
@@ -61,7 +63,7 @@ export interface RemovalFacts {
   readonly isAuthenticated: boolean;
   /** Why there is no session with the machine; empty where there is one, or nobody knows. */
   readonly sessionError: string;
-  /** Absent for a worker, and where no other control plane stays in etcd. */
+  /** Absent for a worker, and where there is no etcd to keep. */
   readonly etcd: EtcdMembership | undefined;
   /** Absent where the machine has no node, or nobody can be asked about it. */
   readonly node: NodeReference | undefined;
@@ -189,8 +191,14 @@ async function findMembership(
   { metadata: { id, labels } }: Resource<typeof ClusterMachine>,
   reader: ReaderOf<typeof REMOVAL_INPUTS>,
 ): Promise<EtcdMembership | undefined> {
-  const others = await otherEtcdMachines(id, cluster, reader);
-  if (others.length === 0) return undefined;
+  const status = await reader.find(ClusterBootstrapStatus, cluster);
+  if (status?.spec.bootstrapped !== true) return undefined;
+  const planes = await reader.list(ClusterMachine, {
+    labels: { [LABEL_CLUSTER]: cluster, [LABEL_CONTROL_PLANE_ROLE]: "" },
+  });
+  const isAnyStaying = planes.some(({ metadata }) => metadata.phase === "running");
+  if (!isAnyStaying && await isEmptied(labels[LABEL_MACHINE_SET] ?? "", reader)) return undefined;
+  const others = planes.map(({ metadata }) => metadata.id).filter((other) => other !== id);
   const peers: TalosTarget[] = [];
   const otherMemberIds: bigint[] = [];
   for (const other of others) {
@@ -212,16 +220,13 @@ async function findMembership(
   };
 }
 
-/** The other control planes; none before etcd was started, and none when all of them leave. */
-async function otherEtcdMachines(
+/** Whether a set is to have no machine at all: only then has its user given etcd up. */
+async function isEmptied(
   id: string,
-  cluster: string,
-  reader: Reader<typeof ClusterMachine | typeof ClusterBootstrapStatus>,
-): Promise<readonly string[]> {
-  const status = await reader.find(ClusterBootstrapStatus, cluster);
-  if (status?.spec.bootstrapped !== true) return [];
-  const labels = { [LABEL_CLUSTER]: cluster, [LABEL_CONTROL_PLANE_ROLE]: "" };
-  const controlPlanes = await reader.list(ClusterMachine, { labels });
-  const others = controlPlanes.map(({ metadata }) => metadata).filter((other) => other.id !== id);
-  return others.some(({ phase }) => phase === "running") ? others.map((other) => other.id) : [];
+  reader: Reader<typeof MachineSet | typeof MachineSetNode>,
+): Promise<boolean> {
+  const set = await reader.find(MachineSet, id);
+  if (set !== undefined && sizeOf(set) > 0) return false;
+  const nodes = await reader.list(MachineSetNode, { labels: { [LABEL_MACHINE_SET]: id } });
+  return nodes.every(({ metadata }) => metadata.phase !== "running");
 }
