@@ -36,6 +36,7 @@ const KEPT: Readonly<Record<string, readonly Permission[]>> = {
   "ctl logout": ["env", "net", "read", "sys", "write"],
   "key admin": ["env", "read", "sys", "write"],
   "ctl support": ["env", "net", "read", "sys", "write"],
+  "backup open": ["env", "read", "sys", "write"],
   dictionary: ["env", "net", "read", "sys", "write"],
   keeper: SERVE,
   "keeper lab": [...SERVE, "run"],

@@ -18,6 +18,7 @@ const SUBCOMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   serve: async () => (await import("./serve.ts")).serveCommand(),
   lab: async () => (await import("./lab/command.ts")).labCommand(),
   ctl: async () => (await import("./ctl/command.ts")).ctlCommand(),
+  backup: async () => (await import("./backup.ts")).backupCommand(),
   config: async () => (await import("./config/command.ts")).configCommand(),
   dictionary: async () => (await import("./dictionary.ts")).dictionaryCommand(),
   keeper: async () => (await import("./keeper/command.ts")).keeperCommand(),

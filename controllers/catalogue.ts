@@ -15,6 +15,14 @@ import type { ConfigPatch } from "../resources/config/config_patch.ts";
 import type { TalosApi } from "../talos/api.ts";
 import type { Visit } from "../talos/visit.ts";
 import type { SchematicPort } from "./config/schematic_change.ts";
+import { etcdBackupController } from "./backup/etcd_backup.ts";
+import { etcdBackupEncryptionController } from "./backup/etcd_backup_encryption.ts";
+import { etcdBackupOverallStatusController } from "./backup/etcd_backup_overall_status.ts";
+import { etcdBackupStatusController } from "./backup/etcd_backup_status.ts";
+import { etcdBackupStoreStatusController } from "./backup/etcd_backup_store_status.ts";
+import { etcdRecoveryStatusController } from "./backup/etcd_recovery_status.ts";
+import type { Retention } from "./backup/retention.ts";
+import type { BackupPorts } from "./backup/shelf.ts";
 import { clusterSecretsRotationStatusController } from "./rotation/cluster_secrets_rotation_status.ts";
 import { secretRotationController } from "./rotation/secret_rotation.ts";
 import { clusterBootstrapStatusController } from "./cluster/cluster_bootstrap_status.ts";
@@ -88,12 +96,13 @@ import type { UpgradePorts } from "./upgrade/upgrade_calls.ts";
 import { upgradeRolloutController } from "./upgrade/upgrade_rollout.ts";
 
 /** What controllers reach outside the state. */
-export interface Adapters extends NodeTokenPort {
+export interface Adapters extends BackupPorts, NodeTokenPort {
   readonly clock: Clock;
   readonly backend: BackendPort;
   readonly peers: PeerTable;
   readonly talos: TalosApi;
   readonly visit: Visit;
+  readonly retention: Retention;
   readonly mirror: MirrorPort;
   readonly sessions: SessionHealthPort;
   readonly balancers: BalancerPort;
@@ -129,6 +138,12 @@ export function controllerCatalogue(adapters: Adapters): Controller[] {
     clusterConfigVersionController(),
     clusterSecretsController(adapters),
     talosConfigController(adapters),
+    etcdBackupController(adapters),
+    etcdBackupEncryptionController(),
+    etcdBackupOverallStatusController(),
+    etcdBackupStatusController(adapters),
+    etcdBackupStoreStatusController(adapters),
+    etcdRecoveryStatusController(adapters),
     secretRotationController(adapters),
     clusterSecretsRotationStatusController(),
     clusterEndpointController(),

@@ -17,6 +17,18 @@ export interface Instant {
   readonly nanos: number;
 }
 
+/** Whole milliseconds since the Unix epoch; 0 for no moment. */
+export function instantMs(instant: Instant | undefined): number {
+  return instant === undefined
+    ? 0
+    : Number(instant.seconds) * 1000 + Math.floor(instant.nanos / 1e6);
+}
+
+/** When a resource was last written, by the server's clock: a new one has its client's in `updated`. */
+export function writtenMs({ version, created, updated }: Metadata): number {
+  return instantMs(version === 1 ? created : updated);
+}
+
 /** Names one resource. */
 export interface Ref {
   readonly namespace: string;

@@ -14,7 +14,7 @@ import { applyTo } from "./activate.ts";
 import { applyConfiguration } from "./apply.ts";
 import type { Boot } from "./boot.ts";
 import { switchEntries, upgradeAndReboot } from "./boot_entries.ts";
-import { bootstrapEtcd } from "./etcd_member.ts";
+import { snapshotHandlers } from "./snapshot_calls.ts";
 import { etcdHandlers } from "./etcd_calls.ts";
 import { pullInstaller, readInstallerImage } from "./installer_image.ts";
 import { logHandlers } from "./log_calls.ts";
@@ -34,6 +34,7 @@ export function machineService(boot: Boot): Service {
     ...systemHandlers(boot),
     ...metaHandlers(boot),
     ...etcdHandlers(boot),
+    ...snapshotHandlers(boot),
     ...logHandlers(boot),
     ...serviceHandlers(boot),
     ...imageHandlers(boot),
@@ -70,11 +71,6 @@ function powerHandlers(boot: Boot): MachineHandlers {
         }),
       ],
     }),
-    bootstrap: ({ recoverEtcd }) => {
-      if (recoverEtcd) throw new CodedError("failedPrecondition", "no etcd snapshot was uploaded");
-      bootstrapEtcd(boot);
-      return { messages: [{}] };
-    },
     reboot: () => {
       requestReboot(boot, actorId);
       return { messages: [{ actorId }] };

@@ -6,7 +6,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { CodedError } from "../base/errors.ts";
 import type { MachineService } from "../proto/gen/talos/machine_pb.ts";
 import type { Handlers } from "../rpc/grpc/service.ts";
-import type { Boot, ServiceStatus } from "./boot.ts";
+import { type Boot, clusterIdOf, type ServiceStatus } from "./boot.ts";
 import { setService } from "./status.ts";
 
 type Operation = "start" | "stop" | "restart";
@@ -67,6 +67,8 @@ function operate(boot: Boot, id: string, operation: Operation): { messages: { re
   if (operation === "restart") {
     setService(boot, id, "Finished", "Service finished successfully");
     setService(boot, id, service.state, service.message);
+    const { world, hardware } = boot.core;
+    world.cluster(clusterIdOf(boot) ?? "").content.kubeletRestarted(hardware.uuid);
   }
   return { messages: [{ resp: `Service "${id}" ${operation}ed` }] };
 }

@@ -16,10 +16,12 @@ import { PodTable } from "./kubernetes/pod_table.ts";
 import { createRealCluster, type RealCluster } from "./kubernetes/real/cluster.ts";
 import type { RealKubernetes } from "./kubernetes/real/programs.ts";
 import { createSignal, type Signal } from "./signal.ts";
+import { EtcdContent } from "./etcd_content.ts";
 
 /** One emulated cluster. */
 export interface ClusterWorld {
   readonly etcd: EtcdCluster;
+  readonly content: EtcdContent;
   readonly nodes: NodeTable;
   readonly pods: PodTable;
   /** What answers in place of the emulated API, in a world with the programs of Kubernetes. */
@@ -60,18 +62,17 @@ export function createWorld(nowMs: () => number = Date.now, kubernetes?: RealKub
       const changed = createSignal();
       const nodes = new NodeTable(nowMs);
       const real = kubernetes && createRealCluster(kubernetes, id, nodes);
+      const content = new EtcdContent(nodes, real);
       const etcd: EtcdCluster = new EtcdCluster({
         changed: () => {
           // The nodes are etcd's data.
-          if (!etcd.isBootstrapped()) {
-            nodes.clear();
-            real?.wipe();
-          }
+          if (!etcd.isBootstrapped()) content.clear();
           changed.fire();
         },
       });
       const made: ClusterWorld = {
         etcd,
+        content,
         nodes,
         pods: new PodTable(nodes, nowMs),
         real,

@@ -31,6 +31,15 @@ import { RotateTalosCA } from "./rotation/rotate_talos_ca.ts";
 import { RotateKubernetesCA } from "./rotation/rotate_kubernetes_ca.ts";
 import { SecretRotation } from "./rotation/secret_rotation.ts";
 import { ClusterSecretsRotationStatus } from "./rotation/cluster_secrets_rotation_status.ts";
+import { EtcdBackup } from "./backup/etcd_backup.ts";
+import { EtcdBackupEncryption } from "./backup/etcd_backup_encryption.ts";
+import { EtcdBackupOverallStatus } from "./backup/etcd_backup_overall_status.ts";
+import { EtcdBackupStatus } from "./backup/etcd_backup_status.ts";
+import { EtcdBackupStoreStatus } from "./backup/etcd_backup_store_status.ts";
+import { EtcdBackupS3Config } from "./backup/etcd_backup_s3_config.ts";
+import { EtcdManualBackup } from "./backup/etcd_manual_backup.ts";
+import { EtcdRecovery } from "./backup/etcd_recovery.ts";
+import { EtcdRecoveryStatus } from "./backup/etcd_recovery_status.ts";
 import { UNWRITTEN_BACKUP } from "./backup/unwritten.ts";
 import { Cluster } from "./cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "./cluster/cluster_bootstrap_status.ts";
@@ -158,6 +167,15 @@ export const CATALOGUE: readonly ResourceType[] = [
   ClusterMachineIdentity,
   ClusterMachineStatus,
   ClusterSecret,
+  EtcdRecoveryStatus,
+  EtcdRecovery,
+  EtcdManualBackup,
+  EtcdBackupS3Config,
+  EtcdBackupStoreStatus,
+  EtcdBackupStatus,
+  EtcdBackupOverallStatus,
+  EtcdBackupEncryption,
+  EtcdBackup,
   ClusterSecretsRotationStatus,
   SecretRotation,
   RotateKubernetesCA,

@@ -221,6 +221,10 @@ export const ANNOTATION_ETCD_STRAYS = "batuta.altlinux.org/etcd-strays";
 export const ANNOTATION_HOSTNAME = "batuta.altlinux.org/hostname";
 /** On a MachineStatusSnapshot: what the machine last said of a failure, until it runs. */
 export const ANNOTATION_LAST_FAILURE = "batuta.altlinux.org/last-failure";
+/** On a backup status: the store that it speaks of. */
+export const ANNOTATION_BACKUP_STORE = "batuta.altlinux.org/backup-store";
+/** On a backup status: when the last request was written that was taken up, in ms. */
+export const ANNOTATION_BACKUP_REQUEST = "batuta.altlinux.org/backup-request";
 /** On a rotation, and on secrets and configurations that were made for it: the step that it is in. */
 export const ANNOTATION_ROTATION_STEP = "batuta.altlinux.org/rotation-step";
 /** On a rotation: what it waits for. */

@@ -9,6 +9,7 @@
 
 import type { Change, ResourceType } from "../cosi/resource.ts";
 import { accessPolicyRules } from "./auth/access_policy_rules.ts";
+import { backupRules } from "./backup/backup_rules.ts";
 import { clusterRules } from "./cluster/cluster_rules.ts";
 import { machineSetNodeRules, machineSetRules } from "./cluster/machine_set_rules.ts";
 import { nodeForceDestroyRequestRules } from "./cluster/node_force_destroy_rules.ts";
@@ -42,6 +43,7 @@ import { extensionsRules, healthCheckRules, kernelArgsRules } from "./talos/upgr
 const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
   accessPolicyRules,
   clusterRules,
+  ...backupRules,
   ...rotationRules,
   clusterMaintenanceRules,
   machineSetRules,

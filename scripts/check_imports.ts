@@ -35,6 +35,7 @@ const ALL = [
   "controllers/",
   "link/",
   "talos/",
+  "backups/",
   "balancer/",
   "kubernetes/",
   "server/",
@@ -44,7 +45,7 @@ const ALL = [
   "main.ts",
 ];
 
-const ADAPTERS = ["link/", "talos/", "balancer/", "kubernetes/"];
+const ADAPTERS = ["link/", "talos/", "backups/", "balancer/", "kubernetes/"];
 const ADAPTER_RULE: Rule = { any: ["base/", "lang/", "proto/gen/", "rpc/"] };
 
 /** The import table; the first matching row counts. */
@@ -95,6 +96,7 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
       "server/serve.ts",
       "lab/",
       "talos/config/",
+      "backups/",
       "cosi/store/backup/",
       "cosi/store/rotate_key.ts",
       "soulstack/soul/",

@@ -17,17 +17,18 @@ import type { TalosTarget } from "./target.ts";
 export type Visit<S = TalosSession> = (
   target: TalosTarget,
   signal: AbortSignal,
+  greetingMs?: number,
 ) => Promise<S & Disposable>;
 
 const GREETING_MS = 15_000;
 
 /** Creates the way to such connections. */
 export function createVisit(options: TalosSessionsOptions): Visit {
-  return async (target, signal) => {
+  return async (target, signal, greetingMs = GREETING_MS) => {
     const sessions = createTalosSessions(options);
     try {
       const session = sessions.open(target);
-      await session.machine.version({}, { signal, timeoutMs: GREETING_MS });
+      await session.machine.version({}, { signal, timeoutMs: greetingMs });
       if (!session.isAuthenticated()) {
         throw new CodedError(
           "unauthenticated",

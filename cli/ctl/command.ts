@@ -21,6 +21,7 @@ import { FORMATS } from "./output.ts";
 import { serviceAccountCommand } from "./service_account.ts";
 import { userCommand, whoamiCommand } from "./user.ts";
 import { supportCommand } from "./support.ts";
+import { withBackupCommands } from "./cluster_backup_commands.ts";
 
 function withOutput(command: Command): Command {
   return command
@@ -165,7 +166,7 @@ export function ctlCommand(): Command {
   command.addCommand(editCommand());
   command.addCommand(deleteCommand());
   command.addCommand(explainCommand());
-  command.addCommand(clusterCommand());
+  command.addCommand(withBackupCommands(clusterCommand()));
   command.addCommand(talosconfigCommand());
   command.addCommand(kubeconfigCommand());
   command.addCommand(kubetokenCommand());

@@ -83,6 +83,7 @@ export async function prepareLab(
       baseUrl: `http://127.0.0.1:${factory}`,
       pxeBaseUrl: `http://127.0.0.1:${factory}`,
     },
+    etcdBackup: { folder: join(directory, "backups") },
     machineStore: { path: join(directory, "machines.sqlite") },
     compression: {
       download,

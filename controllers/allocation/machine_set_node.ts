@@ -51,6 +51,7 @@ import { type SetMember, setMembersOf } from "./members.ts";
 import type { NodePort } from "./node_port.ts";
 import { replacementsOf } from "./replacements.ts";
 import { findSupply, type Supply } from "./supply.ts";
+import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery_status.ts";
 
 const INPUTS = {
   classes: unread(every(MachineClass)),
@@ -62,6 +63,7 @@ const INPUTS = {
   version: unread(parent(ClusterConfigVersion, LABEL_CLUSTER)),
   cluster: parent(Cluster, LABEL_CLUSTER),
   maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
+  recovery: parent(EtcdRecoveryStatus, LABEL_CLUSTER),
   bootstrap: parent(ClusterBootstrapStatus, LABEL_CLUSTER),
   balancer: parent(LoadBalancerStatus, LABEL_CLUSTER),
   current: one(MachineSetAllocation),
@@ -119,7 +121,7 @@ async function gatherAllocationFacts(
 ): Promise<AllocationFacts> {
   const { nodes, machines, statuses, cluster, bootstrap, balancer, current } = inputs;
   const members = setMembersOf(nodes, machines, statuses);
-  const lock = clusterLockOf(cluster?.metadata);
+  const lock = clusterLockOf(cluster?.metadata) ?? recoveryLockOf(inputs.recovery);
   const demand = await findDemand(set, reader);
   const count = lock === undefined ? lackOf(set, members) : 0;
   const writtenMs = await lastWrittenMs(set, members, reader);

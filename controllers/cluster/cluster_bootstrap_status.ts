@@ -7,11 +7,20 @@
  * is written down before it is called, and while it is in the cluster no other one is tried. Before
  * that it must show that it has no data of etcd: from then on data can only be of this cluster.
  *
+ * A start from a backup counts only when etcd is seen to run: a reboot may take the upload away.
+ *
  * @module
  */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { type FactsOf, type GatherOptions, many, one, type ReaderOf } from "../../cosi/inputs.ts";
+import {
+  type ActOptions,
+  type FactsOf,
+  type GatherOptions,
+  many,
+  one,
+  type ReaderOf,
+} from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { Resource } from "../../cosi/resource.ts";
@@ -29,31 +38,50 @@ import { TalosSessionStatus } from "../../resources/talos/talos_session_status.t
 import { Machine } from "../../resources/machine/machine.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import type { TalosTarget } from "../../talos/target.ts";
-import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
+import { findTarget } from "../talos/target.ts";
 import { planRelease } from "./release.ts";
+import { type BackupPorts, FIRST_BACKUP, openShelf, SHELF, TRANSFER_MS } from "../backup/shelf.ts";
+import {
+  isVoting,
+  type Listed,
+  listMachines,
+  MACHINE_SOURCES,
+  restartKubelets,
+} from "../backup/survey.ts";
 
 const INPUTS = {
   controlPlanes: many(ClusterMachineStatus, LABEL_CLUSTER, { [LABEL_CONTROL_PLANE_ROLE]: "" }),
   sessions: many(TalosSessionStatus, LABEL_CLUSTER),
   current: one(ClusterBootstrapStatus),
   machines: many(ClusterMachine, LABEL_CLUSTER),
-  targets: OTHER_TARGETS,
+  targets: MACHINE_SOURCES,
+  backup: FIRST_BACKUP,
+  shelf: SHELF,
 };
 
 /** What the bootstrap depends on besides the cluster. */
 export interface BootstrapFacts extends FactsOf<typeof INPUTS> {
   /** The control planes that could start etcd now. */
   readonly ready: readonly TalosTarget[];
+  /** Only before a start from a backup. */
+  readonly workers: readonly Listed[];
 }
 
 /** Machines are to be looked at, or etcd is to be started on one. */
 export type Bootstrap =
   | { readonly kind: "inspect"; readonly targets: readonly TalosTarget[] }
-  | { readonly kind: "start"; readonly target: TalosTarget };
+  | { readonly kind: "start" | "restore"; readonly target: TalosTarget };
+
+type RestorePorts = Omit<BackupPorts, "clock">;
+
+/** Until it is asked again whether a restored etcd runs, in ms. */
+const LOOK_AGAIN_MS = 2_000;
 
 /** Creates the controller. */
 export function clusterBootstrapStatusController(
-  { talos }: { readonly talos: Pick<TalosApi, "bootstrap" | "hasEtcdData"> },
+  { talos, ...ports }: RestorePorts & {
+    readonly talos: Pick<TalosApi, "bootstrap" | "hasEtcdData">;
+  },
 ): Controller {
   return defineController({
     name: "cluster.ClusterBootstrapStatusController",
@@ -61,20 +89,22 @@ export function clusterBootstrapStatusController(
     inputs: INPUTS,
     output: ClusterBootstrapStatus,
     plansTeardown: true,
+    actTimeoutMs: TRANSFER_MS,
     gather: gatherReady,
     plan: planClusterBootstrapStatus,
-    act: async (_cluster, action, { signal }) => {
+    act: async (_cluster, action, { signal, facts }) => {
       if (action.kind === "start") return await talos.bootstrap(action.target, { signal });
+      if (action.kind !== "inspect") return await restore(ports, action.target, { signal, facts });
       for (const target of action.targets) await requireEmpty(talos, target, signal);
     },
   });
 }
 
 async function gatherReady(
-  _cluster: Resource<typeof Cluster>,
+  { metadata }: Resource<typeof Cluster>,
   reader: ReaderOf<typeof INPUTS>,
-  { inputs: { controlPlanes, sessions } }: GatherOptions<typeof INPUTS>,
-): Promise<Pick<BootstrapFacts, "ready">> {
+  { inputs: { controlPlanes, sessions, backup, current } }: GatherOptions<typeof INPUTS>,
+): Promise<Pick<BootstrapFacts, "ready" | "workers">> {
   const reached = new Set(
     sessions.filter(({ spec }) => spec.connected).map(({ metadata }) => metadata.id),
   );
@@ -84,7 +114,23 @@ async function gatherReady(
     const machine = await reader.find(Machine, controlPlane.metadata.id);
     if (machine !== undefined) ready.push(await findTarget(machine, reader));
   }
-  return { ready };
+  const isRestoring = backup !== undefined && current?.spec.bootstrapped !== true;
+  return { ready, workers: isRestoring ? await listMachines(metadata.id, "workers", reader) : [] };
+}
+
+async function restore(
+  ports: RestorePorts,
+  target: TalosTarget,
+  { facts: { shelf, backup = "", workers }, signal }: ActOptions<BootstrapFacts>,
+): Promise<{ bootstrapped: boolean }> {
+  const { etcdDisk } = ports;
+  const sight = await etcdDisk.inspect(target, signal);
+  if (sight.state === "empty") {
+    const [archive, owner] = openShelf(ports, shelf);
+    await etcdDisk.recover(target, archive.read(owner, backup, signal), signal);
+  }
+  if (isVoting(sight)) await restartKubelets(etcdDisk, workers, signal);
+  return { bootstrapped: isVoting(sight) };
 }
 
 /** Throws for a machine whose etcd has a past: it would come back instead of a new cluster. */
@@ -109,7 +155,7 @@ function isReadyForBootstrap({ spec }: Resource<typeof ClusterMachineStatus>): b
 /** Decides whether etcd must be started, and where. */
 export function planClusterBootstrapStatus(
   cluster: Resource<typeof Cluster>,
-  { current, machines, ready }: BootstrapFacts,
+  { current, machines, ready, backup }: BootstrapFacts,
 ): Plan<typeof ClusterBootstrapStatus, Bootstrap> {
   const release = planRelease(cluster, machines.length);
   if (release !== undefined) return release;
@@ -138,6 +184,14 @@ export function planClusterBootstrapStatus(
       `etcd may have been started on machine "${chosen}", which is not ready: ` +
         "bring it back, or take it out of the cluster",
     );
+  }
+  if (backup !== undefined) {
+    return {
+      ...writtenFor([chosen], { bootstrapped: false }),
+      action: { kind: "restore", target },
+      waiting: `etcd is starting from backup ${backup} on machine "${chosen}"`,
+      retryAfterMs: LOOK_AGAIN_MS,
+    };
   }
   return { ...writtenFor([chosen], { bootstrapped: true }), action: { kind: "start", target } };
 }

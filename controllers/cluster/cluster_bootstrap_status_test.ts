@@ -11,6 +11,7 @@ import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.
 import { Machine } from "../../resources/machine/machine.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import { clusterBootstrapStatusController } from "./cluster_bootstrap_status.ts";
+import { NO_BACKUPS } from "../backup/testing.ts";
 
 const CONTROLLER = "cluster.ClusterBootstrapStatusController";
 const CLUSTER = { [LABEL_CLUSTER]: "c" };
@@ -20,6 +21,7 @@ function startFixture(failures = 0) {
   const calls: string[] = [];
   const withData = new Set<string>();
   const harness = startHarness(clusterBootstrapStatusController({
+    ...NO_BACKUPS,
     talos: {
       hasEtcdData: ({ machineId }) => Promise.resolve(withData.has(machineId)),
       bootstrap: ({ machineId }) => {

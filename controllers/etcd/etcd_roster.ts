@@ -39,6 +39,7 @@ import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
 import { type AuditedMachine, type AuditFacts, planAudit } from "./audit_plan.ts";
 import { asOneChange } from "./one_change.ts";
 import { findVoter, memberName, surveyEtcd, type SurveyPort, whyIndispensable } from "./survey.ts";
+import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery_status.ts";
 
 /** Read for control planes only. */
 const AUDITED = {
@@ -47,6 +48,7 @@ const AUDITED = {
   health: unread(many(ClusterMachineStatus, LABEL_MACHINE_SET)),
   cluster: parent(Cluster, LABEL_CLUSTER),
   maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
+  recovery: parent(EtcdRecoveryStatus, LABEL_CLUSTER),
   current: one(EtcdRoster),
 };
 
@@ -106,7 +108,7 @@ async function gatherAudit(
   }
   const survey = await surveyEtcd(talos, targets, signal).catch(formatError);
   // Read after the members: the machine of each of them was in the cluster before it.
-  const { machines, identities, cluster, maintenance, current } = await readInputs(
+  const { machines, identities, cluster, maintenance, recovery, current } = await readInputs(
     AUDITED,
     set,
     reader,
@@ -118,7 +120,8 @@ async function gatherAudit(
     survey,
     current,
     nowMs,
-    lock: clusterLockOf(cluster?.metadata) ?? (hold?.kind === "pause" ? hold.reason : undefined),
+    lock: clusterLockOf(cluster?.metadata) ?? recoveryLockOf(recovery) ??
+      (hold?.kind === "pause" ? hold.reason : undefined),
     machines: await Promise.all(
       machines.map(async ({ metadata: { id, created } }): Promise<AuditedMachine> => {
         const { etcdMemberId = 0n, nodename = "", nodeIps = [] } = identities.find(({ metadata }) =>

@@ -31,12 +31,14 @@ import {
 import type { TalosTarget } from "../../talos/target.ts";
 import { clusterLockOf, machineLockOf } from "../rollout/turn.ts";
 import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
+import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery_status.ts";
 
 /** Read only for clusters that have a rule. */
 export const REPAIR_INPUTS = {
   cluster: one(Cluster),
   statuses: many(ClusterMachineStatus, LABEL_CLUSTER),
   nodes: many(MachineSetNode, LABEL_CLUSTER),
+  recovery: one(EtcdRecoveryStatus),
   stored: one(ClusterRepairStatus),
   slots: lookup(MachineSetSlots),
   targets: OTHER_TARGETS,
@@ -113,9 +115,9 @@ export async function gatherRepairFacts(
   return { members, current, lock: lockOf(inputs) };
 }
 
-function lockOf({ cluster }: FactsOf<typeof REPAIR_INPUTS>): string | undefined {
+function lockOf({ cluster, recovery }: FactsOf<typeof REPAIR_INPUTS>): string | undefined {
   if (cluster?.metadata.phase !== "running") return "the cluster is being removed";
-  return clusterLockOf(cluster.metadata);
+  return clusterLockOf(cluster.metadata) ?? recoveryLockOf(recovery);
 }
 
 /** What machines hold slots for. */

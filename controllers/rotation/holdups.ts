@@ -161,7 +161,7 @@ async function askMachines(
     await Promise.all(
       targets.slice(at, at + PROOFS_AT_ONCE).map(async (target) => {
         try {
-          using _ = await visit({ ...target, credentials }, signal);
+          (await visit({ ...target, credentials }, signal))[Symbol.dispose]();
         } catch (error) {
           holdups.push(`machine ${target.machineId} does not take it yet (${formatError(error)})`);
         }

@@ -12,7 +12,7 @@
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { type FactsOf, one } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
-import type { Instant, Metadata, Resource } from "../../cosi/resource.ts";
+import { instantMs, type Metadata, type Resource, writtenMs } from "../../cosi/resource.ts";
 import {
   SecretRotationSpec_Component as Component,
   SecretRotationSpec_Status as Status,
@@ -38,6 +38,13 @@ import type { TeardownPort } from "../cluster/teardown_port.ts";
 import { clusterLockOf } from "../rollout/turn.ts";
 import { findHoldups, HOLDUP_SOURCES, type ProofPorts } from "./holdups.ts";
 import { CLOCK_LEEWAY_MS, rotationOf, type Step, stepOf, STEPS, storedPair } from "./steps.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { findHold } from "../../resources/maintenance/hold.ts";
+import {
+  isTalosUpgrading,
+  TalosUpgradeStatus,
+} from "../../resources/talos/talos_upgrade_status.ts";
+import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery_status.ts";
 
 const INPUTS = {
   os: one(RotateTalosCA),
@@ -46,6 +53,9 @@ const INPUTS = {
   shown: one(ClusterSecretsRotationStatus),
   secrets: one(ClusterSecret),
   bootstrap: one(ClusterBootstrapStatus),
+  maintenance: one(ClusterMaintenance),
+  talos: one(TalosUpgradeStatus),
+  recovery: one(EtcdRecoveryStatus),
   taint: one(ClusterTaint),
   sources: HOLDUP_SOURCES,
 };
@@ -65,6 +75,8 @@ const AUTHORITIES = [
 
 /** A machine that begins to answer, or comes back, wakes nobody; in ms. */
 const LOOK_AGAIN_MS = 2_000;
+/** The same for a step in which nothing has changed for that long: it may last for days. */
+const LOOK_LATER_MS = 20_000;
 const NAMED_HOLDUPS = 10;
 
 /** Creates the controller. */
@@ -96,7 +108,7 @@ export function secretRotationController(
 
 function planSecretRotation(cluster: Resource<typeof Cluster>, facts: RotationFacts): RotationPlan {
   const { current, holdups, shown } = facts;
-  const { [ANNOTATION_ROTATION_STEP]: _, [ANNOTATION_ROTATION_WAITS]: _waits, ...marks } =
+  const { [ANNOTATION_ROTATION_STEP]: _, [ANNOTATION_ROTATION_WAITS]: waited, ...marks } =
     current?.metadata.annotations ?? {};
   const step = stepOf(current);
   if (current === undefined || step === undefined) return planBeginning(cluster, facts, marks);
@@ -107,10 +119,16 @@ function planSecretRotation(cluster: Resource<typeof Cluster>, facts: RotationFa
   } as const);
   if (holdups.length > 0) {
     const more = holdups.length - NAMED_HOLDUPS;
-    const waiting = clusterLockOf(cluster.metadata) ??
+    const waiting = whyHeld(cluster, facts) ??
       holdups.slice(0, NAMED_HOLDUPS).join("; ") + (more > 0 ? `; and ${more} more` : "");
     const annotations = { ...at(step).annotations, [ANNOTATION_ROTATION_WAITS]: waiting };
-    return { ...at(step), annotations, waiting, retryAfterMs: LOOK_AGAIN_MS };
+    const isStill = waiting === waited && facts.nowMs - writtenMs(current.metadata) > LOOK_LATER_MS;
+    return {
+      ...at(step),
+      annotations,
+      waiting,
+      retryAfterMs: isStill ? LOOK_LATER_MS : LOOK_AGAIN_MS,
+    };
   }
   // A client that waits for the end must have had a beginning to see.
   if (shown?.spec.phase !== step.phase) return at(step);
@@ -134,7 +152,7 @@ function planBeginning(
     if (waiting !== undefined || secrets === undefined) {
       const reason = waiting ?? "the cluster has no secrets yet";
       const annotations = { ...marks, [ANNOTATION_ROTATION_WAITS]: reason };
-      return { ...idle, annotations, waiting: reason };
+      return { ...idle, annotations, waiting: reason, retryAfterMs: LOOK_LATER_MS };
     }
     const [first] = STEPS;
     const certs = { [name]: storedPair(bundleOfSecrets(secrets.spec).certs[name]) };
@@ -160,19 +178,24 @@ function planBeginning(
  * another cluster of this name, or for a release that rotated nothing.
  */
 function nameOfRequest(request?: Metadata, status?: Metadata): string | undefined {
-  if (request?.phase !== "running" || !request.updated || !status?.created) return undefined;
-  const askedMs = msOf(request.updated);
-  return askedMs < msOf(status.created) ? undefined : `${askedMs}/${request.version}`;
-}
-
-function msOf({ seconds, nanos }: Instant): number {
-  return Number(seconds) * 1000 + Math.floor(nanos / 1e6);
+  if (request?.phase !== "running" || status === undefined) return undefined;
+  const askedMs = writtenMs(request);
+  return askedMs < instantMs(status.created) ? undefined : `${askedMs}/${request.version}`;
 }
 
 function whyNotYet(
-  { metadata }: Resource<typeof Cluster>,
+  cluster: Resource<typeof Cluster>,
   facts: RotationFacts,
 ): string | undefined {
   if (facts.bootstrap?.spec.bootstrapped !== true) return "the cluster does not run yet";
-  return clusterLockOf(metadata);
+  if (isTalosUpgrading(cluster, facts.talos)) return "the upgrade of Talos has to end first";
+  return recoveryLockOf(facts.recovery) ?? whyHeld(cluster, facts);
+}
+
+/** Why no machine of the cluster gets a turn. */
+function whyHeld(
+  { metadata }: Resource<typeof Cluster>,
+  { maintenance, nowMs }: RotationFacts,
+): string | undefined {
+  return clusterLockOf(metadata) ?? findHold(maintenance?.spec, nowMs)?.reason;
 }

@@ -31,10 +31,7 @@ export const Cluster = defineResource({
         enableNodeAuditSkip: fulfilled("no node is removed because no machine stands behind it"),
         disablePublicDiscoveryService: readBy("config.ClusterMachineConfigController"),
       },
-      backupConfiguration: refused(
-        "is not supported yet: this server makes no backups of etcd; talosctl etcd snapshot makes one",
-        ({ enabled }) => !enabled,
-      ),
+      backupConfiguration: readBy("backup.EtcdBackupStatusController"),
     },
   }),
   display: {

@@ -14,6 +14,7 @@ import { defineRules, hasChanged, onRemoval, onWrite, type Rule } from "../rules
 import { upgradeChoices } from "../talos/upgrade_rules.ts";
 import { Cluster } from "./cluster.ts";
 import { checkVersionChoice } from "./version_rules.ts";
+import { checkBackupSchedule } from "../backup/backup_rules.ts";
 
 type ClusterRule = Rule<typeof ClusterSpecSchema>;
 type ClusterChange = Change<typeof ClusterSpecSchema>;
@@ -59,6 +60,7 @@ export const clusterRules = defineRules({
     upgradeChoices(),
     onWrite(checkVersions),
     onWrite(checkLock),
+    onWrite(checkBackupSchedule),
     onRemoval(checkLockedRemoval),
   ],
   meaning: [onWrite(checkVersionChoice)],

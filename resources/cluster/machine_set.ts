@@ -3,7 +3,7 @@
 import { defineResource } from "../../cosi/resource.ts";
 import { MachineSetSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
-import { fulfilled, readBy, refused } from "../fates.ts";
+import { fulfilled, readBy } from "../fates.ts";
 import { IN_CLUSTER } from "../rights.ts";
 
 /** Machines of one role in a cluster: the control plane or a group of workers. */
@@ -24,8 +24,7 @@ export const MachineSet = defineResource({
       deleteStrategyConfig: readBy("cluster.MachineSetNodeController"),
       machineClass: readBy("cluster.MachineSetNodeController"),
       machineAllocation: readBy("cluster.MachineSetNodeController"),
-      // An empty cluster in place of the backup is worse than none.
-      bootstrapSpec: refused("is not supported yet: this server restores no backups"),
+      bootstrapSpec: readBy("cluster.ClusterBootstrapStatusController"),
     },
   }),
 });

@@ -38,6 +38,7 @@ import { MachineSet } from "./machine_set.ts";
 import { MachineSetNode } from "./machine_set_node.ts";
 import { checkProvisionedSet } from "../provider/machine_request_rules.ts";
 import { readAutoscaling } from "../provider/autoscaling.ts";
+import { checkBootstrapSpec } from "../backup/backup_rules.ts";
 
 type SetRule = Rule<typeof MachineSetSpecSchema>;
 type NodeRule = Rule<typeof MachineSetNodeSpecSchema>;
@@ -161,6 +162,7 @@ export const machineSetRules = defineRules({
   meaning: [
     checkCluster,
     onWrite(checkOneControlPlane),
+    onWrite(checkBootstrapSpec),
     onWrite(checkClass),
     onWrite(checkProvisionedSet),
     onWrite((set, refuse) => void readAutoscaling(set, refuse)),

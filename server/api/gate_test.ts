@@ -45,6 +45,7 @@ const WRITABLE = [
   "DefaultJoinTokens.omni.sidero.dev",
   "EtcdBackupS3Configs.omni.sidero.dev",
   "EtcdManualBackups.omni.sidero.dev",
+  "EtcdRecoveries.batuta.altlinux.org",
   "ExtensionsConfigurations.omni.sidero.dev",
   "GRPCTunnelConfigs.omni.sidero.dev",
   "InfraMachineBMCConfigs.omni.sidero.dev",

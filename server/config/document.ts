@@ -11,6 +11,7 @@
 import { PEER_DOWN_MS } from "../../link/wireguard/messages.ts";
 import type { HostPort } from "../../lang/host_port.ts";
 import { AUDIT } from "./audit_section.ts";
+import { ETCD_BACKUP } from "./etcd_backup_section.ts";
 import { AUTH } from "./auth_section.ts";
 import { KUBERNETES_PROXY } from "./kubernetes_proxy_section.ts";
 import { DICTIONARY_URL } from "./dictionary_file.ts";
@@ -352,6 +353,7 @@ export const DOCUMENT = section({
     }),
   })),
   audit: AUDIT,
+  etcdBackup: ETCD_BACKUP,
   log: section({
     level: key({
       syntax: "debug, info, warn, error",

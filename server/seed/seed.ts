@@ -33,6 +33,7 @@ import { encodeToken } from "./tokens.ts";
 import { seedTalosVersions } from "./versions.ts";
 import { EVENTS_PORT, LOGS_PORT } from "../config/tunnel_ports.ts";
 import { listResources, peekResource, putResource } from "../../cosi/typed.ts";
+import { durationFromMs } from "@bufbuild/protobuf/wkt";
 
 /** The resource that holds the identity, and others that there is one of. */
 const SIDEROLINK_ID = "siderolink-config";
@@ -73,6 +74,10 @@ export async function seedState(
     spec: {
       imageFactoryBaseUrl: config.factoryUrls.base,
       imageFactoryPxeBaseUrl: config.factoryUrls.pxe,
+      etcdBackupSettings: {
+        minInterval: durationFromMs(config.etcdBackup.minimumInterval),
+        maxInterval: durationFromMs(Math.max(config.etcdBackup.minimumInterval, 24 * 3_600_000)),
+      },
     },
   });
   await putResource(state, SysVersion, {

@@ -35,7 +35,7 @@ import { startProviders } from "./providers.ts";
 import { encodeToken } from "../seed/tokens.ts";
 import type { WatchedState } from "./store_health.ts";
 import { createTeardownPort } from "./teardown_port.ts";
-import { createVisit } from "../../talos/visit.ts";
+import { backupAdapters } from "./backups.ts";
 
 /** Starts all controllers, and the removal of what users tore down. */
 export function startControllers(
@@ -53,7 +53,7 @@ export function startControllers(
     backend,
     peers: tunnel.peers,
     talos,
-    visit: createVisit({ net: tunnel.net, log, telemetry }),
+    ...backupAdapters(context, state, tunnel.net, talos),
     mirror,
     sessions: mirror,
     balancers,

@@ -17,6 +17,8 @@ import { simulateClusters } from "./clusters/life.ts";
 import { simulateRollout } from "./rollout.ts";
 import { simulate, type SimulationResult } from "./simulation.ts";
 import { simulateUpgrade } from "./upgrade.ts";
+import { simulateRestore } from "./restores/restore.ts";
+import { simulateRotation } from "./restores/rotation.ts";
 
 /** Runs one seed; a number of steps says how long it lives. */
 export type Simulation = (seed: number, steps?: number) => Promise<SimulationResult>;
@@ -26,6 +28,8 @@ const SIMULATIONS: ReadonlyMap<string, Simulation> = new Map([
   ["clusters", simulateClusters],
   ["engine", simulate],
   ["rollout", simulateRollout],
+  ["restore", simulateRestore],
+  ["rotation", simulateRotation],
   ["upgrade", simulateUpgrade],
 ]);
 

@@ -15,6 +15,7 @@ import { dialTcp } from "../../../rpc/stream/tcp.ts";
 import type { NodeTable } from "../node_table.ts";
 import type { ControlPlane, ControlPlaneMachine } from "./control_plane.ts";
 import type { RealKubernetes } from "./programs.ts";
+import { readDatabase, restoreDatabase } from "./etcd_tools.ts";
 
 /** One machine's share in the processes. */
 interface Membership extends AsyncDisposable {
@@ -28,6 +29,10 @@ export interface RealCluster {
   join(machine: ControlPlaneMachine): Promise<Membership>;
   /** Forgets all objects, as soon as nothing runs. */
   wipe(): void;
+  /** The database file of its etcd at this moment. */
+  database(): Promise<Uint8Array>;
+  /** Puts a snapshot in the place of all objects. */
+  restore(snapshot: Uint8Array): Promise<void>;
 }
 
 /** Creates a cluster that does not run yet. */
@@ -82,6 +87,14 @@ export function createRealCluster(
             return inTurn(settle);
           },
         };
+      }),
+    database: () => inTurn(() => readDatabase({ ...kubernetes, directory }, running?.etcdEndpoint)),
+    restore: (snapshot) =>
+      inTurn(async () => {
+        await stop();
+        await rm(directory, { recursive: true, force: true });
+        isWiped = false;
+        await restoreDatabase({ ...kubernetes, directory }, snapshot);
       }),
     wipe: () => {
       isWiped = true;

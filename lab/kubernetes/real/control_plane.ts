@@ -39,6 +39,7 @@ export interface ControlPlaneMachine {
 export interface ControlPlane {
   /** Of the API server, on 127.0.0.1. */
   readonly port: number;
+  readonly etcdEndpoint: string;
   close(): Promise<void>;
 }
 
@@ -95,6 +96,7 @@ export async function startControlPlane(
   const started = cleanup.move();
   return {
     port,
+    etcdEndpoint: etcd.endpoint,
     close: async () => {
       stop.abort();
       await kubelets;

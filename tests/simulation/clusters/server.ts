@@ -40,6 +40,7 @@ import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { createTeardownPort } from "../../../server/start/teardown_port.ts";
 import type { Site, SitePort } from "./site.ts";
+import { NO_BACKUPS } from "../../../controllers/backup/testing.ts";
 
 const LOST = new CodedError("unavailable", "No answer");
 
@@ -117,7 +118,7 @@ function controllersOf(state: State, talos: SitePort, clock: Clock): Controller[
     clusterMachineController(ports),
     clusterMachineConfigStatusController(ports),
     machineSetSlotsController(ports),
-    clusterBootstrapStatusController(ports),
+    clusterBootstrapStatusController({ ...ports, ...NO_BACKUPS }),
     clusterMachineIdentityController(),
     clusterMachineStatusController(ports),
     machineSetStatusController(ports),

@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The backups of all clusters in one store: named, sealed, and read back before they count. @module */
+
+import type { Clock } from "../base/clock.ts";
+import { CodedError, codeOf } from "../base/errors.ts";
+import { type Chunks, readChunks } from "./chunks.ts";
+import { openFolderStore } from "./folder_store.ts";
+import { type Backup, type BackupHeader, openBackup, sealBackup } from "./format.ts";
+import type { Bucket } from "./s3_client.ts";
+import { openS3Store } from "./s3_store.ts";
+import type { Store, StoredFile } from "./store.ts";
+
+/** A backup that a store holds. */
+export interface StoredBackup extends StoredFile {
+  readonly createdMs: number;
+}
+
+/** Whose backups are meant. */
+export interface Owner {
+  readonly uuid: string;
+  readonly key: Uint8Array;
+}
+
+/** What is to be saved. */
+export interface NewBackup
+  extends Omit<Backup, "header">, Pick<BackupHeader, "cluster" | "versions"> {}
+
+/** The backups in one store. */
+export interface Archive extends Pick<Store, "kind" | "place"> {
+  /** Throws unless the store can be used. */
+  check(signal: AbortSignal): Promise<void>;
+  /** The newest first; other files are passed over. */
+  list(uuid: string, signal: AbortSignal): Promise<StoredBackup[]>;
+  /** Resolves when what the store gives back is a whole snapshot. */
+  save(
+    owner: Owner,
+    backup: NewBackup,
+    signal: AbortSignal,
+  ): Promise<Omit<StoredBackup, "sizeBytes">>;
+  /** Reads all of a backup, and throws where it is not whole. */
+  verify(owner: Owner, name: string, signal: AbortSignal): Promise<BackupHeader>;
+  /** The snapshot in a backup. */
+  read(owner: Owner, name: string, signal: AbortSignal): Chunks;
+  remove(uuid: string, name: string, signal: AbortSignal): Promise<void>;
+}
+
+/** The archive in the configured folder, or else in this bucket; `undefined` without either. */
+export type FindArchive = (bucket: Bucket | undefined) => Archive | undefined;
+
+/** Options of {@linkcode createArchives}. */
+export interface ArchiveOptions {
+  readonly clock: Clock;
+  readonly folder?: string | undefined;
+  readonly recoveryKeys: readonly string[];
+  /** For all backups together; restores are not held back. */
+  readonly bytesPerSecond?: number | undefined;
+}
+
+/** Names count down, so that a plain listing has the newest first. */
+const NAME = /^(F{7}[0-9A-F]{9})\.snapshot$/;
+
+/** The name of the backup of a moment. */
+export function nameOfBackup(createdMs: number): string {
+  return `${
+    (2n ** 64n - BigInt(Math.floor(createdMs / 1000))).toString(16).toUpperCase()
+  }.snapshot`;
+}
+
+/** Creates the way to the archive of a server. */
+export function createArchives(options: ArchiveOptions): FindArchive {
+  const { folder } = options;
+  const pace = createPace(options);
+  const saving = new Map<string, Promise<unknown>>();
+  return (bucket) => {
+    const store = folder === undefined ? bucket && openS3Store(bucket) : openFolderStore(folder);
+    return store && {
+      kind: store.kind,
+      place: store.place,
+      check: (signal) => check(store, signal),
+      list: (uuid, signal) => list(store, uuid, signal),
+      save: async (owner, backup, signal) => {
+        // Two of one cluster could take the same name, and sweep each other away.
+        while (saving.has(owner.uuid)) await saving.get(owner.uuid);
+        const saved = save(
+          store,
+          owner,
+          { ...backup, snapshot: pace(backup.snapshot, signal) },
+          options,
+          signal,
+        );
+        saving.set(owner.uuid, saved.catch(() => {}).then(() => saving.delete(owner.uuid)));
+        return await saved;
+      },
+      verify: (owner, name, signal) => verify(store, owner, name, signal),
+      read: (owner, name, signal) => read(store, owner, name, signal),
+      remove: (uuid, name, signal) => store.remove(pathOf(uuid, name), signal),
+    };
+  };
+}
+
+function pathOf(uuid: string, name: string): string {
+  if (NAME.test(name)) return `${uuid}/${name}`;
+  throw new CodedError("invalidArgument", `${JSON.stringify(name)} is no name of a backup`);
+}
+
+async function check(store: Store, signal: AbortSignal): Promise<void> {
+  // A bucket may keep every version of what is written to it.
+  if (store.kind === "s3") return void await store.list("check", signal);
+  await store.write(".check", ReadableStream.from([Uint8Array.of(0)]), signal);
+  await store.remove(".check", signal);
+}
+
+async function list(store: Store, uuid: string, signal: AbortSignal): Promise<StoredBackup[]> {
+  return (await store.list(uuid, signal)).flatMap((file) => {
+    const digits = NAME.exec(file.name)?.[1];
+    return digits ? [{ ...file, createdMs: Number(2n ** 64n - BigInt(`0x${digits}`)) * 1000 }] : [];
+  }).sort((a, b) => b.createdMs - a.createdMs);
+}
+
+async function save(
+  store: Store,
+  owner: Owner,
+  { cluster, versions, ...content }: NewBackup,
+  { clock, recoveryKeys }: ArchiveOptions,
+  signal: AbortSignal,
+): ReturnType<Archive["save"]> {
+  const { uuid, key } = owner;
+  const taken = new Set((await list(store, uuid, signal)).map(({ createdMs }) => createdMs));
+  let createdMs = Math.floor(clock.nowMs() / 1000) * 1000;
+  while (taken.has(createdMs)) createdMs += 1000;
+  const name = nameOfBackup(createdMs);
+  // Not every dialect and not every key can do this, and a backup does not depend on it.
+  await store.sweep(uuid, signal).catch(() => {});
+  const header = { cluster, uuid, createdMs, versions };
+  await store.write(
+    pathOf(uuid, name),
+    sealBackup({ header, ...content }, key, recoveryKeys),
+    signal,
+  );
+  try {
+    await verify(store, owner, name, signal);
+  } catch (error) {
+    await store.remove(pathOf(uuid, name), signal).catch(() => {});
+    throw error;
+  }
+  return { name, createdMs };
+}
+
+async function verify(
+  store: Store,
+  owner: Owner,
+  name: string,
+  signal: AbortSignal,
+): Promise<BackupHeader> {
+  const chunks = read(store, owner, name, signal);
+  for (;;) {
+    const { done, value } = await chunks.next();
+    if (done) return value;
+  }
+}
+
+async function* read(
+  store: Store,
+  owner: Owner,
+  name: string,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array, BackupHeader> {
+  const path = pathOf(owner.uuid, name);
+  const file = readChunks(store.read(path, signal));
+  try {
+    const { header, snapshot } = await openBackup(file, owner);
+    const own = `${header.uuid}/${nameOfBackup(header.createdMs)}`;
+    if (own !== path) {
+      throw new CodedError("dataLoss", `It is the backup ${own} under another name`);
+    }
+    yield* snapshot;
+    return header;
+  } catch (cause) {
+    throw new CodedError(codeOf(cause) ?? "unavailable", `Cannot read backup ${name}`, { cause });
+  } finally {
+    await file[Symbol.asyncDispose]();
+  }
+}
+
+function createPace({ clock, bytesPerSecond = Infinity }: ArchiveOptions) {
+  let freeAtMs = 0;
+  return async function* (chunks: Chunks, signal: AbortSignal): Chunks {
+    for await (const chunk of chunks) {
+      const nowMs = performance.now();
+      freeAtMs = Math.max(freeAtMs, nowMs) + chunk.length * 1000 / bytesPerSecond;
+      // A timer for each small piece would take longer than asked.
+      if (freeAtMs - nowMs > 50) await clock.sleep(freeAtMs - nowMs, signal);
+      signal.throwIfAborted();
+      yield chunk;
+    }
+  };
+}

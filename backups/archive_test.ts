@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { generateIdentity, identityToRecipient } from "age-encryption";
+import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { systemClock } from "../base/clock.ts";
+import { formatError } from "../base/errors.ts";
+import { type ArchiveOptions, createArchives, nameOfBackup } from "./archive.ts";
+import { backupOf, fakeSnapshot } from "./testing.ts";
+import { unpackBackup } from "./unpack.ts";
+
+const OWNER = { uuid: "u", key: new Uint8Array(32).fill(7) };
+const { signal } = new AbortController();
+
+function openFolder(options: Partial<ArchiveOptions> = {}) {
+  const folder = Deno.makeTempDirSync();
+  const archive = createArchives({ folder, clock: systemClock, recoveryKeys: [], ...options })(
+    undefined,
+  );
+  ok(archive);
+  return {
+    ...archive,
+    folder,
+    [Symbol.dispose]: () => Deno.removeSync(folder, { recursive: true }),
+  };
+}
+
+Deno.test("nameOfBackup() counts down as the contract does", () => {
+  strictEqual(nameOfBackup(1701184522_999), "FFFFFFFF9A99FBF6.snapshot");
+});
+
+Deno.test("a snapshot comes back as it was, in whatever pieces it came", async () => {
+  using archive = openFolder();
+  // 476 bytes of secrets, their length and the checksum make the last case fill its frames exactly.
+  const secrets = { secretboxEncryptionSecret: "s".repeat(444) };
+  for (
+    const [size, piece] of [[512, 1], [4096, 31], [4096, 33], [65_536, 1e6], [
+      130_560,
+      4096,
+    ]] as const
+  ) {
+    const bytes = fakeSnapshot(size);
+    const { name } = await archive.save(OWNER, { ...backupOf(bytes, piece), secrets }, signal);
+    ok(bytes.equals(Buffer.concat(await Array.fromAsync(archive.read(OWNER, name, signal)))));
+    strictEqual((await archive.list("u", signal))[0]?.name, name);
+    strictEqual((Deno.statSync(`${archive.folder}/u/${name}`).mode ?? 0) & 0o77, 0);
+  }
+});
+
+Deno.test("a snapshot that is not whole leaves no file, and what a kill left goes", async () => {
+  using archive = openFolder();
+  Deno.mkdirSync(`${archive.folder}/u`);
+  Deno.writeTextFileSync(`${archive.folder}/u/a.unfinished`, "");
+  Deno.writeTextFileSync(`${archive.folder}/u/notes`, "");
+  const cases = [
+    [new Uint8Array(), /cut off/],
+    [fakeSnapshot(4096).subarray(0, -32), /cut off/],
+    [fakeSnapshot(4096).fill(0, 100, 200), /checksum/],
+    [fakeSnapshot(4096, 2n), /lacks pages/],
+  ] as const;
+  for (const [bytes, why] of cases) {
+    await rejects(archive.save(OWNER, backupOf(bytes), signal), why);
+  }
+  deepStrictEqual([...Deno.readDirSync(`${archive.folder}/u`)].map(({ name }) => name), ["notes"]);
+  deepStrictEqual(await archive.list("u", signal), []);
+});
+
+Deno.test("any change of a file is found", async () => {
+  using archive = openFolder();
+  const { name } = await archive.save(OWNER, backupOf(fakeSnapshot(200 * 1024)), signal);
+  const file = Buffer.from(Deno.readFileSync(`${archive.folder}/u/${name}`));
+  const frame = (number: number): number => 16 + file.readUInt32BE(12) + number * 65_552;
+  const flipped = (at: number) => file.map((byte, index) => index === at ? byte ^ 1 : byte);
+  const why = (bytes: Uint8Array, as = name, owner = OWNER) => {
+    Deno.writeFileSync(`${archive.folder}/u/${as}`, bytes);
+    return archive.verify(owner, as, signal).then(() => "whole", formatError);
+  };
+  const damaged = [
+    ...[12, 16, file.indexOf("1.34.1"), frame(1), file.length - 1].map(flipped),
+    ...[13, frame(0), frame(3), file.length - 1].map((end) => file.subarray(0, end)),
+    Buffer.concat([file.subarray(0, frame(1)), file.subarray(frame(2))]),
+    Buffer.concat([file, Uint8Array.of(0)]),
+  ];
+  for (const bytes of damaged) match(await why(bytes), /damaged or cut off/);
+  match(await why(flipped(0)), /no backup of etcd/);
+  match(await why(flipped(11)), /has format 0/);
+  match(await why(file, nameOfBackup(1e12)), /under another name/);
+  match(await why(file, name, { uuid: "u", key: new Uint8Array(32) }), /does not open/);
+  strictEqual(await why(file), "whole");
+  await rejects(archive.verify(OWNER, `../u/${name}`, signal), /no name of a backup/);
+});
+
+Deno.test("backups at the same moment all stay, and share the bandwidth", async () => {
+  const pauses: number[] = [];
+  const clock = { nowMs: () => 1e12, sleep: (ms: number) => Promise.resolve(void pauses.push(ms)) };
+  using archive = openFolder({ clock, bytesPerSecond: 1 });
+  await Promise.all([1, 2, 3].map(() => archive.save(OWNER, backupOf(fakeSnapshot(512)), signal)));
+  strictEqual((await archive.list("u", signal)).length, 3);
+  deepStrictEqual(pauses.map((ms) => Math.round(ms / 544_000)), [1, 2, 3]);
+});
+
+Deno.test("a recovery key opens a backup, and no other does", async () => {
+  const [own, other] = [await generateIdentity(), await generateIdentity()];
+  using archive = openFolder({ recoveryKeys: [await identityToRecipient(own)] });
+  const bytes = fakeSnapshot(4096);
+  const path = `${archive.folder}/u/${(await archive.save(OWNER, backupOf(bytes), signal)).name}`;
+  ok(!Deno.readTextFileSync(path).includes("at-rest"));
+  await rejects(unpackBackup(path, [other], undefined), /None of these recovery keys/);
+  await unpackBackup(path, [other, own], `${archive.folder}/out`);
+  ok(bytes.equals(Deno.readFileSync(`${archive.folder}/out/etcd.snapshot`)));
+});

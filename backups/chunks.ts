@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reads a stream in pieces of the reader's choice. @module */
+
+/** Bytes in pieces of any size. A piece is not changed after it was handed on. */
+export type Chunks = AsyncIterable<Uint8Array>;
+
+/** Disposing it ends the stream. */
+export interface ChunkReader extends AsyncDisposable {
+  /** Fills a buffer and returns the filled part, which is shorter only at the end of the stream. */
+  fill(buffer: Uint8Array<ArrayBuffer>): Promise<Uint8Array<ArrayBuffer>>;
+  /** All that was not read yet. */
+  rest(): Chunks;
+}
+
+/** Begins to read. */
+export function readChunks(chunks: Chunks): ChunkReader {
+  const iterator = chunks[Symbol.asyncIterator]();
+  let left: Uint8Array = new Uint8Array();
+  return {
+    async fill(buffer) {
+      for (let filled = 0;;) {
+        const count = Math.min(left.length, buffer.length - filled);
+        buffer.set(left.subarray(0, count), filled);
+        left = left.subarray(count);
+        filled += count;
+        if (filled === buffer.length) return buffer;
+        const { done, value } = await iterator.next();
+        if (done) return buffer.subarray(0, filled);
+        left = value;
+      }
+    },
+    async *rest() {
+      yield left;
+      yield* { [Symbol.asyncIterator]: () => iterator };
+    },
+    [Symbol.asyncDispose]: async () => void await iterator.return?.(),
+  };
+}

@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The file of a backup; docs/backups.md has its layout.
+ *
+ * Each file has a random key of its own, so frames are numbered from zero. The header is part of
+ * what each frame proves, and only the last frame is short: nothing can be changed, moved, cut off
+ * or added unnoticed.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import { createCipheriv, createDecipheriv, createHash, randomBytes } from "node:crypto";
+import { CodedError } from "../base/errors.ts";
+import { type ChunkReader, type Chunks, readChunks } from "./chunks.ts";
+import { checkedSnapshot } from "./snapshot.ts";
+
+/** What anybody may know of a backup. */
+export interface BackupHeader {
+  readonly cluster: string;
+  readonly uuid: string;
+  /** Whole seconds. */
+  readonly createdMs: number;
+  readonly versions: Readonly<Record<"talos" | "kubernetes" | "etcd", string>>;
+}
+
+/** The keys of the Secrets inside the snapshot, by their names in a machine's configuration. */
+export interface SecretsAtRest {
+  readonly aescbcEncryptionSecret?: string | undefined;
+  readonly secretboxEncryptionSecret?: string | undefined;
+}
+
+/** What a file holds. */
+export interface Backup {
+  readonly header: BackupHeader;
+  readonly secrets: SecretsAtRest;
+  readonly snapshot: Chunks;
+}
+
+/** The key of the cluster, or the private halves of recovery keys. */
+export type Opener = { readonly key: Uint8Array } | { readonly identities: readonly string[] };
+
+/** The key of the file for each who may open it, base64. */
+interface Slots {
+  readonly cluster: string;
+  readonly age?: string;
+}
+
+const MAGIC = Buffer.from("BATUTA-ETCD");
+const VERSION = 1;
+const FRAME_BYTES = 65_536;
+const NONCE_BYTES = 12;
+const TAG_BYTES = 16;
+const MAX_JSON_BYTES = 1 << 20;
+
+/** Makes the file; it has no valid end unless the snapshot is whole. */
+export async function* sealBackup(
+  { header, secrets, snapshot }: Backup,
+  clusterKey: Uint8Array,
+  recoveryKeys: readonly string[],
+): Chunks {
+  const key = randomBytes(32);
+  const head = Buffer.from(
+    JSON.stringify({ ...header, slots: await wrap(key, clusterKey, recoveryKeys) }),
+  );
+  yield Buffer.concat([MAGIC, Uint8Array.of(VERSION), withLength(head)]);
+  const bound = createHash("sha256").update(head).digest();
+  await using reader = readChunks(async function* () {
+    yield withLength(Buffer.from(JSON.stringify(secrets)));
+    yield* checkedSnapshot(snapshot);
+  }());
+  const buffer = new Uint8Array(FRAME_BYTES);
+  for (let number = 0, isLast = false; !isLast; number++) {
+    const plain = await reader.fill(buffer);
+    isLast = plain.length < buffer.length;
+    yield encrypt(key, nonceOf(number, isLast), bound, plain);
+  }
+}
+
+/** Opens a file. Its snapshot throws `dataLoss` where it finds damage, at its end at the latest. */
+export async function openBackup(file: ChunkReader, opener: Opener): Promise<Backup> {
+  const start = await file.fill(new Uint8Array(MAGIC.length + 1));
+  if (!MAGIC.equals(start.subarray(0, -1))) {
+    throw new CodedError("dataLoss", "The file is no backup of etcd that this program wrote");
+  }
+  if (start.at(-1) !== VERSION) {
+    throw new CodedError(
+      "unsupported",
+      `The backup has format ${start.at(-1)}: use a newer release`,
+    );
+  }
+  const head = await readWithLength(file);
+  const { slots, ...header } = parseJson<BackupHeader & { slots?: Slots }>(head);
+  const key = await unwrap(slots, opener);
+  const plain = readChunks(openFrames(file, key, createHash("sha256").update(head).digest()));
+  // With the first frame the header is proven too.
+  const secrets = parseJson<SecretsAtRest>(await readWithLength(plain));
+  return { header, secrets, snapshot: checkedSnapshot(plain.rest()) };
+}
+
+async function* openFrames(file: ChunkReader, key: Uint8Array, bound: Uint8Array): Chunks {
+  const buffer = new Uint8Array(FRAME_BYTES + TAG_BYTES);
+  for (let number = 0, isLast = false; !isLast; number++) {
+    const sealed = await file.fill(buffer);
+    isLast = sealed.length < buffer.length;
+    const plain = decrypt(key, nonceOf(number, isLast), bound, sealed);
+    if (plain === undefined) throw damaged(`frame ${number}`);
+    yield plain;
+  }
+}
+
+async function wrap(
+  key: Uint8Array,
+  clusterKey: Uint8Array,
+  recoveryKeys: readonly string[],
+): Promise<Slots> {
+  const nonce = randomBytes(NONCE_BYTES);
+  const cluster = Buffer.concat([nonce, encrypt(clusterKey, nonce, MAGIC, key)]).toString("base64");
+  if (recoveryKeys.length === 0) return { cluster };
+  const encrypter = new (await import("age-encryption")).Encrypter();
+  for (const recipient of recoveryKeys) encrypter.addRecipient(recipient);
+  return { cluster, age: (await encrypter.encrypt(key)).toBase64() };
+}
+
+async function unwrap(slots: Slots | undefined, opener: Opener): Promise<Uint8Array> {
+  if ("key" in opener) {
+    const slot = Buffer.from(String(slots?.cluster), "base64");
+    const key = decrypt(
+      opener.key,
+      slot.subarray(0, NONCE_BYTES),
+      MAGIC,
+      slot.subarray(NONCE_BYTES),
+    );
+    if (key !== undefined) return key;
+    throw new CodedError("dataLoss", "The key of this cluster does not open the backup");
+  }
+  if (slots?.age === undefined) {
+    throw new CodedError(
+      "failedPrecondition",
+      "The backup was made without etcdBackup.recoveryKeys",
+    );
+  }
+  const decrypter = new (await import("age-encryption")).Decrypter();
+  try {
+    for (const identity of opener.identities) decrypter.addIdentity(identity);
+    return await decrypter.decrypt(Uint8Array.fromBase64(slots.age));
+  } catch {
+    // The library quotes a key that it cannot read.
+    throw new CodedError("permissionDenied", "None of these recovery keys opens the backup");
+  }
+}
+
+function nonceOf(number: number, isLast: boolean): Uint8Array {
+  const nonce = Buffer.alloc(NONCE_BYTES);
+  nonce.writeUIntBE(number, 5, 6);
+  nonce[NONCE_BYTES - 1] = Number(isLast);
+  return nonce;
+}
+
+function encrypt(
+  key: Uint8Array,
+  nonce: Uint8Array,
+  bound: Uint8Array,
+  plain: Uint8Array,
+): Uint8Array {
+  const cipher = createCipheriv("aes-256-gcm", key, nonce).setAAD(bound);
+  return Buffer.concat([cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
+}
+
+function decrypt(
+  key: Uint8Array,
+  nonce: Uint8Array,
+  bound: Uint8Array,
+  sealed: Uint8Array,
+): Uint8Array | undefined {
+  if (sealed.length < TAG_BYTES) return undefined;
+  const cipher = createDecipheriv("aes-256-gcm", key, nonce).setAAD(bound);
+  cipher.setAuthTag(sealed.subarray(-TAG_BYTES));
+  try {
+    return Buffer.concat([cipher.update(sealed.subarray(0, -TAG_BYTES)), cipher.final()]);
+  } catch {
+    return undefined;
+  }
+}
+
+function withLength(bytes: Uint8Array): Uint8Array {
+  const framed = Buffer.concat([new Uint8Array(4), bytes]);
+  framed.writeUInt32BE(bytes.length);
+  return framed;
+}
+
+async function readWithLength(reader: ChunkReader): Promise<Uint8Array> {
+  const length = new DataView((await reader.fill(new Uint8Array(4))).buffer).getUint32(0);
+  if (length > MAX_JSON_BYTES) throw damaged("its header");
+  return await reader.fill(new Uint8Array(length));
+}
+
+function parseJson<T>(bytes: Uint8Array): T {
+  try {
+    return { ...JSON.parse(new TextDecoder().decode(bytes)) };
+  } catch {
+    throw damaged("its header");
+  }
+}
+
+function damaged(where: string): CodedError {
+  return new CodedError("dataLoss", `The backup is damaged or cut off in ${where}`);
+}

@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Signed requests to one bucket.
+ *
+ * The endpoint is the only address that is ever called and the given keys are the only credentials:
+ * no redirect is followed, and neither the environment nor a metadata service is asked for keys.
+ *
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+import { systemClock } from "../base/clock.ts";
+import { CodedError, codeOf } from "../base/errors.ts";
+import { unlessStalled } from "../base/stall.ts";
+import type { EtcdBackupS3ConfSpec } from "../proto/gen/omni/specs_pb.ts";
+import type { Chunks } from "./chunks.ts";
+
+/** A bucket with its keys. */
+export type Bucket = Omit<EtcdBackupS3ConfSpec, "$typeName" | "$unknown">;
+
+/** One request; without a path it is for the bucket. */
+export interface S3Request {
+  readonly method: "GET" | "PUT" | "POST" | "DELETE";
+  readonly path?: string;
+  readonly query?: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array<ArrayBuffer>;
+}
+
+/** The elements of answers that are read. */
+interface Answer {
+  readonly Error?: { Code?: string };
+  readonly InitiateMultipartUploadResult?: { UploadId?: string };
+  readonly ListMultipartUploadsResult?: { Upload?: { Key: string; UploadId: string }[] };
+  readonly ListBucketResult?: {
+    Contents?: { Key: string; Size: string }[];
+    NextContinuationToken?: string;
+  };
+}
+
+const CALL_MS = 30_000;
+/** A body gets as long as it takes at 32 KB/s. */
+const BYTES_PER_MS = 32;
+const ATTEMPTS = 3;
+const MAX_ANSWER_BYTES = 4 << 20;
+
+/** What to look at for the refusals that people meet. */
+const ADVICE = new Map([
+  ["NoSuchBucket", "create the bucket"],
+  ["InvalidAccessKeyId", "check the access key ID"],
+  ["SignatureDoesNotMatch", "check the secret access key"],
+  ["AccessDenied", "allow this key to list, read, write and delete"],
+  ["ExpiredToken", "renew the session token"],
+  ["PermanentRedirect", "check the region"],
+  ["AuthorizationHeaderMalformed", "check the region"],
+  ["RequestTimeTooSkewed", "check the clock of the server"],
+]);
+
+/** The address of a bucket. Every dialect knows its name in the path. */
+export function urlOfBucket(bucket: Bucket): string {
+  const endpoint = bucket.endpoint.trim() || `https://s3.${regionOf(bucket)}.amazonaws.com`;
+  return `${endpoint.replace(/\/+$/, "")}/${encodeURIComponent(bucket.bucket.trim())}`;
+}
+
+function regionOf({ region }: Bucket): string {
+  return region.trim() || "us-east-1";
+}
+
+/** Makes a request with a short answer. One of a thousand parts may fail, so it is repeated. */
+export async function callS3(
+  bucket: Bucket,
+  request: S3Request,
+  signal: AbortSignal,
+): Promise<Answer & { readonly etag: string }> {
+  for (let attempt = 1;; attempt++) {
+    const late = new AbortController();
+    const timer = setTimeout(
+      () => late.abort(new Error("no answer in time")),
+      // To put gigabytes together takes a store minutes.
+      (request.method === "POST" ? 10 : 1) * CALL_MS + (request.body?.length ?? 0) / BYTES_PER_MS,
+    );
+    try {
+      const response = await send(bucket, request, AbortSignal.any([signal, late.signal]));
+      return { ...await readAnswer(bucket, response), etag: response.headers.get("etag") ?? "" };
+    } catch (error) {
+      if (attempt === ATTEMPTS || signal.aborted || codeOf(error) !== "unavailable") throw error;
+    } finally {
+      clearTimeout(timer);
+    }
+    await systemClock.sleep(250 * attempt ** 2, signal);
+  }
+}
+
+/** The bytes of an object. */
+export function downloadS3(bucket: Bucket, path: string, signal: AbortSignal): Chunks {
+  return unlessStalled(urlOfBucket(bucket), signal, async function* (signal) {
+    const response = await send(bucket, { method: "GET", path }, signal);
+    if (!response.ok) await readAnswer(bucket, response);
+    yield* response.body ?? [];
+  });
+}
+
+async function send(
+  bucket: Bucket,
+  { method, path, query = {}, body }: S3Request,
+  signal: AbortSignal,
+): Promise<Response> {
+  const keys = {
+    accessKeyId: bucket.accessKeyId.trim(),
+    secretAccessKey: bucket.secretAccessKey.trim(),
+    sessionToken: bucket.sessionToken.trim(),
+  };
+  if (keys.accessKeyId === "" || keys.secretAccessKey === "") {
+    throw new CodedError("failedPrecondition", "The bucket needs an access key ID and its secret");
+  }
+  const { AwsV4Signer } = await import("aws4fetch");
+  const search = new URLSearchParams(query).toString().replaceAll("+", "%20");
+  const content = body ?? new Uint8Array();
+  const { url, headers } = await new AwsV4Signer({
+    ...keys,
+    method,
+    url: `${urlOfBucket(bucket)}${path === undefined ? "" : `/${path}`}${search && `?${search}`}`,
+    service: "s3",
+    region: regionOf(bucket),
+    // The two checksums that every dialect takes; buckets with object lock demand the second.
+    headers: {
+      "x-amz-content-sha256": new Uint8Array(await crypto.subtle.digest("SHA-256", content))
+        .toHex(),
+      ...(body && { "content-md5": createHash("md5").update(body).digest("base64") }),
+    },
+  }).sign();
+  try {
+    return await fetch(url, { method, headers, body: body ?? null, signal, redirect: "manual" });
+  } catch (cause) {
+    throw new CodedError("unavailable", `Cannot reach ${urlOfBucket(bucket)}`, { cause });
+  }
+}
+
+async function readAnswer(bucket: Bucket, { body, ok, status }: Response): Promise<Answer> {
+  let text = "";
+  for await (const piece of body?.pipeThrough(new TextDecoderStream()) ?? []) {
+    text += piece;
+    if (text.length > MAX_ANSWER_BYTES) {
+      throw new CodedError(
+        "resourceExhausted",
+        `${urlOfBucket(bucket)} answers with more than 4 MiB`,
+      );
+    }
+  }
+  const answer = await parseAnswer(text);
+  // The end of an upload can fail after its status was sent.
+  if (ok && answer.Error === undefined) return answer;
+  // The rest of a refusal may repeat the request with its token.
+  const code = /^\w{1,64}$/.exec(String(answer.Error?.Code ?? ""))?.[0] ?? "without a code of S3";
+  const advice = ADVICE.has(code) ? `: ${ADVICE.get(code)}` : "";
+  throw new CodedError(
+    ok || status >= 500 || status === 429 ? "unavailable" : "failedPrecondition",
+    `${urlOfBucket(bucket)} answers ${status} ${code}${advice}`,
+  );
+}
+
+async function parseAnswer(text: string): Promise<Answer> {
+  const { XMLParser } = await import("fast-xml-parser");
+  const isArray = (name: string): boolean => name === "Contents" || name === "Upload";
+  try {
+    return new XMLParser({ parseTagValue: false, isArray, stopNodes: ["*.ETag"] }).parse(text);
+  } catch {
+    return {};
+  }
+}

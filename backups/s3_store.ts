@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Backups in a bucket of S3 or of one of its dialects. @module */
+
+import { CodedError } from "../base/errors.ts";
+import { type Chunks, readChunks } from "./chunks.ts";
+import { type Bucket, callS3, downloadS3, urlOfBucket } from "./s3_client.ts";
+import type { Store, StoredFile } from "./store.ts";
+
+/** The least that S3 takes. With its 10,000 parts a file may have 48 GiB. */
+const PART_BYTES = 5 << 20;
+const MAX_PAGES = 100;
+const GIVE_UP_MS = 3_000;
+
+/** Opens a bucket; nothing is called yet. */
+export function openS3Store(bucket: Bucket): Store {
+  return {
+    kind: "s3",
+    place: urlOfBucket(bucket),
+    list: (folder, signal) => listObjects(bucket, `${folder}/`, signal),
+    write: (path, chunks, signal) => upload(bucket, path, chunks, signal),
+    read: (path, signal) => downloadS3(bucket, path, signal),
+    remove: async (path, signal) => void await callS3(bucket, { method: "DELETE", path }, signal),
+    sweep: async (folder, signal) => {
+      const query = { uploads: "", prefix: `${folder}/` };
+      const answer = await callS3(bucket, { method: "GET", query }, signal);
+      for (const { Key, UploadId } of answer.ListMultipartUploadsResult?.Upload ?? []) {
+        if (Key.startsWith(query.prefix)) await giveUp(bucket, Key, UploadId);
+      }
+    },
+  };
+}
+
+async function listObjects(
+  bucket: Bucket,
+  prefix: string,
+  signal: AbortSignal,
+): Promise<StoredFile[]> {
+  const files: StoredFile[] = [];
+  const query: Record<string, string> = { "list-type": "2", prefix };
+  for (let page = 0; page < MAX_PAGES; page++) {
+    const { ListBucketResult: found } = await callS3(bucket, { method: "GET", query }, signal);
+    if (found === undefined) throw notS3(bucket);
+    for (const { Key, Size } of found.Contents ?? []) {
+      files.push({ name: Key.slice(prefix.length), sizeBytes: Number(Size) });
+    }
+    if (!found.NextContinuationToken) return files;
+    query["continuation-token"] = found.NextContinuationToken;
+  }
+  throw new CodedError(
+    "resourceExhausted",
+    `The list of "${prefix}" has more than ${MAX_PAGES} pages`,
+  );
+}
+
+async function upload(
+  bucket: Bucket,
+  path: string,
+  chunks: Chunks,
+  signal: AbortSignal,
+): Promise<void> {
+  await using reader = readChunks(chunks);
+  const buffer = new Uint8Array(PART_BYTES);
+  let body = await reader.fill(buffer);
+  if (body.length < PART_BYTES) {
+    return void await callS3(bucket, { method: "PUT", path, body }, signal);
+  }
+  const begun = await callS3(bucket, { method: "POST", path, query: { uploads: "" } }, signal);
+  const uploadId = begun.InitiateMultipartUploadResult?.UploadId;
+  if (!uploadId) throw notS3(bucket);
+  try {
+    const parts: string[] = [];
+    for (; body.length > 0; body = await reader.fill(buffer)) {
+      const query = { partNumber: String(parts.length + 1), uploadId };
+      const { etag } = await callS3(bucket, { method: "PUT", path, query, body }, signal);
+      const text = etag.replace(/[<&>]/g, (sign) => `&#${sign.charCodeAt(0)};`);
+      parts.push(`<Part><PartNumber>${query.partNumber}</PartNumber><ETag>${text}</ETag></Part>`);
+    }
+    body = new TextEncoder().encode(
+      `<CompleteMultipartUpload>${parts.join("")}</CompleteMultipartUpload>`,
+    );
+    await callS3(bucket, { method: "POST", path, query: { uploadId }, body }, signal);
+  } catch (error) {
+    // The next sweep finds what stays.
+    await giveUp(bucket, path, uploadId).catch(() => {});
+    throw error;
+  }
+}
+
+async function giveUp(bucket: Bucket, path: string, uploadId: string): Promise<void> {
+  await callS3(
+    bucket,
+    { method: "DELETE", path, query: { uploadId } },
+    AbortSignal.timeout(GIVE_UP_MS),
+  );
+}
+
+function notS3(bucket: Bucket): CodedError {
+  return new CodedError(
+    "failedPrecondition",
+    `${urlOfBucket(bucket)} does not answer as S3 does: name the port of the API, not of a console`,
+  );
+}

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
+import { systemClock } from "../base/clock.ts";
+import { createArchives } from "./archive.ts";
+import { openS3Store } from "./s3_store.ts";
+import { backupOf, fakeSnapshot } from "./testing.ts";
+
+const { signal } = new AbortController();
+const OWNER = { uuid: "u", key: new Uint8Array(32) };
+
+/** What a real store cannot be made to answer. Calls are noted as their method and first parameter. */
+function serve(answer: (call: string) => string | Response) {
+  const calls: string[] = [];
+  const server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, async (request) => {
+    await request.arrayBuffer();
+    const call = `${request.method} ${[...new URL(request.url).searchParams.keys()][0] ?? ""}`
+      .trim();
+    calls.push(call);
+    const given = answer(call);
+    return typeof given === "string" ? new Response(given) : given;
+  });
+  const endpoint = `http://127.0.0.1:${server.addr.port}`;
+  const bucket = {
+    bucket: "b",
+    region: "",
+    endpoint,
+    accessKeyId: "a",
+    secretAccessKey: "s",
+    sessionToken: "",
+  };
+  return { calls, bucket, [Symbol.asyncDispose]: () => server.shutdown() };
+}
+
+Deno.test("without keys nobody is called, and no redirect is followed", async () => {
+  await using s3 = serve(() => new Response("", { status: 307, headers: { location: "/other" } }));
+  await rejects(
+    openS3Store({ ...s3.bucket, accessKeyId: " " }).list("u", signal),
+    /needs an access key/,
+  );
+  await rejects(openS3Store(s3.bucket).list("u", signal), /answers 307/);
+  strictEqual(s3.calls.length, 1);
+});
+
+Deno.test("a list goes over pages and a busy moment, and a web page is no empty list", async () => {
+  const page = (name: string, more = "") =>
+    `<ListBucketResult><Contents><Key>u/${name}</Key><Size>1</Size></Contents>${more}</ListBucketResult>`;
+  const answers = [
+    page("a", "<NextContinuationToken>t</NextContinuationToken>"),
+    new Response("", { status: 503 }),
+    page("b"),
+  ];
+  await using s3 = serve(() => answers.shift() ?? "<html></html>");
+  deepStrictEqual((await openS3Store(s3.bucket).list("u", signal)).map(({ name }) => name), [
+    "a",
+    "b",
+  ]);
+  await rejects(openS3Store(s3.bucket).list("u", signal), /does not answer as S3/);
+});
+
+Deno.test("an upload that breaks is given up, and a file that comes back wrong is removed", async () => {
+  await using s3 = serve((call) =>
+    call === "POST uploads"
+      ? "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>"
+      : "<ListBucketResult/>"
+  );
+  const archive = createArchives({ clock: systemClock, recoveryKeys: [] })(s3.bucket);
+  ok(archive);
+  await rejects(
+    archive.save(OWNER, backupOf(fakeSnapshot(6 << 20).subarray(0, -1)), signal),
+    /cut off/,
+  );
+  deepStrictEqual(s3.calls.slice(-2), ["PUT partNumber", "DELETE uploadId"]);
+  await rejects(archive.save(OWNER, backupOf(fakeSnapshot(512)), signal), /Cannot read backup/);
+  deepStrictEqual(s3.calls.slice(-3), ["PUT", "GET", "DELETE"]);
+});

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** A snapshot of etcd is its database file, followed by the SHA-256 of that. @module */
+
+import { Buffer } from "node:buffer";
+import { createHash } from "node:crypto";
+import { CodedError } from "../base/errors.ts";
+import type { Chunks } from "./chunks.ts";
+
+const HASH_BYTES = 32;
+
+/** The first page of a bbolt file: where it has its mark, its page size and its number of pages. */
+const BOLT = { mark: 0xed0cdaed, markAt: 16, pageSizeAt: 24, pagesAt: 56, headBytes: 64 };
+
+/** Hands a snapshot on, and throws `dataLoss` in place of its end unless it is whole. */
+export async function* checkedSnapshot(chunks: Chunks): Chunks {
+  const hash = createHash("sha256");
+  let head = Buffer.alloc(0);
+  let tail: Uint8Array = head;
+  let size = 0;
+  for await (const chunk of chunks) {
+    if (size < BOLT.headBytes) head = Buffer.concat([head, chunk.subarray(0, BOLT.headBytes)]);
+    size += chunk.length;
+    if (chunk.length >= HASH_BYTES) hash.update(tail);
+    const open = chunk.length >= HASH_BYTES ? chunk : Buffer.concat([tail, chunk]);
+    hash.update(open.subarray(0, -HASH_BYTES));
+    tail = open.subarray(-HASH_BYTES);
+    yield chunk;
+  }
+  const broken = (why: string) =>
+    new CodedError("dataLoss", `The snapshot of ${size} bytes ${why}`);
+  if (size < 512 || size % 512 !== HASH_BYTES) throw broken("is cut off");
+  if (!hash.digest().equals(tail)) throw broken("does not match its checksum");
+  if (head.readUInt32LE(BOLT.markAt) !== BOLT.mark) throw broken("is no database of etcd");
+  const pages = Number(head.readBigUInt64LE(BOLT.pagesAt));
+  if (pages * head.readUInt32LE(BOLT.pageSizeAt) > size) {
+    throw broken("lacks pages of its database");
+  }
+}

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Opens a backup by a recovery key, for the tools of etcd and Talos. @module */
+
+import { join } from "node:path";
+import { readChunks } from "./chunks.ts";
+import { readFile, writeWhole } from "./folder_store.ts";
+import { type BackupHeader, openBackup } from "./format.ts";
+
+/** Reads all of a file. With a directory, which is made, it leaves all of its content there or nothing. */
+export async function unpackBackup(
+  path: string,
+  identities: readonly string[],
+  directory: string | undefined,
+): Promise<BackupHeader> {
+  const file = readChunks(readFile(path));
+  try {
+    const { header, secrets, snapshot } = await openBackup(file, { identities });
+    if (directory === undefined) {
+      for await (const _ of snapshot);
+      return header;
+    }
+    await Deno.mkdir(directory, { mode: 0o700 });
+    await writeWhole(join(directory, "etcd.snapshot"), snapshot).catch(async (error) => {
+      await Deno.remove(directory);
+      throw error;
+    });
+    await Deno.writeTextFile(
+      join(directory, "secrets.json"),
+      `${JSON.stringify({ cluster: secrets })}\n`,
+      { mode: 0o600 },
+    );
+    return header;
+  } finally {
+    await file[Symbol.asyncDispose]();
+  }
+}

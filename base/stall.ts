@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** A deadline for streams whose length nobody knows. @module */
+
+import { CodedError } from "./errors.ts";
+
+const STALL_MS = 120_000;
+
+/** Ends a stream that keeps its reader waiting too long. Time that the reader takes does not count. */
+export async function* unlessStalled<T>(
+  who: string,
+  signal: AbortSignal,
+  open: (signal: AbortSignal) => AsyncIterable<T>,
+  stallMs = STALL_MS,
+): AsyncGenerator<T> {
+  const stop = new AbortController();
+  let sinceMs = performance.now();
+  const timer = setInterval(
+    () => performance.now() - sinceMs > stallMs && stop.abort(),
+    stallMs / 4,
+  );
+  try {
+    for await (const item of open(AbortSignal.any([signal, stop.signal]))) {
+      sinceMs = Infinity;
+      yield item;
+      sinceMs = performance.now();
+    }
+  } catch (error) {
+    if (!stop.signal.aborted) throw error;
+    throw new CodedError("deadlineExceeded", `${who} sent nothing for ${stallMs / 1000} s`);
+  } finally {
+    clearInterval(timer);
+    stop.abort();
+  }
+}

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** `batuta backup`: backups of a cluster's etcd without a server. @module */
+
+import { Command } from "commander";
+import { CodedError } from "../base/errors.ts";
+
+interface OpenOptions {
+  readonly identity: string;
+  readonly output?: string;
+}
+
+/** The command with what is under it. */
+export function backupCommand(): Command {
+  return new Command("backup").description("open backups of etcd without a server")
+    .addCommand(
+      new Command("keygen").description("print a new recovery key, as age-keygen does").action(
+        generateKey,
+      ),
+    ).addCommand(
+      new Command("open")
+        .description("verify a backup with a recovery key, and unpack it")
+        .argument("<file>", "the backup")
+        .requiredOption("--identity <file>", "the private half of one of etcdBackup.recoveryKeys")
+        .option("--output <directory>", "unpack it to there; it is made, and must not exist")
+        .action(open),
+    );
+}
+
+async function generateKey(): Promise<void> {
+  const { generateIdentity, identityToRecipient } = await import("age-encryption");
+  const identity = await generateIdentity();
+  console.log(`# public key: ${await identityToRecipient(identity)}\n${identity}`);
+}
+
+async function open(path: string, { identity, output }: OpenOptions): Promise<void> {
+  const identities = (await Deno.readTextFile(identity)).match(/AGE-SECRET-KEY-[\w-]+/g);
+  if (identities === null) {
+    throw new CodedError(
+      "invalidArgument",
+      `"${identity}" has no line that begins with AGE-SECRET-KEY-`,
+    );
+  }
+  const { unpackBackup } = await import("../backups/unpack.ts");
+  const { cluster, createdMs, versions } = await unpackBackup(path, identities, output);
+  console.log(
+    `Whole: cluster ${JSON.stringify(cluster)} as of ${new Date(createdMs).toISOString()}, ${
+      JSON.stringify(versions)
+    }`,
+  );
+  if (output !== undefined) {
+    console.log(`Wrote etcd.snapshot and secrets.json to ${output}, not encrypted`);
+  }
+}

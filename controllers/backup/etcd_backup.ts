@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Lists what the store holds of each cluster. @module */
+
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { EtcdBackup } from "../../resources/backup/etcd_backup.ts";
+import { EtcdBackupStatus } from "../../resources/backup/etcd_backup_status.ts";
+import { EtcdRecoveryStatus } from "../../resources/backup/etcd_recovery_status.ts";
+import { one, unread } from "../../cosi/inputs.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { type BackupPorts, SHELF } from "./shelf.ts";
+
+/** People copy and remove files too. */
+const LIST_AGAIN_MS = 15 * 60_000;
+
+/** Creates the controller. */
+export function etcdBackupController(
+  { findArchive }: Pick<BackupPorts, "findArchive">,
+): Controller {
+  return defineController({
+    name: "backup.EtcdBackupController",
+    primary: EtcdBackupStatus,
+    inputs: { shelf: SHELF, recovery: unread(one(EtcdRecoveryStatus)) },
+    outputs: EtcdBackup,
+    primaryLabel: LABEL_CLUSTER,
+    keepsPrimary: false,
+    concurrency: 4,
+    gather: async (_status, _reader, { inputs: { shelf }, signal }) => ({
+      backups: await (shelf && findArchive(shelf.bucket)?.list(shelf.uuid, signal)) ?? [],
+    }),
+    plan: ({ metadata }, { backups }) => ({
+      kind: "write",
+      outputs: new Map(backups.map(({ name, createdMs, sizeBytes }) => [
+        `${metadata.id}-${createdMs / 1000}`,
+        {
+          spec: { snapshot: name, createdAt: timestampFromMs(createdMs), size: BigInt(sizeBytes) },
+        },
+      ])),
+      retryAfterMs: LIST_AGAIN_MS,
+    }),
+  });
+}

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Makes the key of a cluster's backups when the first one is wanted, once. @module */
+
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { one } from "../../cosi/inputs.ts";
+import { EtcdBackupEncryption } from "../../resources/backup/etcd_backup_encryption.ts";
+import { EtcdManualBackup } from "../../resources/backup/etcd_manual_backup.ts";
+import { EtcdRecovery } from "../../resources/backup/etcd_recovery.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+
+/** Creates the controller. */
+export function etcdBackupEncryptionController(): Controller {
+  return defineController({
+    name: "backup.EtcdBackupEncryptionController",
+    primary: Cluster,
+    inputs: {
+      current: one(EtcdBackupEncryption),
+      manual: one(EtcdManualBackup),
+      recovery: one(EtcdRecovery),
+    },
+    output: EtcdBackupEncryption,
+    plan: ({ spec }, { current, manual, recovery }) => {
+      if (current !== undefined) return { kind: "write", spec: current.spec };
+      return spec.backupConfiguration?.enabled || manual || recovery
+        ? { kind: "write", spec: {}, action: "make" }
+        : { kind: "destroy", reason: "no backup was asked for" };
+    },
+    act: () => Promise.resolve({ encryptionKey: crypto.getRandomValues(new Uint8Array(32)) }),
+  });
+}

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Sums up the backups of all clusters; one that failed is not hidden by a later one of another. @module */
+
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { every } from "../../cosi/inputs.ts";
+import { instantMs } from "../../cosi/resource.ts";
+import { EtcdBackupOverallStatus } from "../../resources/backup/etcd_backup_overall_status.ts";
+import { EtcdBackupStatus } from "../../resources/backup/etcd_backup_status.ts";
+import { EtcdBackupStoreStatus } from "../../resources/backup/etcd_backup_store_status.ts";
+
+/** Creates the controller. */
+export function etcdBackupOverallStatusController(): Controller {
+  return defineController({
+    name: "backup.EtcdBackupOverallStatusController",
+    primary: EtcdBackupStoreStatus,
+    inputs: { statuses: every(EtcdBackupStatus) },
+    output: EtcdBackupOverallStatus,
+    outputId: () => "etcdbackup-overall-status",
+    keepsPrimary: false,
+    plan: ({ spec: { configurationName, configurationError } }, { statuses }) => {
+      const failed = statuses.filter(({ spec }) => spec.error !== "");
+      const among = (failed.length > 0 ? failed : statuses).map(({ spec }) => spec);
+      const last = among.reduce(
+        (a, b) => instantMs(b.lastBackupAttempt) > instantMs(a?.lastBackupAttempt) ? b : a,
+        among[0],
+      );
+      return {
+        kind: "write",
+        spec: { configurationName, configurationError, ...(last && { lastBackupStatus: last }) },
+      };
+    },
+  });
+}

@@ -1,0 +1,222 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Backs up the etcd of a cluster when it is due or asked for.
+ *
+ * The status is not stored: after a start, and for another store, the store itself says when the
+ * last backup was made. Old ones are removed only right after a new one was read back.
+ *
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+import { durationMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { CodedError, formatError } from "../../base/errors.ts";
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { type FactsOf, one } from "../../cosi/inputs.ts";
+import type { Plan } from "../../cosi/plan.ts";
+import { instantMs, type Resource, writtenMs } from "../../cosi/resource.ts";
+import { EtcdBackupStatusSpec_Status as Status } from "../../proto/gen/omni/specs_pb.ts";
+import { EtcdBackupStatus } from "../../resources/backup/etcd_backup_status.ts";
+import { EtcdManualBackup } from "../../resources/backup/etcd_manual_backup.ts";
+import { EtcdRecoveryStatus, isRecovering } from "../../resources/backup/etcd_recovery_status.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
+import {
+  ANNOTATION_BACKUP_REQUEST,
+  ANNOTATION_BACKUP_STORE,
+  LABEL_CLUSTER,
+} from "../../resources/labels.ts";
+import { expiredBackups, type Retention } from "./retention.ts";
+import {
+  type BackupPorts,
+  FIRST_BACKUP,
+  openShelf,
+  saveMember,
+  SHELF,
+  TRANSFER_MS,
+} from "./shelf.ts";
+import {
+  describe,
+  hasData,
+  isVoting,
+  type Listed,
+  listMachines,
+  MACHINE_SOURCES,
+  type Reached,
+  survey,
+} from "./survey.ts";
+
+const INPUTS = {
+  shelf: SHELF,
+  current: one(EtcdBackupStatus),
+  manual: one(EtcdManualBackup),
+  bootstrap: one(ClusterBootstrapStatus),
+  recovery: one(EtcdRecoveryStatus),
+  firstBackup: FIRST_BACKUP,
+  sources: MACHINE_SOURCES,
+};
+
+interface BackupFacts extends FactsOf<typeof INPUTS> {
+  readonly nowMs: number;
+  /** Empty without a store. */
+  readonly place: string;
+  /** Only while a backup runs. */
+  readonly controlPlanes: readonly Listed[];
+}
+
+type Ports = BackupPorts & { readonly retention: Retention };
+
+/** A backup comes up to this much early, so that clusters drift apart; in ms. */
+const JITTER_MS = 10 * 60_000;
+/** A scheduled backup that failed is tried again after this time, in ms. */
+const RETRY_MS = 5 * 60_000;
+/** The same for a cluster without any backup, whose etcd may just be starting. */
+const FIRST_RETRY_MS = 60_000;
+
+/** Creates the controller. */
+export function etcdBackupStatusController(ports: Ports): Controller {
+  return defineController({
+    name: "backup.EtcdBackupStatusController",
+    primary: Cluster,
+    inputs: INPUTS,
+    output: EtcdBackupStatus,
+    concurrency: 8,
+    actTimeoutMs: TRANSFER_MS,
+    gather: async ({ metadata }, reader, { inputs: { shelf, current } }) => ({
+      nowMs: ports.clock.nowMs(),
+      place: (shelf && ports.findArchive(shelf.bucket)?.place) ?? "",
+      controlPlanes: current?.spec.status === Status.Running
+        ? await listMachines(metadata.id, "controlPlanes", reader)
+        : [],
+    }),
+    plan: planEtcdBackupStatus,
+    act: async (cluster, action, { facts, signal }) => {
+      try {
+        return await (action === "list"
+          ? findLast(ports, facts, signal)
+          : backUp(ports, cluster, facts, signal));
+      } catch (error) {
+        // Clients read the outcome from the status, and the schedule says when to try again.
+        const lastBackupAttempt = timestampFromMs(ports.clock.nowMs());
+        return { status: Status.Error, error: formatError(error), lastBackupAttempt };
+      }
+    },
+  });
+}
+
+function planEtcdBackupStatus(
+  cluster: Resource<typeof Cluster>,
+  { shelf, current, manual, bootstrap, recovery, place, nowMs }: BackupFacts,
+): Plan<typeof EtcdBackupStatus, "list" | "backUp"> {
+  if (shelf === undefined) return { kind: "destroy", reason: "no backup was asked for" };
+  const marks = current?.metadata.annotations ?? {};
+  const annotations = { ...marks, [ANNOTATION_BACKUP_STORE]: place };
+  const write = {
+    kind: "write",
+    labels: { [LABEL_CLUSTER]: cluster.metadata.id },
+    annotations,
+  } as const;
+  if (current?.spec.status === Status.Running) {
+    const spec = { ...current.spec, status: Status.Ok, error: "" };
+    return { ...write, annotations: marks, spec, action: "backUp", retryAfterMs: 0 };
+  }
+  if (current === undefined || marks[ANNOTATION_BACKUP_STORE] !== place) {
+    return { ...write, spec: {}, action: "list", retryAfterMs: 0 };
+  }
+  const { spec } = current;
+  const begin = {
+    ...write,
+    spec: { ...spec, status: Status.Running, lastBackupAttempt: timestampFromMs(nowMs) },
+    retryAfterMs: 0,
+  };
+  const request = manual?.metadata.phase === "running" &&
+    String(writtenMs(manual.metadata));
+  if (request && request !== marks[ANNOTATION_BACKUP_REQUEST]) {
+    return { ...begin, annotations: { ...annotations, [ANNOTATION_BACKUP_REQUEST]: request } };
+  }
+  const { enabled, interval } = cluster.spec.backupConfiguration ?? {};
+  if (!enabled || !interval || interval.seconds < 1n) return { ...write, spec };
+  if (!bootstrap?.spec.bootstrapped || isRecovering(recovery)) {
+    return { ...write, spec, waiting: "backups wait until etcd runs" };
+  }
+  const retryAfterMs = dueMs(current, durationMs(interval)) - nowMs;
+  if (retryAfterMs <= 0) return begin;
+  return { ...write, spec, retryAfterMs, ...(spec.error ? { waiting: spec.error } : {}) };
+}
+
+function dueMs({ metadata, spec }: Resource<typeof EtcdBackupStatus>, intervalMs: number): number {
+  const lastMs = instantMs(spec.lastBackupTime);
+  const share = createHash("sha256").update(`${metadata.id} ${lastMs}`).digest().readUInt16BE() /
+    2 ** 16;
+  const regularMs = lastMs + intervalMs - Math.floor(share * Math.min(JITTER_MS, intervalMs / 6));
+  if (spec.status !== Status.Error) return regularMs;
+  const pauseMs = Math.min(intervalMs, lastMs === 0 ? FIRST_RETRY_MS : RETRY_MS);
+  return Math.max(regularMs, instantMs(spec.lastBackupAttempt) + pauseMs);
+}
+
+async function findLast(ports: Ports, { shelf, nowMs }: BackupFacts, signal: AbortSignal) {
+  const [archive, { uuid }] = openShelf(ports, shelf);
+  // One from a clock that was ahead must not put off the next.
+  const last = (await archive.list(uuid, signal)).find(({ createdMs }) => createdMs <= nowMs);
+  const time = last && timestampFromMs(last.createdMs);
+  return time && { status: Status.Ok, lastBackupTime: time, lastBackupAttempt: time };
+}
+
+async function backUp(
+  ports: Ports,
+  cluster: Resource<typeof Cluster>,
+  facts: BackupFacts,
+  signal: AbortSignal,
+) {
+  const [archive, { uuid }] = openShelf(ports, facts.shelf);
+  const failures: unknown[] = [];
+  for (const source of await findSources(ports, facts, signal)) {
+    const saved = await saveMember(ports, cluster, facts.shelf, source, signal).catch((error) =>
+      void failures.push(error)
+    );
+    if (saved === undefined) continue;
+    const lastBackupTime = timestampFromMs(saved.createdMs);
+    const needed = [facts.firstBackup, facts.recovery?.spec.snapshot, facts.recovery?.spec.saved];
+    try {
+      for (
+        const name of expiredBackups(
+          await archive.list(uuid, signal),
+          ports.retention,
+          saved.createdMs,
+        )
+      ) {
+        if (!needed.includes(name)) await archive.remove(uuid, name, signal);
+      }
+      return { lastBackupTime };
+    } catch (error) {
+      return {
+        lastBackupTime,
+        error: `The backup is good, but old ones stay: ${formatError(error)}`,
+      };
+    }
+  }
+  throw failures[0];
+}
+
+/** The best member, and one more for when that one's data or line is bad. The leader is spared. */
+async function findSources(
+  { etcdDisk }: Ports,
+  { controlPlanes, recovery }: BackupFacts,
+  signal: AbortSignal,
+): Promise<Reached[]> {
+  if (isRecovering(recovery)) {
+    throw new CodedError("unavailable", "Cannot back up etcd: it is being restored");
+  }
+  const seen = await survey(
+    etcdDisk,
+    controlPlanes.filter(({ id }) => !recovery?.spec.stale.includes(id)),
+    signal,
+  );
+  const rank = ({ member }: Reached): number =>
+    2 * Number(member?.hasAlarms) + Number(member?.id === member?.leader);
+  const sources = seen.filter(hasData).filter(isVoting).sort((a, b) => rank(a) - rank(b));
+  if (sources.length > 0) return sources.slice(0, 2);
+  const why = seen.map(describe).join("; ") || "the cluster has no control plane";
+  throw new CodedError("unavailable", `Cannot back up etcd: no member has a quorum: ${why}`);
+}

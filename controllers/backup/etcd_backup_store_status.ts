@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Says where backups go, and whether that place answers. @module */
+
+import { formatError } from "../../base/errors.ts";
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import {
+  EtcdBackupStoreStatus,
+  STORE_STATUS_ID,
+} from "../../resources/backup/etcd_backup_store_status.ts";
+import { FeaturesConfig } from "../../resources/system/features_config.ts";
+import { type BackupPorts, BUCKET } from "./shelf.ts";
+
+const CHECK_AGAIN_MS = 60_000;
+const CHECK_MS = 15_000;
+
+/** Creates the controller; its primary stands for the server, which has exactly one. */
+export function etcdBackupStoreStatusController(
+  { findArchive }: Pick<BackupPorts, "findArchive">,
+): Controller {
+  return defineController({
+    name: "backup.EtcdBackupStoreStatusController",
+    primary: FeaturesConfig,
+    inputs: { bucket: BUCKET },
+    output: EtcdBackupStoreStatus,
+    outputId: () => STORE_STATUS_ID,
+    keepsPrimary: false,
+    actTimeoutMs: CHECK_MS,
+    gather: async (_server, _reader, { inputs, signal }) => {
+      const archive = findArchive(inputs.bucket);
+      return {
+        kind: archive?.kind,
+        error: await archive?.check(signal).then(() => "", formatError),
+      };
+    },
+    plan: (_server, { kind, error }) => ({
+      kind: "write",
+      spec: { configurationName: kind ?? "disabled", configurationError: error ?? "" },
+      ...(kind && { retryAfterMs: CHECK_AGAIN_MS }),
+      ...(error ? { waiting: error } : {}),
+    }),
+  });
+}

@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Answers requests to replace the etcd of a cluster, and carries out those that it takes. @module */
+
+import { create } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { formatError } from "../../base/errors.ts";
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import {
+  type ActOptions,
+  type FactsOf,
+  type GatherOptions,
+  many,
+  one,
+  quiet,
+  type ReaderOf,
+  unread,
+} from "../../cosi/inputs.ts";
+import { type Plan, wait } from "../../cosi/plan.ts";
+import type { Resource } from "../../cosi/resource.ts";
+import {
+  EtcdRecoveryAnswerSchema,
+  type EtcdRecoverySpec,
+  EtcdRecoveryStatusSpec_Phase as Phase,
+} from "../../proto/gen/batuta/recovery_pb.ts";
+import { EtcdRecovery } from "../../resources/backup/etcd_recovery.ts";
+import { EtcdRecoveryStatus } from "../../resources/backup/etcd_recovery_status.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { answerRequest, type RequestFacts } from "./recovery_answer.ts";
+import { isOpen, planRecovery, type RecoveryAction } from "./recovery_plan.ts";
+import { type BackupPorts, openShelf, saveMember, SHELF, TRANSFER_MS } from "./shelf.ts";
+import { type Listed, listMachines, MACHINE_SOURCES, restartKubelets, survey } from "./survey.ts";
+
+const INPUTS = {
+  request: one(EtcdRecovery),
+  current: one(EtcdRecoveryStatus),
+  shelf: SHELF,
+  bootstrap: quiet(one(ClusterBootstrapStatus)),
+  sessions: unread(many(TalosSessionStatus, LABEL_CLUSTER)),
+  sources: MACHINE_SOURCES,
+};
+
+interface Gathered extends RequestFacts {
+  /** A request that has no answer yet. */
+  readonly asked: EtcdRecoverySpec | undefined;
+  readonly workers: readonly Listed[];
+  readonly nowMs: number;
+}
+
+type RecoveryFacts = FactsOf<typeof INPUTS> & Gathered;
+
+/** Creates the controller. */
+export function etcdRecoveryStatusController(ports: BackupPorts): Controller {
+  return defineController({
+    name: "backup.EtcdRecoveryStatusController",
+    primary: Cluster,
+    inputs: INPUTS,
+    output: EtcdRecoveryStatus,
+    actTimeoutMs: TRANSFER_MS,
+    gather: ({ metadata }, reader, options) => gather(ports, metadata.id, reader, options),
+    plan: planEtcdRecoveryStatus,
+    act: (cluster, action, options) => act(ports, cluster, action, options),
+  });
+}
+
+async function gather(
+  ports: BackupPorts,
+  cluster: string,
+  reader: ReaderOf<typeof INPUTS>,
+  options: GatherOptions<typeof INPUTS>,
+): Promise<Gathered> {
+  const { request, current, shelf, bootstrap } = options.inputs;
+  const isNew = request?.metadata.phase === "running" &&
+    request.spec.request !== current?.spec.answer?.request;
+  const asked = isNew ? request.spec : undefined;
+  const stale = current?.spec.stale ?? [];
+  const known = { asked, stale, isBootstrapped: bootstrap?.spec.bootstrapped === true };
+  if (shelf === undefined || !isNew && !(current && isOpen(current.spec))) {
+    return { ...known, seen: [], workers: [], nowMs: 0 };
+  }
+  const { signal } = options;
+  const tryStore = async ({ snapshot }: EtcdRecoverySpec) => {
+    const [archive, owner] = openShelf(ports, shelf);
+    return {
+      header: snapshot === ""
+        ? void await archive.check(signal)
+        : await archive.verify(owner, snapshot, signal),
+    };
+  };
+  const stored = asked &&
+    await tryStore(asked).catch((error) => ({ storeError: formatError(error) }));
+  const machines = await listMachines(cluster, "controlPlanes", reader);
+  const isUnderWay = current !== undefined && current.spec.phase < Phase.DONE;
+  const off = current?.spec.phase === Phase.SAVING ? current.spec.without : stale;
+  const excused = asked?.without ?? (isUnderWay ? off : []);
+  const ask = (isStale: boolean) =>
+    survey(
+      ports.etcdDisk,
+      machines.filter(({ id }) => stale.includes(id) === isStale),
+      signal,
+      excused,
+    );
+  // Who has data by joining is in every list of members that is made after the data was seen.
+  const [before, after] = [await ask(true), await ask(false)];
+  const workers = current?.spec.phase === Phase.RESTORING
+    ? await listMachines(cluster, "workers", reader)
+    : [];
+  return { ...known, ...stored, seen: [...after, ...before], workers, nowMs: ports.clock.nowMs() };
+}
+
+function planEtcdRecoveryStatus(
+  cluster: Resource<typeof Cluster>,
+  facts: RecoveryFacts,
+): Plan<typeof EtcdRecoveryStatus, RecoveryAction> {
+  const { asked, current, seen, shelf, nowMs } = facts;
+  if (asked === undefined && current === undefined) {
+    return { kind: "destroy", reason: "no recovery was asked for" };
+  }
+  if (shelf === undefined) return wait("the cluster has no key for backups yet");
+  const write = { kind: "write", labels: { [LABEL_CLUSTER]: cluster.metadata.id } } as const;
+  if (asked === undefined) {
+    return current && isOpen(current.spec)
+      ? { ...write, ...planRecovery(current.spec, seen) }
+      : { ...write, spec: current?.spec ?? {} };
+  }
+  const { source, ...judged } = answerRequest(cluster, asked, facts);
+  const answer = create(EtcdRecoveryAnswerSchema, judged.answer);
+  if (asked.dryRun || answer.problems.length > 0) {
+    return { ...write, spec: current ? { ...current.spec, answer } : { answer }, retryAfterMs: 0 };
+  }
+  const spec = {
+    answer,
+    phase: Phase.SAVING,
+    started: timestampFromMs(nowMs),
+    snapshot: asked.snapshot,
+    source,
+    without: seen.filter(({ state }) => state === "away").map(({ id }) => id),
+    stale: [...facts.stale],
+  };
+  return { ...write, spec, retryAfterMs: 0 };
+}
+
+async function act(
+  ports: BackupPorts,
+  cluster: Resource<typeof Cluster>,
+  action: RecoveryAction,
+  { facts: { shelf, current, workers, stale }, signal }: ActOptions<RecoveryFacts>,
+) {
+  const { etcdDisk } = ports;
+  const snapshot = current?.spec.snapshot ?? "";
+  if (action.kind === "restartKubelets") {
+    return { missedKubelets: await restartKubelets(etcdDisk, workers, signal) };
+  }
+  if (action.kind === "wipe") {
+    // No reset may be under way when machines are looked at again.
+    const calls = action.machines.map(({ target }) => etcdDisk.wipe(target, signal));
+    await Promise.allSettled(calls);
+    return void await Promise.all(calls);
+  }
+  const [archive, owner] = openShelf(ports, shelf);
+  if (action.kind === "restore") {
+    return await etcdDisk.recover(
+      action.machine.target,
+      archive.read(owner, snapshot, signal),
+      signal,
+    );
+  }
+  try {
+    const { name } = await saveMember(ports, cluster, shelf, action.machine, signal);
+    // A backup that ran when the request came did not know that this one is needed.
+    if (snapshot !== "") await archive.verify(owner, snapshot, signal);
+    return { saved: name, snapshot: snapshot || name };
+  } catch (error) {
+    signal.throwIfAborted();
+    const way = snapshot === ""
+      ? "--from takes another member"
+      : "--no-copy goes on without a copy";
+    return {
+      phase: Phase.ABANDONED,
+      stale: [...stale],
+      reason: `${formatError(error)}; nothing was changed (${way})`,
+    };
+  }
+}

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Judges a request to replace etcd. A dry run gets the very answer that the real one would. @module */
+
+import type { BackupHeader } from "../../backups/format.ts";
+import type { Resource } from "../../cosi/resource.ts";
+import type { EtcdRecoverySpec } from "../../proto/gen/batuta/recovery_pb.ts";
+import type { Cluster } from "../../resources/cluster/cluster.ts";
+import { ANNOTATION_CLUSTER_LOCKED } from "../../resources/labels.ts";
+import { describe, hasData, isVoting, type Seen } from "./survey.ts";
+
+/** What a request is judged by. */
+export interface RequestFacts {
+  readonly seen: readonly Seen[];
+  readonly isBootstrapped: boolean;
+  /** Control planes that may hold data from before an earlier recovery. */
+  readonly stale: readonly string[];
+  /** Of the backup that was asked for, after all of it was read. */
+  readonly header?: BackupHeader | undefined;
+  /** What is wrong with that backup, or with the store. */
+  readonly storeError?: string | undefined;
+}
+
+/** The answer, and the control plane whose data is saved first; empty for none. */
+export function answerRequest(
+  cluster: Resource<typeof Cluster>,
+  request: EtcdRecoverySpec,
+  facts: RequestFacts,
+) {
+  const holders = facts.seen.filter(hasData)
+    .filter(({ id }) => request.source === "" ? !facts.stale.includes(id) : id === request.source)
+    .sort((a, b) => Number((b.member?.raftIndex ?? 0n) - (a.member?.raftIndex ?? 0n)));
+  const source = request.noCopy ? "" : holders[0]?.id ?? "";
+  const problems = findProblems(cluster, request, facts, holders);
+  const steps = problems.length === 0 ? listSteps(cluster, request, facts, source) : [];
+  return {
+    source,
+    answer: { request: request.request, problems, steps, findings: facts.seen.map(describe) },
+  };
+}
+
+/** IDs for a sentence. */
+export function idsOf(machines: readonly Seen[]): string {
+  return machines.map(({ id }) => id).join(", ");
+}
+
+function findProblems(
+  { metadata }: Resource<typeof Cluster>,
+  { snapshot, source, without }: EtcdRecoverySpec,
+  { seen, isBootstrapped, storeError }: RequestFacts,
+  holders: readonly Seen[],
+): string[] {
+  const away = seen.filter(({ state }) => state === "away");
+  const unexcused = away.filter(({ id }) => !without.includes(id));
+  const starting = seen.filter(({ state }) => state === "starting");
+  const strangers = [source, ...without].filter((id) => id && !seen.some((each) => each.id === id));
+  const hasQuorum = seen.some(isVoting);
+  return [
+    storeError,
+    ANNOTATION_CLUSTER_LOCKED in metadata.annotations &&
+    `the cluster is locked by the annotation ${ANNOTATION_CLUSTER_LOCKED}`,
+    !isBootstrapped &&
+    "etcd was never started on these control planes: create their set with a bootstrapSpec",
+    strangers.length > 0 && `not a control plane of this cluster: ${strangers.join(", ")}`,
+    away.length === seen.length && "no control plane answers: bring one back, or add one",
+    starting.length > 0 && `still starting: ${idsOf(starting)}; ask again when that is over`,
+    unexcused.length > 0 &&
+    "control planes that are away keep the old etcd: bring them back, or switch them " +
+      `off and add --without ${unexcused.map(({ id }) => id).join(",")}`,
+    hasQuorum && away.length * 2 > seen.length &&
+    `etcd still runs on ${idsOf(away)}, and wiped machines would join it again: switch those off`,
+    snapshot === "" && hasQuorum &&
+    "etcd has its quorum and needs no recovery: replace a broken machine, or restore a backup",
+    (snapshot === "" || source !== "") && holders.length === 0 &&
+    (source === ""
+      ? "no control plane has data: restore a backup"
+      : `${source} has no data to take`),
+    snapshot === "" && !hasQuorum && holders.length > 1 && holders.some(({ member }) => !member) &&
+    `nobody can tell which of ${idsOf(holders)} has the newest data: choose one with --from`,
+  ].filter((problem) => typeof problem === "string");
+}
+
+function listSteps(
+  { spec }: Resource<typeof Cluster>,
+  { snapshot }: EtcdRecoverySpec,
+  { seen, header }: RequestFacts,
+  source: string,
+): string[] {
+  const away = seen.filter(({ state }) => state === "away");
+  const wiped = seen.filter(hasData);
+  const then = header?.versions.kubernetes;
+  return [
+    source !== "" && `save the present data of ${source} as a backup, and read it back`,
+    wiped.length > 0 &&
+    `wipe the volume of etcd (EPHEMERAL, unless it has its own) and reboot: ${idsOf(wiped)}`,
+    header === undefined
+      ? "start etcd from that backup; writes that this member had not got are lost"
+      : `start etcd from ${snapshot} (read and found whole); all that was written after ` +
+        `${new Date(header.createdMs).toISOString()} is lost` +
+        (then === spec.kubernetesVersion
+          ? ""
+          : `; it is of Kubernetes ${then}, not ${spec.kubernetesVersion}`),
+    "restart the kubelets of the workers, and wait for the other control planes to join",
+    away.length > 0 && `wipe that volume and let them join whenever they return: ${idsOf(away)}`,
+  ].filter((step) => typeof step === "string");
+}

@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Replaces the etcd of a cluster on the machines that it has.
+ *
+ * Nothing is wiped before the data to start from lies verified in the store. etcd is started only
+ * when all control planes are seen empty, on one that was written down before. Phases never go back:
+ * once the new etcd may have taken a write, only a machine that is proven not to be in it is wiped.
+ *
+ * @module
+ */
+
+import type { Write } from "../../cosi/plan.ts";
+import { instantMs } from "../../cosi/resource.ts";
+import {
+  type EtcdRecoveryStatusSpec as Run,
+  EtcdRecoveryStatusSpec_Phase as Phase,
+} from "../../proto/gen/batuta/recovery_pb.ts";
+import type { EtcdRecoveryStatus } from "../../resources/backup/etcd_recovery_status.ts";
+import { idsOf } from "./recovery_answer.ts";
+import { describe, hasData, isVoting, type Reached, type Seen } from "./survey.ts";
+
+/** What is done to machines. */
+export type RecoveryAction =
+  | { readonly kind: "save" | "restore"; readonly machine: Reached }
+  | { readonly kind: "wipe"; readonly machines: readonly Reached[] }
+  | { readonly kind: "restartKubelets" };
+
+type Step = Write<typeof EtcdRecoveryStatus, RecoveryAction>;
+
+const LOOK_AGAIN_MS = 2_000;
+/** For machines that may never return; one that does wakes the item by itself. */
+const LOOK_LATER_MS = 60_000;
+
+/** Whether there is still something to do or to wait for. */
+export function isOpen({ phase, stale }: Run): boolean {
+  return stale.length > 0 || ![Phase.NONE, Phase.DONE, Phase.ABANDONED].includes(phase);
+}
+
+/** The next step of a recovery that is open. */
+export function planRecovery(stored: Run, seen: readonly Seen[]): Step {
+  // One that left the cluster and came again was wiped on its way.
+  const original = seen.filter(({ sinceMs }) => sinceMs <= instantMs(stored.started));
+  const stale = original.filter(({ id, state }) =>
+    stored.stale.includes(id) && !(stored.phase === Phase.WIPING && state === "empty")
+  );
+  // Who returns may bring the old etcd its quorum back, and an empty machine joins what it finds.
+  if (stored.phase === Phase.JOINING) {
+    stale.push(...original.filter((each) => isInOld(stored, each) && !stale.includes(each)));
+  }
+  const fresh = seen.filter((machine) => !stale.includes(machine));
+  const run = { ...stored, stale: stale.map(({ id }) => id) };
+  if (run.phase === Phase.SAVING) return planSaving(run, seen);
+  if (run.phase !== Phase.WIPING && run.phase !== Phase.RESTORING) {
+    return planJoining(run, fresh, stale);
+  }
+  if (original.length === 0) {
+    return next(run, {
+      phase: Phase.ABANDONED,
+      reason: "all its control planes have left the cluster",
+    });
+  }
+  const machines = seen.filter(hasData);
+  const hasBegun = fresh.some(({ state }) => state !== "empty") ||
+    !fresh.some(({ id }) => id === run.first);
+  if (run.phase === Phase.RESTORING && (hasBegun || machines.length === 0)) {
+    return planRestoring(run, fresh);
+  }
+  if (machines.length === 0) return chooseFirst(run, fresh);
+  return { ...pause(run, `being wiped: ${idsOf(machines)}`), action: { kind: "wipe", machines } };
+}
+
+function isInOld({ staleMembers }: Run, { member }: Seen): boolean {
+  return member?.members.some((id) => staleMembers.includes(id)) ?? false;
+}
+
+function next(run: Run, changes: Partial<Run>): Step {
+  return { kind: "write", spec: { ...run, reason: "", ...changes }, retryAfterMs: 0 };
+}
+
+function pause(run: Run, reason: string): Step {
+  return { kind: "write", spec: { ...run, reason }, waiting: reason, retryAfterMs: LOOK_AGAIN_MS };
+}
+
+function planSaving(run: Run, seen: readonly Seen[]): Step {
+  if (run.snapshot === "" && seen.some(isVoting)) {
+    return next(run, {
+      phase: Phase.ABANDONED,
+      reason: "etcd has its quorum again; nothing was changed",
+    });
+  }
+  const machine = seen.filter(hasData).find(({ id }) => id === run.source);
+  if (run.source !== "" && machine === undefined) {
+    if (seen.some(({ id, state }) => id === run.source && state !== "empty")) {
+      return pause(run, `${run.source}, whose data is to be saved, does not answer`);
+    }
+    return next(run, {
+      phase: Phase.ABANDONED,
+      reason: `${run.source} has lost its data; nothing was changed`,
+    });
+  }
+  const left = seen.filter(({ id }) => run.without.includes(id));
+  const step = next(run, {
+    phase: Phase.WIPING,
+    stale: left.map(({ id }) => id),
+    staleMembers: left.map(({ knownMember }) => knownMember),
+  });
+  return machine === undefined ? step : { ...step, action: { kind: "save", machine } };
+}
+
+function chooseFirst(run: Run, fresh: readonly Seen[]): Step {
+  const late = fresh.filter(({ state }) => state !== "empty");
+  const first = fresh.find(({ isLeaving }) => !isLeaving) ?? fresh[0];
+  if (late.length > 0 || first === undefined) {
+    return pause(
+      run,
+      `waiting for all to be back and empty: ${idsOf(late) || "none is left"} ` +
+        `(to go on without one, restore ${run.snapshot} with --without)`,
+    );
+  }
+  // A machine gets the same member each time that etcd is started on it.
+  const staleMembers = run.staleMembers.filter((id) => id !== first.knownMember);
+  return next(run, { phase: Phase.RESTORING, first: first.id, staleMembers });
+}
+
+function planRestoring(run: Run, fresh: readonly Seen[]): Step {
+  const voter = fresh.find(isVoting);
+  if (voter !== undefined && isInOld(run, voter)) {
+    return pause(
+      run,
+      `${voter.id} has joined the old etcd, which runs again on ${run.without.join(", ")}: ` +
+        `connect those or switch them off, and restore ${run.snapshot} again`,
+    );
+  }
+  if (voter !== undefined) {
+    return { ...next(run, { phase: Phase.JOINING }), action: { kind: "restartKubelets" } };
+  }
+  const machine = fresh.find(({ id }) => id === run.first);
+  if (machine === undefined) return chooseFirst(run, fresh);
+  if (machine.state !== "empty" || fresh.some(hasData)) {
+    return pause(run, `etcd is starting from ${run.snapshot}: ${fresh.map(describe).join("; ")}`);
+  }
+  return {
+    ...pause(run, `${machine.id} has got ${run.snapshot}`),
+    action: { kind: "restore", machine },
+  };
+}
+
+function planJoining(stored: Run, fresh: readonly Seen[], wereStale: readonly Seen[]): Step {
+  const lists = fresh.filter((each) => isVoting(each) && !isInOld(stored, each)).flatMap((
+    { member },
+  ) => member?.members ?? []);
+  const stale = wereStale.filter(({ member }) => !member || !lists.includes(member.id));
+  const run = { ...stored, stale: stale.map(({ id }) => id) };
+  // A member that does not say who it is may be one that has just joined.
+  const areAllKnown = lists.every((id) => fresh.some(({ member }) => member?.id === id));
+  const machines = stale.filter(hasData).filter(({ member }) =>
+    lists.length > 0 && (member || areAllKnown)
+  );
+  const wiping = machines.length === 0 ? {} : { action: { kind: "wipe", machines } as const };
+  if (run.phase === Phase.JOINING) {
+    const late = fresh.filter((machine) => !machine.isLeaving && !isVoting(machine));
+    return late.length === 0
+      ? next(run, { phase: Phase.DONE })
+      : { ...pause(run, `still to join: ${idsOf(late)}`), ...wiping };
+  }
+  if (stale.length === 0) return { kind: "write", spec: run };
+  return {
+    kind: "write",
+    spec: run,
+    waiting: `the old etcd is wiped from ${idsOf(stale)} once they and all members answer`,
+    retryAfterMs: stale.some(({ target }) => target) ? LOOK_AGAIN_MS : LOOK_LATER_MS,
+    ...wiping,
+  };
+}

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Which backups are not needed any more. @module */
+
+import type { StoredBackup } from "../../backups/archive.ts";
+
+/** How many stay. Periods without a backup do not count, so a pause removes nothing. */
+export type Retention = Readonly<Record<"last" | "daily" | "weekly" | "monthly", number>>;
+
+const DAY_MS = 86_400_000;
+
+/** In UTC. Weeks begin on Monday, three days before the day that time is counted from. */
+const PERIODS = [
+  ["last", (ms: number) => ms],
+  ["daily", (ms: number) => Math.floor(ms / DAY_MS)],
+  ["weekly", (ms: number) => Math.floor((ms / DAY_MS + 3) / 7)],
+  ["monthly", (ms: number) => new Date(ms).getUTCFullYear() * 12 + new Date(ms).getUTCMonth()],
+] as const;
+
+/**
+ * The names to remove of a list that has the newest first.
+ *
+ * @param goodMs The time of a backup that was just verified. It stays; later ones, of a clock that
+ *   was wrong, neither go nor count.
+ */
+export function expiredBackups(
+  backups: readonly StoredBackup[],
+  retention: Retention,
+  goodMs: number,
+): string[] {
+  const counted = backups.filter(({ createdMs }) => createdMs <= goodMs);
+  if (counted[0]?.createdMs !== goodMs) return [];
+  const kept = new Set(
+    PERIODS.flatMap(([rule, periodOf]) =>
+      [...Map.groupBy(counted, ({ createdMs }) => periodOf(createdMs)).values()]
+        .slice(0, retention[rule]).map(([newest]) => newest)
+    ),
+  );
+  return counted.slice(1).filter((backup) => !kept.has(backup)).map(({ name }) => name);
+}

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual } from "node:assert/strict";
+import { expiredBackups, type Retention } from "./retention.ts";
+
+// 2 March 2026 is a Monday.
+const TIMES = ["03-03T09", "03-03T08", "03-02T00", "03-01T23", "02-28T12", "01-05T12"];
+const msOf = (time: string): number => Date.parse(`2026-${time}:00Z`);
+
+function kept(rules: Partial<Retention>, good = "03-03T09"): string[] {
+  const backups = TIMES.map((name) => ({ name, createdMs: msOf(name), sizeBytes: 1 }));
+  const expired = expiredBackups(
+    backups,
+    { last: 0, daily: 0, weekly: 0, monthly: 0, ...rules },
+    msOf(good),
+  );
+  return TIMES.filter((name) => !expired.includes(name));
+}
+
+Deno.test("expiredBackups() keeps the last of each period that has one", () => {
+  deepStrictEqual(kept({ daily: 3 }), ["03-03T09", "03-02T00", "03-01T23"]);
+  deepStrictEqual(kept({ weekly: 3 }), ["03-03T09", "03-01T23", "01-05T12"]);
+  deepStrictEqual(kept({ last: 2, monthly: 2 }), ["03-03T09", "03-03T08", "02-28T12"]);
+});
+
+Deno.test("expiredBackups() never removes the good one, and nothing while that is not listed", () => {
+  deepStrictEqual(kept({}), ["03-03T09"]);
+  deepStrictEqual(kept({ last: 1 }, "03-02T00"), TIMES.slice(0, 3));
+  deepStrictEqual(kept({}, "03-04T00"), TIMES);
+});

@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Where the backups of one cluster lie, and what is put there. @module */
+
+import type { Archive, FindArchive, Owner } from "../../backups/archive.ts";
+import type { Clock } from "../../base/clock.ts";
+import { CodedError } from "../../base/errors.ts";
+import { derived, every, many, one, quiet } from "../../cosi/inputs.ts";
+import type { Resource } from "../../cosi/resource.ts";
+import { EtcdBackupEncryption } from "../../resources/backup/etcd_backup_encryption.ts";
+import { EtcdBackupS3Config, S3_CONFIG_ID } from "../../resources/backup/etcd_backup_s3_config.ts";
+import { NO_STORE } from "../../resources/backup/etcd_backup_store_status.ts";
+import type { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
+import { ClusterUUID } from "../../resources/cluster/cluster_uuid.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
+import { bundleOfSecrets } from "../../talos/config/bundle.ts";
+import type { EtcdDiskApi } from "../../talos/etcd_disk.ts";
+import type { Reached } from "./survey.ts";
+
+/** What backups and restores reach outside the state. */
+export interface BackupPorts {
+  readonly clock: Clock;
+  readonly findArchive: FindArchive;
+  readonly etcdDisk: EtcdDiskApi;
+}
+
+/** Gigabytes over a slow line, in ms. A stream that stalls ends much sooner. */
+export const TRANSFER_MS = 6 * 3_600_000;
+
+/** The bucket that an Admin has named. */
+export const BUCKET = derived(
+  { all: every(EtcdBackupS3Config) },
+  ({ all }) => all.find(({ metadata }) => metadata.id === S3_CONFIG_ID)?.spec,
+);
+
+/** For a primary with a cluster's name; absent until a backup is wanted of it. */
+export const SHELF = derived(
+  {
+    bucket: BUCKET,
+    uuid: one(ClusterUUID),
+    key: one(EtcdBackupEncryption),
+    secrets: one(ClusterSecret),
+  },
+  ({ bucket, uuid, key, secrets }) =>
+    uuid && key && secrets &&
+    { bucket, secrets, uuid: uuid.spec.uuid, key: key.spec.encryptionKey },
+);
+
+/** The backup that the control plane of the cluster was created to start from. */
+export const FIRST_BACKUP = quiet(derived(
+  { sets: many(MachineSet, LABEL_CLUSTER, { [LABEL_CONTROL_PLANE_ROLE]: "" }) },
+  ({ sets }) => sets[0]?.spec.bootstrapSpec?.snapshot || undefined,
+));
+
+/** What {@linkcode SHELF} gives. */
+export type Shelf = Awaited<ReturnType<typeof SHELF.read>>;
+
+/** Throws `failedPrecondition` where the cluster can have no backups. */
+export function openShelf(
+  { findArchive }: Pick<BackupPorts, "findArchive">,
+  shelf: Shelf,
+): [Archive, Owner & NonNullable<Shelf>] {
+  if (shelf === undefined) {
+    throw new CodedError("failedPrecondition", "The cluster has no key for backups");
+  }
+  const archive = findArchive(shelf.bucket);
+  if (archive === undefined) throw new CodedError("failedPrecondition", NO_STORE);
+  return [archive, shelf];
+}
+
+/** Saves the data of one member, whether or not it has a quorum. */
+export async function saveMember(
+  ports: BackupPorts,
+  { metadata, spec }: Resource<typeof Cluster>,
+  shelf: Shelf,
+  { target, member }: Reached,
+  signal: AbortSignal,
+): ReturnType<Archive["save"]> {
+  const [archive, owner] = openShelf(ports, shelf);
+  const { aescbcEncryptionSecret, secretboxEncryptionSecret } =
+    bundleOfSecrets(owner.secrets.spec).secrets;
+  try {
+    return await archive.save(owner, {
+      cluster: metadata.id,
+      versions: {
+        talos: spec.talosVersion,
+        kubernetes: spec.kubernetesVersion,
+        etcd: member?.version ?? "",
+      },
+      secrets: { aescbcEncryptionSecret, secretboxEncryptionSecret },
+      snapshot: ports.etcdDisk[member?.leader ? "snapshot" : "copy"](target, signal),
+    }, signal);
+  } catch (cause) {
+    throw new CodedError("unavailable", `Cannot back up etcd from machine ${target.machineId}`, {
+      cause,
+    });
+  }
+}

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Asks the control planes of a cluster how their etcd stands; nothing stored is believed. @module */
+
+import { formatError } from "../../base/errors.ts";
+import { group, many, one, quiet, type ReaderOf, readInputs, unread } from "../../cosi/inputs.ts";
+import { instantMs } from "../../cosi/resource.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
+import { Machine } from "../../resources/machine/machine.ts";
+import type { EtcdDiskApi, EtcdSight } from "../../talos/etcd_disk.ts";
+import type { TalosTarget } from "../../talos/target.ts";
+import { TARGET } from "../talos/target.ts";
+
+/** A machine of the cluster. */
+export interface Listed {
+  readonly id: string;
+  /** When it came into the cluster. */
+  readonly sinceMs: number;
+  readonly isLeaving: boolean;
+  /** The member of etcd that it told of last; 0 for none. */
+  readonly knownMember: bigint;
+  /** Absent while it is not connected. */
+  readonly target: TalosTarget | undefined;
+}
+
+/** A control plane that has answered. */
+export interface Reached extends Listed, EtcdSight {
+  readonly target: TalosTarget;
+}
+
+/** A control plane that was asked. */
+export type Seen =
+  | Reached
+  | Listed & { readonly state: "away"; readonly why: string; readonly member?: undefined };
+
+const OF_MACHINE = { machine: one(Machine), identity: one(ClusterMachineIdentity), target: TARGET };
+
+/** Lets a `gather` call {@linkcode listMachines}. */
+export const MACHINE_SOURCES = unread(
+  quiet(group({ ...OF_MACHINE, all: many(ClusterMachine, LABEL_CLUSTER) })),
+);
+
+/** The control planes of a cluster, or its workers. */
+export async function listMachines(
+  cluster: string,
+  role: "controlPlanes" | "workers",
+  reader: ReaderOf<typeof OF_MACHINE>,
+): Promise<Listed[]> {
+  const all = await reader.list(ClusterMachine, { labels: { [LABEL_CLUSTER]: cluster } });
+  const wanted = all.filter(({ metadata }) =>
+    (LABEL_CONTROL_PLANE_ROLE in metadata.labels) === (role === "controlPlanes")
+  );
+  return await Promise.all(wanted.map(async ({ metadata }) => {
+    const { machine, identity, target } = await readInputs(OF_MACHINE, { metadata }, reader);
+    return {
+      id: metadata.id,
+      sinceMs: instantMs(metadata.created),
+      isLeaving: metadata.phase !== "running",
+      knownMember: identity?.spec.etcdMemberId ?? 0n,
+      target: machine?.spec.connected ? target : undefined,
+    };
+  }));
+}
+
+/** A machine counts as connected for minutes after its end; in ms. */
+const EXCUSED_MS = 1_500;
+
+/** Asks all at once. Those that the user said to be off are hardly waited for. */
+export function survey(
+  etcdDisk: EtcdDiskApi,
+  machines: readonly Listed[],
+  signal: AbortSignal,
+  excused: readonly string[] = [],
+): Promise<Seen[]> {
+  return Promise.all(machines.map(async (machine): Promise<Seen> => {
+    const { target } = machine;
+    if (target === undefined) return { ...machine, state: "away", why: "it is not connected" };
+    const greetingMs = excused.includes(machine.id) ? EXCUSED_MS : undefined;
+    try {
+      return { ...machine, target, ...await etcdDisk.inspect(target, signal, greetingMs) };
+    } catch (error) {
+      signal.throwIfAborted();
+      return { ...machine, state: "away", why: formatError(error) };
+    }
+  }));
+}
+
+/** Whether a machine has data of some etcd. */
+export function hasData(seen: Seen): seen is Reached & { readonly state: "data" } {
+  return seen.state === "data";
+}
+
+/** Whether a machine's member votes in an etcd that has its quorum. */
+export function isVoting({ member }: Pick<EtcdSight, "member">): boolean {
+  return member !== undefined && member.leader !== 0n && !member.isLearner;
+}
+
+/** One line for people. */
+export function describe(seen: Seen): string {
+  const { id, state, member } = seen;
+  if (state === "away") return `${id} is away (${seen.why})`;
+  if (state !== "data") return `${id} ${state === "empty" ? "has no data" : "is starting"}`;
+  if (member === undefined) return `${id} has data, and its etcd does not answer`;
+  const role = member.isLearner
+    ? "learns"
+    : member.leader === 0n
+    ? "has no quorum"
+    : "has a quorum";
+  return `${id} ${role}, at raft index ${member.raftIndex}`;
+}
+
+const RESTARTS_AT_ONCE = 16;
+
+/**
+ * Kubelets remember objects that are newer than a restored etcd. One that cannot be told must not
+ * keep the cluster down: the IDs of those are returned.
+ */
+export async function restartKubelets(
+  etcdDisk: EtcdDiskApi,
+  workers: readonly Listed[],
+  signal: AbortSignal,
+): Promise<string[]> {
+  const missed: string[] = [];
+  const queue = workers.values();
+  await Promise.all(Array.from({ length: RESTARTS_AT_ONCE }, async () => {
+    for (const { id, target } of queue) {
+      if (target === undefined) missed.push(id);
+      else await etcdDisk.restartKubelet(target, signal).catch(() => missed.push(id));
+    }
+  }));
+  signal.throwIfAborted();
+  return missed.sort();
+}

@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** For tests of clusters that start from no backup. @module */
+
+import type { BackupPorts } from "./shelf.ts";
+
+function refuse(): never {
+  throw new Error("Nothing is backed up or restored here");
+}
+
+/** Ports that must not be used. */
+export const NO_BACKUPS: Omit<BackupPorts, "clock"> = {
+  findArchive: refuse,
+  etcdDisk: {
+    inspect: refuse,
+    snapshot: refuse,
+    copy: refuse,
+    recover: refuse,
+    wipe: refuse,
+    restartKubelet: refuse,
+  },
+};

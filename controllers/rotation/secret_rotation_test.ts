@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { match, ok, strictEqual } from "node:assert/strict";
+import { systemClock } from "../../base/clock.ts";
+import { type Harness, startHarness } from "../../cosi/testing.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
+import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
+import { ANNOTATION_CLUSTER_LOCKED, ANNOTATION_LAST_ISSUED } from "../../resources/labels.ts";
+import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
+import { RotateKubernetesCA } from "../../resources/rotation/rotate_kubernetes_ca.ts";
+import { RotateTalosCA } from "../../resources/rotation/rotate_talos_ca.ts";
+import { SecretRotation } from "../../resources/rotation/secret_rotation.ts";
+import { TalosConfig } from "../../resources/talos/talos_config.ts";
+import { clusterSecretsController } from "../cluster/cluster_secrets.ts";
+import { talosConfigController } from "../cluster/talos_config.ts";
+import { clusterSecretsRotationStatusController } from "./cluster_secrets_rotation_status.ts";
+import { secretRotationController } from "./secret_rotation.ts";
+
+/** A cluster without machines, so that nothing holds a step. */
+function start(): Harness {
+  const unasked = () => Promise.reject(new Error("There are no machines"));
+  const ports = { clock: systemClock, visit: unasked, kubernetes: { health: unasked } };
+  const harness: Harness = startHarness(
+    clusterSecretsController(ports),
+    talosConfigController(ports),
+    clusterSecretsRotationStatusController(),
+    secretRotationController({
+      ...ports,
+      teardown: { tearDown: (type) => harness.teardown(type, "c") },
+    }),
+  );
+  return harness;
+}
+
+async function createCluster(harness: Harness, annotations = {}): Promise<void> {
+  await harness.create(ClusterConfigVersion, "c", { version: "v1.6" });
+  await harness.create(ClusterBootstrapStatus, "c", { bootstrapped: true });
+  await harness.settled();
+  await harness.create(Cluster, "c", {}, { annotations });
+  await harness.eventually(TalosConfig, "c");
+  await harness.settled();
+}
+
+Deno.test("a request that was stored before the server knew the cluster rotates nothing", async () => {
+  await using harness = start();
+  await harness.create(RotateTalosCA, "c", {});
+  await createCluster(harness);
+  strictEqual(await harness.find(SecretRotation, "c"), undefined);
+});
+
+Deno.test("a rotation does not begin in a locked cluster, and says so", async () => {
+  await using harness = start();
+  await createCluster(harness, { [ANNOTATION_CLUSTER_LOCKED]: "" });
+  await harness.create(RotateTalosCA, "c", {});
+  const { spec } = await harness.eventually(
+    ClusterSecretsRotationStatus,
+    "c",
+    ({ spec }) => match(spec.step, /is locked/),
+  );
+  strictEqual(spec.phase, 0);
+});
+
+Deno.test("a taint goes only when both authorities are newer than the last credentials", async () => {
+  await using harness = start();
+  await createCluster(harness);
+  const untilRotated = async (count: number): Promise<void> => {
+    await harness.eventually(
+      SecretRotation,
+      "c",
+      ({ metadata, spec }) =>
+        ok(spec.phase === 0 && Object.keys(metadata.annotations).length === count),
+    );
+    await harness.settled();
+  };
+  await harness.create(RotateTalosCA, "c", {});
+  await untilRotated(1);
+  await harness.create(ClusterTaint, "c", {}, {
+    annotations: { [ANNOTATION_LAST_ISSUED]: String(Date.now() - 1) },
+  });
+  await harness.create(RotateKubernetesCA, "c", {});
+  await untilRotated(2);
+  strictEqual((await harness.find(ClusterTaint, "c"))?.metadata.phase, "running");
+  await harness.update(RotateTalosCA, "c", {}, { annotations: { timestamp: "2" } });
+  await harness.eventually(
+    ClusterTaint,
+    "c",
+    ({ metadata }) => strictEqual(metadata.phase, "tearingDown"),
+  );
+});

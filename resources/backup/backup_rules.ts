@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Rules of all that users write about backups, in their own types and in others. @module */
+
+import type { DescMessage } from "@bufbuild/protobuf";
+import { durationMs } from "@bufbuild/protobuf/wkt";
+import type { Refuse } from "../../cosi/resource.ts";
+import { Cluster } from "../cluster/cluster.ts";
+import { ClusterUUID } from "../cluster/cluster_uuid.ts";
+import type { MachineSet } from "../cluster/machine_set.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../labels.ts";
+import { defineRules, hasChanged, onWrite, type Rule, type RuleContext } from "../rules.ts";
+import { FeaturesConfig } from "../system/features_config.ts";
+import { EtcdBackup } from "./etcd_backup.ts";
+import { EtcdBackupS3Config, S3_CONFIG_ID } from "./etcd_backup_s3_config.ts";
+import { EtcdBackupStoreStatus, NO_STORE } from "./etcd_backup_store_status.ts";
+import { EtcdManualBackup } from "./etcd_manual_backup.ts";
+import { EtcdRecovery } from "./etcd_recovery.ts";
+
+function kindOfStore(context: RuleContext): string {
+  // The status may not have caught up with a bucket that was named a moment ago.
+  if (context.list(EtcdBackupStoreStatus)[0]?.spec.configurationName === "local") return "local";
+  return context.find(EtcdBackupS3Config, S3_CONFIG_ID) === undefined ? "disabled" : "s3";
+}
+
+function requireStore(field: string, refuse: Refuse, context: RuleContext): void {
+  if (kindOfStore(context) === "disabled") refuse(field, `would have no effect: ${NO_STORE}`);
+}
+
+/** The rule of a Cluster's schedule. */
+export const checkBackupSchedule: Rule<typeof Cluster.schema> = (
+  { spec, stored },
+  refuse,
+  context,
+) => {
+  const wanted = spec.backupConfiguration;
+  if (!wanted?.enabled || !hasChanged(stored?.spec.backupConfiguration, wanted)) return;
+  requireStore("spec.backupConfiguration", refuse, context);
+  const { minInterval, maxInterval } = context.list(FeaturesConfig)[0]?.spec.etcdBackupSettings ??
+    {};
+  if (minInterval === undefined || maxInterval === undefined) return;
+  const ms = wanted.interval === undefined ? 0 : durationMs(wanted.interval);
+  if (ms >= durationMs(minInterval) && ms <= durationMs(maxInterval)) return;
+  refuse(
+    "spec.backupConfiguration.interval",
+    `must be from ${minInterval.seconds}s (etcdBackup.minimumInterval) to ${maxInterval.seconds}s`,
+    `${ms / 1000}s`,
+  );
+};
+
+/** The rule of a MachineSet that starts from a backup. */
+export const checkBootstrapSpec: Rule<typeof MachineSet.schema> = (
+  { metadata, spec, stored },
+  refuse,
+  context,
+) => {
+  const wanted = spec.bootstrapSpec;
+  if (!wanted?.snapshot && !wanted?.clusterUuid) return;
+  if (!hasChanged(stored?.spec.bootstrapSpec, wanted)) return;
+  if (stored !== undefined || !Object.hasOwn(metadata.labels, LABEL_CONTROL_PLANE_ROLE)) {
+    const rule =
+      'is only for a control plane that is being created; "batuta ctl cluster restore" ' +
+      "restores one that exists";
+    return refuse("spec.bootstrapSpec", rule);
+  }
+  const cluster = metadata.labels[LABEL_CLUSTER] ?? "";
+  const uuid = context.find(ClusterUUID, cluster)?.spec.uuid;
+  if (wanted.clusterUuid !== uuid) {
+    const rule = `must be ${
+      uuid ?? "the UUID"
+    } of this cluster, for a backup needs the secrets of its own`;
+    return refuse("spec.bootstrapSpec.clusterUuid", rule, wanted.clusterUuid);
+  }
+  const backups = context.list(EtcdBackup, { [LABEL_CLUSTER]: cluster });
+  if (backups.some(({ spec }) => spec.snapshot === wanted.snapshot)) return;
+  refuse(
+    "spec.bootstrapSpec.snapshot",
+    `must be one of "batuta ctl cluster backups ${cluster}"`,
+    wanted.snapshot,
+  );
+};
+
+const checkRequest: Rule<DescMessage> = ({ metadata: { id } }, refuse, context) => {
+  if (context.find(Cluster, id)?.metadata.phase !== "running") {
+    refuse("metadata.id", "must name a cluster that exists and is not being removed", id);
+  }
+  requireStore("the request", refuse, context);
+};
+
+const checkMoment: Rule<typeof EtcdManualBackup.schema> = ({ spec: { backupAt } }, refuse) => {
+  if (backupAt === undefined || Math.abs(Number(backupAt.seconds) - Date.now() / 1000) <= 60) {
+    return;
+  }
+  const rule = "must be left out or within a minute of now, for the backup is made at once";
+  refuse("spec.backupAt.seconds", rule, Number(backupAt.seconds));
+};
+
+const checkRecovery: Rule<typeof EtcdRecovery.schema> = ({ spec, stored }, refuse) => {
+  const isRepeated = stored?.spec.request === spec.request && hasChanged(stored.spec, spec);
+  if (spec.request === "" || isRepeated) {
+    refuse("spec.request", "must be a word that the request before did not have", spec.request);
+  }
+  if (spec.noCopy && spec.snapshot === "") refuse("spec.noCopy", "needs spec.snapshot");
+};
+
+const checkBucket: Rule<typeof EtcdBackupS3Config.schema> = (
+  { metadata, spec },
+  refuse,
+  context,
+) => {
+  if (metadata.id !== S3_CONFIG_ID) refuse("metadata.id", `must be "${S3_CONFIG_ID}"`, metadata.id);
+  if (kindOfStore(context) === "local") {
+    refuse("the bucket", "would have no effect while the server has etcdBackup.folder");
+  }
+  if (!/^\w[\w.-]{1,254}$/.test(spec.bucket.trim())) {
+    refuse(
+      "spec.bucket",
+      "must be the name of a bucket, without s3:// and without a path",
+      spec.bucket,
+    );
+  }
+  if (!/^[\w-]*$/.test(spec.region.trim())) {
+    refuse("spec.region", 'must be a name such as "eu-west-1"', spec.region);
+  }
+  const endpoint = spec.endpoint.trim();
+  if (endpoint !== "" && !(/^https?:\/\/[^\s@?#]+$/i.test(endpoint) && URL.canParse(endpoint))) {
+    // The value may hold a password.
+    refuse(
+      "spec.endpoint",
+      "must be an http:// or https:// URL without user and query, or empty for AWS",
+    );
+  }
+  for (const field of ["accessKeyId", "secretAccessKey", "sessionToken"] as const) {
+    const value = spec[field].trim();
+    if (value === "" && field !== "sessionToken") {
+      refuse(`spec.${field}`, "is required: the server looks for keys nowhere else");
+    } else if (/[^ -~]/.test(value)) refuse(`spec.${field}`, "must be one line of ASCII");
+  }
+};
+
+/** Rules of the types about backups. */
+export const backupRules = [
+  defineRules({ type: EtcdBackupS3Config, form: [onWrite(checkBucket)] }),
+  defineRules({
+    type: EtcdManualBackup,
+    form: [onWrite(checkMoment)],
+    meaning: [onWrite(checkRequest)],
+  }),
+  defineRules({
+    type: EtcdRecovery,
+    form: [onWrite(checkRecovery)],
+    meaning: [onWrite(checkRequest)],
+  }),
+];

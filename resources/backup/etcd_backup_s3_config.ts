@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The bucket of backups. @module */
+
+import { defineResource } from "../../cosi/resource.ts";
+import { EtcdBackupS3ConfSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { writable } from "../access.ts";
+import { readBy } from "../fates.ts";
+import { FOR_ADMINS } from "../rights.ts";
+
+const reader = readBy("backup.EtcdBackupStatusController");
+
+/** The bucket that backups go to, with its credentials; one resource. */
+export const EtcdBackupS3Config = defineResource({
+  type: "EtcdBackupS3Configs.omni.sidero.dev",
+  namespace: "default",
+  schema: EtcdBackupS3ConfSpecSchema,
+  writer: "clients",
+  rights: { ...FOR_ADMINS, notForStrangers: true },
+  access: writable(EtcdBackupS3ConfSpecSchema, {
+    reader,
+    fields: {
+      bucket: reader,
+      region: reader,
+      endpoint: reader,
+      accessKeyId: reader,
+      secretAccessKey: reader,
+      sessionToken: reader,
+    },
+  }),
+  display: {
+    printColumns: [
+      { name: "Bucket", jsonPath: "{.bucket}" },
+      { name: "Region", jsonPath: "{.region}" },
+      { name: "Endpoint", jsonPath: "{.endpoint}" },
+      { name: "Access Key ID", jsonPath: "{.accesskeyid}" },
+      { name: "Session Token", jsonPath: "{.sessiontoken}" },
+    ],
+    sensitive: true,
+  },
+});
+
+/** The ID that clients know. */
+export const S3_CONFIG_ID = "etcd-backup-s3-conf";

@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The store of backups as clients see it. @module */
+
+import { defineResource } from "../../cosi/resource.ts";
+import { EtcdBackupStoreStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_SERVER } from "../rights.ts";
+
+/** Where backups go and whether that works; one resource. */
+export const EtcdBackupStoreStatus = defineResource({
+  type: "EtcdBackupStoreStatuses.omni.sidero.dev",
+  namespace: "ephemeral",
+  schema: EtcdBackupStoreStatusSpecSchema,
+  writer: "controller",
+  rights: OF_SERVER,
+  access: "readOnly",
+  display: {
+    displayType: "EtcdBackupStoreStatus",
+    printColumns: [{ name: "Configuration Name", jsonPath: "{.configurationname}" }, {
+      name: "Configuration Error",
+      jsonPath: "{.configurationerror}",
+    }],
+  },
+  ephemeral: true,
+});
+
+/** The ID that clients know. */
+export const STORE_STATUS_ID = "etcdbackup-store-status";
+
+/** What users are told without a store. */
+export const NO_STORE = "the server has no store for backups: set etcdBackup.folder in its " +
+  "configuration, or create an EtcdBackupS3Config";

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The progress of a restore or a recovery. @module */
+
+import { defineResource, type Resource } from "../../cosi/resource.ts";
+import {
+  EtcdRecoveryStatusSpec_Phase as Phase,
+  EtcdRecoveryStatusSpecSchema,
+} from "../../proto/gen/batuta/recovery_pb.ts";
+import { OF_CLUSTER } from "../rights.ts";
+
+/** How far the replacement of a cluster's etcd is; the ID is the cluster's name. */
+export const EtcdRecoveryStatus = defineResource({
+  type: "EtcdRecoveryStatuses.batuta.altlinux.org",
+  namespace: "default",
+  schema: EtcdRecoveryStatusSpecSchema,
+  writer: "controller",
+  rights: OF_CLUSTER,
+  access: "readOnly",
+  display: { displayType: "EtcdRecoveryStatus" },
+});
+
+/** Whether etcd is being replaced, so that nothing follows from how its members look. */
+export function isRecovering(status: Resource<typeof EtcdRecoveryStatus> | undefined): boolean {
+  const phase = status?.spec.phase;
+  return phase === Phase.SAVING || phase === Phase.WIPING || phase === Phase.RESTORING;
+}
+
+/** Why nothing else is done to the machines of the cluster; absent where it may be. */
+export function recoveryLockOf(
+  status: Resource<typeof EtcdRecoveryStatus> | undefined,
+): string | undefined {
+  return isRecovering(status) ? "etcd is being restored" : undefined;
+}

@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The calls that take the data of etcd from a control plane, wipe it, and bring it back. @module */
+
+import { createHash } from "node:crypto";
+import { systemClock } from "../base/clock.ts";
+import { CodedError } from "../base/errors.ts";
+import { unlessStalled } from "../base/stall.ts";
+import type { Data } from "../proto/gen/talos/common_pb.ts";
+import type { TalosApi } from "./api.ts";
+import type { TalosTarget } from "./target.ts";
+import type { Visit } from "./visit.ts";
+import { clusterVolumes } from "./volumes.ts";
+
+/** A member that answers. */
+export interface RunningMember {
+  readonly id: bigint;
+  /** 0 where there is no quorum. */
+  readonly leader: bigint;
+  readonly raftIndex: bigint;
+  readonly isLearner: boolean;
+  readonly hasAlarms: boolean;
+  readonly version: string;
+  /** All members; empty where there is no quorum. */
+  readonly members: readonly bigint[];
+}
+
+/** How etcd stands on a control plane. */
+export interface EtcdSight {
+  /** `empty` waits to be started or to join; `starting` may not have mounted its data yet. */
+  readonly state: "data" | "empty" | "starting";
+  readonly member?: RunningMember | undefined;
+}
+
+type Call<T> = (target: TalosTarget, signal: AbortSignal) => T;
+
+/** Calls on the data of etcd. */
+export interface EtcdDiskApi {
+  inspect(target: TalosTarget, signal: AbortSignal, greetingMs?: number): Promise<EtcdSight>;
+  /** From a member that runs. */
+  readonly snapshot: Call<AsyncIterable<Uint8Array>>;
+  /** The database file of a member that writes nothing, in the form of a snapshot. */
+  readonly copy: Call<AsyncIterable<Uint8Array>>;
+  /** Starts a new etcd from a snapshot; not when the stream throws, and never over data. */
+  recover(
+    target: TalosTarget,
+    snapshot: AsyncIterable<Uint8Array>,
+    signal: AbortSignal,
+  ): Promise<void>;
+  /** Wipes the volume that etcd is on and reboots; the configuration stays. */
+  readonly wipe: Call<Promise<void>>;
+  readonly restartKubelet: Call<Promise<void>>;
+}
+
+const DATABASE = "/var/lib/etcd/member/snap/db";
+const timeoutMs = 15_000;
+/** A machine says yes before it begins; within this time it has begun, or must be told again. */
+const BEGINS_MS = 60_000;
+const POLL_MS = 200;
+
+/** Creates the calls. */
+export function createEtcdDiskApi(visit: Visit, talos: Pick<TalosApi, "hasEtcdData">): EtcdDiskApi {
+  return {
+    inspect: async (target, signal, greetingMs) => {
+      using session = await visit(target, signal, greetingMs);
+      const { messages } = await session.machine.serviceList({}, { signal, timeoutMs });
+      const isWaiting =
+        messages[0]?.services.find(({ id }) => id === "etcd")?.state === "Preparing";
+      if (!await talos.hasEtcdData(target, { signal })) {
+        return { state: isWaiting ? "empty" : "starting" };
+      }
+      return { state: "data", member: await askMember(session, signal).catch(() => undefined) };
+    },
+    snapshot: (target, signal) =>
+      download(
+        visit,
+        target,
+        signal,
+        ({ machine }, signal) => machine.etcdSnapshot({}, { signal }),
+      ),
+    copy: (target, signal) =>
+      unpack(
+        download(visit, target, signal, ({ machine }, signal) =>
+          machine.copy({ rootPath: DATABASE }, { signal })),
+      ),
+    recover: async (target, snapshot, signal) => {
+      using session = await visit(target, signal);
+      await upload(session, snapshot, signal);
+      await session.machine.bootstrap({ recoverEtcd: true }, { signal, timeoutMs });
+      await untilBegun(() => talos.hasEtcdData(target, { signal }), signal);
+    },
+    wipe: async (target, signal) => {
+      using session = await visit(target, signal);
+      const volumes = await clusterVolumes(session.state, { signal, timeoutMs });
+      const systemPartitionsToWipe = [{
+        label: volumes.includes("ETCD") ? "ETCD" : "EPHEMERAL",
+        wipe: true,
+      }];
+      await session.machine.reset({ reboot: true, systemPartitionsToWipe }, { signal, timeoutMs });
+      const isDown = () =>
+        session.machine.version({}, { signal, timeoutMs: 2_000 }).then(() => false, () => true);
+      await untilBegun(isDown, signal);
+    },
+    restartKubelet: async (target, signal) => {
+      const session = await visit(target, signal);
+      await session.machine.serviceRestart({ id: "kubelet" }, { signal, timeoutMs: BEGINS_MS })
+        .finally(session[Symbol.dispose]);
+    },
+  };
+}
+
+type Session = Awaited<ReturnType<Visit>>;
+
+async function askMember(
+  { machine }: Session,
+  signal: AbortSignal,
+): Promise<RunningMember | undefined> {
+  const status = (await machine.etcdStatus({}, { signal, timeoutMs })).messages[0]?.memberStatus;
+  if (status === undefined) return undefined;
+  const { memberId: id, leader, raftAppliedIndex: raftIndex, isLearner, protocolVersion: version } =
+    status;
+  // A learner answers no such question.
+  const listed = leader === 0n || isLearner
+    ? undefined
+    : await machine.etcdMemberList({ queryLocal: true }, { signal, timeoutMs });
+  const members = listed?.messages[0]?.members.map(({ id }) => id) ?? [];
+  return {
+    id,
+    leader,
+    raftIndex,
+    isLearner,
+    version,
+    members,
+    hasAlarms: status.errors.length > 0,
+  };
+}
+
+async function* download(
+  visit: Visit,
+  target: TalosTarget,
+  signal: AbortSignal,
+  call: (session: Session, signal: AbortSignal) => AsyncIterable<Data>,
+): AsyncGenerator<Uint8Array<ArrayBuffer>> {
+  const session = await visit(target, signal);
+  try {
+    const messages = unlessStalled("The machine", signal, (signal) => call(session, signal));
+    for await (const { bytes, metadata } of messages) {
+      if (metadata?.error) throw new CodedError("unavailable", metadata.error);
+      yield new Uint8Array(bytes);
+    }
+  } finally {
+    session[Symbol.dispose]();
+  }
+}
+
+/** With its checksum behind it the file is a snapshot, and no check is skipped when it returns. */
+async function* unpack(packed: AsyncIterable<Uint8Array<ArrayBuffer>>): AsyncGenerator<Uint8Array> {
+  const { createTarDecoder } = await import("modern-tar");
+  const hash = createHash("sha256");
+  const entries = ReadableStream.from(packed).pipeThrough(new DecompressionStream("gzip"))
+    .pipeThrough(createTarDecoder({ strict: true }));
+  for await (const { body } of entries) {
+    for await (const chunk of body) {
+      hash.update(chunk);
+      yield chunk;
+    }
+  }
+  yield hash.digest();
+}
+
+async function upload(
+  { machine }: Session,
+  snapshot: AsyncIterable<Uint8Array>,
+  signal: AbortSignal,
+): Promise<void> {
+  // The call only knows that it was broken off.
+  let damage: unknown;
+  const pieces = async function* () {
+    try {
+      for await (const bytes of snapshot) yield { bytes };
+    } catch (error) {
+      throw damage = error;
+    }
+  };
+  await machine.etcdRecover(pieces(), { signal }).catch((error) => Promise.reject(damage ?? error));
+}
+
+async function untilBegun(hasBegun: () => Promise<boolean>, signal: AbortSignal): Promise<void> {
+  const endMs = performance.now() + BEGINS_MS;
+  while (!await hasBegun() && performance.now() < endMs) await systemClock.sleep(POLL_MS, signal);
+}

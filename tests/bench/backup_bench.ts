@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The memory of a server that backs up an etcd through the tunnel and reads it back, to MinIO where
+ * that is installed and else to a folder. Arguments: sizes in MiB.
+ *
+ * @module
+ */
+
+import { putResource } from "../../cosi/typed.ts";
+import { EtcdBackupS3Config, S3_CONFIG_ID } from "../../resources/backup/etcd_backup_s3_config.ts";
+import { CLUSTER } from "../integration/emulated_cluster.ts";
+import { ctl } from "../integration/server_process.ts";
+import { hasMinio, startBackupSite, startMinio } from "../upgrades/backup_site.ts";
+import { cpuMs, report, residentKib, sized } from "./figures.ts";
+
+await using cleanup = new AsyncDisposableStack();
+const folder = cleanup.adopt(
+  await Deno.makeTempDir(),
+  (path) => Deno.remove(path, { recursive: true }),
+);
+const minio = hasMinio() ? cleanup.use(await startMinio()) : undefined;
+const { server, cluster } = cleanup.use(await startBackupSite(1, minio ? {} : { folder }));
+if (minio) {
+  await putResource(server.state, EtcdBackupS3Config, { id: S3_CONFIG_ID, spec: minio.bucket });
+}
+report("server before a backup", await residentKib(server.pid) / 1024, "MiB");
+for (const mib of Deno.args.length > 0 ? Deno.args.map(Number) : sized([256, 1024], [16])) {
+  cluster.content.sizeBytes = mib * 2 ** 20;
+  let peakKib = 0;
+  const timer = setInterval(
+    async () => peakKib = Math.max(await residentKib(server.pid), peakKib),
+    100,
+  );
+  const beforeMs = await cpuMs(server.pid);
+  const [code, said] = await ctl(server, "cluster", "backup", CLUSTER);
+  clearInterval(timer);
+  if (code !== 0) throw new Error(said);
+  const what = `backup of ${mib} MiB to ${minio ? "S3" : "a folder"}`;
+  report(`${what}: peak memory of the server`, peakKib / 1024, "MiB");
+  report(`${what}: CPU of the server`, (await cpuMs(server.pid) - beforeMs) / 1000, "s");
+}

@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Both authorities are replaced while the server dies, machines are away, one joins, and each takes
+ * its real configuration when it likes and uses it later still. At every moment the server and all
+ * machines must trust each other. The seed repeats the choices; keys are made in real time.
+ *
+ * @module
+ */
+
+import { createHash, X509Certificate } from "node:crypto";
+import { systemClock } from "../../../base/clock.ts";
+import { clusterSecretsController } from "../../../controllers/cluster/cluster_secrets.ts";
+import { talosConfigController } from "../../../controllers/cluster/talos_config.ts";
+import { clusterMachineConfigController } from "../../../controllers/config/cluster_machine_config.ts";
+import { clusterSecretsRotationStatusController } from "../../../controllers/rotation/cluster_secrets_rotation_status.ts";
+import { secretRotationController } from "../../../controllers/rotation/secret_rotation.ts";
+import { credentialsOf } from "../../../controllers/talos/target.ts";
+import { openState } from "../../../cosi/state/core.ts";
+import { openMemoryStore } from "../../../cosi/store/memory.ts";
+import { readMachineConfig } from "../../../lab/machine_config.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
+import { ClusterTaint } from "../../../resources/cluster/cluster_taint.ts";
+import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
+import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
+import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
+import { MachineJoinConfig } from "../../../resources/link/machine_join_config.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
+import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
+import { ClusterSecretsRotationStatus } from "../../../resources/rotation/cluster_secrets_rotation_status.ts";
+import { RotateKubernetesCA } from "../../../resources/rotation/rotate_kubernetes_ca.ts";
+import { RotateTalosCA } from "../../../resources/rotation/rotate_talos_ca.ts";
+import { SecretRotation } from "../../../resources/rotation/secret_rotation.ts";
+import { TalosConfig } from "../../../resources/talos/talos_config.ts";
+import { isIssuedBy } from "../../../rpc/stream/client_certificate.ts";
+import { createTeardownPort } from "../../../server/start/teardown_port.ts";
+import { bundleOfSecrets, type Rotatable, trustedBy } from "../../../talos/config/bundle.ts";
+import type { TalosCredentials } from "../../../talos/target.ts";
+import type { SimulationResult } from "../simulation.ts";
+import { VirtualClock } from "../virtual_clock.ts";
+import { CLUSTER, firstSecrets, MortalServer } from "./mortal_server.ts";
+
+interface Party {
+  readonly issuer: string;
+  readonly trusts: string;
+}
+
+interface Member {
+  /** The hash of what it said yes to, and what that means. */
+  sha256?: string;
+  told?: Record<Rotatable, Party>;
+  /** What its services run with. */
+  uses?: Record<Rotatable, Party> | undefined;
+}
+
+type Members = Map<string, Member>;
+
+const AUTHORITIES = ["os", "k8s"] as const;
+const REST_STEPS = 300;
+
+/** Runs one seed. */
+export async function simulateRotation(seed: number, steps = 200): Promise<SimulationResult> {
+  const clock = new VirtualClock();
+  const server = new MortalServer(
+    seed,
+    clock,
+    await openState({ store: openMemoryStore(), clock }),
+  );
+  const { chance, problems, trace } = server;
+  const members: Members = new Map();
+  await begin(server, members);
+  const issuers = new Set<string>();
+  const isOver = () => server.find(ClusterTaint)?.metadata.phase !== "running";
+  const joinsAt = chance.below(60);
+  for (let at = 0; at < steps + REST_STEPS && !isOver(); at++) {
+    server.risk = at < steps ? 0.02 : 0;
+    if (at === joinsAt) await add(server, members, "w2");
+    if (server.find(ClusterSecretsRotationStatus) && members.get("c1")?.uses) {
+      await server.put(chance.pick([RotateTalosCA, RotateKubernetesCA]), CLUSTER, {});
+    }
+    for (const [id, member] of members) await live(server, id, member, at < steps);
+    await server.advance(1_000);
+    for (let turns = 0; turns < 500 && !server.isIdle; turns++) await systemClock.sleep(0);
+    for (const { issuer } of checkTrust(server, members)) issuers.add(issuer);
+  }
+  server.require(
+    isOver(),
+    `it has not ended: ${server.find(ClusterSecretsRotationStatus)?.spec.step}`,
+  );
+  server.require(issuers.size === 4, `two requests led to ${issuers.size - 2} new authorities`);
+  server.require(server.find(SecretRotation)?.spec.certs === undefined, "an old key is kept");
+  for (const [id, { told }] of members) {
+    server.require(
+      AUTHORITIES.every((name) => told?.[name].trusts === told?.[name].issuer),
+      `${id} trusts an old authority`,
+    );
+  }
+  await server.stop();
+  await server.state.close();
+  return { seed, problems, trace };
+}
+
+async function begin(server: MortalServer, members: Members): Promise<void> {
+  const { clock, chance } = server;
+  server.controllers = [
+    clusterSecretsController({ clock }),
+    talosConfigController({ clock }),
+    clusterMachineConfigController({ factoryHost: "factory.example", template: undefined }),
+    clusterSecretsRotationStatusController(),
+    secretRotationController({
+      clock,
+      teardown: createTeardownPort(server.state),
+      visit: ({ machineId, credentials }) =>
+        server.call(() => {
+          if (!takes(server, members.get(machineId)?.uses?.os, credentials)) {
+            throw new Error("refused");
+          }
+          return { [Symbol.dispose]() {} };
+        }),
+      kubernetes: {
+        health: ({ endpoints: [id = ""], authority: { crt }, accepted = "" }) =>
+          server.call(() => {
+            const { issuer = "none", trusts = "" } = members.get(id)?.uses?.k8s ?? {};
+            return {
+              isReady: trusts.includes(crt) && (crt + accepted).includes(issuer),
+              reason: "refused",
+            };
+          }),
+      },
+    }),
+  ];
+  await server.put(Cluster, CLUSTER, { talosVersion: "1.14.0", kubernetesVersion: "1.34.1" });
+  await server.put(ClusterTaint, CLUSTER, {});
+  await server.put(
+    ClusterSecret,
+    CLUSTER,
+    { data: await firstSecrets() },
+    "cluster.ClusterSecretsController",
+  );
+  await server.put(ClusterConfigVersion, CLUSTER, { version: chance.pick(["v1.12", "v1.14"]) });
+  await server.put(ClusterBootstrapStatus, CLUSTER, { bootstrapped: true });
+  await server.put(LoadBalancerConfig, CLUSTER, {
+    siderolinkEndpoint: "https://[fdae::1]:10000",
+    endpoints: ["c1", "c2"],
+  });
+  for (const id of ["c1", "c2", "w1"]) await add(server, members, id);
+}
+
+async function add(server: MortalServer, members: Members, id: string): Promise<void> {
+  members.set(id, {});
+  await server.put(MachineJoinConfig, id, { config: { config: "debug: false" } });
+  await server.put(MachineConfigGenOption, id, {
+    installImage: { talosVersion: "v1.14.0", platform: "metal", schematicId: "s" },
+  });
+  await server.put(MachineInstallDiskStatus, id, { disk: "/dev/vda" });
+  await server.put(ClusterMachineConfigPatch, id, {});
+  await server.addMachine(id);
+}
+
+async function live(
+  server: MortalServer,
+  id: string,
+  member: Member,
+  mayLeave: boolean,
+): Promise<void> {
+  const { chance } = server;
+  const connected = !mayLeave ||
+    chance.happens(server.find(Machine, id)?.spec.connected ? 0.98 : 0.2);
+  await server.put(Machine, id, { connected });
+  const { data, generationError = "" } = server.find(ClusterMachineConfig, id)?.spec ?? {};
+  server.require(generationError === "", generationError);
+  if (!connected || !data?.length || chance.happens(0.5)) return;
+  const sha256 = createHash("sha256").update(data).digest("hex");
+  if (sha256 === member.sha256) member.uses = member.told;
+  else {
+    server.note(`${id} is told ${server.find(ClusterSecretsRotationStatus)?.spec.status}`);
+    const { facts: { osCa, acceptedOsCas, kubernetesCa }, trustedKubernetesCas } =
+      readMachineConfig(new TextDecoder().decode(data));
+    server.require(id.startsWith("c") || !osCa?.key && !kubernetesCa?.key, "a worker has a key");
+    member.sha256 = sha256;
+    member.told = {
+      os: { issuer: osCa?.crt ?? "none", trusts: [osCa?.crt, ...acceptedOsCas].join("") },
+      k8s: { issuer: kubernetesCa?.crt ?? "none", trusts: trustedKubernetesCas },
+    };
+  }
+  // A kubelet that restarts shows in readiness; nothing but a call shows what an API runs with.
+  await server.put(ClusterMachineStatus, id, {
+    ready: id.startsWith("c") || member.uses === member.told,
+  });
+  await server.put(ClusterMachineConfigStatus, id, { clusterMachineConfigSha256: sha256 });
+}
+
+function takes({ clock }: MortalServer, machine?: Party, client?: TalosCredentials): boolean {
+  return machine !== undefined && client !== undefined && client.ca.includes(machine.issuer) &&
+    isIssuedBy(new X509Certificate(client.crt), machine.trusts, clock.nowMs());
+}
+
+/** Returns all parties. */
+function checkTrust(server: MortalServer, members: Members): Party[] {
+  const [secrets, config] = [server.find(ClusterSecret), server.find(TalosConfig)];
+  if (secrets === undefined || config === undefined) return [];
+  const bundle = bundleOfSecrets(secrets.spec);
+  const running = [...members.values()].flatMap(({ uses }) => uses ?? []);
+  server.require(
+    running.every(({ os }) => takes(server, os, credentialsOf(config))),
+    "the server is locked out",
+  );
+  return AUTHORITIES.flatMap((name) => {
+    const own = { issuer: bundle.certs[name].crt, trusts: trustedBy(bundle, name) };
+    const all = [own, ...running.map((uses) => uses[name])];
+    server.require(
+      all.every((a) => all.every((b) => a.trusts.includes(b.issuer))),
+      `not all trust each other's ${name} authority`,
+    );
+    return all;
+  });
+}

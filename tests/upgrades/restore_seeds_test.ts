@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual } from "node:assert/strict";
+import { simulateUntil } from "../simulation/simulate.ts";
+
+for (const [name, runs] of [["restore", 100], ["rotation", 5]] as const) {
+  Deno.test(`${runs} simulated ${name}s end well although the server dies at any step`, async () => {
+    const seed = Math.floor(Math.random() * 2 ** 31);
+    // Said beforehand, so that a hang can be replayed too.
+    Deno.stderr.writeSync(new TextEncoder().encode(`${name}s from seed ${seed}\n`));
+    deepStrictEqual(await simulateUntil(name, seed, { deadlineMs: Infinity, runs }), {
+      runs,
+      failure: undefined,
+    });
+  });
+}

@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import {
+  deepStrictEqual,
+  match,
+  notStrictEqual,
+  ok,
+  rejects,
+  strictEqual,
+} from "node:assert/strict";
+import { findResource } from "../../cosi/typed.ts";
+import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
+import { RotateKubernetesCA } from "../../resources/rotation/rotate_kubernetes_ca.ts";
+import { readMachineConfig } from "../../lab/machine_config.ts";
+import { buildGo, hasProgram } from "../compat/lab_server.ts";
+import { CLUSTER, isReady } from "../integration/emulated_cluster.ts";
+import { createResource } from "../integration/server_process.ts";
+import { type BackupSite, startBackupSite } from "./backup_site.ts";
+
+/** The one authority of each kind that all machines have, and nothing beside it. */
+function authorities({ controlPlanes, worker }: BackupSite): Record<string, string | undefined> {
+  const [first = {}, ...others] = [worker, ...controlPlanes].map(({ config = "" }) => {
+    const { facts, trustedKubernetesCas } = readMachineConfig(config);
+    deepStrictEqual([facts.acceptedOsCas, trustedKubernetesCas], [[], facts.kubernetesCa?.crt]);
+    return { "talos-ca": facts.osCa?.crt, "kubernetes-ca": trustedKubernetesCas };
+  });
+  for (const other of others) deepStrictEqual(other, first);
+  return first;
+}
+
+async function rotatesByStockClient(site: BackupSite): Promise<void> {
+  const home = await Deno.makeTempDir();
+  const boots = () => [site.worker, ...site.controlPlanes].map(({ bootId }) => bootId);
+  const booted = boots();
+  try {
+    await buildGo("omnictl", `${home}/omnictl`);
+    for (const authority of ["talos-ca", "kubernetes-ca"]) {
+      const before = authorities(site);
+      const { code, stdout, stderr } = await new Deno.Command(`${home}/omnictl`, {
+        args: ["cluster", "secret", "rotate", authority, "-n", CLUSTER, "--wait", "-t", "2m"],
+        env: {
+          OMNI_ENDPOINT: `http://127.0.0.1:${site.server.apiPort}`,
+          OMNICONFIG: `${home}/config`,
+          HOME: home,
+        },
+      }).output();
+      const said = new TextDecoder().decode(stdout) + new TextDecoder().decode(stderr);
+      strictEqual(code, 0, said);
+      match(said, /is completed/);
+      const after = authorities(site);
+      deepStrictEqual(Object.keys(after).filter((name) => after[name] !== before[name]), [
+        authority,
+      ]);
+    }
+    deepStrictEqual(boots(), booted);
+  } finally {
+    await Deno.remove(home, { recursive: true });
+  }
+}
+
+async function waitsAndGoesOn(site: BackupSite): Promise<void> {
+  const { server: { state }, worker } = site;
+  const before = authorities(site);
+  const status = async () =>
+    (await findResource(state, ClusterSecretsRotationStatus, CLUSTER))?.spec;
+  await worker.powerOff();
+  await site.run(0, "rotate", "Talos", "--no-wait");
+  await site.until(
+    "the worker is named",
+    async () => (await status())?.step.includes(worker.uuid) === true,
+  );
+  await rejects(createResource(state, RotateKubernetesCA, CLUSTER, {}), /is in a rotation/);
+  worker.powerOn();
+  await site.until(
+    "a control plane has the new authority",
+    () =>
+      site.controlPlanes.some(({ config = "" }) =>
+        readMachineConfig(config).facts.osCa?.crt !== before["talos-ca"]
+      ),
+  );
+  await site.kill();
+  await site.until("the rotation has ended", async () => (await status())?.status === "");
+  notStrictEqual(authorities(site)["talos-ca"], before["talos-ca"]);
+  ok(!site.server.logLines.join().includes("PRIVATE KEY"));
+}
+
+Deno.test("authorities are replaced in a cluster that runs", async (t) => {
+  await using site = await startBackupSite(3, {});
+  if (
+    !await t.step(
+      "a machine that is off is named, and a killed server goes on",
+      () => waitsAndGoesOn(site),
+    )
+  ) return;
+  await t.step({
+    name: "the stock client waits for each, and nobody reboots (needs Go)",
+    ignore: !hasProgram("go", "version"),
+    fn: () => rotatesByStockClient(site),
+  });
+  await t.step("a worker that reboots gets a certificate and is followed", async () => {
+    const { worker, server } = site;
+    await worker.powerOff();
+    const watches = worker.calls.get("State/Watch");
+    worker.powerOn();
+    await site.until(
+      "it is followed",
+      async () =>
+        worker.calls.get("State/Watch") !== watches && worker.view().isReady &&
+        await isReady(server.state),
+    );
+  });
+});
