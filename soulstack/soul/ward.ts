@@ -8,11 +8,11 @@
  */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import type { FromKeeper, FromSoulSchema } from "../../proto/gen/soul/keeper_pb.ts";
+import { type FromKeeper, type FromSoulSchema, RunStatus } from "../../proto/gen/soul/keeper_pb.ts";
 
 export type Told = MessageInitShape<typeof FromSoulSchema>;
 
-/** A stream keeps its order, so only a faulty Keeper repeats a request after its receipt. */
+/** A request comes again after its receipt only where the database has lost its last writes. */
 const MAX_SETTLED = 1000;
 
 export class Ward {
@@ -55,6 +55,12 @@ export class Ward {
         this.#settled.delete(this.#settled.values().next().value ?? "");
       }
       return false;
+    }
+    // An end without events locks the run, which silence would leave waiting.
+    if (this.#settled.has(name)) {
+      this.tell({
+        payload: { case: "runResult", value: { applyId, passage, status: RunStatus.FAILED } },
+      });
     }
     if (this.#open.has(name) || this.#settled.has(name)) return false;
     this.#open.set(name, { applyId, passage, attempt: payload.value.attempt, answers: [] });

@@ -11,7 +11,7 @@
  */
 
 import { deepStrictEqual, match, strictEqual } from "node:assert";
-import { existsSync, readdirSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { compile } from "../../scripts/compile.ts";
 import { ROOT } from "../../scripts/tree.ts";
@@ -19,8 +19,8 @@ import { MANIFEST, member, noop, play, scenario } from "../../soulstack/destiny/
 import { runProgram } from "../install/run_program.ts";
 import { writeFiles } from "../write_files.ts";
 import { median, report, sized } from "./figures.ts";
+import { installPeer } from "./keeper_peers.ts";
 
-const ANSIBLE = "2.19.15";
 const ROUNDS = sized(5, 1);
 
 /** Each task as we write it and as Ansible does; `@` is the folder that they work in. */
@@ -78,15 +78,6 @@ function contentOf(folder: string): unknown[] {
     const { mode, isFile } = Deno.statSync(join(folder, name));
     return [name, mode, isFile && Deno.readTextFileSync(join(folder, name))];
   });
-}
-
-async function installAnsible(): Promise<string> {
-  const home = join(ROOT, `dist/ansible-${ANSIBLE}`);
-  if (!existsSync(`${home}/bin/ansible-playbook`)) {
-    await runProgram("python3", ["-m", "venv", home]);
-    await runProgram(`${home}/bin/pip`, ["install", "--quiet", `ansible-core==${ANSIBLE}`]);
-  }
-  return `${home}/bin`;
 }
 
 async function measureApply(program: string, ansible: string, cwd: string): Promise<void> {
@@ -168,7 +159,7 @@ const folder = await Deno.makeTempDir();
 try {
   const program = join(folder, "batuta");
   const [ansible] = await Promise.all([
-    installAnsible(),
+    installPeer("ansible"),
     compile({ main: join(ROOT, "main.ts"), out: program, way: "pack" }),
   ]);
   await measureApply(program, ansible, folder);

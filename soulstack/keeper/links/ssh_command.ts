@@ -23,18 +23,19 @@ function quoted(text: string): string {
 export function remoteCommand(soulPath: string, keeps: boolean): string {
   const installed = `"$1" ${basename(soulPath) === "soul" ? "" : "soul "}apply`;
   const script = [
-    `case " $("$1" version 2>/dev/null </dev/null) " in *" ${VERSION} "*) echo; echo ${MARK} present; exec ${installed};; esac`,
     "set -e",
     'd=$(mktemp -d "${TMPDIR:-/var/tmp}/soul.XXXXXXXX")',
     `trap 'rm -rf "$d"' EXIT`,
     "trap exit HUP INT TERM PIPE",
+    // The runtime keeps caches, which have to go with the folder.
+    'export TMPDIR="$d" DENO_DIR="$d"',
+    `case " $("$1" version 2>/dev/null </dev/null) " in *" ${VERSION} "*) echo; echo ${MARK} present; ${installed}; exit;; esac`,
     `echo; echo ${MARK} $(uname -sm)`,
     "read -r size",
     'head -c "$size" | gzip -d >"$d/batuta"',
     'chmod 755 "$d/batuta"',
     ...keeps ? ['cp "$d/batuta" "$1.$$"', 'mv -f "$1.$$" "$1"'] : [],
-    // The runtime keeps caches, which have to go with the folder.
-    'TMPDIR="$d" DENO_DIR="$d" "$d/batuta" soul apply',
+    '"$d/batuta" soul apply',
   ];
   return `exec sh -c ${quoted(script.join("; "))} soul ${quoted(soulPath)}`;
 }

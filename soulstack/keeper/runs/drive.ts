@@ -40,7 +40,7 @@ export class Drive {
   #offlineSince = new Map<string, number>();
   #troubledSinceMs: number | undefined;
   #waiting = "";
-  #isCancelled = false;
+  #cancelledMs = Infinity;
 
   constructor(fleet: Fleet, run: string) {
     this.#fleet = fleet;
@@ -54,8 +54,12 @@ export class Drive {
     return this.#lease.epoch > 0;
   }
 
+  get #isCancelled(): boolean {
+    return this.#cancelledMs < Infinity;
+  }
+
   cancel(): void {
-    this.#isCancelled = true;
+    this.#cancelledMs = Math.min(this.#cancelledMs, performance.now());
     this.bell.ring();
   }
 
@@ -198,11 +202,17 @@ export class Drive {
     await driver.giveUp(awayFor(timings.offline, "it was not sent"), "unsent");
     await driver.giveUp(
       awayFor(
-        this.#isCancelled ? timings.offline : timings.lost,
+        timings.lost,
         "nobody can tell how far it came",
       ),
       "orphaned",
     );
+    if (nowMs - this.#cancelledMs >= timings.offline) {
+      await driver.giveUp(
+        new Map(driver.busy.map((sid) => [sid, "the agent has not confirmed the cancel"])),
+        "orphaned",
+      );
+    }
     await this.#note(
       away.length > 0
         ? `waiting for offline agents: ${named(away)}`

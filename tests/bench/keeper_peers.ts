@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Ansible and Salt from PyPI, set up to write the same files as a Keeper's hosts, all on loopback.
+ *
+ * @module
+ */
+
+import { existsSync } from "node:fs";
+import { userInfo } from "node:os";
+import { freePort } from "../../base/child.ts";
+import { ROOT } from "../../scripts/tree.ts";
+import { runProgram } from "../install/run_program.ts";
+import type { Stack } from "../keeper/harness.ts";
+import { startProcess } from "../keeper/processes.ts";
+import type { startSshd } from "../keeper/sshd.ts";
+
+/** Each host gets `out/SID.NAME` with its SID in it. */
+export const FILES = ["one", "two"];
+
+/** Gives the folder of its programs. */
+export async function installPeer(name: "ansible" | "salt"): Promise<string> {
+  const [project, version] = name === "salt" ? ["salt", "3008.4"] : ["ansible-core", "2.19.15"];
+  const home = `${ROOT}/dist/${name}-${version}`;
+  if (!existsSync(`${home}/bin/${name}`)) {
+    await runProgram("python3", ["-m", "venv", home]);
+    await runProgram(`${home}/bin/pip`, ["install", "--quiet", `${project}==${version}`]);
+  }
+  return `${home}/bin`;
+}
+
+/** With pipelining, one connection a host, ten forks and no gathering of facts. */
+export async function prepareAnsible(
+  { folder }: Stack,
+  sshd: Awaited<ReturnType<typeof startSshd>>,
+  sids: readonly string[],
+): Promise<() => Promise<unknown>> {
+  const bin = await installPeer("ansible");
+  const tasks = FILES.map((name) => ({
+    lineinfile: {
+      path: `${folder}/out/{{ inventory_hostname }}.${name}`,
+      line: "{{ inventory_hostname }}",
+      create: true,
+    },
+  }));
+  await Deno.writeTextFile(
+    `${folder}/play.yml`,
+    JSON.stringify([{ hosts: "all", gather_facts: false, tasks }]),
+  );
+  await Deno.writeTextFile(
+    `${folder}/known`,
+    `@cert-authority * ${await Deno.readTextFile(`${sshd.folder}/ca.pub`)}`,
+  );
+  const env = {
+    LC_ALL: "C.UTF-8",
+    ANSIBLE_PIPELINING: "1",
+    ANSIBLE_HOME: `${folder}/ansible`,
+    ANSIBLE_SSH_CONTROL_PATH_DIR: folder,
+    ANSIBLE_REMOTE_TMP: sshd.home,
+    ANSIBLE_PYTHON_INTERPRETER: `${bin}/python`,
+    ANSIBLE_SSH_ARGS:
+      `-F ${sshd.folder}/config -p ${sshd.target.ssh_port} -i ${sshd.folder}/user -o UserKnownHostsFile=${folder}/known -o ControlMaster=auto -o ControlPersist=20s`,
+  };
+  const play = (...more: string[]) =>
+    runProgram(`${bin}/ansible-playbook`, ["-f10", "-i", `${sids},`, "play.yml", ...more], {
+      cwd: folder,
+      env,
+    });
+  await play("--syntax-check");
+  return play;
+}
+
+/** A master with connected minions. */
+export async function startSalt(stack: Stack, sids: readonly string[]) {
+  const [bin, home, publish_port, ret_port] = [
+    await installPeer("salt"),
+    `${stack.folder}/salt`,
+    freePort(),
+    freePort(),
+  ];
+  const start = (kind: string, id: string, keys: object) => {
+    const root_dir = `${home}/${id}`;
+    Deno.mkdirSync(root_dir, { recursive: true });
+    Deno.writeTextFileSync(
+      `${root_dir}/${kind}`,
+      JSON.stringify({
+        id,
+        root_dir,
+        publish_port,
+        user: userInfo().username,
+        log_level: "info",
+        enable_fqdns_grains: false,
+        metadata_server_grains: false,
+        ...keys,
+      }),
+    );
+    const process = startProcess(stack, [
+      `${bin}/salt-${kind}`,
+      "-c",
+      root_dir,
+      ...kind === "minion" ? ["--disable-keepalive"] : [],
+    ]);
+    // Killed, it would leave its workers behind.
+    stack.defer(async () => void await process.end("SIGTERM"));
+    return process;
+  };
+  const master = start("master", "master", {
+    interface: "127.0.0.1",
+    ret_port,
+    auto_accept: true,
+    file_roots: { base: [`${home}/states`] },
+  });
+  Deno.mkdirSync(`${home}/states`);
+  Deno.writeTextFileSync(
+    `${home}/states/files.sls`,
+    FILES.map((name) =>
+      `${stack.folder}/out/{{ grains.id }}.${name}:\n  file.managed:\n  - contents: {{ grains.id }}\n`
+    ).join(""),
+  );
+  const minions = sids.map((sid) =>
+    start("minion", sid, { master: "127.0.0.1", master_port: ret_port })
+  );
+  for (const { says } of minions) await says(/ready to receive requests/);
+  return {
+    pids: minions.map(({ child }) => child.pid),
+    apply: () =>
+      runProgram(`${bin}/salt`, ["-c", `${home}/master`, "-t", "60", "*", "state.apply", "files"]),
+    stop: () => Promise.all([master, ...minions].map(({ end }) => end("SIGTERM"))),
+  };
+}

@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, ok, strictEqual } from "node:assert";
+import { existsSync } from "node:fs";
+import {
+  enrol,
+  GATE,
+  serviceFiles,
+  shell,
+  soulDocument,
+  standing,
+  startAgent,
+  succeeds,
+  until,
+  untilOnline,
+} from "./agents.ts";
+import { stackTest } from "./harness.ts";
+import { postRun, startKeeperProcess } from "./processes.ts";
+
+const SIDS = ["a.test", "b.test", "c.test", "d.test"];
+
+const IMPATIENT = {
+  timings: { lease: "2s", look: "200ms" },
+  postgres: { timeout: "3s", pool: { max: 8 } },
+  redis: { timeout: "1s" },
+  vault: { timeout: "2s" },
+};
+
+/** Its last task needs a secret that can only be read in the middle of the run. */
+function filesIn(folder: string) {
+  const tasks = [
+    shell("gate", folder, GATE.replace("$I.go", "${ input.round }.go")),
+    shell("one", folder, 'echo 1 >>"$I.$H"; printf late', { register: "one" }),
+    shell("two", folder, `echo \${ vault('secret/' + register.one.stdout + '#word') } >>"$I.$H"`, {
+      serial: 1,
+    }),
+  ];
+  return serviceFiles({
+    go: {
+      create: true,
+      input: { round: { type: "string" } },
+      tasks,
+      state_changes: [{ set: "done", value: true }],
+    },
+  });
+}
+
+stackTest("S57: runs end well, each task done once, while", async (stack, t) => {
+  const { folder, sql, services, logs } = stack;
+  services.vault.secrets.set("secret/late", { word: "second" });
+  await stack.register("app", filesIn(folder));
+  await sql`update services set refresh = '1h'`;
+  const { fleet, url } = await stack.startKeeper("stays", IMPATIENT);
+  let victim = await startKeeperProcess(stack, "victim", IMPATIENT);
+  for (const [index, sid] of SIDS.entries()) {
+    await enrol(stack, fleet, sid);
+    startAgent(
+      stack,
+      soulDocument(stack, sid, index % 2 ? [fleet.ports] : [victim.ports, fleet.ports], {
+        failback: { interval: "300ms" },
+      }),
+    );
+  }
+  const drivenBy = async (kid: string) =>
+    (await sql`select from runs where status = 'applying' and driver like ${`${kid} %`}`).count;
+  const applying = () => drivenBy("%");
+
+  /** The fault strikes when the first hosts have passed the gate. */
+  const underLoad = async (round: string, count: number, fault: () => Promise<unknown>) => {
+    await until("the last fault is over", async () => {
+      const isReady = await fetch(`${victim.url}/readyz`).then((reply) =>
+        reply.text().then(() => reply.ok)
+      );
+      return isReady &&
+        await fleet.redis.exists("keeper:instance:stays", "keeper:instance:victim").catch(() =>
+            0
+          ) === 2;
+    });
+    await untilOnline(fleet, ...SIDS);
+    await until(
+      "both have agents",
+      async () => await fleet.redis.get("soul:a.test:lock") === "victim",
+    );
+    const runs: { name: string; sids: string[]; run: string | undefined }[] = [];
+    while (runs.length < count || await drivenBy("victim") === 0 || await drivenBy("stays") === 0) {
+      const [name, sids] = [`${round}-${runs.length}`, SIDS.slice(runs.length % 3).slice(0, 2)];
+      const run = await postRun(stack, runs.length % 2 ? url : victim.url, "incarnations", {
+        name,
+        service: "app",
+        input: { round },
+        hosts: sids.map((sid) => ({ sid })),
+      });
+      runs.push({ name, sids, run });
+      if (runs.length >= count) {
+        await until("all have a driver", async () => await applying() === runs.length);
+      }
+    }
+    await until(
+      "a host works",
+      () => runs.some(({ name, sids }) => existsSync(`${folder}/${name}.${sids[0]}.began`)),
+    );
+    Deno.writeTextFileSync(`${folder}/${round}.go`, "");
+    if (count > 10) {
+      await until(
+        "some are half done",
+        () => runs.some(({ name, sids }) => existsSync(`${folder}/${name}.${sids[0]}`)),
+      );
+    }
+    logs.length = 0;
+    await fault();
+    for (const { name, sids, run } of runs) {
+      await succeeds(stack, run);
+      deepStrictEqual(await standing(stack, name), ["ready", { done: true }]);
+      for (const path of sids.map((sid) => `${folder}/${name}.${sid}`)) {
+        strictEqual(
+          Deno.readTextFileSync(`${path}.began`) + Deno.readTextFileSync(path),
+          "\n1\nsecond\n",
+        );
+      }
+    }
+  };
+  const logged = (text: string) =>
+    until(`the log says "${text}"`, () => logs.some((line) => line.includes(text)));
+
+  for (let turn = 0; turn < Number(Deno.env.get("ROUNDS") ?? 1); turn++) {
+    if (turn > 0) {
+      victim = await startKeeperProcess(stack, "victim", {
+        ...IMPATIENT,
+        listen: { grpc: { event_stream: { addr: `127.0.0.1:${victim.ports.eventStream}` } } },
+      });
+    }
+    for (const name of ["postgres", "redis", "vault"] as const) {
+      for (const [harm, heal] of [["kill", "start"], ["freeze", "thaw"]] as const) {
+        await t.step(
+          `${name} is ${harm === "kill" ? "killed and restarted" : "frozen"}`,
+          () =>
+            underLoad(`${name}-${harm}-${turn}`, 6, async () => {
+              await services[name][harm]();
+              await logged(
+                name === "vault"
+                  ? "run interrupted"
+                  : name === "redis" || harm === "kill"
+                  ? "has lost PostgreSQL or Redis"
+                  : "not renewed",
+              ).finally(() => services[name][heal]());
+              await until("PostgreSQL answers", () => sql`select 1`.catch(() => false));
+            }),
+        );
+      }
+    }
+    await t.step(
+      "a Keeper is frozen beyond its leases, and wakes",
+      () =>
+        underLoad(`frozen-${turn}`, 6, async () => {
+          victim.child.kill("SIGSTOP");
+          await logged("run taken over").finally(() => victim.child.kill("SIGCONT"));
+        }),
+    );
+    await t.step(
+      "S2 S3: one of two Keepers is killed in the middle of 50 runs",
+      () =>
+        underLoad(`killed-${turn}`, 50, async () => {
+          ok((await victim.end("SIGKILL")).signal, "it had ended by itself");
+          await logged("run taken over");
+        }),
+    );
+  }
+});

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Keepers and agents as processes, which can be killed and measured.
+ *
+ * @module
+ */
+
+import { ok } from "node:assert";
+import { PERMISSIONS } from "../../scripts/npm/flags.js";
+import { ROOT } from "../../scripts/tree.ts";
+import { endChild } from "../child_process.ts";
+import { until } from "./agents.ts";
+import type { Stack } from "./harness.ts";
+
+/** The program, from its sources. */
+export const FROM_SOURCES = [
+  Deno.execPath(),
+  "run",
+  "--quiet",
+  `--config=${ROOT}/deno.json`,
+  ...PERMISSIONS,
+  `${ROOT}/main.ts`,
+];
+
+/** It is killed with the stack at the latest. */
+export function startProcess(
+  stack: Stack,
+  [program = "", ...args]: readonly string[],
+  env: Record<string, string> = {},
+) {
+  const child = new Deno.Command(program, {
+    args,
+    env,
+    stdin: "null",
+    stdout: "null",
+    stderr: "piped",
+  }).spawn();
+  let [said, hasEnded] = ["", false];
+  const read = child.stderr.pipeThrough(new TextDecoderStream()).pipeTo(
+    new WritableStream({ write: (text) => void (said += text) }),
+  ).then(() => hasEnded = true);
+  const end = async (signal: Deno.Signal) =>
+    (await Promise.all([endChild(child, signal), read]))[0];
+  stack.defer(async () => void await end("SIGKILL"));
+  const says = (pattern: RegExp) =>
+    until(`${program} says ${pattern}`, () => {
+      ok(!hasEnded || pattern.test(said), said);
+      return pattern.exec(said);
+    });
+  return { child, end, says };
+}
+
+/** Has the instance at `url` start a run, which it then drives unless another is quicker. */
+export async function postRun(
+  { token }: Stack,
+  url: string,
+  path: string,
+  body: object,
+): Promise<string> {
+  const reply = await fetch(`${url}/v1/${path}`, {
+    method: "POST",
+    headers: { authorization: `Bearer ${token}`, "content-type": "application/json" },
+    body: JSON.stringify(body),
+  });
+  const { apply_id, detail } = await reply.json();
+  ok(reply.ok, detail);
+  return apply_id;
+}
+
+export async function startKeeperProcess(
+  stack: Stack,
+  kid: string,
+  overrides: object,
+  program = FROM_SOURCES,
+) {
+  const file = `${stack.folder}/${kid}.yml`;
+  await Deno.writeTextFile(file, stack.document(kid, overrides));
+  const process = startProcess(stack, [...program, "keeper", "run", "--config", file]);
+  const [, bootstrap, eventStream, url = ""] = await process.says(
+    /":(\d+) :(\d+)".*"(http:[^"]+)","msg":"keeper started/s,
+  );
+  return {
+    ...process,
+    url,
+    ports: { bootstrap: Number(bootstrap), eventStream: Number(eventStream) },
+  };
+}

@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert";
+import { existsSync, readdirSync } from "node:fs";
+import { freePort, startChild } from "../../base/child.ts";
+import { compile } from "../../scripts/compile.ts";
+import { ROOT } from "../../scripts/tree.ts";
+import { parseKeeperConfig } from "../../soulstack/keeper/config/config.ts";
+import { registerHost } from "../../soulstack/keeper/hosts/registry.ts";
+import { createIncarnation } from "../../soulstack/keeper/incarnations/create.ts";
+import { cancelRun, runScenario } from "../../soulstack/keeper/incarnations/operate.ts";
+import { Ssh } from "../../soulstack/keeper/links/ssh.ts";
+import { pushDestiny } from "../../soulstack/keeper/push/apply.ts";
+import { jsonb } from "../../soulstack/keeper/store/records.ts";
+import { openVault } from "../../soulstack/keeper/vault/vault.ts";
+import { hasProgram, runProgram } from "../install/run_program.ts";
+import {
+  addHost,
+  ADMIN,
+  BRISK,
+  ended,
+  GATE,
+  serviceFiles,
+  shell,
+  succeeds,
+  until,
+} from "./agents.ts";
+import { stackTest } from "./harness.ts";
+import { HAS_SSHD, startSshd } from "./sshd.ts";
+
+stackTest("hosts behind a real sshd", async (stack, t) => {
+  if (!HAS_SSHD) return void await t.step({ name: "needs sshd", ignore: true, fn() {} });
+  const { folder, sql } = stack;
+  const [executable, sshd] = [`${folder}/batuta`, await startSshd(stack)];
+  await compile({ main: `${ROOT}/main.ts`, out: executable, way: "pack" });
+  const start = (kid: string, keep: boolean) =>
+    stack.startKeeper(kid, { ...BRISK, push: { ...sshd.push, executable, keep } });
+  const first = await start("one", false);
+  let { fleet } = first;
+  const path = `${folder}/out/\${ soulprint.self.sid }`;
+  const tasks = [
+    {
+      name: "folder",
+      module: "core.directory.present",
+      params: { path, parents: true },
+      register: "made",
+    },
+    {
+      name: "file",
+      module: "core.file.present",
+      params: { path: "${ register.made.path }/motd", content: "hello\n" },
+    },
+  ];
+  await stack.register(
+    "app",
+    serviceFiles({
+      go: { create: true, tasks },
+      slow: { create: true, tasks: [shell("gate", folder, GATE)] },
+    }),
+  );
+  await stack.commit("motd", {
+    "destiny.yml": "name: motd",
+    "tasks/main.yml": JSON.stringify(tasks),
+  }, "v1");
+  await sql`insert into settings (key, value) values ('default_destiny_source', ${`file://${folder}/git/{name}`})`;
+  await addHost(stack, fleet, "a.test");
+  for (const sid of ["b.test", "c.test", "stranger.test"]) {
+    await registerHost(fleet, ADMIN, { sid, transport: "ssh" });
+  }
+  await sql`update souls set ssh_target = ${jsonb(sql, sshd.target)}`;
+  const create = (name: string, create_scenario: string) =>
+    createIncarnation(fleet, ADMIN, {
+      name,
+      service: "app",
+      create_scenario,
+      hosts: [{ sid: "a.test" }],
+    });
+  const push = (...inventory: string[]) =>
+    pushDestiny(fleet, ADMIN, { destiny: "motd@v1", inventory });
+  const began = (name: string) =>
+    until("the task runs", () => existsSync(`${folder}/${name}.a.test.began`));
+
+  await t.step(
+    "S9 S27 S29 S30 S31 S32: the same plan by agent and by SSH gives the same events, and leaves nothing",
+    async () => {
+      const eventsOf = async (run = "") => {
+        await succeeds(stack, run);
+        return [
+          ...await sql`select name, status, notes, diff from task_results where run = ${run} order by id`,
+        ];
+      };
+      const pulled = await eventsOf(await create("site", "go"));
+      Deno.removeSync(`${folder}/out`, { recursive: true });
+      await sql`update souls set transport = 'ssh'`;
+      await until(
+        "its stream is ended",
+        async () => (await fleet.presence.online(["a.test"])).size === 0,
+      );
+      deepStrictEqual(await eventsOf(await runScenario(fleet, ADMIN, "site", "go")), pulled);
+      strictEqual(Deno.readTextFileSync(`${folder}/out/a.test/motd`), "hello\n");
+      strictEqual(
+        (await sql`select from run_hosts where sid = 'a.test' and status = 'success'`).count,
+        2,
+      );
+      deepStrictEqual([readdirSync(sshd.home), existsSync(sshd.target.soul_path)], [[], false]);
+      doesNotMatch(await runProgram("ps", ["-eww", "-o", "args"]), new RegExp(`${sshd.home}/soul`));
+    },
+  );
+  await t.step(
+    "a run is cancelled over SSH, and the executable stays where that is asked for",
+    async () => {
+      await first.close();
+      ({ fleet } = await start("two", true));
+      const run = await create("cancelled", "slow") ?? "";
+      await began("cancelled");
+      await cancelRun(fleet, ADMIN, run);
+      strictEqual((await ended(stack, run)).hosts, "cancelled");
+      deepStrictEqual([readdirSync(sshd.home), existsSync(sshd.target.soul_path)], [[], true]);
+      Deno.removeSync(executable);
+    },
+  );
+  await t.step(
+    "a push goes on beside a host that fails and one whose key is not trusted",
+    async () => {
+      Deno.writeTextFileSync(`${folder}/out/b.test`, "in the way");
+      const end = await ended(stack, await push("B.test", "c.test", "c.test", "stranger.test"));
+      deepStrictEqual([end.status, end.hosts], ["partial_failed", "failed success failed"]);
+      ok(existsSync(`${folder}/out/c.test/motd`));
+      match(
+        (await ended(stack, await push("stranger.test"))).error,
+        /Host key verification failed.*known_hosts_file/,
+      );
+      await rejects(push("nobody.test"), /not registered/);
+      deepStrictEqual(readdirSync(sshd.home), []);
+    },
+  );
+  await t.step({
+    name: "a certificate of Vault's SSH engine opens a host whose key is pinned (needs vault)",
+    ignore: !hasProgram("vault"),
+    async fn() {
+      const [address, token, read] = [
+        `127.0.0.1:${freePort()}`,
+        crypto.randomUUID(),
+        (name: string) => Deno.readTextFileSync(`${sshd.folder}/${name}`),
+      ];
+      stack.defer(
+        startChild("vault", [
+          "server",
+          "-dev",
+          `-dev-listen-address=${address}`,
+          `-dev-root-token-id=${token}`,
+        ], { env: { HOME: folder }, endsBy: "KILL" }).close,
+      );
+      Deno.writeTextFileSync(`${folder}/known hosts`, `stranger.test ${read("host.pub")}`);
+      const config = parseKeeperConfig(
+        stack.document("any", {
+          vault: { addr: `http://${address}`, token },
+          push: {
+            ssh_config_file: sshd.push.ssh_config_file,
+            known_hosts_file: `${folder}/known hosts`,
+            identities: { default: { vault_mount: "ssh", vault_role: "push" } },
+          },
+        }),
+      );
+      const vault = await until(
+        "Vault serves",
+        () => openVault(config.vault, stack.log).catch(() => undefined),
+      );
+      stack.defer(() => vault.close());
+      await vault.call("POST", "sys/mounts/ssh", { type: "ssh" });
+      await vault.call("POST", "ssh/config/ca", {
+        private_key: read("ca"),
+        public_key: read("ca.pub"),
+      });
+      await vault.call("POST", "ssh/roles/push", {
+        key_type: "ca",
+        allow_user_certificates: true,
+        allowed_users: sshd.target.ssh_user,
+      });
+      const { messages, close } = await new Ssh({ ...fleet, vault, config }).visit(
+        "stranger.test",
+        sshd.target,
+        fleet.signal,
+      );
+      close();
+      await rejects(Array.fromAsync(messages), /ssh ended with code 0/);
+    },
+  });
+  await t.step("a task whose Keeper goes away is not sent again by the next", async () => {
+    const run = await create("cut", "slow");
+    await began("cut");
+    const stopped = fleet.stop();
+    Deno.writeTextFileSync(`${folder}/cut.go`, "");
+    await Promise.all([stopped, start("three", false)]);
+    strictEqual((await ended(stack, run)).hosts, "orphaned");
+    strictEqual(Deno.readTextFileSync(`${folder}/cut.a.test.began`), "\n");
+  });
+});

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * An SSH server on loopback with keys of its own, behind which every name is this machine.
+ *
+ * @module
+ */
+
+import { existsSync } from "node:fs";
+import { userInfo } from "node:os";
+import { freePort } from "../../base/child.ts";
+import { runProgram } from "../install/run_program.ts";
+import type { Stack } from "./harness.ts";
+import { startProcess } from "./processes.ts";
+
+const SSHD = "/usr/sbin/sshd";
+
+export const HAS_SSHD = existsSync(SSHD);
+
+/** Its host key is signed for 127.0.0.1. Sessions have `home` as home and for temporary files. */
+export async function startSshd(stack: Stack) {
+  const [folder, port, user] = [`${stack.folder}/ssh`, freePort(), userInfo().username];
+  const home = `${folder}/home`;
+  await Deno.mkdir(home, { recursive: true });
+  if (Deno.uid() === 0) await Deno.mkdir("/run/sshd", { recursive: true });
+  for (const name of ["ca", "host", "user"]) {
+    await runProgram("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", `${folder}/${name}`]);
+  }
+  await runProgram("ssh-keygen", "-q -s ca -I host -h -n 127.0.0.1 host.pub".split(" "), {
+    cwd: folder,
+  });
+  await Deno.writeTextFile(
+    `${folder}/config`,
+    "HostName 127.0.0.1\nKexAlgorithms curve25519-sha256\nHost stranger.test\nHostKeyAlias stranger.test\n",
+  );
+  stack.services.vault.secrets.set("secret/keeper/ssh-host-ca", {
+    public_key: await Deno.readTextFile(`${folder}/ca.pub`),
+  });
+  const options = [
+    `ListenAddress=127.0.0.1:${port}`,
+    `HostKey=${folder}/host`,
+    `HostCertificate=${folder}/host-cert.pub`,
+    `AuthorizedKeysFile=${folder}/user.pub`,
+    `TrustedUserCAKeys=${folder}/ca.pub`,
+    `SetEnv=HOME=${home} TMPDIR=${home}`,
+    "AuthenticationMethods=publickey",
+    "StrictModes=no",
+    "PidFile=none",
+    "MaxStartups=100",
+    "Subsystem=sftp internal-sftp",
+  ];
+  await startProcess(stack, [
+    SSHD,
+    "-De",
+    "-f",
+    "/dev/null",
+    ...options.map((option) => `-o${option}`),
+  ]).says(/Server listening/);
+  return {
+    folder,
+    home,
+    target: { ssh_port: port, ssh_user: user, soul_path: `${folder}/it's soul` },
+    /** The section of `keeper.yml`. */
+    push: {
+      identities: { default: { key_file: `${folder}/user` } },
+      host_ca_refs: [{ ref: "vault:secret/keeper/ssh-host-ca" }],
+      ssh_config_file: `${folder}/config`,
+    },
+  };
+}
