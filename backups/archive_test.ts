@@ -109,3 +109,25 @@ Deno.test("a recovery key opens a backup, and no other does", async () => {
   await unpackBackup(path, [other, own], `${archive.folder}/out`);
   ok(bytes.equals(Deno.readFileSync(`${archive.folder}/out/etcd.snapshot`)));
 });
+
+/** Every release must open this. */
+const FORMAT_1 = `
+QkFUVVRBLUVUQ0QBAAAA4XsiY2x1c3RlciI6Im9uZSIsInV1aWQiOiJ1IiwiY3JlYXRlZE1zIjoxMDAwMDAwMDAwMDAwLCJ2
+ZXJzaW9ucyI6eyJ0YWxvcyI6IjEuMTIuMTEiLCJrdWJlcm5ldGVzIjoiMS4zNC4xIiwiZXRjZCI6IjMuNi40In0sInNsb3Rz
+Ijp7ImNsdXN0ZXIiOiJjb05ZM0lZQlpmSi80aUxqbFhBMXYvK3RNMGVmb0d1dktaRzIrVTB0b1BuZlNncG9yT2dJUDRicTF1
+YVUvbHhpQWUvN1VGQ2VYR3dzRm5OdyJ9fTUmULOVbxrD5hvehpwTU1vVThJT0w+4GX8UjzRf9ii4Z23nMzNokxtMLwkaBcMw
+3h0DQGDr37qDvsfD6YudZ76CQzG50xvFwPMaz8DsUMzs2eLEPefd6EYsC1jqB7Ud/mURxRZDgXFhEly36ZmTGPFb86YF8hdM
+hVkDxxLUuWGo3B4rM+jDc+2RwOR+kXBfLaYND9V0YRBtbwmpejESx02F8Axfmu/kQ/avsNUp89v4oKv60GGNShrhrCaJARC4
+5uZcoPOay9ZvwXTFMsUXYCVWKRLMzs+tA42wkZRtyo0eo6ed39bnEywyfaDlnZbpebdP3UrS+h6h7uW0Hagay6SqNjmtLDTr
+pItsCELroRN0+y0qsUBLNbte7ZW7oyb45eMmHZqwK+sjhbdfDLZkKCg6fwcgSRFIBwUmkOc+SXAhd8qGZWOWdbdxxrPSXo2X
+97FiC1cfajf0Hf+b9DsftnkKcQ6l/YYqsNqC47sAlRN1cX2DvlmObW13Vw8cEi8R5m6s0MDVsIrgcmneDQdcTAeKeScZq4ts
+U7n1+UH+/EcPB+oblgdIT098B9FQ0RtvWOnnLS7RtqfOK/F/hNKjjzGdsyaOPkeN5vD+6FD21LUvQUrpr4WsNpr+EeH+BfBM
+QOzaBGu3GLk1Dx1GMACvoYsDKoZvJlliLmhU5dyYX/WCozNCtCapPVX5QP4wqn5awwzEpZrP2TxbYYMrIxEzOpvLy0UrACON
+GX92H9Sd7sbT8MmN8fOxy/sGu15S2vgILMdp5EZFJP1lKbfpTyoWeK0Uq4CCYlLnCLpMOA==`;
+
+Deno.test("a stored file of format 1 opens", async () => {
+  using archive = openFolder();
+  Deno.mkdirSync(`${archive.folder}/u`);
+  Deno.writeFileSync(`${archive.folder}/u/${nameOfBackup(1e12)}`, Uint8Array.fromBase64(FORMAT_1));
+  strictEqual((await archive.verify(OWNER, nameOfBackup(1e12), signal)).cluster, "one");
+});

@@ -11,7 +11,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { createCipheriv, createDecipheriv, createHash, randomBytes } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { CodedError } from "../base/errors.ts";
 import { type ChunkReader, type Chunks, readChunks } from "./chunks.ts";
 import { checkedSnapshot } from "./snapshot.ts";
@@ -47,6 +47,8 @@ interface Slots {
   readonly age?: string;
 }
 
+type Bytes = Uint8Array<ArrayBuffer>;
+
 const MAGIC = Buffer.from("BATUTA-ETCD");
 const VERSION = 1;
 const FRAME_BYTES = 65_536;
@@ -60,9 +62,13 @@ export async function* sealBackup(
   clusterKey: Uint8Array,
   recoveryKeys: readonly string[],
 ): Chunks {
-  const key = randomBytes(32);
+  const raw = randomBytes(32);
+  const key = await importKey(raw);
   const head = Buffer.from(
-    JSON.stringify({ ...header, slots: await wrap(key, clusterKey, recoveryKeys) }),
+    JSON.stringify({
+      ...header,
+      slots: await wrap(raw, await importKey(clusterKey), recoveryKeys),
+    }),
   );
   yield Buffer.concat([MAGIC, Uint8Array.of(VERSION), withLength(head)]);
   const bound = createHash("sha256").update(head).digest();
@@ -74,7 +80,7 @@ export async function* sealBackup(
   for (let number = 0, isLast = false; !isLast; number++) {
     const plain = await reader.fill(buffer);
     isLast = plain.length < buffer.length;
-    yield encrypt(key, nonceOf(number, isLast), bound, plain);
+    yield await encrypt(key, nonceOf(number, isLast), bound, plain);
   }
 }
 
@@ -92,31 +98,33 @@ export async function openBackup(file: ChunkReader, opener: Opener): Promise<Bac
   }
   const head = await readWithLength(file);
   const { slots, ...header } = parseJson<BackupHeader & { slots?: Slots }>(head);
-  const key = await unwrap(slots, opener);
+  const key = await importKey(await unwrap(slots, opener));
   const plain = readChunks(openFrames(file, key, createHash("sha256").update(head).digest()));
   // With the first frame the header is proven too.
   const secrets = parseJson<SecretsAtRest>(await readWithLength(plain));
   return { header, secrets, snapshot: checkedSnapshot(plain.rest()) };
 }
 
-async function* openFrames(file: ChunkReader, key: Uint8Array, bound: Uint8Array): Chunks {
+async function* openFrames(file: ChunkReader, key: CryptoKey, bound: Bytes): Chunks {
   const buffer = new Uint8Array(FRAME_BYTES + TAG_BYTES);
   for (let number = 0, isLast = false; !isLast; number++) {
     const sealed = await file.fill(buffer);
     isLast = sealed.length < buffer.length;
-    const plain = decrypt(key, nonceOf(number, isLast), bound, sealed);
+    const plain = await decrypt(key, nonceOf(number, isLast), bound, sealed);
     if (plain === undefined) throw damaged(`frame ${number}`);
     yield plain;
   }
 }
 
 async function wrap(
-  key: Uint8Array,
-  clusterKey: Uint8Array,
+  key: Bytes,
+  clusterKey: CryptoKey,
   recoveryKeys: readonly string[],
 ): Promise<Slots> {
   const nonce = randomBytes(NONCE_BYTES);
-  const cluster = Buffer.concat([nonce, encrypt(clusterKey, nonce, MAGIC, key)]).toString("base64");
+  const cluster = Buffer.concat([nonce, await encrypt(clusterKey, nonce, MAGIC, key)]).toString(
+    "base64",
+  );
   if (recoveryKeys.length === 0) return { cluster };
   const encrypter = new (await import("age-encryption")).Encrypter();
   for (const recipient of recoveryKeys) encrypter.addRecipient(recipient);
@@ -126,8 +134,8 @@ async function wrap(
 async function unwrap(slots: Slots | undefined, opener: Opener): Promise<Uint8Array> {
   if ("key" in opener) {
     const slot = Buffer.from(String(slots?.cluster), "base64");
-    const key = decrypt(
-      opener.key,
+    const key = await decrypt(
+      await importKey(opener.key),
       slot.subarray(0, NONCE_BYTES),
       MAGIC,
       slot.subarray(NONCE_BYTES),
@@ -151,37 +159,40 @@ async function unwrap(slots: Slots | undefined, opener: Opener): Promise<Uint8Ar
   }
 }
 
-function nonceOf(number: number, isLast: boolean): Uint8Array {
+function nonceOf(number: number, isLast: boolean): Bytes {
   const nonce = Buffer.alloc(NONCE_BYTES);
   nonce.writeUIntBE(number, 5, 6);
   nonce[NONCE_BYTES - 1] = Number(isLast);
   return nonce;
 }
 
-function encrypt(
-  key: Uint8Array,
-  nonce: Uint8Array,
-  bound: Uint8Array,
-  plain: Uint8Array,
-): Uint8Array {
-  const cipher = createCipheriv("aes-256-gcm", key, nonce).setAAD(bound);
-  return Buffer.concat([cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
+// Web Crypto takes a third of the time of node:crypto here, and takes it on another thread.
+function importKey(bytes: Uint8Array): Promise<CryptoKey> {
+  return crypto.subtle.importKey("raw", new Uint8Array(bytes), "AES-GCM", false, [
+    "encrypt",
+    "decrypt",
+  ]);
+}
+
+async function encrypt(
+  key: CryptoKey,
+  iv: Bytes,
+  additionalData: Bytes,
+  plain: Bytes,
+): Promise<Bytes> {
+  return new Uint8Array(
+    await crypto.subtle.encrypt({ name: "AES-GCM", iv, additionalData }, key, plain),
+  );
 }
 
 function decrypt(
-  key: Uint8Array,
-  nonce: Uint8Array,
-  bound: Uint8Array,
-  sealed: Uint8Array,
-): Uint8Array | undefined {
-  if (sealed.length < TAG_BYTES) return undefined;
-  const cipher = createDecipheriv("aes-256-gcm", key, nonce).setAAD(bound);
-  cipher.setAuthTag(sealed.subarray(-TAG_BYTES));
-  try {
-    return Buffer.concat([cipher.update(sealed.subarray(0, -TAG_BYTES)), cipher.final()]);
-  } catch {
-    return undefined;
-  }
+  key: CryptoKey,
+  iv: Bytes,
+  additionalData: Bytes,
+  sealed: Bytes,
+): Promise<Bytes | undefined> {
+  return crypto.subtle.decrypt({ name: "AES-GCM", iv, additionalData }, key, sealed)
+    .then((plain) => new Uint8Array(plain), () => undefined);
 }
 
 function withLength(bytes: Uint8Array): Uint8Array {
