@@ -4,8 +4,8 @@
  * Replaces the etcd of a cluster on the machines that it has.
  *
  * Nothing is wiped before the data to start from lies verified in the store. etcd is started only
- * when all control planes are seen empty, on one that was written down before. Phases never go back:
- * once the new etcd may have taken a write, only a machine that is proven not to be in it is wiped.
+ * when all control planes are seen empty, on one that was written down before. Once
+ * the new etcd may have taken a write, only a machine that is proven not to be in it is wiped.
  *
  * @module
  */
@@ -63,7 +63,9 @@ export function planRecovery(stored: Run, seen: readonly Seen[]): Step {
   const machines = seen.filter(hasData);
   const hasBegun = fresh.some(({ state }) => state !== "empty") ||
     !fresh.some(({ id }) => id === run.first);
-  if (run.phase === Phase.RESTORING && (hasBegun || machines.length === 0)) {
+  if (run.phase === Phase.RESTORING) {
+    // One has returned with the old etcd, which the empty ones may join while it is wiped.
+    if (!hasBegun && machines.length > 0) return next(run, { phase: Phase.WIPING });
     return planRestoring(run, fresh);
   }
   if (machines.length === 0) return chooseFirst(run, fresh);
@@ -138,7 +140,11 @@ function planRestoring(run: Run, fresh: readonly Seen[]): Step {
   const machine = fresh.find(({ id }) => id === run.first);
   if (machine === undefined) return chooseFirst(run, fresh);
   if (machine.state !== "empty" || fresh.some(hasData)) {
-    return pause(run, `etcd is starting from ${run.snapshot}: ${fresh.map(describe).join("; ")}`);
+    return pause(
+      run,
+      `etcd is starting from ${run.snapshot} (if that lasts, restore it again): ` +
+        fresh.map(describe).join("; "),
+    );
   }
   return {
     ...pause(run, `${machine.id} has got ${run.snapshot}`),

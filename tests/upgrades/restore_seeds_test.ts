@@ -2,6 +2,11 @@
 
 import { deepStrictEqual } from "node:assert/strict";
 import { simulateUntil } from "../simulation/simulate.ts";
+import { simulateRestore } from "../simulation/restores/restore.ts";
+
+Deno.test("an empty machine that joins the old etcd while that is wiped is wiped again", async () => {
+  deepStrictEqual((await simulateRestore(312403354)).problems, []);
+});
 
 for (const [name, runs] of [["restore", 100], ["rotation", 5]] as const) {
   Deno.test(`${runs} simulated ${name}s end well although the server dies at any step`, async () => {
