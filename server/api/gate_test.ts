@@ -39,6 +39,7 @@ const HIDDEN = [
 /** What clients write: the users' types, and those in which a provider answers. */
 const WRITABLE = [
   "AccessPolicies.omni.sidero.dev",
+  "ClusterMaintenances.batuta.altlinux.org",
   "Clusters.omni.sidero.dev",
   "ConfigPatchRequests.omni.sidero.dev",
   "ConfigPatches.omni.sidero.dev",
