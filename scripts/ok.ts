@@ -46,6 +46,11 @@ const CHECKS: readonly Step[] = [
     args: script("module_docs.ts", "--check"),
     hint: "deno task generate:module-docs",
   },
+  {
+    name: "keeper",
+    args: script("keeper_docs.ts", "--check"),
+    hint: "deno task generate:keeper-docs",
+  },
   { name: "tidy", args: script("tidy.ts") },
 ];
 

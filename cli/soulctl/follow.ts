@@ -8,6 +8,7 @@ import { oneLine } from "../ctl/words.ts";
 import type { Fields, KeeperClient } from "./client.ts";
 import { printLines, printReply } from "./output.ts";
 
+const SHOWN_FAILURES = 10;
 const RETRY_MS = 1000;
 /** A Keeper says something every 30 s. */
 const SILENCE_MS = 75_000;
@@ -89,12 +90,22 @@ export async function followRun(
     printLines(`${String(status).padEnd(9)} ${sid}  ${oneLine(String(name))}`);
   }
   const run = await client.ask(route, key);
-  const changes = run.dry_run
-    ? (await client.list(`${route}/tasks`, { ...key, status: "changed" })).items
-    : undefined;
+  const list = async (filter: Fields) =>
+    (await client.list(`${route}/tasks`, { ...key, ...filter })).items;
+  const changes = run.dry_run ? await list({ status: "changed" }) : undefined;
   if (format !== "table") printReply({ ...run, changes }, format);
   else {
-    printDifferences(changes ?? []);
+    const failed = counts.has("failed")
+      ? await list({ status: "failed", limit: SHOWN_FAILURES })
+      : [];
+    // The error of the run repeats that of a task, but not what its program printed.
+    const unsaid = failed.map((task): Fields =>
+      String(run.error).includes(String(task.error)) ? { ...task, error: null } : task
+    );
+    printDifferences([
+      ...changes ?? [],
+      ...unsaid.filter(({ notes, error }) => String(notes) || error),
+    ]);
     const tally = [...counts].map(([status, count]) => `, ${count} ${status}`).join("");
     printLines(
       `${run.dry_run ? "Dry run" : "Run"} ${apply_id}: ${run.status}${tally}\n${run.error ?? ""}`,

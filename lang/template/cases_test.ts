@@ -42,7 +42,7 @@ const { data, cases }: { data: unknown; cases: readonly Case[] } = text === unde
   : JSON.parse(text);
 
 Deno.test({
-  name: "parseTemplate() does what Go does in each recorded case",
+  name: "S48: parseTemplate() does what Go does in each recorded case",
   ignore: text === undefined,
   fn: () => {
     const root = withInts(data);

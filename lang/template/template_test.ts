@@ -31,7 +31,7 @@ const FILLED: readonly (readonly [string, string])[] = [
 ];
 
 for (const [text, filled] of FILLED) {
-  Deno.test(`parseTemplate() fills ${text}`, () => {
+  Deno.test(`S48: parseTemplate() fills ${text}`, () => {
     strictEqual(parseTemplate({ name: "t", text }).fill(DATA), filled);
   });
 }

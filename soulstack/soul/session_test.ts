@@ -38,7 +38,7 @@ async function talk(messages: SessionOptions["messages"]): Promise<string[]> {
   return heard;
 }
 
-Deno.test("runSession() sends facts, an event for each task and a result for each request", async () => {
+Deno.test("S41: runSession() sends facts, an event for each task and a result for each request", async () => {
   using host = openFolder();
   const tasks = [task("file.present", { path: host.at("f") }, { planIndex: 7 })];
   deepStrictEqual(

@@ -29,7 +29,7 @@ const canRun = Deno.uid() === 0 && findProgram("debootstrap") !== undefined &&
       "rw",
     ])).code === 0;
 
-Deno.test("modules on a Debian with systemd (needs root, namespaces and debootstrap)", {
+Deno.test("S40: modules on a Debian with systemd (needs root, namespaces and debootstrap)", {
   ignore: !canRun,
 }, async (t) => {
   using folder = openFolder();

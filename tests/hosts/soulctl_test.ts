@@ -58,7 +58,7 @@ function shell(command: string, keys = "", params = ""): string {
 }
 
 const CASES: Readonly<Record<string, (desk: Desk) => Promise<void>>> = {
-  async "the example is foretold, applied once, and checked"(desk) {
+  async "S40: the example is foretold, applied once, and checked"(desk) {
     const apply = "soulctl apply EXAMPLE --input root=HERE/site --state state.json";
     match(await desk.run(3, `${apply} --check`), /\+<h1>Hello<\/h1>[^]*^6 would change/m);
     deepStrictEqual([...Deno.readDirSync(desk.folder)], []);
@@ -211,7 +211,7 @@ Deno.test({
         await t.step(name, () => test(new Desk(bin, Deno.makeTempDirSync({ dir: bin }))));
       }
       await t.step({
-        name: "soul-lint works in a network namespace without interfaces",
+        name: "S10: soul-lint works in a network namespace without interfaces",
         ignore: !hasProgram("unshare") ||
           !new Deno.Command("unshare", { args: [...OFFLINE, "true"] }).outputSync().success,
         async fn() {

@@ -8,7 +8,7 @@ import { ROOT } from "../../scripts/tree.ts";
 import { formatLine } from "../../soulstack/destiny/modules/wire.ts";
 import { openFolder, task } from "../../soulstack/soul/testing.ts";
 
-Deno.test("no import leads from the agent to expressions, templates or sources", async () => {
+Deno.test("S34 S50: no import leads from the agent to expressions, templates or sources", async () => {
   const reached = (await readEdges(["cli/soul/soul.ts"], ROOT)).map(({ to }) => to);
   ok(reached.includes("soulstack/soul/modules/file.ts"));
   deepStrictEqual(

@@ -17,10 +17,13 @@ function keysOf({ keys = {}, items }: Shape): string[] {
   ];
 }
 
-Deno.test("the manual of Soul Stack explains its names and every key of the language", () => {
+Deno.test("S72: the manual of Soul Stack explains its names and every key of the language", () => {
   const guide = Deno.readTextFileSync(join(ROOT, "docs/soul-stack.md"));
   const names = [
     "Keeper",
+    "SoulSeed",
+    "Archon",
+    "Reaper",
     "Soul",
     "Destiny",
     "Soulprint",

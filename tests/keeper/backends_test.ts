@@ -105,4 +105,20 @@ stackTest("what a Keeper stands on", async (stack, t) => {
     await stack.commit("web", { "scenario/two/main.yml": "name: two\ntaks: []" });
     await assert.rejects(scenariosAt(), /scenario\/two\/main.yml:2:1/);
   });
+
+  await t.step(
+    "the password of Redis comes from Vault, and a wrong one is not quoted",
+    async () => {
+      const { backends } = await stack.startKeeper("c");
+      await backends.redis.config("SET", "requirepass", "sesame");
+      vault.secrets.set("secret/keeper/redis", { password: "sesame", old: "hunter2" });
+      const password_ref = "vault:secret/keeper/redis";
+      assert.equal(await faultsOf(stack, { redis: { password_ref } }), "");
+      assert.match(await faultsOf(stack), /Redis.*NOAUTH/);
+      assert.match(
+        await faultsOf(stack, { redis: { password_ref: `${password_ref}#old` } }),
+        /^(?!.*hunter2).*WRONGPASS/s,
+      );
+    },
+  );
 });

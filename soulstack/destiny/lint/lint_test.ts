@@ -196,7 +196,7 @@ const CASES: readonly (readonly [string, Texts])[] = [
   ["warning file_unused", { ...scenario([]), "essence/_default.yml": "a: 1" }],
 ];
 
-Deno.test("lint() gives each fault its code, and nothing else", () => {
+Deno.test("S70 S71: lint() gives each fault its code, and nothing else", () => {
   const wrong = CASES.flatMap(([code, files]) => {
     const found = findingsIn(files);
     const codes = found.map((each) =>

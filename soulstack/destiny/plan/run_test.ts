@@ -32,7 +32,7 @@ function answer({ name }: { name: string }, sid: string): ReturnType<NonNullable
   return { status, registerData: { stdout: sid, exit_code: 1 } };
 }
 
-Deno.test("Run chooses hosts and sends them in waves and steps", () => {
+Deno.test("S47: Run chooses hosts and sends them in waves and steps", () => {
   for (
     const [tasks, trace] of [
       [[noop("x"), noop("y", "on: [db, eu]")], "a:x b:x,y c:x"],
@@ -124,7 +124,7 @@ Deno.test("Run judges results, and ends a step only where it has to look", () =>
   }
 });
 
-Deno.test("Run sends constants as data, and repeats a task until its condition holds", () => {
+Deno.test("S39: Run sends constants as data, and repeats a task until its condition holds", () => {
   let count = 0;
   const { requests, statuses } = play(
     scenario([
@@ -152,7 +152,7 @@ Deno.test("Run sends constants as data, and repeats a task until its condition h
   strictEqual(statuses, "ok changed", "what an earlier attempt changed is a change");
 });
 
-Deno.test("Run gives tasks their loops, vars, includes and covenant", () => {
+Deno.test("S44 S51: Run gives tasks their loops, vars, includes and covenant", () => {
   const { params } = play({
     ...scenario([
       "{vars: {b: block}, block: [{include: shared.yml}]}",
@@ -214,7 +214,7 @@ Deno.test("Run merges the essence of each host, in the usual order or by a stack
   }]);
 });
 
-Deno.test("Run renders in four phases: secrets, input, expressions, templates", () => {
+Deno.test("S33 S38 S45: Run renders in four phases: secrets, input, expressions, templates", () => {
   const files = {
     ...scenario([
       "{module: core.file.rendered, params: {path: /a, template: templates/a.tmpl, vars: {v: '${ 60 / (size(input.x) - 2) }'}}}",

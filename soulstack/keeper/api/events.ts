@@ -24,6 +24,7 @@ export const EVENT_ROUTES = {
 
 const KEY = z.object({ name: NAME.optional(), apply_id: APPLY_ID });
 const POLL_MS = 250;
+const QUIET_POLL_MS = 1000;
 const COMMENT_MS = 30_000;
 /** A shorter wait is not worth telling. */
 const QUIET_MS = 2000;
@@ -71,7 +72,7 @@ async function* tell(
       toldMs = Date.now();
       yield ":\n\n";
     }
-    await systemClock.sleep(POLL_MS, signal);
+    await systemClock.sleep(Date.now() - toldMs > QUIET_MS ? QUIET_POLL_MS : POLL_MS, signal);
   }
 }
 

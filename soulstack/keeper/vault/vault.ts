@@ -111,6 +111,8 @@ export class Vault {
     const answer = await this.call("POST", `${pki_mount}/sign/${pki_role}`, {
       csr,
       common_name: commonName,
+      // The request has the name already; older versions would list it twice.
+      exclude_cn_from_sans: true,
       ttl,
     });
     const { certificate, ca_chain, issuing_ca, serial_number } = answer?.data ?? {};

@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import assert from "node:assert/strict";
+import { freePort, startChild } from "../../base/child.ts";
+import { findProgram, runProgram } from "../../lab/services/daemon.ts";
+import { initKeeper } from "../../soulstack/keeper/access/first_operator.ts";
+import { checkKeeper } from "../../soulstack/keeper/check.ts";
+import { parseKeeperConfig } from "../../soulstack/keeper/config/config.ts";
+import { openVault } from "../../soulstack/keeper/vault/vault.ts";
+import { ROOT } from "../../scripts/tree.ts";
+import { addHost, serviceFiles, succeeds, until } from "./agents.ts";
+import { type Stack, stackTest } from "./harness.ts";
+import { byRest, request } from "./operator.ts";
+
+async function open(stack: Stack, vault: object) {
+  const opened = await openVault(
+    parseKeeperConfig(stack.document("a", { vault })).vault,
+    stack.log,
+  );
+  stack.defer(() => opened.close());
+  return opened;
+}
+
+async function checkContract(stack: Stack, config: object, mount = "secret"): Promise<void> {
+  const [vault, path, fields] = [await open(stack, config), `${mount}/some/where`, {
+    word: "é\n",
+    data: { n: 1 },
+  }];
+  assert.equal(await vault.read(path), undefined);
+  await vault.write(path, fields);
+  assert.deepEqual(await vault.read(path), fields);
+  await vault.remove(path);
+  assert.equal(await vault.read(path), undefined);
+  await assert.rejects(vault.read("none/where"), { code: "permissionDenied" });
+  await assert.rejects(vault.read("pki/cert/ca"), /no key-value mount/);
+  await assert.rejects(vault.sign("no request", "a.example.org", 1000), {
+    code: "invalidArgument",
+  });
+  await assert.rejects(vault.call("POST", "pki/sign/other", {}), /unknown role: other/);
+  await assert.rejects(open(stack, { ...config, token: "wrong" }), /Cannot use Vault/);
+}
+
+/** A real one, prepared by the very commands of the manual. */
+async function startRealVault({ folder, defer, services }: Stack) {
+  const root = { addr: `http://127.0.0.1:${freePort()}`, token: crypto.randomUUID() };
+  defer(
+    startChild("vault", [
+      "server",
+      "-dev",
+      `-dev-listen-address=${new URL(root.addr).host}`,
+      `-dev-root-token-id=${root.token}`,
+    ], { env: { HOME: folder }, endsBy: "KILL" }).close,
+  );
+  await until(
+    "Vault serves",
+    () =>
+      request(`${root.addr}/v1/secret/config`, root.token).then(
+        ({ status }) => status === 200,
+        () => false,
+      ),
+  );
+  const env = {
+    HOME: folder,
+    VAULT_ADDR: root.addr,
+    VAULT_TOKEN: root.token,
+    DSN: services.postgres.dsn,
+    NAME: "localhost",
+    ADDRESS: "127.0.0.1",
+  };
+  const sh = (script: string) => runProgram("sh", ["-ec", script], { cwd: folder, env });
+  Deno.copyFileSync(`${ROOT}/docs/examples/keeper-policy.hcl`, `${folder}/keeper-policy.hcl`);
+  await sh(
+    /```sh\n(vault [^`]+)```/.exec(Deno.readTextFileSync(`${ROOT}/docs/keeper.md`))?.[1] ?? "false",
+  );
+  return { root, sh };
+}
+
+stackTest("Vault", async (stack, t) => {
+  await t.step("the lab's keeps the contract", () => checkContract(stack, {}));
+  await t.step({
+    name: "a real one (needs vault)",
+    ignore: !findProgram("vault"),
+    async fn(t) {
+      const [{ root, sh }, { folder }] = [await startRealVault(stack), stack];
+      const vault = {
+        addr: root.addr,
+        auth: { method: "approle", role_id: "keeper", secret_id_file: `${folder}/secret-id` },
+      };
+      await t.step("keeps it with mounts of both versions", async () => {
+        await sh("vault secrets enable -path=team/old -version=1 kv");
+        for (const mount of ["secret", "team/old"]) await checkContract(stack, root, mount);
+      });
+
+      await t.step(
+        "S1 S20: set up as the manual says, it signs for an agent and gives a run its secret",
+        async () => {
+          const tls = { cert: `${folder}/cert.pem`, key: `${folder}/key.pem` };
+          const overrides = {
+            vault,
+            listen: { grpc: { bootstrap: { tls }, event_stream: { tls } } },
+          };
+          const config = parseKeeperConfig(stack.document("a", overrides));
+          let token = "";
+          await initKeeper(config, stack.log, {
+            aid: "admin",
+            reissue: true,
+            keep: (jwt) => token = jwt,
+          });
+          for await (const { fault } of checkKeeper(config)) assert.equal(fault, undefined);
+          const { fleet, url } = await stack.startKeeper("a", overrides);
+          await addHost(stack, fleet, "web.example.org", ["web"]);
+          await sh("vault kv put secret/services/app word=sesame");
+          const params = {
+            path: `${folder}/word`,
+            content: "${ vault('secret/services/app#word') }",
+          };
+          await stack.register(
+            "app",
+            serviceFiles({
+              create: {
+                create: true,
+                tasks: [{ name: "Write", module: "core.file.present", params }],
+              },
+            }),
+          );
+          const ask = byRest(url, token);
+          await succeeds(
+            stack,
+            (await ask("incarnation.create", { name: "app", service: "app", covens: ["web"] }))
+              .apply_id,
+          );
+          assert.equal(Deno.readTextFileSync(params.path), "sesame");
+          await ask("provider.create", {
+            name: "one",
+            type: "aws",
+            region: "north",
+            credentials: { id: "1" },
+          });
+          await ask("provider.delete", { name: "one" });
+        },
+      );
+
+      await t.step(
+        "a token is renewed, a role logs in again, and a sealed Vault counts as away",
+        async () => {
+          await sh("vault write auth/approle/role/keeper token_ttl=8s");
+          const byRole = await open(stack, vault);
+          const byToken = await open(stack, {
+            ...root,
+            token: await sh("vault token create -policy=keeper -ttl=8s -field=token"),
+          });
+          await Promise.all([byRole, byToken].map(async (each) => {
+            const readEnd = async () =>
+              String((await each.call("GET", "auth/token/lookup-self"))?.data?.expire_time);
+            const first = await readEnd();
+            await until("it lives longer", async () => await readEnd() > first);
+          }));
+          await sh("vault operator seal");
+          await assert.rejects(byRole.read("secret/services/app"), {
+            code: "unavailable",
+            message: /sealed/,
+          });
+        },
+      );
+    },
+  });
+});
