@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Makes the Debian package: the one executable, its systemd unit, completion and documents.
+ * Makes the Debian packages: the one executable with its systemd unit, completion and documents, and
+ * two small ones that run it as Keeper and as agent.
  *
  * Usage: `package_deb.ts [--out FOLDER]`. It needs `dpkg-deb`.
  *
@@ -26,7 +27,15 @@ const COMPLETIONS: Readonly<Record<string, string>> = {
   zsh: "usr/share/zsh/vendor-completions/_batuta",
 };
 
-const DOCUMENTS = ["config.md", "operations.md", "compat.md", "examples/cluster.yaml"];
+const DOCUMENTS = [
+  "config.md",
+  "operations.md",
+  "compat.md",
+  "examples/cluster.yaml",
+  "keeper.md",
+  "generated/keeper-config.md",
+  "examples/keeper-policy.hcl",
+];
 
 async function put(root: string, path: string, content: string, mode = 0o644): Promise<void> {
   const file = join(root, path);
@@ -59,15 +68,28 @@ async function layOut(root: string): Promise<void> {
   }
 }
 
-/** Makes the package in a folder and gives its path. */
-export async function packageDeb(out: string): Promise<string> {
+/** Lays out a package that has a unit and its configuration. */
+async function layOutUnit(root: string, name: string): Promise<void> {
+  const read = (file: string): Promise<string> => Deno.readTextFile(join(SOURCES, name, file));
+  await put(root, `usr/lib/systemd/system/${name}.service`, await read(`${name}.service`));
+  await put(root, `etc/${name}/${name}.yml`, await read(`${name}.yml`));
+  await put(root, "DEBIAN/conffiles", `/etc/${name}/${name}.yml\n`);
+  await put(root, "DEBIAN/control", (await read("control")).replaceAll("@VERSION@", VERSION));
+  for (const script of SCRIPTS) await put(root, `DEBIAN/${script}`, await read(script), 0o755);
+}
+
+/** Makes the package, or that of a unit, in a folder and gives its path. */
+export async function packageDeb(out: string, unit?: "keeper" | "soul"): Promise<string> {
   const root = await Deno.makeTempDir();
   try {
     // The temporary folder itself is closed to others; the package's root is not.
     await Deno.chmod(root, 0o755);
-    await layOut(root);
+    await (unit ? layOutUnit(root, unit) : layOut(root));
     await Deno.mkdir(out, { recursive: true });
-    const file = join(out, `batuta_${VERSION}_amd64.deb`);
+    const file = join(
+      out,
+      unit ? `batuta-${unit}_${VERSION}_all.deb` : `batuta_${VERSION}_amd64.deb`,
+    );
     const { success, stderr } = await new Deno.Command("dpkg-deb", {
       // A newer default, zstd, is unknown to older systems.
       args: ["--root-owner-group", "-Zxz", "-z1", "--build", root, file],
@@ -87,7 +109,9 @@ export async function packageDeb(out: string): Promise<string> {
 if (import.meta.main) {
   const { values } = parseArgs({ args: Deno.args, options: { out: { type: "string" } } });
   try {
-    console.log(await packageDeb(values.out ?? join(ROOT, "dist")));
+    for (const unit of [undefined, "keeper", "soul"] as const) {
+      console.log(await packageDeb(values.out ?? join(ROOT, "dist"), unit));
+    }
   } catch (error) {
     console.error(formatError(error));
     Deno.exit(1);

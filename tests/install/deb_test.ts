@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { match, ok, strictEqual } from "node:assert/strict";
+import { match, ok, rejects, strictEqual } from "node:assert/strict";
+import { listMissingPrograms } from "../../lab/services/services.ts";
 import { packageDeb } from "../../scripts/package_deb.ts";
 import { endChild } from "../child_process.ts";
+import { visitKeeperLab } from "./keeper_lab.ts";
 import { hasProgram, runProgram } from "./run_program.ts";
 
 const DEBIAN = { env: { DEBIAN_FRONTEND: "noninteractive" } };
@@ -18,7 +20,8 @@ function exists(path: string): boolean {
 
 /** An installation of somebody's own is left alone. */
 const ignore = Deno.uid() !== 0 || !hasProgram("apt-get") || !hasProgram("setpriv") ||
-  exists("/etc/batuta") || exists("/var/lib/batuta") || exists("/usr/bin/batuta");
+  exists("/etc/batuta") || exists("/var/lib/batuta") || exists("/usr/bin/batuta") ||
+  ["/etc/keeper", "/etc/soul", "/var/lib/keeper", "/var/lib/soul-stack"].some(exists);
 
 /** The installed configuration, but with ports of its own on loopback and without downloads. */
 async function quietConfig(folder: string): Promise<string> {
@@ -73,10 +76,35 @@ async function serveOnce(): Promise<void> {
   match(log, /"msg":"server started"/);
 }
 
+/** The unit's command, as the unit's user, misses only what the operator has to fill in. */
+async function tryUnit(folder: string, name: "keeper" | "soul", missing: string): Promise<void> {
+  try {
+    await runProgram("dpkg", ["--install", await packageDeb(folder, name)]);
+    const unit = await Deno.readTextFile(`/usr/lib/systemd/system/${name}.service`);
+    const [, command = "", user] = /^ExecStart=(.*)\nUser=(.*)$/m.exec(unit) ?? [];
+    const args = [
+      `--reuid=${user}`,
+      `--regid=${user}`,
+      "--clear-groups",
+      "env",
+      "-i",
+      `DENO_DIR=${folder}/cache`,
+      ...command.split(" "),
+    ];
+    await rejects(
+      runProgram("setpriv", args, { cwd: "/" }),
+      new RegExp(`1 violation:\\s+${missing}`),
+    );
+  } finally {
+    await runProgram("dpkg", ["--purge", `batuta-${name}`]);
+  }
+  ok(!exists(`/etc/${name}`) && !exists(`/var/lib/${name}`));
+}
+
 Deno.test({
   name: "the Debian package installs a server that serves, keeps its state and removes it on purge",
   ignore,
-  fn: async () => {
+  fn: async (t) => {
     const folder = await Deno.makeTempDir();
     try {
       const file = await packageDeb(folder);
@@ -84,6 +112,13 @@ Deno.test({
       const check = ["serve", "--config", "/etc/batuta/batuta.yaml", "--check-config"];
       await runProgram("/usr/bin/batuta", check);
       await serveOnce();
+      await t.step("batuta-keeper", () => tryUnit(folder, "keeper", "vault.addr"));
+      await t.step("batuta-soul", () => tryUnit(folder, "soul", "keeper.endpoints"));
+      await t.step({
+        name: "keeper lab (needs PostgreSQL, Redis and git)",
+        ignore: listMissingPrograms().length > 0,
+        fn: () => visitKeeperLab("/usr/bin", Deno.makeTempDirSync({ dir: folder })),
+      });
       strictEqual((Deno.statSync("/etc/batuta/state-key").mode ?? 0) & 0o777, 0o600);
       await runProgram("apt-get", ["remove", "-y", "-qq", "batuta"], DEBIAN);
       ok(exists("/var/lib/batuta/state.sqlite") && exists("/etc/batuta/state-key"));
