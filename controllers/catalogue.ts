@@ -23,6 +23,23 @@ import { etcdBackupStoreStatusController } from "./backup/etcd_backup_store_stat
 import { etcdRecoveryStatusController } from "./backup/etcd_recovery_status.ts";
 import type { Retention } from "./backup/retention.ts";
 import type { BackupPorts } from "./backup/shelf.ts";
+import type { KubernetesAdapters } from "./kubernetes/adapters.ts";
+import { affiliatesController } from "./kubernetes/discovery/affiliates.ts";
+import { affiliateDeleteTasksController } from "./kubernetes/discovery/delete_tasks.ts";
+import { bootstrapManifestStatusController } from "./kubernetes/manifests/bootstrap_status.ts";
+import { manifestsStatusController } from "./kubernetes/manifests/cluster_status.ts";
+import { manifestGroupStatusController } from "./kubernetes/manifests/group_status.ts";
+import { nodeAuditController } from "./kubernetes/node_audit.ts";
+import { kubernetesNodesController } from "./kubernetes/nodes.ts";
+import { annotatedServicesController } from "./kubernetes/services/annotated.ts";
+import { exposedServicesController } from "./kubernetes/services/exposed.ts";
+import { exposerController } from "./kubernetes/services/exposer.ts";
+import { kubernetesSessionController } from "./kubernetes/session.ts";
+import { kubernetesStatusController } from "./kubernetes/status.ts";
+import { imagePullRequestController } from "./kubernetes/upgrade/image_pull_request.ts";
+import { imagePullStatusController } from "./kubernetes/upgrade/image_pull_status.ts";
+import { kubernetesRolloutController } from "./kubernetes/upgrade/rollout.ts";
+import { kubernetesUpgradeStatusController } from "./kubernetes/upgrade/status.ts";
 import { clusterSecretsRotationStatusController } from "./rotation/cluster_secrets_rotation_status.ts";
 import { secretRotationController } from "./rotation/secret_rotation.ts";
 import { clusterBootstrapStatusController } from "./cluster/cluster_bootstrap_status.ts";
@@ -96,7 +113,7 @@ import type { UpgradePorts } from "./upgrade/upgrade_calls.ts";
 import { upgradeRolloutController } from "./upgrade/upgrade_rollout.ts";
 
 /** What controllers reach outside the state. */
-export interface Adapters extends BackupPorts, NodeTokenPort {
+export interface Adapters extends BackupPorts, KubernetesAdapters, NodeTokenPort {
   readonly clock: Clock;
   readonly backend: BackendPort;
   readonly peers: PeerTable;
@@ -118,6 +135,27 @@ export interface Adapters extends BackupPorts, NodeTokenPort {
   readonly newUuid: () => string;
   /** The text of a patch, which clients may have compressed. */
   readonly patchText: (patch: Resource<typeof ConfigPatch>) => string;
+}
+
+function kubernetesControllers(adapters: Adapters): Controller[] {
+  return [
+    kubernetesSessionController(adapters),
+    kubernetesStatusController(adapters),
+    kubernetesNodesController(),
+    nodeAuditController(adapters),
+    affiliatesController(adapters),
+    affiliateDeleteTasksController(),
+    manifestGroupStatusController(adapters),
+    manifestsStatusController(),
+    bootstrapManifestStatusController(adapters),
+    kubernetesRolloutController(adapters),
+    imagePullRequestController(),
+    imagePullStatusController(adapters),
+    kubernetesUpgradeStatusController(),
+    annotatedServicesController(adapters),
+    exposedServicesController(adapters),
+    exposerController(adapters),
+  ];
 }
 
 /** Declares all controllers over their adapters. */
@@ -149,6 +187,7 @@ export function controllerCatalogue(adapters: Adapters): Controller[] {
     clusterEndpointController(),
     loadBalancerConfigController(adapters.balancerAddresses),
     loadBalancerStatusController(adapters),
+    ...kubernetesControllers(adapters),
     clusterMachineController(adapters),
     schematicConfigurationController(adapters),
     machineInstallationController(adapters),

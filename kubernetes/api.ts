@@ -10,7 +10,7 @@ import type { Clock } from "../base/clock.ts";
 import { codeOf, formatError } from "../base/errors.ts";
 import type { CallOptions, KubernetesCaller, KubernetesReply } from "./caller.ts";
 import { type JobCalls, jobCalls } from "./jobs.ts";
-import { type NodeNews, watchNodes } from "./node_watch.ts";
+import { listObjects, type ObjectNews, watchObjects } from "./watch.ts";
 import {
   asText,
   asTree,
@@ -21,6 +21,7 @@ import {
   parseTree,
   readNode,
   readPod,
+  type Tree,
 } from "./objects.ts";
 import { failureOf, MAX_REASON, succeeded } from "./refusal.ts";
 import type { KubernetesTarget } from "./target.ts";
@@ -51,11 +52,14 @@ export interface KubernetesApi extends JobCalls {
   /** Whether the API is ready to serve; one that hangs is not, and that is known within seconds. */
   health(target: KubernetesTarget, options?: CallOptions): Promise<KubernetesHealth>;
   listNodes(target: KubernetesTarget, options?: CallOptions): Promise<readonly KubernetesNode[]>;
-  /** Tells all nodes and then each change, until the signal aborts. */
-  watchNodes(
+  /** The objects of a collection, such as `/apis/apps/v1/deployments`. Throws `notFound`. */
+  list(target: KubernetesTarget, path: string, options?: CallOptions): Promise<readonly Tree[]>;
+  /** Tells all objects at a path that ends in `?` or `&`, then each change, until the signal aborts. */
+  watch(
     target: KubernetesTarget,
+    path: string,
     options: { readonly signal: AbortSignal },
-  ): AsyncIterable<NodeNews>;
+  ): AsyncIterable<ObjectNews>;
   /** Keeps new pods away from a node, or lets them in again. Throws `notFound`. */
   setUnschedulable(
     target: KubernetesTarget,
@@ -81,9 +85,6 @@ export interface KubernetesApi extends JobCalls {
   deleteNode(target: KubernetesTarget, node: string, options?: CallOptions): Promise<boolean>;
 }
 
-/** Objects in one page of a list. */
-const PAGE = 500;
-
 /** Before a blocked eviction is tried again where the server does not say, in ms. */
 const EVICT_AGAIN_MS = 5_000;
 
@@ -92,8 +93,10 @@ export function createKubernetesApi(caller: KubernetesCaller, clock: Clock): Kub
   return {
     health: (target, options) => askHealth(caller, target, options),
     listNodes: async (target, options) =>
-      (await listAll(caller, target, "/api/v1/nodes?", options)).map(readNode),
-    watchNodes: (target, { signal }) => watchNodes(caller, target, { clock, signal }),
+      (await listObjects(caller, target, "/api/v1/nodes?", options)).objects.map(readNode),
+    list: async (target, path, options) =>
+      (await listObjects(caller, target, `${path}?`, options)).objects,
+    watch: (target, path, { signal }) => watchObjects(caller, target, path, { clock, signal }),
     setUnschedulable: async (target, node, isUnschedulable, options) => {
       const reply = await caller.call(target, {
         method: "PATCH",
@@ -147,28 +150,7 @@ async function listPods(
 ): Promise<readonly KubernetesPod[]> {
   const selector = encodeURIComponent(`spec.nodeName=${node}`);
   const path = `/api/v1/pods?fieldSelector=${selector}&`;
-  return (await listAll(caller, target, path, options)).map(readPod);
-}
-
-async function listAll(
-  caller: KubernetesCaller,
-  target: KubernetesTarget,
-  path: string,
-  options?: CallOptions,
-): Promise<Readonly<Record<string, unknown>>[]> {
-  const items: Readonly<Record<string, unknown>>[] = [];
-  let next = "";
-  do {
-    const page = `${path}limit=${PAGE}${
-      next === "" ? "" : `&continue=${encodeURIComponent(next)}`
-    }`;
-    const reply = await caller.call(target, { method: "GET", target: page }, options);
-    succeeded(`read ${path.split("?", 1)[0]}`, target, reply);
-    const list = parseTree(reply.text);
-    for (const item of asTrees(list.items)) items.push(item);
-    next = asText(asTree(list.metadata).continue);
-  } while (next !== "");
-  return items;
+  return (await listObjects(caller, target, path, options)).objects.map(readPod);
 }
 
 async function evict(

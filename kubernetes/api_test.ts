@@ -16,7 +16,7 @@ import {
 import { type CertificateAndKey, createCa } from "../talos/config/pki.ts";
 import { createKubernetesApi, type KubernetesApi } from "./api.ts";
 import { createKubernetesCaller } from "./caller.ts";
-import { mustLeave } from "./objects.ts";
+import { mustLeave, readNode } from "./objects.ts";
 import type { IssueClientCertificate, KubernetesTarget } from "./target.ts";
 
 interface TestServer {
@@ -222,15 +222,15 @@ Deno.test("KubernetesApi follows nodes", async () => {
     const stop = new AbortController();
     const news: string[] = [];
     const target = targetOf(authority, server.endpoint);
-    for await (const item of api.watchNodes(target, { signal: stop.signal })) {
+    for await (const item of api.watch(target, "/api/v1/nodes?", { signal: stop.signal })) {
       if (item.kind === "all") {
-        news.push(`all ${item.nodes.length}`);
+        news.push(`all ${item.objects.length}`);
         server.nodes.edit("one", { unschedulable: true });
       } else if (item.kind === "changed") {
-        news.push(`changed ${item.node.name} ${item.node.isUnschedulable}`);
+        news.push(`changed ${readNode(item.object).name} ${readNode(item.object).isUnschedulable}`);
         server.nodes.remove("one");
       } else {
-        news.push(`removed ${item.name}`);
+        news.push(`removed ${readNode(item.object).name}`);
         stop.abort();
       }
     }

@@ -47,6 +47,8 @@ export interface KubernetesReply {
 /** Options of a call. */
 export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
+  /** For a call that may take longer than others, in ms. */
+  readonly patienceMs?: number;
 }
 
 /** Speaks to the clusters' Kubernetes APIs. */
@@ -95,12 +97,12 @@ export function createKubernetesCaller(options: KubernetesCallerOptions): Kubern
   const { answerMs = ANSWER_MS } = options;
   const pool = createPool(options);
   return {
-    call: (target, request, { signal } = {}) =>
+    call: (target, request, { signal, patienceMs = answerMs } = {}) =>
       eachEndpoint(
         target,
         signal,
         (endpoint) =>
-          pool.use(target, endpoint, deadline(signal, answerMs), async (connection) => {
+          pool.use(target, endpoint, deadline(signal, patienceMs), async (connection) => {
             const response = await connection.send(request);
             return { status: response.status, text: await readText(response, MAX_REPLY_BYTES) };
           }),

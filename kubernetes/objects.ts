@@ -45,7 +45,8 @@ export function mustLeave({ phase, owners, isStatic }: KubernetesPod): boolean {
   return !isDone && !isStatic && !owners.includes("DaemonSet");
 }
 
-type Tree = Readonly<Record<string, unknown>>;
+/** An object of unknown shape. */
+export type Tree = Readonly<Record<string, unknown>>;
 
 /** Reads a JSON text; what is no object reads as an empty one. */
 export function parseTree(json: string): Tree {
@@ -69,6 +70,11 @@ export function asTrees(value: unknown): readonly Tree[] {
 /** The value as a text, or an empty one. */
 export function asText(value: unknown): string {
   return typeof value === "string" ? value : "";
+}
+
+/** What stands at the end of a path of keys. */
+export function valueAt(value: unknown, ...path: readonly string[]): unknown {
+  return path.reduce((inner, key) => asTree(inner)[key], value);
 }
 
 /** Reads a node. */

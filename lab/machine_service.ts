@@ -17,6 +17,7 @@ import { switchEntries, upgradeAndReboot } from "./boot_entries.ts";
 import { snapshotHandlers } from "./snapshot_calls.ts";
 import { etcdHandlers } from "./etcd_calls.ts";
 import { pullInstaller, readInstallerImage } from "./installer_image.ts";
+import { faultOfImage } from "./kubernetes/components.ts";
 import { logHandlers } from "./log_calls.ts";
 import { checkReady, requestReboot, requestReset, requestShutdown } from "./power.ts";
 import { setMeta } from "./status.ts";
@@ -168,6 +169,9 @@ function imageHandlers(boot: Boot): MachineHandlers {
         throw new CodedError("invalidArgument", `invalid image reference "${reference}"`);
       }
       if (readInstallerImage(reference) !== undefined) await pullInstaller(boot, reference);
+      if (faultOfImage(boot, reference) === "missing") {
+        throw new CodedError("notFound", `failed to resolve reference "${reference}": not found`);
+      }
       boot.images.add(reference);
       return { messages: [{}] };
     },

@@ -23,6 +23,7 @@ import { runEtcd } from "./etcd_member.ts";
 import { stableHostname } from "./hardware.ts";
 import { pullInstaller } from "./installer_image.ts";
 import { kernelCmdline, publishInventory } from "./inventory.ts";
+import { runExposer } from "./kubernetes/exposer.ts";
 import { runApiServer, runKubelet } from "./kubernetes/node.ts";
 import { type MachineConfig, readMachineConfig } from "./machine_config.ts";
 import { memberSpec, publishHostname, publishMembers, publishNetwork } from "./network.ts";
@@ -148,6 +149,7 @@ async function startServices(boot: Boot, spawn: Spawn): Promise<void> {
     spawn("etcd", () => runEtcd(boot, cluster));
     spawn("kube-apiserver", () => runApiServer(boot, cluster));
   }
+  spawn("exposer", () => runExposer(boot, cluster));
   spawn("kubelet", () => runKubelet(boot, cluster));
   const isUp = (): boolean =>
     requiredServices(boot).every((id) =>

@@ -11,6 +11,7 @@ import { issueMachineServerCertificate } from "../talos/config/certificates.ts";
 import { CA_LIFETIME_MS, type CertificateAndKey, createCa } from "../talos/config/pki.ts";
 import { EtcdCluster } from "./etcd_cluster.ts";
 import { NodeTable } from "./kubernetes/node_table.ts";
+import { ObjectTable } from "./kubernetes/objects.ts";
 import type { EncodedSpec } from "./resource_store.ts";
 import { PodTable } from "./kubernetes/pod_table.ts";
 import { createRealCluster, type RealCluster } from "./kubernetes/real/cluster.ts";
@@ -24,6 +25,7 @@ export interface ClusterWorld {
   readonly content: EtcdContent;
   readonly nodes: NodeTable;
   readonly pods: PodTable;
+  readonly objects: ObjectTable;
   /** What answers in place of the emulated API, in a world with the programs of Kubernetes. */
   readonly real: RealCluster | undefined;
   /** Machines whose Kubernetes API answers, by machine ID. */
@@ -38,6 +40,8 @@ export interface ClusterWorld {
 
 /** All clusters of a fleet. */
 export interface World {
+  /** Images of Kubernetes that no registry has, or that do not start, by a part of their names. */
+  readonly faultyImages: Map<string, "missing" | "crashes">;
   /** The cluster of an ID, made at its first mention. */
   cluster(id: string): ClusterWorld;
   /** Those that were mentioned, by ID. */
@@ -54,6 +58,7 @@ export function createWorld(nowMs: () => number = Date.now, kubernetes?: RealKub
   const clusters = new Map<string, ClusterWorld>();
   let certificate: Promise<CertificateAndKey> | undefined;
   return {
+    faultyImages: new Map(),
     clusters: () => clusters,
     maintenanceCertificate: () => certificate ??= selfSigned(nowMs()),
     cluster: (id) => {
@@ -75,6 +80,7 @@ export function createWorld(nowMs: () => number = Date.now, kubernetes?: RealKub
         content,
         nodes,
         pods: new PodTable(nodes, nowMs),
+        objects: new ObjectTable(),
         real,
         apiServers: new Set(),
         members: new Map(),

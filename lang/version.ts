@@ -40,3 +40,8 @@ export function talosMinor(version: string): number {
   const release = parseRelease(version);
   return release?.major === 1 ? release.minor : -1;
 }
+
+/** The version in the tag of an image, without `v` and without the flavour of a kubelet. */
+export function versionOfImage(image: string): string | undefined {
+  return /:v?(\d+\.\d+\.\d+(?:-(?:alpha|beta|rc)\.\d+)?)[^:/@]*(?:@|$)/.exec(image)?.[1];
+}

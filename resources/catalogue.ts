@@ -27,6 +27,23 @@ import { KubernetesHealthCheck } from "./kubernetes/kubernetes_health_check.ts";
 import { KubernetesHealthCheckStatus } from "./kubernetes/kubernetes_health_check_status.ts";
 import { KubernetesVersion } from "./kubernetes/kubernetes_version.ts";
 import { MachineUpgradeStatus } from "./machine/machine_upgrade_status.ts";
+import { ClusterAffiliates } from "./kubernetes/cluster_affiliates.ts";
+import { ClusterKubernetesManifestsStatus } from "./kubernetes/cluster_kubernetes_manifests_status.ts";
+import { ClusterKubernetesNodes } from "./kubernetes/cluster_kubernetes_nodes.ts";
+import { ClusterWorkloadProxyStatus } from "./kubernetes/cluster_workload_proxy_status.ts";
+import { DiscoveryAffiliateDeleteTask } from "./kubernetes/discovery_affiliate_delete_task.ts";
+import { ExposedService } from "./kubernetes/exposed_service.ts";
+import { ImagePullRequest } from "./kubernetes/image_pull_request.ts";
+import { ImagePullStatus } from "./kubernetes/image_pull_status.ts";
+import { KubernetesManifestGroup } from "./kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesManifestGroupStatus } from "./kubernetes/kubernetes_manifest_group_status.ts";
+import { KubernetesNodeAuditResult } from "./kubernetes/kubernetes_node_audit_result.ts";
+import { KubernetesRollout } from "./kubernetes/kubernetes_rollout.ts";
+import { KubernetesServices } from "./kubernetes/kubernetes_services.ts";
+import { KubernetesSession } from "./kubernetes/kubernetes_session.ts";
+import { KubernetesStatus } from "./kubernetes/kubernetes_status.ts";
+import { KubernetesUpgradeManifestStatus } from "./kubernetes/kubernetes_upgrade_manifest_status.ts";
+import { KubernetesUpgradeStatus } from "./kubernetes/kubernetes_upgrade_status.ts";
 import { RotateTalosCA } from "./rotation/rotate_talos_ca.ts";
 import { RotateKubernetesCA } from "./rotation/rotate_kubernetes_ca.ts";
 import { SecretRotation } from "./rotation/secret_rotation.ts";
@@ -298,6 +315,23 @@ export const CATALOGUE: readonly ResourceType[] = [
   ...UNWRITTEN_BACKUP,
   ...UNWRITTEN_CLUSTER,
   ...UNWRITTEN_CONFIG,
+  ClusterAffiliates,
+  ClusterKubernetesManifestsStatus,
+  ClusterKubernetesNodes,
+  ClusterWorkloadProxyStatus,
+  DiscoveryAffiliateDeleteTask,
+  ExposedService,
+  ImagePullRequest,
+  ImagePullStatus,
+  KubernetesManifestGroup,
+  KubernetesManifestGroupStatus,
+  KubernetesNodeAuditResult,
+  KubernetesRollout,
+  KubernetesServices,
+  KubernetesSession,
+  KubernetesStatus,
+  KubernetesUpgradeManifestStatus,
+  KubernetesUpgradeStatus,
   KubernetesToken,
   ...UNWRITTEN_KUBERNETES,
   ...UNWRITTEN_LINK,

@@ -49,6 +49,17 @@ export const LABEL_DISABLED = "omni.sidero.dev/disabled";
 /** Present on a patch that interfaces do not show among the user's own. */
 export const LABEL_SYSTEM_PATCH = "omni.sidero.dev/system-patch";
 
+// Kubernetes.
+
+/** On an exposed service: the first part of its host name. */
+export const LABEL_SERVICE_ALIAS = "omni.sidero.dev/exposed-service-alias";
+/** On a group of manifests: its differences are shown, and nothing is applied or deleted. */
+export const ANNOTATION_DRY_RUN = "batuta.altlinux.org/dry-run";
+/** On a ClusterMachine and its configuration, from the first upgrade on: the versions, in JSON. */
+export const ANNOTATION_KUBERNETES_VERSIONS = "batuta.altlinux.org/kubernetes-versions";
+/** On the status of bootstrap manifests: when they were compared, in ms since the epoch. */
+export const ANNOTATION_COMPARED_AT = "batuta.altlinux.org/compared-at";
+
 // Infrastructure providers.
 
 /** The provider's ID. */

@@ -104,7 +104,11 @@ export function formatCookie(url: string, kind: string, value: string, lifetimeM
 }
 
 /** The value of a cookie. In HTTP/2 each may come in a header of its own. */
-export function findCookie(url: string, kind: string, { metadata }: Caller): string | undefined {
+export function findCookie(
+  url: string,
+  kind: string,
+  { metadata }: Pick<Caller, "metadata">,
+): string | undefined {
   const start = `${cookieName(url, kind)}=`;
   return metadata.getAll("cookie").join(";").split(/; */)
     .find((cookie) => cookie.startsWith(start))?.slice(start.length);

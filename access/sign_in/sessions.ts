@@ -61,10 +61,18 @@ export async function identityProven(
 }
 
 /** The session of a request. */
-export function findSession({ state, clock, url }: Site, caller: Caller): Session | undefined {
-  const token = findCookie(url, "session", caller) ?? "";
-  const person = findPersonById(state, token.split(".", 1)[0] ?? "");
-  const hash = hashOf(token);
+export function findSession(site: Site, caller: Caller): Session | undefined {
+  const token = findCookie(site.url, "session", caller) ?? "";
+  return findSessionByHash(site, token.split(".", 1)[0] ?? "", hashOf(token));
+}
+
+/** A session that was found before, while it lasts. */
+export function findSessionByHash(
+  { state, clock }: Site,
+  userId: string,
+  hash: string,
+): Session | undefined {
+  const person = findPersonById(state, userId);
   const createdMs = person?.record.sessions.find((each) => each.hash === hash)?.createdMs;
   if (createdMs === undefined || clock.nowMs() - createdMs >= LIFETIME_MS) return undefined;
   return person && { ...person, hash, createdMs };

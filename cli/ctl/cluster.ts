@@ -28,8 +28,21 @@ export function clusterCommand(): Command {
     });
   const cluster = new Command("cluster").description("work on clusters").addCommand(list)
     .addCommand(status)
-    .addCommand(releaseCommand());
+    .addCommand(releaseCommand()).addCommand(manifestsCommand());
   return addMaintenanceCommands(cluster);
+}
+
+function manifestsCommand(): Command {
+  return withConnection(new Command("manifests"))
+    .description(
+      "show how kube-proxy, CoreDNS and other bootstrap manifests differ from the cluster",
+    )
+    .argument("<cluster>", "its name")
+    .option("--apply", "change the cluster, and wait for the new pods")
+    .action(async (cluster: string, options: object) => {
+      const { runClusterManifests } = await import("./cluster_manifests.ts");
+      await runClusterManifests(cluster, options);
+    });
 }
 
 function releaseCommand(): Command {

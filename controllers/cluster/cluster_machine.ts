@@ -12,6 +12,7 @@ import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetAllocation } from "../../resources/cluster/machine_set_allocation.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { NodeForceDestroyRequest } from "../../resources/cluster/node_force_destroy_request.ts";
+import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
 import {
   ANNOTATION_MAY_LEAVE,
   LABEL_CLUSTER,
@@ -21,6 +22,7 @@ import {
   LABEL_WORKER_ROLE,
 } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
+import { kubernetesOfMachine } from "../kubernetes/upgrade/told.ts";
 import type { TeardownPort } from "./teardown_port.ts";
 import { whyNotStarted } from "../provider/static_machine.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
@@ -31,6 +33,7 @@ const INPUTS = {
   machineSet: parent(MachineSet, LABEL_MACHINE_SET),
   machine: one(Machine),
   current: one(ClusterMachine),
+  rollout: parent(KubernetesRollout, LABEL_CLUSTER),
   lent: one(InfraMachine),
   status: quiet(one(MachineStatus)),
   // A forced removal waits for nobody.
@@ -104,7 +107,12 @@ export function planClusterMachine(
     : LABEL_WORKER_ROLE;
   return {
     kind: "write",
-    spec: { kubernetesVersion: cluster.spec.kubernetesVersion },
+    ...kubernetesOfMachine(
+      node.metadata.id,
+      role === LABEL_CONTROL_PLANE_ROLE,
+      cluster.spec.kubernetesVersion,
+      facts,
+    ),
     labels: {
       [LABEL_CLUSTER]: cluster.metadata.id,
       [LABEL_MACHINE_SET]: machineSet.metadata.id,

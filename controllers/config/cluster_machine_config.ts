@@ -26,6 +26,7 @@ import { ClusterMachineConfigPatch } from "../../resources/config/cluster_machin
 import { MachineConfigGenOption } from "../../resources/config/machine_config_gen_option.ts";
 import {
   ANNOTATION_HOSTNAME,
+  ANNOTATION_KUBERNETES_VERSIONS,
   ANNOTATION_TALOS_VERSION,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
@@ -33,6 +34,7 @@ import {
 import { MachineJoinConfig } from "../../resources/link/machine_join_config.ts";
 import { MachineInstallDiskStatus } from "../../resources/machine/machine_install_disk_status.ts";
 import { TalosConfig } from "../../resources/talos/talos_config.ts";
+import { withVersions } from "../../talos/config/kubernetes_components.ts";
 import { bundleOfMachine } from "../rotation/steps.ts";
 import { parseContract, since } from "../../talos/config/contract.ts";
 import { installDiskOf } from "../../talos/config/forbidden.ts";
@@ -107,6 +109,8 @@ export function planClusterMachineConfig(
       annotations: {
         // They tell a rotation which of its steps this was made for.
         ...secrets.metadata.annotations,
+        // And an upgrade of Kubernetes likewise.
+        ...machine.metadata.annotations,
         ...(hostname === undefined ? {} : { [ANNOTATION_HOSTNAME]: hostname }),
       },
       spec: {
@@ -164,7 +168,9 @@ function generate(
   // The choice of a disk stands in the base already, after all checks.
   const content = patches.spec.patches.filter((patch) => installDiskOf(patch) === undefined);
   const own = patchedDiskSelector(content) === undefined ? [] : [WITHOUT_DISK_SELECTOR];
-  const text = applyPatches(base, [...join, ...content, ...own]);
+  const patched = applyPatches(base, [...join, ...content, ...own]);
+  const told = machine.metadata.annotations[ANNOTATION_KUBERNETES_VERSIONS];
+  const text = told === undefined ? patched : withVersions(patched, JSON.parse(told));
   // Patches may use what an upgrade has brought; what is generated stays with the contract.
   const isNewer = talosMinor(install.upgradedTo) > talosMinor(version.spec.version);
   refuseInvalid(text, isNewer ? install.upgradedTo : version.spec.version);

@@ -21,6 +21,7 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
 import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
+import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
 import {
   ANNOTATION_LAST_ISSUED,
   ANNOTATION_ROTATED_KUBERNETES,
@@ -55,6 +56,7 @@ const INPUTS = {
   bootstrap: one(ClusterBootstrapStatus),
   maintenance: one(ClusterMaintenance),
   talos: one(TalosUpgradeStatus),
+  rollout: one(KubernetesRollout),
   recovery: one(EtcdRecoveryStatus),
   taint: one(ClusterTaint),
   sources: HOLDUP_SOURCES,
@@ -189,6 +191,7 @@ function whyNotYet(
 ): string | undefined {
   if (facts.bootstrap?.spec.bootstrapped !== true) return "the cluster does not run yet";
   if (isTalosUpgrading(cluster, facts.talos)) return "the upgrade of Talos has to end first";
+  if (facts.rollout?.spec.step) return "the upgrade of Kubernetes has to end first";
   return recoveryLockOf(facts.recovery) ?? whyHeld(cluster, facts);
 }
 

@@ -11,8 +11,10 @@
  */
 
 import { parseRelease } from "../../lang/version.ts";
+import { listOrWatch } from "./collection.ts";
 import type { NodeRecord, NodeTable } from "./node_table.ts";
-import { renderNode, renderNodeTable } from "./node_object.ts";
+import { renderNode, renderNodeTable, renderStaticPods } from "./node_object.ts";
+import { answerObjects, ObjectTable, resourcesOf } from "./objects.ts";
 import { answerPods } from "./pods.ts";
 import {
   failure,
@@ -30,6 +32,7 @@ import type { PodTable } from "./pod_table.ts";
 export interface KubernetesState {
   readonly nodes: NodeTable;
   readonly pods: PodTable;
+  readonly objects?: ObjectTable;
   /** Whether etcd answers. */
   isHealthy(): boolean;
   /** With `v`. */
@@ -70,13 +73,22 @@ export function answerKubernetes(
   if (method === "GET" && path === "/apis") {
     return json(200, { kind: "APIGroupList", apiVersion: "v1", groups: [] });
   }
+  if (path.endsWith("/kube-system/pods") && query.get("labelSelector") === "tier=control-plane") {
+    const { nodes } = state;
+    return listOrWatch(
+      request,
+      "Pod",
+      () => nodes.list().flatMap(renderStaticPods),
+      (listener) => nodes.subscribe(listener),
+    );
+  }
   if (query.get("labelSelector")) {
     return failure(400, "BadRequest", "the emulated API has no label selectors");
   }
   if (method === "GET" && path === "/api/v1") return json(200, RESOURCES);
   if (path.startsWith("/api/v1/") && path.includes("/pods")) return answerPods(request, state.pods);
   const match = /^\/api\/v1\/nodes(?:\/([a-z0-9.-]+))?\/?$/.exec(path);
-  if (match === null) return notFound();
+  if (match === null) return (state.objects && answerObjects(request, state.objects)) ?? notFound();
   return match[1] === undefined
     ? nodeCollection(request, state)
     : oneNode(match[1], request, state);
@@ -86,6 +98,7 @@ const RESOURCES = {
   kind: "APIResourceList",
   groupVersion: "v1",
   resources: [
+    ...resourcesOf("/api/v1"),
     {
       name: "nodes",
       singularName: "node",

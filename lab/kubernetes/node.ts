@@ -6,11 +6,16 @@
  * @module
  */
 
+import { isDeepStrictEqual } from "node:util";
+import { versionOfImage } from "../../lang/version.ts";
 import type { ByteStream } from "../../rpc/stream/stream.ts";
 import { issueApiServerCertificate } from "../../talos/config/certificates.ts";
+import type { Component } from "../../talos/config/kubernetes_components.ts";
 import type { CertificateAndKey } from "../../talos/config/pki.ts";
 import { type Boot, isControlPlane } from "../boot.ts";
 import { isAddress } from "../join.ts";
+import { componentOf, faultOfImage, publishManifests, staticPodsOf } from "./components.ts";
+import type { NodeSpec } from "./node_table.ts";
 import { serveKubernetes } from "./server.ts";
 import { countCall } from "../machine_core.ts";
 import { publishNodeStatus } from "../network.ts";
@@ -28,31 +33,62 @@ export async function runKubelet(boot: Boot, cluster: ClusterWorld): Promise<voi
   setService(boot, "kubelet", "Running", "Health check successful");
   await changed.until(() => cluster.apiServers.size > 0, signal);
   const name = boot.hostname;
-  const version = `v${boot.config?.facts.kubernetesVersion ?? "1.34.1"}`;
-  nodes.register({
-    name,
-    machineId: core.hardware.uuid,
-    addresses: [core.hardware.address],
-    labels: boot.config?.facts.nodeLabels ?? {},
-    isControlPlane: isControlPlane(boot),
-    kubeletVersion: version,
-    osImage: `Talos (${boot.version})`,
-  });
+  nodes.register(nodeOf(boot, name));
   const unsubscribe = nodes.subscribe(({ node }) => {
     if (node.spec.name === name) publishNodeStatus(boot, cluster);
   });
   try {
     publishNodeStatus(boot, cluster);
-    await core.clock.sleep(core.pace.nodeReadyMs, signal);
-    signal.throwIfAborted();
-    nodes.edit(name, { isReady: true });
-    boot.isNodeReady = true;
-    publishStatus(boot);
-    await changed.until(() => false, signal);
+    while (!signal.aborted) {
+      const { config } = boot;
+      publishManifests(boot, cluster);
+      await startComponents(boot, cluster, name);
+      await core.changed.until(() => boot.config !== config, signal);
+    }
   } finally {
     unsubscribe();
     nodes.silence(name);
   }
+}
+
+function nodeOf(boot: Boot, name: string): NodeSpec {
+  const { core: { hardware }, config } = boot;
+  return {
+    name,
+    machineId: hardware.uuid,
+    addresses: [hardware.address],
+    labels: config?.facts.nodeLabels ?? {},
+    isControlPlane: isControlPlane(boot),
+    kubeletVersion: versionOf(boot, "kubelet"),
+    osImage: `Talos (${boot.version})`,
+    staticPods: staticPodsOf(boot),
+  };
+}
+
+function versionOf(boot: Boot, component: Component): string {
+  return `v${versionOfImage(componentOf(boot, component).image) ?? "1.34.1"}`;
+}
+
+/** What has another image is away for a moment; a node that was deleted stays deleted. */
+async function startComponents(boot: Boot, { nodes }: ClusterWorld, name: string): Promise<void> {
+  const { core, signal } = boot;
+  const spec = nodeOf(boot, name);
+  const before = nodes.find(name)?.spec;
+  if (before !== undefined) {
+    const staticPods = staticPodsOf(boot).map((pod) =>
+      before.staticPods?.some(({ image }) => image === pod.image)
+        ? pod
+        : { ...pod, waiting: "ContainerCreating" }
+    );
+    if (before.kubeletVersion !== spec.kubeletVersion) nodes.edit(name, { isReady: false });
+    if (!isDeepStrictEqual(before, spec)) nodes.register({ ...spec, staticPods });
+  }
+  await core.clock.sleep(core.pace.nodeReadyMs, signal);
+  signal.throwIfAborted();
+  if (nodes.find(name) !== undefined && !isDeepStrictEqual(before, spec)) nodes.register(spec);
+  boot.isNodeReady = faultOfImage(boot, componentOf(boot, "kubelet").image) !== "crashes";
+  nodes.edit(name, { isReady: boot.isNodeReady });
+  publishStatus(boot);
 }
 
 /** Serves the Kubernetes API of a control plane while its etcd runs. */
@@ -71,6 +107,9 @@ export async function runApiServer(boot: Boot, cluster: ClusterWorld): Promise<v
     const { tunnel } = boot;
     if (signal.aborted || tunnel === undefined) continue;
     const trusted = trustOf(boot);
+    const { image } = componentOf(boot, "kube-apiserver");
+    // Real processes are of one version, whatever the image says.
+    const isReplaced = () => !cluster.real && componentOf(boot, "kube-apiserver").image !== image;
     const certificate = await apiServerCertificate(boot);
     await using real = await cluster.real?.join({
       authority: authorityOf(boot),
@@ -91,7 +130,9 @@ export async function runApiServer(boot: Boot, cluster: ClusterWorld): Promise<v
     cluster.apiServers.add(core.hardware.uuid);
     cluster.changed.fire();
     try {
-      await wait(() => !isServing() || boot.tunnel !== tunnel || trustOf(boot) !== trusted);
+      await wait(() =>
+        !isServing() || boot.tunnel !== tunnel || trustOf(boot) !== trusted || isReplaced()
+      );
     } finally {
       cluster.apiServers.delete(core.hardware.uuid);
       cluster.changed.fire();
@@ -148,7 +189,7 @@ async function serveClient(
   certificate: CertificateAndKey,
   stream: ByteStream,
 ): Promise<void> {
-  const { config, core } = boot;
+  const { core } = boot;
   await serveKubernetes(stream, {
     certificate,
     authority: trustOf(boot),
@@ -157,7 +198,8 @@ async function serveClient(
       nodes: cluster.nodes,
       pods: cluster.pods,
       isHealthy: () => cluster.etcd.hasQuorum(),
-      version: `v${config?.facts.kubernetesVersion ?? "1.34.1"}`,
+      objects: cluster.objects,
+      version: versionOf(boot, "kube-apiserver"),
       nowMs: () => core.clock.nowMs(),
     },
   });

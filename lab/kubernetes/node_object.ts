@@ -48,7 +48,7 @@ export function renderNode(node: NodeRecord, nowMs: number) {
           ? "NodeStatusUnknown"
           : "KubeletNotReady",
         lastHeartbeatTime: timestamp(node.silentSinceMs ?? nowMs),
-        lastTransitionTime: timestamp(node.createdMs),
+        lastTransitionTime: timestamp(node.silentSinceMs ?? node.createdMs),
       }],
       nodeInfo: {
         kubeletVersion: spec.kubeletVersion,
@@ -64,6 +64,33 @@ export function renderNode(node: NodeRecord, nowMs: number) {
       },
     },
   };
+}
+
+/** The pictures of a node's static pods, with the labels that Talos gives them. */
+export function renderStaticPods({ spec }: NodeRecord) {
+  return (spec.staticPods ?? []).map(({ name, image, waiting }) => ({
+    kind: "Pod",
+    apiVersion: "v1",
+    metadata: {
+      name: `${name}-${spec.name}`,
+      namespace: "kube-system",
+      labels: { tier: "control-plane", "k8s-app": name },
+      annotations: { "kubernetes.io/config.mirror": spec.machineId },
+    },
+    spec: { nodeName: spec.name, containers: [{ name, image }] },
+    status: {
+      phase: "Running",
+      conditions: [{ type: "Ready", status: waiting ? "False" : "True" }],
+      containerStatuses: [{
+        name,
+        image,
+        imageID: "",
+        restartCount: 0,
+        ready: !waiting,
+        state: waiting ? { waiting: { reason: waiting } } : { running: {} },
+      }],
+    },
+  }));
 }
 
 /** What `kubectl get nodes` prints. */

@@ -6,6 +6,14 @@
  * @module
  */
 
+/** A pod that a kubelet runs from a file. */
+export interface StaticPod {
+  readonly name: string;
+  readonly image: string;
+  /** Why its container does not run; empty when it does. */
+  readonly waiting: string;
+}
+
 /** What a kubelet says about its machine. */
 export interface NodeSpec {
   readonly name: string;
@@ -16,6 +24,7 @@ export interface NodeSpec {
   /** With `v`. */
   readonly kubeletVersion: string;
   readonly osImage: string;
+  readonly staticPods?: readonly StaticPod[];
 }
 
 /** A node as it is stored. */

@@ -3,7 +3,7 @@
 import { defineResource } from "../../cosi/resource.ts";
 import { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
-import { fulfilled, readBy, refused } from "../fates.ts";
+import { readBy, refused } from "../fates.ts";
 import { OF_CLUSTER } from "../rights.ts";
 
 /** A Kubernetes cluster as its user wants it; the ID is the cluster's name. */
@@ -16,19 +16,17 @@ export const Cluster = defineResource({
   access: writable(ClusterSpecSchema, {
     reader: readBy("cluster.ClusterStatusController"),
     fields: {
-      kubernetesVersion: readBy("cluster.ClusterMachineController"),
+      kubernetesVersion: readBy("kubernetes.RolloutController"),
       talosVersion: readBy("cluster.ClusterConfigVersionController"),
       features: {
-        enableWorkloadProxy: refused(
-          "is not supported yet: this server exposes no services; kubectl port-forward reaches them",
-        ),
+        enableWorkloadProxy: readBy("kubernetes.SessionController"),
         // Accepting it would let users believe that their disks are encrypted.
         diskEncryption: refused("is not supported yet: this server holds no keys for disks"),
         useEmbeddedDiscoveryService: refused(
           "is not supported yet: this server has no discovery service; a patch of " +
             "cluster.discovery.registries.service.endpoint names one of yours",
         ),
-        enableNodeAuditSkip: fulfilled("no node is removed because no machine stands behind it"),
+        enableNodeAuditSkip: readBy("kubernetes.NodeAuditController"),
         disablePublicDiscoveryService: readBy("config.ClusterMachineConfigController"),
       },
       backupConfiguration: readBy("backup.EtcdBackupStatusController"),

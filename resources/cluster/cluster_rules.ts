@@ -11,6 +11,7 @@ import { parseVersion } from "../../lang/version.ts";
 import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { ANNOTATION_CLUSTER_LOCKED } from "../labels.ts";
 import { defineRules, hasChanged, onRemoval, onWrite, type Rule } from "../rules.ts";
+import { FeaturesConfig } from "../system/features_config.ts";
 import { upgradeChoices } from "../talos/upgrade_rules.ts";
 import { Cluster } from "./cluster.ts";
 import { checkVersionChoice } from "./version_rules.ts";
@@ -52,11 +53,21 @@ const checkLockedRemoval: ClusterRule = ({ metadata }, refuse) => {
   refuse("the cluster", `is locked by the annotation ${ANNOTATION_CLUSTER_LOCKED}`);
 };
 
+const checkWorkloadProxy: ClusterRule = ({ spec, stored }, refuse, { list }) => {
+  if (!spec.features?.enableWorkloadProxy || stored?.spec.features?.enableWorkloadProxy) return;
+  if (list(FeaturesConfig).some(({ spec }) => spec.enableWorkloadProxying)) return;
+  refuse(
+    "spec.features.enableWorkloadProxy",
+    "needs workloadProxy.domain in the configuration of the server",
+  );
+};
+
 /** Rules of a Cluster. */
 export const clusterRules = defineRules({
   type: Cluster,
   form: [
     checkName,
+    onWrite(checkWorkloadProxy),
     upgradeChoices(),
     onWrite(checkVersions),
     onWrite(checkLock),

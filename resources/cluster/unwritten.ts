@@ -7,7 +7,6 @@ import {
   ClusterMachineSecretsSpecSchema,
   ClusterMetricsSpecSchema,
   ClusterStatusMetricsSpecSchema,
-  DiscoveryAffiliateDeleteTaskSpecSchema,
   ImportedClusterSecretsSpecSchema,
   OngoingTaskSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
@@ -59,21 +58,6 @@ export const UNWRITTEN_CLUSTER: readonly ResourceType[] = [
     rights: OF_SERVER,
     access: "readOnly",
     ephemeral: true,
-  }),
-  // A record to be removed from the discovery service.
-  defineResource({
-    type: "DiscoveryAffiliateDeleteTasks.omni.sidero.dev",
-    namespace: "default",
-    schema: DiscoveryAffiliateDeleteTaskSpecSchema,
-    writer: "nobody",
-    rights: OF_SERVER,
-    access: "readOnly",
-    display: {
-      printColumns: [{ name: "Cluster ID", jsonPath: "{.clusterid}" }, {
-        name: "Discovery Service Endpoint",
-        jsonPath: "{.discoveryserviceendpoint}",
-      }],
-    },
   }),
   // The secrets bundle of a cluster that is being imported; the ID is the cluster's name.
   defineResource({

@@ -10,6 +10,7 @@
 import type { Resource } from "../../cosi/resource.ts";
 import { MachineUpgradeSpec_Standing as Standing } from "../../proto/gen/batuta/upgrade_pb.ts";
 import type { ClusterSpec } from "../../proto/gen/omni/specs_pb.ts";
+import { KubernetesRollout } from "../kubernetes/kubernetes_rollout.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../labels.ts";
 import { MachineUpgrade } from "../machine/machine_upgrade.ts";
 import { ClusterSecretsRotationStatus } from "../rotation/cluster_secrets_rotation_status.ts";
@@ -49,6 +50,7 @@ export function whyNoTalosChange(
   const controlPlanes = machines.filter(({ metadata }) =>
     LABEL_CONTROL_PLANE_ROLE in metadata.labels
   );
+  const isKubernetesMoving = context.find(KubernetesRollout, id)?.spec.step !== undefined;
   const running = new Set(machines.map(({ spec }) => spec.installed?.talos ?? ""));
   return [
     ...[...running].map((host) => whyNoTalosStep(host, talos)),
@@ -56,6 +58,9 @@ export function whyNoTalosChange(
     whyNoKubernetesOn(talos, spec.kubernetesVersion),
     context.find(ClusterSecretsRotationStatus, id)?.spec.phase
       ? "the rotation of an authority has to end first"
+      : undefined,
+    isKubernetesMoving
+      ? "the upgrade of Kubernetes has to end, or be taken back, first"
       : undefined,
     controlPlanes.length === 2 ? TWO_CONTROL_PLANES : undefined,
   ].filter((reason) => reason !== undefined);
@@ -72,13 +77,15 @@ export function whyNoKubernetesChange(
   context: VersionContext,
 ): string[] {
   const { metadata: { id }, spec } = cluster;
+  const last = context.find(KubernetesRollout, id)?.spec.version ?? spec.kubernetesVersion;
+  if (kubernetesVersion === last) return [];
   const isTalosFirst = talosVersion !== spec.talosVersion ||
     isTalosUpgrading(cluster, context.find(TalosUpgradeStatus, id));
   const staying = context.list(MachineUpgrade, { [LABEL_CLUSTER]: id })
     .filter(({ spec }) => !isTalosFirst && spec.standing !== Standing.LOCKED)
     .map(({ spec }) => spec.installed?.talos ?? "");
   return [
-    whyNoKubernetesStep(spec.kubernetesVersion, kubernetesVersion),
+    whyNoKubernetesStep(last, kubernetesVersion),
     ...[...new Set([talosIn(talosVersion, context), ...staying])].map((talos) =>
       whyNoKubernetesOn(talos, kubernetesVersion)
     ),

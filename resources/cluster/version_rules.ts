@@ -19,7 +19,7 @@ import { whyNoKubernetesChange, whyNoTalosChange } from "./version_change.ts";
 
 type ClusterChange = Change<typeof ClusterSpecSchema>;
 
-/** Refuses versions that are not offered, do not fit each other, or would need an upgrade. */
+/** Refuses versions that are not offered, do not fit each other, or cannot be reached. */
 export const checkVersionChoice: Rule<typeof ClusterSpecSchema> = (change, refuse, context) => {
   const { metadata, spec, stored } = change;
   const hasNewTalos = stored?.spec.talosVersion !== spec.talosVersion;
@@ -28,12 +28,6 @@ export const checkVersionChoice: Rule<typeof ClusterSpecSchema> = (change, refus
   if (!hasNewTalos && !hasNewKubernetes) return;
   const machines = context.list(ClusterMachine, { [LABEL_CLUSTER]: metadata.id }).length;
   if (stored !== undefined && machines > 0) {
-    const { kubernetesVersion } = stored.spec;
-    const rule = (before: string): string =>
-      upgradeRule(before, machines === 1 ? "a machine" : `${machines} machines`);
-    if (hasNewKubernetes) {
-      refuse("spec.kubernetesVersion", rule(kubernetesVersion), spec.kubernetesVersion);
-    }
     for (const reason of hasNewTalos ? whyNoTalosChange(stored, spec.talosVersion, context) : []) {
       refuse("spec.talosVersion", `cannot be reached: ${reason}`, spec.talosVersion);
     }
@@ -43,16 +37,6 @@ export const checkVersionChoice: Rule<typeof ClusterSpecSchema> = (change, refus
   }
   checkOffer(change, refuse, context);
 };
-
-/**
- * Nothing here upgrades machines one after the other yet: a new version of Kubernetes would reach all
- * of them at once with their configurations, and one of Talos none at all.
- */
-function upgradeRule(before: string, machines: string): string {
-  return `must stay ${before} while the cluster has ${machines}, because upgrades are not supported ` +
-    "yet; set it back, or take the machines out of the cluster first, or create another cluster " +
-    "with the new version";
-}
 
 function checkOffer(change: ClusterChange, refuse: Refuse, context: RuleContext): void {
   const { talosVersion, kubernetesVersion } = change.spec;

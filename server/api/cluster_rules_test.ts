@@ -106,13 +106,12 @@ const CASES: readonly Case[] = [
     verb: "update",
     id: "a",
     spec: { ...VERSIONS, kubernetesVersion: "1.34.2" },
-    refused: ["spec.kubernetesVersion"],
   }),
   of({
     type: Cluster,
     verb: "update",
     id: "a",
-    spec: { talosVersion: "1.11.5", kubernetesVersion: "1.34.2" },
+    spec: { talosVersion: "1.11.5", kubernetesVersion: "1.36.0" },
     refused: ["spec.talosVersion", "spec.kubernetesVersion"],
   }),
   of({

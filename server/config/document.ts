@@ -47,6 +47,7 @@ import {
   parseWebUrl,
   parseWhole,
 } from "../../lang/config/values.ts";
+import { WORKLOAD_PROXY } from "./workload_proxy_section.ts";
 
 function flag(fallback: boolean, doc: string): Schema<boolean> {
   return key({ syntax: "true, false", fallback, doc, parse: parseFlag });
@@ -202,6 +203,12 @@ export const DOCUMENT = section({
     }),
   }),
   kubernetesProxy: KUBERNETES_PROXY,
+  workloadProxy: WORKLOAD_PROXY,
+  discoveryServices: list(requiredKey({
+    syntax: "URL",
+    doc: "A discovery service that the server may call to delete the entries of removed machines.",
+    parse: parseOrigin,
+  })),
   siderolink: section({
     bindAddress: bind("0.0.0.0:8090", "Where machines ask to join."),
     initialJoinToken: key({

@@ -11,6 +11,7 @@ import { isSafeUrl, reachOf } from "../../lang/config/address.ts";
 import type { ConfigDocument } from "./document.ts";
 import type { Report } from "../../lang/config/schema.ts";
 import { hasIpHost } from "../../lang/config/values.ts";
+import { checkWorkloadProxy } from "./workload_proxy_section.ts";
 
 /** A document in which every value that broke its own rule is missing. */
 type Partially<T> = T extends readonly (infer I)[] ? readonly Partially<I>[]
@@ -283,5 +284,8 @@ export function checkRules(document: PartialDocument, source: unknown, report: R
   checkTls(document, report);
   checkSignIn(document, source, report);
   checkFactory(document, report);
+  const { domain, bindAddress, tls } = document.workloadProxy ?? {};
+  const proxy = { domain, host: bindAddress?.host, certificate: tls?.certificate, key: tls?.key };
+  checkWorkloadProxy(proxy, document.auth?.enabled === true, report);
   checkLists(document, report);
 }

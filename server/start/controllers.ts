@@ -29,6 +29,7 @@ import { readLastLines } from "../mirror/last_lines.ts";
 import { followFactoryVersions } from "../seed/versions.ts";
 import type { Context } from "./context.ts";
 import type { KubernetesAccess } from "./kubernetes_access.ts";
+import { kubernetesAdapters } from "./kubernetes_upkeep.ts";
 import type { MachineChannel } from "./machine_channel.ts";
 import { assignmentMetrics, engineMetrics } from "./metrics.ts";
 import { startProviders } from "./providers.ts";
@@ -41,7 +42,7 @@ import { backupAdapters } from "./backups.ts";
 export function startControllers(
   context: Context,
   { state, backend }: WatchedState,
-  { tunnel, talos, mirror, logs }: MachineChannel,
+  { tunnel, talos, mirror, logs, sessions }: MachineChannel,
   kubernetes: KubernetesAccess,
 ): Pick<Runtime, "isIdle"> {
   const { config, log, telemetry, decompressor, cleanup, registry, fail } = context;
@@ -58,6 +59,7 @@ export function startControllers(
     sessions: mirror,
     balancers,
     kubernetes: kubernetes.api,
+    ...kubernetesAdapters(context, kubernetes, sessions),
     balancerAddresses: {
       address: SERVER_ADDRESS,
       firstPort: config.loadBalancer.portRange.first,

@@ -15,6 +15,8 @@ import type { ResourceType } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { createKubernetesApi, type KubernetesApi } from "../../kubernetes/api.ts";
 import { createKubernetesCaller, type KubernetesDialer } from "../../kubernetes/caller.ts";
+import { ClusterWatches } from "../../kubernetes/cluster_watches.ts";
+import { createManifestApi, type ManifestApi } from "../../kubernetes/manifests/manifest_api.ts";
 import type { IssueClientCertificate } from "../../kubernetes/target.ts";
 import { issueKubernetesAdminCertificate } from "../../talos/config/certificates.ts";
 import { peekResource } from "../../cosi/typed.ts";
@@ -30,6 +32,8 @@ const CLOCK_LEEWAY_MS = 5 * 60_000;
 /** What controllers, balancers and the proxy use. */
 export interface KubernetesAccess extends ControlPlanes {
   readonly api: KubernetesApi;
+  readonly watches: ClusterWatches;
+  readonly manifests: ManifestApi;
   /** Asks a control plane whether it is ready: that it takes connections says nothing. */
   readonly check: UpstreamCheck;
 }
@@ -50,8 +54,21 @@ export function openKubernetesAccess(
   };
   const findTarget = (cluster: string) => findKubernetesTarget(cluster, reader);
   const failing = new Map<string, number>();
+  const watches = new ClusterWatches({
+    api,
+    clock,
+    findTarget: async (cluster) => {
+      const target = await findTarget(cluster);
+      const rankOf = (endpoint: string) => Number(failing.has(endpoint));
+      return target &&
+        { ...target, endpoints: target.endpoints.toSorted((a, b) => rankOf(a) - rankOf(b)) };
+    },
+  });
+  cleanup.defer(() => watches.close());
   return {
     api,
+    watches,
+    manifests: createManifestApi(caller, clock),
     findTarget,
     connect: caller.connect,
     failingSinceMs: (endpoint) => failing.get(endpoint),
@@ -62,7 +79,10 @@ export function openKubernetesAccess(
         signal,
       });
       if (isReady) failing.delete(upstream);
-      else if (!failing.has(upstream)) failing.set(upstream, clock.nowMs());
+      else if (!failing.has(upstream)) {
+        failing.set(upstream, clock.nowMs());
+        watches.reconnect(cluster);
+      }
       return reason;
     },
   };

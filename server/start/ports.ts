@@ -38,7 +38,6 @@ import { knownTokens } from "../join/known_tokens.ts";
 import { removeLeftovers } from "../join/leftovers.ts";
 import { createJoinRefusals } from "../join/refusals.ts";
 import { accountHandlers } from "../management/accounts.ts";
-import type { ControlPlanes } from "../proxy/kubernetes/upstreams.ts";
 import { auditLogHandlers } from "../management/audit_log.ts";
 import { joinTokenHandlers } from "../management/join_tokens.ts";
 import { mediaHandlers } from "../management/media.ts";
@@ -47,11 +46,14 @@ import { validationHandlers } from "../management/validation.ts";
 import type { ServerMaterial } from "../seed/seed.ts";
 import { type ApiPort, listenConfigured } from "./api_port.ts";
 import { closeRpc, type Context, inBackground } from "./context.ts";
+import type { KubernetesAccess } from "./kubernetes_access.ts";
 import { startKubernetesProxy } from "./kubernetes_proxy.ts";
+import { kubernetesUpkeepHandlers } from "./kubernetes_upkeep.ts";
 import type { MachineChannel } from "./machine_channel.ts";
 import { admissionMetrics } from "./metrics.ts";
 import { openTalosAccess } from "./talos_access.ts";
 import { type SignInApis, startSignIn } from "./sign_in.ts";
+import { startWorkloadProxy } from "./workload_proxy.ts";
 
 /** Opens the provision port and returns its number. */
 export function openProvision(
@@ -107,7 +109,7 @@ export async function serveApi(
   apiPort: ApiPort,
   state: StateCore,
   { logs, tunnel, sessions }: MachineChannel,
-  planes: ControlPlanes,
+  planes: KubernetesAccess,
   runtime: Pick<Runtime, "isIdle">,
   audit: AuditLog | undefined,
 ): Promise<Pick<SignInApis, "adminLink">> {
@@ -150,12 +152,14 @@ export async function serveApi(
         ...schematicHandlers(factory),
         ...talos.handlers,
         ...kubernetes.handlers,
+        ...kubernetesUpkeepHandlers(gate, state, planes, sessions),
         ...logHandlers(gate, logs, (machine) => knownTokens(state, machine)),
       }),
     ],
     http: {
       ...signIn.http,
       ...kubernetes.http,
+      ...await startWorkloadProxy(context, apiPort, state, tunnel.net),
       ...createHttpRoutes({
         registry,
         readiness: () => ({

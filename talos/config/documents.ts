@@ -147,6 +147,19 @@ export function configFacts(documents: readonly ConfigDocument[]): ConfigFacts {
   };
 }
 
+/** The origins of all discovery services in which the machine announces itself. */
+export function discoveryEndpointsOf(documents: readonly ConfigDocument[]): string[] {
+  const urls = documents.filter(({ kind }) => kind === "DiscoveryServiceConfig").map(({ value }) =>
+    asText(value.endpoint)
+  );
+  const discovery = lookup(documentOf(documents, MAIN_KIND), ["cluster", "discovery"]);
+  const service = (key: string) => lookup(discovery, ["registries", "service", key]);
+  if (lookup(discovery, ["enabled"]) === true && service("disabled") !== true) {
+    urls.push(asText(service("endpoint")) ?? "https://discovery.talos.dev/");
+  }
+  return [...new Set(urls.flatMap((url) => URL.parse(url ?? "")?.origin ?? []))];
+}
+
 function machineTypeOf(type: unknown, machine: unknown): ConfigFacts["machineType"] {
   if (type === "controlplane" || type === "init") return "controlplane";
   const isWorker = type === "worker" || type === "join" || type === "" || type === undefined;

@@ -24,7 +24,7 @@ export interface SecuredSite extends Secured {
 }
 
 /** Starts a server that machines can join. */
-export async function startSecuredSite(): Promise<SecuredSite> {
+export async function startSecuredSite(more: Record<string, unknown> = {}): Promise<SecuredSite> {
   await using cleanup = new AsyncDisposableStack();
   const directory = cleanup.adopt(
     await Deno.makeTempDir(),
@@ -43,6 +43,7 @@ export async function startSecuredSite(): Promise<SecuredSite> {
       machineStore: { path: `${directory}/machines.sqlite` },
       imageFactory: { baseUrl: url, pxeBaseUrl: url },
       talosVersions: [{ version: TALOS_VERSION, kubernetes: ["1.34.1"] }],
+      ...more,
     }),
   );
   const kernelArgs = listResources(server.state, ConnectionParam)[0]?.spec.args ?? "";

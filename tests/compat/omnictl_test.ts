@@ -129,17 +129,7 @@ async function watches(binary: string, lab: LabServer, home: string): Promise<vo
   match(seen, row);
 }
 
-/** A template that asks for an upgrade must not seem to have brought it about. */
-async function refusesAnUpgrade(omnictl: Omnictl, home: string): Promise<void> {
-  const newer = `${home}/newer.yaml`;
-  const text = await Deno.readTextFile(TEMPLATE);
-  await Deno.writeTextFile(newer, text.replace("version: v1.34.1", "version: v1.35.0"));
-  const { code, errors } = await omnictl(["cluster", "template", "sync", "-f", newer]);
-  ok(code !== 0 && errors.includes("must stay 1.34.1 while the cluster has 2 machines"), errors);
-  strictEqual(await succeed(omnictl, ["cluster", "template", "diff", "-f", TEMPLATE]), "");
-}
-
-async function managesAClusterByTemplate(omnictl: Omnictl, home: string): Promise<void> {
+async function managesAClusterByTemplate(omnictl: Omnictl): Promise<void> {
   const template = (...args: string[]): Promise<string> =>
     succeed(omnictl, ["cluster", "template", ...args, "-f", TEMPLATE]);
   await template("validate");
@@ -149,7 +139,6 @@ async function managesAClusterByTemplate(omnictl: Omnictl, home: string): Promis
   strictEqual(await template("diff"), "");
   match(await template("status", "--wait", "90s"), /"second" RUNNING Ready \(2\/2\)/);
   match(await succeed(omnictl, ["cluster", "status", "second"]), /RUNNING Ready/);
-  await refusesAnUpgrade(omnictl, home);
   await template("delete");
   const left = await succeed(omnictl, [
     "get",
@@ -298,7 +287,7 @@ Deno.test({
       await test.step("apply, edit and delete change a resource", () =>
         appliesEditsAndDeletes(omnictl, home));
       await test.step("cluster template makes, shows and removes a cluster", () =>
-        managesAClusterByTemplate(omnictl, home));
+        managesAClusterByTemplate(omnictl));
       await test.step("cluster template accepts the client's own examples", () =>
         acceptsTheClientsTemplates(omnictl));
       await test.step("machines are given up by force", () => givesUpMachines(omnictl));

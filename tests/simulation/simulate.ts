@@ -14,6 +14,7 @@
 
 import { parseArgs } from "node:util";
 import { simulateClusters } from "./clusters/life.ts";
+import { simulateKubernetesUpgrade } from "./kubernetes_upgrade.ts";
 import { simulateRollout } from "./rollout.ts";
 import { simulate, type SimulationResult } from "./simulation.ts";
 import { simulateUpgrade } from "./upgrade.ts";
@@ -27,6 +28,7 @@ export type Simulation = (seed: number, steps?: number) => Promise<SimulationRes
 const SIMULATIONS: ReadonlyMap<string, Simulation> = new Map([
   ["clusters", simulateClusters],
   ["engine", simulate],
+  ["kubernetes", simulateKubernetesUpgrade],
   ["rollout", simulateRollout],
   ["restore", simulateRestore],
   ["rotation", simulateRotation],

@@ -13,7 +13,7 @@ import { systemClock } from "../../../base/clock.ts";
 import type { Logger } from "../../../base/log.ts";
 import { asText, asTree, asTrees, readNode, readPod } from "../../../kubernetes/objects.ts";
 import type { Tree } from "../../machine_config.ts";
-import { renderNode, timestamp } from "../node_object.ts";
+import { renderNode, renderStaticPods, timestamp } from "../node_object.ts";
 import type { NodeRecord, NodeTable } from "../node_table.ts";
 import type { AdminClient } from "./admin_client.ts";
 import { type Containers, containersOf } from "./container.ts";
@@ -33,6 +33,9 @@ const SYNC_EVERY_MS = 500;
 
 /** The upstream default. */
 const HEARTBEAT_MS = 10_000;
+
+/** A kubelet that has anything new to say has another of these. */
+const REPORTED = new WeakSet<NodeRecord["spec"]>();
 
 const CAPACITY = { cpu: "4", memory: "8Gi", pods: "110", "ephemeral-storage": "40Gi" };
 
@@ -67,8 +70,10 @@ async function syncNodes(kubelets: Kubelets, reportedMs: Map<string, number>): P
       nodes.edit(name, { unschedulable: seen.isUnschedulable });
     }
     const isDue = Date.now() - (reportedMs.get(node.uid) ?? 0) > HEARTBEAT_MS;
-    if (node.silentSinceMs !== undefined || !isDue && seen?.isReady === node.isReady) continue;
+    const isKnown = REPORTED.has(node.spec) && seen?.isReady === node.isReady;
+    if (node.silentSinceMs !== undefined || !isDue && isKnown) continue;
     await reportNode(kubelets, node);
+    REPORTED.add(node.spec);
     reportedMs.set(node.uid, Date.now());
   }
 }
@@ -94,6 +99,11 @@ async function reportNode({ client, port }: Kubelets, node: NodeRecord): Promise
     metadata: { name },
     spec: { holderIdentity: name, renewTime: new Date().toISOString().replace("Z", "000Z") },
   });
+  for (const { status, ...pod } of renderStaticPods(node)) {
+    const path = `/api/v1/namespaces/kube-system/pods/${pod.metadata.name}`;
+    await client.apply(path, pod);
+    await client.apply(`${path}/status`, { kind: "Pod", apiVersion, status });
+  }
 }
 
 async function syncPods({ client, nodes, containers }: Kubelets): Promise<void> {
@@ -112,7 +122,7 @@ async function syncPods({ client, nodes, containers }: Kubelets): Promise<void> 
     containers.set(key, containersOf(object));
     const isReady = asTrees(asTree(object.status).conditions)
       .some(({ type, status }) => type === "Ready" && status === "True");
-    if (isReady || pod.phase === "Succeeded" || pod.phase === "Failed") continue;
+    if (isReady || pod.isStatic || pod.phase === "Succeeded" || pod.phase === "Failed") continue;
     // A Job's work is done at once, or hooks of charts would be waited for without end.
     const status = statusOf(asTree(object.spec), pod.owners.includes("Job"));
     await client.apply(`${path}/status`, { kind: "Pod", apiVersion: "v1", status });

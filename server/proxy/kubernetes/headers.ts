@@ -4,7 +4,8 @@
 
 import { Buffer } from "node:buffer";
 import { CodedError } from "../../../base/errors.ts";
-import { findField, hasToken, type RequestHead } from "../../../rpc/http1/head.ts";
+import { findField, type RequestHead } from "../../../rpc/http1/head.ts";
+import { upgradeOf } from "../http/exchange.ts";
 import type { Admission } from "./admission.ts";
 
 /** Whatever says who calls, and whatever is about one connection only. */
@@ -22,13 +23,6 @@ const DROPPED = new Set([
   "x-real-ip",
 ]);
 const DROPPED_FAMILIES = /^(?:x-remote-|x-forwarded-|x-sidero-|proxy-)/;
-
-/** The protocol that a request wants to change to, if it is one that Kubernetes speaks. */
-export function upgradeOf({ fields }: RequestHead): string | undefined {
-  const protocol = findField(fields, "upgrade") ?? "";
-  const isKnown = /^(?:websocket|spdy\/3\.1)$/i.test(protocol);
-  return isKnown && hasToken(fields, "connection", "upgrade") ? protocol : undefined;
-}
 
 /**
  * The headers for the API server. They always name a user: without one the request would have the

@@ -11,7 +11,7 @@ import { CodedError } from "../../../base/errors.ts";
 import type { KubernetesCaller } from "../../../kubernetes/caller.ts";
 import type { KubernetesTarget } from "../../../kubernetes/target.ts";
 import type { Admission } from "./admission.ts";
-import { Peer } from "./peer.ts";
+import { Peer } from "../http/peer.ts";
 
 /** A connection to one control plane. */
 export interface Upstream {

@@ -1,17 +1,37 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** One admitted request and its reply, carried between a client and an API server. @module */
+/** One admitted request and its reply, carried between a client and a server. @module */
 
 import { Buffer } from "node:buffer";
 import { CodedError } from "../../../base/errors.ts";
-import { parseReplyHead, readHead, type RequestHead } from "../../../rpc/http1/head.ts";
-import { upgradeOf } from "./headers.ts";
+import {
+  findField,
+  hasToken,
+  parseReplyHead,
+  readHead,
+  type RequestHead,
+} from "../../../rpc/http1/head.ts";
 import type { Peer } from "./peer.ts";
 
 /** Applications behind `kubectl proxy` paths send large cookies and policies. */
 const MAX_REPLY_HEAD_BYTES = 256 * 1024;
 
 const NOTHING = new Uint8Array();
+
+/** The protocol that a request wants to change to, if it is one that Kubernetes speaks. */
+export function upgradeOf({ fields }: RequestHead): string | undefined {
+  const protocol = findField(fields, "upgrade") ?? "";
+  const isKnown = /^(?:websocket|spdy\/3\.1)$/i.test(protocol);
+  return isKnown && hasToken(fields, "connection", "upgrade") ? protocol : undefined;
+}
+
+/** The kind of server behind a proxy. */
+export interface Backend {
+  /** For messages. */
+  readonly name: string;
+  /** Changes the head of a reply before it is read and passed on. */
+  readonly rewrite?: (head: string) => string;
+}
 
 /**
  * Carries both, and returns whether the two connections can be used again. Throws `unavailable`
@@ -24,6 +44,7 @@ export async function exchange(
   server: Peer,
   request: RequestHead,
   forwarded: Uint8Array,
+  backend: Backend,
 ): Promise<boolean> {
   let isOver = false;
   let isSent = false;
@@ -33,7 +54,7 @@ export async function exchange(
     // A watch may be silent for hours; only the client's side shows that nobody waits for it.
     if (!await client.hasMore() && !isOver) server.stream.close();
   }, () => server.stream.close());
-  const { head, reply } = await readReply(server, request);
+  const { head, reply } = await readReply(server, request, backend);
   try {
     if (reply.status !== 101) {
       await client.pass(head, server, reply.framing);
@@ -53,11 +74,11 @@ export async function exchange(
   }
 }
 
-async function readReply(server: Peer, request: RequestHead) {
+async function readReply(server: Peer, request: RequestHead, { name, rewrite = String }: Backend) {
   let cause: unknown;
   try {
     while (await server.hasMore()) {
-      const text = await readHead(server.reader, MAX_REPLY_HEAD_BYTES) ?? "";
+      const text = rewrite(await readHead(server.reader, MAX_REPLY_HEAD_BYTES) ?? "");
       const reply = parseReplyHead(text, request.method);
       if (reply.status === 101 && upgradeOf(request) === undefined) break;
       if (reply.status >= 200 || reply.status === 101) {
@@ -67,7 +88,7 @@ async function readReply(server: Peer, request: RequestHead) {
   } catch (error) {
     cause = error;
   }
-  throw new CodedError("unavailable", "The Kubernetes API ended the request without an answer", {
+  throw new CodedError("unavailable", `${name} ended the request without an answer`, {
     cause,
   });
 }

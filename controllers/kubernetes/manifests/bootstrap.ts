@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The manifests that Talos creates once and never changes: kube-proxy, CoreDNS, the CNI. @module */
+
+import { CodedError } from "../../../base/errors.ts";
+import { lookup, type ReaderOf } from "../../../cosi/inputs.ts";
+import type { SyncOptions } from "../../../kubernetes/manifests/sync.ts";
+import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import { type Manifest, objectKey, readManifest } from "../../../lang/yaml/manifests.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CONNECTED,
+  LABEL_CONTROL_PLANE_ROLE,
+} from "../../../resources/labels.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
+import type { KubernetesCalls } from "../../../talos/kubernetes_calls.ts";
+import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../cluster/kubernetes_target.ts";
+import { findTarget, OTHER_TARGETS } from "../../talos/target.ts";
+
+/** What {@linkcode readBootstrapManifests} reads. */
+export const BOOTSTRAP_INPUTS = {
+  ...KUBERNETES_TARGET_INPUTS,
+  targets: OTHER_TARGETS,
+  planes: lookup(ClusterMachineStatus),
+};
+
+/** Inventory and field manager are those of `talosctl upgrade-k8s`, so that both can be used. */
+export const BOOTSTRAP_DRY_RUN: SyncOptions = {
+  inventory: "talos-bootstrap-manifests-inventory",
+  fieldManager: "talos",
+  isDryRun: true,
+  isForced: true,
+  adopts: "unowned",
+  leftovers: "delete",
+};
+
+/** Asks a control plane that has its latest configuration. Throws `failedPrecondition` without one. */
+export async function readBootstrapManifests(
+  cluster: string,
+  reader: ReaderOf<typeof BOOTSTRAP_INPUTS>,
+  calls: KubernetesCalls,
+  signal: AbortSignal,
+): Promise<{ readonly target: KubernetesTarget; readonly wanted: readonly Manifest[] }> {
+  const refusal = (reason: string) =>
+    new CodedError(
+      "failedPrecondition",
+      `Cannot read the manifests of cluster "${cluster}": ${reason}`,
+    );
+  const planes = await reader.list(ClusterMachineStatus, {
+    labels: { [LABEL_CLUSTER]: cluster, [LABEL_CONTROL_PLANE_ROLE]: "", [LABEL_CONNECTED]: "" },
+  });
+  const current = planes.filter(({ spec }) => spec.configUpToDate);
+  // One that is not ready will do: these manifests may be what brings its network.
+  const plane = current.find(({ spec }) => spec.ready) ?? current[0];
+  const machine = plane && await reader.find(Machine, plane.metadata.id);
+  const target = await findKubernetesTarget(cluster, reader);
+  if (!machine || !target) throw refusal("no control plane is connected and has its configuration");
+  const wanted = new Map<string, Manifest>();
+  for (const object of await calls.readManifests(await findTarget(machine, reader), signal)) {
+    const manifest = readManifest(object);
+    if (typeof manifest === "string") throw refusal(`one of them ${manifest}`);
+    // Of two with one name Talos has created the first.
+    if (!wanted.has(objectKey(manifest))) wanted.set(objectKey(manifest), manifest);
+  }
+  // Taken at its word, a machine that is still starting would have them all deleted.
+  if (wanted.size === 0) throw refusal("the control plane has not rendered them yet");
+  return { target, wanted: [...wanted.values()] };
+}

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** One pass over a group of manifests, from its text to the lines of its status. @module */
+
+import { createHash } from "node:crypto";
+import { create } from "@bufbuild/protobuf";
+import { formatError } from "../../../base/errors.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import type { ManifestApi } from "../../../kubernetes/manifests/manifest_api.ts";
+import type { ObjectOutcome } from "../../../kubernetes/manifests/sync.ts";
+import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import { objectKey, type ObjectName, parseManifests } from "../../../lang/yaml/manifests.ts";
+import {
+  type KubernetesManifestGroupStatusSpec_Item as Item,
+  KubernetesManifestGroupStatusSpec_ItemSchema as ItemSchema,
+} from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
+import { KubernetesManifestGroupSpec_Mode as Mode } from "../../../proto/gen/omni/specs_pb.ts";
+import type { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { ANNOTATION_DRY_RUN } from "../../../resources/labels.ts";
+import { differenceOf } from "./difference.ts";
+
+/** A group of manifests. */
+export type ManifestGroup = Resource<typeof KubernetesManifestGroup>;
+
+/** What a pass reaches outside the state. */
+export interface GroupPorts {
+  readonly manifests: Pick<ManifestApi, "sync">;
+  /** The text of a group, which clients may have compressed. */
+  readonly manifestText: (group: ManifestGroup) => string;
+}
+
+/** What a pass begins with. */
+export interface GroupPass {
+  readonly target: KubernetesTarget;
+  readonly previous: Item[];
+  /** All groups of the cluster. */
+  readonly groups: readonly ManifestGroup[];
+}
+
+/** Of all differences and errors in one status, in characters. */
+const MAX_SHOWN = 256 * 1024;
+
+/** Whether the group only shows what it would do. */
+export function isDryRun({ metadata }: ManifestGroup): boolean {
+  return !/^\s*false\s*$/i.test(metadata.annotations[ANNOTATION_DRY_RUN] ?? "false");
+}
+
+/** IDs may hold what names of objects may not. */
+function inventoryOf(id: string): string {
+  const hash = createHash("sha256").update(id).digest("hex").slice(0, 8);
+  return `batuta-manifests-${id.toLowerCase().replace(/[^a-z0-9]+/g, "-").slice(0, 60)}-${hash}`;
+}
+
+/** The keys that an object may have once the cluster has said whether its kind has namespaces. */
+function keysOf(name: ObjectName): string[] {
+  return [name.namespace || "default", ""].map((namespace) => objectKey({ ...name, namespace }));
+}
+
+/** What other groups declare, and the namespaces that it is in. */
+function keysElsewhere(
+  id: string,
+  { groups }: GroupPass,
+  { manifestText }: GroupPorts,
+): Set<string> {
+  return new Set(
+    groups.filter(({ metadata }) => metadata.id !== id && metadata.phase === "running")
+      .flatMap((other) => parseManifests(manifestText(other)))
+      .flatMap((
+        each,
+      ) => [
+        ...keysOf(each),
+        objectKey({ group: "", kind: "Namespace", namespace: "", name: each.namespace }),
+      ]),
+  );
+}
+
+/** Runs it. What was done before a failure is part of the result. */
+export async function passOver(
+  group: ManifestGroup,
+  pass: GroupPass,
+  ports: GroupPorts,
+  signal: AbortSignal,
+): Promise<{ objects: Item[]; error: string }> {
+  const { id, phase } = group.metadata;
+  const onlyCreates = group.spec.mode === Mode.ONE_TIME;
+  const onlyShows = isDryRun(group) && phase === "running";
+  const previous = new Map(pass.previous.map((item) => [objectKey(item), item]));
+  const items = new Map<string, Item>();
+  let elsewhere: Set<string> | undefined;
+  let room = MAX_SHOWN;
+  const cut = (text: string) =>
+    text === "" || (room -= text.length) >= 0 ? text : "(too much to show)";
+  try {
+    const declared = phase === "running" ? parseManifests(ports.manifestText(group)) : [];
+    const due = declared.filter((manifest) => {
+      const done = onlyCreates &&
+        keysOf(manifest).map((key) => previous.get(key)).find((item) => item?.state === "applied");
+      if (done) items.set(objectKey(done), done);
+      return !done;
+    });
+    const outcomes = ports.manifests.sync(pass.target, due, {
+      inventory: inventoryOf(id),
+      fieldManager: "batuta",
+      isDryRun: onlyShows,
+      isForced: true,
+      adopts: "unowned",
+      onlyCreates,
+      leftovers: onlyCreates || isDryRun(group) && !onlyShows ? "release" : "delete",
+      isWantedElsewhere: (ref) =>
+        (elsewhere ??= keysElsewhere(id, pass, ports)).has(objectKey(ref)),
+    }, signal);
+    for await (const outcome of outcomes) {
+      if (outcome.change !== "deleted") {
+        items.set(objectKey(outcome.ref), itemOf(outcome, onlyShows, cut));
+      }
+    }
+    return { objects: [...items.values()], error: "" };
+  } catch (error) {
+    return { objects: [...new Map([...previous, ...items]).values()], error: formatError(error) };
+  }
+}
+
+function itemOf(outcome: ObjectOutcome, onlyShows: boolean, cut: (text: string) => string): Item {
+  const { ref: { group, kind, namespace, name }, change, error = "" } = outcome;
+  const isPending = error !== "" || onlyShows && change !== "none";
+  return create(ItemSchema, {
+    ...{ group, kind, namespace, name },
+    state: change === "deleting" ? change : isPending ? "pending" : "applied",
+    diff: onlyShows ? cut(differenceOf(outcome)) : "",
+    error: cut(error),
+  });
+}

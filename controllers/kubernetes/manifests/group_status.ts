@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Applies the groups of manifests, and takes their objects away with them. @module */
+
+import type { Clock } from "../../../base/clock.ts";
+import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { type FactsOf, one, outside, parent, quiet, siblings } from "../../../cosi/inputs.ts";
+import { type Plan, wait } from "../../../cosi/plan.ts";
+import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import { formatObjectName } from "../../../lang/yaml/manifests.ts";
+import { KubernetesManifestGroupSpec_Mode as Mode } from "../../../proto/gen/omni/specs_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { LoadBalancerStatus } from "../../../resources/cluster/load_balancer_status.ts";
+import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesManifestGroupStatus } from "../../../resources/kubernetes/kubernetes_manifest_group_status.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../cluster/kubernetes_target.ts";
+import { listedNames } from "../../cluster/listed.ts";
+import { findStandstill } from "../standstill.ts";
+import {
+  type GroupPass,
+  type GroupPorts,
+  isDryRun,
+  type ManifestGroup,
+  passOver,
+} from "./group_pass.ts";
+import { detailsOf, digestOfGroup, failureOfGroup } from "./group_progress.ts";
+
+const INPUTS = {
+  ...KUBERNETES_TARGET_INPUTS,
+  cluster: parent(Cluster, LABEL_CLUSTER),
+  maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
+  balancer: parent(LoadBalancerStatus, LABEL_CLUSTER),
+  groups: quiet(siblings(KubernetesManifestGroup, LABEL_CLUSTER)),
+  current: one(KubernetesManifestGroupStatus),
+};
+
+interface GroupFacts extends FactsOf<typeof INPUTS> {
+  readonly target: KubernetesTarget | undefined;
+  readonly nowMs: number;
+}
+
+type GroupPlan = Plan<typeof KubernetesManifestGroupStatus, GroupPass>;
+
+/** How often what others changed is set right. */
+const DRIFT_MS = 5 * 60_000;
+
+/** After so long a group that is being removed goes, and leaves what it could not delete. */
+const REMOVAL_MS = 10 * 60_000;
+
+/** Creates the controller. */
+export function manifestGroupStatusController(
+  ports: GroupPorts & { readonly clock: Clock },
+): Controller {
+  return defineController({
+    name: "kubernetes.ManifestGroupStatusController",
+    primary: KubernetesManifestGroup,
+    inputs: { ...INPUTS, nowMs: outside(() => ports.clock.nowMs()) },
+    output: KubernetesManifestGroupStatus,
+    plansTeardown: true,
+    actTimeoutMs: 15 * 60_000,
+    gather: async ({ metadata }, reader) => ({
+      target: await findKubernetesTarget(metadata.labels[LABEL_CLUSTER] ?? "", reader),
+    }),
+    plan: planManifestGroup,
+    act: async (group, pass, { signal }) => ({
+      ...await passOver(group, pass, ports, signal),
+      syncedMs: ports.clock.nowMs(),
+    }),
+  });
+}
+
+function ageOf({ metadata }: ManifestGroup, nowMs: number): number {
+  return nowMs - Number(metadata.updated?.seconds ?? 0) * 1_000;
+}
+
+/** Decides whether a pass is due. */
+export function planManifestGroup(group: ManifestGroup, facts: GroupFacts): GroupPlan {
+  if (group.metadata.phase === "running") return planPass(group, facts);
+  const { cluster, current, target, nowMs } = facts;
+  if (cluster?.metadata.phase !== "running" || target === undefined) {
+    return { kind: "destroy", reason: "its objects go with the cluster" };
+  }
+  const isFresh = current?.spec.sha256 === digestOfGroup(group);
+  if (isFresh && current.spec.objects.length === 0 && current.spec.error === "") {
+    return { kind: "destroy", reason: "it has no objects left" };
+  }
+  const standstill = findStandstill(facts);
+  if (standstill !== undefined) return standstill;
+  const plan = planPass(group, facts);
+  if (ageOf(group, nowMs) > REMOVAL_MS && (isFresh || plan.kind === "wait")) {
+    return { kind: "destroy", reason: "its objects could not be deleted in time" };
+  }
+  if (plan.kind !== "wait") return plan;
+  return wait(`${plan.reason}; after 10 minutes the group goes and leaves its objects behind`, {
+    retryAfterMs: plan.retryAfterMs ?? 60_000,
+  });
+}
+
+function planPass(group: ManifestGroup, facts: GroupFacts): GroupPlan {
+  const { cluster, balancer, current, target, groups, nowMs } = facts;
+  const name = group.metadata.labels[LABEL_CLUSTER] ?? "";
+  if (cluster?.metadata.phase !== "running") return wait(`cluster "${name}" does not exist`);
+  const labels = { [LABEL_CLUSTER]: name };
+  const sha256 = digestOfGroup(group);
+  if (current?.spec.sha256 === sha256) {
+    const { spec } = current;
+    const open = spec.objects.filter(({ state }) => state !== "applied").map(formatObjectName);
+    const failure = failureOfGroup(group, spec);
+    const isDone = open.length === 0 && failure === undefined;
+    if (isDone && group.spec.mode === Mode.ONE_TIME) return { kind: "write", labels, spec };
+    // A kind that was just defined is there within seconds; what still fails later is tried less often.
+    const pauseMs = isDone || isDryRun(group) && failure === undefined
+      ? DRIFT_MS
+      : Math.min(60_000, Math.max(1_000, ageOf(group, spec.syncedMs) / 4));
+    const retryAfterMs = spec.syncedMs + pauseMs - nowMs;
+    if (retryAfterMs > 0) {
+      if (isDone) return { kind: "write", labels, spec, retryAfterMs };
+      const reason = isDryRun(group)
+        ? `dry run, ${listedNames(open)} would change: ${detailsOf(group)}`
+        : `the cluster is still deleting ${listedNames(open)}`;
+      return wait(failure ?? reason, { retryAfterMs });
+    }
+  }
+  if (target === undefined || !balancer?.spec.healthy) {
+    return wait("the Kubernetes API is not ready");
+  }
+  const action = { target, groups, previous: current?.spec.objects ?? [] };
+  return (isDryRun(group) ? undefined : findStandstill(facts)) ??
+    { kind: "write", labels, spec: { sha256 }, action, retryAfterMs: 0 };
+}

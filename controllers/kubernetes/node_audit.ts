@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Deletes nodes that nothing stands behind, on two proofs: no machine of the cluster has the name,
+ * and no kubelet has reported for ten minutes. A node that somebody joined by hand stays while it lives.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../base/clock.ts";
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { type FactsOf, one, outside, quiet } from "../../cosi/inputs.ts";
+import { type Plan, wait } from "../../cosi/plan.ts";
+import type { Resource } from "../../cosi/resource.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
+import type { ClusterSighting, ClusterWatches } from "../../kubernetes/cluster_watches.ts";
+import type { KubernetesTarget } from "../../kubernetes/target.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterKubernetesNodes } from "../../resources/kubernetes/cluster_kubernetes_nodes.ts";
+import { KubernetesNodeAuditResult } from "../../resources/kubernetes/kubernetes_node_audit_result.ts";
+import { KubernetesStatus } from "../../resources/kubernetes/kubernetes_status.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
+import { listedNames } from "../cluster/listed.ts";
+import { MACHINES_LEFT } from "../cluster/release.ts";
+import { findStandstill } from "./standstill.ts";
+
+const INPUTS = {
+  ...KUBERNETES_TARGET_INPUTS,
+  cluster: one(Cluster),
+  maintenance: one(ClusterMaintenance),
+  machines: MACHINES_LEFT,
+  status: one(KubernetesStatus),
+  current: quiet(one(KubernetesNodeAuditResult)),
+};
+
+interface AuditFacts extends FactsOf<typeof INPUTS> {
+  readonly seen: ClusterSighting | string;
+  readonly target: KubernetesTarget | undefined;
+  readonly nowMs: number;
+}
+
+interface Deletion {
+  readonly target: KubernetesTarget;
+  readonly nodes: readonly string[];
+}
+
+const SILENCE_MS = 10 * 60_000;
+const LOOK_AGAIN = { retryAfterMs: 60_000 };
+
+/** Creates the controller. */
+export function nodeAuditController({ clock, watches, kubernetes }: {
+  readonly clock: Clock;
+  readonly watches: Pick<ClusterWatches, "look">;
+  readonly kubernetes: Pick<KubernetesApi, "deleteNode">;
+}): Controller {
+  return defineController({
+    name: "kubernetes.NodeAuditController",
+    primary: ClusterKubernetesNodes,
+    inputs: {
+      ...INPUTS,
+      seen: outside((id) => watches.look(id)),
+      nowMs: outside(() => clock.nowMs()),
+    },
+    output: KubernetesNodeAuditResult,
+    gather: async ({ metadata }, reader) => ({
+      target: await findKubernetesTarget(metadata.id, reader),
+    }),
+    plan: planNodeAudit,
+    act: async (_nodes, { target, nodes }, { signal }) => {
+      for (const node of nodes) await kubernetes.deleteNode(target, node, { signal });
+    },
+  });
+}
+
+/** Decides which nodes go. */
+export function planNodeAudit(
+  { metadata, spec }: Resource<typeof ClusterKubernetesNodes>,
+  facts: AuditFacts,
+): Plan<typeof KubernetesNodeAuditResult, Deletion> {
+  const { cluster, machines, status, current, seen, target, nowMs } = facts;
+  const kept = {
+    kind: "write",
+    labels: { [LABEL_CLUSTER]: metadata.id },
+    spec: current?.spec ?? {},
+  } as const;
+  const own = new Set(spec.nodes);
+  const maySkip = cluster?.spec.features?.enableNodeAuditSkip === true;
+  const strangers = (status?.spec.nodes ?? [])
+    .filter(({ nodename, skipAudit }) => !own.has(nodename) && !(maySkip && skipAudit))
+    .map(({ nodename }) => nodename);
+  // A machine that comes or goes has no name here, and any node may be its own.
+  if (strangers.length === 0 || machines !== spec.nodes.length) return kept;
+  if (typeof seen === "string") return wait(seen, LOOK_AGAIN);
+  const nodes = seen.nodes
+    .filter(({ name, silentSinceMs = nowMs }) =>
+      nowMs - silentSinceMs >= SILENCE_MS && strangers.includes(name)
+    )
+    .map(({ name }) => name);
+  if (nodes.length === 0 || target === undefined) {
+    const waiting = `no machine stands behind the nodes ${
+      listedNames(strangers)
+    }: each is deleted once it has been silent for 10 minutes`;
+    return { ...kept, ...LOOK_AGAIN, waiting };
+  }
+  return findStandstill(facts) ??
+    { ...kept, spec: { deletedNodes: nodes }, action: { target, nodes } };
+}

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Lists the nodes that a cluster's machines account for. @module */
+
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { many } from "../../cosi/inputs.ts";
+import type { Plan } from "../../cosi/plan.ts";
+import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
+import { ClusterKubernetesNodes } from "../../resources/kubernetes/cluster_kubernetes_nodes.ts";
+import { KubernetesSession } from "../../resources/kubernetes/kubernetes_session.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
+
+/** Creates the controller. */
+export function kubernetesNodesController(): Controller {
+  return defineController({
+    name: "kubernetes.NodesController",
+    primary: KubernetesSession,
+    inputs: { identities: many(ClusterMachineIdentity, LABEL_CLUSTER) },
+    output: ClusterKubernetesNodes,
+    keepsPrimary: false,
+    rushDelayMs: 1_000,
+    plan: ({ metadata: { id } }, { identities }): Plan<typeof ClusterKubernetesNodes> => ({
+      kind: "write",
+      labels: { [LABEL_CLUSTER]: id },
+      spec: { nodes: identities.flatMap(({ spec }) => spec.nodename || []).sort() },
+    }),
+  });
+}

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Keeps the Services that ask to be exposed, as each cluster last told them. @module */
+
+import { defineCollector } from "../../../cosi/collector.ts";
+import type { Controller } from "../../../cosi/controller.ts";
+import type { Plan } from "../../../cosi/plan.ts";
+import type { ClusterWatches } from "../../../kubernetes/cluster_watches.ts";
+import { KubernetesServices } from "../../../resources/kubernetes/kubernetes_services.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+
+/** Whoever can make a Service writes into the server's state, so it is bounded; in characters. */
+const MAX_LENGTH = 512 * 1024;
+const MAX_SERVICES = 200;
+
+/** Creates the controller. */
+export function annotatedServicesController(
+  { watches }: { readonly watches: ClusterWatches },
+): Controller {
+  return defineCollector({
+    name: "kubernetes.ServicesController",
+    output: KubernetesServices,
+    observe: (options) => watches.serviceNews.read(options),
+    plan: ({ id, value }): Plan<typeof KubernetesServices> => {
+      let room = MAX_LENGTH;
+      const services = value.slice(0, MAX_SERVICES).filter((each) =>
+        (room -= JSON.stringify(each).length) >= 0
+      );
+      const waiting =
+        `only ${services.length} of ${value.length} Services are exposed: a cluster may have ${MAX_SERVICES}, with 512 KiB of annotations`;
+      return {
+        kind: "write",
+        labels: { [LABEL_CLUSTER]: id },
+        spec: { services },
+        ...(services.length < value.length && { waiting }),
+      };
+    },
+  });
+}

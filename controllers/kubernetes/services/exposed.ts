@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Gives each exposed port its host name. Who has a name or a port keeps it against later ones. @module */
+
+import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { many, quiet } from "../../../cosi/inputs.ts";
+import type { Desired, PlanMany } from "../../../cosi/plan.ts";
+import { ExposedService } from "../../../resources/kubernetes/exposed_service.ts";
+import { KubernetesServices } from "../../../resources/kubernetes/kubernetes_services.ts";
+import { LABEL_CLUSTER, LABEL_SERVICE_ALIAS } from "../../../resources/labels.ts";
+import { type Wish, wishesOf } from "./wishes.ts";
+
+/** Creates the controller. */
+export function exposedServicesController({ workloadOrigin }: {
+  /** Scheme, domain and port under which services are; absent where the server exposes none. */
+  readonly workloadOrigin: string | undefined;
+}): Controller {
+  return defineController({
+    name: "kubernetes.ExposedServicesController",
+    primary: KubernetesServices,
+    inputs: { current: quiet(many(ExposedService, LABEL_CLUSTER)) },
+    outputs: ExposedService,
+    primaryLabel: LABEL_CLUSTER,
+    // All clusters share the names.
+    concurrency: 1,
+    gather: async ({ metadata: { id }, spec }, reader) => {
+      const wishes = spec.services.flatMap((service) => wishesOf(id, service));
+      const foreign = new Set<string>();
+      for (const { alias } of wishes) {
+        const holders = await reader.list(ExposedService, {
+          labels: { [LABEL_SERVICE_ALIAS]: alias },
+        });
+        if (holders.some(({ metadata }) => metadata.labels[LABEL_CLUSTER] !== id)) {
+          foreign.add(alias);
+        }
+      }
+      return { wishes, foreign };
+    },
+    plan: (_services, { wishes, foreign, current }) => {
+      const held = new Set(
+        current.map(({ metadata, spec }) =>
+          `${metadata.id} ${metadata.labels[LABEL_SERVICE_ALIAS]} ${spec.port}`
+        ),
+      );
+      const rankOf = ({ id, alias, port }: Wish) => held.has(`${id} ${alias} ${port}`) ? 0 : 1;
+      return grant(wishes.toSorted((a, b) => rankOf(a) - rankOf(b)), foreign, workloadOrigin);
+    },
+  });
+}
+
+function grant(
+  wishes: readonly Wish[],
+  foreign: ReadonlySet<string>,
+  origin: string | undefined,
+): PlanMany<typeof ExposedService> {
+  const outputs = new Map<string, Desired<typeof ExposedService>>();
+  const holders = new Map<string | number, string>(
+    [...foreign].map((alias) => [alias, "another cluster"]),
+  );
+  const taken = (what: string, key: string | number) =>
+    holders.has(key) ? `the ${what} ${key} is taken by ${holders.get(key)}` : "";
+  for (const { id, alias, ...spec } of wishes) {
+    const error = spec.error || taken("prefix", alias) || taken("host port", spec.port);
+    if (error !== "" || origin === undefined) {
+      outputs.set(id, {
+        spec: { ...spec, error: error || "the server has no workloadProxy.domain" },
+      });
+      continue;
+    }
+    holders.set(alias, id).set(spec.port, id);
+    outputs.set(id, {
+      labels: { [LABEL_SERVICE_ALIAS]: alias },
+      spec: { ...spec, url: origin.replace("://", `://${alias}.`) },
+    });
+  }
+  return { kind: "write", outputs, ...(foreign.size > 0 && { retryAfterMs: 30_000 }) };
+}

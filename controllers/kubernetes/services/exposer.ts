@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Runs, in each cluster that exposes services, what opens their ports on the tunnel's addresses. @module */
+
+import { CodedError } from "../../../base/errors.ts";
+import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { many, one } from "../../../cosi/inputs.ts";
+import { type Plan, wait } from "../../../cosi/plan.ts";
+import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import { type Manifest, parseManifests } from "../../../lang/yaml/manifests.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { LoadBalancerStatus } from "../../../resources/cluster/load_balancer_status.ts";
+import { ClusterWorkloadProxyStatus } from "../../../resources/kubernetes/cluster_workload_proxy_status.ts";
+import { ExposedService } from "../../../resources/kubernetes/exposed_service.ts";
+import { KubernetesServices } from "../../../resources/kubernetes/kubernetes_services.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../cluster/kubernetes_target.ts";
+import type { KubernetesAdapters } from "../adapters.ts";
+
+const NAME = "batuta-service-exposer";
+
+function manifestsOf({ image, network }: KubernetesAdapters["exposer"]): Manifest[] {
+  const rbac = "rbac.authorization.k8s.io";
+  const metadata = { name: NAME, namespace: "kube-system" };
+  const labels = { "app.kubernetes.io/name": NAME };
+  const pod = {
+    serviceAccountName: NAME,
+    hostNetwork: true,
+    dnsPolicy: "ClusterFirstWithHostNet",
+    tolerations: [{ operator: "Exists" }],
+    containers: [{
+      name: "exposer",
+      image,
+      args: [
+        "--annotation-key=omni-kube-service-exposer.sidero.dev/port",
+        `--bind-cidrs=${network}`,
+      ],
+    }],
+  };
+  const items = [
+    { apiVersion: "v1", kind: "ServiceAccount", metadata },
+    {
+      apiVersion: `${rbac}/v1`,
+      kind: "ClusterRole",
+      metadata: { name: NAME },
+      rules: [{ apiGroups: [""], resources: ["services"], verbs: ["get", "list", "watch"] }],
+    },
+    {
+      apiVersion: `${rbac}/v1`,
+      kind: "ClusterRoleBinding",
+      metadata: { name: NAME },
+      roleRef: { apiGroup: rbac, kind: "ClusterRole", name: NAME },
+      subjects: [{ kind: "ServiceAccount", ...metadata }],
+    },
+    {
+      apiVersion: "apps/v1",
+      kind: "DaemonSet",
+      metadata,
+      spec: { selector: { matchLabels: labels }, template: { metadata: { labels }, spec: pod } },
+    },
+  ];
+  return parseManifests(JSON.stringify({ kind: "List", items }));
+}
+
+/** Creates the controller. */
+export function exposerController({ manifests, exposer }: KubernetesAdapters): Controller {
+  const sync = async (target: KubernetesTarget, wanted: Manifest[], signal: AbortSignal) => {
+    const options = {
+      inventory: NAME,
+      fieldManager: "batuta",
+      isDryRun: false,
+      isForced: true,
+      adopts: "unowned",
+      leftovers: "delete",
+    } as const;
+    for await (const { error } of manifests.sync(target, wanted, options, signal)) {
+      if (error !== undefined) throw new CodedError("failedPrecondition", error);
+    }
+  };
+  return defineController({
+    name: "kubernetes.WorkloadProxyStatusController",
+    primary: KubernetesServices,
+    inputs: {
+      ...KUBERNETES_TARGET_INPUTS,
+      cluster: one(Cluster),
+      balancer: one(LoadBalancerStatus),
+      services: many(ExposedService, LABEL_CLUSTER),
+    },
+    output: ClusterWorkloadProxyStatus,
+    gather: async ({ metadata }, reader, { inputs: { balancer } }) => ({
+      target: balancer?.spec.healthy ? await findKubernetesTarget(metadata.id, reader) : undefined,
+    }),
+    plan: (
+      { metadata },
+      { target, services },
+    ): Plan<typeof ClusterWorkloadProxyStatus, KubernetesTarget> =>
+      target === undefined ? wait("the Kubernetes API is not ready") : {
+        kind: "write",
+        labels: { [LABEL_CLUSTER]: metadata.id },
+        spec: { numExposedServices: services.filter(({ spec }) => spec.error === "").length },
+        action: target,
+        retryAfterMs: 10 * 60_000,
+      },
+    act: (_services, target, { signal }) => sync(target, manifestsOf(exposer), signal),
+    finalize: async (_services, { facts: { cluster, target }, signal }) => {
+      if (cluster?.metadata.phase !== "running") return;
+      if (target === undefined) {
+        return wait("the exposer is deleted when the Kubernetes API is ready");
+      }
+      await sync(target, [], signal);
+    },
+  });
+}

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Has every cluster watched whose Kubernetes API serves. @module */
+
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { one, quiet } from "../../cosi/inputs.ts";
+import { type Plan, wait } from "../../cosi/plan.ts";
+import type { ClusterWatches } from "../../kubernetes/cluster_watches.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
+import { LoadBalancerStatus } from "../../resources/cluster/load_balancer_status.ts";
+import { KubernetesServices } from "../../resources/kubernetes/kubernetes_services.ts";
+import { KubernetesSession } from "../../resources/kubernetes/kubernetes_session.ts";
+import { KubernetesStatus } from "../../resources/kubernetes/kubernetes_status.ts";
+
+/** Creates the controller; what the watches wrote is gone before the cluster is. */
+export function kubernetesSessionController(
+  { watches }: { readonly watches: ClusterWatches },
+): Controller {
+  return defineController({
+    name: "kubernetes.SessionController",
+    primary: LoadBalancerConfig,
+    inputs: {
+      cluster: one(Cluster),
+      balancer: one(LoadBalancerStatus),
+      current: quiet(one(KubernetesSession)),
+      status: one(KubernetesStatus),
+      services: one(KubernetesServices),
+    },
+    output: KubernetesSession,
+    plan: (
+      { spec },
+      { cluster, balancer },
+    ): Plan<typeof KubernetesSession, Parameters<ClusterWatches["follow"]>[1]> => {
+      if (cluster?.metadata.phase !== "running") {
+        return { kind: "destroy", reason: "the cluster is being removed" };
+      }
+      const isServing = balancer?.spec.healthy === true;
+      const withServices = cluster.spec.features?.enableWorkloadProxy === true;
+      return {
+        kind: "write",
+        spec: { endpoints: isServing ? spec.endpoints : [], withServices },
+        action: { isServing, withServices },
+      };
+    },
+    act: ({ metadata: { id }, spec }, action, { facts: { current } }) => {
+      if (current?.spec.endpoints.some((each) => !spec.endpoints.includes(each))) {
+        watches.reconnect(id);
+      }
+      return Promise.resolve(watches.follow(id, action));
+    },
+    finalize: ({ metadata: { id } }, { facts: { status, services } }) => {
+      watches.forget(id);
+      return Promise.resolve(
+        (status ?? services) && wait("what was seen in Kubernetes is being removed"),
+      );
+    },
+  });
+}

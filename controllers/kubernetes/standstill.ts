@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** When nothing is changed inside a cluster. Windows do not count: no machine is disturbed. @module */
+
+import type { Found } from "../../cosi/inputs.ts";
+import { type Wait, wait } from "../../cosi/plan.ts";
+import type { Cluster } from "../../resources/cluster/cluster.ts";
+import type { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { findHold } from "../../resources/maintenance/hold.ts";
+import { clusterLockOf } from "../rollout/turn.ts";
+
+/** The wait for a lock or a pause; `undefined` without either. */
+export function findStandstill({ cluster, maintenance, nowMs }: {
+  readonly cluster: Found<typeof Cluster>;
+  readonly maintenance: Found<typeof ClusterMaintenance>;
+  readonly nowMs: number;
+}): Wait | undefined {
+  const lock = clusterLockOf(cluster?.metadata);
+  if (lock !== undefined) return wait(lock);
+  const hold = findHold(maintenance?.spec, nowMs);
+  return hold?.kind === "pause"
+    ? wait(hold.reason, { retryAfterMs: hold.retryAfterMs })
+    : undefined;
+}

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Shows nodes and static pods as each cluster last told them. @module */
+
+import { defineCollector } from "../../cosi/collector.ts";
+import type { Controller } from "../../cosi/controller.ts";
+import type { Plan } from "../../cosi/plan.ts";
+import type { ClusterWatches } from "../../kubernetes/cluster_watches.ts";
+import { KubernetesStatus } from "../../resources/kubernetes/kubernetes_status.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
+
+/** Creates the controller. */
+export function kubernetesStatusController(
+  { watches }: { readonly watches: ClusterWatches },
+): Controller {
+  return defineCollector({
+    name: "kubernetes.StatusController",
+    output: KubernetesStatus,
+    observe: (options) => watches.statusNews.read(options),
+    plan: ({ id, value: { nodes, pods } }): Plan<typeof KubernetesStatus> => ({
+      kind: "write",
+      labels: { [LABEL_CLUSTER]: id },
+      spec: {
+        nodes: nodes.map(({ name, version, isReady, skipsAudit }) => ({
+          nodename: name,
+          kubeletVersion: version,
+          ready: isReady,
+          skipAudit: skipsAudit,
+        })),
+        staticPods: [...Map.groupBy(pods, ({ node }) => node)].map(([nodename, ofNode]) => ({
+          nodename,
+          staticPods: ofNode.map(({ app, version, isReady }) => ({ app, version, ready: isReady })),
+        })),
+      },
+    }),
+  });
+}

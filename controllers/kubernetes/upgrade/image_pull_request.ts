@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Asks for the images of an upgrade while it lasts. @module */
+
+import { type Controller, defineController } from "../../../cosi/controller.ts";
+import type { PlanMany } from "../../../cosi/plan.ts";
+import { ImagePullRequest } from "../../../resources/kubernetes/image_pull_request.ts";
+import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+
+/** Creates the controller. */
+export function imagePullRequestController(): Controller {
+  return defineController({
+    name: "kubernetes.ImagePullRequestController",
+    primary: KubernetesRollout,
+    outputs: ImagePullRequest,
+    primaryLabel: LABEL_CLUSTER,
+    keepsPrimary: false,
+    plan: ({ metadata: { id }, spec }): PlanMany<typeof ImagePullRequest> => {
+      const nodeImageList = spec.preparation?.pulls.map(({ machine, images }) => ({
+        node: machine,
+        images,
+      }));
+      return {
+        kind: "write",
+        outputs: new Map(nodeImageList?.length ? [[id, { spec: { nodeImageList } }]] : []),
+      };
+    },
+  });
+}

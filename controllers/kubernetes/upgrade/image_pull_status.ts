@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Pulls the images of a request in their order, and stays at the first that fails. @module */
+
+import { formatError } from "../../../base/errors.ts";
+import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { one, readInputs } from "../../../cosi/inputs.ts";
+import type { Plan } from "../../../cosi/plan.ts";
+import { ImagePullRequest } from "../../../resources/kubernetes/image_pull_request.ts";
+import { ImagePullStatus } from "../../../resources/kubernetes/image_pull_status.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import type { KubernetesCalls } from "../../../talos/kubernetes_calls.ts";
+import type { TalosTarget } from "../../../talos/target.ts";
+import { OTHER_TARGETS, TARGET } from "../../talos/target.ts";
+
+interface Pull {
+  readonly node: string;
+  readonly image: string;
+  readonly isKubelet: boolean;
+  readonly target: TalosTarget | undefined;
+}
+
+/** Pulls of one cluster at a time: its machines often share one line. */
+const AT_ONCE = 8;
+
+/** Registries count requests. */
+const AGAIN_MS = 15_000;
+
+/** Creates the controller. */
+export function imagePullStatusController({ kubernetesCalls }: {
+  readonly kubernetesCalls: Pick<KubernetesCalls, "pullImage">;
+}): Controller {
+  const failureOf = async (
+    { target, image, isKubelet }: Pull,
+    signal: AbortSignal,
+  ): Promise<string> =>
+    target === undefined
+      ? "the machine is gone"
+      : await kubernetesCalls.pullImage(target, image, isKubelet, signal).then(
+        () => "",
+        formatError,
+      );
+  return defineController({
+    name: "kubernetes.ImagePullStatusController",
+    primary: ImagePullRequest,
+    inputs: {
+      targets: OTHER_TARGETS,
+      current: one(ImagePullStatus),
+    },
+    output: ImagePullStatus,
+    concurrency: 64,
+    actTimeoutMs: 15 * 60_000,
+    gather: async ({ metadata, spec }, reader, { inputs: { current } }) => {
+      const all = spec.nodeImageList.flatMap(({ node, images }) =>
+        images.map((image, index) => ({ node, image, isKubelet: index === images.length - 1 }))
+      );
+      const status = current?.spec.requestVersion === String(metadata.version)
+        ? current
+        : undefined;
+      const done = status?.spec.processedCount ?? 0;
+      const next = all.slice(done, done + AT_ONCE).map(async (pull) => ({
+        ...pull,
+        ...await readInputs(
+          { target: TARGET },
+          { metadata: { id: pull.node, labels: {} } },
+          reader,
+        ),
+      }));
+      return { status, done, totalCount: all.length, next: await Promise.all(next) };
+    },
+    plan: (
+      { metadata },
+      { status, totalCount, next },
+    ): Plan<typeof ImagePullStatus, Pull[]> => {
+      const spec = status?.spec ?? { totalCount, requestVersion: String(metadata.version) };
+      const write = { kind: "write", labels: { [LABEL_CLUSTER]: metadata.id }, spec } as const;
+      if (next.length === 0) return write;
+      if (status === undefined) return { ...write, retryAfterMs: 0 };
+      const { lastProcessedError: waiting } = status.spec;
+      return {
+        ...write,
+        action: next,
+        ...(waiting ? { waiting, retryAfterMs: AGAIN_MS } : { retryAfterMs: 0 }),
+      };
+    },
+    act: async (_request, pulls, { facts: { done }, signal }) => {
+      const failures = await Promise.all(pulls.map((pull) => failureOf(pull, signal)));
+      signal.throwIfAborted();
+      const failed = failures.findIndex((failure) => failure !== "");
+      return {
+        processedCount: done + (failed < 0 ? pulls.length : failed),
+        lastProcessedNode: pulls.at(failed)?.node ?? "",
+        lastProcessedImage: pulls.at(failed)?.image ?? "",
+        lastProcessedError: failures.at(failed)?.slice(0, 500) ?? "",
+      };
+    },
+  });
+}

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The machines of a cluster as an upgrade of Kubernetes sees them. @module */
+
+import {
+  type FactsOf,
+  lookup,
+  many,
+  one,
+  parent,
+  type ReaderOf,
+  readInputs,
+  unread,
+} from "../../../cosi/inputs.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import type { ClusterSighting } from "../../../kubernetes/cluster_watches.ts";
+import type { KubernetesRolloutSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
+import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import {
+  ANNOTATION_APPLYING_SHA256,
+  ANNOTATION_KUBERNETES_VERSIONS,
+  ANNOTATION_SETTLING,
+  LABEL_CLUSTER,
+  LABEL_CONNECTED,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
+  LABEL_NODE_NAME,
+} from "../../../resources/labels.ts";
+import { parseDocuments } from "../../../talos/config/documents.ts";
+import { COMPONENTS, settingsOf } from "../../../talos/config/kubernetes_components.ts";
+import { machineLockOf } from "../../rollout/turn.ts";
+import { formatTold } from "./told.ts";
+
+/** A part of Kubernetes as the cluster shows it. */
+export interface Running {
+  readonly version: string;
+  readonly isReady: boolean;
+  readonly reason?: string;
+}
+
+/** One machine. */
+export interface Member {
+  readonly id: string;
+  /** Of its node, or its ID. */
+  readonly name: string;
+  readonly isControlPlane: boolean;
+  /** Why it can be told nothing now. */
+  readonly absence: "leaving" | "locked" | "offline" | undefined;
+  /** It has taken the configuration with the versions that it is told. */
+  readonly hasConfig: boolean;
+  /** It is not back from that yet. */
+  readonly isSettling: boolean;
+  readonly configError: string;
+  /** Why machines of its set wait for their turn. */
+  readonly queueReason: string;
+  /** The parts that its configuration switches off. */
+  readonly disabled: readonly string[];
+  /** By component; kube-proxy is never there. */
+  readonly running: Readonly<Record<string, Running | undefined>>;
+}
+
+const OF_MACHINE = {
+  node: one(MachineSetNode),
+  status: one(ClusterMachineStatus),
+  config: one(ClusterMachineConfig),
+  applied: one(ClusterMachineConfigStatus),
+  slots: parent(MachineSetSlots, LABEL_MACHINE_SET),
+};
+
+/** For a primary with a cluster's ID. They are only read during an upgrade. */
+export const MEMBER_INPUTS = {
+  memberNodes: unread(many(MachineSetNode, LABEL_CLUSTER)),
+  memberStatuses: unread(many(ClusterMachineStatus, LABEL_CLUSTER)),
+  memberConfigs: unread(many(ClusterMachineConfigStatus, LABEL_CLUSTER)),
+  memberRest: lookup(ClusterMachine, ClusterMachineConfig, MachineSetSlots),
+};
+
+/** Reads them, control planes first. */
+export async function readMembers(
+  cluster: string,
+  rollout: KubernetesRolloutSpec,
+  seen: ClusterSighting | string,
+  reader: ReaderOf<typeof MEMBER_INPUTS>,
+): Promise<Member[]> {
+  const running = new Map<string, Record<string, Running>>();
+  if (typeof seen !== "string") {
+    for (const kubelet of seen.nodes) running.set(kubelet.name, { kubelet });
+    for (const pod of seen.pods) {
+      running.set(pod.node, { ...running.get(pod.node), [pod.app]: pod });
+    }
+  }
+  const machines = await reader.list(ClusterMachine, { labels: { [LABEL_CLUSTER]: cluster } });
+  const members = await Promise.all(machines.map(async (machine) => {
+    const member = memberOf(machine, await readInputs(OF_MACHINE, machine, reader), rollout);
+    return { ...member, running: running.get(member.name) ?? {} };
+  }));
+  return members.sort((a, b) => Number(b.isControlPlane) - Number(a.isControlPlane));
+}
+
+function memberOf(
+  { metadata: { id, labels } }: Resource<typeof ClusterMachine>,
+  facts: FactsOf<typeof OF_MACHINE>,
+  rollout: KubernetesRolloutSpec,
+): Omit<Member, "running"> {
+  const { status, config, applied, slots } = facts;
+  const isControlPlane = LABEL_CONTROL_PLANE_ROLE in labels;
+  const marks = applied?.metadata.annotations ?? {};
+  const isAnswered = applied?.spec.clusterMachineConfigVersion === String(config?.metadata.version);
+  const configError = config?.spec.generationError ||
+    (isAnswered ? applied.spec.lastConfigError : "");
+  const documents = isControlPlane
+    ? parseDocuments(new TextDecoder().decode(config?.spec.data))
+    : [];
+  return {
+    id,
+    disabled: COMPONENTS.filter((each) => settingsOf(documents, each).isDisabled),
+    name: status?.metadata.labels[LABEL_NODE_NAME] ?? id,
+    isControlPlane,
+    absence: absenceOf(facts),
+    hasConfig: isAnswered && configError === "" && !(ANNOTATION_APPLYING_SHA256 in marks) &&
+      config?.metadata.annotations[ANNOTATION_KUBERNETES_VERSIONS] ===
+        formatTold(rollout, id, isControlPlane),
+    isSettling: ANNOTATION_SETTLING in marks,
+    configError,
+    queueReason: slots?.spec.reason ?? "",
+  };
+}
+
+function absenceOf({ node, status }: FactsOf<typeof OF_MACHINE>): Member["absence"] {
+  if (node?.metadata.phase !== "running") return "leaving";
+  if (machineLockOf(node.metadata) !== undefined) return "locked";
+  return status?.metadata.labels[LABEL_CONNECTED] === undefined ? "offline" : undefined;
+}

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Which part changes next, and where.
+ *
+ * Nothing may be of a later minor version than any API server. So all that goes down does so first,
+ * from the kubelets to the API servers, and then all that goes up, the other way round.
+ *
+ * @module
+ */
+
+import { parseVersion } from "../../../lang/version.ts";
+import type { KubernetesRolloutSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
+import { type Component, COMPONENTS } from "../../../talos/config/kubernetes_components.ts";
+import type { Member } from "./members.ts";
+import { componentsOf, toldVersion } from "./told.ts";
+
+/** By how many minor versions a kubelet or kube-proxy may be behind an API server. */
+export const MAX_LAG = 3;
+
+/** The minor number of a version of Kubernetes. */
+export function minorOf(version: string): number {
+  return parseVersion(version)?.minor ?? 0;
+}
+
+/** Sorts versions from old to new. */
+export function byVersion(a: string, b: string): number {
+  return minorOf(a) - minorOf(b) || (parseVersion(a)?.patch ?? 0) - (parseVersion(b)?.patch ?? 0);
+}
+
+/** A part on a machine that is not told the target yet. */
+export interface Move {
+  readonly member: Member;
+  readonly component: Component;
+  readonly from: string;
+}
+
+/** Why a machine is not given another version now; `undefined` when it is. */
+export function whyLeftOut({ absence, running }: Member): string | undefined {
+  return absence ?? (running.kubelet?.isReady ? undefined : "not ready");
+}
+
+/** All moves that the upgrade waits for, in their order. A worker may stay behind, never ahead. */
+export function listMoves(rollout: KubernetesRolloutSpec, members: readonly Member[]): Move[] {
+  const { target } = rollout;
+  const moves = COMPONENTS.flatMap((component) =>
+    members.filter(({ isControlPlane }) => componentsOf(isControlPlane).includes(component))
+      .map((member) => ({ member, component, from: toldVersion(rollout, component, member.id) }))
+  ).filter(({ member, from }) =>
+    from !== target &&
+    (member.isControlPlane || minorOf(from) > minorOf(target) ||
+      !(rollout.isReverting && byVersion(from, target) > 0 ? member.absence : whyLeftOut(member)))
+  );
+  const goesDown = ({ from }: Move): boolean => byVersion(from, target) > 0;
+  return [...moves.filter(goesDown).reverse(), ...moves.filter((move) => !goesDown(move))];
+}

@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What speaks against a version of Kubernetes in a cluster, and which images it needs. @module */
+
+import { codeOf, formatError } from "../../../base/errors.ts";
+import { lookup, type ReaderOf } from "../../../cosi/inputs.ts";
+import type { KubernetesApi } from "../../../kubernetes/api.ts";
+import { versionOfImage } from "../../../lang/version.ts";
+import type { KubernetesRolloutSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
+import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import {
+  talosOf,
+  whyNoKubernetesOn,
+  whyNoKubernetesStep,
+} from "../../../resources/talos/compatibility.ts";
+import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
+import { type ConfigDocument, parseDocuments } from "../../../talos/config/documents.ts";
+import {
+  type Component,
+  type ComponentSettings,
+  retagged,
+  settingsOf,
+} from "../../../talos/config/kubernetes_components.ts";
+import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../cluster/kubernetes_target.ts";
+import { listedNames } from "../../cluster/listed.ts";
+import type { Member } from "./members.ts";
+import { MAX_LAG, minorOf } from "./order.ts";
+import { REMOVALS } from "./removals.ts";
+import { componentsOf, toldVersion } from "./told.ts";
+
+/** What the checks read. */
+export const CHECK_INPUTS = {
+  ...KUBERNETES_TARGET_INPUTS,
+  checked: lookup(ClusterMachineConfig, MachineStatus, OfferedTalosVersion),
+};
+
+/** What is checked. */
+export interface CheckOrder {
+  readonly cluster: string;
+  /** With the version in question as its target. */
+  readonly rollout: KubernetesRolloutSpec;
+  readonly members: readonly Member[];
+  readonly reader: ReaderOf<typeof CHECK_INPUTS>;
+  readonly kubernetes: Pick<KubernetesApi, "list">;
+  readonly signal: AbortSignal;
+}
+
+/** All problems at once, and for each machine the images, the kubelet's last. */
+export async function checkUpgrade(
+  order: CheckOrder,
+): Promise<{ problems: string[]; pulls: { machine: string; images: string[] }[] }> {
+  const { rollout, members, reader } = order;
+  const step = whyNoKubernetesStep(rollout.version, rollout.target);
+  if (step !== undefined) return { problems: [step], pulls: [] };
+  const found: { problem: string; name: string }[] = [];
+  const pulls = [];
+  for (const member of members) {
+    const config = await reader.find(ClusterMachineConfig, member.id);
+    const documents = parseDocuments(new TextDecoder().decode(config?.spec.data));
+    const system = (await reader.find(MachineStatus, member.id))?.spec.talosVersion.replace(
+      /^v/,
+      "",
+    );
+    const offered = system && await reader.find(OfferedTalosVersion, system);
+    const problems = checkMachine(
+      member,
+      documents,
+      offered ? talosOf(offered) : system ?? "",
+      rollout,
+    );
+    for (const problem of problems) found.push({ problem, name: member.name });
+    const images = componentsOf(member.isControlPlane).filter((each) => each !== "kube-proxy")
+      .map((each) => settingsOf(documents, each))
+      .filter(({ image, isDisabled }) => image !== "" && !isDisabled)
+      .map(({ image }) => retagged(image, rollout.target));
+    pulls.push({ machine: member.id, images });
+  }
+  const problems = [...Map.groupBy(found, ({ problem }) => problem)].map(([problem, all]) =>
+    `${listedNames(all.map(({ name }) => name))}: ${problem}`
+  );
+  return { problems: [...problems, ...await checkObjects(order)], pulls };
+}
+
+function wordsOf(text = ""): readonly string[] {
+  return text.match(/\S+/g) ?? [];
+}
+
+/** What speaks against the target on one machine. */
+export function checkMachine(
+  member: Pick<Member, "id" | "isControlPlane" | "absence">,
+  documents: readonly ConfigDocument[],
+  talos: string,
+  rollout: KubernetesRolloutSpec,
+): string[] {
+  const kubelet = toldVersion(rollout, "kubelet", member.id);
+  const problems = minorOf(rollout.target) - minorOf(kubelet) > MAX_LAG
+    ? [
+      `the kubelet ${kubelet} would be more than ${MAX_LAG} minor versions behind: let it catch up first`,
+    ]
+    : [];
+  // A worker that stays behind is checked when it comes back.
+  if (member.absence !== undefined && !member.isControlPlane) return problems;
+  const unsupported = whyNoKubernetesOn(talos, rollout.target);
+  if (unsupported !== undefined) problems.push(unsupported);
+  for (const component of componentsOf(member.isControlPlane)) {
+    const settings = settingsOf(documents, component);
+    const { image, isDisabled } = settings;
+    if (isDisabled || image === "") continue;
+    const told = toldVersion(rollout, component, member.id);
+    if (
+      image.includes("@") || ![told, ...rollout.knownVersions].includes(versionOfImage(image) ?? "")
+    ) {
+      problems.push(
+        `a patch pins ${component} to ${image}: give it the tag v${told} and no digest, and it follows the cluster`,
+      );
+    }
+    for (let minor = minorOf(told) + 1; minor <= minorOf(rollout.target); minor++) {
+      for (const what of removedFrom(component, settings, minor)) {
+        problems.push(`${component} 1.${minor} has no ${what}: take it out of the patches`);
+      }
+    }
+  }
+  return problems;
+}
+
+function removedFrom(
+  component: Component,
+  { flags, featureGates }: ComponentSettings,
+  minor: number,
+): string[] {
+  const removed = REMOVALS[minor];
+  const among = (names: string | undefined, used: readonly string[], what: string) =>
+    wordsOf(names).filter((name) => used.includes(name)).map((name) => what + name);
+  return [
+    ...among(removed?.featureGates, featureGates, "feature gate "),
+    ...among(removed?.flags?.[component], [...flags.keys()], "flag --"),
+    ...among(
+      removed?.admissionPlugins,
+      flags.get("enable-admission-plugins") ?? [],
+      "admission plug-in ",
+    ),
+  ];
+}
+
+/** As far as it is read here. */
+interface DaemonSet {
+  readonly metadata?: { name?: string };
+  readonly spec?: { template?: { spec?: { containers?: { image?: string }[] } } };
+}
+
+async function checkObjects(
+  { cluster, rollout, reader, kubernetes, signal }: CheckOrder,
+): Promise<string[]> {
+  const minor = minorOf(rollout.target);
+  const target = await findKubernetesTarget(cluster, reader);
+  if (target === undefined || minor === minorOf(rollout.version)) return [];
+  const list = (path: string) =>
+    kubernetes.list(target, `/apis/${path}`, { signal }).catch((error) => {
+      if (codeOf(error) === "notFound") return [];
+      throw error;
+    });
+  const problems: string[] = [];
+  try {
+    for (const path of wordsOf(REMOVALS[minor]?.resources)) {
+      const { length } = await list(path);
+      if (length > 0) {
+        problems.push(
+          `1.${minor} has no ${path}, and the cluster has ${length}: migrate or delete them`,
+        );
+      }
+    }
+    const daemons: readonly DaemonSet[] = await list("apps/v1/namespaces/kube-system/daemonsets");
+    const pod = daemons.find(({ metadata }) => metadata?.name === "kube-proxy")?.spec?.template;
+    const proxy = versionOfImage(pod?.spec?.containers?.[0]?.image ?? "");
+    if (proxy !== undefined && minor - minorOf(proxy) > MAX_LAG) {
+      problems.push(
+        `kube-proxy ${proxy} would be more than ${MAX_LAG} minor versions behind: run "batuta ctl cluster manifests ${cluster} --apply" first`,
+      );
+    }
+  } catch (error) {
+    problems.push(formatError(error));
+  }
+  return problems;
+}

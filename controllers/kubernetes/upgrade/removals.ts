@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What each minor version of Kubernetes no longer has. @module */
+
+import type { Component } from "../../../talos/config/kubernetes_components.ts";
+
+/** Names, with spaces between them. */
+interface Removals {
+  readonly featureGates: string;
+  readonly flags?: Partial<Record<Component, string>>;
+  readonly admissionPlugins?: string;
+  /** Paths under `/apis`. */
+  readonly resources?: string;
+}
+
+/** By minor version. */
+export const REMOVALS: Readonly<Record<number, Removals>> = {
+  30: {
+    featureGates: `ExpandedDNSConfig ExperimentalHostUserNamespaceDefaultingGate
+      IPTablesOwnershipCleanup KubeletPodResources KubeletPodResourcesGetAllocatable
+      MinimizeIPTablesRestore ProxyTerminatingEndpoints RemoveSelfLink`,
+    admissionPlugins: "SecurityContextDeny",
+  },
+  31: {
+    featureGates: `APIPriorityAndFairness CSINodeExpandSecret ConsistentHTTPGetHandlers
+      DefaultHostNetworkHostPortsInPodTemplates ServiceNodePortStaticSubrange
+      SkipReadOnlyValidationGCE`,
+    flags: {
+      kubelet: "keep-terminated-pod-volumes iptables-masquerade-bit iptables-drop-bit",
+      "kube-controller-manager": `volume-host-cidr-denylist volume-host-allow-local-loopback
+        horizontal-pod-autoscaler-upscale-delay horizontal-pod-autoscaler-downscale-delay`,
+    },
+  },
+  32: {
+    featureGates: `AllowServiceLBStatusOnNonLB CloudDualStackNodeIPs DRAControlPlaneController
+      HPAContainerMetrics KMSv2 KMSv2KDF LegacyServiceAccountTokenCleanUp
+      MinDomainsInPodTopologySpread NewVolumeManagerReconstruction NodeOutOfServiceVolumeDetach
+      ServerSideApply ServerSideFieldValidation StableLoadBalancerNodeSet ValidatingAdmissionPolicy
+      ZeroLimitedNominalConcurrencyShares`,
+    resources: "resource.k8s.io/v1alpha3/podschedulingcontexts",
+  },
+  33: {
+    featureGates: `AppArmor AppArmorFields CPUManager DisableCloudProviders
+      DisableKubeletCloudCredentialProviders JobPodFailurePolicy KubeProxyDrainingTerminatingNodes
+      PDBUnhealthyPodEvictionPolicy PersistentVolumeLastPhaseTransitionTime VolumeCapacityPriority`,
+    flags: { "kube-apiserver": "cloud-config" },
+  },
+  34: {
+    featureGates: "DevicePluginCDIDevices LegacySidecarContainers PodDisruptionConditions",
+    flags: { kubelet: "cloud-config" },
+  },
+  35: {
+    featureGates: "SizeMemoryBackedVolumes UserNamespacesHostNetworkSupport",
+    flags: { kubelet: "pod-infra-container-image" },
+  },
+  36: {
+    featureGates: `CSIMigrationPortworx HonorPVReclaimPolicy InTreePluginPortworxUnregister
+      WatchFromStorageWithoutResourceVersion`,
+  },
+  37: {
+    featureGates: `AnyVolumeDataSource DeclarativeValidationTakeover GangScheduling
+      PreventStaticPodAPIReferences WorkloadAwarePreemption`,
+    resources: "scheduling.k8s.io/v1alpha2/workloads scheduling.k8s.io/v1alpha2/podgroups",
+  },
+};

@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Keeps the versions of Kubernetes that the machines of each cluster are told. @module */
+
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { isDeepStrictEqual } from "node:util";
+import type { Clock } from "../../../base/clock.ts";
+import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { type FactsOf, one, outside, type ReaderOf } from "../../../cosi/inputs.ts";
+import type { Plan } from "../../../cosi/plan.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import type { KubernetesApi } from "../../../kubernetes/api.ts";
+import type { ClusterWatches } from "../../../kubernetes/cluster_watches.ts";
+import {
+  type KubernetesRolloutSpec as Rollout,
+  KubernetesRolloutSpec_PreparationSchema as PreparationSchema,
+  KubernetesRolloutSpecSchema as RolloutSchema,
+} from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { ImagePullRequest } from "../../../resources/kubernetes/image_pull_request.ts";
+import { ImagePullStatus } from "../../../resources/kubernetes/image_pull_status.ts";
+import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
+import { KubernetesStatus } from "../../../resources/kubernetes/kubernetes_status.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
+import { ClusterSecretsRotationStatus } from "../../../resources/rotation/cluster_secrets_rotation_status.ts";
+import {
+  isTalosUpgrading,
+  TalosUpgradeStatus,
+} from "../../../resources/talos/talos_upgrade_status.ts";
+import { clusterLockOf } from "../../rollout/turn.ts";
+import { type Member, MEMBER_INPUTS, readMembers } from "./members.ts";
+import { listMoves } from "./order.ts";
+import { CHECK_INPUTS, checkUpgrade } from "./pre_checks.ts";
+import { advanceRollout, type RolloutFacts } from "./rollout_plan.ts";
+
+const INPUTS = {
+  ...MEMBER_INPUTS,
+  ...CHECK_INPUTS,
+  current: one(KubernetesRollout),
+  status: one(KubernetesStatus),
+  bootstrap: one(ClusterBootstrapStatus),
+  maintenance: one(ClusterMaintenance),
+  talos: one(TalosUpgradeStatus),
+  rotation: one(ClusterSecretsRotationStatus),
+  pullRequest: one(ImagePullRequest),
+  pullStatus: one(ImagePullStatus),
+};
+
+interface Facts extends FactsOf<typeof INPUTS>, Pick<RolloutFacts, "blindness" | "nowMs"> {
+  readonly before: Rollout;
+  /** Not read while all have the version that is wanted. */
+  readonly members: readonly Member[] | undefined;
+}
+
+/** Creates the controller. */
+export function kubernetesRolloutController({ clock, watches, kubernetes }: {
+  readonly clock: Clock;
+  readonly watches: Pick<ClusterWatches, "look">;
+  readonly kubernetes: Pick<KubernetesApi, "list">;
+}): Controller {
+  return defineController({
+    name: "kubernetes.RolloutController",
+    primary: Cluster,
+    inputs: { ...INPUTS, nowMs: outside(() => clock.nowMs()) },
+    output: KubernetesRollout,
+    gather: async (cluster, reader, { inputs: { current } }) => {
+      const { metadata: { id }, spec } = cluster;
+      const before = current?.spec ?? await firstRollout(cluster, reader);
+      const isAtRest = before.version === spec.kubernetesVersion && before.activity === "" &&
+        Object.keys(before.components).length === 0;
+      const seen = isAtRest ? undefined : watches.look(id);
+      return {
+        before,
+        members: seen === undefined ? undefined : await readMembers(id, before, seen, reader),
+        blindness: typeof seen === "string" ? seen : undefined,
+        reader,
+      };
+    },
+    plan: (cluster, facts) => planKubernetesRollout(cluster, facts),
+    act: async ({ metadata }, rollout: Rollout, { facts: { members = [], reader }, signal }) => {
+      const { problems, pulls } = await checkUpgrade({
+        cluster: metadata.id,
+        rollout,
+        members,
+        reader,
+        kubernetes,
+        signal,
+      });
+      const due = new Set(
+        listMoves(rollout, members).flatMap(({ member }) => member.absence ? [] : member.id),
+      );
+      return {
+        preparation: create(PreparationSchema, {
+          checkedMs: clock.nowMs(),
+          problems,
+          pulls: pulls.filter(({ machine }) => problems.length === 0 && due.has(machine)),
+        }),
+      };
+    },
+  });
+}
+
+/** A cluster from an earlier release has what its machines were told. */
+async function firstRollout(
+  { metadata, spec }: Resource<typeof Cluster>,
+  reader: ReaderOf<typeof MEMBER_INPUTS>,
+): Promise<Rollout> {
+  const [machine] = await reader.list(ClusterMachine, { labels: { [LABEL_CLUSTER]: metadata.id } });
+  const version = machine?.spec.kubernetesVersion || spec.kubernetesVersion;
+  return create(RolloutSchema, { version, target: version });
+}
+
+function planKubernetesRollout(
+  cluster: Resource<typeof Cluster>,
+  facts: Facts,
+): Plan<typeof KubernetesRollout, Rollout> {
+  const { before, members, blindness, nowMs } = facts;
+  const wanted = cluster.spec.kubernetesVersion;
+  const write = (
+    spec: MessageInitShape<typeof RolloutSchema>,
+  ) => ({ kind: "write", labels: { [LABEL_CLUSTER]: cluster.metadata.id }, spec } as const);
+  if (members === undefined) return write(before);
+  // Where Kubernetes does not exist yet, there is no order to keep.
+  if (members.length === 0 || !facts.bootstrap?.spec.bootstrapped && facts.status === undefined) {
+    const known = before.knownVersions;
+    return write({
+      version: wanted,
+      target: wanted,
+      knownVersions: known.length === 0 ? [] : [...new Set([...known, wanted])],
+    });
+  }
+  const { rollout, needsChecks } = advanceRollout(before, {
+    wanted,
+    members,
+    blindness,
+    nowMs,
+    hold: clusterLockOf(cluster.metadata) ?? findHold(facts.maintenance?.spec, nowMs)?.reason,
+    rival: rivalOf(cluster, facts),
+    pulled: pulledOf(facts),
+  });
+  const { activity, reason, error } = rollout;
+  const words = [activity, error || reason].filter((text) => text !== "").join(": ");
+  return {
+    ...write(rollout),
+    ...(needsChecks ? { action: rollout } : {}),
+    ...(words &&
+      {
+        waiting: `Kubernetes ${wanted}: ${words}`,
+        retryAfterMs: needsChecks || before.target !== wanted ? 0 : activity ? 2_000 : 60_000,
+      }),
+  };
+}
+
+function rivalOf(
+  cluster: Resource<typeof Cluster>,
+  { talos, rotation }: Facts,
+): string | undefined {
+  if (isTalosUpgrading(cluster, talos)) return "the upgrade of Talos goes first";
+  return rotation?.spec.phase ? "the rotation of a certificate authority goes first" : undefined;
+}
+
+/** The status counts only as the answer to this very list. */
+function pulledOf({ before, pullRequest, pullStatus }: Facts): RolloutFacts["pulled"] {
+  const isAsked = isDeepStrictEqual(
+    pullRequest?.spec.nodeImageList.map(({ node, images }) => [node, images]),
+    before.preparation?.pulls.map(({ machine, images }) => [machine, images]),
+  );
+  return isAsked && pullStatus?.spec.requestVersion === String(pullRequest?.metadata.version)
+    ? pullStatus.spec
+    : undefined;
+}

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Tells clients of the contract how far an upgrade of Kubernetes is. @module */
+
+import { type Controller, defineController } from "../../../cosi/controller.ts";
+import { every, one } from "../../../cosi/inputs.ts";
+import { type Plan, wait } from "../../../cosi/plan.ts";
+import type { KubernetesRolloutSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
+import { KubernetesUpgradeStatusSpec_Phase as Phase } from "../../../proto/gen/omni/specs_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
+import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { whyNoKubernetesStep } from "../../../resources/talos/compatibility.ts";
+import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
+import { byVersion } from "./order.ts";
+
+/** Creates the controller. */
+export function kubernetesUpgradeStatusController(): Controller {
+  return defineController({
+    name: "kubernetes.UpgradeStatusController",
+    primary: Cluster,
+    inputs: { rollout: one(KubernetesRollout), offers: every(OfferedTalosVersion) },
+    output: KubernetesUpgradeStatus,
+    keepsPrimary: false,
+    plan: ({ metadata, spec }, { rollout, offers }): Plan<typeof KubernetesUpgradeStatus> => {
+      const wanted = spec.kubernetesVersion;
+      if (rollout === undefined) return wait("the versions of the machines are not known yet");
+      const { version, target } = rollout.spec;
+      // A client that has just written a version must not read how the one before has ended.
+      const now = target === wanted
+        ? rollout.spec
+        : { activity: "starting", reason: "", error: "", isReverting: wanted === version };
+      const phase = phaseOf(now);
+      const offered = offers.find(({ metadata }) =>
+        metadata.id === spec.talosVersion
+      )?.spec.compatibleKubernetesVersions ?? [];
+      return {
+        kind: "write",
+        labels: { [LABEL_CLUSTER]: metadata.id },
+        spec: {
+          phase,
+          step: now.activity,
+          status: now.reason || now.error,
+          error: now.error,
+          lastUpgradeVersion: version,
+          currentUpgradeVersion: phase === Phase.Done ? "" : wanted,
+          upgradeVersions: offered.filter((each) =>
+            each !== version && !whyNoKubernetesStep(version, each)
+          ).sort(byVersion),
+        },
+      };
+    },
+  });
+}
+
+function phaseOf(
+  { activity, error, isReverting }: Pick<
+    KubernetesRolloutSpec,
+    "activity" | "error" | "isReverting"
+  >,
+): Phase {
+  if (error !== "") return Phase.Failed;
+  if (activity === "") return Phase.Done;
+  return isReverting ? Phase.Reverting : Phase.Upgrading;
+}

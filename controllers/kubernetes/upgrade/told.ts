@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Which version of each part of Kubernetes a machine is told. @module */
+
+import type { Found } from "../../../cosi/inputs.ts";
+import type { Desired } from "../../../cosi/plan.ts";
+import type { KubernetesRolloutSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
+import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import type { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
+import { ANNOTATION_KUBERNETES_VERSIONS } from "../../../resources/labels.ts";
+import {
+  type Component,
+  COMPONENTS,
+  type ToldVersions,
+} from "../../../talos/config/kubernetes_components.ts";
+
+/** The parts whose version stands in the configuration of a machine. */
+export function componentsOf(isControlPlane: boolean): readonly Component[] {
+  return isControlPlane ? COMPONENTS : ["kubelet"];
+}
+
+/** The version of one part on one machine. */
+export function toldVersion(
+  { components, version }: KubernetesRolloutSpec,
+  component: Component,
+  machine: string,
+): string {
+  return components[component]?.machines[machine] ?? components[component]?.version ?? version;
+}
+
+/** The value of {@linkcode ANNOTATION_KUBERNETES_VERSIONS}; none before the first upgrade. */
+export function formatTold(
+  rollout: KubernetesRolloutSpec,
+  machine: string,
+  isControlPlane: boolean,
+): string | undefined {
+  if (rollout.knownVersions.length === 0) return undefined;
+  const versions = componentsOf(isControlPlane).map((
+    each,
+  ) => [each, toldVersion(rollout, each, machine)]);
+  const told: ToldVersions = {
+    versions: Object.fromEntries(versions),
+    known: rollout.knownVersions,
+  };
+  return JSON.stringify(told);
+}
+
+/** What a ClusterMachine says of Kubernetes. A new version in the Cluster alone changes nothing. */
+export function kubernetesOfMachine(
+  machine: string,
+  isControlPlane: boolean,
+  wanted: string,
+  { rollout, current }: {
+    readonly rollout?: Found<typeof KubernetesRollout>;
+    readonly current: Found<typeof ClusterMachine>;
+  },
+): Desired<typeof ClusterMachine> {
+  const told = rollout
+    ? formatTold(rollout.spec, machine, isControlPlane)
+    : current?.metadata.annotations[ANNOTATION_KUBERNETES_VERSIONS];
+  return {
+    spec: {
+      kubernetesVersion: rollout
+        ? toldVersion(rollout.spec, "kubelet", machine)
+        : current?.spec.kubernetesVersion ?? wanted,
+    },
+    annotations: told === undefined ? {} : { [ANNOTATION_KUBERNETES_VERSIONS]: told },
+  };
+}

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** All that is watched in the clusters, as controllers use it. @module */
+
+import { Observer, type ObserverOptions } from "./observer.ts";
+import {
+  NODES,
+  type NodeSighting,
+  type PodSighting,
+  SERVICES,
+  type ServiceSighting,
+  STATIC_PODS,
+} from "./sightings.ts";
+
+/** Nodes and static pods of a cluster. */
+export interface ClusterSighting {
+  readonly nodes: readonly NodeSighting[];
+  readonly pods: readonly PodSighting[];
+}
+
+type News<V> =
+  | { readonly kind: "observed"; readonly id: string; readonly value: V }
+  | { readonly kind: "gone"; readonly id: string };
+
+/** The last news of each cluster, until its one reader takes it. */
+class Mailbox<V> {
+  readonly #unread = new Map<string, News<V>>();
+  #wake = (): void => {};
+
+  put(news: News<V>): void {
+    this.#unread.set(news.id, news);
+    this.#wake();
+  }
+
+  async *read({ signal }: { readonly signal: AbortSignal }): AsyncGenerator<News<V>> {
+    signal.addEventListener("abort", () => this.#wake(), { once: true });
+    while (!signal.aborted) {
+      if (this.#unread.size === 0) await new Promise<void>((resolve) => this.#wake = resolve);
+      for (const [id, news] of this.#unread) {
+        this.#unread.delete(id);
+        yield news;
+      }
+    }
+  }
+}
+
+/** Two watches a cluster, and a third where services are exposed. */
+export class ClusterWatches {
+  readonly statusNews = new Mailbox<ClusterSighting>();
+  readonly serviceNews = new Mailbox<ServiceSighting[]>();
+  readonly #nodes: Observer<NodeSighting>;
+  readonly #pods: Observer<PodSighting>;
+  readonly #services: Observer<ServiceSighting>;
+
+  constructor(options: ObserverOptions) {
+    const tell = (id: string): void => {
+      const value = this.look(id);
+      if (typeof value !== "string") this.statusNews.put({ kind: "observed", id, value });
+    };
+    this.#nodes = new Observer(NODES, options, tell);
+    this.#pods = new Observer(STATIC_PODS, options, tell);
+    this.#services = new Observer(SERVICES, options, (id) => {
+      this.serviceNews.put({ kind: "observed", id, value: this.#services.list(id) ?? [] });
+    });
+  }
+
+  get #all() {
+    return [this.#nodes, this.#pods, this.#services];
+  }
+
+  /** Says what is watched. Of a cluster that does not serve, the last news stands. */
+  follow(
+    id: string,
+    { isServing, withServices }: Record<"isServing" | "withServices", boolean>,
+  ): void {
+    for (const observer of this.#all) {
+      if (isServing && (withServices || observer !== this.#services)) observer.start(id);
+      else observer.stop(id);
+    }
+    if (!withServices) this.serviceNews.put({ kind: "gone", id });
+  }
+
+  /** Connects again: a watch on a machine that lost its power would be silent for minutes. */
+  reconnect(id: string): void {
+    for (const observer of this.#all) if (observer.stop(id)) observer.start(id);
+  }
+
+  forget(id: string): void {
+    this.follow(id, { isServing: false, withServices: false });
+    this.statusNews.put({ kind: "gone", id });
+  }
+
+  /** The cluster at this moment, or why it cannot be seen. */
+  look(id: string): ClusterSighting | string {
+    const [nodes, pods] = [this.#nodes.list(id), this.#pods.list(id)];
+    if (nodes !== undefined && pods !== undefined) return { nodes, pods };
+    return this.#nodes.problemOf(id) || this.#pods.problemOf(id) ||
+      "the Kubernetes API is not ready";
+  }
+
+  close(): void {
+    for (const observer of this.#all) observer.close();
+  }
+}

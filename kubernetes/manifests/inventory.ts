@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Which objects belong to a set of manifests: the keys of a ConfigMap in the cluster, so that the list
+ * goes through a backup of etcd together with the objects.
+ *
+ * @module
+ */
+
+import type { ObjectName } from "../../lang/yaml/manifests.ts";
+import { asText, asTree, type Tree, valueAt } from "../objects.ts";
+import type { ObjectClient, ObjectRef } from "./object_client.ts";
+
+/** On an object: the name of its inventory. */
+export const OWNER = "config.k8s.io/owning-inventory";
+
+function refOf(name: string): ObjectRef {
+  return { group: "", version: "v1", kind: "ConfigMap", namespace: "kube-system", name };
+}
+
+/** The inventory that an object names; empty for none. */
+export function ownerOf(object: Tree | undefined): string {
+  return asText(valueAt(object, "metadata", "annotations", OWNER));
+}
+
+/** The object that a key names. */
+export function parseObjectKey(key: string): ObjectName | undefined {
+  const [, namespace = "", name, group = "", kind = ""] =
+    /^([a-z0-9-]*)_(\w.*)_([a-z0-9.-]*)_([^_]+)$/.exec(key) ?? [];
+  return name === undefined
+    ? undefined
+    : { namespace, name: name.replaceAll("__", ":"), group, kind };
+}
+
+/** The keys of an inventory; none where it does not exist. */
+export async function readInventory(client: ObjectClient, name: string): Promise<Set<string>> {
+  return new Set(Object.keys(asTree((await client.find(refOf(name)))?.data)));
+}
+
+/** Replaces the keys; an inventory without any is deleted. */
+export async function writeInventory(
+  client: ObjectClient,
+  name: string,
+  keys: ReadonlySet<string>,
+  fieldManager: string,
+): Promise<void> {
+  const ref = refOf(name);
+  if (keys.size === 0) {
+    const live = await client.find(ref);
+    return live && await client.remove(ref, live);
+  }
+  await client.apply(ref, {
+    apiVersion: "v1",
+    kind: ref.kind,
+    metadata: { name, namespace: ref.namespace },
+    data: Object.fromEntries([...keys].map((key) => [key, ""])),
+  }, { fieldManager, isDryRun: false, isForced: true });
+}

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What the server does with manifests. @module */
+
+import type { Clock } from "../../base/clock.ts";
+import type { Manifest } from "../../lang/yaml/manifests.ts";
+import type { KubernetesCaller } from "../caller.ts";
+import { type Tree, valueAt } from "../objects.ts";
+import type { KubernetesTarget } from "../target.ts";
+import { ObjectClient, type ObjectRef } from "./object_client.ts";
+import { type ObjectOutcome, syncManifests, type SyncOptions } from "./sync.ts";
+
+/** The calls. */
+export interface ManifestApi {
+  sync(
+    target: KubernetesTarget,
+    manifests: readonly Manifest[],
+    options: SyncOptions,
+    signal: AbortSignal,
+  ): AsyncIterable<ObjectOutcome>;
+  /** Whether all pods of a Deployment or a DaemonSet are new and available. */
+  isRolledOut(target: KubernetesTarget, ref: ObjectRef, signal: AbortSignal): Promise<boolean>;
+  /** When this process last applied anything in a cluster; 0 for never. */
+  changedMs(cluster: string): number;
+}
+
+/** Creates the calls over a caller. */
+export function createManifestApi(caller: KubernetesCaller, clock: Clock): ManifestApi {
+  const changed = new Map<string, number>();
+  return {
+    async *sync(target, manifests, options, signal) {
+      const client = new ObjectClient(caller, target, signal);
+      for await (const outcome of syncManifests(client, manifests, options)) {
+        const hasChanged = !options.isDryRun && outcome.change !== "none" && !outcome.error;
+        if (hasChanged) changed.set(target.cluster, clock.nowMs());
+        yield outcome;
+      }
+    },
+    isRolledOut: async (target, ref, signal) =>
+      isRolledOut(await new ObjectClient(caller, target, signal).find(ref) ?? {}),
+    changedMs: (cluster) => changed.get(cluster) ?? 0,
+  };
+}
+
+function isRolledOut(object: Tree): boolean {
+  const count = (...path: string[]): number => Number(valueAt(object, ...path) ?? 0);
+  if (count("status", "observedGeneration") < count("metadata", "generation")) return false;
+  const [wanted, fields] = object.kind === "DaemonSet"
+    ? [count("status", "desiredNumberScheduled"), ["updatedNumberScheduled", "numberAvailable"]]
+    : [count("spec", "replicas"), ["replicas", "updatedReplicas", "availableReplicas"]];
+  return fields.every((field) => count("status", field) === wanted);
+}

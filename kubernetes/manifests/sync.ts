@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Makes a cluster have a set of manifests, or tells what that would change.
+ *
+ * An object stands in the inventory before it is applied, and leaves it after it is gone. Only what
+ * names this inventory is deleted, and only after all else succeeded.
+ *
+ * @module
+ */
+
+import { isDeepStrictEqual } from "node:util";
+import { CodedError, codeOf, formatError } from "../../base/errors.ts";
+import { formatObjectName, type Manifest, objectKey } from "../../lang/yaml/manifests.ts";
+import { asTree, type Tree, valueAt } from "../objects.ts";
+import { OWNER, ownerOf, parseObjectKey, readInventory, writeInventory } from "./inventory.ts";
+import type { ApplyOptions, ObjectClient, ObjectRef } from "./object_client.ts";
+import { shownObject } from "./shown.ts";
+
+/** How a set is applied. */
+export interface SyncOptions extends ApplyOptions {
+  /** The name of the inventory. */
+  readonly inventory: string;
+  /** Which objects that exist and do not name this inventory are taken over. */
+  readonly adopts: "none" | "unowned" | "all";
+  /** What becomes of objects that have left the set; released ones leave the inventory only. */
+  readonly leftovers: "delete" | "keep" | "release";
+  /** Creates what is missing, and neither changes nor lists anything. */
+  readonly onlyCreates?: boolean;
+  /** Whether another set has the object, which is released then. */
+  readonly isWantedElsewhere?: (ref: ObjectRef) => boolean;
+}
+
+/** What became, or would become, of an object. */
+export interface ObjectOutcome {
+  readonly ref: ObjectRef;
+  /** What is `deleting` is still there. */
+  readonly change: "none" | "applied" | "deleting" | "deleted";
+  /** Both are fit to be shown. */
+  readonly before?: Tree | undefined;
+  readonly after?: Tree;
+  readonly error?: string;
+}
+
+/** Inventories of this server begin with it. */
+const OWN_INVENTORY = "batuta-";
+
+/** What others need comes first; webhooks last, for they would judge what is to serve them. */
+function rankOf({ kind }: ObjectRef): number {
+  if (/^(?:CustomResourceDefinition|Namespace|ClusterRole|\w+Class)$/.test(kind)) return 0;
+  if (/^(?:ConfigMap|Secret|ServiceAccount|Role)$/.test(kind)) return 1;
+  return kind.endsWith("WebhookConfiguration") ? 3 : 2;
+}
+
+/** One pass. An object that is refused does not stop the others; a silent API throws. */
+export async function* syncManifests(
+  client: ObjectClient,
+  manifests: readonly Manifest[],
+  options: SyncOptions,
+): AsyncGenerator<ObjectOutcome> {
+  const { inventory, isDryRun, onlyCreates, fieldManager } = options;
+  const wanted: Manifest[] = [];
+  for (const manifest of manifests) wanted.push(await placed(client, manifest, manifests));
+  wanted.sort((a, b) => rankOf(a) - rankOf(b));
+  const keys = new Set(onlyCreates ? [] : wanted.map(objectKey));
+  const listed = await readInventory(client, inventory);
+  const all = listed.union(keys);
+  if (!isDryRun && all.size > listed.size) {
+    await writeInventory(client, inventory, all, fieldManager);
+  }
+  let isWhole = true;
+  for (const manifest of wanted) {
+    const outcome = await applyOne(client, manifest, wanted, options).catch((error) =>
+      failed(client, { ref: manifest, change: "applied" }, error)
+    );
+    isWhole &&= outcome.error === undefined;
+    yield outcome;
+  }
+  if (options.leftovers === "keep") return;
+  const leftovers = [...listed.difference(keys)].flatMap((key) => parseObjectKey(key) ?? [])
+    .filter((ref) => options.leftovers === "delete" && !options.isWantedElsewhere?.(ref))
+    .sort((a, b) => rankOf(b) - rankOf(a));
+  for (const ref of leftovers) {
+    const outcome = await deleteOne(client, ref, wanted, {
+      ...options,
+      isDryRun: isDryRun || !isWhole,
+    }).catch((error) => failed(client, { ref, change: "deleting" }, error));
+    if (outcome?.change === "deleting") keys.add(objectKey(ref));
+    if (outcome !== undefined) yield outcome;
+  }
+  if (!isDryRun && keys.size < all.size) {
+    await writeInventory(client, inventory, keys, fieldManager);
+  }
+}
+
+function failed(client: ObjectClient, outcome: ObjectOutcome, error: unknown): ObjectOutcome {
+  if (client.isCutOff || !(error instanceof CodedError)) throw error;
+  return { ...outcome, error: formatError(error) };
+}
+
+/** With the namespace that it will have: under two keys an object would be its own leftover. */
+async function placed(
+  client: ObjectClient,
+  manifest: Manifest,
+  all: readonly Manifest[],
+): Promise<Manifest> {
+  const isNamespaced = await client.isNamespaced(manifest).catch((error) => {
+    // An API of an extension is away until the manifests of that extension are applied.
+    if (client.isCutOff) throw error;
+  }) ?? valueAt(definitionOf(manifest, all)?.object, "spec", "scope") !== "Cluster";
+  return { ...manifest, namespace: isNamespaced ? manifest.namespace || "default" : "" };
+}
+
+function definitionOf({ group, kind }: ObjectRef, all: readonly Manifest[]): Manifest | undefined {
+  return all.find(({ object }) =>
+    object.kind === "CustomResourceDefinition" && valueAt(object, "spec", "group") === group &&
+    valueAt(object, "spec", "names", "kind") === kind
+  );
+}
+
+async function applyOne(
+  client: ObjectClient,
+  ref: Manifest,
+  all: readonly Manifest[],
+  options: SyncOptions,
+): Promise<ObjectOutcome> {
+  const live = await client.find(ref);
+  if (live !== undefined && options.onlyCreates) return { ref, change: "none" };
+  if (live !== undefined) await checkOwner(client, ref, live, options);
+  const metadata = asTree(ref.object.metadata);
+  const annotations = {
+    ...asTree(metadata.annotations),
+    ...(options.onlyCreates ? {} : { [OWNER]: options.inventory }),
+  };
+  const object = {
+    ...ref.object,
+    metadata: { ...metadata, namespace: ref.namespace || undefined, annotations },
+  };
+  const result = await client.apply(ref, object, options).catch((error) => {
+    // A dry run has not made the namespace or the kind that the set brings along.
+    const isPrepared = definitionOf(ref, all) !== undefined ||
+      all.some(({ kind, name }) => kind === "Namespace" && name === ref.namespace);
+    if (options.isDryRun && isPrepared && codeOf(error) === "notFound") return object;
+    throw error;
+  });
+  const [before, after] = [live && shownObject(live), shownObject(result, live)];
+  return { ref, change: isDeepStrictEqual(before, after) ? "none" : "applied", before, after };
+}
+
+async function checkOwner(
+  client: ObjectClient,
+  ref: ObjectRef,
+  live: Tree,
+  { inventory, adopts }: SyncOptions,
+): Promise<void> {
+  const refuse = (reason: string): never => {
+    throw new CodedError("conflict", `Cannot apply ${formatObjectName(ref)}: ${reason}`);
+  };
+  if (valueAt(live, "metadata", "deletionTimestamp")) refuse("it is still being deleted");
+  const owner = ownerOf(live);
+  if (owner === inventory || adopts === "all") return;
+  const isFree = owner === "" ||
+    owner.startsWith(OWN_INVENTORY) && !(await readInventory(client, owner)).has(objectKey(ref));
+  if (!isFree) {
+    refuse(`it belongs to the inventory ${JSON.stringify(owner.slice(0, 253))}; take it out there`);
+  }
+  if (adopts === "none") refuse("it belongs to no inventory, and the policy adopts nothing");
+}
+
+/** The namespaces that Kubernetes refuses to delete. */
+const IMMORTAL = ["default", "kube-system", "kube-public"];
+
+async function deleteOne(
+  client: ObjectClient,
+  ref: ObjectRef,
+  wanted: readonly Manifest[],
+  { inventory, isDryRun }: SyncOptions,
+): Promise<ObjectOutcome | undefined> {
+  const live = await client.find(ref);
+  if (live === undefined || ownerOf(live) !== inventory) return undefined;
+  // A key that was written before the kind was known may have a namespace too many.
+  if ((valueAt(live, "metadata", "namespace") ?? "") !== ref.namespace) return undefined;
+  // With a namespace or a definition goes all that is in it.
+  const isNeeded = ref.kind === "Namespace"
+    ? IMMORTAL.includes(ref.name) || wanted.some(({ namespace }) => namespace === ref.name)
+    : wanted.some((each) => definitionOf(each, [{ ...each, object: live }]));
+  if (isNeeded) return undefined;
+  const before = shownObject(live);
+  if (isDryRun) return { ref, change: "deleting", before };
+  if (!valueAt(live, "metadata", "deletionTimestamp")) await client.remove(ref, live);
+  return { ref, change: await client.find(ref) === undefined ? "deleted" : "deleting", before };
+}

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Keeps one collection of many clusters in memory, by a watch on each.
+ *
+ * What a broken watch told is not shown: whoever decides by it decides by the present.
+ *
+ * @module
+ */
+
+import { isDeepStrictEqual } from "node:util";
+import type { Clock } from "../base/clock.ts";
+import { formatError } from "../base/errors.ts";
+import { backoffMs } from "../base/retry.ts";
+import type { KubernetesApi } from "./api.ts";
+import { asText, asTree, type Tree } from "./objects.ts";
+import type { Subject } from "./sightings.ts";
+import type { KubernetesTarget } from "./target.ts";
+import type { ObjectNews } from "./watch.ts";
+
+/** What an {@linkcode Observer} needs. */
+export interface ObserverOptions {
+  readonly api: Pick<KubernetesApi, "watch">;
+  readonly clock: Clock;
+  /** Asked at each attempt, so that it has the control planes and credentials of that moment. */
+  readonly findTarget: (cluster: string) => Promise<KubernetesTarget | undefined>;
+}
+
+interface Watch<T> {
+  readonly stop: AbortController;
+  seen: Map<string, T> | undefined;
+  problem: string;
+}
+
+/** The watches of one subject. */
+export class Observer<T> {
+  readonly #subject: Subject<T>;
+  readonly #options: ObserverOptions;
+  readonly #onChange: (cluster: string) => void;
+  readonly #watches = new Map<string, Watch<T>>();
+
+  constructor(subject: Subject<T>, options: ObserverOptions, onChange: (cluster: string) => void) {
+    this.#subject = subject;
+    this.#options = options;
+    this.#onChange = onChange;
+  }
+
+  /** Begins to watch, unless it does. */
+  start(cluster: string): void {
+    if (this.#watches.has(cluster)) return;
+    const watch = { stop: new AbortController(), seen: undefined, problem: "" };
+    this.#watches.set(cluster, watch);
+    void this.#run(cluster, watch);
+  }
+
+  /** Returns whether the cluster was watched. */
+  stop(cluster: string): boolean {
+    this.#watches.get(cluster)?.stop.abort();
+    return this.#watches.delete(cluster);
+  }
+
+  /** The objects by namespace and name; `undefined` while no watch runs. */
+  list(cluster: string): T[] | undefined {
+    const seen = this.#watches.get(cluster)?.seen;
+    return seen && [...seen].sort(([a], [b]) => a < b ? -1 : 1).map(([, value]) => value);
+  }
+
+  /** Why the last attempt ended; empty while one runs. */
+  problemOf(cluster: string): string {
+    return this.#watches.get(cluster)?.problem ?? "";
+  }
+
+  close(): void {
+    for (const cluster of this.#watches.keys()) this.stop(cluster);
+  }
+
+  async #run(cluster: string, watch: Watch<T>): Promise<void> {
+    const { api, clock, findTarget } = this.#options;
+    const { signal } = watch.stop;
+    const backoff = { initialMs: 250, maximumMs: 15_000, random: Math.random };
+    for (let attempt = 1; !signal.aborted; attempt++) {
+      const beganMs = clock.nowMs();
+      try {
+        const target = await findTarget(cluster);
+        for await (const news of target ? api.watch(target, this.#subject.path, { signal }) : []) {
+          watch.problem = "";
+          if (this.#take(watch, news) && !signal.aborted) this.#onChange(cluster);
+        }
+      } catch (error) {
+        watch.problem = `the Kubernetes API cannot be watched: ${formatError(error)}`;
+      }
+      watch.seen = undefined;
+      if (clock.nowMs() - beganMs > backoff.maximumMs) attempt = 1;
+      await clock.sleep(backoffMs(attempt, backoff), signal);
+    }
+  }
+
+  /** Returns whether anything is different. */
+  #take(watch: Watch<T>, news: ObjectNews): boolean {
+    if (news.kind === "all") {
+      watch.seen = new Map();
+      for (const object of news.objects) this.#take(watch, { kind: "changed", object });
+      return true;
+    }
+    const key = keyOf(news.object);
+    const value = news.kind === "changed" ? this.#subject.read(news.object) : undefined;
+    if (isDeepStrictEqual(watch.seen?.get(key), value)) return false;
+    if (value === undefined) watch.seen?.delete(key);
+    else watch.seen?.set(key, value);
+    return true;
+  }
+}
+
+function keyOf({ metadata }: Tree): string {
+  const { namespace, name } = asTree(metadata);
+  return `${asText(namespace)}/${asText(name)}`;
+}

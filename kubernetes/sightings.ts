@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What is kept of the objects that are watched: heartbeats change none of it. @module */
+
+import { versionOfImage } from "../lang/version.ts";
+import { asText, asTree, asTrees, readNode, type Tree, valueAt } from "./objects.ts";
+
+/** A node. Versions here are without `v`. */
+export interface NodeSighting {
+  readonly name: string;
+  readonly version: string;
+  readonly isReady: boolean;
+  /** Since when no kubelet reports for it; absent while one does, be it ready or not. */
+  readonly silentSinceMs: number | undefined;
+  readonly skipsAudit: boolean;
+}
+
+/** A static pod of a control plane. */
+export interface PodSighting {
+  readonly node: string;
+  readonly app: string;
+  readonly version: string;
+  readonly isReady: boolean;
+  /** Why its container does not run, such as `ImagePullBackOff`. */
+  readonly reason: string;
+}
+
+/** A Service that asks to be exposed. */
+export interface ServiceSighting {
+  readonly namespace: string;
+  readonly name: string;
+  /** Those of the exposer, without their prefix. */
+  readonly annotations: Record<string, string>;
+  /** Numbers and names of its TCP ports. */
+  readonly ports: string[];
+}
+
+/** A collection, and what is kept of an object in it; nothing of one that is of no interest. */
+export interface Subject<T> {
+  readonly path: string;
+  read(object: Tree): T | undefined;
+}
+
+const EXPOSER = "omni-kube-service-exposer.sidero.dev/";
+const APPS = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"];
+
+/** Longer annotations are passed over; only icons come near it. */
+const MAX_ANNOTATION = 16 * 1024;
+
+function readinessOf(object: Tree): Tree {
+  return asTrees(valueAt(object, "status", "conditions")).find(({ type }) => type === "Ready") ??
+    {};
+}
+
+/** The nodes. */
+export const NODES: Subject<NodeSighting> = {
+  path: "/api/v1/nodes?",
+  read: (object) => {
+    const { name, kubeletVersion, isReady } = readNode(object);
+    const { status, lastTransitionTime } = readinessOf(object);
+    return {
+      name,
+      version: versionOfImage(`:${kubeletVersion}`) ?? "",
+      isReady,
+      silentSinceMs: status === "Unknown" && Date.parse(asText(lastTransitionTime)) || undefined,
+      skipsAudit:
+        valueAt(object, "metadata", "annotations", "omni.sidero.dev/node-audit-skip") !== undefined,
+    };
+  },
+};
+
+/** The static pods, by the labels that Talos gives them. */
+export const STATIC_PODS: Subject<PodSighting> = {
+  path: "/api/v1/namespaces/kube-system/pods?labelSelector=tier%3Dcontrol-plane&",
+  read: (object) => {
+    const app = asText(valueAt(object, "metadata", "labels", "k8s-app"));
+    if (!APPS.includes(app)) return undefined;
+    const [container] = asTrees(valueAt(object, "spec", "containers"));
+    const [status] = asTrees(valueAt(object, "status", "containerStatuses"));
+    return {
+      node: asText(valueAt(object, "spec", "nodeName")),
+      app,
+      version: versionOfImage(asText(container?.image)) ?? "",
+      isReady: readinessOf(object).status === "True",
+      reason: /^\w{0,64}/.exec(asText(valueAt(status, "state", "waiting", "reason")))?.[0] ?? "",
+    };
+  },
+};
+
+/** The Services; no selector knows annotations. */
+export const SERVICES: Subject<ServiceSighting> = {
+  path: "/api/v1/services?",
+  read: (object) => {
+    const { namespace, name, annotations } = asTree(object.metadata);
+    if (valueAt(annotations, `${EXPOSER}port`) === undefined) return undefined;
+    const own = Object.entries(asTree(annotations))
+      .filter(([key, value]) => key.startsWith(EXPOSER) && asText(value).length <= MAX_ANNOTATION)
+      .map(([key, value]) => [key.slice(EXPOSER.length), asText(value)]);
+    return {
+      namespace: asText(namespace),
+      name: asText(name),
+      annotations: Object.fromEntries(own),
+      ports: asTrees(valueAt(object, "spec", "ports"))
+        .filter(({ protocol = "TCP" }) => protocol === "TCP")
+        .flatMap(({ port, name }) => [JSON.stringify(port ?? 0), asText(name)]),
+    };
+  },
+};

@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Follows a collection of objects in a cluster.
+ *
+ * @module
+ */
+
+import type { Clock } from "../base/clock.ts";
+import { CodedError } from "../base/errors.ts";
+import { readText } from "../rpc/http1/client.ts";
+import type { CallOptions, KubernetesCaller } from "./caller.ts";
+import { asText, asTree, asTrees, parseTree, type Tree } from "./objects.ts";
+import { succeeded } from "./refusal.ts";
+import type { KubernetesTarget } from "./target.ts";
+
+/** News of a collection. */
+export type ObjectNews =
+  /** All objects there are: the first news, and again after a gap. */
+  | { readonly kind: "all"; readonly objects: readonly Tree[] }
+  | { readonly kind: "changed" | "removed"; readonly object: Tree };
+
+/** Objects in one page of a list. */
+const PAGE = 500;
+
+/** The server ends each watch after this; a connection that hangs is found soon after. */
+const WATCH_SECONDS = 240;
+
+const GRACE_MS = 10_000;
+
+/** Between two watches, in ms: a server that ends them at once is not asked without a pause. */
+const PAUSE_MS = 1_000;
+
+/** The largest event that is read, in characters. */
+const MAX_EVENT = 4 * 1024 * 1024;
+
+/** Reads a collection page by page; `path` ends in `?` or `&`. */
+export async function listObjects(
+  caller: KubernetesCaller,
+  target: KubernetesTarget,
+  path: string,
+  options?: CallOptions,
+): Promise<{ readonly objects: Tree[]; readonly version: string }> {
+  const objects: Tree[] = [];
+  for (let next = "";;) {
+    const page = `${path}limit=${PAGE}${next && `&continue=${encodeURIComponent(next)}`}`;
+    const reply = await caller.call(target, { method: "GET", target: page }, options);
+    succeeded(`read ${path.split("?", 1)[0]}`, target, reply);
+    const list = parseTree(reply.text);
+    for (const item of asTrees(list.items)) objects.push(item);
+    next = asText(asTree(list.metadata).continue);
+    if (next === "") return { objects, version: asText(asTree(list.metadata).resourceVersion) };
+  }
+}
+
+/** Tells all objects and then each change, until the signal aborts. Throws when the API fails. */
+export async function* watchObjects(
+  caller: KubernetesCaller,
+  target: KubernetesTarget,
+  path: string,
+  { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
+): AsyncGenerator<ObjectNews, void, undefined> {
+  while (!signal.aborted) {
+    const list = await listObjects(caller, target, path, { signal });
+    // Handed over, or they would stay in memory for as long as the watch.
+    yield { kind: "all", objects: list.objects.splice(0) };
+    let version = list.version || "0";
+    while (version !== "" && !signal.aborted) {
+      version = yield* watchOnce(caller, target, path, version, signal);
+      await clock.sleep(PAUSE_MS, signal);
+    }
+  }
+}
+
+/** One watch; returns where the next one begins, or an empty text when that was forgotten. */
+async function* watchOnce(
+  caller: KubernetesCaller,
+  target: KubernetesTarget,
+  collection: string,
+  from: string,
+  signal: AbortSignal,
+): AsyncGenerator<ObjectNews, string, undefined> {
+  const bounded = AbortSignal.any([signal, AbortSignal.timeout(WATCH_SECONDS * 1_000 + GRACE_MS)]);
+  const query = `watch=1&allowWatchBookmarks=true&timeoutSeconds=${WATCH_SECONDS}`;
+  const path = `${collection}${query}&resourceVersion=${encodeURIComponent(from)}`;
+  const response = await caller.stream(target, { method: "GET", target: path }, {
+    signal: bounded,
+  });
+  if (response.status !== 200) {
+    // Reading it to its end closes the connection.
+    const reply = { status: response.status, text: await readText(response, MAX_EVENT) };
+    if (reply.status !== 410) succeeded(`watch ${collection.split("?", 1)[0]}`, target, reply);
+    return "";
+  }
+  let version = from;
+  try {
+    for await (const line of linesOf(response.body)) {
+      const event = parseTree(line);
+      const object = asTree(event.object);
+      // The version is too old for the server, or the watch cannot go on: all is read again.
+      if (event.type === "ERROR") return "";
+      version = asText(asTree(object.metadata).resourceVersion) || version;
+      if (event.type === "DELETED") yield { kind: "removed", object };
+      else if (event.type !== "BOOKMARK") yield { kind: "changed", object };
+    }
+  } catch (error) {
+    if (!bounded.aborted) throw error;
+  }
+  return version;
+}
+
+async function* linesOf(
+  body: AsyncIterable<Uint8Array>,
+): AsyncGenerator<string, void, undefined> {
+  const decoder = new TextDecoder();
+  let rest = "";
+  for await (const part of body) {
+    const lines = (rest + decoder.decode(part, { stream: true })).split("\n");
+    rest = lines.pop() ?? "";
+    if (rest.length > MAX_EVENT) {
+      throw new CodedError("resourceExhausted", "An event of the Kubernetes API is too large");
+    }
+    yield* lines.filter((line) => line.trim() !== "");
+  }
+}

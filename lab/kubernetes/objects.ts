@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The objects that an emulated API keeps without acting on them: enough for manifests of the usual
+ * kinds. An apply replaces the object; defaults, schemas and owners of fields take the real server.
+ *
+ * @module
+ */
+
+import { asTree, type Tree } from "../../kubernetes/objects.ts";
+import type { Manifest } from "../../lang/yaml/manifests.ts";
+import { createSignal } from "../signal.ts";
+import { listOrWatch } from "./collection.ts";
+import {
+  failure,
+  json,
+  type KubernetesReply,
+  type KubernetesRequest,
+  notAllowed,
+  notFound,
+  parseJson,
+} from "./messages.ts";
+
+const RBAC = "rbac.authorization.k8s.io";
+
+/** By the path of their API. */
+const KINDS: Readonly<Record<string, readonly string[]>> = {
+  "/api/v1": ["ConfigMap", "Namespace", "Secret", "Service", "ServiceAccount"],
+  "/apis/apps/v1": ["DaemonSet", "Deployment"],
+  [`/apis/${RBAC}/v1`]: ["ClusterRole", "ClusterRoleBinding", "Role", "RoleBinding"],
+};
+
+/** What discovery says of the kinds of one API. */
+export function resourcesOf(base: string) {
+  return (KINDS[base] ?? []).map((kind) => ({
+    kind,
+    name: `${kind.toLowerCase()}s`,
+    singularName: kind.toLowerCase(),
+    namespaced: !/^(?:Cluster|Namespace)/.test(kind),
+    verbs: ["delete", "get", "list", "patch", "watch"],
+  }));
+}
+
+/** The objects of one cluster by `Kind/namespace/name`. */
+export class ObjectTable {
+  readonly all = new Map<string, Tree>();
+  readonly changed = createSignal();
+
+  list(kind: string, namespace?: string): Tree[] {
+    const start = namespace === undefined ? `${kind}/` : `${kind}/${namespace}/`;
+    return [...this.all].filter(([key]) => key.startsWith(start)).map(([, object]) => object);
+  }
+
+  /** As Talos does: what exists is left alone. */
+  bootstrap({ kind, namespace, name, object }: Manifest): void {
+    const key = `${kind}/${namespace}/${name}`;
+    if (!this.all.has(key)) this.all.set(key, object);
+    this.changed.fire();
+  }
+}
+
+/** Answers a request about these kinds; `undefined` for any other. */
+export function answerObjects(
+  request: KubernetesRequest,
+  table: ObjectTable,
+): KubernetesReply | undefined {
+  const { method, path, query } = request;
+  if (`${path}/v1` in KINDS) return json(200, { kind: "APIGroup", versions: [{ version: "v1" }] });
+  if (path in KINDS) return json(200, { kind: "APIResourceList", resources: resourcesOf(path) });
+  const [, base = "", namespace, plural, name] =
+    /^(.*?\/v1)(?:\/namespaces\/([^/]+))?\/([a-z]+)(?:\/([^/]+))?$/.exec(
+      path.replaceAll("%3A", ":"),
+    ) ?? [];
+  const kind = resourcesOf(base).find((each) => each.name === plural)?.kind;
+  if (kind === undefined) return undefined;
+  if (name === undefined) {
+    return listOrWatch(request, kind, () => table.list(kind, namespace), table.changed.subscribe);
+  }
+  const key = `${kind}/${namespace ?? ""}/${name}`;
+  let object = table.all.get(key);
+  if (method === "PATCH") {
+    if (
+      namespace && !/^(?:default|kube-system)$/.test(namespace) &&
+      !table.all.has(`Namespace//${namespace}`)
+    ) {
+      return failure(404, "NotFound", `namespaces "${namespace}" not found`);
+    }
+    object = asTree(parseJson(request.body));
+    if (object.kind !== kind) {
+      return failure(400, "BadRequest", "only server-side apply is emulated");
+    }
+    const { replicas } = asTree(object.spec);
+    if (replicas) {
+      object = {
+        ...object,
+        status: { replicas, updatedReplicas: replicas, availableReplicas: replicas },
+      };
+    }
+    if (!query.has("dryRun")) table.all.set(key, object);
+  } else if (method === "DELETE") {
+    for (const each of table.all.keys()) {
+      if (each === key || kind === "Namespace" && each.split("/")[1] === name) {
+        table.all.delete(each);
+      }
+    }
+  } else if (method !== "GET") return notAllowed();
+  if (method !== "GET") table.changed.fire();
+  return object === undefined ? notFound() : json(200, object);
+}

@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { ClusterKubernetesManifestsStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_CLUSTER } from "../rights.ts";
+
+/** How far the manifests of a cluster are applied; the ID is the cluster's name. */
+export const ClusterKubernetesManifestsStatus = defineResource({
+  type: "ClusterKubernetesManifestsStatuses.omni.sidero.dev",
+  namespace: "default",
+  schema: ClusterKubernetesManifestsStatusSpecSchema,
+  writer: "controller",
+  rights: OF_CLUSTER,
+  access: "readOnly",
+  display: {
+    displayType: "ClusterKubernetesManifestsStatus",
+    printColumns: [{ name: "Out Of Sync", jsonPath: "{.outofsync}" }, {
+      name: "Total Manifests",
+      jsonPath: "{.total}",
+    }],
+  },
+});

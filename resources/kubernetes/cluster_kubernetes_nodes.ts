@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { ClusterKubernetesNodesSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { OF_CLUSTER } from "../rights.ts";
+
+/** The names of the nodes that a cluster shall have; the ID is the cluster's name. */
+export const ClusterKubernetesNodes = defineResource({
+  type: "ClusterKubernetesNodes.omni.sidero.dev",
+  namespace: "default",
+  schema: ClusterKubernetesNodesSpecSchema,
+  writer: "controller",
+  rights: OF_CLUSTER,
+  access: "readOnly",
+  display: {
+    printColumns: [{ name: "Nodes", jsonPath: "{.nodes}" }],
+  },
+});

@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { ImagePullStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { IN_CLUSTER } from "../rights.ts";
+
+/** How far the images of an upgrade are pulled; the ID is the cluster's name. */
+export const ImagePullStatus = defineResource({
+  type: "ImagePullStatuses.omni.sidero.dev",
+  namespace: "default",
+  schema: ImagePullStatusSpecSchema,
+  writer: "controller",
+  rights: IN_CLUSTER,
+  access: "readOnly",
+  display: {
+    displayType: "ImagePullStatus",
+    printColumns: [
+      { name: "Processed", jsonPath: "{.processedcount}" },
+      { name: "Total", jsonPath: "{.totalcount}" },
+      { name: "Last Node", jsonPath: "{.lastprocessednode}" },
+      { name: "Last Image", jsonPath: "{.lastprocessedimage}" },
+      { name: "Last Error", jsonPath: "{.lastprocessederror}" },
+      { name: "Request Version", jsonPath: "{.requestversion}" },
+    ],
+  },
+});

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { KubernetesManifestGroupStatusSpecSchema } from "../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
+import { SECRET_IN_CLUSTER } from "../rights.ts";
+
+/** The objects of a group with their differences and errors, which may quote them. */
+export const KubernetesManifestGroupStatus = defineResource({
+  type: "KubernetesManifestGroupStatuses.batuta.altlinux.org",
+  namespace: "default",
+  schema: KubernetesManifestGroupStatusSpecSchema,
+  writer: "controller",
+  rights: SECRET_IN_CLUSTER,
+  access: "readOnly",
+  display: { displayType: "KubernetesManifestGroupStatus" },
+});

@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { KubernetesServicesSpecSchema } from "../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
+import { OF_CLUSTER } from "../rights.ts";
+
+/** The Services that ask to be exposed, while that feature is on; the ID is the cluster's name. */
+export const KubernetesServices = defineResource({
+  type: "KubernetesServices.batuta.altlinux.org",
+  namespace: "default",
+  schema: KubernetesServicesSpecSchema,
+  writer: "controller",
+  rights: OF_CLUSTER,
+  access: "readOnly",
+});

@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { KubernetesSessionSpecSchema } from "../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
+import { OF_CLUSTER } from "../rights.ts";
+
+/** How a cluster's Kubernetes API is watched; the ID is the cluster's name. */
+export const KubernetesSession = defineResource({
+  type: "KubernetesSessions.batuta.altlinux.org",
+  namespace: "default",
+  schema: KubernetesSessionSpecSchema,
+  writer: "controller",
+  rights: OF_CLUSTER,
+  access: "readOnly",
+});

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What a group of manifests must say before it is stored. @module */
+
+import { CodedError, formatError } from "../../base/errors.ts";
+import { parseManifests } from "../../lang/yaml/manifests.ts";
+import {
+  KubernetesManifestGroupSpec_Mode as Mode,
+  type KubernetesManifestGroupSpecSchema,
+} from "../../proto/gen/omni/specs_pb.ts";
+import { LABEL_CLUSTER } from "../labels.ts";
+import { defineRules, onWrite, requireLabel, type Rule } from "../rules.ts";
+import { KubernetesManifestGroup } from "./kubernetes_manifest_group.ts";
+
+type GroupRule = Rule<typeof KubernetesManifestGroupSpecSchema>;
+
+const checkForm: GroupRule = ({ metadata, spec, stored }, refuse) => {
+  requireLabel(metadata, LABEL_CLUSTER, refuse);
+  const before = stored?.metadata.labels[LABEL_CLUSTER];
+  if (before !== undefined && before !== metadata.labels[LABEL_CLUSTER]) {
+    refuse(`metadata.labels["${LABEL_CLUSTER}"]`, `must stay ${before}, which has its objects`);
+  }
+  if (spec.mode !== Mode.FULL && spec.mode !== Mode.ONE_TIME) {
+    refuse("spec.mode", "must be FULL (1) or ONE_TIME (2)");
+  }
+};
+
+const checkContent: GroupRule = ({ spec: { data, compressedData } }, refuse, { decompress }) => {
+  try {
+    parseManifests(
+      compressedData.length === 0 ? data : new TextDecoder().decode(decompress(compressedData)),
+    );
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    refuse("spec.data", `cannot be applied: ${formatError(error)}`);
+  }
+};
+
+/** Rules of a KubernetesManifestGroup. */
+export const manifestGroupRules = defineRules({
+  type: KubernetesManifestGroup,
+  form: [onWrite(checkForm), onWrite(checkContent)],
+});

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The keys under `workloadProxy`. @module */
+
+import { reachOf } from "../../lang/config/address.ts";
+import { key, optionalKey, type Parsed, type Report, section } from "../../lang/config/schema.ts";
+import { parseBind, parseText } from "../../lang/config/values.ts";
+
+function isLocal(url: string): boolean {
+  return /(?:^|\.)localhost$/.test(new URL(url).hostname);
+}
+
+/** As an origin. Browsers trust `localhost` without TLS. */
+function parseDomain(value: unknown): Parsed<string> {
+  const text = typeof value === "string"
+    ? value.trim().replace(/^(?:https?:\/\/)?(?:\*?\.)?/i, "")
+    : "";
+  const url = URL.parse(`https://${text}`);
+  if (
+    url === null || url.href !== `${url.origin}/` ||
+    !/^(?:[a-z0-9-]+\.)*[a-z][a-z0-9-]*$/.test(url.hostname)
+  ) {
+    return { rule: "must be a domain such as apps.example.org, with a port unless that is 443" };
+  }
+  if (isLocal(url.origin)) return { ok: `http://${url.host}` };
+  const isPublic = /^[^.]+$|^(?:ac|com?|edu|gov|net|org)\.\w\w$/.test(url.hostname);
+  return isPublic
+    ? { rule: "must be a domain of your own, not a public suffix" }
+    : { ok: url.origin };
+}
+
+/** The port through which browsers reach exposed services. */
+export const WORKLOAD_PROXY = section({
+  domain: optionalKey({
+    syntax: "domain[:port]",
+    doc: "Exposed services are at `https://NAME.domain`. Without it no cluster can expose any.",
+    parse: parseDomain,
+  }),
+  bindAddress: key({
+    syntax: "host:port",
+    fallback: "127.0.0.1:8096",
+    doc: "Where they are served; without a certificate only on loopback.",
+    parse: parseBind,
+  }),
+  tls: section({
+    certificate: optionalKey({
+      syntax: "path",
+      doc: "A certificate for `*.domain`, PEM.",
+      parse: parseText,
+    }),
+    key: optionalKey({ syntax: "path", doc: "Its key, PEM.", parse: parseText }),
+  }),
+  exposerImage: key({
+    syntax: "image",
+    fallback: "ghcr.io/siderolabs/kube-service-exposer:v0.2.0",
+    doc: "What opens the ports of exposed services on the machines.",
+    parse: parseText,
+  }),
+});
+
+/** Refuses what would serve workloads to strangers, or without encryption. */
+export function checkWorkloadProxy(
+  { domain, host, certificate, key }: Record<
+    "domain" | "host" | "certificate" | "key",
+    string | undefined
+  >,
+  hasAccounts: boolean,
+  report: Report,
+): void {
+  if (domain === undefined || host === undefined) return;
+  const refuse = (path: string, value: string, rule: string) =>
+    report({ path: `workloadProxy.${path}`, value, rule });
+  if ((certificate === undefined) !== (key === undefined)) {
+    refuse("tls", "", "must have both certificate and key");
+  }
+  if (certificate === undefined && reachOf(host) !== "loopback") {
+    refuse("bindAddress", host, "must be a loopback address without workloadProxy.tls");
+  }
+  if (certificate !== undefined && isLocal(domain)) {
+    refuse("domain", domain, "is served without TLS: take workloadProxy.tls out");
+  }
+  if (!hasAccounts && !isLocal(domain)) {
+    refuse(
+      "domain",
+      domain,
+      "must be under localhost while nobody is asked to sign in: set auth.enabled: true",
+    );
+  }
+}

@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The clients of a proxy that speaks HTTP/1.1: bounded in number, size and time. @module */
+
+import type { Clock } from "../../../base/clock.ts";
+import { codeOf } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log.ts";
+import {
+  malformed,
+  parseRequestHead,
+  readHead,
+  type RequestHead,
+} from "../../../rpc/http1/head.ts";
+import type { IncomingStream, StreamListener } from "../../../rpc/stream/stream.ts";
+import { writeAll } from "../../../rpc/stream/write_all.ts";
+import { Peer } from "./peer.ts";
+
+/** The connection of a client. */
+export interface ProxyClient<P> {
+  readonly peer: Peer;
+  readonly remoteAddress: string;
+  /** When it is closed, unless a request is admitted before. */
+  deadlineMs: number;
+  /** What its open request was let in with. */
+  open: P | undefined;
+  /** Is closed together with it. */
+  upstream: Peer | undefined;
+  isEnded: boolean;
+}
+
+/** What makes one proxy of it. */
+export interface ProxyOptions<P> {
+  /** Lets a request in, throws, or gives a whole reply after which the connection ends. */
+  readonly admit: (client: ProxyClient<P>, head: RequestHead) => P | Uint8Array;
+  /** Returns whether another request may follow. */
+  readonly answer: (client: ProxyClient<P>, head: RequestHead, pass: P) => Promise<boolean>;
+  /** Begins a round in which each open request is asked about; one that throws is ended too. */
+  readonly review: () => (pass: P) => boolean;
+  readonly formatRefusal: (error: unknown) => Uint8Array;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly signal: AbortSignal;
+}
+
+/** The command of `kubectl exec` stands in the query. */
+const MAX_HEAD_BYTES = 128 * 1024;
+
+/** Connections that have shown no good token yet; the oldest makes room. */
+const MAX_STRANGERS = 512;
+
+const MAX_CLIENTS = 20_000;
+const FIRST_REQUEST_MS = 10_000;
+
+/** More than the 90 s after which Go's clients close. */
+const IDLE_MS = 120_000;
+
+/** For a client to read the last reply: closing on unread bytes would take that along. */
+const LINGER_MS = 1_000;
+
+const REVIEW_MS = 250;
+
+/** All connections of one port. */
+export class ProxyClients<P> {
+  readonly #options: ProxyOptions<P>;
+  readonly #clients = new Map<ProxyClient<P>, Promise<void>>();
+  readonly #strangers = new Set<ProxyClient<P>>();
+
+  constructor(options: ProxyOptions<P>) {
+    this.#options = options;
+  }
+
+  /** Serves until the signal aborts, and then closes the listener and all connections. */
+  async serve(listener: StreamListener): Promise<void> {
+    const { clock, signal } = this.#options;
+    const accepting = (async () => {
+      for await (const incoming of listener) this.#accept(incoming);
+    })();
+    while (!signal.aborted) {
+      this.#review();
+      await clock.sleep(REVIEW_MS, signal);
+    }
+    listener.close();
+    await accepting;
+    for (const client of this.#clients.keys()) this.#end(client);
+    await Promise.all(this.#clients.values());
+  }
+
+  #accept({ stream, remoteAddress }: IncomingStream): void {
+    if (this.#clients.size >= MAX_CLIENTS) return stream.close();
+    const [oldest] = this.#strangers;
+    if (oldest !== undefined && this.#strangers.size >= MAX_STRANGERS) this.#end(oldest);
+    const client: ProxyClient<P> = {
+      peer: new Peer(stream),
+      remoteAddress,
+      deadlineMs: this.#options.clock.nowMs() + FIRST_REQUEST_MS,
+      open: undefined,
+      upstream: undefined,
+      isEnded: false,
+    };
+    this.#strangers.add(client);
+    // It fails only where the client is gone, and nobody is left to tell.
+    const served = this.#converse(client).catch(() => {}).then(() => {
+      this.#end(client);
+      this.#clients.delete(client);
+    });
+    this.#clients.set(client, served);
+  }
+
+  #end(client: ProxyClient<P>): void {
+    client.isEnded = true;
+    this.#strangers.delete(client);
+    client.peer.stream.close();
+    client.upstream?.stream.close();
+  }
+
+  /** Ends who is silent, and requests that would not be let in any more. */
+  #review(): void {
+    const nowMs = this.#options.clock.nowMs();
+    const holds = this.#options.review();
+    for (const client of this.#clients.keys()) {
+      try {
+        if (client.open ? !holds(client.open) : nowMs > client.deadlineMs) this.#end(client);
+      } catch {
+        this.#end(client);
+      }
+    }
+  }
+
+  async #converse(client: ProxyClient<P>): Promise<void> {
+    const { clock, log, formatRefusal } = this.#options;
+    const { peer } = client;
+    let refusal: Uint8Array | undefined;
+    try {
+      while (await peer.hasMore()) {
+        const text = await readHead(peer.reader, MAX_HEAD_BYTES).catch((error) => {
+          if (codeOf(error) === "resourceExhausted") {
+            throw malformed(`its head is longer than ${MAX_HEAD_BYTES} bytes`);
+          }
+        });
+        if (typeof text !== "string") return;
+        const head = parseRequestHead(text);
+        if (!await this.#answer(client, head) || !head.keepAlive) break;
+      }
+    } catch (error) {
+      if (codeOf(error) === undefined) log.error("proxy failed", { error });
+      refusal = formatRefusal(error);
+    }
+    client.deadlineMs = clock.nowMs() + LINGER_MS;
+    if (refusal !== undefined) await writeAll(peer.stream, refusal);
+    await peer.finish();
+  }
+
+  async #answer(client: ProxyClient<P>, head: RequestHead): Promise<boolean> {
+    const { admit, answer, clock } = this.#options;
+    const pass = admit(client, head);
+    if (pass instanceof Uint8Array) {
+      await writeAll(client.peer.stream, pass);
+      return false;
+    }
+    this.#strangers.delete(client);
+    client.open = pass;
+    try {
+      return await answer(client, head, pass);
+    } finally {
+      client.open = undefined;
+      client.deadlineMs = clock.nowMs() + IDLE_MS;
+    }
+  }
+}

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What of the headers passes between a browser and a service. @module */
+
+import { CodedError } from "../../../base/errors.ts";
+import { findField, type RequestHead } from "../../../rpc/http1/head.ts";
+import { upgradeOf } from "../http/exchange.ts";
+
+const DROPPED =
+  /^(?:connection|expect|forwarded|http2-settings|keep-alive|te|trailer|upgrade|x-real-ip)$|^(?:x-forwarded-|x-sidero-|proxy-)/;
+const OWN_COOKIE = /^[\s=]*(?:__Host-)?batuta-/i;
+
+/** All services are one site to a browser, which would send the cookie of one for a page of another. */
+export function refuseOtherOrigins({ method, fields }: RequestHead, origin: string): void {
+  const site = findField(fields, "sec-fetch-site");
+  const isOwn = site === undefined
+    ? (findField(fields, "origin") ?? origin) === origin
+    : site === "same-origin" || site === "none";
+  const isLink = method === "GET" && findField(fields, "sec-fetch-dest") === "document";
+  if (!isOwn && !isLink) {
+    throw new CodedError("permissionDenied", `Only pages of ${origin} may ask this`);
+  }
+}
+
+/** The headers for the service. */
+export function fieldsForService(
+  head: RequestHead,
+  origin: string,
+  remoteAddress: string,
+): string[] {
+  const [scheme = "", host = ""] = origin.split("://");
+  const fields = [
+    "x-forwarded-for",
+    remoteAddress,
+    "x-forwarded-proto",
+    scheme,
+    "x-forwarded-host",
+    host,
+  ];
+  for (let at = 0; at < head.fields.length; at += 2) {
+    const [name = "", value = ""] = head.fields.slice(at, at + 2);
+    if (name === "cookie") {
+      const others = value.split(";").filter((cookie) => !OWN_COOKIE.test(cookie)).join(";").trim();
+      if (others !== "") fields.push(name, others);
+    } else if (!DROPPED.test(name)) fields.push(name, value);
+  }
+  const upgrade = upgradeOf(head);
+  return upgrade === undefined ? fields : [...fields, "connection", "Upgrade", "upgrade", upgrade];
+}
+
+/** The head of a reply for the browser: a service's cookies are for its own host, and none is ours. */
+export function headForBrowser(head: string): string {
+  const [first = "", ...lines] = head.split("\r\n");
+  const kept = lines.flatMap((line) => {
+    // It would clear the cookies of the whole domain.
+    if (/^clear-site-data:/i.test(line)) return [];
+    if (!/^set-cookie:/i.test(line)) return line;
+    if (OWN_COOKIE.test(line.slice(line.indexOf(":") + 1))) return [];
+    return line.split(";").filter((part) => !/^\s*domain\s*=/i.test(part)).join(";");
+  });
+  if (first.startsWith("HTTP/1.0 ")) kept.push("connection: close");
+  return [first.replace(/^HTTP\/1\.0/, "HTTP/1.1"), ...kept].join("\r\n");
+}

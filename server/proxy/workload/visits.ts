@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Who may use an exposed service.
+ *
+ * Services are foreign code, so they never see the cookie of the API. A browser is sent to the API,
+ * comes back with a code that works once and in this browser only, and gets a cookie for this one
+ * host. That holds no rights: session and role are asked again each time.
+ *
+ * @module
+ */
+
+import { createHmac, randomBytes } from "node:crypto";
+import { ANONYMOUS, type Principal } from "../../../access/rights/principal.ts";
+import {
+  browserReply,
+  findCookie,
+  formatCookie,
+  redirect,
+} from "../../../access/sign_in/browser.ts";
+import type { Confirmations } from "../../../access/sign_in/confirmations.ts";
+import { findSession, findSessionByHash } from "../../../access/sign_in/sessions.ts";
+import { auditSignIn, type Site } from "../../../access/sign_in/site.ts";
+import { hashOf, newToken, Tickets } from "../../../access/sign_in/tickets.ts";
+import { CodedError } from "../../../base/errors.ts";
+import { listResources } from "../../../cosi/typed.ts";
+import { ExposedService } from "../../../resources/kubernetes/exposed_service.ts";
+import { LABEL_CLUSTER, LABEL_SERVICE_ALIAS } from "../../../resources/labels.ts";
+import type { Caller } from "../../../rpc/grpc/caller.ts";
+import type { HttpReply, HttpRequest } from "../../../rpc/http1/routes.ts";
+import type { Gate } from "../../api/gate.ts";
+
+/** On the API's host, and on that of each service. */
+export const GRANT_PATH = "/auth/workload";
+const ENTER_PATH = "/.batuta/enter";
+
+const COOKIE_MS = 8 * 3_600_000;
+const SIGN_IN_MS = 10 * 60_000;
+
+/** An exposed service. */
+export interface Workload {
+  readonly id: string;
+  readonly cluster: string;
+  readonly port: number;
+}
+
+/** A request that was let in. */
+export interface Visit extends Workload {
+  readonly alias: string;
+  readonly origin: string;
+  readonly cookie: string;
+}
+
+/** Where a browser has to go first. */
+export interface Detour {
+  readonly location: string;
+  readonly cookie: string;
+}
+
+/** What {@linkcode Visits} needs. */
+export interface VisitOptions extends Site {
+  readonly gate: Gate;
+  readonly confirmations: Pick<Confirmations, "ask">;
+  /** Scheme, domain and port under which services are. */
+  readonly origin: string;
+}
+
+/** Decides on the requests of browsers. */
+export class Visits {
+  readonly #options: VisitOptions;
+  // After a restart browsers make the detour again, without a question.
+  readonly #key = randomBytes(32);
+  readonly #codes: Tickets<Record<"alias" | "browser" | "path" | "cookie", string>>;
+
+  constructor(options: VisitOptions) {
+    this.#options = options;
+    this.#codes = new Tickets(options.clock, 60_000);
+  }
+
+  /** Judges a request to the proxy. Strangers do not learn which names exist. */
+  admit(host: string, target: string, caller: Pick<Caller, "metadata">): Visit | Detour {
+    const { hostname } = new URL(this.#options.origin);
+    const [, alias = "", domain] =
+      /^([a-z0-9-]{1,63})\.([^:]+)(?::\d+)?$/.exec(host.toLowerCase()) ?? [];
+    if (domain !== hostname) throw new CodedError("notFound", `Services are at NAME.${hostname}`);
+    const origin = this.#originOf(alias);
+    const nonce = /^[\w-]{43}$/.exec(findCookie(origin, "visitor", caller) ?? "")?.[0] ??
+      newToken();
+    if (target.startsWith(`${ENTER_PATH}?`)) {
+      const code = this.#codes.take(target.slice(ENTER_PATH.length + 1));
+      if (code?.alias !== alias || code.browser !== hashOf(nonce)) {
+        throw new CodedError(
+          "permissionDenied",
+          `This link is used up or is for another browser: open ${origin} again, with cookies allowed`,
+        );
+      }
+      return {
+        location: origin + code.path,
+        cookie: formatCookie(origin, "visit", code.cookie, COOKIE_MS),
+      };
+    }
+    const cookie = findCookie(origin, "visit", caller) ?? "";
+    const principal = this.#findPrincipal(alias, cookie);
+    if (principal !== undefined) return { ...this.#reach(principal, alias), alias, origin, cookie };
+    const query = new URLSearchParams({
+      alias,
+      browser: hashOf(nonce),
+      path: target.length > 2_000 ? "/" : target,
+    });
+    return {
+      location: `${this.#options.url}${GRANT_PATH}?${query}`,
+      cookie: formatCookie(origin, "visitor", nonce, SIGN_IN_MS),
+    };
+  }
+
+  /** Whether an open request would still be let in; it may throw instead. */
+  holds({ id, alias, cookie }: Visit): boolean {
+    const principal = this.#findPrincipal(alias, cookie);
+    return principal !== undefined && this.#reach(principal, alias).id === id;
+  }
+
+  /** Answers {@linkcode GRANT_PATH}. */
+  grant(request: HttpRequest): HttpReply {
+    const { url, confirmations, gate } = this.#options;
+    const { alias = "", browser = "", path = "" } = Object.fromEntries(
+      new URL(request.path, url).searchParams,
+    );
+    if (
+      !/^[a-z0-9-]{1,63}$/.test(alias) || !/^[\w-]{43}$/.test(browser) ||
+      !/^\/[!-~]{0,2000}$/.test(path)
+    ) {
+      return browserReply(
+        400,
+        "text/plain",
+        "Open the address of the service instead of this one\n",
+      );
+    }
+    const origin = this.#originOf(alias);
+    const session = findSession(this.#options, request);
+    if (session === undefined) {
+      return redirect(confirmations.ask({
+        title: "Open a service of a cluster?",
+        facts: [["Service", origin]],
+        remoteAddress: request.remoteAddress,
+        confirm: () => ({ redirect: origin + path }),
+      }));
+    }
+    const { account, hash } = session;
+    try {
+      const { id } = this.#reach(account, alias);
+      auditSignIn(this.#options, request, account, { action: "open service", service: id });
+    } catch (error) {
+      if (!(error instanceof CodedError)) throw error;
+      const refusal = { full_method_name: `${GRANT_PATH} ${alias}`, reason: error.message };
+      gate.audit(request, account, { type: "refusal", details: { refusal } });
+      return browserReply(
+        403,
+        "text/plain",
+        `There is no service at ${origin} in a cluster that "${account.identity}" may read\n`,
+      );
+    }
+    const cookie = this.#seal(alias, account.userId, hash);
+    return redirect(
+      `${origin}${ENTER_PATH}?${
+        this.#codes.issue(account.userId, { alias, browser, path, cookie })
+      }`,
+    );
+  }
+
+  #originOf(alias: string): string {
+    return this.#options.origin.replace("://", `://${alias}.`);
+  }
+
+  #seal(alias: string, userId: string, session: string): string {
+    const claim = `${userId}.${session}`;
+    return `${claim}.${
+      createHmac("sha256", this.#key).update(`${alias} ${claim}`).digest("base64url")
+    }`;
+  }
+
+  #findPrincipal(alias: string, cookie: string): Principal | undefined {
+    if (this.#options.gate.mode !== "accounts") return ANONYMOUS;
+    const [userId = "", session = ""] = cookie.split(".", 2);
+    // By their hashes, so that the time of the comparison tells nothing.
+    if (hashOf(cookie) !== hashOf(this.#seal(alias, userId, session))) return undefined;
+    return findSessionByHash(this.#options, userId, session)?.account;
+  }
+
+  #reach(principal: Principal, alias: string): Workload {
+    const { state, gate } = this.#options;
+    const [service] = listResources(state, ExposedService, { [LABEL_SERVICE_ALIAS]: alias });
+    if (service === undefined) {
+      throw new CodedError("notFound", `No service is exposed as "${alias}"`);
+    }
+    const cluster = service.metadata.labels[LABEL_CLUSTER] ?? "";
+    gate.require(principal, "Reader", cluster);
+    return { id: service.metadata.id, cluster, port: service.spec.port };
+  }
+}

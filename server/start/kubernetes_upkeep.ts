@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What controllers and the API need to look after the inside of clusters. @module */
+
+import { systemClock as clock } from "../../base/clock.ts";
+import type { KubernetesAdapters } from "../../controllers/kubernetes/adapters.ts";
+import { createReader } from "../../cosi/engine/state_reader.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import { TUNNEL_PREFIX } from "../../link/addresses.ts";
+import { CATALOGUE } from "../../resources/catalogue.ts";
+import { createDiscoveryServices } from "../../talos/discovery.ts";
+import { createKubernetesCalls } from "../../talos/kubernetes_calls.ts";
+import type { TalosSessions } from "../../talos/session.ts";
+import type { Gate } from "../api/gate.ts";
+import type { ManagementHandlers } from "../api/management.ts";
+import { kubernetesUpgradeHandlers } from "../management/kubernetes_upgrades.ts";
+import type { Context } from "./context.ts";
+import type { KubernetesAccess } from "./kubernetes_access.ts";
+
+/** The adapters of `controllers/kubernetes/`. */
+export function kubernetesAdapters(
+  { config, decompressor }: Context,
+  { watches, manifests }: KubernetesAccess,
+  sessions: Pick<TalosSessions, "open">,
+): KubernetesAdapters {
+  return {
+    watches,
+    manifests,
+    manifestText: ({ spec: { data, compressedData } }) =>
+      compressedData.length === 0
+        ? data
+        : new TextDecoder().decode(decompressor.decompress(compressedData)),
+    kubernetesCalls: createKubernetesCalls(sessions),
+    discovery: createDiscoveryServices(config.discoveryServices),
+    workloadOrigin: config.workloadProxy.domain,
+    exposer: { image: config.workloadProxy.exposerImage, network: TUNNEL_PREFIX },
+  };
+}
+
+/** The methods of the management service that share their logic with these controllers. */
+export function kubernetesUpkeepHandlers(
+  gate: Gate,
+  state: StateCore,
+  { api, manifests }: KubernetesAccess,
+  sessions: Pick<TalosSessions, "open">,
+): ManagementHandlers {
+  const reader = createReader({
+    state,
+    controller: "management",
+    types: CATALOGUE,
+    onRead: () => {},
+  });
+  return kubernetesUpgradeHandlers({
+    gate,
+    reader,
+    api,
+    manifests,
+    clock,
+    calls: createKubernetesCalls(sessions),
+  });
+}

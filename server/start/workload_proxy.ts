@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Starts the way of browsers to exposed services. @module */
+
+import { systemClock as clock } from "../../base/clock.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import type { KubernetesDialer } from "../../kubernetes/caller.ts";
+import type { HttpRoutes } from "../../rpc/http1/routes.ts";
+import { type ApiPort, listenConfigured } from "./api_port.ts";
+import { type Context, inBackground } from "./context.ts";
+
+/** Opens the port where the configuration names a domain, and returns what the API port adds for it. */
+export async function startWorkloadProxy(
+  context: Context,
+  { url, gate, confirmations }: ApiPort,
+  state: StateCore,
+  net: KubernetesDialer,
+): Promise<HttpRoutes> {
+  const { config, log, signal } = context;
+  const { domain: origin, bindAddress: { host: hostname, port }, tls } = config.workloadProxy;
+  if (origin === undefined) return {};
+  const { serveWorkloadProxy } = await import("../proxy/workload/proxy.ts");
+  const { GRANT_PATH, Visits } = await import("../proxy/workload/visits.ts");
+  const visits = new Visits({ state, clock, url, gate, confirmations, origin });
+  const listener = listenConfigured({ hostname, port, log, alpn: ["http/1.1"] }, tls);
+  inBackground(context, serveWorkloadProxy(listener, { visits, state, net, clock, log, signal }));
+  log.info("workload proxy started", { address: origin });
+  return gate.mode === "accounts" ? { [GRANT_PATH]: (request) => visits.grant(request) } : {};
+}

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Removes the entry of a machine from a discovery service. @module */
+
+import { Cluster } from "../proto/gen/talos/discovery_pb.ts";
+import { createChannel } from "../rpc/channel.ts";
+import { createClient } from "../rpc/client.ts";
+import { dialTcp } from "../rpc/stream/tcp.ts";
+import { wrapTlsClient } from "../rpc/stream/tls.ts";
+
+/** The services that the server may call. */
+export interface DiscoveryServices {
+  /** As origins; patches, which any Operator writes, must not send the server elsewhere. */
+  readonly origins: readonly string[];
+  /** Succeeds also for an entry that is not there. */
+  remove(
+    origin: string,
+    entry: Record<"clusterId" | "affiliateId", string>,
+    signal: AbortSignal,
+  ): Promise<void>;
+}
+
+/** Creates the call; each has a connection of its own, for they are rare. */
+export function createDiscoveryServices(origins: readonly string[]): DiscoveryServices {
+  return {
+    origins,
+    remove: async (origin, entry, signal) => {
+      const url = new URL(origin);
+      const isSecure = url.protocol === "https:";
+      const hostname = url.hostname.replace(/^\[|\]$/g, "");
+      const port = Number(url.port || (isSecure ? 443 : 80));
+      const name = /:|^[\d.]+$/.test(hostname)
+        ? { verifyAddress: hostname }
+        : { serverName: hostname };
+      const channel = createChannel({
+        authority: url.host,
+        scheme: isSecure ? "https" : "http",
+        dial: async (signal) => {
+          const stream = await dialTcp({ hostname, port, signal });
+          return isSecure ? await wrapTlsClient(stream, { ...name, alpn: ["h2"] }) : stream;
+        },
+      });
+      try {
+        await createClient(Cluster, channel).affiliateDelete(entry, { signal, timeoutMs: 10_000 });
+      } finally {
+        channel.close();
+      }
+    },
+  };
+}

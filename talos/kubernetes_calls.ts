@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What an upgrade of Kubernetes asks of machines. @module */
+
+import { fromBinary } from "@bufbuild/protobuf";
+import { codeOf } from "../base/errors.ts";
+import { ContainerdNamespace } from "../proto/gen/talos/common_pb.ts";
+import { ManifestSpecSchema } from "../proto/gen/talos/resource/k8s_pb.ts";
+import type { TalosSessions } from "./session.ts";
+import type { TalosTarget } from "./target.ts";
+
+/** The calls. */
+export interface KubernetesCalls {
+  /** Pulls an image where a kubelet or a static pod finds it; a machine that cannot is let off. */
+  pullImage(
+    target: TalosTarget,
+    image: string,
+    isKubelet: boolean,
+    signal: AbortSignal,
+  ): Promise<void>;
+  /** The objects with which a control plane would bootstrap the cluster today. */
+  readManifests(target: TalosTarget, signal: AbortSignal): Promise<unknown[]>;
+}
+
+const MANIFESTS = { namespace: "controlplane", type: "Manifests.kubernetes.talos.dev" };
+
+/** Machines at the end of a slow line pull an image for that long. */
+const PULL_TIMEOUT_MS = 10 * 60_000;
+
+/** Creates the calls over a table of sessions. */
+export function createKubernetesCalls(sessions: Pick<TalosSessions, "open">): KubernetesCalls {
+  return {
+    pullImage: async (target, reference, isKubelet, signal) => {
+      const namespace = isKubelet ? ContainerdNamespace.NS_SYSTEM : ContainerdNamespace.NS_CRI;
+      try {
+        await sessions.open(target).machine.imagePull({ namespace, reference }, {
+          signal,
+          timeoutMs: PULL_TIMEOUT_MS,
+        });
+      } catch (error) {
+        if (codeOf(error) !== "unimplemented") throw error;
+      }
+    },
+    readManifests: async (target, signal) => {
+      const list = sessions.open(target).state.list(MANIFESTS, { signal, timeoutMs: 30_000 });
+      return (await Array.fromAsync(list))
+        .flatMap(({ resource }) =>
+          fromBinary(ManifestSpecSchema, resource?.spec?.protoSpec ?? new Uint8Array()).items
+        )
+        .map(({ object }) => object);
+    },
+  };
+}

@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// Exposed services, the audit of nodes and discovery entries, through the tunnel of emulated machines.
+
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { Visitor } from "../../access/sign_in/testing.ts";
+import { CodedError } from "../../base/errors.ts";
+import { silentLogger as log } from "../../base/log.ts";
+import { listResources, peekResource, removeResource } from "../../cosi/typed.ts";
+import { startMachine } from "../../lab/machine.ts";
+import { createWorld } from "../../lab/world.ts";
+import { Cluster as Discovery } from "../../proto/gen/talos/discovery_pb.ts";
+import { CATALOGUE } from "../../resources/catalogue.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { DiscoveryAffiliateDeleteTask } from "../../resources/kubernetes/discovery_affiliate_delete_task.ts";
+import { ExposedService } from "../../resources/kubernetes/exposed_service.ts";
+import { KubernetesManifestGroup } from "../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesNodeAuditResult } from "../../resources/kubernetes/kubernetes_node_audit_result.ts";
+import { KubernetesStatus } from "../../resources/kubernetes/kubernetes_status.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { implementService } from "../../rpc/grpc/service.ts";
+import { createRpcServer } from "../../rpc/server.ts";
+import { listenTcp } from "../../rpc/stream/tcp.ts";
+import { startSecuredSite } from "../access/secured_cluster.ts";
+import { edit } from "../integration/edit.ts";
+import { CLUSTER, createCluster, DEADLINE_MS } from "../integration/emulated_cluster.ts";
+import { createResource, freeTcpPort, within } from "../integration/server_process.ts";
+
+const labels = { [LABEL_CLUSTER]: CLUSTER };
+const SERVICE = `apiVersion: v1
+kind: Service
+metadata:
+  name: web
+  annotations:
+    omni-kube-service-exposer.sidero.dev/port: "50080"
+    omni-kube-service-exposer.sidero.dev/prefix: shop
+spec: {ports: [{port: 80}]}`;
+
+function startDiscovery(cleanup: AsyncDisposableStack) {
+  const listener = listenTcp({ hostname: "127.0.0.1", port: 0 });
+  const discovery = {
+    url: `http://127.0.0.1:${listener.port}`,
+    isDown: true,
+    deleted: [] as string[],
+  };
+  const service = implementService(Discovery, {
+    affiliateDelete: ({ clusterId, affiliateId }) => {
+      if (discovery.isDown) throw new CodedError("unavailable", "down");
+      discovery.deleted.push(`${clusterId} ${affiliateId}`);
+      return {};
+    },
+  });
+  const server = createRpcServer({ services: [service], log });
+  const serving = server.serve(listener);
+  cleanup.defer(() => (server.close(), serving));
+  return discovery;
+}
+
+Deno.test("the server looks after the inside of a cluster", async (t) => {
+  await using cleanup = new AsyncDisposableStack();
+  const discovery = startDiscovery(cleanup);
+  const port = freeTcpPort();
+  const site = cleanup.use(
+    await startSecuredSite({
+      discoveryServices: [discovery.url],
+      workloadProxy: { domain: `*.Apps.localhost:${port}`, bindAddress: `127.0.0.1:${port}` },
+    }),
+  );
+  const { state, kernelArgs } = site;
+  // What falls silent in it has been so for an hour.
+  const world = createWorld(() => Date.now() - 3_600_000);
+  const [plane = "", worker = ""] = [1, 2].map(() =>
+    cleanup.adopt(startMachine({ kernelArgs, world, bindAddress: "127.0.0.1" }), (it) => it.close())
+      .uuid
+  );
+  const data = `cluster: {discovery: {registries: {service: {endpoint: "${discovery.url}/"}}}}`;
+  await createResource(state, ConfigPatch, "discovery", { data }, labels);
+  await createCluster(state, [plane], [worker]);
+  const until = (what: string, holds: () => unknown) =>
+    within(DEADLINE_MS, what, () => Boolean(holds()));
+  await until(
+    "both nodes are seen",
+    () => peekResource(state, KubernetesStatus, CLUSTER)?.spec.nodes.length === 2,
+  );
+  const [[clusterId, cluster] = []] = world.clusters();
+  ok(cluster);
+
+  await t.step("a person reaches a service, until the feature is switched off", async () => {
+    await createResource(state, KubernetesManifestGroup, "web", { mode: 1, data: SERVICE }, labels);
+    await edit(state, Cluster, CLUSTER, { spec: { features: { enableWorkloadProxy: true } } });
+    const hasExposer = () =>
+      cluster.objects.all.has("DaemonSet/kube-system/batuta-service-exposer");
+    await until("it is exposed", () => hasExposer() && listResources(state, ExposedService)[0]);
+    using person = new Visitor(site);
+    using jar = new Visitor(site, { allowHost: true });
+    // Not every resolver knows the names under localhost.
+    const browser = {
+      fetch: (url: string) =>
+        jar.fetch(url.replace("shop.apps.localhost", "127.0.0.1"), {
+          headers: { host: new URL(url).host },
+        }),
+    };
+    await person.useLink(site.adminLink?.reveal() ?? "", "ann@example.org");
+    let url = `${listResources(state, ExposedService)[0]?.spec.url}/cart`;
+    strictEqual(url, `http://shop.apps.localhost:${port}/cart`);
+    for (const hop of [browser, person, browser]) {
+      url = (await hop.fetch(url)).headers.get("location") ?? "";
+    }
+    match((await browser.fetch(url)).text, /"port":50080.*"\/cart"/);
+    await edit(state, Cluster, CLUSTER, { spec: { features: {} } });
+    await until("it is gone", () => !hasExposer() && !listResources(state, ExposedService)[0]);
+    strictEqual((await browser.fetch(url)).status, 404);
+  });
+
+  await t.step("only a node that is silent and has no machine is deleted", async () => {
+    const own = cluster.nodes.list().find(({ spec }) => spec.machineId === worker)?.spec;
+    ok(own);
+    for (const name of ["alive", "ghost"]) {
+      cluster.nodes.register({ ...own, name, machineId: name });
+    }
+    for (const name of [own.name, "ghost"]) cluster.nodes.silence(name);
+    await until(
+      "the audit",
+      () =>
+        peekResource(state, KubernetesNodeAuditResult, CLUSTER)?.spec.deletedNodes.includes(
+          "ghost",
+        ),
+    );
+    strictEqual(cluster.nodes.list().length, 3);
+    cluster.nodes.register(own);
+  });
+
+  await t.step(
+    "a removal does not wait for the discovery service, which is told later",
+    async () => {
+      const id = peekResource(state, ClusterMachineIdentity, worker)?.spec.nodeIdentity ?? "";
+      await removeResource(state, MachineSetNode, worker);
+      await until("the task", () => peekResource(state, DiscoveryAffiliateDeleteTask, id));
+      strictEqual(peekResource(state, ClusterMachine, worker), undefined);
+      discovery.isDown = false;
+      await edit(state, Cluster, CLUSTER, { spec: { features: { enableWorkloadProxy: true } } });
+      await until("its end", () => !peekResource(state, DiscoveryAffiliateDeleteTask, id));
+      deepStrictEqual(discovery.deleted, [`${clusterId} ${id}`]);
+    },
+  );
+
+  await t.step("nothing of it outlives the cluster", async () => {
+    await until("it is exposed", () => listResources(state, ExposedService)[0]);
+    await removeResource(state, Cluster, CLUSTER);
+    await until(
+      "all is gone",
+      () =>
+        CATALOGUE.every((type) =>
+          !peekResource(state, type, CLUSTER) && listResources(state, type, labels).length === 0
+        ),
+    );
+  });
+});

@@ -1,0 +1,216 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// Groups of manifests, an upgrade and the stock client, against a real Kubernetes.
+
+import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
+import { digestOfGroup } from "../../controllers/kubernetes/manifests/group_progress.ts";
+import { peekResource, putResource, removeResource } from "../../cosi/typed.ts";
+import { findKubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
+import { KubernetesManifestGroupSpec_Mode as Mode } from "../../proto/gen/omni/specs_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterWorkloadProxyStatus } from "../../resources/kubernetes/cluster_workload_proxy_status.ts";
+import { KubernetesManifestGroup } from "../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesManifestGroupStatus } from "../../resources/kubernetes/kubernetes_manifest_group_status.ts";
+import { KubernetesStatus } from "../../resources/kubernetes/kubernetes_status.ts";
+import { ANNOTATION_DRY_RUN, LABEL_CLUSTER } from "../../resources/labels.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { type SecuredSite, startCluster, startSecuredSite } from "../access/secured_cluster.ts";
+import { edit } from "../integration/edit.ts";
+import { CLUSTER, DEADLINE_MS } from "../integration/emulated_cluster.ts";
+import { TALOS_VERSION, within } from "../integration/server_process.ts";
+import { buildGo, hasProgram } from "./lab_server.ts";
+import { openTerminal, type Terminal } from "./terminal.ts";
+
+const PROGRAMS = findKubernetesPrograms();
+const HAS_ALL = PROGRAMS !== undefined && hasProgram("kubectl", "version", "--client");
+const labels = { [LABEL_CLUSTER]: CLUSTER };
+
+const NAMESPACE = "{apiVersion: v1, kind: Namespace, metadata: {name: shop}}";
+const WIDGET = "{apiVersion: example.org/v1, kind: Widget, metadata: {name: w, namespace: shop}}";
+const DEFINITION = `apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: widgets.example.org}
+spec:
+  group: example.org
+  scope: Cluster
+  names: {kind: Widget, plural: widgets}
+  versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]`;
+const ROLE =
+  '{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: "shop:read"}}';
+const secret = (value: string) =>
+  `{apiVersion: v1, kind: Secret, metadata: {name: key, namespace: shop}, stringData: {k: ${value}}}`;
+const map = (name: string, value: string, field = "data") =>
+  `{apiVersion: v1, kind: ConfigMap, metadata: {name: ${name}}, ${field}: {k: ${value}}}`;
+
+interface Scene extends Terminal, Pick<SecuredSite, "state"> {}
+
+/** Writes a group and returns its objects after the pass that is asked for. */
+async function put(
+  { state }: Scene,
+  id: string,
+  documents: string[],
+  how: "applied" | "tried" | "dry" = "applied",
+  mode = Mode.FULL,
+) {
+  const annotations = how === "dry" ? { [ANNOTATION_DRY_RUN]: "" } : {};
+  await putResource(state, KubernetesManifestGroup, {
+    id,
+    labels,
+    annotations,
+    spec: { mode, data: documents.join("\n---\n") },
+  });
+  const group = peekResource(state, KubernetesManifestGroup, id);
+  ok(group);
+  const status = () => peekResource(state, KubernetesManifestGroupStatus, id)?.spec;
+  await within(DEADLINE_MS, `${id} is ${how}`, () => {
+    const { sha256, error, objects = [] } = status() ?? {};
+    return sha256 === digestOfGroup(group) && !error &&
+      (how !== "applied" || objects.every(({ state }) => state === "applied"));
+  }).catch((cause) => Promise.reject(new Error(JSON.stringify(status()), { cause })));
+  return status()?.objects ?? [];
+}
+
+async function remove({ state }: Scene, id: string): Promise<void> {
+  await removeResource(state, KubernetesManifestGroup, id);
+  await within(
+    DEADLINE_MS,
+    `${id} is gone`,
+    () => !peekResource(state, KubernetesManifestGroup, id),
+  );
+}
+
+async function showsAndApplies(scene: Scene): Promise<void> {
+  const all = [WIDGET, ROLE, DEFINITION, NAMESPACE];
+  const shown = await put(scene, "shop", [secret("hunter2"), ...all], "dry");
+  deepStrictEqual(shown.map(({ state, error }) => state + error), Array(5).fill("pending"));
+  match(await scene.fail("kubectl get namespace shop"), /not found/);
+  await put(scene, "shop", [secret("hunter2"), ...all]);
+  await scene.run("kubectl get widget w");
+  const changed = (await put(scene, "shop", [secret("hunter3"), ...all], "dry")).filter((
+    { diff },
+  ) => diff);
+  deepStrictEqual(changed.map(({ name }) => name), ["key"]);
+  match(changed[0]?.diff ?? "", /^\+ +k: .*changed/m);
+  doesNotMatch(JSON.stringify([shown, changed]), /hunter|aHVudGVy/);
+}
+
+async function prunes(scene: Scene): Promise<void> {
+  const tried = await put(scene, "shop", [secret("a"), map("typo", "a", "dta")], "tried");
+  match(tried.map(({ error }) => error).join(), /dta/);
+  await scene.run("kubectl get clusterrole shop:read");
+  await put(scene, "shop", [secret("a")]);
+  match(await scene.fail("kubectl get clusterrole shop:read"), /not found/);
+  match(await scene.run("kubectl get namespace shop"), /Active/);
+  await remove(scene, "shop");
+  match(await scene.fail("kubectl get secret key -n shop"), /not found/);
+  doesNotMatch(await scene.run("kubectl get configmaps -n kube-system"), /batuta-manifests/);
+}
+
+async function handsOver(scene: Scene): Promise<void> {
+  const read = () => scene.run("kubectl get configmap moved -o jsonpath={.metadata.uid}/{.data.k}");
+  await put(scene, "first", [map("moved", "a")]);
+  const before = await read();
+  match(
+    (await put(scene, "second", [map("moved", "b")], "tried"))[0]?.error ?? "",
+    /belongs to .*first/,
+  );
+  await remove(scene, "first");
+  await put(scene, "second", [map("moved", "c")]);
+  strictEqual(await read(), before.replace("/a", "/c"));
+}
+
+async function createsOnce(scene: Scene): Promise<void> {
+  await put(scene, "once", [map("gone", "a"), map("kept", "a")], "applied", Mode.ONE_TIME);
+  await scene.run("kubectl delete configmap gone");
+  await put(
+    scene,
+    "once",
+    [map("gone", "a"), map("kept", "b"), map("more", "a")],
+    "applied",
+    Mode.ONE_TIME,
+  );
+  await remove(scene, "once");
+  strictEqual(
+    await scene.run(
+      "kubectl get configmap gone kept more --ignore-not-found -o jsonpath={..data.k}",
+    ),
+    "a a",
+  );
+}
+
+async function runsTheExposer({ state, run }: Scene): Promise<void> {
+  await run(
+    "kubectl annotate service kubernetes omni-kube-service-exposer.sidero.dev/port=50080:https",
+  );
+  await edit(state, Cluster, CLUSTER, { spec: { features: { enableWorkloadProxy: true } } });
+  await within(
+    DEADLINE_MS,
+    "it is exposed",
+    () => peekResource(state, ClusterWorkloadProxyStatus, CLUSTER)?.spec.numExposedServices === 1,
+  );
+  await run("kubectl rollout status daemonset/batuta-service-exposer -n kube-system");
+}
+
+async function servesOmnictl({ state, run, fail }: Scene, home: string): Promise<void> {
+  await buildGo("omnictl", `${home}/omnictl`);
+  const omnictl = `${home}/omnictl cluster kubernetes`;
+  await run(`${omnictl} manifest-sync one --dry-run=false`);
+  await run(`${omnictl} upgrade-pre-checks one --to v1.35.0`);
+  match(await fail(`${omnictl} upgrade-pre-checks one --to 1.36.0`), /cannot skip a minor/);
+  await putResource(state, ClusterMaintenance, { id: CLUSTER, spec: { controlPlaneWatch: "0s" } });
+  const template = await run(`${home}/omnictl cluster template export -c one`);
+  await Deno.writeTextFile(`${home}/one.yaml`, template.replace("1.34.1", "1.35.0"));
+  await run(`${home}/omnictl cluster template sync -f one.yaml`);
+  await run(`${home}/omnictl cluster template status -f one.yaml --wait 4m`);
+  const { nodes = [], staticPods = [] } = peekResource(state, KubernetesStatus, CLUSTER)?.spec ??
+    {};
+  deepStrictEqual([
+    nodes[0]?.kubeletVersion,
+    ...staticPods[0]?.staticPods.map(({ version }) => version) ?? [],
+  ], Array(4).fill("1.35.0"));
+  match(
+    await run(`${omnictl} manifest-sync one`),
+    /no changes[^]*\n\+.*kube-proxy:v1.35.0[^]*dry run/,
+  );
+  match(
+    await run(`${omnictl} manifest-sync one --dry-run=false`),
+    /waiting for apps\/v1.DaemonSet\/kube-system\/kube-proxy/,
+  );
+  match(await run("kubectl get pods -A -l k8s-app=kube-proxy -o jsonpath={..image}"), /v1.35.0/);
+}
+
+Deno.test({
+  name: `manifests in a real Kubernetes${
+    HAS_ALL ? "" : " (skipped: Kubernetes or kubectl not installed)"
+  }`,
+  ignore: !HAS_ALL,
+  fn: async (t) => {
+    await using site = await startSecuredSite({
+      talosVersions: [{ version: TALOS_VERSION, kubernetes: ["1.34.1", "1.35.0", "1.36.0"] }],
+      workloadProxy: { domain: "apps.localhost", bindAddress: "127.0.0.1:0" },
+    });
+    await using _cluster = await startCluster(site, PROGRAMS);
+    const { directory: home, state } = site;
+    const [cluster] = Deno.readDirSync(`${home}/kubernetes`);
+    await Deno.writeTextFile(`${home}/ca.pem`, site.caPem ?? "");
+    const scene = {
+      state,
+      ...openTerminal(home, {
+        KUBECONFIG: `${home}/kubernetes/${cluster?.name}/kubeconfig`,
+        OMNI_SERVICE_ACCOUNT_KEY: (await site.as("operator@example.org", "Operator")).serviceKey,
+        OMNI_ENDPOINT: site.url,
+        SSL_CERT_FILE: `${home}/ca.pem`,
+      }),
+    };
+    await t.step("a dry run changes nothing and shows no secret", () => showsAndApplies(scene));
+    await t.step("what left a group goes after all else succeeded", () => prunes(scene));
+    await t.step("an object moves between groups and lives on", () => handsOver(scene));
+    await t.step("a one-time group creates each object once", () => createsOnce(scene));
+    await t.step("the exposer is accepted", () => runsTheExposer(scene));
+    await t.step({
+      name: "omnictl checks, upgrades and syncs",
+      ignore: !hasProgram("go", "version"),
+      fn: () => servesOmnictl(scene, home),
+    });
+  },
+});
