@@ -11,9 +11,11 @@ import { openFolder, task } from "../../soulstack/soul/testing.ts";
 Deno.test("S34 S50: no import leads from the agent to expressions, templates or sources", async () => {
   const reached = (await readEdges(["cli/soul/soul.ts"], ROOT)).map(({ to }) => to);
   ok(reached.includes("soulstack/soul/modules/file.ts"));
+  // It reads YAML for its own configuration.
   deepStrictEqual(
     reached.filter((file) =>
-      /^lang\/\w+\/|@bufbuild\/cel|^soulstack\/(?!soul\/|destiny\/modules\/)/.test(file)
+      /^lang\/(?!yaml\/|config\/)\w+\/|@bufbuild\/cel|^soulstack\/(?!soul\/|destiny\/modules\/)/
+        .test(file)
     ),
     [],
   );
