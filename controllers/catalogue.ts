@@ -65,6 +65,7 @@ import {
 } from "./cluster/destroy_statuses.ts";
 import { etcdAuditResultController } from "./etcd/etcd_audit_result.ts";
 import { etcdRosterController } from "./etcd/etcd_roster.ts";
+import { ongoingTasksController } from "./cluster/ongoing_tasks.ts";
 import { machineSetStatusController } from "./cluster/machine_set_status.ts";
 import { talosConfigController } from "./cluster/talos_config.ts";
 import type { TeardownPort } from "./cluster/teardown_port.ts";
@@ -221,6 +222,7 @@ export function controllerCatalogue(adapters: Adapters): Controller[] {
     etcdAuditResultController(),
     machineSetDestroyStatusController(),
     clusterDestroyStatusController(),
+    ongoingTasksController(),
     controlPlaneStatusController(),
     clusterStatusController(adapters),
   ];

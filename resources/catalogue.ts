@@ -81,6 +81,7 @@ import { EtcdAuditResult } from "./cluster/etcd_audit_result.ts";
 import { ClusterDestroyStatus } from "./cluster/cluster_destroy_status.ts";
 import { MachineSetDestroyStatus } from "./cluster/machine_set_destroy_status.ts";
 import { EtcdRoster } from "./cluster/etcd_roster.ts";
+import { OngoingTask } from "./cluster/ongoing_task.ts";
 import { MachineSetAllocation } from "./cluster/machine_set_allocation.ts";
 import { ClusterRepairStatus } from "./maintenance/cluster_repair_status.ts";
 import { MachineSetSlots } from "./cluster/machine_set_slots.ts";
@@ -210,6 +211,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   ClusterDestroyStatus,
   MachineSetDestroyStatus,
   EtcdRoster,
+  OngoingTask,
   MachineSetAllocation,
   MachineSetSlots,
   ClusterMaintenance,

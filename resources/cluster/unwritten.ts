@@ -8,9 +8,8 @@ import {
   ClusterMetricsSpecSchema,
   ClusterStatusMetricsSpecSchema,
   ImportedClusterSecretsSpecSchema,
-  OngoingTaskSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
-import { IN_CLUSTER, OF_CLUSTER, OF_SERVER } from "../rights.ts";
+import { OF_CLUSTER, OF_SERVER } from "../rights.ts";
 
 /** Types about clusters that clients may ask for and nobody writes yet. */
 export const UNWRITTEN_CLUSTER: readonly ResourceType[] = [
@@ -66,18 +65,5 @@ export const UNWRITTEN_CLUSTER: readonly ResourceType[] = [
     schema: ImportedClusterSecretsSpecSchema,
     writer: "nobody",
     access: "hidden",
-  }),
-  // A task in progress that a dashboard shows.
-  defineResource({
-    type: "OngoingTasks.omni.sidero.dev",
-    namespace: "ephemeral",
-    schema: OngoingTaskSpecSchema,
-    writer: "nobody",
-    rights: IN_CLUSTER,
-    access: "readOnly",
-    display: {
-      printColumns: [{ name: "Title", jsonPath: "{.title}" }],
-    },
-    ephemeral: true,
   }),
 ];

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Lists what is under way in each cluster. An upgrade that has failed is not over. @module */
+
+import { type Controller, defineController } from "../../cosi/controller.ts";
+import { type FactsOf, many, one } from "../../cosi/inputs.ts";
+import type { PlanMany } from "../../cosi/plan.ts";
+import {
+  KubernetesUpgradeStatusSpec_Phase as KubernetesPhase,
+  MachineUpgradeStatusSpec_Phase as MachinePhase,
+  type OngoingTaskSpec,
+  SecretRotationSpec_Phase as RotationPhase,
+  TalosUpgradeStatusSpec_Phase as TalosPhase,
+} from "../../proto/gen/omni/specs_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterDestroyStatus } from "../../resources/cluster/cluster_destroy_status.ts";
+import { OngoingTask } from "../../resources/cluster/ongoing_task.ts";
+import { KubernetesUpgradeStatus } from "../../resources/kubernetes/kubernetes_upgrade_status.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { MachineUpgradeStatus } from "../../resources/machine/machine_upgrade_status.ts";
+import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
+import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
+
+const INPUTS = {
+  removal: one(ClusterDestroyStatus),
+  talos: one(TalosUpgradeStatus),
+  kubernetes: one(KubernetesUpgradeStatus),
+  rotation: one(ClusterSecretsRotationStatus),
+  machines: many(MachineUpgradeStatus, LABEL_CLUSTER),
+};
+
+/** Creates the controller. */
+export function ongoingTasksController(): Controller {
+  return defineController({
+    name: "cluster.OngoingTasksController",
+    primary: Cluster,
+    inputs: INPUTS,
+    outputs: OngoingTask,
+    primaryLabel: LABEL_CLUSTER,
+    plansTeardown: true,
+    keepsPrimary: false,
+    plan: ({ metadata: { id } }, facts): PlanMany<typeof OngoingTask> => ({
+      kind: "write",
+      outputs: new Map(tasksOf(id, facts)),
+    }),
+  });
+}
+
+function* tasksOf(
+  cluster: string,
+  { removal, talos, kubernetes, rotation, machines }: FactsOf<typeof INPUTS>,
+) {
+  if (removal !== undefined) {
+    yield task(cluster, "destroy", "Removing cluster", { case: "destroy", value: removal.spec });
+    return;
+  }
+  if (talos !== undefined && ![TalosPhase.Unknown, TalosPhase.Done].includes(talos.spec.phase)) {
+    yield task(cluster, "talos-upgrade", "Upgrading Talos of", {
+      case: "talosUpgrade",
+      value: talos.spec,
+    });
+  }
+  if (
+    kubernetes !== undefined &&
+    ![KubernetesPhase.Unknown, KubernetesPhase.Done].includes(kubernetes.spec.phase)
+  ) {
+    yield task(cluster, "kubernetes-upgrade", "Upgrading Kubernetes of", {
+      case: "kubernetesUpgrade",
+      value: kubernetes.spec,
+    });
+  }
+  if (rotation !== undefined && rotation.spec.phase !== RotationPhase.OK) {
+    yield task(cluster, "rotation", "Rotating secrets of", {
+      case: "secretsRotation",
+      value: rotation.spec,
+    });
+  }
+  for (const { metadata, spec } of machines) {
+    if (spec.phase !== MachinePhase.Upgrading) continue;
+    yield task(metadata.id, "machine-upgrade", "Upgrading machine", {
+      case: "machineUpgrade",
+      value: spec,
+    });
+  }
+}
+
+function task(
+  resourceId: string,
+  kind: string,
+  words: string,
+  details: OngoingTaskSpec["details"],
+) {
+  return [`${resourceId}-${kind}`, {
+    spec: { title: `${words} ${resourceId}`, resourceId, details },
+  }] as const;
+}

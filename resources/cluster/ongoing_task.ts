@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { OngoingTaskSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { IN_CLUSTER } from "../rights.ts";
+
+/** A task in progress that a dashboard shows. */
+export const OngoingTask = defineResource({
+  type: "OngoingTasks.omni.sidero.dev",
+  namespace: "ephemeral",
+  schema: OngoingTaskSpecSchema,
+  writer: "controller",
+  rights: IN_CLUSTER,
+  access: "readOnly",
+  display: {
+    printColumns: [{ name: "Title", jsonPath: "{.title}" }],
+  },
+  ephemeral: true,
+});
