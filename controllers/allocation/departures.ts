@@ -25,6 +25,8 @@ export interface DepartureFacts {
   readonly members: readonly SetMember[];
   /** etcd of the cluster was started. */
   readonly hasEtcd: boolean;
+  /** The machine on which etcd may have been started by a call that is not confirmed yet. */
+  readonly starter?: string | undefined;
   readonly isBalancerHealthy: boolean;
   /** A pause of the cluster, or the time outside of its maintenance windows. */
   readonly hold?: Pick<Hold, "kind" | "reason"> | undefined;
@@ -75,6 +77,8 @@ export function planDepartures(
   for (const member of removed) {
     const obstacle = isHeld(member, facts)
       ? facts.hold?.reason
+      : member.id === facts.starter
+      ? `etcd may have been started on ${member.id}, which stays until that is known`
       : needsTurn(set, member) && busy.length >= leaveLimit(set)
       ? `other machines of the set leave first, as its delete strategy says: ${listedNames(busy)}`
       : isControlPlane(set.metadata) && facts.hasEtcd

@@ -48,6 +48,7 @@ Deno.test("planDepartures() gives turns by the strategy, the quorum and the bala
       [PLANES, "a b! c-", "", /lose its quorum without c: bring b back/],
       [PLANES, "a- b+", "", /etcd would be lost.*: b/],
       [PLANES, "a- b+", "a", /^$/, { hasEtcd: false }],
+      [PLANES, "a-+ b+", "", /may have been started on a/, { hasEtcd: false, starter: "a" }],
       [OF_CLASS, "a-? b-?", "b", /etcd would be lost/],
       [PLANES, "a- b-", "ba", /^$/],
       [PLANES, "a b c-", "", /balancer/, down],

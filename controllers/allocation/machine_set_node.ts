@@ -18,6 +18,7 @@ import {
   unread,
 } from "../../cosi/inputs.ts";
 import type { Metadata, Resource } from "../../cosi/resource.ts";
+import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery_status.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
@@ -28,6 +29,7 @@ import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetAllocation } from "../../resources/cluster/machine_set_allocation.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import {
+  ANNOTATION_ETCD_MACHINES,
   LABEL_CLUSTER,
   LABEL_FROM_CLASS,
   LABEL_MACHINE_REQUEST_SET,
@@ -51,7 +53,6 @@ import { type SetMember, setMembersOf } from "./members.ts";
 import type { NodePort } from "./node_port.ts";
 import { replacementsOf } from "./replacements.ts";
 import { findSupply, type Supply } from "./supply.ts";
-import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery_status.ts";
 
 const INPUTS = {
   classes: unread(every(MachineClass)),
@@ -149,6 +150,9 @@ async function gatherAllocationFacts(
     hold: findHold(inputs.maintenance?.spec, nowMs),
     misfits: demand === undefined ? [] : await listMisfits(demand, reader),
     hasEtcd: bootstrap?.spec.bootstrapped === true,
+    starter: bootstrap?.spec.bootstrapped === false
+      ? bootstrap.metadata.annotations[ANNOTATION_ETCD_MACHINES]
+      : undefined,
     isBalancerHealthy: balancer?.spec.healthy === true,
   };
 }

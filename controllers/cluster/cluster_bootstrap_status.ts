@@ -110,7 +110,12 @@ async function gatherReady(
   );
   const ready: TalosTarget[] = [];
   for (const controlPlane of controlPlanes) {
-    if (!isReadyForBootstrap(controlPlane) || !reached.has(controlPlane.metadata.id)) continue;
+    // One that was removed meanwhile is kept until its start is confirmed.
+    const isKept = controlPlane.spec.stage === Stage.BEFORE_DESTROY &&
+      current?.metadata.annotations[ANNOTATION_ETCD_MACHINES] === controlPlane.metadata.id;
+    if (!(isKept || isReadyForBootstrap(controlPlane)) || !reached.has(controlPlane.metadata.id)) {
+      continue;
+    }
     const machine = await reader.find(Machine, controlPlane.metadata.id);
     if (machine !== undefined) ready.push(await findTarget(machine, reader));
   }

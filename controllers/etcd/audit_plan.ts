@@ -28,6 +28,7 @@ export interface AuditedMachine {
   readonly id: string;
   /** When it came into the cluster. */
   readonly sinceMs: number;
+  readonly isConnected: boolean;
   /** What it last told; 0, and empty, where it never did. */
   readonly memberId: bigint;
   readonly nodename: string;
@@ -154,6 +155,8 @@ function whyNotProven(
   const namesake = machines.find(({ nodename, addresses }) =>
     isMemberAt(member, addresses) || nodename !== "" && nodename === member.hostname
   );
+  // Left by the machine before it was wiped, it has no vote and keeps every new member out.
+  if (member.isLearner && namesake?.isConnected) return undefined;
   if (namesake !== undefined) return `it has the name or the address of ${namesake.id}`;
   const unknown = machines.find(({ memberId, addresses }) =>
     memberId === 0n && addresses.length === 0

@@ -128,7 +128,14 @@ async function gatherAudit(
           metadata.id === id
         )?.spec ?? {};
         const addresses = [...nodeIps, ...await addressesOf(id, reader)];
-        return { id, sinceMs: msOf(created), memberId: etcdMemberId, nodename, addresses };
+        return {
+          id,
+          sinceMs: msOf(created),
+          isConnected: targets.some(({ machineId }) => machineId === id),
+          memberId: etcdMemberId,
+          nodename,
+          addresses,
+        };
       }),
     ),
   };

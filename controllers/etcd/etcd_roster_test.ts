@@ -119,3 +119,9 @@ Deno.test("a machine without an identity is told from a member by its addresses"
   await audit.destroy(ClusterMachineIdentity, "c");
   strictEqual(await audit.after(301), "a b");
 });
+
+Deno.test("a learner that a machine of its name does not run is removed", async () => {
+  await using audit = await startAudit("abc", "a b z+!");
+  await audit.update(ClusterMachineIdentity, "c", { nodename: "z" });
+  strictEqual(await audit.after(301), "a b");
+});

@@ -77,7 +77,7 @@ Deno.test("leaveCluster() offers a way out of each step that has no limit in tim
   const { ports } = createPorts("version: v1alpha1\nmachine: {type: worker}\n");
   const etcd = {
     cluster: "c",
-    away: [],
+    findAway: () => Promise.resolve([]),
     memberId: 1n,
     nodename: "",
     addresses: [],

@@ -59,7 +59,7 @@ async function takeOut(
   const otherMemberIds = [...etcd.otherMemberIds, ...survey.alive.keys()];
   const member = own ?? memberOf(survey.members, { ...etcd, otherMemberIds });
   if (member === undefined) return;
-  const obstacle = whyIndispensable(survey, member, etcd.away);
+  const obstacle = whyIndispensable(survey, member, await etcd.findAway());
   const voter = findVoter(survey, member);
   if (obstacle !== undefined || voter === undefined) {
     throw new CodedError(

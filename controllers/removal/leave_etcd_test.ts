@@ -16,7 +16,7 @@ const OTHERS = [member(2n, "b", "10.0.0.2"), member(3n, "c", "[fd00::3]")];
 /** The first of three control planes. */
 const LEAVING: EtcdMembership = {
   cluster: "c",
-  away: [],
+  findAway: () => Promise.resolve([]),
   memberId: 1n,
   nodename: "a",
   addresses: ["10.0.0.1", "fd00::1"],
@@ -60,7 +60,13 @@ Deno.test("memberOf() does not guess", () => {
 
 function leave(talos: EtcdPort, id: string, away: readonly string[] = []): Promise<string> {
   const peers = [..."abcd"].filter((other) => other !== id).map(fakeTarget);
-  const etcd = { ...LEAVING, memberId: fakeMember(id).id, otherMemberIds: [], peers, away };
+  const etcd = {
+    ...LEAVING,
+    memberId: fakeMember(id).id,
+    otherMemberIds: [],
+    peers,
+    findAway: () => Promise.resolve(away),
+  };
   return leaveEtcd(talos, { target: fakeTarget(id), etcd }, new AbortController().signal).then(
     () => "",
     formatError,

@@ -74,8 +74,8 @@ export interface RemovalFacts {
 /** How a control plane that leaves stands in etcd. */
 export interface EtcdMembership {
   readonly cluster: string;
-  /** Control planes that have their turn to be changed: they may go down at any moment. */
-  readonly away: readonly string[];
+  /** Control planes that have their turn to be changed; one may get it while etcd is asked. */
+  readonly findAway: () => Promise<readonly string[]>;
   /** Its member; 0 when it never told. */
   readonly memberId: bigint;
   readonly nodename: string;
@@ -208,10 +208,12 @@ async function findMembership(
       (await reader.find(ClusterMachineIdentity, other))?.spec.etcdMemberId ?? 0n,
     );
   }
-  const slots = await reader.find(MachineSetSlots, labels[LABEL_MACHINE_SET] ?? "");
   return {
     cluster,
-    away: slots?.spec.slots.map(({ machine }) => machine) ?? [],
+    findAway: async () => {
+      const slots = await reader.find(MachineSetSlots, labels[LABEL_MACHINE_SET] ?? "");
+      return slots?.spec.slots.map(({ machine }) => machine) ?? [];
+    },
     memberId: identity?.spec.etcdMemberId ?? 0n,
     nodename: identity?.spec.nodename ?? "",
     addresses: identity?.spec.nodeIps ?? [],

@@ -38,7 +38,7 @@ const POD = {
 };
 const ETCD: EtcdMembership = {
   cluster: "c",
-  away: [],
+  findAway: () => Promise.resolve([]),
   memberId: 1n,
   nodename: "node-1",
   addresses: [],
