@@ -36,6 +36,20 @@ patches:
     inline: {cluster: {discovery: {enabled: false}}}
 `;
 
+const EXTRAS = `  manifests:
+    - name: shop
+      mode: full
+      inline:
+        - {apiVersion: v1, kind: Namespace, metadata: {name: shop}}
+  healthchecks:
+    - name: probe
+      job:
+        apiVersion: batch/v1
+        kind: Job
+        spec: {template: {spec: {restartPolicy: Never, containers: [{name: probe, image: probe}]}}}
+systemExtensions: [siderolabs/iscsi-tools]
+`;
+
 const named = (ids: readonly string[]): string => `machines: [${ids.join(", ")}]`;
 const ofClass = (size: number | string): string => `machineClass: {name: any, size: ${size}}`;
 
@@ -156,6 +170,10 @@ const STEPS: Readonly<Record<string, (site: Site) => Promise<void>>> = {
     await sync(site, ofClass(1), named(before.workers));
     notDeepStrictEqual((await untilReady(site)).planes, before.planes);
     strictEqual(callsOf(site, "Bootstrap"), 1);
+  },
+  "manifests, health checks and extensions are taken and exported": async (site) => {
+    const { workers } = await untilReady(site);
+    await sync(site, ofClass(1), named(workers), CLUSTER.replace("patches:", `${EXTRAS}patches:`));
   },
   "nothing of a deleted cluster stays": async ({ run, state, machines }) => {
     await run("template delete -f cluster.yaml");
