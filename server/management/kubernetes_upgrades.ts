@@ -16,6 +16,7 @@ import { clusterLockOf } from "../../controllers/rollout/turn.ts";
 import type { Reader } from "../../cosi/reader.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
+import type { ClusterWatches } from "../../kubernetes/cluster_watches.ts";
 import type { ManifestApi } from "../../kubernetes/manifests/manifest_api.ts";
 import type { ObjectOutcome, SyncOptions } from "../../kubernetes/manifests/sync.ts";
 import {
@@ -35,6 +36,7 @@ export interface KubernetesUpgradeOptions {
   readonly gate: Gate;
   readonly reader: Reader<ResourceType>;
   readonly api: KubernetesApi;
+  readonly watches: ClusterWatches;
   readonly manifests: ManifestApi;
   readonly calls: KubernetesCalls;
   readonly clock: Clock;
@@ -90,7 +92,7 @@ async function preCheck(
   const { problems } = await checkUpgrade({
     cluster: name,
     rollout: { ...rollout, target },
-    members: await readMembers(name, rollout, { nodes: [], pods: [] }, reader),
+    members: await readMembers(name, rollout, options.watches.look(name), reader),
     reader,
     kubernetes: api,
     signal: call.signal,

@@ -41,7 +41,7 @@ export function kubernetesAdapters(
 export function kubernetesUpkeepHandlers(
   gate: Gate,
   state: StateCore,
-  { api, manifests }: KubernetesAccess,
+  { api, manifests, watches }: KubernetesAccess,
   sessions: Pick<TalosSessions, "open">,
 ): ManagementHandlers {
   const reader = createReader({
@@ -54,6 +54,7 @@ export function kubernetesUpkeepHandlers(
     gate,
     reader,
     api,
+    watches,
     manifests,
     clock,
     calls: createKubernetesCalls(sessions),

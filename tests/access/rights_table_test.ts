@@ -139,7 +139,7 @@ const CALLERS: readonly [RegExp, readonly Role[]][] = [
   [/^ReadAuditLog$/, ["Auditor", "Admin"]],
   [/FromRaw$|URL$/, ["InfraProvider", "Operator", "Admin"]],
   [/^ValidateJSONSchema$/, ["Reader", "Auditor", "Operator", "Admin"]],
-  [/^(\w+config|GetSupportBundle|Machine\w+|ValidateConfig)$/, [
+  [/^(\w+config|GetSupportBundle|Kubernetes\w+|Machine\w+|ValidateConfig)$/, [
     "None",
     "Reader",
     "Auditor",

@@ -2,7 +2,7 @@
 
 // Exposed services, the audit of nodes and discovery entries, through the tunnel of emulated machines.
 
-import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { Visitor } from "../../access/sign_in/testing.ts";
 import { CodedError } from "../../base/errors.ts";
 import { silentLogger as log } from "../../base/log.ts";
@@ -114,6 +114,17 @@ Deno.test("the server looks after the inside of a cluster", async (t) => {
     await edit(state, Cluster, CLUSTER, { spec: { features: {} } });
     await until("it is gone", () => !hasExposer() && !listResources(state, ExposedService)[0]);
     strictEqual((await browser.fetch(url)).status, 404);
+  });
+
+  await t.step("a Reader neither sees bootstrap manifests nor runs pre-checks", async () => {
+    const { management } = await site.as("reader@example.org", "Reader");
+    const call = { metadata: { context: CLUSTER } };
+    const denied = { code: "permissionDenied" };
+    await rejects(
+      Array.fromAsync(management.kubernetesSyncManifests({ dryRun: true }, call)),
+      denied,
+    );
+    await rejects(management.kubernetesUpgradePreChecks({ newVersion: "1.34.1" }, call), denied);
   });
 
   await t.step("only a node that is silent and has no machine is deleted", async () => {

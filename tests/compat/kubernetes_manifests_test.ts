@@ -52,7 +52,7 @@ async function put(
   how: "applied" | "tried" | "dry" = "applied",
   mode = Mode.FULL,
 ) {
-  const annotations = how === "dry" ? { [ANNOTATION_DRY_RUN]: "" } : {};
+  const annotations = { name: id, ...(how === "dry" && { [ANNOTATION_DRY_RUN]: "" }) };
   await putResource(state, KubernetesManifestGroup, {
     id,
     labels,

@@ -25,7 +25,7 @@ import {
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../cluster/kubernetes_target.ts";
 import { listedNames } from "../../cluster/listed.ts";
 import type { Member } from "./members.ts";
-import { MAX_LAG, minorOf } from "./order.ts";
+import { byVersion, MAX_LAG, minorOf } from "./order.ts";
 import { REMOVALS } from "./removals.ts";
 import { componentsOf, toldVersion } from "./told.ts";
 
@@ -88,12 +88,14 @@ function wordsOf(text = ""): readonly string[] {
 
 /** What speaks against the target on one machine. */
 export function checkMachine(
-  member: Pick<Member, "id" | "isControlPlane" | "absence">,
+  member: Pick<Member, "id" | "isControlPlane" | "absence" | "running">,
   documents: readonly ConfigDocument[],
   talos: string,
   rollout: KubernetesRolloutSpec,
 ): string[] {
-  const kubelet = toldVersion(rollout, "kubelet", member.id);
+  // A worker that went away in the middle of its step does not run what it is told.
+  const due = toldVersion(rollout, "kubelet", member.id);
+  const [kubelet = due] = [due, member.running.kubelet?.version || due].sort(byVersion);
   const problems = minorOf(rollout.target) - minorOf(kubelet) > MAX_LAG
     ? [
       `the kubelet ${kubelet} would be more than ${MAX_LAG} minor versions behind: let it catch up first`,

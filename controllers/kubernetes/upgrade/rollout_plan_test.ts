@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { create } from "@bufbuild/protobuf";
+import { KubernetesRolloutSpecSchema } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
+import { ImagePullStatusSpecSchema } from "../../../proto/gen/omni/specs_pb.ts";
+import { COMPONENTS } from "../../../talos/config/kubernetes_components.ts";
+import type { Member } from "./members.ts";
+import { advanceRollout, type RolloutFacts } from "./rollout_plan.ts";
+
+const PLANE: Member = {
+  id: "a",
+  name: "a",
+  isControlPlane: true,
+  absence: undefined,
+  hasConfig: true,
+  isSettling: false,
+  configError: "",
+  queueReason: "",
+  disabled: [],
+  running: Object.fromEntries(
+    COMPONENTS.map((each) => [each, { version: "1.34.1", isReady: true }]),
+  ),
+};
+const PREPARED = create(KubernetesRolloutSpecSchema, {
+  version: "1.34.1",
+  target: "1.35.0",
+  preparation: { pulls: [{ machine: "a" }] },
+});
+
+function advance(facts: Partial<RolloutFacts>, before = PREPARED) {
+  return advanceRollout(before, {
+    wanted: "1.35.0",
+    members: [PLANE],
+    blindness: undefined,
+    hold: undefined,
+    rival: undefined,
+    pulled: create(ImagePullStatusSpecSchema),
+    nowMs: 1,
+    ...facts,
+  }).rollout;
+}
+
+Deno.test("advanceRollout() tells nothing, and says why, while anything is in the way", () => {
+  const cases: [Partial<RolloutFacts>, RegExp][] = [
+    [{ hold: "paused" }, /paused/],
+    [{ rival: "Talos first" }, /Talos first/],
+    [{ blindness: "no answer" }, /no answer/],
+    [{ members: [PLANE, { ...PLANE, id: "b", name: "b", absence: "offline" }] }, /b is offline/],
+  ];
+  for (const [facts, words] of cases) {
+    const { components, reason } = advance(facts);
+    deepStrictEqual(components, {});
+    match(reason, words);
+  }
+});
+
+Deno.test("advanceRollout() fails a step after five minutes, and undoes it for another target", () => {
+  const failed = advance({ nowMs: 400_000 }, advance({}, advance({})));
+  match(failed.error, /kube-apiserver on a is not back.*still runs 1.34.1/);
+  strictEqual(advance({ wanted: "1.35.9" }, failed).step?.to, "1.34.1");
+});
