@@ -2,13 +2,15 @@
 
 /** The calls to Kubernetes against a real API server, where one is installed. */
 
-import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 import { systemClock } from "../../base/clock.ts";
 import { Secret } from "../../base/redact.ts";
+import { readCheckJob } from "../../controllers/upgrade/check_job.ts";
 import { startEtcd } from "../../cosi/store/etcd/child.ts";
 import { createKubernetesApi } from "../../kubernetes/api.ts";
 import { createKubernetesCaller, type KubernetesCaller } from "../../kubernetes/caller.ts";
+import { jobCalls } from "../../kubernetes/jobs.ts";
 import type { KubernetesTarget } from "../../kubernetes/target.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
 import {
@@ -115,6 +117,39 @@ async function fill(caller: KubernetesCaller, target: KubernetesTarget): Promise
   await write(caller, target, "PATCH", `${budgets}/keep/status`, { status });
 }
 
+/** A health check as users write it; what its controller and a kubelet would write is written here. */
+async function failsAJob(caller: KubernetesCaller, target: KubernetesTarget): Promise<void> {
+  const container = "{name: a, image: b, resources: {limits: {cpu: 0.5}}}";
+  const job = readCheckJob(
+    `spec: {backoffLimit: 2, template: {spec: {containers: [${container}]}}}`,
+  );
+  ok(typeof job !== "string");
+  const run = (mark: string) => jobCalls(caller).runJob(target, { ...job, name: "check", mark });
+  const path = "/apis/batch/v1/namespaces/default/jobs/check";
+  const read = () => caller.call(target, { method: "GET", target: path });
+  for (const mark of ["earlier", "now", "now"]) {
+    deepStrictEqual(await run(mark), { kind: "running" });
+  }
+  const { metadata, spec } = JSON.parse((await read()).text).spec.template;
+  const pods = "/api/v1/namespaces/default/pods";
+  await write(caller, target, "POST", pods, { metadata: { ...metadata, name: "check" }, spec });
+  const containerStatuses = [{
+    name: "a",
+    state: { terminated: { exitCode: 1, message: "degraded\n" } },
+  }];
+  await write(caller, target, "PATCH", `${pods}/check/status`, { status: { containerStatuses } });
+  const conditions = ["FailureTarget", "Failed"].map((type) => ({
+    type,
+    status: "True",
+    message: "limit",
+  }));
+  await write(caller, target, "PATCH", `${path}/status`, {
+    status: { startTime: new Date().toISOString(), conditions },
+  });
+  deepStrictEqual(await run("now"), { kind: "failed", reason: "limit", output: "degraded" });
+  strictEqual((await read()).status, 404);
+}
+
 Deno.test({
   name: `KubernetesApi works with a real API server${NOTE}`,
   ignore: MISSING.length > 0,
@@ -154,6 +189,7 @@ Deno.test({
       deepStrictEqual(kept?.kind === "blocked" && kept.budget, "keep");
       strictEqual(await api.deleteNode(target, "one"), true);
       strictEqual(await api.deleteNode(target, "one"), false);
+      await failsAJob(caller, target);
 
       server.child.kill("SIGSTOP");
       const hanging = await api.health(target);
