@@ -27,7 +27,7 @@ export function clusterCommand(): Command {
       await runClusterStatus(cluster, options);
     });
   const cluster = new Command("cluster").description("work on clusters").addCommand(list)
-    .addCommand(status)
+    .addCommand(status).addCommand(upgradeCommand())
     .addCommand(releaseCommand()).addCommand(manifestsCommand());
   return addMaintenanceCommands(cluster);
 }
@@ -54,6 +54,26 @@ function releaseCommand(): Command {
     .action(async (cluster: string, options: object) => {
       const { runClusterRelease } = await import("./machine_release.ts");
       await runClusterRelease(cluster, options);
+    });
+}
+
+function upgradeCommand(): Command {
+  return withConnection(new Command("upgrade"))
+    .description("change the versions of a cluster: show the plan, then follow it")
+    .argument("<cluster>", "its name")
+    .option("--talos <version>", "the version of Talos to go to")
+    .option("--kubernetes <version>", "the version of Kubernetes to go to")
+    .addOption(
+      new Option("--abort", "go back to the versions of before an upgrade that has not ended")
+        .conflicts(["talos", "kubernetes"]),
+    )
+    .option("--retry", "try machines again whose upgrade of Talos has failed")
+    .option("--reboot-anyway", "let pods that do not leave in time go down with their node")
+    .option("--dry-run", "only show the plan")
+    .option("--wait <duration>", "fail unless it is done within this time; 0 does not follow it")
+    .action(async (cluster: string, options: object) => {
+      const { runClusterUpgrade } = await import("./cluster_upgrade.ts");
+      await runClusterUpgrade(cluster, options);
     });
 }
 

@@ -2,7 +2,6 @@
 
 /** `batuta ctl cluster status`: the tree of a cluster, once or as it changes. @module */
 
-import { systemClock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { findResource, selectionOf } from "../../cosi/typed.ts";
@@ -14,16 +13,13 @@ import { writeOutput } from "../output_write.ts";
 import { getCluster } from "./cluster_list.ts";
 import { isSettled, LABELLED, renderCluster } from "./cluster_tree.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
-import { followTypes, type LiveView } from "./live_view.ts";
+import { liveFrames, type LiveView } from "./live_view.ts";
 import { readWait } from "./usage.ts";
 
 interface StatusOptions extends ConnectOptions {
   readonly watch?: boolean;
   readonly wait?: string;
 }
-
-/** A change of a cluster is many events; they are drawn together. */
-const FRAME_MS = 100;
 
 /** Shows a cluster: until it is ready on a terminal or with `wait`, for ever with `watch`, else once. */
 export async function runClusterStatus(word: string | undefined, parsed: object): Promise<void> {
@@ -55,36 +51,13 @@ async function* frames(
 ): AsyncGenerator<{ view: LiveView; isChanged: boolean }> {
   // The server answers this when it has worked off what was written just before.
   await findResource(state, ClusterStatus, cluster);
-  const stop = new AbortController();
   const own = selectionOf({ [LABEL_CLUSTER]: cluster });
-  const first = Promise.withResolvers<LiveView>();
-  let changes = 0;
-  followTypes(state, [
+  yield* liveFrames(state, [
     [Cluster],
     [ClusterStatus],
     [ControllerWait],
     ...LABELLED.map((type) => [type, own] as const),
-  ], (view) => {
-    changes++;
-    first.resolve(view);
-  }, stop.signal).then(
-    () => new CodedError("unavailable", "The server ended the watch"),
-    (error) => error,
-  ).then((error) => {
-    first.reject(error);
-    stop.abort(error);
-  });
-  try {
-    const view = await first.promise;
-    for (let shown = 0;; await systemClock.sleep(FRAME_MS, stop.signal)) {
-      stop.signal.throwIfAborted();
-      const isChanged = shown !== changes;
-      shown = changes;
-      yield { view, isChanged };
-    }
-  } finally {
-    stop.abort();
-  }
+  ]);
 }
 
 type Show = (render: (isBrief: boolean) => string[], isLast: boolean) => void;

@@ -2,6 +2,7 @@
 
 /** Follows several types at once, for what shows them together. @module */
 
+import { systemClock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { Resource, ResourceType } from "../../cosi/resource.ts";
 import type { Selection, State } from "../../cosi/state/state.ts";
@@ -34,4 +35,38 @@ export async function followTypes(
       if (all.size === types.length) changed(view);
     }
   }));
+}
+
+/** A change of a cluster is many events; they are drawn together. */
+const FRAME_MS = 100;
+
+/** The view of some types ten times a second, for as long as it is read. */
+export async function* liveFrames(
+  state: State,
+  types: readonly (readonly [ResourceType, Selection?])[],
+): AsyncGenerator<{ view: LiveView; isChanged: boolean }> {
+  const stop = new AbortController();
+  const first = Promise.withResolvers<LiveView>();
+  let changes = 0;
+  followTypes(state, types, (view) => {
+    changes++;
+    first.resolve(view);
+  }, stop.signal).then(
+    () => new CodedError("unavailable", "The server ended the watch"),
+    (error) => error,
+  ).then((error) => {
+    first.reject(error);
+    stop.abort(error);
+  });
+  try {
+    const view = await first.promise;
+    for (let shown = 0;; await systemClock.sleep(FRAME_MS, stop.signal)) {
+      stop.signal.throwIfAborted();
+      const isChanged = shown !== changes;
+      shown = changes;
+      yield { view, isChanged };
+    }
+  } finally {
+    stop.abort();
+  }
 }

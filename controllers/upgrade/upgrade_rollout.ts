@@ -8,6 +8,7 @@ import { type FactsOf, many, one, quiet } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { KubernetesHealthCheckStatusSpec_State as CheckState } from "../../proto/gen/omni/specs_pb.ts";
+import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery_status.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
@@ -42,6 +43,7 @@ const INPUTS = {
   bootstrap: one(ClusterBootstrapStatus),
   maintenance: one(ClusterMaintenance),
   rotation: one(ClusterSecretsRotationStatus),
+  recovery: one(EtcdRecoveryStatus),
   checks: many(KubernetesHealthCheck, LABEL_CLUSTER),
   results: many(KubernetesHealthCheckStatus, LABEL_CLUSTER),
   peers: OTHER_TARGETS,
@@ -98,7 +100,8 @@ function planUpgradeRollout(
   }
   const hold = findHold(facts.maintenance?.spec, nowMs);
   const obstacle = order.reason ||
-    (clusterLockOf(cluster.metadata) ?? hold?.reason ?? whyBusy(facts));
+    (clusterLockOf(cluster.metadata) ?? recoveryLockOf(facts.recovery) ?? hold?.reason ??
+      whyBusy(facts));
   const isChecked = obstacle === "" && order.next.length > 0 && !facts.isReverting &&
     facts.checks.length > 0;
   const round = isChecked ? roundOf(talosVersion, facts) : undefined;

@@ -8,6 +8,7 @@
  */
 
 import type { Resource } from "../../cosi/resource.ts";
+import { talosMinor } from "../../lang/version.ts";
 import { MachineUpgradeSpec_Standing as Standing } from "../../proto/gen/batuta/upgrade_pb.ts";
 import type { ClusterSpec } from "../../proto/gen/omni/specs_pb.ts";
 import { KubernetesRollout } from "../kubernetes/kubernetes_rollout.ts";
@@ -41,7 +42,8 @@ export function whyNoTalosChange(
   context: VersionContext,
 ): string[] {
   const { metadata: { id }, spec } = cluster;
-  if (context.find(TalosUpgradeStatus, id)?.spec.lastUpgradeVersion === version) return [];
+  const last = context.find(TalosUpgradeStatus, id)?.spec.lastUpgradeVersion ?? spec.talosVersion;
+  if (last === version) return [];
   const talos = talosIn(version, context);
   const labels = { [LABEL_CLUSTER]: id };
   const machines = context.list(MachineUpgrade, labels).filter(({ spec }) =>
@@ -54,6 +56,7 @@ export function whyNoTalosChange(
   const running = new Set(machines.map(({ spec }) => spec.installed?.talos ?? ""));
   return [
     ...[...running].map((host) => whyNoTalosStep(host, talos)),
+    whyNoWayBack(talosIn(last, context), talos),
     // Talos goes first where both change.
     whyNoKubernetesOn(talos, spec.kubernetesVersion),
     context.find(ClusterSecretsRotationStatus, id)?.spec.phase
@@ -64,6 +67,14 @@ export function whyNoTalosChange(
       : undefined,
     controlPlanes.length === 2 ? TWO_CONTROL_PLANES : undefined,
   ].filter((reason) => reason !== undefined);
+}
+
+/** Talos goes two minors ahead, but only one back. */
+function whyNoWayBack(from: string, to: string): string | undefined {
+  if (whyNoTalosStep(from, to) !== undefined || whyNoTalosStep(to, from) === undefined) {
+    return undefined;
+  }
+  return `there would be no way back from ${to} to ${from}: go to 1.${talosMinor(from) + 1} first`;
 }
 
 /** Why a cluster with two members of etcd is not upgraded. */

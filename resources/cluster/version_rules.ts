@@ -9,9 +9,11 @@
 import type { Change, Refuse, Resource } from "../../cosi/resource.ts";
 import { isOlderRelease, parseVersion } from "../../lang/version.ts";
 import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import { KubernetesRollout } from "../kubernetes/kubernetes_rollout.ts";
 import { LABEL_CLUSTER } from "../labels.ts";
 import type { Rule, RuleContext } from "../rules.ts";
 import { talosOf } from "../talos/compatibility.ts";
+import { TalosUpgradeStatus } from "../talos/talos_upgrade_status.ts";
 import { OfferedTalosVersion } from "../talos/talos_version.ts";
 import { ClusterConfigVersion } from "./cluster_config_version.ts";
 import { ClusterMachine } from "./cluster_machine.ts";
@@ -28,6 +30,11 @@ export const checkVersionChoice: Rule<typeof ClusterSpecSchema> = (change, refus
   if (!hasNewTalos && !hasNewKubernetes) return;
   const machines = context.list(ClusterMachine, { [LABEL_CLUSTER]: metadata.id }).length;
   if (stored !== undefined && machines > 0) {
+    // What ran together before an upgrade need not be offered any more.
+    const isBack = context.find(TalosUpgradeStatus, metadata.id)?.spec.lastUpgradeVersion ===
+        spec.talosVersion &&
+      context.find(KubernetesRollout, metadata.id)?.spec.version === spec.kubernetesVersion;
+    if (isBack) return;
     for (const reason of hasNewTalos ? whyNoTalosChange(stored, spec.talosVersion, context) : []) {
       refuse("spec.talosVersion", `cannot be reached: ${reason}`, spec.talosVersion);
     }

@@ -14,18 +14,17 @@ import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
 import {
   ANNOTATION_DRAIN_TIMEOUT,
-  ANNOTATION_REBOOT_ANYWAY,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
-import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { ExtensionsConfiguration } from "../../resources/talos/extensions_configuration.ts";
 import { KernelArgs } from "../../resources/talos/kernel_args.ts";
 import { KernelArgsStatus } from "../../resources/talos/kernel_args_status.ts";
 import { MachineExtensionsStatus } from "../../resources/talos/machine_extensions_status.ts";
 import { CLUSTER, DEADLINE_MS, isReady } from "../integration/emulated_cluster.ts";
-import { createResource, JOIN_TOKEN, within } from "../integration/server_process.ts";
+import { createResource, ctl, JOIN_TOKEN, within } from "../integration/server_process.ts";
 import { bringUp, setVersion, type Site, startSite, untilStatus } from "./talos_site.ts";
 
 const IN_CLUSTER = { [LABEL_CLUSTER]: CLUSTER };
@@ -94,6 +93,19 @@ interface Pair extends Site {
   readonly worker: EmulatedMachine;
 }
 
+async function upgrade({ server }: Site, exitCode: number, ...args: string[]): Promise<string> {
+  const [code, output] = await ctl(server, "cluster", "upgrade", CLUSTER, "--wait", "4m", ...args);
+  strictEqual(code, exitCode, output);
+  return output;
+}
+
+async function showsAPlan(site: Pair): Promise<void> {
+  const plan = await upgrade(site, 0, "--talos", "1.13.9", "--kubernetes", "1.35.0", "--dry-run");
+  match(plan, /one-control-planes +1.12.11 → 1.13.9 +1.34.1 → 1.35.0 +drain.*\n.*one-workers/);
+  match(await upgrade(site, 1, "--talos", "1.14.0"), /no way back.*go to 1.13 first/);
+  strictEqual((await findResource(site.state, Cluster, CLUSTER))?.spec.talosVersion, "1.12.11");
+}
+
 async function stopsAtAPull(site: Pair): Promise<void> {
   const { bootId } = site.control;
   site.control.quirks.badImages = { "v1.12.12": "pull" };
@@ -105,17 +117,20 @@ async function stopsAtAPull(site: Pair): Promise<void> {
 }
 
 async function marksARevert(site: Pair): Promise<void> {
-  const { state, worker } = site;
+  const { worker } = site;
   worker.quirks.badImages = { "v1.13.9": "boot" };
-  await setVersion(site, "1.13.9");
-  await untilStatus(site, /^Failed .*went back to 1.12.11 instead of running 1.13.9/);
-  const log = (await findResource(state, MachineUpgrade, worker.uuid))?.spec.log.join("\n") ?? "";
-  match(log, /v1.13.9 cannot mount EPHEMERAL/);
-  ok(!log.includes(JOIN_TOKEN));
-  await setVersion(site, "1.12.11");
-  await untilStatus(site, /^Done 1.12.11/);
-  deepStrictEqual(versionsOf(site), ["v1.12.11", "v1.12.11"]);
+  const output = await upgrade(site, 1, "--talos", "v1.13.9");
+  match(
+    output,
+    /has stopped .*: talos-\S+ the machine went back to 1.12.11 instead of running 1.13.9/,
+  );
+  match(output, /v1.13.9 cannot mount EPHEMERAL/);
+  ok(!output.includes(JOIN_TOKEN));
   strictEqual(worker.calls.get("Upgrade"), 1);
+  await upgrade(site, 1, "--retry");
+  match(await upgrade(site, 0, "--abort"), /1.13.9 → 1.12.11.*nothing to do.*is at Talos 1.12.11/s);
+  deepStrictEqual(versionsOf(site), ["v1.12.11", "v1.12.11"]);
+  strictEqual(worker.calls.get("Upgrade"), 2);
   strictEqual(site.control.calls.get("LifecycleService/Upgrade"), 1);
   worker.quirks.badImages = {};
 }
@@ -146,11 +161,11 @@ async function stopsAtABudget(site: Pair): Promise<void> {
   await setVersion(site, "1.13.9", { [ANNOTATION_DRAIN_TIMEOUT]: "1s" });
   await untilStatus(site, /^Failed .*shop\/db-\d+ \(disruption budget "db"\)/);
   deepStrictEqual(versionsOf(site), ["v1.13.9", "v1.12.11"]);
-  await setVersion(site, "1.13.9", {
-    [ANNOTATION_DRAIN_TIMEOUT]: "1s",
-    [ANNOTATION_REBOOT_ANYWAY]: "1.13.9",
-  });
-  await untilStatus(site, /^Done 1.13.9/);
+  await createResource(site.state, ClusterMaintenance, CLUSTER, { controlPlaneWatch: "0s" });
+  const output = await upgrade(site, 0, "--reboot-anyway", "--kubernetes", "1.35.0");
+  match(output, /Kubernetes: .*is at Talos 1.13.9 and Kubernetes 1.35.0/s);
+  deepStrictEqual(versionsOf(site), ["v1.13.9", "v1.13.9"]);
+  ok(site.worker.config?.includes("kubelet:v1.35.0"));
   match(site.worker.installation?.schematicText ?? "", /iscsi-tools/);
 }
 
@@ -182,6 +197,7 @@ Deno.test("an upgrade stops at what goes wrong, and says so", async (t) => {
   ok(control && worker);
   const pair = { ...site, control, worker, cluster: await bringUp(site, 1) };
   const steps = {
+    "a dry run shows the plan, and a refusal its reasons": showsAPlan,
     "an image that cannot be pulled disturbs no machine": stopsAtAPull,
     "a machine that went back is marked, and the cluster is reverted": marksARevert,
     "extensions and kernel arguments come by one upgrade": changesAnImage,
