@@ -34,7 +34,7 @@ import { isLocked, whyNoEntry, whyNoTurn } from "../rollout/turn.ts";
 import { type ConfigAction, type ConfigStatusFacts, kept } from "./config_facts.ts";
 import { changesNetwork, redactedText } from "./config_text.ts";
 import { lastChangeMark } from "./last_change.ts";
-import { isWell, planReturn, type ReturnFacts } from "./return_plan.ts";
+import { isWell, planReturn, type ReturnFacts, wasPassedOver } from "./return_plan.ts";
 import {
   planTrial,
   printTrial,
@@ -89,6 +89,9 @@ export function planApply(
   if (lost.waiting !== undefined) return pause(machine, facts, lost.waiting);
   const isRunning = current !== undefined && facts.stage !== Stage.MACHINE_STAGE_MAINTENANCE &&
     (applying !== undefined || current.spec.clusterMachineConfigSha256 !== "");
+  if (wasPassedOver(current?.metadata.annotations[ANNOTATION_SETTLING], facts)) {
+    return pause(machine, facts, "the machine waits for another turn in its machine set", true);
+  }
   const obstacle = isRunning ? whyNoTurn(facts.turn) : whyNoEntry(facts.turn);
   if (obstacle !== undefined) return pause(machine, facts, obstacle, isRunning);
   return tell(machine, facts, { config, sha256, target, isRunning });

@@ -55,6 +55,11 @@ export function isWell(live: LiveStatus | undefined): boolean {
   return live?.stage === Stage.MACHINE_STAGE_RUNNING && live.status?.ready === true;
 }
 
+/** Whether others have gone on without a machine that is well again: its slot no longer counts. */
+export function wasPassedOver(settling: string | undefined, { live, turn }: ReturnFacts): boolean {
+  return (settling === "skipped" || settling === "lost") && !isLocked(turn) && isWell(live);
+}
+
 /** Gives the slot back once the machine is back, or will not be told anything by it. */
 export function planReturn(
   { metadata, spec: { preRebootBootId } }: Resource<typeof ClusterMachineConfigStatus>,
@@ -70,7 +75,7 @@ export function planReturn(
       : { ...annotations, [ANNOTATION_RETURNED_SLOT]: String(slot.number) },
     preRebootBootId: "",
   };
-  if (settling === undefined) return atRest;
+  if (settling === undefined || wasPassedOver(settling, facts)) return atRest;
   // The status was last written when the machine was told.
   const toldMs = metadata.updated === undefined
     ? 0
