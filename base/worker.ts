@@ -4,13 +4,23 @@
  * Starts workers in every form the program has: from source, and as one packed file.
  *
  * A packed program is a single module, so its workers are that same module started again: `main.ts`
- * then picks what to run by the worker's name.
+ * then picks what to run by the worker's name. Those of every server are packed apart, as texts.
  *
  * @module
  */
 
 /** What a worker module posts once it listens for messages. */
 export const WORKER_READY = "ready";
+
+/** Where a packed program has the texts of workers, by name: a property of the global object. */
+export const PACKED_WORKERS = "batutaWorkers";
+
+function moduleOf(name: string, url: URL): string {
+  if (import.meta.url !== Deno.mainModule) return url.href;
+  const text: string | undefined = Reflect.get(globalThis, PACKED_WORKERS)?.[name];
+  if (text === undefined) return Deno.mainModule;
+  return URL.createObjectURL(new Blob([text], { type: "text/javascript" }));
+}
 
 /**
  * Starts a worker and waits until it listens.
@@ -19,8 +29,7 @@ export const WORKER_READY = "ready";
  * @param url The worker's own module, used when the program runs from source.
  */
 export function startWorker(name: string, url: URL, options: WorkerOptions = {}): Promise<Worker> {
-  const packed = import.meta.url === Deno.mainModule;
-  const worker = new Worker(packed ? Deno.mainModule : url.href, {
+  const worker = new Worker(moduleOf(name, url), {
     ...options,
     type: "module",
     name,

@@ -5,6 +5,7 @@
 import { Command } from "commander";
 import { missingEnvironment, SERVER_ENVIRONMENT, spareThreads } from "../base/environment.ts";
 import { readConfig } from "./config_file.ts";
+import { keepFreeingMemory } from "./free_memory.ts";
 import { keepPermissions, permissionsToServe, permissionsWhileServing } from "./permissions.ts";
 import { restartWith } from "./restart.ts";
 import { describeWayIn } from "./welcome.ts";
@@ -31,7 +32,10 @@ export function serveCommand(): Command {
 }
 
 async function serve({ config: path, checkConfig }: ServeOptions): Promise<number> {
-  if (!checkConfig) restartWith(SERVER_ENVIRONMENT);
+  if (!checkConfig) {
+    restartWith(SERVER_ENVIRONMENT);
+    keepFreeingMemory();
+  }
   const config = await readConfig(path);
   keepPermissions(permissionsToServe(config));
   if (checkConfig) return 0;

@@ -21,9 +21,9 @@ const UNIT_SECONDS: Readonly<Record<string, number>> = {
 export function parseDuration(text: string): number | undefined {
   const body = text.replace(/^[-+]/, "");
   if (body === "0") return 0;
-  if (!/^(?:(?:\d+\.?\d*|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+$/.test(body)) return undefined;
+  if (!/^(?:(?:\d+\.?\d*|\.\d+)(?:ns|us|\xb5s|\u03bcs|ms|s|m|h))+$/.test(body)) return undefined;
   let seconds = 0;
-  for (const [, amount, unit] of body.matchAll(/([\d.]+)(ns|us|µs|μs|ms|s|m|h)/g)) {
+  for (const [, amount, unit] of body.matchAll(/([\d.]+)(ns|us|\xb5s|\u03bcs|ms|s|m|h)/g)) {
     seconds += Number(amount) * (UNIT_SECONDS[unit ?? ""] ?? 0);
   }
   return text.startsWith("-") ? -seconds : seconds;

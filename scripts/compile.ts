@@ -12,9 +12,10 @@
  * @module
  */
 
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { formatError } from "../base/errors.ts";
+import { PACKED_WORKERS } from "../base/worker.ts";
 import { PERMISSIONS, UNSTABLE } from "./npm/flags.js";
 import { packExecutable } from "./pack.ts";
 import { ROOT } from "./tree.ts";
@@ -63,30 +64,41 @@ function runCompiler({ main, out, permissions = PERMISSIONS }: CompileOptions): 
   return runDeno(args, { signal: AbortSignal.timeout(COMPILE_TIMEOUT_MS) });
 }
 
-async function runPacker({ main, out, permissions = PERMISSIONS }: CompileOptions): Promise<void> {
-  const folder = await Deno.makeTempDir();
+/** The workers that every server has, which would else each read the whole program. */
+const WORKERS = { tunnel: "link/tunnel_worker.ts", sqlite: "cosi/store/sqlite/worker.ts" };
+
+async function bundle(module: string): Promise<string> {
+  const file = await Deno.makeTempFile({ suffix: ".js" });
   try {
-    const bundle = join(folder, "program.js");
     const { ok, output } = await runDeno([
       "bundle",
       "--quiet",
       "--minify",
       "--output",
-      bundle,
-      main,
+      file,
+      module,
     ]);
-    if (!ok) throw new Error(`Cannot bundle "${main}":\n${output}`);
-    const file = packExecutable({
-      runtime: await Deno.readFile(Deno.execPath()),
-      program: await Deno.readFile(bundle),
-      flags: [...permissions, ...UNSTABLE],
-    });
-    // A running program cannot be overwritten, but its name can be taken over.
-    await Deno.writeFile(`${out}.part`, file, { mode: 0o755 });
-    await Deno.rename(`${out}.part`, out);
+    if (!ok) throw new Error(`Cannot bundle "${module}":\n${output}`);
+    return await Deno.readTextFile(file);
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(file);
   }
+}
+
+async function runPacker({ main, out, permissions = PERMISSIONS }: CompileOptions): Promise<void> {
+  const workers: Record<string, string> = {};
+  if (resolve(ROOT, main) === join(ROOT, "main.ts")) {
+    for (const [name, module] of Object.entries(WORKERS)) workers[name] = await bundle(module);
+  }
+  const program = `globalThis.${PACKED_WORKERS}=${JSON.stringify(workers)};${await bundle(main)}`;
+  const file = packExecutable({
+    runtime: await Deno.readFile(Deno.execPath()),
+    program: new TextEncoder().encode(program),
+    flags: [...permissions, ...UNSTABLE],
+  });
+  // A running program cannot be overwritten, but its name can be taken over.
+  await Deno.writeFile(`${out}.part`, file, { mode: 0o755 });
+  await Deno.rename(`${out}.part`, out);
 }
 
 /** The line of a failed run that tells the innermost cause; the runtime prints it last. */
