@@ -42,9 +42,12 @@ export async function cpuMs(pid: number): Promise<number> {
 }
 
 /** Resident memory of a process in KiB. */
-export async function residentKib(pid: number): Promise<number> {
+export async function residentKib(
+  pid: number,
+  part: "VmRSS" | "RssAnon" = "VmRSS",
+): Promise<number> {
   const status = await Deno.readTextFile(`/proc/${pid}/status`);
-  const text = /^VmRSS:\s*(\d+) kB$/m.exec(status)?.[1];
+  const text = new RegExp(`^${part}:\\s*(\\d+) kB$`, "m").exec(status)?.[1];
   if (text === undefined) throw new Error(`Process ${pid} has no resident memory`);
   return Number(text);
 }

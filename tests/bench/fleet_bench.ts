@@ -3,7 +3,7 @@
 /**
  * What a fleet costs the server: when it is powered on, at rest, and after a restart.
  *
- * Usage: `fleet_bench.ts [SIZE…]`, each with a server of its own on a SQLite state. A size is a number of
+ * Usage: `fleet_bench.ts [SIZE…]`, each with a packed server of its own on SQLite. A size is a number of
  * machines; `1000+4000` adds them in steps, with the restart before the last; `100:15` makes clusters.
  * The lab's machines run in further processes, with real tunnels and sessions.
  *
@@ -18,6 +18,7 @@ import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_st
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { compile } from "../../scripts/compile.ts";
 import { type ServerProcess, startServerProcess } from "../integration/server_process.ts";
 import { cpuMs, report, residentKib, sized } from "./figures.ts";
 import { countCopyWrites, createCluster, type Goal, untilAll } from "./fleet_client.ts";
@@ -26,7 +27,7 @@ import { type LineProcess, startProgram } from "./line_process.ts";
 const SIZES = sized(["100", "1000+4000+5000"], ["20"]);
 
 /** The usual sizes end after this time, in ms; what was measured until then counts. */
-const USUAL_MS = 350_000;
+const USUAL_MS = 345_000;
 
 /** Machines of one process, whose heap has to hold them. */
 const MACHINES_OF_A_PROCESS = 2_500;
@@ -160,12 +161,21 @@ async function measureEmpty(server: ServerProcess): Promise<void> {
   report("no machines: resident server", await residentKib(empty.pid) / 1024, "MiB");
   await systemClock.sleep(2 * SETTLE_MS);
   report("no machines: resident server at rest", await residentKib(empty.pid) / 1024, "MiB");
+  report(
+    "no machines: of that not pages of files",
+    await residentKib(empty.pid, "RssAnon") / 1024,
+    "MiB",
+  );
 }
 
-async function measure(sizes: readonly string[], signal: AbortSignal): Promise<void> {
+async function measure(
+  sizes: readonly string[],
+  program: string,
+  signal: AbortSignal,
+): Promise<void> {
   for (const [index, size] of sizes.entries()) {
     const { steps, clusters } = parseSize(size);
-    await using server = await startServerProcess();
+    await using server = await startServerProcess({ program });
     const site: Site = { server, labs: [], signal, machines: 0 };
     try {
       for (const [step, added] of steps.entries()) {
@@ -181,11 +191,15 @@ async function measure(sizes: readonly string[], signal: AbortSignal): Promise<v
 }
 
 if (import.meta.main) {
+  await using cleanup = new AsyncDisposableStack();
+  const program = await Deno.makeTempFile();
+  cleanup.defer(() => Deno.remove(program));
+  await compile({ main: "main.ts", out: program, way: "pack" });
   const isUsual = Deno.args.length === 0;
   const signal = isUsual ? AbortSignal.timeout(USUAL_MS) : new AbortController().signal;
   // It rests beside the first sizes and takes nothing from them.
-  const resting = measureEmpty(await startServerProcess());
-  await measure(isUsual ? SIZES : Deno.args, signal).catch((error) => {
+  const resting = measureEmpty(await startServerProcess({ program }));
+  await measure(isUsual ? SIZES : Deno.args, program, signal).catch((error) => {
     if (!signal.aborted) throw error;
     console.error(`The time is over, name sizes to go on for longer: ${formatError(error)}`);
   }).finally(() => resting);

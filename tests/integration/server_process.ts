@@ -65,6 +65,8 @@ export interface ServerProcessOptions {
   readonly store?: (directory: string) => string;
   /** Versions of Talos that are offered, with those of Kubernetes that each runs. */
   readonly versions?: Readonly<Record<string, readonly string[]>>;
+  /** A packed program to run instead of the sources. */
+  readonly program?: string;
   /** More variables of its environment. */
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -75,8 +77,8 @@ function sqliteStore(directory: string): string {
 
 /** Starts a server and waits until it is ready; fails when it ends before that. */
 export async function startServerProcess(
-  { prepare, stateKey, store = sqliteStore, env = {}, versions = VERSIONS }: ServerProcessOptions =
-    {},
+  { prepare, program, stateKey, store = sqliteStore, env = {}, versions = VERSIONS }:
+    ServerProcessOptions = {},
 ): Promise<ServerProcess> {
   const directory = await Deno.makeTempDir();
   const factory = await startImageFactory();
@@ -92,7 +94,7 @@ export async function startServerProcess(
   const key = stateKey ?? crypto.getRandomValues(new Uint8Array(32)).toBase64();
   const environment = { ...env, BATUTA_STATE_KEY: key };
   const logLines: string[] = [];
-  const start = (): Promise<Run> => startRun(config, environment, apiPort, logLines);
+  const start = (): Promise<Run> => startRun(config, environment, apiPort, logLines, program);
   let run = await start().catch(async (error) => {
     await factory.close();
     await Deno.remove(directory, { recursive: true });
@@ -198,9 +200,11 @@ async function startRun(
   env: Readonly<Record<string, string>>,
   apiPort: number,
   logLines: string[],
+  program: string | undefined,
 ): Promise<Run> {
-  const child = new Deno.Command(Deno.execPath(), {
-    args: ["run", "-A", "--no-check", "main.ts", "serve", "--config", config],
+  const sources = program === undefined ? ["run", "-A", "--no-check", "main.ts"] : [];
+  const child = new Deno.Command(program ?? Deno.execPath(), {
+    args: [...sources, "serve", "--config", config],
     cwd: ROOT,
     env: { ...env, DENO_NO_UPDATE_CHECK: "1" },
     stdin: "null",
