@@ -134,6 +134,7 @@ function tell(
   const lengthMs = trialMsOf(facts.maintenance?.spec);
   if (
     isRunning && preRebootBootId === "" && lengthMs > 0 &&
+    current.spec.clusterMachineConfigSha256 !== "" &&
     changesNetwork(current.spec.redactedCurrentMachineConfig, spec.redactedCurrentMachineConfig)
   ) {
     const trial = { step: "due", sinceMs: facts.nowMs, lengthMs, attempt: 1 } as const;

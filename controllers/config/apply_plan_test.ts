@@ -243,3 +243,21 @@ Deno.test("planApply() asks for no slot once a change is taken back before its t
   const plan = planApply(MACHINE, { ...FACTS, current, turn, stage: Stage.MACHINE_STAGE_RUNNING });
   deepStrictEqual(plan.kind === "write" && plan.annotations, {});
 });
+
+Deno.test("planApply() makes no trial of a first configuration whose answer was lost", () => {
+  const text = "version: v1alpha1\nmachine: {network: {nameservers: [192.0.2.1]}}\n";
+  const config = fakeResource(ClusterMachineConfig, ID, { data: new TextEncoder().encode(text) });
+  const actions = ["", "old"].map((clusterMachineConfigSha256) => {
+    const sha256 = createHash("sha256").update(text).digest("hex");
+    const current = applying(sha256, { clusterMachineConfigSha256 });
+    const plan = planApply(MACHINE, {
+      ...FACTS,
+      config,
+      current,
+      stage: Stage.MACHINE_STAGE_RUNNING,
+    });
+    return plan.kind === "write" && plan.action?.kind;
+  });
+  // That action asks the machine first, and tells it nothing that it has.
+  deepStrictEqual(actions, ["apply", undefined]);
+});

@@ -76,7 +76,8 @@ export function planTrial(trial: Trial, facts: TrialFacts): TrialStep {
       `after ${printDuration(lengthMs / 1000)}`
     : "the machine has a configuration on trial, which is not confirmed yet";
   const told = { ...trial, step: "told", sinceMs: nowMs } as const;
-  if (answer === "none" && isOver) return { kind: "overdue" };
+  const hasListened = nowMs > facts.startedMs + lengthMs;
+  if (answer === "none" && isOver && hasListened) return { kind: "overdue" };
   if (step === "due") {
     if (answer === "none") return { kind: "wait", trial, waiting };
     return { kind: answer === "other" && !isOutdated ? "tell" : "wait", trial: told, waiting };

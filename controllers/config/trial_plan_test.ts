@@ -25,6 +25,7 @@ const CASES: readonly [Trial["step"], TrialAnswer, number, string, Partial<Trial
   ["silent", "other", 61, "fail"],
   ["silent", "other", 61, "wait due", RESTARTED],
   ["silent", "none", 71, "overdue"],
+  ["told", "none", 71, "wait told", { startedMs: 70_000 }],
 ];
 
 Deno.test("planTrial() confirms what was answered with, and blames only what it saw", () => {
