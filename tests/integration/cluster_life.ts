@@ -40,6 +40,8 @@ const CONTROL_PLANES = 3;
 export interface Life {
   readonly name: string;
   readonly machines: readonly string[];
+  /** How long a change of its network is on trial. */
+  readonly trial?: string;
 }
 
 /** One change, and what the cluster has after it. */
@@ -77,7 +79,7 @@ async function create(state: State, life: Life): Promise<void> {
   const versions = { talosVersion: TALOS_VERSION, kubernetesVersion: "1.34.1" };
   await putResource(state, Cluster, { id, spec: versions });
   // Emulated machines show at once what a change breaks.
-  const timings = { controlPlaneWatch: "0s", networkTrial: "12s" };
+  const timings = { controlPlaneWatch: "0s", networkTrial: life.trial ?? "18s" };
   await putResource(state, ClusterMaintenance, { id, spec: timings });
   await add(state, life, 0, 3);
 }
