@@ -26,6 +26,7 @@ import {
   until,
 } from "./agents.ts";
 import { stackTest } from "./harness.ts";
+import { postRun, startKeeperProcess } from "./processes.ts";
 import { HAS_SSHD, startSshd } from "./sshd.ts";
 
 stackTest("hosts behind a real sshd", async (stack, t) => {
@@ -106,10 +107,17 @@ stackTest("hosts behind a real sshd", async (stack, t) => {
       doesNotMatch(await runProgram("ps", ["-eww", "-o", "args"]), new RegExp(`${sshd.home}/soul`));
     },
   );
+  await t.step("a packed Keeper sends its own executable", async () => {
+    await first.close();
+    const { url, end } = await startKeeperProcess(stack, "packed", { push: sshd.push }, [
+      executable,
+    ]);
+    await succeeds(stack, postRun(stack, url, "incarnations/site/scenarios/go", {}));
+    await end("SIGTERM");
+  });
   await t.step(
     "a run is cancelled over SSH, and the executable stays where that is asked for",
     async () => {
-      await first.close();
       ({ fleet } = await start("two", true));
       const run = await create("cancelled", "slow") ?? "";
       await began("cancelled");

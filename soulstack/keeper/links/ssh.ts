@@ -134,7 +134,9 @@ export class Ssh {
   }
 
   #pack(system: string, soulPath: string): Promise<Uint8Array> {
-    const fits = Deno.build.standalone &&
+    // The runtime does not call a packed bundle standalone.
+    const isOneFile = Deno.build.standalone || !import.meta.url.endsWith("/ssh.ts");
+    const fits = isOneFile &&
       system.toLowerCase() === `${Deno.build.os} ${Deno.build.arch}`;
     const path = this.#backends.config.push.executable ?? (fits ? Deno.execPath() : undefined);
     if (path !== undefined) {
