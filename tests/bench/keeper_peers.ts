@@ -78,8 +78,11 @@ export async function startSalt(stack: Stack, sids: readonly string[]) {
     freePort(),
     freePort(),
   ];
+  // The path of a socket may have 107 bytes.
+  const roots = await Deno.makeTempDir({ dir: "/tmp" });
+  stack.defer(() => Deno.remove(roots, { recursive: true }));
   const start = (kind: string, id: string, keys: object) => {
-    const root_dir = `${home}/${id}`;
+    const root_dir = `${roots}/${id}`;
     Deno.mkdirSync(root_dir, { recursive: true });
     Deno.writeTextFileSync(
       `${root_dir}/${kind}`,
@@ -110,7 +113,7 @@ export async function startSalt(stack: Stack, sids: readonly string[]) {
     auto_accept: true,
     file_roots: { base: [`${home}/states`] },
   });
-  Deno.mkdirSync(`${home}/states`);
+  Deno.mkdirSync(`${home}/states`, { recursive: true });
   Deno.writeTextFileSync(
     `${home}/states/files.sls`,
     FILES.map((name) =>
@@ -118,13 +121,13 @@ export async function startSalt(stack: Stack, sids: readonly string[]) {
     ).join(""),
   );
   const minions = sids.map((sid) =>
-    start("minion", sid, { master: "127.0.0.1", master_port: ret_port })
+    start("minion", sid, { master: "127.0.0.1", master_port: ret_port, auth_tries: 30 })
   );
   for (const { says } of minions) await says(/ready to receive requests/);
   return {
     pids: minions.map(({ child }) => child.pid),
     apply: () =>
-      runProgram(`${bin}/salt`, ["-c", `${home}/master`, "-t", "60", "*", "state.apply", "files"]),
+      runProgram(`${bin}/salt`, ["-c", `${roots}/master`, "-t", "60", "*", "state.apply", "files"]),
     stop: () => Promise.all([master, ...minions].map(({ end }) => end("SIGTERM"))),
   };
 }
