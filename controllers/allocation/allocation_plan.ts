@@ -174,9 +174,9 @@ function relabellingOf(set: SetResource, { members, unsettledMs }: AllocationFac
 
 /** A removal cannot be taken back, so a machine is chosen only when there is a turn for it. */
 function shrinking(set: SetResource, { members, misfits, hold }: AllocationFacts): NodeChange[] {
-  const chosen = replacementsOf(members).filter((each) => isRelieved(set, each)).map(({ old }) =>
-    old
-  );
+  const chosen = replacementsOf(members).filter((each) => isRelieved(set, each, members)).map((
+    { old },
+  ) => old);
   const holders = placeHolders(members);
   const surplus = allocationOf(set) === undefined || chosen.length > 0
     ? 0

@@ -12,6 +12,7 @@ import { MachineSetAllocation } from "../../resources/cluster/machine_set_alloca
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import {
   ANNOTATION_CLUSTER_LOCKED,
+  ANNOTATION_ETCD_HEALTH,
   ANNOTATION_LEAVE_FIRST,
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_REPLACE,
@@ -219,6 +220,26 @@ Deno.test("a machine that is replaced leaves when the new one is ready", async (
     await bringUp(harness, successor);
     deepStrictEqual(await idsOf(harness), [successor]);
   }
+});
+
+Deno.test("the only member of etcd is not given up for a successor that has not joined it", async () => {
+  await using harness = await prepare(["m1", "m2"]);
+  const labels = { ...PLANES, [LABEL_MACHINE_SET]: "p", [LABEL_CONNECTED]: "" };
+  const inEtcd = { annotations: { [ANNOTATION_ETCD_HEALTH]: "healthy" } };
+  await harness.create(MachineSet, "p", {}, { labels: PLANES });
+  await harness.create(MachineSetNode, "m1", {}, {
+    labels,
+    annotations: { [ANNOTATION_REPLACE]: "m2" },
+  });
+  for (const id of ["m1", "m2"]) {
+    await harness.create(ClusterMachine, id, {}, { labels });
+    await harness.create(ClusterMachineStatus, id, { ready: false }, { labels });
+  }
+  await harness.update(ClusterMachineStatus, "m1", {}, inEtcd);
+  await run(harness);
+  deepStrictEqual(await idsOf(harness, "p"), ["m1", "m2"]);
+  await harness.update(ClusterMachineStatus, "m2", {}, inEtcd);
+  deepStrictEqual(await idsOf(harness, "p"), ["m2"]);
 });
 
 Deno.test("a set of a locked cluster neither gives up nor takes machines", async () => {

@@ -44,8 +44,12 @@ export function placeHolders(members: readonly SetMember[]): SetMember[] {
 export function isRelieved(
   set: Resource<typeof MachineSet>,
   { old, named, successor }: Replacement,
+  members: readonly SetMember[],
 ): boolean {
   if (old.isLocked) return false;
+  // A removal cannot be taken back, and the successor may never join.
+  const hasHeir = members.some((other) => other !== old && other.etcd !== "none");
+  if (old.etcd !== "none" && !hasHeir) return false;
   // A set that has all machines of its class has none to spare.
   if (successor === undefined) return !old.isReady && named === "" && sizeOf(set) === Infinity;
   // etcd takes no new member while one of its members is down.

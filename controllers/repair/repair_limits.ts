@@ -32,7 +32,7 @@ export function findRival(
   if (rebooted !== undefined) return `${rebooted.machine} is repaired first`;
   for (const other of members) {
     if (other.id === id) continue;
-    // One that is dead may wait for its wipe for a day.
+    // One that is dead may wait for its wipe for days.
     if (other.node === undefined && other.isConnected) return `${other.id} leaves first`;
     if (other.node !== undefined && other.replacement !== "none") {
       return `${other.id} is replaced first`;
