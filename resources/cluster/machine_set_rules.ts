@@ -16,6 +16,7 @@ import {
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_REPLACE,
+  ANNOTATION_REPLACES,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
@@ -231,6 +232,15 @@ const checkSuccessor: NodeRule = ({ metadata, stored }, refuse, context) => {
     refuse(field, "must be empty or a machine's UUID in lower case", successor);
   } else if (context.find(MachineSetNode, successor) !== undefined) {
     refuse(field, "must name a machine that no set has", successor);
+  } else {
+    const ofSet = { [LABEL_MACHINE_SET]: metadata.labels[LABEL_MACHINE_SET] ?? "" };
+    const earlier = context.list(MachineSetNode, ofSet).map((node) => node.metadata)
+      .find(({ phase, annotations }) =>
+        phase === "running" && annotations[ANNOTATION_REPLACES] === metadata.id
+      );
+    if (earlier === undefined) return;
+    const cancel = `"batuta ctl machine replace ${metadata.id} --cancel"`;
+    refuse(field, `must not change while ${earlier.id} takes the place; run ${cancel} first`);
   }
 };
 

@@ -6,6 +6,7 @@
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { ANNOTATION_REPLACE } from "../../resources/labels.ts";
 import {
   type Case,
   CLUSTER,
@@ -264,6 +265,21 @@ const CASES: readonly Case[] = [
     verb: "teardown",
     id: MACHINE.replace("d", "b"),
     refused: ["the machine"],
+  }),
+  of({
+    type: MachineSetNode,
+    id: MACHINE,
+    verb: "update",
+    labels: CP_NODE,
+    annotations: { [ANNOTATION_REPLACE]: MACHINE.replace("d", "e") },
+  }),
+  of({
+    type: MachineSetNode,
+    id: MACHINE.replace("d", "b"),
+    verb: "update",
+    labels: WORKER_NODE,
+    annotations: { [ANNOTATION_REPLACE]: MACHINE.replace("d", "e") },
+    refused: [`metadata.annotations["${ANNOTATION_REPLACE}"]`],
   }),
   of({ type: MachineSetNode, verb: "teardown", id: MACHINE }),
   of({

@@ -92,6 +92,9 @@ async function fill(state: StateCore): Promise<void> {
   await put(MachineSetNode, MACHINE.replace("d", "b"), {}, WORKER_NODE, {
     "omni.sidero.dev/locked": "",
   });
+  await put(MachineSetNode, MACHINE.replace("d", "7"), {}, WORKER_NODE, {
+    "batuta.altlinux.org/replaces": MACHINE.replace("d", "b"),
+  });
   await put(ClusterMachine, MACHINE, {}, CP_NODE);
   await put(Cluster, "empty", VERSIONS);
   await put(ClusterConfigVersion, "empty", { version: "v1.12.10" });
