@@ -116,7 +116,8 @@ function planInfraMachine(
     spec: {
       acceptanceStatus,
       extraKernelArgs,
-      requestedRebootId,
+      // A provider cuts the power at any change of it, also to none.
+      requestedRebootId: requestedRebootId || current?.spec.requestedRebootId || "",
       cordoned,
       powerOffRequestId: powerOffRequestId === ended ? "" : powerOffRequestId,
       preferredPowerState: powerOf(facts),

@@ -78,3 +78,13 @@ Deno.test("a shutdown ends when a cluster takes the machine, and a later one hol
   // It has to run to be wiped.
   strictEqual((await told(harness)).powerOffRequestId, "");
 });
+
+Deno.test("a configuration that is written anew without the last restart asks for none", async () => {
+  await using harness = await start();
+  await harness.create(InfraMachineConfig, "m", { ...ACCEPTED, requestedRebootId: "first" });
+  strictEqual((await told(harness)).requestedRebootId, "first");
+  await harness.update(InfraMachineConfig, "m", { ...ACCEPTED, extraKernelArgs: "quiet" });
+  strictEqual((await told(harness)).requestedRebootId, "first");
+  await harness.update(InfraMachineConfig, "m", { ...ACCEPTED, requestedRebootId: "second" });
+  strictEqual((await told(harness)).requestedRebootId, "second");
+});
