@@ -59,7 +59,18 @@ export async function runOnMachines(
           `${doing}: it must be accepted and not cordoned`,
         );
       }
-      ids.add(machine.metadata.id);
+      const { id } = machine.metadata;
+      // The request would stand, and cut the power once the machine runs again.
+      if (
+        verb === "power-cycle" &&
+        (await findResource(state, MachineStatus, id))?.spec.powerState === Power.OFF
+      ) {
+        throw new CodedError(
+          "failedPrecondition",
+          `${doing}: it is off; run "batuta ctl machine power-on ${id}"`,
+        );
+      }
+      ids.add(id);
     }
     const [outcome, change] = CHANGES[verb];
     for (const id of ids) {

@@ -68,6 +68,7 @@ async function accepts(run: Run): Promise<void> {
   await batuta(`ctl provider accept ${id} --wipe`);
   await untilOff(run);
   deepStrictEqual(board.history.splice(0), ["agent", "wipe"]);
+  match(await batuta(`ctl provider power-cycle ${id}`, 1), /it is off.*power-on/);
 }
 
 async function keepsOthersOut({ server, admin, id }: Run): Promise<void> {
@@ -136,6 +137,23 @@ async function switches(run: Run): Promise<void> {
   deepStrictEqual(board.history.splice(0), ["1.12.11"]);
 }
 
+async function cycles({ server: { state }, batuta, board, id }: Run): Promise<void> {
+  const isCordoned = () => peekResource(state, InfraMachine, id)?.spec.cordoned;
+  await batuta(`ctl provider cordon ${id}`);
+  await until(state, "it is cordoned", isCordoned);
+  match(await batuta(`ctl provider power-cycle ${id}`, 1), /not cordoned/);
+  await batuta(`ctl provider uncordon ${id}`);
+  await until(state, "it is not cordoned", () => !isCordoned());
+  deepStrictEqual(board.history.splice(0), []);
+  await batuta(`ctl provider power-cycle ${id}`);
+  await until(
+    state,
+    "it is back",
+    () => board.history.length && board.machine?.view().clusterName === "one",
+  );
+  deepStrictEqual(board.history.splice(0), ["1.12.11"]);
+}
+
 async function changesCluster({ server: { state }, admin, board, id }: Run): Promise<void> {
   board.isWipeHeld = true;
   await createClusterOfClass(admin.state, "two");
@@ -200,6 +218,7 @@ providerTest(
       "is out of reach of other providers": keepsOthersOut,
       "is started for the cluster that takes it": serves,
       "stays off after a shutdown until it is powered on": switches,
+      "is restarted by its BMC unless it is cordoned": cycles,
       "is wiped before the next cluster, and comes back without its node token": changesCluster,
       "is forgotten with its provider": ends,
     });
