@@ -11,7 +11,12 @@ import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { NodeForceDestroyRequest } from "../../resources/cluster/node_force_destroy_request.ts";
-import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_REQUEST,
+  LABEL_STATIC_MACHINE,
+} from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
 import { resolveMachine } from "./machine_name.ts";
@@ -91,19 +96,31 @@ async function release(
   }
 }
 
-async function leftBehind(state: State, member: Member, isLast: boolean): Promise<string[]> {
+/** What becomes of the things that a released machine has. */
+export async function leftBehind(state: State, member: Member, isLast: boolean): Promise<string[]> {
   const isControlPlane = LABEL_CONTROL_PLANE_ROLE in member.metadata.labels;
   const keys = isControlPlane
     ? "the keys of the cluster's authorities"
     : "the cluster's join tokens";
   const unless = await isConnected(state, member) ? ", unless it wipes itself within 30 s" : "";
-  const disk = `its configuration, with ${keys}${unless}: wipe its disk by hand`;
+  const fate = await fateOfDisks(state, member);
+  const disk = `its configuration, with ${keys}${unless}: ${fate}`;
   const cluster = await findResource(state, Cluster, clusterOf(member));
   if (cluster?.metadata.phase !== "running") return [disk];
   const etcd = isLast
     ? "a cluster without etcd, which only a backup brings back"
     : "its member of etcd, if the others have no quorum without it; the audit removes it once they have";
   return [disk, "its pods, which are not moved first", ...(isControlPlane ? [etcd] : [])];
+}
+
+async function fateOfDisks(state: State, { metadata: { id } }: Member): Promise<string> {
+  const labels = (await findResource(state, Machine, id))?.metadata.labels ?? {};
+  if (LABEL_STATIC_MACHINE in labels) {
+    return `its provider wipes all its disks, except after "batuta ctl provider cordon ${id}"`;
+  }
+  return LABEL_MACHINE_REQUEST in labels
+    ? "its provider destroys it with its request; if it stays, as in a pool, wipe its disk by hand"
+    : "wipe its disk by hand";
 }
 
 /** Whether a machine is held back because its cluster has no etcd without those that go. */
