@@ -2,6 +2,8 @@
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert";
 import { existsSync } from "node:fs";
+import { findProgram } from "../../lab/services/daemon.ts";
+import { mergeDeeply } from "../../soulstack/destiny/value.ts";
 import {
   enrol,
   GATE,
@@ -14,10 +16,11 @@ import {
   until,
   untilOnline,
 } from "./agents.ts";
-import { stackTest } from "./harness.ts";
+import { type Stack, stackTest } from "./harness.ts";
 import { postRun, startKeeperProcess } from "./processes.ts";
+import { startRealVault } from "./real_vault.ts";
 
-const SIDS = ["a.test", "b.test", "c.test", "d.test"];
+const SIDS = ["a.example.org", "b.example.org", "c.example.org", "d.example.org"];
 
 const IMPATIENT = {
   timings: { lease: "2s", look: "200ms" },
@@ -31,9 +34,14 @@ function filesIn(folder: string) {
   const tasks = [
     shell("gate", folder, GATE.replace("$I.go", "${ input.round }.go")),
     shell("one", folder, 'echo 1 >>"$I.$H"; printf late', { register: "one" }),
-    shell("two", folder, `echo \${ vault('secret/' + register.one.stdout + '#word') } >>"$I.$H"`, {
-      serial: 1,
-    }),
+    shell(
+      "two",
+      folder,
+      `echo \${ vault('secret/services/' + register.one.stdout + '#word') } >>"$I.$H"`,
+      {
+        serial: 1,
+      },
+    ),
   ];
   return serviceFiles({
     go: {
@@ -45,13 +53,27 @@ function filesIn(folder: string) {
   });
 }
 
+/** Moves what the stack's stand-in holds into a real Vault. */
+async function moveToRealVault(stack: Stack) {
+  const vault = await startRealVault(stack);
+  for (const [path, fields] of stack.services.vault.secrets) {
+    Deno.writeTextFileSync(`${stack.folder}/fields.json`, JSON.stringify(fields));
+    await vault.sh(`vault kv put ${path} @fields.json`);
+  }
+  await stack.services.vault.close();
+  return vault;
+}
+
 stackTest("S57: runs end well, each task done once, while", async (stack, t) => {
-  const { folder, sql, services, logs } = stack;
-  services.vault.secrets.set("secret/late", { word: "second" });
+  const { folder, sql, logs } = stack;
+  stack.services.vault.secrets.set("secret/services/late", { word: "second" });
+  const vault = findProgram("vault") ? await moveToRealVault(stack) : undefined;
+  const services = { ...stack.services, ...vault && { vault } };
+  const overrides = mergeDeeply(IMPATIENT, vault?.overrides ?? {});
   await stack.register("app", filesIn(folder));
   await sql`update services set refresh = '1h'`;
-  const { fleet, url } = await stack.startKeeper("stays", IMPATIENT);
-  let victim = await startKeeperProcess(stack, "victim", IMPATIENT);
+  const { fleet, url } = await stack.startKeeper("stays", overrides);
+  let victim = await startKeeperProcess(stack, "victim", overrides);
   for (const [index, sid] of SIDS.entries()) {
     await enrol(stack, fleet, sid);
     startAgent(
@@ -79,7 +101,7 @@ stackTest("S57: runs end well, each task done once, while", async (stack, t) => 
     await untilOnline(fleet, ...SIDS);
     await until(
       "both have agents",
-      async () => await fleet.redis.get("soul:a.test:lock") === "victim",
+      async () => await fleet.redis.get("soul:a.example.org:lock") === "victim",
     );
     const runs: { name: string; sids: string[]; run: string | undefined }[] = [];
     while (runs.length < count || await drivenBy("victim") === 0 || await drivenBy("stays") === 0) {
@@ -124,15 +146,20 @@ stackTest("S57: runs end well, each task done once, while", async (stack, t) => 
 
   for (let turn = 0; turn < Number(Deno.env.get("ROUNDS") ?? 1); turn++) {
     if (turn > 0) {
-      victim = await startKeeperProcess(stack, "victim", {
-        ...IMPATIENT,
-        listen: { grpc: { event_stream: { addr: `127.0.0.1:${victim.ports.eventStream}` } } },
-      });
+      victim = await startKeeperProcess(
+        stack,
+        "victim",
+        mergeDeeply(overrides, {
+          listen: { grpc: { event_stream: { addr: `127.0.0.1:${victim.ports.eventStream}` } } },
+        }),
+      );
     }
     for (const name of ["postgres", "redis", "vault"] as const) {
       for (const [harm, heal] of [["kill", "start"], ["freeze", "thaw"]] as const) {
         await t.step(
-          `${name} is ${harm === "kill" ? "killed and restarted" : "frozen"}`,
+          `${name === "vault" && !vault ? "a stand-in (needs vault)" : name} is ${
+            harm === "kill" ? "killed and restarted" : "frozen"
+          }`,
           () =>
             underLoad(`${name}-${harm}-${turn}`, 6, async () => {
               await services[name][harm]();

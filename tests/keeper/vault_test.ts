@@ -1,16 +1,15 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { freePort, startChild } from "../../base/child.ts";
-import { findProgram, runProgram } from "../../lab/services/daemon.ts";
+import { findProgram } from "../../lab/services/daemon.ts";
 import { initKeeper } from "../../soulstack/keeper/access/first_operator.ts";
 import { checkKeeper } from "../../soulstack/keeper/check.ts";
 import { parseKeeperConfig } from "../../soulstack/keeper/config/config.ts";
 import { openVault } from "../../soulstack/keeper/vault/vault.ts";
-import { ROOT } from "../../scripts/tree.ts";
 import { addHost, serviceFiles, succeeds, until } from "./agents.ts";
 import { type Stack, stackTest } from "./harness.ts";
-import { byRest, request } from "./operator.ts";
+import { byRest } from "./operator.ts";
+import { startRealVault } from "./real_vault.ts";
 
 async function open(stack: Stack, vault: object) {
   const opened = await openVault(
@@ -40,52 +39,13 @@ async function checkContract(stack: Stack, config: object, mount = "secret"): Pr
   await assert.rejects(open(stack, { ...config, token: "wrong" }), /Cannot use Vault/);
 }
 
-/** A real one, prepared by the very commands of the manual. */
-async function startRealVault({ folder, defer, services }: Stack) {
-  const root = { addr: `http://127.0.0.1:${freePort()}`, token: crypto.randomUUID() };
-  defer(
-    startChild("vault", [
-      "server",
-      "-dev",
-      `-dev-listen-address=${new URL(root.addr).host}`,
-      `-dev-root-token-id=${root.token}`,
-    ], { env: { HOME: folder }, endsBy: "KILL" }).close,
-  );
-  await until(
-    "Vault serves",
-    () =>
-      request(`${root.addr}/v1/secret/config`, root.token).then(
-        ({ status }) => status === 200,
-        () => false,
-      ),
-  );
-  const env = {
-    HOME: folder,
-    VAULT_ADDR: root.addr,
-    VAULT_TOKEN: root.token,
-    DSN: services.postgres.dsn,
-    NAME: "localhost",
-    ADDRESS: "127.0.0.1",
-  };
-  const sh = (script: string) => runProgram("sh", ["-ec", script], { cwd: folder, env });
-  Deno.copyFileSync(`${ROOT}/docs/examples/keeper-policy.hcl`, `${folder}/keeper-policy.hcl`);
-  await sh(
-    /```sh\n(vault [^`]+)```/.exec(Deno.readTextFileSync(`${ROOT}/docs/keeper.md`))?.[1] ?? "false",
-  );
-  return { root, sh };
-}
-
 stackTest("Vault", async (stack, t) => {
   await t.step("the lab's keeps the contract", () => checkContract(stack, {}));
   await t.step({
     name: "a real one (needs vault)",
     ignore: !findProgram("vault"),
     async fn(t) {
-      const [{ root, sh }, { folder }] = [await startRealVault(stack), stack];
-      const vault = {
-        addr: root.addr,
-        auth: { method: "approle", role_id: "keeper", secret_id_file: `${folder}/secret-id` },
-      };
+      const [{ root, sh, overrides }, { folder }] = [await startRealVault(stack), stack];
       await t.step("keeps it with mounts of both versions", async () => {
         await sh("vault secrets enable -path=team/old -version=1 kv");
         for (const mount of ["secret", "team/old"]) await checkContract(stack, root, mount);
@@ -94,11 +54,6 @@ stackTest("Vault", async (stack, t) => {
       await t.step(
         "S1 S20: set up as the manual says, it signs for an agent and gives a run its secret",
         async () => {
-          const tls = { cert: `${folder}/cert.pem`, key: `${folder}/key.pem` };
-          const overrides = {
-            vault,
-            listen: { grpc: { bootstrap: { tls }, event_stream: { tls } } },
-          };
           const config = parseKeeperConfig(stack.document("a", overrides));
           let token = "";
           await initKeeper(config, stack.log, {
@@ -144,7 +99,7 @@ stackTest("Vault", async (stack, t) => {
         "a token is renewed, a role logs in again, and a sealed Vault counts as away",
         async () => {
           await sh("vault write auth/approle/role/keeper token_ttl=8s");
-          const byRole = await open(stack, vault);
+          const byRole = await open(stack, overrides.vault);
           const byToken = await open(stack, {
             ...root,
             token: await sh("vault token create -policy=keeper -ttl=8s -field=token"),
