@@ -5,7 +5,7 @@ import { SignJWT, UnsecuredJWT } from "jose";
 import { RIGHTS } from "../../soulstack/keeper/access/permission.ts";
 import { openTokens } from "../../soulstack/keeper/access/tokens.ts";
 import { OPERATIONS } from "../../soulstack/keeper/operations/catalogue.ts";
-import { addHost, serviceFiles, shell, succeeds, until } from "./agents.ts";
+import { addHost, ended, serviceFiles, shell, succeeds, until } from "./agents.ts";
 import { stackTest } from "./harness.ts";
 import { byMcp, byRest, column, request } from "./operator.ts";
 
@@ -185,6 +185,59 @@ stackTest("rights", async (stack, t) => {
       await byRest(slow.url, stack.token)("cluster.get");
     },
   );
+
+  await t.step("a scenario takes only the hosts and covens that its operator reaches", async () => {
+    const [own, fresh] = ["own.example.org", "fresh.example.org"];
+    await addHost(stack, a.fleet, own, ["dev", "kept"]);
+    const text = { type: "string" };
+    const params = {
+      sid: ["${ input.sid }"],
+      coven: ["${ input.coven }"],
+      mode: "${ input.mode }",
+    };
+    await stack.register(
+      "grower",
+      serviceFiles({
+        grow: {
+          input: { sid: text, coven: text, mode: text },
+          tasks: [{ name: "Take", on: "keeper", module: "core.soul.registered", params }],
+        },
+      }),
+    );
+    const name = "grower";
+    await admin("incarnation.create", {
+      name,
+      service: name,
+      covens: ["dev"],
+      hosts: [{ sid: own }],
+    });
+    await allow("incarnation.run on coven=dev");
+    const grow = async (sid: string, coven: string, mode = "append") =>
+      (await other("incarnation.run", { name, scenario: "grow", input: { sid, coven, mode } }))
+        .apply_id;
+    for (
+      const [sid, coven, mode, what] of [
+        [PROD, "dev", "append", `host "${PROD}"`],
+        [fresh, "dev", "remove", `host "${fresh}"`],
+        [own, "prod", "append", 'coven "prod"'],
+        [own, "dev", "replace", 'coven "kept"'],
+      ] as const
+    ) {
+      assert.match(
+        (await ended(stack, await grow(sid, coven, mode))).error,
+        new RegExp(`not reach ${what}`),
+      );
+      await admin("incarnation.unlock", { name, reason: "refused" });
+    }
+    await succeeds(stack, grow(fresh, "dev"));
+    const members = await stack.sql`
+      select sid, covens from incarnation_members join souls using (sid)
+      where incarnation = ${name} order by sid`;
+    assert.deepEqual([...members], [{ sid: fresh, covens: ["dev"] }, {
+      sid: own,
+      covens: ["dev", "kept"],
+    }]);
+  });
 
   await t.step("of the last two administrators who revoke each other, one stays", async () => {
     await assert.rejects(admin("role.delete", { name: "cluster-admin" }), /role-builtin/);

@@ -96,9 +96,11 @@ export class Grant {
   }
 
   /** A coven draws the runs of others, with their secrets, so it has to be named in the scope. */
+  namesCoven(coven: string): boolean {
+    return this.#scope === "everywhere" || covensOf(this.#scope).includes(coven);
+  }
+
   requireCovens(covens: readonly string[]): void {
-    if (this.#scope === "everywhere") return;
-    const named = covensOf(this.#scope);
-    for (const coven of covens) if (!named.includes(coven)) this.#refuse(`coven "${coven}"`);
+    for (const coven of covens) if (!this.namesCoven(coven)) this.#refuse(`coven "${coven}"`);
   }
 }

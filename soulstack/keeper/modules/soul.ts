@@ -17,6 +17,7 @@ import { listMembers } from "../hosts/members.ts";
 import { writeAudit } from "../store/audit.ts";
 import { jsonb } from "../store/records.ts";
 import type { Errand, KeeperParams } from "./errand.ts";
+import { requireReach } from "./reach.ts";
 
 type Params = KeeperParams<"core.soul.registered">;
 
@@ -55,6 +56,13 @@ export async function registerSouls(fleet: Fleet, params: Params, errand: Errand
   const changes = rows.flatMap(({ sid, covens: before, is_member }) => {
     const covens = covensAfter(before ?? [], params);
     return is_member && covens.join() === before?.toSorted().join() ? [] : { sid, covens };
+  });
+  const members = new Set(rows.filter((row) => row.is_member).map(({ sid }) => sid));
+  await requireReach(fleet.sql, errand, {
+    joining: changes.filter(({ sid }) => !members.has(sid)),
+    covens: rows.flatMap(({ covens }) => [
+      ...new Set(covens).symmetricDifference(new Set(covensAfter(covens ?? [], params))),
+    ]),
   });
   const act = () =>
     errand.write(async (sql) => {

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * A run takes no host and changes no coven beyond the scopes of the operator who began it: both may
+ * come from the input.
+ *
+ * @module
+ */
+
+import { failure } from "../../soul/host/failure.ts";
+import { findCaller } from "../access/caller.ts";
+import { Grant } from "../access/grant.ts";
+import { findScope, type Right } from "../access/permission.ts";
+import type { Queries } from "../store/database.ts";
+import { jsonb } from "../store/records.ts";
+import type { Errand } from "./errand.ts";
+
+/** Each of them lets its holder run code on the hosts of its scope. */
+const RUNNING: readonly Right[] = [
+  "incarnation.create",
+  "incarnation.run",
+  "incarnation.rerun-last",
+  "incarnation.destroy",
+  "incarnation.update-hosts",
+];
+
+interface Wish {
+  /** The covens count only for a host that is not registered yet. */
+  readonly joining: { sid: string; covens: string[] }[];
+  /** Those that are given or taken. */
+  readonly covens: readonly string[];
+}
+
+export async function requireReach(
+  sql: Queries,
+  { actor: { aid }, incarnation, run, isDryRun }: Errand,
+  { joining, covens }: Wish,
+): Promise<void> {
+  const held = (await findCaller(sql, aid ?? ""))?.permissions ?? [];
+  const grantsOf = (rights: readonly Right[]) =>
+    rights.filter((right) => findScope(held, right)).map((right) => new Grant(sql, held, right));
+  const grants = grantsOf(isDryRun ? [...RUNNING, "incarnation.check-drift"] : RUNNING);
+  const service = sql`(select service from runs where apply_id = ${run})`;
+  const isCovered = grants.reduce(
+    (any, grant) => sql`${any} or ${grant.coversHost({ incarnation, service })}`,
+    sql`false`,
+  );
+  const outside = await sql`
+    select sid from (
+      select sid, coalesce(souls.covens, wished.covens) as covens, souls.traits
+      from jsonb_populate_recordset(null::souls, ${jsonb(sql, joining)}) wished
+      left join souls using (sid)
+    ) s where not (${isCovered}) order by sid limit 10`;
+  const naming = [...grants, ...grantsOf(["soul.coven-assign"])];
+  const faults = [
+    ...outside.map(({ sid }) => `host "${sid}"`),
+    ...[...new Set(covens)].filter((coven) => !naming.some((grant) => grant.namesCoven(coven)))
+      .map((coven) => `coven "${coven}"`),
+  ];
+  if (faults.length === 0) return;
+  throw failure(
+    "forbidden",
+    `The rights of "${aid}" do not reach ${
+      faults.join(", ")
+    }: have an operator with a wider scope run this`,
+  );
+}
