@@ -198,6 +198,8 @@ export const ANNOTATION_SCHEMATIC_WISH = "batuta.altlinux.org/schematic-wish";
 export const ANNOTATION_EARLIER_SCHEMATICS = "batuta.altlinux.org/earlier-schematics";
 /** Beside it: why the image that is wished cannot be had; the spec is still that of the one before. */
 export const ANNOTATION_SCHEMATIC_ERROR = "batuta.altlinux.org/schematic-error";
+/** On a MachineUpgrade: `version=talos` of the machine's last images with numbers of their own. */
+export const ANNOTATION_EARLIER_IMAGES = "batuta.altlinux.org/earlier-images";
 /** On a cluster, a machine set or its node: the ID of the schematic that images are made from. */
 export const ANNOTATION_SCHEMATIC = "batuta.altlinux.org/schematic";
 /** On a cluster, a machine set or its node: how long the drain before an upgrade may take. */

@@ -45,6 +45,7 @@ import { turnOf } from "../rollout/turn.ts";
 import { LIVE_STATUS } from "../talos/live_status.ts";
 import { TARGET } from "../talos/target.ts";
 import { CHOICES } from "./choices.ts";
+import { rememberedTalos } from "./earlier_images.ts";
 import { isTooOld, whyUnfit } from "./fitness.ts";
 import type { Image } from "./system_image.ts";
 import { type CallFacts, carryOut, type UpgradePorts } from "./upgrade_calls.ts";
@@ -116,7 +117,9 @@ async function gatherFacts(
     return {
       version,
       schematic,
-      talos: offered === undefined ? known?.talos ?? version : talosOf(offered),
+      talos: offered === undefined
+        ? known?.talos ?? rememberedTalos(current, version)
+        : talosOf(offered),
     };
   };
   const wanted = await imageOf(cluster.spec.talosVersion, schematic.spec.schematicId);

@@ -30,6 +30,7 @@ import {
 import { describeUpgrade, type MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { isWell } from "../config/return_plan.ts";
 import { isLocked, whyNoTurn } from "../rollout/turn.ts";
+import { rememberImage } from "./earlier_images.ts";
 import { identify, isSameImage, shows } from "./system_image.ts";
 import {
   type Changes,
@@ -62,7 +63,10 @@ export function planMachineUpgrade(
     kind: "write",
     labels,
     spec,
-    annotations: slotMarks(record, move, facts),
+    annotations: {
+      ...slotMarks(record, move, facts),
+      ...rememberImage(facts.current, record.installed),
+    },
     ...(waiting === "" ? {} : { waiting }),
     ...(move.call === undefined ? {} : { action: { call: move.call, record } }),
     ...(move.retryAfterMs === undefined ? {} : { retryAfterMs: move.retryAfterMs }),

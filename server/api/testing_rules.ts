@@ -20,8 +20,10 @@ import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_ver
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
 import { MachineClass } from "../../resources/machine/machine_class.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
+import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { createDecompressor } from "../compression/dictionary.ts";
 import { createGate } from "./gate.ts";
@@ -98,6 +100,10 @@ async function fill(state: StateCore): Promise<void> {
   await put(ClusterMachine, MACHINE, {}, CP_NODE);
   await put(Cluster, "empty", VERSIONS);
   await put(ClusterConfigVersion, "empty", { version: "v1.12.10" });
+  await put(Cluster, "upgrading", VERSIONS);
+  await put(ClusterMachine, MACHINE.replace("d", "7"), {}, { [CLUSTER]: "upgrading" });
+  await put(TalosUpgradeStatus, "upgrading", { lastUpgradeVersion: "10.9" });
+  await put(KubernetesRollout, "upgrading", { version: VERSIONS.kubernetesVersion });
   await put(InfraProvider, "proxmox", {});
 }
 

@@ -12,8 +12,12 @@ const job = "spec: {template: {spec: {containers: [{name: a, image: a}]}}}\r\n";
 const extensions = { type: ExtensionsConfiguration, id: "e", labels };
 const args = { type: KernelArgs, id: MACHINE };
 const check = { type: KubernetesHealthCheck, id: "c", labels };
+const upgrading = { type: Cluster, id: "upgrading", verb: "update" } as const;
 
 testRules([
+  // Neither is offered; the cluster comes from the first.
+  of({ ...upgrading, spec: { ...VERSIONS, talosVersion: "10.9" } }),
+  of({ ...upgrading, spec: { ...VERSIONS, talosVersion: "10.8" }, refused: ["spec.talosVersion"] }),
   of({ ...extensions, spec: { extensions: [" Siderolabs/ZFS", ""] } }),
   of({ ...extensions, spec: { extensions: ["zfs, i915"] }, refused: ["spec.extensions"] }),
   of({ ...args, spec: { args: ['a b="c d"', "-console\r"] } }),

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Remembers the Talos inside the images that a machine had: the way back needs no offer. @module */
+
+import type { Found } from "../../cosi/inputs.ts";
+import { ANNOTATION_EARLIER_IMAGES } from "../../resources/labels.ts";
+import type { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
+import type { Image } from "./system_image.ts";
+
+type Upgrade = Found<typeof MachineUpgrade>;
+
+const KEPT = 8;
+
+function pairsOf(upgrade: Upgrade): string[] {
+  return upgrade?.metadata.annotations[ANNOTATION_EARLIER_IMAGES]?.split(" ") ?? [];
+}
+
+/** The annotation with one more image; none while all had the number of their Talos. */
+export function rememberImage(upgrade: Upgrade, image: Image | undefined): Record<string, string> {
+  const own = image && image.version !== image.talos ? [`${image.version}=${image.talos}`] : [];
+  const pairs = [...new Set([...own, ...pairsOf(upgrade)])].slice(0, KEPT);
+  return pairs.length === 0 ? {} : { [ANNOTATION_EARLIER_IMAGES]: pairs.join(" ") };
+}
+
+/** The Talos inside the image of a version; the version itself where nothing else is known. */
+export function rememberedTalos(upgrade: Upgrade, version: string): string {
+  return pairsOf(upgrade).find((pair) => pair.startsWith(`${version}=`))?.split("=")[1] ?? version;
+}
