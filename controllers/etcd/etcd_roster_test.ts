@@ -2,6 +2,8 @@
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { startHarness } from "../../cosi/testing.ts";
+import { EtcdRecoveryStatusSpec_Phase as Recovery } from "../../proto/gen/batuta/recovery_pb.ts";
+import { EtcdRecoveryStatus } from "../../resources/backup/etcd_recovery_status.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
@@ -123,5 +125,13 @@ Deno.test("a machine without an identity is told from a member by its addresses"
 Deno.test("a learner that a machine of its name does not run is removed", async () => {
   await using audit = await startAudit("abc", "a b z+!");
   await audit.update(ClusterMachineIdentity, "c", { nodename: "z" });
+  strictEqual(await audit.after(301), "a b");
+});
+
+Deno.test("the audit removes nothing while etcd is being restored", async () => {
+  await using audit = await startAudit("ab", "a b z!");
+  await audit.create(EtcdRecoveryStatus, "c", { phase: Recovery.SAVING });
+  strictEqual(await audit.after(9999), "a b z!");
+  await audit.update(EtcdRecoveryStatus, "c", { phase: Recovery.ABANDONED });
   strictEqual(await audit.after(301), "a b");
 });

@@ -21,7 +21,10 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
 import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
-import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
+import {
+  isKubernetesUpgrading,
+  KubernetesRollout,
+} from "../../resources/kubernetes/kubernetes_rollout.ts";
 import {
   ANNOTATION_LAST_ISSUED,
   ANNOTATION_ROTATED_KUBERNETES,
@@ -191,7 +194,9 @@ function whyNotYet(
 ): string | undefined {
   if (facts.bootstrap?.spec.bootstrapped !== true) return "the cluster does not run yet";
   if (isTalosUpgrading(cluster, facts.talos)) return "the upgrade of Talos has to end first";
-  if (facts.rollout?.spec.step) return "the upgrade of Kubernetes has to end first";
+  if (isKubernetesUpgrading(facts.rollout?.spec)) {
+    return "the upgrade of Kubernetes has to end first";
+  }
   return recoveryLockOf(facts.recovery) ?? whyHeld(cluster, facts);
 }
 

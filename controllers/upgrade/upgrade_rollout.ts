@@ -14,6 +14,7 @@ import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstra
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
 import { KubernetesHealthCheckStatus } from "../../resources/kubernetes/kubernetes_health_check_status.ts";
+import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
 import {
   ANNOTATION_ADMITTED,
   ANNOTATION_CHECK_ROUND,
@@ -44,6 +45,7 @@ const INPUTS = {
   maintenance: one(ClusterMaintenance),
   rotation: one(ClusterSecretsRotationStatus),
   recovery: one(EtcdRecoveryStatus),
+  kubernetes: one(KubernetesRollout),
   checks: many(KubernetesHealthCheck, LABEL_CLUSTER),
   results: many(KubernetesHealthCheckStatus, LABEL_CLUSTER),
   peers: OTHER_TARGETS,
@@ -126,8 +128,16 @@ function planUpgradeRollout(
   };
 }
 
-function whyBusy({ bootstrap, rotation }: RolloutFacts): string {
+function whyBusy(
+  { bootstrap, rotation, kubernetes, machines, order, isReverting }: RolloutFacts,
+): string {
   if (bootstrap?.spec.bootstrapped !== true) return "etcd is not started yet";
+  // Its API server may be down after its slot is back. Its own new image may be what it lacks.
+  const isOtherChanging = machines.some((machine) =>
+    machine.metadata.id === kubernetes?.spec.step?.machine && hasEtcd(machine) &&
+    !order.next.includes(machine)
+  );
+  if (isOtherChanging && !isReverting) return "the upgrade of Kubernetes is at a control plane";
   return rotation?.spec.phase ? "the rotation of an authority has to end first" : "";
 }
 

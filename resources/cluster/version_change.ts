@@ -11,7 +11,7 @@ import type { Resource } from "../../cosi/resource.ts";
 import { talosMinor } from "../../lang/version.ts";
 import { MachineUpgradeSpec_Standing as Standing } from "../../proto/gen/batuta/upgrade_pb.ts";
 import type { ClusterSpec } from "../../proto/gen/omni/specs_pb.ts";
-import { KubernetesRollout } from "../kubernetes/kubernetes_rollout.ts";
+import { isKubernetesUpgrading, KubernetesRollout } from "../kubernetes/kubernetes_rollout.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../labels.ts";
 import { MachineUpgrade } from "../machine/machine_upgrade.ts";
 import { ClusterSecretsRotationStatus } from "../rotation/cluster_secrets_rotation_status.ts";
@@ -52,7 +52,7 @@ export function whyNoTalosChange(
   const controlPlanes = machines.filter(({ metadata }) =>
     LABEL_CONTROL_PLANE_ROLE in metadata.labels
   );
-  const isKubernetesMoving = context.find(KubernetesRollout, id)?.spec.step !== undefined;
+  const isKubernetesMoving = isKubernetesUpgrading(context.find(KubernetesRollout, id)?.spec);
   const running = new Set(machines.map(({ spec }) => spec.installed?.talos ?? ""));
   return [
     ...[...running].map((host) => whyNoTalosStep(host, talos)),

@@ -1,7 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+/** How far the upgrade of a cluster's Kubernetes is. @module */
+
 import { defineResource } from "../../cosi/resource.ts";
-import { KubernetesRolloutSpecSchema } from "../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
+import {
+  type KubernetesRolloutSpec,
+  KubernetesRolloutSpecSchema,
+} from "../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import { OF_CLUSTER } from "../rights.ts";
 
 /** Which versions of Kubernetes the machines are told; the ID is the cluster's name. */
@@ -13,3 +18,16 @@ export const KubernetesRollout = defineResource({
   rights: OF_CLUSTER,
   access: "readOnly",
 });
+
+/** Whether any machine has been told the target. */
+export function hasBegun({ components, target }: KubernetesRolloutSpec): boolean {
+  return Object.values(components).some(({ machines, version }) =>
+    [version, ...Object.values(machines)].includes(target)
+  );
+}
+
+/** Whether an upgrade gives way to no other work any more: in a step, or between two. */
+export function isKubernetesUpgrading(rollout: KubernetesRolloutSpec | undefined): boolean {
+  if (rollout === undefined) return false;
+  return rollout.step !== undefined || rollout.version !== rollout.target && hasBegun(rollout);
+}

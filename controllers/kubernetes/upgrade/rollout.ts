@@ -16,6 +16,10 @@ import {
   KubernetesRolloutSpec_PreparationSchema as PreparationSchema,
   KubernetesRolloutSpecSchema as RolloutSchema,
 } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
+import {
+  EtcdRecoveryStatus,
+  recoveryLockOf,
+} from "../../../resources/backup/etcd_recovery_status.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
@@ -46,6 +50,7 @@ const INPUTS = {
   maintenance: one(ClusterMaintenance),
   talos: one(TalosUpgradeStatus),
   rotation: one(ClusterSecretsRotationStatus),
+  recovery: one(EtcdRecoveryStatus),
   pullRequest: one(ImagePullRequest),
   pullStatus: one(ImagePullStatus),
 };
@@ -138,7 +143,8 @@ function planKubernetesRollout(
     members,
     blindness,
     nowMs,
-    hold: clusterLockOf(cluster.metadata) ?? findHold(facts.maintenance?.spec, nowMs)?.reason,
+    hold: clusterLockOf(cluster.metadata) ?? recoveryLockOf(facts.recovery) ??
+      findHold(facts.maintenance?.spec, nowMs)?.reason,
     rival: rivalOf(cluster, facts),
     pulled: pulledOf(facts),
   });

@@ -18,6 +18,7 @@ import {
   KubernetesRolloutSpecSchema as RolloutSchema,
 } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import type { ImagePullStatusSpec } from "../../../proto/gen/omni/specs_pb.ts";
+import { hasBegun } from "../../../resources/kubernetes/kubernetes_rollout.ts";
 import { whyNoKubernetesStep } from "../../../resources/talos/compatibility.ts";
 import { COMPONENTS } from "../../../talos/config/kubernetes_components.ts";
 import { listedNames } from "../../cluster/listed.ts";
@@ -31,7 +32,7 @@ export interface RolloutFacts {
   readonly members: readonly Member[];
   /** Why the cluster cannot be seen. */
   readonly blindness: string | undefined;
-  /** Why no step begins: a lock, a pause, a window. */
+  /** Why no step begins: a lock, a restore, a pause, a window. */
   readonly hold: string | undefined;
   /** Why no upgrade begins: other work on the cluster. */
   readonly rival: string | undefined;
@@ -200,10 +201,7 @@ function prepare(
 ): Progress | undefined {
   const { preparation } = rollout;
   const present = new Set(members.flatMap((member) => member.absence ? [] : member.id));
-  const hasBegun = Object.values(rollout.components).some(({ machines, version }) =>
-    [version, ...Object.values(machines)].includes(rollout.target)
-  );
-  if (rival !== undefined && !hasBegun) return { activity: "waiting", reason: rival };
+  if (rival !== undefined && !hasBegun(rollout)) return { activity: "waiting", reason: rival };
   if (preparation?.problems.length) {
     const failure = { activity: "pre-checks", error: preparation.problems.join("; ") };
     return nowMs - preparation.checkedMs < CHECK_AGAIN_MS

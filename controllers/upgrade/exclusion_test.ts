@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// What keeps upgrades and rotations from beginning, and that they begin once it is gone.
+
+import { match, ok, strictEqual } from "node:assert/strict";
+import type { Controller } from "../../cosi/controller.ts";
+import type { ResourceType } from "../../cosi/resource.ts";
+import { type Harness, type SpecInit, startHarness } from "../../cosi/testing.ts";
+import { EtcdRecoveryStatusSpec_Phase as Recovery } from "../../proto/gen/batuta/recovery_pb.ts";
+import { MachineUpgradeSpec_Standing as Standing } from "../../proto/gen/batuta/upgrade_pb.ts";
+import { systemClock } from "../../base/clock.ts";
+import { EtcdRecoveryStatus } from "../../resources/backup/etcd_recovery_status.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
+import {
+  ANNOTATION_ADMITTED,
+  ANNOTATION_HELD_BY,
+  ANNOTATION_ROTATED_TALOS,
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+} from "../../resources/labels.ts";
+import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
+import { RotateTalosCA } from "../../resources/rotation/rotate_talos_ca.ts";
+import { SecretRotation } from "../../resources/rotation/secret_rotation.ts";
+import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
+import { UpgradeRollout } from "../../resources/talos/upgrade_rollout.ts";
+import { clusterSecretsController } from "../cluster/cluster_secrets.ts";
+import { kubernetesRolloutController } from "../kubernetes/upgrade/rollout.ts";
+import { clusterSecretsRotationStatusController } from "../rotation/cluster_secrets_rotation_status.ts";
+import { secretRotationController } from "../rotation/secret_rotation.ts";
+import { upgradeRolloutController } from "./upgrade_rollout.ts";
+
+const labels = { [LABEL_CLUSTER]: "c", [LABEL_CONTROL_PLANE_ROLE]: "" };
+const clock = systemClock;
+const unasked = () => Promise.reject(new Error("There are no machines"));
+
+function rival<T extends ResourceType>(name: string, type: T, spec: SpecInit<T>, words: RegExp) {
+  return { name, type, words, begin: (harness: Harness) => harness.create(type, "c", spec) };
+}
+
+const HALF_WAY = {
+  version: "1.34.1",
+  target: "1.35.0",
+  components: { "kube-apiserver": { version: "1.34.1", machines: { b: "1.35.0" } } },
+};
+const RESTORE = rival("a restore", EtcdRecoveryStatus, { phase: Recovery.SAVING }, /restored/);
+const PAUSE = rival("a pause", ClusterMaintenance, { pause: {} }, /paused/);
+const WINDOW = rival("its window", ClusterMaintenance, {
+  windows: [{ cron: "0 0 29 2 *", duration: "1m" }],
+}, /window/);
+const ROTATION = rival("a rotation", ClusterSecretsRotationStatus, { phase: 1 }, /rotation/);
+const TALOS = rival("Talos", TalosUpgradeStatus, { lastUpgradeVersion: "1.12.0" }, /of Talos/);
+const STEP = rival("a step of Kubernetes", KubernetesRollout, {
+  ...HALF_WAY,
+  step: { machine: "b" },
+}, /of Kubernetes/);
+const GAP = rival("Kubernetes between two steps", KubernetesRollout, HALF_WAY, /of Kubernetes/);
+
+async function start(...controllers: [Controller, ...Controller[]]): Promise<Harness> {
+  const harness = startHarness(...controllers);
+  await harness.create(ClusterConfigVersion, "c", { version: "v1.6" });
+  await harness.create(ClusterBootstrapStatus, "c", { bootstrapped: true });
+  return harness;
+}
+
+function createCluster(harness: Harness): Promise<void> {
+  return harness.create(Cluster, "c", { talosVersion: "1.13.0", kubernetesVersion: "1.35.0" });
+}
+
+for (const { name, type, words, begin } of [RESTORE, PAUSE, WINDOW, ROTATION, STEP]) {
+  Deno.test(`an upgrade of Talos waits for ${name}`, async () => {
+    await using harness = await start(
+      upgradeRolloutController({ clock, talos: { etcdStatus: unasked } }),
+    );
+    const marks = async () => {
+      await harness.settled();
+      return (await harness.find(UpgradeRollout, "c"))?.metadata.annotations ?? {};
+    };
+    for (const id of "abc") {
+      await harness.create(MachineUpgrade, id, {
+        standing: Standing.DUE,
+        target: { version: "1.13.0" },
+      }, { labels });
+    }
+    await begin(harness);
+    await createCluster(harness);
+    strictEqual((await marks())[ANNOTATION_ADMITTED], "");
+    match((await marks())[ANNOTATION_HELD_BY] ?? "", words);
+    await harness.destroy(type, "c");
+    strictEqual((await marks())[ANNOTATION_ADMITTED], "a/0/1.13.0");
+  });
+}
+
+for (const { name, type, words, begin } of [RESTORE, PAUSE, WINDOW, ROTATION, TALOS]) {
+  Deno.test(`an upgrade of Kubernetes waits for ${name}`, async () => {
+    await using harness = await start(kubernetesRolloutController({
+      clock,
+      watches: { look: () => ({ nodes: [], pods: [] }) },
+      kubernetes: { list: unasked },
+    }));
+    await harness.create(ClusterMachine, "a", { kubernetesVersion: "1.34.1" }, { labels });
+    await begin(harness);
+    await createCluster(harness);
+    await harness.settled();
+    await harness.update(KubernetesRollout, "c", {
+      version: "1.34.1",
+      target: "1.35.0",
+      preparation: {},
+    });
+    await harness.restart();
+    await harness.settled();
+    match((await harness.find(KubernetesRollout, "c"))?.spec.reason ?? "", words);
+    await harness.destroy(type, "c");
+    // The last thing that is asked before a step.
+    await harness.eventually(
+      KubernetesRollout,
+      "c",
+      ({ spec }) => match(spec.reason, /a is leaving/),
+    );
+  });
+}
+
+for (const { name, type, words, begin } of [RESTORE, PAUSE, WINDOW, TALOS, STEP, GAP]) {
+  Deno.test(`a rotation waits for ${name}`, async () => {
+    await using harness = await start(
+      clusterSecretsController({ clock }),
+      clusterSecretsRotationStatusController(),
+      secretRotationController({
+        clock,
+        visit: unasked,
+        kubernetes: { health: unasked },
+        teardown: { tearDown: unasked },
+      }),
+    );
+    await begin(harness);
+    await createCluster(harness);
+    await harness.settled();
+    await harness.create(RotateTalosCA, "c", {});
+    await harness.settled();
+    const shown = await harness.find(ClusterSecretsRotationStatus, "c");
+    strictEqual(shown?.spec.phase, 0);
+    match(shown.spec.step, words);
+    await harness.destroy(type, "c");
+    await harness.eventually(
+      SecretRotation,
+      "c",
+      ({ metadata }) => ok(ANNOTATION_ROTATED_TALOS in metadata.annotations),
+    );
+  });
+}
