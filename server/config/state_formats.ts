@@ -11,8 +11,20 @@ const CHANGES: Readonly<Record<number, readonly string[]>> = {
   2: [
     "Clusters, machine sets and machines get further statuses, and finalizers that only this " +
     "release takes off again.",
-    "What was stored and not acted on takes effect: backup schedules, extensions, kernel " +
-    "arguments, manifests, and classes that make machines on demand.",
+    "Machines of clusters keep their Talos and Kubernetes, and stored requests for a rotation " +
+    "are ignored. Images change only with the next change of a version, of extensions or of " +
+    "kernel arguments.",
+    "A machine set with a class that has too few machines takes free ones and installs Talos on " +
+    "their disks. The nodes of such sets lose their owner, so that users can lock and delete them.",
+    "Providers are asked for the machines of stored MachineRequestSets. A machine in no cluster " +
+    "whose MachineRequest is gone is forgotten.",
+    "Static providers are told of their machines, and wipe those that a stored " +
+    "InfraMachineConfig accepts, as soon as they are in no cluster.",
+    "What was stored and not acted on takes effect: manifest groups are applied, and health checks " +
+    "hold upgrades. Backups are made if there is a store. Clusters with the workload proxy " +
+    "get a DaemonSet that exposes their services.",
+    "Members of etcd and silent nodes of Kubernetes that no machine of their cluster stands " +
+    "behind are removed, unless the cluster is locked.",
   ],
 };
 

@@ -16,8 +16,13 @@ import { openState } from "../../cosi/state/core.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { openKvStore } from "../../cosi/store/kv/store.ts";
 import { openSqliteStore } from "../../cosi/store/sqlite/store.ts";
+import { findResources } from "../../cosi/typed.ts";
 import { openMachineStore } from "../../link/machine_store.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
+import { isPending, MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { createYamlSpecOf } from "../../server/api/yaml.ts";
 import { startServerProcess } from "./server_process.ts";
 
@@ -111,6 +116,19 @@ async function checkMachineStore(path: string, machines: readonly string[]): Pro
   ok(count > 0, "kernel logs are there");
 }
 
+async function checkNoUpgrade(state: State): Promise<void> {
+  const [machines, clusters] = [await state.list(ClusterMachine), await state.list(Cluster)];
+  ok(machines.length > 0);
+  for (const endMs = Date.now() + 60_000;; await systemClock.sleep(50)) {
+    const upgrades = await findResources(state, MachineUpgrade);
+    const rollouts = await findResources(state, KubernetesRollout);
+    deepStrictEqual(upgrades.filter(({ spec }) => isPending(spec)), []);
+    deepStrictEqual(rollouts.filter(({ spec }) => spec.version !== spec.target), []);
+    if (upgrades.length === machines.length && rollouts.length === clusters.length) return;
+    ok(Date.now() < endMs, "every machine and every cluster is judged");
+  }
+}
+
 const found = findStates();
 
 Deno.test({
@@ -155,6 +173,7 @@ for (const stored of found) {
       const shown = specsOf(await showAll(server.state, type));
       strictEqual(shown.join(), specsOf(expected.get(type) ?? "").join(), type);
     }
+    await checkNoUpgrade(server.state);
     ok(server.logLines.some((line) => line.includes("state backed up before its upgrade")));
     const { stdout } = await new Deno.Command(Deno.execPath(), {
       args: ["run", "-A", "main.ts", "state", "changes", "--config", server.configPath],
