@@ -103,8 +103,8 @@ function planInfraMachine(
   const obstacle = isKept ? undefined : findObstacle(metadata.id, facts, isUnanswered);
   const isTaken = isKept || obstacle === undefined && node?.metadata.phase === "running";
   const uses = BigInt(current?.spec.wipeId || 0) + (isReleased ? 1n : 0n);
+  const acceptanceStatus = acceptanceOf(facts);
   const {
-    acceptanceStatus = Acceptance.PENDING,
     extraKernelArgs = "",
     requestedRebootId = "",
     cordoned = false,
@@ -144,6 +144,13 @@ function planInfraMachine(
       ? {}
       : { waiting: obstacle }),
   };
+}
+
+/** An acceptance wipes, and an earlier release stored one also for a member of a cluster. */
+function acceptanceOf({ config, current, member }: Facts): Acceptance {
+  const wish = config?.spec.acceptanceStatus ?? Acceptance.PENDING;
+  const isNew = wish === Acceptance.ACCEPTED && current?.spec.acceptanceStatus !== wish;
+  return isNew && member !== undefined ? Acceptance.PENDING : wish;
 }
 
 /** Why no cluster may take the machine. */

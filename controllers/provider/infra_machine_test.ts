@@ -88,3 +88,17 @@ Deno.test("a configuration that is written anew without the last restart asks fo
   await harness.update(InfraMachineConfig, "m", { ...ACCEPTED, requestedRebootId: "second" });
   strictEqual((await told(harness)).requestedRebootId, "second");
 });
+
+Deno.test("an acceptance that an earlier release only stored wipes no member of a cluster", async () => {
+  await using harness = await start();
+  await take(harness, "a");
+  await harness.create(ClusterMachine, "m", {}, { labels: { [LABEL_CLUSTER]: "a" } });
+  await harness.create(InfraMachineConfig, "m", ACCEPTED);
+  strictEqual(
+    (await told(harness)).acceptanceStatus,
+    InfraMachineConfigSpec_AcceptanceStatus.PENDING,
+  );
+  await harness.destroy(MachineSetNode, "m");
+  await harness.destroy(ClusterMachine, "m");
+  strictEqual((await told(harness)).acceptanceStatus, ACCEPTED.acceptanceStatus);
+});
