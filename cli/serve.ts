@@ -32,11 +32,9 @@ export function serveCommand(): Command {
 }
 
 async function serve({ config: path, checkConfig }: ServeOptions): Promise<number> {
-  if (!checkConfig) {
-    restartWith(SERVER_ENVIRONMENT);
-    keepFreeingMemory();
-  }
+  if (!checkConfig) restartWith(SERVER_ENVIRONMENT);
   const config = await readConfig(path);
+  if (!checkConfig) keepFreeingMemory();
   keepPermissions(permissionsToServe(config));
   if (checkConfig) return 0;
   const { createLogger } = await import("../base/log.ts");
