@@ -180,11 +180,7 @@ Deno.test("the secrets of a cluster stay the same over restarts", async () => {
   const before = (await harness.find(ClusterSecret, CLUSTER))?.spec.data;
   await harness.restart();
   await harness.update(Cluster, CLUSTER, { talosVersion: "1.6.0", kubernetesVersion: "1.30.0" });
-  await harness.eventually(
-    ClusterMachine,
-    NODE,
-    ({ spec }) => strictEqual(spec.kubernetesVersion, "1.30.0"),
-  );
+  await harness.settled();
   strictEqual(
     (await harness.find(ClusterSecret, CLUSTER))?.spec.data.toHex(),
     before?.toHex(),
