@@ -7,6 +7,7 @@
  * @module
  */
 
+import { setInterval } from "node:timers";
 import { openCLibrary } from "../base/c_library.ts";
 import { codeOf } from "../base/errors.ts";
 
@@ -18,7 +19,7 @@ export function keepFreeingMemory(): void {
     const { symbols } = openCLibrary({
       malloc_trim: { parameters: ["usize"], result: "i32", nonblocking: true },
     });
-    Deno.unrefTimer(Number(setInterval(() => void symbols.malloc_trim(0n), EVERY_MS)));
+    setInterval(() => void symbols.malloc_trim(0n), EVERY_MS).unref();
   } catch (error) {
     if (codeOf(error) !== "unsupported") throw error;
   }
