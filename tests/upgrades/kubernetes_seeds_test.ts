@@ -10,3 +10,7 @@ Deno.test("Kubernetes keeps its skew and comes to an end, whatever fails and whe
     deepStrictEqual(problems, [], `replay: deno task simulate kubernetes --seed ${seed}`);
   }
 });
+
+Deno.test("a control plane that joins during a revert to another patch keeps the skew", async () => {
+  deepStrictEqual((await simulateKubernetesUpgrade(1761784261)).problems, []);
+});

@@ -231,8 +231,13 @@ function prepare(
 
 /** Machines that join get the target for each part that all others have it for. */
 function moveDefaults(rollout: Rollout, moves: readonly Move[], members: readonly Member[]): void {
+  const isAhead = (version = ""): boolean => minorOf(version) > minorOf(rollout.target);
   for (const component of COMPONENTS) {
-    if (moves.some((move) => move.component === component)) continue;
+    const left = moves.filter((move) => move.component === component);
+    // A later minor version goes with the last machine that has it: the API servers go down next.
+    const isOver = isAhead(rollout.components[component]?.version) &&
+      !left.some(({ from }) => isAhead(from));
+    if (left.length > 0 && !isOver) continue;
     const behind = members.filter(({ isControlPlane }) =>
       componentsOf(isControlPlane).includes(component)
     )
