@@ -241,7 +241,8 @@ Deno.test({
       deepStrictEqual(ids.sort(), [...stored, "later"].sort());
       await again.close();
     } finally {
-      await new Deno.Command("umount", { args: [directory] }).output();
+      // A process that another test is just starting holds our files for a moment.
+      await new Deno.Command("umount", { args: ["--lazy", directory] }).output();
       await Deno.remove(directory, { recursive: true });
     }
   },
