@@ -123,7 +123,7 @@ export async function startBackupSite(
       let result: [number, string] | undefined;
       void ctl(server, "cluster", verb, CLUSTER, ...args).then((ended) => result = ended);
       await until(`ctl cluster ${verb} ends`, () => result !== undefined);
-      strictEqual(result?.[0], code, result?.[1]);
+      strictEqual(result?.[0], code, result?.[1] ?? "");
       return result?.[1] ?? "";
     },
     kill: async () => {
