@@ -116,6 +116,9 @@ async function gatherReady(
     if (!(isKept || isReadyForBootstrap(controlPlane)) || !reached.has(controlPlane.metadata.id)) {
       continue;
     }
+    // Its status may lag behind a removal that has found no etcd, and is about to wipe it.
+    const member = await reader.find(ClusterMachine, controlPlane.metadata.id);
+    if (member?.metadata.phase === "tearingDown") continue;
     const machine = await reader.find(Machine, controlPlane.metadata.id);
     if (machine !== undefined) ready.push(await findTarget(machine, reader));
   }

@@ -21,3 +21,7 @@ Deno.test("a seed of clusters replays", async () => {
     deepStrictEqual(await simulateClusters(seed), await simulateClusters(seed));
   }
 });
+
+Deno.test("etcd is not started on a machine that is about to be wiped", async () => {
+  deepStrictEqual((await simulateClusters(285824400)).problems, []);
+});
