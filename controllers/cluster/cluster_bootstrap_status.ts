@@ -163,7 +163,7 @@ function isReadyForBootstrap({ spec }: Resource<typeof ClusterMachineStatus>): b
 /** Decides whether etcd must be started, and where. */
 export function planClusterBootstrapStatus(
   cluster: Resource<typeof Cluster>,
-  { current, machines, ready, backup }: BootstrapFacts,
+  { current, machines, ready, backup, controlPlanes: statuses }: BootstrapFacts,
 ): Plan<typeof ClusterBootstrapStatus, Bootstrap> {
   const release = planRelease(cluster, machines.length);
   if (release !== undefined) return release;
@@ -176,6 +176,13 @@ export function planClusterBootstrapStatus(
     return writtenFor(controlPlanes, { bootstrapped: true });
   }
   if (controlPlanes.length === 0) return wait("the cluster has no control plane");
+  // The answer to the start may be lost with its machine; no other is ready before it has joined.
+  const hasJoined = statuses.some(({ metadata: { id }, spec }) =>
+    spec.ready && spec.stage === Stage.RUNNING && controlPlanes.includes(id) && !before.includes(id)
+  );
+  if (before.length > 0 && backup === undefined && hasJoined) {
+    return writtenFor(controlPlanes, { bootstrapped: true });
+  }
   const [chosen] = holders;
   if (chosen === undefined) {
     const [first] = ready;

@@ -25,3 +25,7 @@ Deno.test("a seed of clusters replays", async () => {
 Deno.test("etcd is not started on a machine that is about to be wiped", async () => {
   deepStrictEqual((await simulateClusters(285824400)).problems, []);
 });
+
+Deno.test("an etcd that others have joined counts as started, though its starter is lost", async () => {
+  deepStrictEqual((await simulateClusters(1180083141)).problems, []);
+});
