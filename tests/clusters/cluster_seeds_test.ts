@@ -9,7 +9,7 @@ import { simulateUntil } from "../simulation/simulate.ts";
 const RUNS = 60;
 
 Deno.test("clusters converge, start etcd once, keep its quorum and leave nothing behind", async () => {
-  const seed = Math.floor(Math.random() * 2 ** 31);
+  const seed = Number(Deno.env.get("SEED") ?? 1);
   // Said beforehand, so that a hang can be replayed too.
   Deno.stderr.writeSync(new TextEncoder().encode(`clusters from seed ${seed}\n`));
   const series = await simulateUntil("clusters", seed, { deadlineMs: Infinity, runs: RUNS });

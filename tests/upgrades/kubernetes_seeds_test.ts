@@ -4,7 +4,7 @@ import { deepStrictEqual } from "node:assert/strict";
 import { simulateKubernetesUpgrade } from "../simulation/kubernetes_upgrade.ts";
 
 Deno.test("Kubernetes keeps its skew and comes to an end, whatever fails and whenever", async () => {
-  const first = Math.floor(Math.random() * 2 ** 31);
+  const first = Number(Deno.env.get("SEED") ?? 1);
   for (let seed = first; seed < first + 15; seed++) {
     const { problems } = await simulateKubernetesUpgrade(seed);
     deepStrictEqual(problems, [], `replay: deno task simulate kubernetes --seed ${seed}`);

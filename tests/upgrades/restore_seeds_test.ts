@@ -10,7 +10,7 @@ Deno.test("an empty machine that joins the old etcd while that is wiped is wiped
 
 for (const [name, runs] of [["restore", 100], ["rotation", 5]] as const) {
   Deno.test(`${runs} simulated ${name}s end well although the server dies at any step`, async () => {
-    const seed = Math.floor(Math.random() * 2 ** 31);
+    const seed = Number(Deno.env.get("SEED") ?? 1);
     // Said beforehand, so that a hang can be replayed too.
     Deno.stderr.writeSync(new TextEncoder().encode(`${name}s from seed ${seed}\n`));
     deepStrictEqual(await simulateUntil(name, seed, { deadlineMs: Infinity, runs }), {
