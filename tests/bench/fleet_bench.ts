@@ -27,7 +27,7 @@ import { type LineProcess, startProgram } from "./line_process.ts";
 const SIZES = sized(["100", "1000+4000+5000"], ["20"]);
 
 /** The usual sizes end after this time, in ms; what was measured until then counts. */
-const USUAL_MS = 345_000;
+const USUAL_MS = 450_000;
 
 /** Machines of one process, whose heap has to hold them. */
 const MACHINES_OF_A_PROCESS = 2_500;
