@@ -177,13 +177,13 @@ Deno.test("a node of a cluster that is being removed takes no machine", async ()
 Deno.test("the secrets of a cluster stay the same over restarts", async () => {
   await using harness = startClusterHarness();
   await createCluster(harness);
-  const before = (await harness.find(ClusterSecret, CLUSTER))?.spec.data;
+  const before = (await harness.eventually(ClusterSecret, CLUSTER)).spec.data;
   await harness.restart();
   await harness.update(Cluster, CLUSTER, { talosVersion: "1.6.0", kubernetesVersion: "1.30.0" });
   await harness.settled();
   strictEqual(
     (await harness.find(ClusterSecret, CLUSTER))?.spec.data.toHex(),
-    before?.toHex(),
+    before.toHex(),
   );
 });
 
