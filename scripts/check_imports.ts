@@ -14,7 +14,15 @@
 
 import { findCircles, findWrongRooms } from "./check_imports_rooms.ts";
 import { type Edge, readEdges } from "./module_graph.ts";
-import { type Finding, isGenerated, isTest, listFiles, reportFindings, ROOT } from "./tree.ts";
+import {
+  type Finding,
+  isGenerated,
+  isModule,
+  isTest,
+  listFiles,
+  reportFindings,
+  ROOT,
+} from "./tree.ts";
 
 /** What a folder may import besides itself: path prefixes, or exact files. */
 interface Rule {
@@ -103,10 +111,26 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
       "soulstack/keeper/",
     ],
   }],
+  ["ui/", {
+    any: [
+      "base/",
+      "lang/",
+      "cosi/resource.ts",
+      "cosi/typed.ts",
+      "cosi/lookup.ts",
+      "cosi/state/",
+      "rpc/grpc/status.ts",
+      "access/rights/policy.ts",
+      "access/rights/glob.ts",
+      "resources/",
+      "proto/gen/",
+      "talos/config/",
+    ],
+  }],
   // The entry point picks a subcommand or a worker by name and loads nothing else.
   ["main.ts", { any: ["base/"], dynamic: ALL }],
   ["scripts/", { any: ALL }],
-  ["tests/", { any: [...ALL, "scripts/"] }],
+  ["tests/", { any: [...ALL, "scripts/", "ui/"] }],
 ];
 
 /** What tests beside the code may import in addition to their folder's row. */
@@ -118,7 +142,12 @@ const TEST_ADDITIONS: readonly (readonly [from: string, targets: readonly string
 ];
 
 /** Packages that exist for tests alone: peers to test against, never part of the program. */
-const TEST_PACKAGES = ["npm:@grpc/grpc-js", "npm:oidc-provider", "npm:playwright-core"];
+const TEST_PACKAGES = [
+  "npm:@grpc/grpc-js",
+  "npm:axe-core",
+  "npm:oidc-provider",
+  "npm:playwright-core",
+];
 
 /** What reads sources, expressions and templates. */
 const EVALUATING = /^(?:soulstack\/destiny\/(?!modules\/)|lang\/(?:cel|template)\/)/;
@@ -191,6 +220,7 @@ export function findForbiddenEdges(edges: readonly Edge[]): Finding[] {
 function packageViolationOf({ from, to }: Edge): string | undefined {
   if (!/^(npm|node):/.test(to)) return `"${to}": only npm packages and node modules are imported`;
   if (isTest(from) || from.startsWith("scripts/")) return undefined;
+  if (from.startsWith("ui/") && to.startsWith("node:")) return `a browser has no "${to}"`;
   const name = TEST_PACKAGES.find((name) => to === name || to.startsWith(`${name}@`));
   return name === undefined ? undefined : `"${name}" is a package for tests only`;
 }
@@ -198,7 +228,7 @@ function packageViolationOf({ from, to }: Edge): string | undefined {
 /** Finds sources that lie deeper than the layout allows. */
 export function findDeepFolders(files: readonly string[]): Finding[] {
   return files
-    .filter((file) => file.endsWith(".ts") && !isGenerated(file))
+    .filter((file) => isModule(file) && !isGenerated(file))
     .filter((file) => file.split("/").length - 1 > MAX_FOLDERS)
     .map((file) => ({ file, message: `lies more than ${MAX_FOLDERS} folders deep` }));
 }
@@ -221,7 +251,7 @@ export function findBarrels(sources: ReadonlyMap<string, string>): Finding[] {
 
 /** Runs every check of this module over a repository. */
 export async function checkImports(root: string): Promise<Finding[]> {
-  const files = listFiles(root).filter((file) => file.endsWith(".ts"));
+  const files = listFiles(root).filter(isModule);
   const sources = new Map(
     files.map((file) => [file, Deno.readTextFileSync(`${root}/${file}`)] as const),
   );

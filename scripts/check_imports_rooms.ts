@@ -78,13 +78,14 @@ const ROOMS: Readonly<Record<string, Floors>> = {
   ],
   "soulstack/soul/": [["host/"], ["archive/", "backends/"], ["modules/"], [LOOSE], ["daemon/"]],
   "access/": [["signature/"], ["accounts/"], ["rights/"], ["audit/"], ["sign_in/"], ["issuer/"]],
+  "ui/": [["core/"], ["app/", "headlamp/"]],
   "talos/": [["config/"], [LOOSE]],
   "cli/": [[LOOSE], ["ctl/", "soul/", "config/"], ["soulctl/"], ["lab/", "keeper/"], [
     "program.ts",
   ]],
   "server/": [
     ["config/"],
-    ["compression/", "seed/"],
+    ["compression/", "seed/", "ui/"],
     ["join/"],
     ["mirror/", "providers/", "api/"],
     ["proxy/", "support/"],

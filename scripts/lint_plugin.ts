@@ -48,6 +48,9 @@ const SIDE_EFFECT_PACKAGES = ["reflect-metadata"];
 /** The most lines of a function, without those of the functions inside it. */
 const MAX_FUNCTION_LINES = 70;
 
+/** Markup takes a line for each attribute. */
+const MAX_COMPONENT_LINES = 110;
+
 function pathOf(context: Context): string {
   return relative(ROOT, context.filename);
 }
@@ -120,6 +123,7 @@ function noSideEffectImport(context: Context): Visitor {
     ImportDeclaration(node) {
       const text = context.sourceCode.getText(node);
       if (!/^import\s*["']/.test(text)) return;
+      if (node.source.value.endsWith(".css")) return;
       if (SIDE_EFFECT_PACKAGES.includes(node.source.value)) return;
       context.report({ node, message: "Import names: a module has no effect by being loaded" });
     },
@@ -128,7 +132,7 @@ function noSideEffectImport(context: Context): Visitor {
 
 /** Files are snake_case, named after what they define; resources have the names of the contract. */
 function fileName(context: Context): Visitor {
-  const name = basename(context.filename).replace(/\.[jt]s$/, "");
+  const name = basename(context.filename).replace(/\.[jt]sx?$/, "");
   const words = pathOf(context).startsWith("resources/") ? [] : EMPTY_WORDS;
   return {
     Program() {
@@ -251,6 +255,7 @@ type FunctionNode =
 /** Functions fit a screen; what their inner functions take does not count. Tests are tables. */
 function functionLength(context: Context): Visitor {
   if (isTest(pathOf(context))) return {};
+  const most = context.filename.endsWith(".tsx") ? MAX_COMPONENT_LINES : MAX_FUNCTION_LINES;
   const open: { readonly node: FunctionNode; inner: number }[] = [];
   const { text } = context.sourceCode;
   const enter = (node: FunctionNode): void => void open.push({ node, inner: 0 });
@@ -261,10 +266,10 @@ function functionLength(context: Context): Visitor {
     // The line a function starts on and the one it ends on belong to what holds it.
     if (outer !== undefined) outer.inner += Math.max(0, lines - 2);
     const own = lines - inner;
-    if (own <= MAX_FUNCTION_LINES) return;
+    if (own <= most) return;
     context.report({
       node,
-      message: `Function of ${own} lines, the most is ${MAX_FUNCTION_LINES}`,
+      message: `Function of ${own} lines, the most is ${most}`,
     });
   };
   return {

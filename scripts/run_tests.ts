@@ -13,6 +13,7 @@
  * - `--durability` runs the tests that kill, replace and restore servers;
  * - `--hosts` runs the modules of the agent in containers, as root;
  * - `--install` runs those that install the program on this machine;
+ * - `--ui` runs the web interface in a browser;
  * - `--upgrades` runs the tests that upgrade, back up and restore clusters;
  * - `--count-skipped` adds `, N skipped` to the last line;
  * - `--slow` lists the slowest tests.
@@ -37,6 +38,7 @@ const APART = {
   "--install": "tests/install/",
   "--providers": "tests/providers/",
   "--keeper": "tests/keeper/",
+  "--ui": "tests/ui/",
   "--upgrades": "tests/upgrades/",
 } as const;
 

@@ -11,6 +11,7 @@ import { type Edge, readEdges } from "./module_graph.ts";
 import {
   type Finding,
   isGenerated,
+  isModule,
   isTest,
   listFiles,
   readFiles,
@@ -26,6 +27,9 @@ const LONG_FILES: ReadonlyMap<string, string> = new Map<string, string>([]);
 
 /** Modules whose exports are the words of a contract, declared in full whether used or not. */
 const VOCABULARIES: readonly string[] = ["resources/labels.ts"];
+
+/** Where the program, the page and the plug-in begin, and what the plug-in's build puts in. */
+const ENTRIES = /^(?:main\.ts|ui\/\w+\/main\.tsx|ui\/headlamp\/host\/.*)$/;
 
 const AGPL = "SPDX-License-Identifier: AGPL-3.0-or-later";
 const MPL = "SPDX-License-Identifier: MPL-2.0";
@@ -53,7 +57,7 @@ export function findLongFiles(
 ): Finding[] {
   const findings: Finding[] = [];
   for (const [file, text] of sources) {
-    if (!file.endsWith(".ts") || isGenerated(file)) continue;
+    if (!isModule(file) && !file.endsWith(".css") || isGenerated(file)) continue;
     const lines = text.split("\n").length - 1;
     if (lines > MAX_LINES && !exceptions.has(file)) {
       findings.push({ file, message: `has ${lines} lines, the most is ${MAX_LINES}: split it` });
@@ -69,7 +73,7 @@ export function findLongFiles(
 export function findMissingLicenses(sources: ReadonlyMap<string, string>): Finding[] {
   const findings: Finding[] = [];
   for (const [file, text] of sources) {
-    if (!/\.(?:ts|go|proto|sh)$/.test(file) && !text.startsWith("#!")) continue;
+    if (!/\.(?:tsx?|css|go|proto|sh)$/.test(file) && !text.startsWith("#!")) continue;
     const head = text.split("\n", text.startsWith("#!") ? 2 : 1).join("\n");
     const license = file.startsWith("proto/") ? MPL : AGPL;
     if (!head.includes(license)) {
@@ -138,7 +142,7 @@ export function findDeadLinks(
         if (!exists(join(dirname(file), target.replace(/#.*/, "")))) report(target);
       }
       // A file of ours named in the text: its first folder exists, so the rest has to.
-      for (const [, name] of line.matchAll(/`([\w.-]+(?:\/[\w.-]+)+\.(?:ts|md|proto|json))`/g)) {
+      for (const [, name] of line.matchAll(/`([\w.-]+(?:\/[\w.-]+)+\.(?:tsx?|md|proto|json))`/g)) {
         if (name === undefined || !folders.has(name.slice(0, name.indexOf("/")))) continue;
         if (!exists(name)) report(name);
       }
@@ -151,7 +155,7 @@ export function findDeadLinks(
 function urlEdges(sources: ReadonlyMap<string, string>): [from: string, to: string][] {
   const edges: [string, string][] = [];
   for (const [file, text] of sources) {
-    if (!file.endsWith(".ts")) continue;
+    if (!isModule(file)) continue;
     for (const [, target] of text.matchAll(/new URL\(\s*"(\.[^"]+\.ts)",\s*import\.meta\.url/g)) {
       if (target !== undefined) edges.push([file, join(dirname(file), target)]);
     }
@@ -181,9 +185,11 @@ export function findDeadExports(
   }
   const findings: Finding[] = [];
   for (const [file, text] of sources) {
-    if (!file.endsWith(".ts") || isGenerated(file) || isTestSupport(file)) continue;
+    if (!isModule(file) || isGenerated(file) || isTestSupport(file)) continue;
     // The linter loads its plugin itself.
-    if (file === "scripts/lint_plugin.ts" || VOCABULARIES.includes(file)) continue;
+    if (file === "scripts/lint_plugin.ts" || ENTRIES.test(file) || VOCABULARIES.includes(file)) {
+      continue;
+    }
     const declarations =
       /^export (?:declare )?(?:async )?(?:function\*?|const|class|interface|type) (\w+)/gm;
     for (const [, name] of text.matchAll(declarations)) {
@@ -206,14 +212,14 @@ export function findDeadModules(
   sources: ReadonlyMap<string, string>,
   edges: readonly Pick<Edge, "from" | "to">[],
 ): Finding[] {
-  const modules = [...sources.keys()].filter((file) => file.endsWith(".ts") && !isGenerated(file));
+  const modules = [...sources.keys()].filter((file) => isModule(file) && !isGenerated(file));
   if (!isWhole(sources)) return [];
   const next = new Map<string, string[]>();
   for (const [from, to] of [...edges.map(({ from, to }) => [from, to]), ...urlEdges(sources)]) {
     if (from !== undefined && to !== undefined) next.set(from, [...next.get(from) ?? [], to]);
   }
   const isEntry = (file: string): boolean =>
-    file === "main.ts" || isTestSupport(file) && !file.endsWith("_test.ts") ||
+    ENTRIES.test(file) || isTestSupport(file) && !file.endsWith("_test.ts") ||
     file.startsWith("tests/") || file.startsWith("scripts/");
   const reached = new Set<string>();
   const pending = modules.filter(isEntry);
@@ -231,10 +237,10 @@ export function findDeadModules(
 export async function tidy(root: string): Promise<Finding[]> {
   const files = listFiles(root);
   const text = files.filter((file) =>
-    /\.(?:ts|go|proto|sh|md|json|jsonc|ya?ml|mod|txt|out)$/.test(file) || file === ".ci/run"
+    /\.(?:tsx?|css|go|proto|sh|md|json|jsonc|ya?ml|mod|txt|out)$/.test(file) || file === ".ci/run"
   );
   const sources = readFiles(text, root);
-  const edges = await readEdges(files.filter((file) => file.endsWith(".ts")), root);
+  const edges = await readEdges(files.filter(isModule), root);
   return [
     ...findLongFiles(sources),
     ...findMissingLicenses(sources),

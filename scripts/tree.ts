@@ -47,6 +47,11 @@ export function readFiles(
   return new Map(files.map((file) => [file, Deno.readTextFileSync(join(root, file))]));
 }
 
+/** Whether a path is TypeScript, with or without markup. */
+export function isModule(file: string): boolean {
+  return /\.tsx?$/.test(file);
+}
+
 /** Whether a path is a test or lies in the folder of the tests that cross folders. */
 export function isTest(file: string): boolean {
   return file.endsWith("_test.ts") || file.startsWith("tests/");
