@@ -16,7 +16,7 @@ import { getCluster } from "./cluster_list.ts";
 import { withState } from "./connect.ts";
 import { followCluster } from "./follow_cluster.ts";
 import { createTable } from "./output_table.ts";
-import { oneLine } from "./words.ts";
+import { oneLine } from "../../base/words.ts";
 
 /** Asks for a backup, and fails when that does. */
 export async function runClusterBackup(word: string | undefined, options: object): Promise<void> {

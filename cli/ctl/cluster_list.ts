@@ -14,7 +14,7 @@ import { usageError } from "../usage.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
 import type { Format } from "./output.ts";
 import { printRows } from "./output_rows.ts";
-import { wordsOf } from "./words.ts";
+import { wordsOf } from "../../base/words.ts";
 
 /** Prints one line for each cluster. */
 export async function runClusterList(parsed: object): Promise<void> {

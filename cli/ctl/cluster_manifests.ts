@@ -8,7 +8,7 @@ import {
 } from "../../proto/gen/omni/management_pb.ts";
 import { createClient } from "../../rpc/client.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
-import { oneLine } from "./words.ts";
+import { oneLine } from "../../base/words.ts";
 
 /** Prints the differences, and applies them when asked. */
 export async function runClusterManifests(cluster: string, parsed: object): Promise<void> {

@@ -18,7 +18,7 @@ import { getCluster } from "./cluster_list.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
 import { followCluster } from "./follow_cluster.ts";
 import { resolveMachine } from "./machine_name.ts";
-import { oneLine, wordsOf } from "./words.ts";
+import { oneLine, wordsOf } from "../../base/words.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 
 interface RestoreOptions extends ConnectOptions {

@@ -28,7 +28,7 @@ import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import type { Explanation } from "./explanation.ts";
 import type { LiveView } from "./live_view.ts";
-import { compareNames, oneLine, wordsOf } from "./words.ts";
+import { compareNames, oneLine, wordsOf } from "../../base/words.ts";
 
 type Member = Resource<typeof ClusterMachineStatus>;
 

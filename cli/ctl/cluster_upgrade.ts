@@ -29,7 +29,7 @@ import { progressOf, renderLogs, renderPlan } from "./cluster_upgrade_view.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
 import { liveFrames, type LiveView } from "./live_view.ts";
 import { readWait } from "./usage.ts";
-import { oneLine } from "./words.ts";
+import { oneLine } from "../../base/words.ts";
 
 interface UpgradeOptions extends ConnectOptions {
   readonly talos?: string;

@@ -28,7 +28,7 @@ import {
 import { isFancy } from "../output_write.ts";
 import type { LiveView } from "./live_view.ts";
 import { createTable } from "./output_table.ts";
-import { oneLine } from "./words.ts";
+import { oneLine } from "../../base/words.ts";
 
 function nameOf(view: LiveView, id: string): string {
   return view(ClusterMachineStatus).get(id)?.metadata.labels[LABEL_NODE_NAME] ?? id;

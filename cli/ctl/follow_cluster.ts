@@ -10,7 +10,7 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../resources/system/controller_wait.ts";
 import { followTypes, type LiveView } from "./live_view.ts";
-import { oneLine } from "./words.ts";
+import { oneLine } from "../../base/words.ts";
 
 /** Looks after each change until `look` gives a result. What it says is printed unless it was just said. */
 export async function followCluster<T>(

@@ -11,7 +11,7 @@ import { LABEL_MACHINE } from "../../resources/labels.ts";
 import { writeOutput } from "../output_write.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
 import { resolveMachine } from "./machine_name.ts";
-import { oneLine } from "./words.ts";
+import { oneLine } from "../../base/words.ts";
 
 function show(heading: string, diff = ""): void {
   const hunks = diff.replace(/^--- a\n\+\+\+ b\n/, "").replace(/(?![\n\t])\p{Cc}/gu, " ");

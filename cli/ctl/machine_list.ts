@@ -14,7 +14,7 @@ import { type ConnectOptions, withState } from "./connect.ts";
 import type { Format } from "./output.ts";
 import { printRows } from "./output_rows.ts";
 import { readSelector } from "./usage.ts";
-import { compareNames, wordsOf } from "./words.ts";
+import { compareNames, wordsOf } from "../../base/words.ts";
 
 interface ListOptions extends ConnectOptions {
   readonly output: Format;

@@ -23,7 +23,7 @@ import { type ConnectOptions, withState } from "./connect.ts";
 import { resolveMachine } from "./machine_name.ts";
 import { rewrite } from "./rewrite.ts";
 import { readWait } from "./usage.ts";
-import { oneLine } from "./words.ts";
+import { oneLine } from "../../base/words.ts";
 
 type Node = Resource<typeof MachineSetNode>;
 

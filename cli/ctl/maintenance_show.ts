@@ -19,7 +19,7 @@ import { findHold, findOpening, printTime } from "../../resources/maintenance/ho
 import { controlPlaneWatchMsOf, trialMsOf } from "../../resources/maintenance/timings.ts";
 import { writeOutput } from "../output_write.ts";
 import { createTable } from "./output_table.ts";
-import { oneLine } from "./words.ts";
+import { oneLine } from "../../base/words.ts";
 
 const MAX_NAMES = 10;
 

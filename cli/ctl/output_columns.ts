@@ -18,7 +18,7 @@ import {
 import type { Column } from "./output.ts";
 import { valueAt } from "./output_path.ts";
 import type { TypeDefinition } from "./type_names.ts";
-import { wordsOf } from "./words.ts";
+import { wordsOf } from "../../base/words.ts";
 
 const IN_SET = { cluster: LABEL_CLUSTER, "machine set": LABEL_MACHINE_SET };
 

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { oneLine } from "./words.ts";
+import { oneLine } from "../../base/words.ts";
 
 /** Writes rows under a header; later batches keep the widths of earlier ones. */
 export interface Table {

@@ -13,7 +13,7 @@ import { MachineRequest } from "../../resources/provider/machine_request.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
 import { requireProvider } from "./provider_status.ts";
 import { readWait } from "./usage.ts";
-import { oneLine } from "./words.ts";
+import { oneLine } from "../../base/words.ts";
 
 interface RemoveOptions extends ConnectOptions {
   readonly request?: string;

@@ -29,7 +29,7 @@ import { ControllerWait, LABEL_ITEM_TYPE } from "../../resources/system/controll
 import { type ConnectOptions, withState } from "./connect.ts";
 import type { Format } from "./output.ts";
 import { printRows } from "./output_rows.ts";
-import { oneLine, wordsOf } from "./words.ts";
+import { oneLine, wordsOf } from "../../base/words.ts";
 
 type Options = ConnectOptions & { readonly output: Format };
 

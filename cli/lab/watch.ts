@@ -15,7 +15,7 @@ import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
 import type { LabStatus } from "./status.ts";
 import { followTypes, type LiveView } from "../ctl/live_view.ts";
-import { wordsOf } from "../ctl/words.ts";
+import { wordsOf } from "../../base/words.ts";
 
 /** Watches until the signal aborts and calls back with the whole status after each change. */
 export async function watchLab(

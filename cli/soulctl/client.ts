@@ -3,7 +3,7 @@
 /** Requests to a Keeper. @module */
 
 import { CodedError, type ErrorCode } from "../../base/errors.ts";
-import { oneLine } from "../ctl/words.ts";
+import { oneLine } from "../../base/words.ts";
 
 /** An object of JSON. */
 export type Fields = Record<string, unknown>;

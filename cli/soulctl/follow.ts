@@ -4,7 +4,7 @@
 
 import { systemClock } from "../../base/clock.ts";
 import { CodedError, codeOf } from "../../base/errors.ts";
-import { oneLine } from "../ctl/words.ts";
+import { oneLine } from "../../base/words.ts";
 import type { Fields, KeeperClient } from "./client.ts";
 import { printLines, printReply } from "./output.ts";
 
