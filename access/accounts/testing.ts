@@ -6,7 +6,8 @@ import type { StateCore } from "../../cosi/state/core.ts";
 import { identityOf } from "../../resources/auth/names.ts";
 import type { Role } from "../../resources/auth/roles.ts";
 import { readPgpKey } from "../signature/public_key.ts";
-import { encodeServiceKey, generateKey, openSigner, type Signer } from "../signature/signer.ts";
+import { encodeServiceKey, generateKey } from "../signature/new_key.ts";
+import { openSigner, type Signer } from "../signature/signer.ts";
 import { storeKey } from "./keys.ts";
 import { createAccount, findAccount } from "./users.ts";
 

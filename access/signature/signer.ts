@@ -20,25 +20,6 @@ export interface Signer {
 /** What PKCS #8 puts before the 32 bytes of an Ed25519 key. */
 const PKCS8_HEAD = Buffer.from("302e020100300506032b657004220420", "hex");
 
-/** Makes a key of the kind that the stock clients make, in ASCII armor. */
-export async function generateKey(
-  holder: { readonly name: string; readonly email: string; readonly lifetimeMs: number },
-): Promise<{ readonly publicKey: string; readonly privateKey: string }> {
-  const pgp = await import("openpgp");
-  return await pgp.generateKey({
-    type: "ecc",
-    curve: "ed25519Legacy",
-    userIDs: [{ name: holder.name, email: holder.email }],
-    keyExpirationTime: Math.ceil(holder.lifetimeMs / 1000),
-    format: "armored",
-  });
-}
-
-/** A key as it stands in `OMNI_SERVICE_ACCOUNT_KEY`. */
-export function encodeServiceKey(name: string, privateKey: string): string {
-  return Buffer.from(JSON.stringify({ name, pgp_key: privateKey })).toString("base64");
-}
-
 /** Name and armored key in such a text; `undefined` for any other text. */
 export function decodeServiceKey(text: string): { name: string; privateKey: string } | undefined {
   try {
@@ -51,7 +32,7 @@ export function decodeServiceKey(text: string): { name: string; privateKey: stri
   }
 }
 
-/** Reads a private key. Throws `invalidArgument` unless it is one as {@linkcode generateKey} makes. */
+/** Reads a private key. Throws `invalidArgument` unless it is one as `new_key.ts` makes. */
 export async function openSigner(
   name: string,
   armoredKey: string,

@@ -6,7 +6,8 @@ import * as pgp from "openpgp";
 import { Metadata } from "../../rpc/grpc/metadata.ts";
 import { readPgpKey, readPlainKey } from "./public_key.ts";
 import { type Claim, claimOfCall, ENTRIES } from "./signed_call.ts";
-import { generateKey, openSigner } from "./signer.ts";
+import { generateKey } from "./new_key.ts";
+import { openSigner } from "./signer.ts";
 import { createVerifier } from "./verifier.ts";
 
 const HOUR = 3_600_000;

@@ -15,7 +15,7 @@ import { TrialService } from "../../proto/gen/batuta/trial_pb.ts";
 import type { Channel } from "../../rpc/channel.ts";
 import { createClient } from "../../rpc/client.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
-import { readDocuments } from "./document.ts";
+import { readDocuments } from "../../resources/text/document.ts";
 import { readText } from "../input_file.ts";
 import { usageError } from "../usage.ts";
 

@@ -9,10 +9,10 @@
 import { CodedError, formatError } from "../../base/errors.ts";
 import { applyDraft } from "./apply.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
-import { findFixedChanges, readDocuments } from "./document.ts";
+import { findFixedChanges, readDocuments } from "../../resources/text/document.ts";
 import { resolveType } from "./type_names.ts";
 import { usageError } from "../usage.ts";
-import { yamlDocument } from "./output.ts";
+import { yamlDocument } from "../../resources/text/print.ts";
 import { resolveIds } from "./machine_name.ts";
 
 async function runEditor(path: string): Promise<void> {

@@ -13,7 +13,8 @@ import { untilInterrupted } from "./signal.ts";
 import { listDefinitions, resolveType, type TypeDefinition } from "./type_names.ts";
 import { readSelector } from "./usage.ts";
 import { usageError } from "../usage.ts";
-import { type Column, createPrinter, type Format, type Shown } from "./output.ts";
+import type { Column } from "../../resources/text/print.ts";
+import { createPrinter, type Format, type Shown } from "./output.ts";
 import { createTable } from "./output_table.ts";
 import { isFancy, writeOutput } from "../output_write.ts";
 import { resolveIds } from "./machine_name.ts";
@@ -45,7 +46,9 @@ export async function runGet(
     const definition = await resolveType(state, word);
     const namespace = options.namespace ?? definition.namespace;
     const isTable = options.output === "table" || options.output === "wide";
-    const columns = isTable ? (await import("./output_columns.ts")).columnsOf(definition) : [];
+    const columns = isTable
+      ? (await import("../../resources/text/columns.ts")).columnsOf(definition)
+      : [];
     const found = await resolveIds(state, { namespace, type: definition.type }, ids);
     const target = { definition, columns, namespace, ids: found, selection };
     if (options.watch === true) await watch(state, target, options);

@@ -4,7 +4,8 @@
 
 import { AUTHORITY_PATH, fingerprintOf } from "../../access/sign_in/authority.ts";
 import { USER_KEY_LIFETIME_MS } from "../../access/signature/public_key.ts";
-import { generateKey, openSigner } from "../../access/signature/signer.ts";
+import { generateKey } from "../../access/signature/new_key.ts";
+import { openSigner } from "../../access/signature/signer.ts";
 import { CodedError, codeOf, formatError } from "../../base/errors.ts";
 import { VERSION } from "../../base/version.ts";
 import { SignInService } from "../../proto/gen/batuta/sign_in_pb.ts";

@@ -7,6 +7,7 @@
  */
 
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
+import { readableLine } from "../../resources/text/log_line.ts";
 import { createClient } from "../../rpc/client.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
 import { resolveMachine } from "./machine_name.ts";
@@ -46,22 +47,4 @@ function readTail(text: string | undefined): number {
     throw usageError(`--tail must be a number above zero: current value is "${text}"`);
   }
   return Number(text);
-}
-
-/** A line for people: when, how bad, what. */
-export function readableLine(line: string): string {
-  try {
-    const { msg, "talos-time": time, "talos-level": level, facility, received } = JSON.parse(line);
-    if (typeof msg !== "string") return line;
-    const parts = [earlier(time, received), level, facility, msg.trimEnd()];
-    return parts.filter((part) => typeof part === "string").join(" ");
-  } catch {
-    return line;
-  }
-}
-
-/** No line was written after it came: a machine whose clock runs ahead is not believed. */
-function earlier(written: unknown, received: unknown): unknown {
-  if (typeof written !== "string" || typeof received !== "string") return written ?? received;
-  return Date.parse(written) > Date.parse(received) ? received : written;
 }

@@ -8,11 +8,16 @@
  * @module
  */
 
-import { parseYaml } from "../../lang/yaml/parse.ts";
-import { toValue } from "../../lang/yaml/value.ts";
-import type { Instant, Metadata } from "../../cosi/resource.ts";
+import type { Metadata } from "../../cosi/resource.ts";
 import type { RawResource } from "../../cosi/state/raw_resource.ts";
 import type { EventType } from "../../cosi/state/state.ts";
+import {
+  type Column,
+  metadataObject,
+  specOf,
+  timeText,
+  yamlDocument,
+} from "../../resources/text/print.ts";
 import { createTable } from "./output_table.ts";
 
 /** The formats of `--output`. */
@@ -25,12 +30,6 @@ export type Format = typeof FORMATS[number];
 export interface Shown {
   readonly resource: RawResource;
   readonly event?: EventType;
-}
-
-/** What a table shows of a resource beside its name. */
-export interface Column {
-  readonly name: string;
-  text(spec: unknown, metadata: Metadata): string;
 }
 
 /** Turns batches of resources into text. */
@@ -101,39 +100,9 @@ function versionText({ version }: Metadata): string {
   return version === 0 ? "undefined" : String(version);
 }
 
-function timeText(instant: Instant | undefined): string {
-  if (instant === undefined) return "";
-  return new Date(Number(instant.seconds) * 1000).toISOString().replace(".000Z", "Z");
-}
-
 function labelText({ labels }: Metadata): string {
   return Object.entries(labels).map(([key, value]) => value === "" ? key : `${key}=${value}`)
     .join(",");
-}
-
-/** The spec as plain values; whole numbers beyond 2^53 stay exact. */
-export function specOf({ yamlSpec }: RawResource): unknown {
-  const text = parseYaml(yamlSpec);
-  const [root] = text.roots;
-  return root === undefined ? null : toValue(root.node, text);
-}
-
-function metadataObject(metadata: Metadata): Record<string, unknown> {
-  const { namespace, type, id, owner, phase, created, updated } = metadata;
-  const { finalizers, labels, annotations } = metadata;
-  return {
-    namespace,
-    type,
-    id,
-    version: metadata.version === 0 ? "undefined" : metadata.version,
-    owner,
-    phase,
-    ...(created === undefined ? {} : { created: timeText(created) }),
-    ...(updated === undefined ? {} : { updated: timeText(updated) }),
-    ...(Object.keys(labels).length === 0 ? {} : { labels }),
-    ...(Object.keys(annotations).length === 0 ? {} : { annotations }),
-    ...(finalizers.length === 0 ? {} : { finalizers }),
-  };
 }
 
 /** The part of JSON that the library's types do not know: text that goes out as it is. */
@@ -164,29 +133,4 @@ function yamlPrinter(): ResourcePrinter {
         return `${head}${event === undefined ? "" : `event: ${event}\n`}${yamlDocument(resource)}`;
       }).join(""),
   };
-}
-
-/** The document of one resource, as `apply` reads it. The spec is the server's own text. */
-export function yamlDocument({ metadata, yamlSpec }: RawResource): string {
-  const lines = ["metadata:"];
-  for (const [key, value] of Object.entries(metadataObject(metadata))) {
-    if (Array.isArray(value)) {
-      lines.push(`    ${key}:`, ...value.map((item) => `        - ${quote(item)}`));
-    } else if (typeof value === "object" && value !== null) {
-      const pairs = Object.entries(value).toSorted(([left], [right]) => left < right ? -1 : 1);
-      lines.push(`    ${key}:`, ...pairs.map(([name, text]) => `        ${name}: ${quote(text)}`));
-    } else lines.push(`    ${key}: ${quote(value)}`);
-  }
-  const text = `${lines.join("\n")}\n`;
-  if (/^[{["']/.test(yamlSpec) || yamlSpec === "") return `${text}spec: ${yamlSpec || "{}\n"}`;
-  return `${text}spec:\n${yamlSpec.replace(/^(?=[^\n])/gm, "    ")}`;
-}
-
-function quote(value: unknown): string {
-  const text = String(value);
-  if (typeof value === "number") return text;
-  // Every JSON text is YAML too; plain words need no quotes.
-  return /^[A-Za-z][\w./:@-]*[\w]$/.test(text) && !/^(true|false|null|yes|no|on|off)$/i.test(text)
-    ? text
-    : JSON.stringify(text);
 }

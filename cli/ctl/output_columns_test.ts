@@ -5,7 +5,7 @@ import type { ResourceType } from "../../cosi/resource.ts";
 import { newMetadata } from "../../cosi/typed.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
 import { ControlPlaneStatus } from "../../resources/cluster/control_plane_status.ts";
-import { columnsOf } from "./output_columns.ts";
+import { columnsOf } from "../../resources/text/columns.ts";
 import { createTable } from "./output_table.ts";
 
 function cells(type: ResourceType, spec: unknown): string[] {

@@ -14,7 +14,7 @@ import {
   withConnection,
   withState,
 } from "./connect.ts";
-import { makeServiceKey } from "./service_account.ts";
+import { makeServiceKey } from "../../access/signature/new_key.ts";
 
 interface KeyOptions extends ConnectOptions {
   readonly ttl: string;

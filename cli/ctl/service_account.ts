@@ -8,7 +8,8 @@
  */
 
 import { Command } from "commander";
-import { identityOf, isEmail, localPartOf } from "../../resources/auth/names.ts";
+import { makeServiceKey } from "../../access/signature/new_key.ts";
+import { identityOf, isEmail } from "../../resources/auth/names.ts";
 import { writeOutput } from "../output_write.ts";
 import { usageError } from "../usage.ts";
 import {
@@ -27,33 +28,16 @@ interface KeyOptions extends ConnectOptions {
   readonly ttl: string;
 }
 
-/** Makes the key of a program: the half for the server, and the lines for the program's environment. */
-export async function makeServiceKey(
-  name: string,
-  seconds: number,
-  endpoint: string,
-): Promise<{ readonly publicKey: string; readonly environment: string }> {
-  const { encodeServiceKey, generateKey } = await import("../../access/signature/signer.ts");
-  const email = identityOf(name);
-  if (!isEmail(email)) {
-    throw usageError(
-      `a name has small letters, digits, ".", "_" and "-": current value is "${name}"`,
-    );
-  }
-  const { publicKey, privateKey } = await generateKey({
-    name: localPartOf(email),
-    email,
-    lifetimeMs: seconds * 1000,
-  });
-  const key = encodeServiceKey(name, privateKey);
-  return { publicKey, environment: `OMNI_ENDPOINT=${endpoint}\nOMNI_SERVICE_ACCOUNT_KEY=${key}\n` };
-}
-
 async function issue(
   name: string,
   options: KeyOptions,
   register: (management: Management, publicKey: string) => Promise<{ publicKeyId: string }>,
 ): Promise<void> {
+  if (!isEmail(identityOf(name))) {
+    throw usageError(
+      `a name has small letters, digits, ".", "_" and "-": current value is "${name}"`,
+    );
+  }
   const { publicKey, environment } = await makeServiceKey(
     name,
     readTtl(options.ttl),

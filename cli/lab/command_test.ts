@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { parse } from "yaml";
 import example from "../../docs/examples/cluster.yaml" with { type: "text" };
 import workers from "../../docs/examples/workers.yaml" with { type: "text" };
-import { readDocuments } from "../ctl/document.ts";
+import { readDocuments } from "../../resources/text/document.ts";
 
 const MAIN = new URL("../../main.ts", import.meta.url).pathname;
 

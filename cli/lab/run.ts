@@ -18,7 +18,7 @@ import { applyDraft } from "../ctl/apply.ts";
 import { connectTo } from "../ctl/connect.ts";
 import { isPacked } from "../packed.ts";
 import { describeWayIn } from "../welcome.ts";
-import { readDocuments } from "../ctl/document.ts";
+import { readDocuments } from "../../resources/text/document.ts";
 import { DEFAULT_API_BIND, type LabPlace, prepareLab, TALOS_VERSIONS } from "./config.ts";
 import { chooseKubernetes, type KubernetesPrograms } from "./kubernetes.ts";
 import { keepMemory, readMemory } from "./memory.ts";

@@ -2,7 +2,8 @@
 
 /** Until when a join token lets machines in, how many, and which. @module */
 
-import { createHash } from "node:crypto";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Metadata } from "../../cosi/resource.ts";
 import type { JoinTokenSpec } from "../../proto/gen/omni/specs_pb.ts";
@@ -37,5 +38,5 @@ export function endOf(spec: JoinTokenSpec, nowMs: number): string | undefined {
 
 /** Names a token where the secret must not stand. */
 export function tokenFingerprint(token: string): string {
-  return createHash("sha256").update(token).digest("hex").slice(0, 16);
+  return bytesToHex(sha256(utf8ToBytes(token))).slice(0, 16);
 }

@@ -2,7 +2,8 @@
 
 /** What static providers are told. @module */
 
-import { createHash } from "node:crypto";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 import { defineResource } from "../../cosi/resource.ts";
 import { InfraMachineSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
@@ -34,5 +35,5 @@ export const InfraMachine = defineResource({
 
 /** What stands for a node token. A provider only hands it back after a wipe, so it needs no secret. */
 export function digestOfToken(token: string): string {
-  return createHash("sha256").update(token).digest("hex");
+  return bytesToHex(sha256(utf8ToBytes(token)));
 }

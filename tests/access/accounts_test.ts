@@ -3,7 +3,8 @@
 import { deepEqual, doesNotMatch, equal, fail, match, ok, rejects } from "node:assert/strict";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { startSecured } from "./secured_server.ts";
-import { decodeServiceKey, generateKey, openSigner } from "../../access/signature/signer.ts";
+import { generateKey } from "../../access/signature/new_key.ts";
+import { decodeServiceKey, openSigner } from "../../access/signature/signer.ts";
 import { refOf } from "../../cosi/resource.ts";
 import { poll } from "../../cosi/testing_until.ts";
 import { listResources, peekResource, putResource } from "../../cosi/typed.ts";

@@ -4,7 +4,8 @@ import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict
 import { generateKeyPairSync } from "node:crypto";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { enrol } from "../../access/accounts/testing.ts";
-import { generateKey, openSigner } from "../../access/signature/signer.ts";
+import { generateKey } from "../../access/signature/new_key.ts";
+import { openSigner } from "../../access/signature/signer.ts";
 import { peekResource } from "../../cosi/typed.ts";
 import { AuthService } from "../../proto/gen/omni/auth_pb.ts";
 import { PublicKey } from "../../resources/auth/public_key.ts";

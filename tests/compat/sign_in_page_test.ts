@@ -7,7 +7,7 @@ import { createHash, X509Certificate } from "node:crypto";
 import type { Page } from "playwright-core";
 import { createAccount } from "../../access/accounts/users.ts";
 import { PASSWORD } from "../../access/sign_in/testing.ts";
-import { generateKey } from "../../access/signature/signer.ts";
+import { generateKey } from "../../access/signature/new_key.ts";
 import { connectTo } from "../../cli/ctl/connect.ts";
 import { AuthService } from "../../proto/gen/omni/auth_pb.ts";
 import { createClient } from "../../rpc/client.ts";

@@ -10,7 +10,7 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../base/clock.ts";
 import { Secret } from "../../base/redact.ts";
-import { yamlDocument } from "../../cli/ctl/output.ts";
+import { yamlDocument } from "../../resources/text/print.ts";
 import { RawResource } from "../../cosi/state/raw_resource.ts";
 import { openState } from "../../cosi/state/core.ts";
 import type { State } from "../../cosi/state/state.ts";

@@ -19,8 +19,8 @@ import { showKeyOf } from "../../lang/yaml/shown.ts";
 import { toValue } from "../../lang/yaml/value.ts";
 import type { Metadata } from "../../cosi/resource.ts";
 import type { ResourceDraft } from "../../cosi/state/state.ts";
-import { CATALOGUE } from "../../resources/catalogue.ts";
-import { readYamlSpec } from "../../resources/yaml_read.ts";
+import { CATALOGUE } from "../catalogue.ts";
+import { readYamlSpec } from "../yaml_read.ts";
 import { describeForeign } from "./foreign.ts";
 
 /** What the metadata of a document may hold; the server decides on all but these. */

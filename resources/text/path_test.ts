@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { strictEqual } from "node:assert/strict";
-import { valueAt } from "./output_path.ts";
+import { valueAt } from "./path.ts";
 
 Deno.test("valueAt() shows times as people write them, and whole numbers of any size", () => {
   const spec = { time: { seconds: 1_767_322_800, nanos: 5 }, big: { bytes: 2n ** 63n } };

@@ -8,16 +8,16 @@
  */
 
 import type { DescField, DescMessage } from "@bufbuild/protobuf";
-import { CATALOGUE } from "../../resources/catalogue.ts";
+import { CATALOGUE } from "../catalogue.ts";
 import {
   ANNOTATION_NOT_READY_REASON,
   LABEL_CLUSTER,
   LABEL_MACHINE_SET,
   LABEL_NODE_NAME,
-} from "../../resources/labels.ts";
-import type { Column } from "./output.ts";
-import { valueAt } from "./output_path.ts";
-import type { TypeDefinition } from "./type_names.ts";
+} from "../labels.ts";
+import type { Column } from "./print.ts";
+import { valueAt } from "./path.ts";
+import type { TypeDisplay } from "../../cosi/resource.ts";
 import { wordsOf } from "../../base/words.ts";
 
 const IN_SET = { cluster: LABEL_CLUSTER, "machine set": LABEL_MACHINE_SET };
@@ -61,7 +61,7 @@ const FURTHER: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 
 /** The columns of a type; one that this client does not know has those of the server alone. */
 export function columnsOf(
-  { type, printColumns }: Pick<TypeDefinition, "type" | "printColumns">,
+  { type, printColumns }: { readonly type: string } & Pick<TypeDisplay, "printColumns">,
 ): Column[] {
   const schema = CATALOGUE.find((known) => known.type === type)?.schema;
   const further = schema && FURTHER[type.replace(/\.omni\.sidero\.dev$/, "")];

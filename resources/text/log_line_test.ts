@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { strictEqual } from "node:assert/strict";
-import { readableLine } from "./logs.ts";
+import { readableLine } from "./log_line.ts";
 
 const LINE = { msg: "up\n", "talos-level": "info", facility: "user" };
 const NOON = "2026-01-02T12:00:00.5Z";

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Makes keys, in the command line and in a browser. @module */
+
+import { identityOf, localPartOf } from "../../resources/auth/names.ts";
+
+/** Makes a key of the kind that the stock clients make, in ASCII armor. */
+export async function generateKey(
+  holder: { readonly name: string; readonly email: string; readonly lifetimeMs: number },
+): Promise<{ readonly publicKey: string; readonly privateKey: string }> {
+  const pgp = await import("openpgp");
+  return await pgp.generateKey({
+    type: "ecc",
+    curve: "ed25519Legacy",
+    userIDs: [{ name: holder.name, email: holder.email }],
+    keyExpirationTime: Math.ceil(holder.lifetimeMs / 1000),
+    format: "armored",
+  });
+}
+
+/** A key as it stands in `OMNI_SERVICE_ACCOUNT_KEY`. */
+export function encodeServiceKey(name: string, privateKey: string): string {
+  return btoa(JSON.stringify({ name, pgp_key: privateKey }));
+}
+
+/** Makes the key of a program: the half for the server, and the lines for the program's environment. */
+export async function makeServiceKey(
+  name: string,
+  seconds: number,
+  endpoint: string,
+): Promise<{ readonly publicKey: string; readonly environment: string }> {
+  const email = identityOf(name);
+  const { publicKey, privateKey } = await generateKey({
+    name: localPartOf(email),
+    email,
+    lifetimeMs: seconds * 1000,
+  });
+  const key = encodeServiceKey(name, privateKey);
+  return { publicKey, environment: `OMNI_ENDPOINT=${endpoint}\nOMNI_SERVICE_ACCOUNT_KEY=${key}\n` };
+}

@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** A line for people: when, how bad, what. */
+export function readableLine(line: string): string {
+  try {
+    const { msg, "talos-time": time, "talos-level": level, facility, received } = JSON.parse(line);
+    if (typeof msg !== "string") return line;
+    const parts = [earlier(time, received), level, facility, msg.trimEnd()];
+    return parts.filter((part) => typeof part === "string").join(" ");
+  } catch {
+    return line;
+  }
+}
+
+/** No line was written after it came: a machine whose clock runs ahead is not believed. */
+function earlier(written: unknown, received: unknown): unknown {
+  if (typeof written !== "string" || typeof received !== "string") return written ?? received;
+  return Date.parse(written) > Date.parse(received) ? received : written;
+}
