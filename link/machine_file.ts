@@ -16,6 +16,11 @@ export interface StoredLine {
   readonly record: Uint8Array;
 }
 
+/** A stored event. */
+interface StoredEvent extends StoredLine {
+  readonly typeUrl: string;
+}
+
 /** The file. All calls are synchronous; each takes well under a millisecond. */
 export interface MachineFile {
   /** Runs changes that become durable together or not at all. */
@@ -39,6 +44,8 @@ export interface MachineFile {
   numberBeforeTail(machine: string, count: number): number;
   lastNumber(machine: string): number;
   readLines(machine: string, after: number, upTo: number, count: number): readonly StoredLine[];
+  /** The last ones, the newest first. */
+  readEvents(machine: string, count: number): readonly StoredEvent[];
   close(): void;
 }
 
@@ -242,6 +249,13 @@ class SqliteMachineFile implements MachineFile {
       "SELECT number, received_ms AS receivedMs, record FROM records " +
         "WHERE machine = ? AND kind = ? AND number > ? AND number <= ? ORDER BY number LIMIT ?",
     ).all(machine, LINE, after, upTo, count) as unknown as readonly StoredLine[];
+  }
+
+  readEvents(machine: string, count: number): readonly StoredEvent[] {
+    return this.#prepare(
+      "SELECT number, received_ms AS receivedMs, type_url AS typeUrl, record FROM records " +
+        "WHERE machine = ? AND kind = ? ORDER BY number DESC LIMIT ?",
+    ).all(machine, EVENT, count) as unknown as readonly StoredEvent[];
   }
 
   close(): void {

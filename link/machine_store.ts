@@ -60,6 +60,11 @@ export interface MachineStore {
    * @throws CodedError `resourceExhausted` for a reader that falls too far behind.
    */
   readLog(machine: string, options: ReadLogOptions): AsyncIterable<LogLine>;
+  /** The last events of a machine, oldest first. */
+  readEvents(
+    machine: string,
+    count: number,
+  ): readonly { typeUrl: string; value: Uint8Array; receivedMs: number }[];
   /** Removes what is older than the retention. */
   expire(): Promise<void>;
   close(): void;
@@ -117,6 +122,11 @@ export function openMachineStore(options: MachineStoreOptions): MachineStore {
       }
       if (feed !== undefined) yield* feed.lines(signal);
     },
+    readEvents: (machine, count) =>
+      file.readEvents(machine, count).map((event) => ({
+        ...event,
+        value: cipher.open(event.record),
+      })).reverse(),
     expire: async () => {
       const timeMs = clock.nowMs() - retentionMs;
       while (!isClosed) {
@@ -168,8 +178,9 @@ function lineKey(text: string): string | null {
 }
 
 /** A store for a server without a tunnel, to which nobody reports. */
-export function noMachineStore(): Pick<MachineStore, "readLog"> {
+export function noMachineStore(): Pick<MachineStore, "readLog" | "readEvents"> {
   return {
+    readEvents: () => [],
     readLog: () => {
       throw new CodedError("unavailable", "Cannot read logs: the tunnel is disabled");
     },

@@ -153,6 +153,7 @@ import { InfraMachineBMCConfig } from "./provider/infra_machine_bmc_config.ts";
 import { InfraMachineConfig } from "./provider/infra_machine_config.ts";
 import { InfraMachineRegistration } from "./provider/infra_machine_registration.ts";
 import { InfraMachineStatus } from "./provider/infra_machine_status.ts";
+import { ChangePage } from "./system/change_page.ts";
 import { BackendStatus } from "./system/backend_status.ts";
 import { Controller } from "./system/controller.ts";
 import { ControllerWait } from "./system/controller_wait.ts";
@@ -305,6 +306,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   Identity,
   PublicKey,
   SignIn,
+  ChangePage,
   User,
   CurrentUser,
   Permission,

@@ -88,7 +88,7 @@ const ROOMS: Readonly<Record<string, Floors>> = {
     ["compression/", "seed/", "ui/"],
     ["join/"],
     ["mirror/", "providers/", "api/"],
-    ["proxy/", "support/"],
+    ["proxy/", "support/", "history/"],
     ["management/"],
     ["start/"],
     ["serve.ts"],

@@ -12,6 +12,7 @@ export type Need = "nothing" | Role;
 
 /** The methods of each service, or one need for all of them. */
 const SERVICES: Readonly<Record<string, Readonly<Record<string, Need>> | Need>> = {
+  "batuta.HistoryService": "None",
   "cosi.resource.State": "None",
   "batuta.KubernetesTokenService": "None",
   "batuta.TrialService": "None",

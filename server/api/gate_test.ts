@@ -14,6 +14,7 @@ const WRITES: readonly AccessVerb[] = ["create", "update", "teardown", "destroy"
 /** What nobody may see: the server's own secrets and those of clusters and machines. */
 const HIDDEN = [
   "BackupDatas.omni.sidero.dev",
+  "ChangePages.batuta.altlinux.org",
   "ClusterAffiliates.batuta.altlinux.org",
   "ClusterMachineConfigs.omni.sidero.dev",
   "ClusterMachineEncryptionKeys.omni.sidero.dev",

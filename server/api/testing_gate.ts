@@ -7,6 +7,7 @@ import type { AuditEvent } from "../../access/audit/event.ts";
 import { systemClock } from "../../base/clock.ts";
 import { codeOf } from "../../base/errors.ts";
 import { silentLogger } from "../../base/log.ts";
+import type { AccessPolicy as Policy } from "../../cosi/remote/access_policy.ts";
 import { createRemoteState } from "../../cosi/remote/client.ts";
 import { createStateService } from "../../cosi/remote/service.ts";
 import { createState, type StateCore } from "../../cosi/state/core.ts";
@@ -18,6 +19,7 @@ import { ACCESS_POLICY_ID, AccessPolicy } from "../../resources/auth/access_poli
 import type { Role } from "../../resources/auth/roles.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { type Channel, createChannel } from "../../rpc/client.ts";
+import type { Service } from "../../rpc/grpc/service.ts";
 import type { Limits } from "../../rpc/http2/limits.ts";
 import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
 import { createDecompressor, type Decompressor } from "../compression/dictionary.ts";
@@ -52,6 +54,10 @@ export function startGated(
     resources?: Iterable<RawResource>;
     decompressor?: Decompressor;
     limits?: Partial<Limits>;
+    extend?: (
+      policy: Policy,
+      parts: Pick<Gated, "gate" | "state">,
+    ) => { policy: Policy; services: Service[] };
   } = {},
 ): Gated {
   const { resources = [], decompressor = createDecompressor() } = options;
@@ -60,11 +66,14 @@ export function startGated(
   const events: AuditEvent[] = [];
   gate.recordTo((event) => events.push(event));
   const checks = { gate, types: CATALOGUE, state, decompressor };
+  const policy = createPolicy(checks);
+  const extended = options.extend?.(policy, checks);
   const page = () => textReply(200, ["ok"]);
   const server = createGatedServer(gate, {
     services: [
+      ...extended?.services ?? [],
       createStateService(state, {
-        policy: createPolicy(checks),
+        policy: extended?.policy ?? policy,
         removalOf: createRemovals(state),
         yamlSpecOf: createYamlSpecOf(CATALOGUE, () => undefined),
       }),

@@ -42,7 +42,7 @@ export interface MachineChannel {
   readonly talos: TalosApi;
   readonly sessions: Pick<TalosSessions, "open">;
   readonly mirror: TalosMirror;
-  readonly logs: Pick<MachineStore, "readLog">;
+  readonly logs: Pick<MachineStore, "readLog" | "readEvents">;
 }
 
 /** The tunnel with what listens and calls inside it. */
@@ -81,7 +81,7 @@ export async function startMachineChannel(
   const kinds = MIRRORED_KINDS;
   const mirror = createTalosMirror({ state, sessions, talos, kinds, clock, log });
   cleanup.defer(() => mirror.close());
-  let logs: Pick<MachineStore, "readLog"> = noMachineStore();
+  let logs: Pick<MachineStore, "readLog" | "readEvents"> = noMachineStore();
   if (config.wireguard.enabled) {
     logs = await openSinks(context, state, tunnel);
     const listener = await tunnel.net.listen(TRUSTD_PORT);

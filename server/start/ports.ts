@@ -28,7 +28,6 @@ import { withFreshStatuses } from "../api/fresh_statuses.ts";
 import { createHttpRoutes } from "../api/http.ts";
 import { logHandlers } from "../api/machine_logs.ts";
 import { createManagementServices, schematicHandlers } from "../api/management.ts";
-import { createPolicy } from "../api/policy.ts";
 import { createRemovals } from "../api/removals.ts";
 import { connectImageFactory } from "../api/schematics.ts";
 import { createTrialService } from "../api/trial.ts";
@@ -46,6 +45,7 @@ import { validationHandlers } from "../management/validation.ts";
 import type { ServerMaterial } from "../seed/seed.ts";
 import { type ApiPort, listenConfigured } from "./api_port.ts";
 import { closeRpc, type Context, inBackground } from "./context.ts";
+import { startHistory } from "./history.ts";
 import type { KubernetesAccess } from "./kubernetes_access.ts";
 import { startKubernetesProxy } from "./kubernetes_proxy.ts";
 import { kubernetesUpkeepHandlers } from "./kubernetes_upkeep.ts";
@@ -116,13 +116,14 @@ export async function serveApi(
   const { config, log, decompressor, registry } = context;
   const { gate } = apiPort;
   const checks = { gate, types: CATALOGUE, state, decompressor };
-  const policy = createPolicy(checks);
+  const decompress = readable(decompressor.decompress);
+  const { policy, history } = startHistory(context, { ...checks, logs, decompress });
   const declared = new Set(CATALOGUE.map(({ type }) => type));
   const factory = connectImageFactory({ baseUrl: config.factoryUrls.base });
   const fresh = withFreshStatuses(policy, { isIdle: () => runtime.isIdle, clock: systemClock });
   const service = createStateService(state, {
     policy: withExtensionLists(fresh, { ...context, state, factory, clock: systemClock }),
-    yamlSpecOf: createYamlSpecOf(CATALOGUE, readable(decompressor.decompress)),
+    yamlSpecOf: createYamlSpecOf(CATALOGUE, decompress),
     isDeclared: (type) => declared.has(type),
     removalOf: createRemovals(state),
   });
@@ -134,6 +135,7 @@ export async function serveApi(
     divert: talos.divert,
     services: [
       service,
+      history,
       ...signIn.services,
       kubernetes.service,
       createTrialService({ ...checks, clock: systemClock }),

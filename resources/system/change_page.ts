@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { defineResource } from "../../cosi/resource.ts";
+import { ChangePageSpecSchema } from "../../proto/gen/batuta/history_pb.ts";
+
+/** Changes of clients with the contents before and after; the ID is the number of the first. */
+export const ChangePage = defineResource({
+  type: "ChangePages.batuta.altlinux.org",
+  namespace: "default",
+  schema: ChangePageSpecSchema,
+  writer: "server/history/change_book.ts",
+  access: "hidden",
+  display: { sensitive: true },
+});

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Which changes of clients go into the book. @module */
+
+import { create } from "@bufbuild/protobuf";
+import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
+import type { ResourceType } from "../../cosi/resource.ts";
+import type { ResourceDraft } from "../../cosi/state/state.ts";
+import { hasContent, type StateView } from "../../cosi/typed.ts";
+import { PastChangeSchema } from "../../proto/gen/batuta/history_pb.ts";
+import { AccessPolicy as Policy } from "../../resources/auth/access_policy.ts";
+import { CATALOGUE } from "../../resources/catalogue.ts";
+import { rightsOf } from "../../resources/rights.ts";
+import type { Gate } from "../api/gate.ts";
+import type { ChangeBook } from "./change_book.ts";
+
+/** Join tokens and the credentials of other systems are gone when somebody removes them. */
+function isKept(type: ResourceType): boolean {
+  if (type === Policy) return true;
+  const { read, notForStrangers, provider } = rightsOf(type);
+  const isCredential = read === "Admin" || (read === "Operator" && notForStrangers);
+  return type.writer.startsWith("clients") && !type.ephemeral && !isCredential &&
+    provider?.may !== "write";
+}
+
+/** The types whose changes are kept, by name. */
+export const KEPT_TYPES: ReadonlyMap<string, ResourceType> = new Map(
+  CATALOGUE.filter(isKept).map((type) => [type.type, type]),
+);
+
+/** The bytes are copied: they are a part of a larger buffer, which they would keep alive. */
+function contentOf({ metadata: { labels, annotations }, protoSpec }: ResourceDraft) {
+  return { labels, annotations, protoSpec: new Uint8Array(protoSpec) };
+}
+
+/** A policy that also tells the book. */
+export function withRecording(
+  policy: AccessPolicy,
+  { gate, state, book }: {
+    readonly gate: Gate;
+    readonly state: StateView;
+    readonly book: ChangeBook;
+  },
+): AccessPolicy {
+  // One removal is announced twice, as teardown and as destroy.
+  const removed = new WeakSet<object>();
+  return {
+    ...policy,
+    record(verb, ref, caller, draft) {
+      const audit = policy.record?.(verb, ref, caller, draft);
+      const type = KEPT_TYPES.get(ref.type);
+      if (type?.namespace !== ref.namespace) return audit;
+      const stored = state.peek(ref);
+      if (stored === undefined ? draft === undefined : stored.metadata.phase !== "running") {
+        return audit;
+      }
+      // Older clients tear down by an update.
+      const next = draft?.metadata.phase === "running" ? draft : undefined;
+      if (stored && next && hasContent(type, stored, next)) return audit;
+      const [from, to] = [stored ?? next, next ?? stored].map((each) =>
+        each && gate.clusterOf(each.metadata)
+      );
+      const change = create(PastChangeSchema, {
+        actor: gate.principalOf(caller).identity,
+        verb: next === undefined ? "deleted" : stored === undefined ? "created" : "updated",
+        type: ref.type,
+        id: ref.id,
+        cluster: from === to ? from ?? "" : "",
+        before: stored && contentOf(stored),
+        after: next && contentOf(next),
+      });
+      return () => {
+        audit?.();
+        if (stored !== undefined && next === undefined) {
+          if (removed.has(stored)) return;
+          removed.add(stored);
+        }
+        book.add(change);
+      };
+    },
+  };
+}

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Serves past changes to those who may read the resource, and events to those who see the machine. @module */
+
+import { fromBinary } from "@bufbuild/protobuf";
+import { CodedError } from "../../base/errors.ts";
+import { parseMachineId } from "../../base/ids.ts";
+import { refOf } from "../../cosi/resource.ts";
+import { redactLogLine } from "../../link/log_secrets.ts";
+import type { MachineStore } from "../../link/machine_store.ts";
+import { HistoryService, type PastChange } from "../../proto/gen/batuta/history_pb.ts";
+import { type Role, satisfies } from "../../resources/auth/roles.ts";
+import { Machine } from "../../resources/machine/machine.ts";
+import { rightsOf } from "../../resources/rights.ts";
+import { type Decompress, encodeYamlSpec } from "../../resources/yaml_spec.ts";
+import { type CallContext, implementService, type Service } from "../../rpc/grpc/service.ts";
+import type { Gate } from "../api/gate.ts";
+import type { ChangeBook } from "./change_book.ts";
+import { describeEvent } from "./event_words.ts";
+import { KEPT_TYPES } from "./recording.ts";
+
+/** The last events of a machine that are looked at, and the characters that are shown of each. */
+const EVENTS = 1_000;
+const EVENT_LENGTH = 1_000;
+
+/** Creates the service; without a book it has only the events. */
+export function createHistoryService({ gate, book, logs, secretsOf, decompress }: {
+  readonly gate: Gate;
+  readonly book: ChangeBook | undefined;
+  readonly logs: Pick<MachineStore, "readEvents">;
+  readonly secretsOf: (machine: string) => readonly string[];
+  readonly decompress: Decompress;
+}): Service {
+  const seenBy = (call: CallContext, isWanted: (change: PastChange) => boolean): PastChange[] => {
+    if (book === undefined) {
+      throw new CodedError("failedPrecondition", "Cannot show changes: audit.enabled is false");
+    }
+    const roles = new Map<string, Role>();
+    return book.list().filter(isWanted).flatMap((change) => {
+      const role = roles.get(change.cluster) ??
+        gate.rightsOn(gate.principalOf(call), change.cluster).role;
+      roles.set(change.cluster, role);
+      const type = KEPT_TYPES.get(change.type);
+      if (type === undefined || !satisfies(role, rightsOf(type).read)) return [];
+      return role === "Reader" || role === "None" ? { ...change, actor: "" } : change;
+    });
+  };
+  return implementService(HistoryService, {
+    listChanges: (request, call) => {
+      const words = request.search.slice(0, 256).toLowerCase().split(/\s+/).filter(Boolean);
+      const found = seenBy(call, (change) =>
+        change.timeMs >= request.sinceMs &&
+        (["type", "id", "cluster"] as const).every((key) =>
+          request[key] === "" || request[key] === change[key]
+        )).filter(({ actor, verb, type, id, cluster }) =>
+          words.every((word) =>
+            `${actor} ${verb} ${type} ${id} ${cluster}`.toLowerCase().includes(word)
+          )
+        );
+      const changes = found.slice(0, request.limit || undefined)
+        .map((change) => ({ ...change, before: undefined, after: undefined }));
+      return { changes, total: found.length };
+    },
+    readChange: ({ number }, call) => {
+      const [change] = seenBy(call, (each) => each.number === number);
+      const schema = KEPT_TYPES.get(change?.type ?? "")?.schema;
+      if (change === undefined || schema === undefined) {
+        throw new CodedError(
+          "notFound",
+          `Cannot show change ${number}: it is no longer kept, or not for your role`,
+        );
+      }
+      const [before, after] = [change.before, change.after].map((content) =>
+        content &&
+        {
+          ...content,
+          yamlSpec: encodeYamlSpec(schema, fromBinary(schema, content.protoSpec), decompress),
+        }
+      );
+      return { ...change, before, after };
+    },
+    machineEvents: (request, call) => {
+      const machine = parseMachineId(request.machine);
+      if (machine === undefined) {
+        throw new CodedError("invalidArgument", "Cannot read events: machine must be a UUID");
+      }
+      gate.allow(call, "get", refOf(Machine, machine));
+      // On the whole server: events may be from an earlier cluster.
+      const seesConfig = satisfies(gate.principalOf(call).role, "Operator");
+      const secrets = secretsOf(machine);
+      const last = new Map<string, string>();
+      const events = logs.readEvents(machine, EVENTS).flatMap(({ typeUrl, value, receivedMs }) => {
+        const words = describeEvent(typeUrl, value, seesConfig);
+        if (words === undefined || last.get(words.kind) === words.text) return [];
+        last.set(words.kind, words.text);
+        return {
+          ...words,
+          timeMs: receivedMs,
+          text: redactLogLine(words.text, secrets).slice(0, EVENT_LENGTH),
+        };
+      });
+      return { events: events.reverse() };
+    },
+  });
+}

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
+import { create } from "@bufbuild/protobuf";
+import { refOf } from "../../cosi/resource.ts";
+import { putResource } from "../../cosi/typed.ts";
+import { HistoryService, PastChangeSchema } from "../../proto/gen/batuta/history_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { JoinToken } from "../../resources/link/join_token.ts";
+import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { createClient } from "../../rpc/client.ts";
+import { grant, startGated, type Visitor } from "../api/testing_gate.ts";
+import { systemClock } from "../../base/clock.ts";
+import { ChangeBook } from "./change_book.ts";
+import { withRecording } from "./recording.ts";
+import { createHistoryService } from "./service.ts";
+
+Deno.test("createHistoryService() shows each caller the changes of what it may read", async () => {
+  await using server = startGated({
+    extend: (policy, { gate, state }) => {
+      const book = new ChangeBook(state, systemClock, Infinity);
+      const logs = { readEvents: () => [] };
+      return {
+        policy: withRecording(policy, { gate, state, book }),
+        services: [
+          createHistoryService({
+            gate,
+            book,
+            logs,
+            secretsOf: () => [],
+            decompress: () => undefined,
+          }),
+        ],
+      };
+    },
+  });
+  const [admin, reader, tenant] = [
+    await server.as("admin@example.org", "Admin"),
+    await server.as("reader@example.org", "Reader"),
+    await server.as("tenant@example.org", "None"),
+  ];
+  await grant(server.state, ["tenant@example.org", "Operator", "a"]);
+  const patch = (id: string, value: string) =>
+    putResource(admin.state, ConfigPatch, {
+      id,
+      labels: { [LABEL_CLUSTER]: id },
+      spec: { data: `machine: {env: {A: ${value}}}` },
+    });
+  for (const id of ["a", "b"]) {
+    await putResource(server.state, Cluster, { id, spec: { talosVersion: "1.13.0" } });
+    await patch(id, "first");
+  }
+  await patch("a", "second");
+  await rejects(patch("a", "{"));
+  await admin.state.teardownAndDestroy(refOf(ConfigPatch, "a"));
+  await putResource(admin.state, MachineClass, { id: "big", spec: { matchLabels: ["big"] } });
+  await putResource(admin.state, JoinToken, { id: "ab12".repeat(12), spec: { name: "token" } });
+
+  const history = ({ channel }: Visitor) => createClient(HistoryService, channel);
+  const seen = async (who: Visitor, search = "") =>
+    (await history(who).listChanges({ search })).changes.map(({ verb, id }) => `${verb} ${id}`);
+  deepStrictEqual(await seen(admin), [
+    "created big",
+    "deleted a",
+    "updated a",
+    "created b",
+    "created a",
+  ]);
+  deepStrictEqual(await seen(tenant, " ADMIN@ "), ["deleted a", "updated a", "created a"]);
+  deepStrictEqual([await seen(reader), await seen(reader, "admin@")], [["created big"], []]);
+
+  const [, , updated, foreign] = (await history(admin).listChanges({})).changes;
+  const { before, after } = await history(tenant).readChange({ number: updated?.number ?? 0n });
+  match(`${before?.yamlSpec}${after?.yamlSpec}`, /first.*second/s);
+  for (const who of [tenant, reader]) {
+    await rejects(history(who).readChange({ number: foreign?.number ?? 0n }), { code: "notFound" });
+  }
+  await rejects(history(tenant).machineEvents({ machine: crypto.randomUUID() }));
+});
+
+Deno.test("ChangeBook keeps changes over a restart, within its size and its time", async () => {
+  await using server = startGated();
+  let nowMs = 1_000;
+  const open = () => new ChangeBook(server.state, { nowMs: () => nowMs }, 60_000);
+  const book = open();
+  for (let index = 0; index <= 30; index++) {
+    const protoSpec = new Uint8Array(index === 30 ? 1 << 20 : 400 << 10);
+    book.add(create(PastChangeSchema, { id: String(index), after: { protoSpec } }));
+    await book.save();
+  }
+  const kept = open().list();
+  deepStrictEqual([kept[0]?.id, kept[0]?.after, kept.at(-1)?.id], ["30", undefined, "9"]);
+  nowMs += 60_000;
+  await book.save();
+  strictEqual(open().list().length, 0);
+});

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Keeps the changes of clients for as long as the audit log keeps its events. @module */
+
+import { systemClock } from "../../base/clock.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
+import type { Decompress } from "../../resources/yaml_spec.ts";
+import type { Service } from "../../rpc/grpc/service.ts";
+import { createPolicy, type PolicyOptions } from "../api/policy.ts";
+import { ChangeBook } from "../history/change_book.ts";
+import { withRecording } from "../history/recording.ts";
+import { createHistoryService } from "../history/service.ts";
+import { knownTokens } from "../join/known_tokens.ts";
+import type { Context } from "./context.ts";
+import type { MachineChannel } from "./machine_channel.ts";
+
+const SAVE_EVERY_MS = 2_000;
+
+/** The service, and the policy by which changes reach it. */
+export function startHistory(
+  context: Context,
+  parts: PolicyOptions & {
+    readonly state: StateCore;
+    readonly logs: MachineChannel["logs"];
+    readonly decompress: Decompress;
+  },
+): { readonly policy: AccessPolicy; readonly history: Service } {
+  const policy = createPolicy(parts);
+  const book = openChangeBook(context, parts.state);
+  const secretsOf = (machine: string) => knownTokens(parts.state, machine);
+  return {
+    policy: book === undefined ? policy : withRecording(policy, { ...parts, book }),
+    history: createHistoryService({ ...parts, book, secretsOf }),
+  };
+}
+
+/** Without an audit log there is none, and what it had is removed. */
+function openChangeBook(
+  { config, signal, log, cleanup }: Context,
+  state: StateCore,
+): ChangeBook | undefined {
+  const { enabled, retention } = config.audit;
+  const book = new ChangeBook(state, systemClock, enabled ? retention : 0);
+  const keep = async (): Promise<void> => {
+    while (!signal.aborted) {
+      await systemClock.sleep(SAVE_EVERY_MS, signal);
+      await book.save().catch((error) => log.warn("history of changes not stored", { error }));
+    }
+  };
+  const keeping = keep();
+  cleanup.defer(() => keeping);
+  return enabled ? book : undefined;
+}
