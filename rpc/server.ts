@@ -19,7 +19,10 @@ import type { CallEnvironment, CallObserver, Interceptor } from "./grpc/call_obs
 import { refuseCall } from "./grpc/reply_headers.ts";
 import { ServerCall } from "./grpc/server_call.ts";
 import type { Service, ServiceMethod } from "./grpc/service.ts";
-import type { BufferBudget } from "./http2/buffer_account.ts";
+import type { CallStream } from "./grpc/call_stream.ts";
+import { Metadata } from "./grpc/metadata.ts";
+import { isGrpcWeb, type WebCarrier, webStream } from "./grpc/web.ts";
+import { BufferAccount, type BufferBudget } from "./http2/buffer_account.ts";
 import { Session } from "./http2/session.ts";
 import { Code } from "./grpc/status.ts";
 import type { IncomingStream, StreamListener } from "./stream/stream.ts";
@@ -41,6 +44,8 @@ export interface RpcServerOptions {
   };
   /** Pages, in HTTP/1.1 and HTTP/2. */
   readonly http?: HttpRoutes;
+  /** Takes gRPC-web too, in HTTP/1.1 and HTTP/2; gives the further headers of the reply to a call. */
+  readonly web?: (request: Metadata) => Readonly<Record<string, string>>;
   readonly log: Logger;
   readonly limits?: Partial<Limits>;
   readonly observer?: CallObserver;
@@ -174,10 +179,6 @@ class Server implements RpcServer {
     const turn = lineTurn();
     if (turn !== undefined) await turn;
     if (protocol === undefined) return reader.release();
-    if (protocol === "http1") {
-      const routes = this.#options.http ?? {};
-      return await serveHttp1(connection.incoming, reader, routes, this.#limits);
-    }
     const environment: CallEnvironment = {
       log: this.#options.log,
       observer: this.#options.observer ?? {},
@@ -186,6 +187,23 @@ class Server implements RpcServer {
       remotePort,
       peerCertificate: (stream as Partial<TlsStream>).peerCertificate,
     };
+    const onFault = (error: unknown): void =>
+      this.#options.log.error("rpc connection failed", { address: remoteAddress, error });
+    if (protocol === "http1") {
+      const { http = {}, web } = this.#options;
+      return await serveHttp1(
+        connection.incoming,
+        reader,
+        http,
+        this.#limits,
+        web && {
+          limits: this.#limits,
+          account: new BufferAccount(this.#limits, this.#budget),
+          begin: (carrier, block) => this.#beginWebCall(environment, carrier, block, false),
+          onFault,
+        },
+      );
+    }
     const session = new Session({
       stream,
       reader,
@@ -195,8 +213,7 @@ class Server implements RpcServer {
       events: {
         onStream: (opened, block, endStream) =>
           this.#onStream(environment, opened, block, endStream),
-        onFault: (error) =>
-          this.#options.log.error("rpc connection failed", { address: remoteAddress, error }),
+        onFault,
       },
     });
     connection.session = session;
@@ -239,12 +256,33 @@ class Server implements RpcServer {
     endStream: boolean,
   ): void {
     const { known } = block;
-    const isGrpc = known[Known.ContentType]?.startsWith("application/grpc") ?? false;
-    if (!isGrpc || known[Known.Method] !== "POST") {
-      answerHttp2(this.#options.http ?? {}, stream, block, endStream, environment);
-      return;
-    }
-    const path = known[Known.Path] ?? "";
+    const type = known[Known.Method] === "POST" ? known[Known.ContentType] ?? "" : "";
+    if (type.startsWith("application/grpc") && !type.startsWith("application/grpc-web")) {
+      this.#beginCall(environment, stream, block, endStream);
+    } else if (this.#options.web !== undefined && isGrpcWeb(type)) {
+      // As in HTTP/1.1, for whoever compares it with the origin.
+      block.fields.unshift("host", known[Known.Authority] ?? "");
+      this.#beginWebCall(environment, stream, block, endStream);
+    } else answerHttp2(this.#options.http ?? {}, stream, block, endStream, environment);
+  }
+
+  #beginWebCall(
+    environment: CallEnvironment,
+    carrier: WebCarrier,
+    block: HeaderBlock,
+    endStream: boolean,
+  ): void {
+    const headers = Object.entries(this.#options.web?.(new Metadata(block.fields)) ?? {}).flat();
+    this.#beginCall(environment, webStream(carrier, headers), block, endStream);
+  }
+
+  #beginCall(
+    environment: CallEnvironment,
+    stream: CallStream,
+    block: HeaderBlock,
+    endStream: boolean,
+  ): void {
+    const path = block.known[Known.Path] ?? "";
     const method = this.#findMethod(path, block);
     if (method === undefined) {
       stream.events = {

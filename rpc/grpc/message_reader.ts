@@ -9,7 +9,7 @@
  */
 
 import type { Slab } from "../../base/slab.ts";
-import type { StreamSession } from "../http2/h2_stream.ts";
+import type { CallSession } from "./call_stream.ts";
 import { Code } from "./status.ts";
 
 /** Takes messages. An object instead of a function, so that a call needs no closure for it. */
@@ -33,7 +33,7 @@ const GROWTH = 32;
 
 /** Reads the messages of one direction of one stream. */
 export class MessageReader {
-  readonly #session: StreamSession;
+  readonly #session: CallSession;
   readonly #maxBytes: number;
   readonly #slab: Slab | undefined;
   #prefix: Uint8Array | undefined;
@@ -44,7 +44,7 @@ export class MessageReader {
   #bodyLength = 0;
 
   /** @param slab Where short messages are cut from that nobody keeps for long. */
-  constructor(session: StreamSession, slab?: Slab) {
+  constructor(session: CallSession, slab?: Slab) {
     this.#session = session;
     this.#slab = slab;
     this.#maxBytes = session.limits.maxMessageBytes;

@@ -2,7 +2,7 @@
 
 /** How a reply begins, and the reply that is nothing but headers. @module */
 
-import type { H2Stream } from "../http2/h2_stream.ts";
+import type { CallStream } from "./call_stream.ts";
 import type { HeaderTemplate } from "../http2/hpack_encoder.ts";
 import { type Code, encodeStatusMessage } from "./status.ts";
 
@@ -13,7 +13,7 @@ export const REPLY_HEADERS: HeaderTemplate = {
 
 /** Answers a stream without a call, by trailers only. */
 export function refuseCall(
-  stream: H2Stream,
+  stream: CallStream,
   code: Code,
   message: string,
   fields: readonly string[] = [],

@@ -9,7 +9,7 @@
 
 import { Slab } from "../../base/slab.ts";
 import { decompressSlowly, decompressUsual, MAX_GROWTH } from "./compression.ts";
-import type { H2Stream } from "../http2/h2_stream.ts";
+import type { CallStream } from "./call_stream.ts";
 import { MessageQueue, type QueueOwner } from "../stream/message_queue.ts";
 import { type MessageFault, MessageReader, type MessageTarget } from "./message_reader.ts";
 import type { MethodType } from "./service.ts";
@@ -40,7 +40,7 @@ const TOO_MANY: MessageFault = {
 
 /** Takes in the requests of one call. */
 export class RequestIntake implements MessageTarget, QueueOwner<Uint8Array> {
-  readonly #stream: H2Stream;
+  readonly #stream: CallStream;
   readonly #encoding: string | undefined;
   readonly #events: IntakeEvents;
   /** The queue of a call that takes any number of requests. */
@@ -65,7 +65,7 @@ export class RequestIntake implements MessageTarget, QueueOwner<Uint8Array> {
   #over = false;
 
   constructor(
-    stream: H2Stream,
+    stream: CallStream,
     encoding: string | undefined,
     type: MethodType,
     events: IntakeEvents,

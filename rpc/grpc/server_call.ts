@@ -14,7 +14,8 @@ import type { CallEnvironment } from "./call_observer.ts";
 import type { CallSpan } from "./call_tracing.ts";
 import { ACCEPTED_ENCODINGS, compress } from "./compression.ts";
 import { Http2Code } from "../http2/frames.ts";
-import type { H2Stream, StreamEvents } from "../http2/h2_stream.ts";
+import type { CallStream } from "./call_stream.ts";
+import type { StreamEvents } from "../http2/h2_stream.ts";
 import { type HeaderBlock, Known } from "../http2/hpack_decoder.ts";
 import type { HeaderTemplate } from "../http2/hpack_encoder.ts";
 import type { MessageFault } from "./message_reader.ts";
@@ -32,7 +33,7 @@ const OK_TRAILERS: HeaderTemplate = { fields: ["grpc-status", "0"] };
 /** A running call. It is its handler's context, its stream's user and its own sink. */
 export class ServerCall implements CallContext, StreamEvents, MessageSink, IntakeEvents {
   readonly #environment: CallEnvironment;
-  readonly #stream: H2Stream;
+  readonly #stream: CallStream;
   readonly #method: ServiceMethod;
   readonly #startMs: number;
   readonly #fields: readonly string[];
@@ -58,7 +59,7 @@ export class ServerCall implements CallContext, StreamEvents, MessageSink, Intak
 
   constructor(
     environment: CallEnvironment,
-    stream: H2Stream,
+    stream: CallStream,
     method: ServiceMethod,
     block: HeaderBlock,
   ) {

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Pages for clients that speak HTTP/1.1: one request after the other on a connection.
+ * Pages and gRPC-web for clients that speak HTTP/1.1: one request after the other on a connection.
  *
  * @module
  */
 
 import { codeOf } from "../../base/errors.ts";
 import { Metadata } from "../grpc/metadata.ts";
+import { isGrpcWeb } from "../grpc/web.ts";
 import type { FrameReader } from "../http2/frame_reader.ts";
 import type { Limits } from "../http2/limits.ts";
 import type { ByteStream, IncomingStream } from "../stream/stream.ts";
@@ -24,6 +25,7 @@ import {
   type RequestHead,
 } from "./head.ts";
 import { answer, type EncodedReply, type HttpRoutes, plain, REASONS, routeOf } from "./routes.ts";
+import { serveWebCall, type WebCalls } from "./web_call.ts";
 
 /** Serves HTTP/1.1 on a connection until it ends. Never rejects. */
 export async function serveHttp1(
@@ -31,17 +33,25 @@ export async function serveHttp1(
   reader: FrameReader,
   routes: HttpRoutes,
   limits: Limits,
+  calls?: WebCalls,
 ): Promise<void> {
   let timer = coarseTimers.after(limits.prefaceTimeoutMs, () => stream.close());
   try {
     for (;;) {
-      const request = await readRequest(stream, reader, routes, limits);
+      const request = await readRequest(stream, reader, routes, limits, calls !== undefined);
       if (request === undefined) return;
       timer.clear();
       timer = coarseTimers.after(limits.writeStallMs, () => stream.close());
       if (typeof request === "number") {
         await send(stream, plain(request), { method: "GET", keepAlive: false });
         return await lingerClose(stream, reader);
+      }
+      if (calls !== undefined && isCall(request)) {
+        timer.clear();
+        if (!await serveWebCall(stream, reader, request, calls)) return;
+        timer = coarseTimers.after(limits.prefaceTimeoutMs, () => stream.close());
+        await lineTurn();
+        continue;
       }
       const { method, target, fields, body } = request;
       const reply = await answer(routeOf(routes, method, target), {
@@ -68,19 +78,27 @@ export async function serveHttp1(
   }
 }
 
+function isCall({ method, fields }: RequestHead): boolean {
+  return method === "POST" && isGrpcWeb(findField(fields, "content-type"));
+}
+
 /** The next request, the status that refuses it, or `undefined` when there is nothing to answer. */
 async function readRequest(
   stream: ByteStream,
   reader: FrameReader,
   routes: HttpRoutes,
   { maxHeaderListBytes, maxPageBodyBytes }: Limits,
+  takesCalls: boolean,
 ): Promise<RequestHead & { readonly body: Uint8Array } | number | undefined> {
   try {
     const text = await readHead(reader, maxHeaderListBytes);
     // What does not even look like HTTP/1 gets no answer in it.
     if (text === undefined || !/^[^\r]* HTTP\/1\.[01](?:\r|$)/.test(text)) return undefined;
     const head = parseRequestHead(text);
-    if (head.framing === 0) return { ...head, body: new Uint8Array(0) };
+    // A call reads its body itself.
+    if (head.framing === 0 || takesCalls && isCall(head)) {
+      return { ...head, body: new Uint8Array(0) };
+    }
     const route = routeOf(routes, head.method, head.target);
     if (typeof route === "number") return route;
     const most = typeof head.framing === "number" ? head.framing : maxPageBodyBytes;

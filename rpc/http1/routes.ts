@@ -31,7 +31,10 @@ export interface HttpReply {
 /** Answers one request. */
 export type HttpHandler = (request: HttpRequest) => HttpReply | Promise<HttpReply>;
 
-/** Handlers by path: `/healthz` for GET and HEAD, `POST /oidc/token` for POST. */
+/**
+ * Handlers by path: `/healthz` for GET and HEAD, `POST /oidc/token` for POST. `/ui/*` takes what else
+ * lies under that first part.
+ */
 export type HttpRoutes = Readonly<Record<string, HttpHandler>>;
 
 /** A reply that is ready to be sent. */
@@ -44,6 +47,8 @@ export interface EncodedReply {
 /** The words of the statuses that the port itself answers with. */
 export const REASONS: Readonly<Record<number, string>> = {
   200: "OK",
+  303: "See Other",
+  304: "Not Modified",
   400: "Bad Request",
   401: "Unauthorized",
   403: "Forbidden",
@@ -63,7 +68,8 @@ export function routeOf(routes: HttpRoutes, method: string, target: string): Htt
   const path = target.split("?", 1)[0] ?? "";
   if (!path.startsWith("/")) return 404;
   const key = method === "GET" || method === "HEAD" ? path : `${method} ${path}`;
-  return routes[key] ?? (path in routes || `POST ${path}` in routes ? 405 : 404);
+  return routes[key] ?? routes[key.replace(/(\/[^/]*\/).*/, "$1*")] ??
+    (path in routes || `POST ${path}` in routes ? 405 : 404);
 }
 
 /** The reply of a handler. One that throws answers 500: why is not for strangers. */
@@ -86,7 +92,9 @@ export function plain(status: number): EncodedReply {
 
 function encoded({ status, contentType, headers = {}, body }: HttpReply): EncodedReply {
   const bytes = body instanceof Uint8Array ? body : encoder.encode(body);
-  const fields = ["content-type", contentType, "content-length", String(bytes.length)];
+  const fields = status === 304
+    ? []
+    : ["content-type", contentType, "content-length", String(bytes.length)];
   for (const [name, values] of Object.entries(headers)) {
     for (const value of [values].flat()) fields.push(name, value);
   }

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What a call on the server needs of the thing that carries it. @module */
+
+import type { H2Stream, StreamSession } from "../http2/h2_stream.ts";
+
+/** The connection of a call. */
+export type CallSession = Pick<StreamSession, "limits" | "account" | "lastReadMs" | "protect">;
+
+/** A stream of HTTP/2 is one as it stands; a request of gRPC-web is made to look like it. */
+export type CallStream =
+  & Pick<
+    H2Stream,
+    "events" | "sendHeaders" | "sendTrailers" | "send" | "sendParts" | "ready" | "consume"
+  >
+  & { readonly session: CallSession };

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * gRPC-web: gRPC for browsers, which cannot read trailers. The status is the last frame of the body,
+ * also that of a call which is refused at once.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import type { CallStream } from "./call_stream.ts";
+
+/** What carries a request of gRPC-web; `:status` is the first of its headers. */
+export type WebCarrier = Omit<CallStream, "sendTrailers">;
+
+const TRAILERS_FLAG = 0x80;
+
+const HEADERS = [
+  ...[":status", "200", "content-type", "application/grpc-web+proto"],
+  // A proxy that collects or compresses a reply would hold a stream back.
+  ...["cache-control", "no-store, no-transform", "x-accel-buffering", "no"],
+];
+
+/** Whether a content type is that of binary gRPC-web. No form of a web page can send it. */
+export function isGrpcWeb(contentType: string | undefined): boolean {
+  return /^application\/grpc-web(?:\+proto)? *(?:;|$)/i.test(contentType ?? "");
+}
+
+/** Lets a call answer in gRPC-web, with further headers. */
+export function webStream(carrier: WebCarrier, headers: readonly string[]): CallStream {
+  let hasBegun = false;
+  const begin = (fields: readonly string[] = []): void => {
+    if (!hasBegun) carrier.sendHeaders(undefined, [...HEADERS, ...headers, ...fields]);
+    hasBegun = true;
+  };
+  return {
+    session: carrier.session,
+    get events() {
+      return carrier.events;
+    },
+    set events(events) {
+      carrier.events = events;
+    },
+    sendHeaders: (_, fields) => begin(fields),
+    sendTrailers(template, fields = []) {
+      // The template of a reply that is nothing but trailers holds the headers of plain gRPC.
+      const all = hasBegun ? [...template?.fields ?? [], ...fields] : fields;
+      const text = all.map((word, at) => at % 2 === 0 ? `${word}: ` : `${word}\r\n`).join("");
+      begin();
+      carrier.send(TRAILERS_FLAG, Buffer.from(text, "latin1"), true);
+    },
+    send: (flag, bytes) => carrier.send(flag, bytes),
+    sendParts: (flag, parts, size) => carrier.sendParts(flag, parts, size),
+    ready: () => carrier.ready(),
+    consume: (bytes) => carrier.consume(bytes),
+  };
+}
