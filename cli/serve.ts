@@ -4,15 +4,17 @@
 
 import { Command } from "commander";
 import { missingEnvironment, SERVER_ENVIRONMENT, spareThreads } from "../base/environment.ts";
+import { CodedError } from "../base/errors.ts";
 import { readConfig } from "./config_file.ts";
 import { keepFreeingMemory } from "./free_memory.ts";
 import { keepPermissions, permissionsToServe, permissionsWhileServing } from "./permissions.ts";
 import { restartWith } from "./restart.ts";
-import { describeWayIn } from "./welcome.ts";
+import { describeUi, describeWayIn } from "./welcome.ts";
 
 interface ServeOptions {
   readonly config: string;
   readonly checkConfig?: true;
+  readonly uiDir?: string;
 }
 
 /** A stop that takes longer than this is cut short, in ms. */
@@ -24,6 +26,7 @@ export function serveCommand(): Command {
     .description("run the server")
     .requiredOption("--config <file>", "configuration document")
     .option("--check-config", "check the configuration document and exit")
+    .option("--ui-dir <folder>", "serve the web interface from this folder, while working on it")
     .action(async (options: ServeOptions) => {
       Deno.exitCode = await serve(options);
       // Whatever still holds the event loop must not keep a stopped server alive.
@@ -31,10 +34,16 @@ export function serveCommand(): Command {
     });
 }
 
-async function serve({ config: path, checkConfig }: ServeOptions): Promise<number> {
+async function serve({ config: path, checkConfig, uiDir }: ServeOptions): Promise<number> {
   if (!checkConfig) restartWith(SERVER_ENVIRONMENT);
   const config = await readConfig(path);
   if (!checkConfig) keepFreeingMemory();
+  if (uiDir !== undefined && !config.ui.enabled) {
+    throw new CodedError("invalidArgument", `Cannot use --ui-dir: "${path}" has ui.enabled: false`);
+  }
+  const ui = config.ui.enabled && !checkConfig
+    ? (await import("../server/ui/builder.ts")).openUiSource(uiDir)
+    : undefined;
   keepPermissions(permissionsToServe(config));
   if (checkConfig) return 0;
   const { createLogger } = await import("../base/log.ts");
@@ -50,8 +59,9 @@ async function serve({ config: path, checkConfig }: ServeOptions): Promise<numbe
   const stop = new AbortController();
   const stopping = stopSignal(stop);
   try {
-    const server = await startServer(config, { log, signal: stop.signal, mayDownload: true });
+    const server = await startServer(config, { log, signal: stop.signal, mayDownload: true, ui });
     keepPermissions(permissionsWhileServing(config));
+    if (config.ui.enabled) console.log(describeUi(server));
     if (config.auth.enabled) console.log(describeWayIn(server));
     await Promise.race([stopping, server.failed]);
     log.info("server stopping");

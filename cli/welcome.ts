@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** What a server with accounts tells whoever started it. @module */
+/** What a server tells whoever started it. @module */
 
 import { loginArguments } from "../access/sign_in/authority.ts";
 import type { Secret } from "../base/redact.ts";
@@ -18,4 +18,9 @@ export function describeWayIn(
   const login = `Log in with:\n  ${ctl} ${loginArguments(url, caPem)}`;
   if (adminLink === undefined) return login;
   return `There is no Admin yet. Open this link within an hour to become the first:\n  ${adminLink.reveal()}\n${login}`;
+}
+
+/** Where the web interface is, or why there is none. */
+export function describeUi({ uiUrl }: { readonly uiUrl: string | undefined }): string {
+  return `web interface: ${uiUrl ?? "none on a port that other hosts reach without accounts"}`;
 }

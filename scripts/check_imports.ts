@@ -113,6 +113,7 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
     dynamic: [
       "server/config/",
       "server/serve.ts",
+      "server/ui/",
       "lab/",
       "talos/config/",
       "backups/",

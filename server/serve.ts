@@ -32,10 +32,13 @@ import { seedState } from "./seed/seed.ts";
 import { startControllers } from "./start/controllers.ts";
 import { openStore } from "./start/store.ts";
 import { type WatchedState, watchStore } from "./start/store_health.ts";
+import type { UiSource } from "./ui/files.ts";
 
 /** A running server. */
 export interface Server extends Pick<ApiPort, "url" | "caPem"> {
   readonly apiPort: number;
+  /** Where the web interface is; `undefined` on a port that strangers reach without accounts. */
+  readonly uiUrl: string | undefined;
   readonly provisionPort: number;
   /** The state itself, past the gate: for the program that runs the server. */
   readonly state: StateCore;
@@ -57,6 +60,8 @@ export interface ServerOptions {
    * say so, so that no test reaches out because its configuration does not mention it.
    */
   readonly mayDownload?: boolean;
+  /** The files of the web interface; without them there is none. */
+  readonly ui?: UiSource | undefined;
 }
 
 /**
@@ -66,7 +71,7 @@ export interface ServerOptions {
  */
 export async function startServer(
   config: Config,
-  { log, signal, mayDownload = false }: ServerOptions,
+  { log, signal, mayDownload = false, ui }: ServerOptions,
 ): Promise<Server> {
   await using cleanup = new AsyncDisposableStack();
   const stop = new AbortController();
@@ -84,6 +89,7 @@ export async function startServer(
     telemetry,
     observer: createCallObserver(registry, log, telemetry),
     decompressor,
+    ui: config.ui.enabled ? ui : undefined,
     fail: (error) => stop.signal.aborted || failure.reject(error),
     cleanup,
   };
@@ -134,6 +140,7 @@ async function startParts(
   return {
     apiPort: apiPort.port,
     url: apiPort.url,
+    uiUrl: apiPort.gate.mode === "exposed" ? undefined : `${apiPort.url}/ui/`,
     caPem: apiPort.caPem,
     adminLink,
     provisionPort,

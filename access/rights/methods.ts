@@ -67,6 +67,7 @@ const PAGES: Readonly<Record<string, Need>> = {
   metrics: "Reader",
   auth: "nothing",
   oidc: "nothing",
+  ui: "nothing",
 };
 
 /** All that a provider calls, whatever role others need for it. */

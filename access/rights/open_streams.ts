@@ -36,7 +36,7 @@ export class OpenStreams {
         continue;
       }
       try {
-        const id = principal.keyId ?? principal.userId;
+        const id = principal.keyId ?? principal.session ?? principal.userId;
         let current = known.get(id);
         if (current?.userId !== principal.userId) known.set(id, current = refresh(principal));
         for (const check of checks) check(current);

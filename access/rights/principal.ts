@@ -16,6 +16,8 @@ import { createVerifier, type Verifier } from "../signature/verifier.ts";
 /** An account at the moment of a call. */
 export interface Principal extends Omit<Account, "kind"> {
   readonly kind: AccountKind | "anonymous";
+  /** The hash of the cookie that a browser showed. */
+  readonly session?: string;
   /** The key that signed. */
   readonly keyId?: string;
   readonly keyExpiresMs?: number;

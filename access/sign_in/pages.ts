@@ -28,6 +28,8 @@ export interface PageOptions {
   readonly localAccounts: boolean;
   readonly provider: IdentityProvider | undefined;
   readonly loginCommand: string;
+  /** Whether there is a web interface to lead on to. */
+  readonly hasUi?: boolean;
   readonly log: Logger;
 }
 

@@ -13,6 +13,7 @@ import { revokeKey } from "../accounts/keys.ts";
 import type { Confirmations } from "./confirmations.ts";
 import { KeyLogins } from "./key_logins.ts";
 import type { Links } from "./links.ts";
+import { getFreshSession } from "./sessions.ts";
 import type { Site } from "./site.ts";
 
 /** A caller revokes their own keys, an Admin anybody's. */
@@ -49,9 +50,11 @@ export function createSignInServices(
       awaitKey: async ({ publicKeyId }, call) => ({
         identity: await logins.wait(publicKeyId, call),
       }),
-      createLink: async ({ identity }, call) => ({
-        url: await links.createFor(identity, call, site.gate.principalOf(call)),
-      }),
+      createLink: async ({ identity }, call) => {
+        const principal = site.gate.principalOf(call);
+        if (principal.session !== undefined) getFreshSession(site, call);
+        return { url: await links.createFor(identity, call, principal) };
+      },
     }),
   ];
 }

@@ -10,6 +10,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { CodedError } from "../../base/errors.ts";
+import type { StateView } from "../../cosi/typed.ts";
 import { SignInSpec_SessionSchema } from "../../proto/gen/batuta/sign_in_pb.ts";
 import type { Caller } from "../../rpc/grpc/caller.ts";
 import type { Account } from "../accounts/users.ts";
@@ -30,6 +31,9 @@ export interface Session extends Person {
   readonly hash: string;
   readonly createdMs: number;
 }
+
+/** What a session is looked up in. */
+export type SessionSite = Pick<Site, "clock" | "url"> & { readonly state: StateView };
 
 /** How a person was recognised. */
 export interface Proof {
@@ -61,14 +65,14 @@ export async function identityProven(
 }
 
 /** The session of a request. */
-export function findSession(site: Site, caller: Caller): Session | undefined {
+export function findSession(site: SessionSite, caller: Caller): Session | undefined {
   const token = findCookie(site.url, "session", caller) ?? "";
   return findSessionByHash(site, token.split(".", 1)[0] ?? "", hashOf(token));
 }
 
 /** A session that was found before, while it lasts. */
 export function findSessionByHash(
-  { state, clock }: Site,
+  { state, clock }: SessionSite,
   userId: string,
   hash: string,
 ): Session | undefined {

@@ -20,6 +20,7 @@ export interface View {
     readonly passkey: boolean;
     readonly provider: string | undefined;
   };
+  readonly hasUi: boolean;
   readonly hasAdmin: boolean;
   readonly minPasswordLength: number;
   readonly problem: string | undefined;
@@ -41,6 +42,7 @@ export interface View {
 export interface ViewSources {
   readonly ways: View["ways"];
   readonly loginCommand: string;
+  readonly hasUi?: boolean;
   readonly links: Links;
   readonly confirmations: Confirmations;
   /** Texts of failures. The URL has only their names, so nobody can put words on the page. */
@@ -57,6 +59,7 @@ export async function viewOf(
   const link = text("link") === "" ? undefined : await links.find(text("link"));
   const forAll = {
     ways,
+    hasUi: sources.hasUi ?? false,
     hasAdmin: hasAdmin(site.state),
     minPasswordLength: MIN_PASSWORD_LENGTH,
     link,

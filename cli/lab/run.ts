@@ -17,7 +17,7 @@ import { ConnectionParam } from "../../resources/link/connection_param.ts";
 import { applyDraft } from "../ctl/apply.ts";
 import { connectTo } from "../ctl/connect.ts";
 import { isPacked } from "../packed.ts";
-import { describeWayIn } from "../welcome.ts";
+import { describeUi, describeWayIn } from "../welcome.ts";
 import { readDocuments } from "../../resources/text/document.ts";
 import { DEFAULT_API_BIND, type LabPlace, prepareLab, TALOS_VERSIONS } from "./config.ts";
 import { chooseKubernetes, type KubernetesPrograms } from "./kubernetes.ts";
@@ -60,6 +60,7 @@ interface Lab {
   readonly endpoint: string;
   /** How to get into a lab with accounts. */
   readonly wayIn: string;
+  readonly uiUrl: string | undefined;
   /** Rejects when the server fails. */
   readonly failed: Promise<never>;
 }
@@ -78,6 +79,7 @@ export async function runLab(options: LabOptions): Promise<number> {
   cleanup.defer(forget);
   const lab = await startLab(options, place, programs, log, cleanup);
   screen.print(`server of the lab: ${lab.endpoint}, ${options.machines} emulated machines`);
+  screen.print(describeUi(lab));
   if (programs !== undefined) screen.print(`control planes run ${programs["kube-apiserver"]}`);
   if (options.auth) screen.print(lab.wayIn);
   const outcome = await Promise.race([lab.failed, show(lab, options, screen, stop)]);
@@ -119,7 +121,8 @@ async function startLab(
   });
   cleanup.defer(() => factory.close());
   const config = parseConfig(place.document);
-  const server = await startServer(config, { log, mayDownload: true }).catch((cause) => {
+  const ui = (await import("../../server/ui/builder.ts")).openUiSource();
+  const server = await startServer(config, { log, mayDownload: true, ui }).catch((cause) => {
     throw new CodedError(
       codeOf(cause) ?? "internal",
       "Cannot start the server of the lab; where something else has its address, name another " +
@@ -155,7 +158,13 @@ async function startLab(
       await applyDraft(state, draft);
     }
   }
-  return { state, endpoint, wayIn: describeWayIn(server, ctlCommandLine()), failed: server.failed };
+  return {
+    state,
+    endpoint,
+    wayIn: describeWayIn(server, ctlCommandLine()),
+    uiUrl: server.uiUrl,
+    failed: server.failed,
+  };
 }
 
 /** What the server tells machines to boot with. */

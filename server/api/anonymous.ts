@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Whom a port without accounts keeps out: web pages, which a browser runs on this very host, and, where
- * other hosts reach the port, everybody from what leads into clusters or to accounts.
+ * Whom a port without accounts keeps out: foreign web pages, which a browser runs on this very host,
+ * and, where other hosts reach the port, everybody from what leads into clusters or to accounts.
  *
  * @module
  */
@@ -11,6 +11,8 @@ import { isServedToStrangers } from "../../access/rights/methods.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { Caller } from "../../rpc/grpc/caller.ts";
 import { reachOf } from "../../lang/config/address.ts";
+import type { HttpRequest } from "../../rpc/http1/routes.ts";
+import { checkOrigin, foreignPage, headerOf, type Origins } from "./browsers.ts";
 
 /** The refusal of what is not served to strangers. */
 export function needsAccounts(): CodedError {
@@ -21,39 +23,39 @@ export function needsAccounts(): CodedError {
   );
 }
 
-/** A header, without decoding all of them: this is on the way of every call. */
-function findField({ metadata }: Caller, name: string): string | undefined {
-  const fields = metadata.toFields();
-  for (let at = 0; at < fields.length; at += 2) if (fields[at] === name) return fields[at + 1];
-  return undefined;
+/** Whether a name is this host's whatever DNS says: the owner of any other can point it here. */
+function isThisHost(host: string): boolean {
+  return reachOf(host.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1")) === "loopback";
 }
 
-function isOfForeignPage(request: Caller, isExposed: boolean): boolean {
-  if (findField(request, "origin") !== undefined) return true;
-  if (findField(request, "sec-fetch-site")?.endsWith("-site")) return true;
-  // A page whose name its owner has pointed to this host sends neither, but it sends that name.
-  if (isExposed || !findField(request, "user-agent")?.startsWith("Mozilla/")) return false;
-  const host = findField(request, "host") ?? "localhost";
-  return reachOf(host.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1")) !== "loopback";
-}
-
-function refusePage(): never {
-  throw new CodedError(
-    "permissionDenied",
-    "Cannot serve a web page: this port does not ask who calls; set auth.enabled: true",
-  );
+function admitCall(call: Caller, isExposed: boolean, origins: Origins): void {
+  // A call is a POST, with which every browser names the origin.
+  const origin = headerOf(call, "origin");
+  if (origin !== undefined) {
+    if (isExposed) throw needsAccounts();
+    // The own page has other names too: `localhost`, or a port that is forwarded here.
+    const host = headerOf(call, "host") ?? "";
+    if (URL.parse(origin)?.host !== host || !isThisHost(host)) checkOrigin(origins, call);
+  }
+  if (isExposed && !isServedToStrangers(call.path)) throw needsAccounts();
 }
 
 /** Admits a gRPC call or an HTTP request. */
-export function admitAnonymous(caller: Caller, isExposed: boolean): void {
-  if (!("method" in caller)) {
-    // A call is a POST, with which every browser names the origin.
-    if (findField(caller, "origin") !== undefined) refusePage();
-    if (isExposed && !isServedToStrangers(caller.path)) throw needsAccounts();
-    return;
-  }
-  const [path] = caller.path.split("?");
+export function admitAnonymous(
+  caller: Caller | HttpRequest,
+  isExposed: boolean,
+  origins: Origins,
+): void {
+  if (!("method" in caller)) return admitCall(caller, isExposed, origins);
+  const [path = ""] = caller.path.split("?");
   if (path === "/healthz" || path === "/readyz") return;
-  if (isOfForeignPage(caller, isExposed)) refusePage();
   if (isExposed && path !== "/metrics") throw needsAccounts();
+  // The files of the interface tell nothing, and a link to it may stand on any site.
+  const isFromPage = !/^\/(?:$|ui(?:\/|$))/.test(path) &&
+    (headerOf(caller, "origin") !== undefined ||
+      headerOf(caller, "sec-fetch-site")?.endsWith("-site"));
+  // A page whose name its owner has pointed to this host sends neither, but it sends that name.
+  const isRebound = !isExposed && headerOf(caller, "user-agent")?.startsWith("Mozilla/") &&
+    !isThisHost(caller.host || "localhost") && caller.host !== URL.parse(origins.own)?.host;
+  if (isFromPage || isRebound) throw foreignPage(origins);
 }

@@ -25,6 +25,7 @@ import {
   refreshed,
 } from "../../access/rights/principal.ts";
 import { ResourceRights } from "../../access/rights/resource_rights.ts";
+import type { SessionSite } from "../../access/sign_in/sessions.ts";
 import {
   claimOfCall,
   claimOfRequest,
@@ -44,6 +45,13 @@ import type { HttpRequest } from "../../rpc/http1/routes.ts";
 import { reachOf } from "../../lang/config/address.ts";
 import { admitAnonymous, needsAccounts } from "./anonymous.ts";
 import { createAvailability } from "./availability.ts";
+import {
+  checkOrigin,
+  holderOfCookie,
+  isOfOwnPage,
+  type Origins,
+  stillSignedIn,
+} from "./browsers.ts";
 
 /** Callers have accounts, or are anonymous: on this host alone, or wherever the port is reached. */
 export type GateMode = "accounts" | "loopback" | "exposed";
@@ -52,6 +60,7 @@ export type GateMode = "accounts" | "loopback" | "exposed";
 export interface GateOptions {
   readonly mode?: GateMode;
   readonly publicMetrics?: boolean;
+  readonly origins?: Origins;
   readonly clock?: Clock;
 }
 
@@ -66,6 +75,7 @@ export function createGate(types: readonly ResourceType[], options: GateOptions 
 /** Decides on callers. It refuses by throwing `unauthenticated` or `permissionDenied`. */
 export class Gate {
   readonly mode: GateMode;
+  readonly origins: Origins;
   readonly #publicMetrics: boolean;
   readonly #clock: Clock;
   readonly #checkAvailable: (verb: AccessVerb, target: AccessTarget) => void;
@@ -79,6 +89,7 @@ export class Gate {
 
   constructor(types: readonly ResourceType[], options: GateOptions) {
     this.mode = options.mode ?? "loopback";
+    this.origins = options.origins ?? { own: "", others: [] };
     this.#publicMetrics = options.publicMetrics ?? false;
     this.#clock = options.clock ?? systemClock;
     this.#checkAvailable = createAvailability(types);
@@ -100,14 +111,23 @@ export class Gate {
     throw new CodedError("unavailable", "Cannot serve yet: the server starts or stands by");
   }
 
+  get #site(): SessionSite {
+    return { state: this.#state, clock: this.#clock, url: this.origins.own };
+  }
+
   #current(principal: Principal): Principal {
+    const { userId, session } = principal;
+    if (session !== undefined) return stillSignedIn(this.#site, userId, session);
     return refreshed(this.#state, principal, this.#clock.nowMs());
   }
 
   /** Lets a caller to the method or the page at its path. */
   admit(caller: CallContext | HttpRequest, isStream = false): void | Promise<void> {
-    if (this.mode !== "accounts") return admitAnonymous(caller, this.mode === "exposed");
+    if (this.mode !== "accounts") {
+      return admitAnonymous(caller, this.mode === "exposed", this.origins);
+    }
     const isPage = "method" in caller;
+    if (!isPage) checkOrigin(this.origins, caller);
     const need = isPage ? this.#needOfPage(caller) : needOfMethod(caller.path);
     if (need === "nothing") return;
     if (need === undefined) {
@@ -117,12 +137,15 @@ export class Gate {
     const nowMs = this.#clock.nowMs();
     const enter = (principal: Principal): void => {
       this.#principals.set(caller, principal);
-      this.#seen.set(principal.keyId ?? "", principal);
+      this.#seen.set(principal.keyId ?? principal.userId, principal);
       this.#callers.set(principal, caller);
       if (!isPage) caller.trustConnection?.();
       if (isStream && !isPage) this.#streams.add(principal, caller);
       this.#demand(principal, (current) => checkMethod(current, caller, need), principal);
     };
+    if (!isPage && isOfOwnPage(this.origins, caller)) {
+      return enter(holderOfCookie(this.#site, caller));
+    }
     const claim = isPage ? claimOfRequest(caller, nowMs) : claimOfCall(caller, nowMs);
     const refuse = (error: unknown): never => {
       // Nothing of a claim is proven, so it is no principal.

@@ -3,19 +3,27 @@
 import { CodedError } from "../../base/errors.ts";
 import type { HttpHandler } from "../../rpc/http1/routes.ts";
 import { createRpcServer, type RpcServer, type RpcServerOptions } from "../../rpc/server.ts";
+import { answerPreflight, corsHeaders } from "./browsers.ts";
 import type { Gate } from "./gate.ts";
 import { textReply } from "./http.ts";
 
 /** Creates a server none of whose methods and pages is reached before the gate has admitted the caller. */
 export function createGatedServer(
-  gate: Pick<Gate, "admit">,
+  gate: Pick<Gate, "admit" | "origins">,
   options: Omit<RpcServerOptions, "interceptors">,
 ): RpcServer {
   const routes = Object.entries(options.http ?? {});
+  // A browser asks without any proof, and learns only whether it may try.
+  const preflight: HttpHandler = (request) => answerPreflight(gate.origins, request);
+  const services = [...options.services, ...options.divert?.services ?? []];
   return createRpcServer({
     ...options,
     interceptors: [(call, { type }) => gate.admit(call, type !== "unary")],
-    http: Object.fromEntries(routes.map(([path, handler]) => [path, behind(gate, handler)])),
+    web: (request) => corsHeaders(gate.origins, request),
+    http: Object.fromEntries([
+      ...routes.map(([path, handler]) => [path, behind(gate, handler)]),
+      ...services.map(({ name }) => [`OPTIONS /${name}/*`, preflight]),
+    ]),
   });
 }
 

@@ -11,6 +11,7 @@
 import { PEER_DOWN_MS } from "../../link/wireguard/messages.ts";
 import type { HostPort } from "../../lang/host_port.ts";
 import { AUDIT } from "./audit_section.ts";
+import { parseBrowserOrigin } from "./browser_origin.ts";
 import { ETCD_BACKUP } from "./etcd_backup_section.ts";
 import { AUTH } from "./auth_section.ts";
 import { KUBERNETES_PROXY } from "./kubernetes_proxy_section.ts";
@@ -183,6 +184,11 @@ export const DOCUMENT = section({
         "`machineApiAdvertisedUrl` where that is every interface.",
       parse: parseOrigin,
     }),
+    browserOrigins: list(requiredKey({
+      syntax: "https://host:port",
+      doc: "A site whose pages may call the API with a key of their own, such as Headlamp.",
+      parse: parseBrowserOrigin,
+    })),
     directory: optionalText(
       "path",
       "Private directory for the server's own certificates and the link of `batuta key admin`. " +
@@ -202,6 +208,7 @@ export const DOCUMENT = section({
       ),
     }),
   }),
+  ui: section({ enabled: flag(true, "Whether the API port serves the web interface at `/ui/`.") }),
   kubernetesProxy: KUBERNETES_PROXY,
   workloadProxy: WORKLOAD_PROXY,
   discoveryServices: list(requiredKey({

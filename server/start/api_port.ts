@@ -11,6 +11,7 @@ import { type Confirmations, createConfirmations } from "../../access/sign_in/co
 import { systemClock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
+import { ViewService } from "../../proto/gen/batuta/view_pb.ts";
 import { State } from "../../proto/gen/cosi/resource_pb.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { rawService } from "../../rpc/grpc/service.ts";
@@ -21,7 +22,7 @@ import { listenTcp, type TcpAddress } from "../../rpc/stream/tcp.ts";
 import { listenTls } from "../../rpc/stream/tls_listener.ts";
 import { createGate, type Gate } from "../api/gate.ts";
 import { createGatedServer } from "../api/gated_server.ts";
-import { createHttpRoutes } from "../api/http.ts";
+import { createHttpRoutes, textReply } from "../api/http.ts";
 import { reachOf } from "../../lang/config/address.ts";
 import type { Config } from "../config/parse_config.ts";
 import { apiUrlOf, hasApiTls } from "../config/api_url.ts";
@@ -61,7 +62,13 @@ export async function openApiPort(context: Context): Promise<ApiPort> {
   const listener = listenConfigured({ hostname, port, log, alpn }, tls ?? config.api.tls);
   const reach = reachOf(hostname) === "loopback" ? "loopback" : "exposed";
   const { enabled, publicMetrics } = config.auth;
-  const gate = createGate(CATALOGUE, { mode: enabled ? "accounts" : reach, publicMetrics });
+  const url = apiUrlOf(config, listener.port);
+  const origins = { own: url, others: config.api.browserOrigins };
+  const gate = createGate(CATALOGUE, {
+    mode: enabled ? "accounts" : reach,
+    publicMetrics,
+    origins,
+  });
   // A request is received before the gate sees it: strangers must not fill all the room for that.
   const limits = { reservedBufferBytes: enabled ? withLimits().maxTotalBufferBytes / 2 : 0 };
   const serverOf = (apis: Apis): RpcServer =>
@@ -72,7 +79,7 @@ export async function openApiPort(context: Context): Promise<ApiPort> {
   cleanup.defer(() => closeRpc(current, listener));
   return {
     port: listener.port,
-    url: apiUrlOf(config, listener.port),
+    url,
     caPem: tls?.caPem ?? await readNamedAuthority(context),
     certificate,
     gate,
@@ -94,22 +101,34 @@ async function acceptFor(listener: StreamListener, current: () => RpcServer): Pr
   for await (const incoming of listener) void current().handle(incoming);
 }
 
-function waitingApis({ registry }: Context, reason: () => string): Apis {
+function waitingApis({ registry, ui }: Context, reason: () => string): Apis {
   const refuse = (): never => {
     throw new CodedError("unavailable", `Cannot serve yet: ${reason()}`);
   };
-  const methods = Object.fromEntries(
-    State.methods.map(({ name, methodKind }) => [
-      name,
-      methodKind === "unary" ? { unary: refuse } : { serverStream: refuse },
-    ]),
+  const services = [State, ViewService].map(({ typeName, methods }) =>
+    rawService(
+      typeName,
+      Object.fromEntries(
+        methods.map(({ name, methodKind }) => [
+          name,
+          methodKind === "unary" ? { unary: refuse } : { serverStream: refuse },
+        ]),
+      ),
+    )
   );
+  const later = () => ({
+    ...textReply(503, [`Cannot serve yet: ${reason()}`]),
+    headers: { refresh: "2" },
+  });
   return {
-    services: [rawService(State.typeName, methods)],
-    http: createHttpRoutes({
-      registry,
-      readiness: () => ({ problems: [reason()], notes: [] }),
-    }),
+    services,
+    http: {
+      ...ui && { "/": later, "/ui/*": later },
+      ...createHttpRoutes({
+        registry,
+        readiness: () => ({ problems: [reason()], notes: [] }),
+      }),
+    },
   };
 }
 

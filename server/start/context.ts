@@ -14,10 +14,13 @@ import type { CallObserver } from "../../rpc/grpc/call_observer.ts";
 import type { StreamListener } from "../../rpc/stream/stream.ts";
 import type { Decompressor } from "../compression/dictionary.ts";
 import type { Config } from "../config/parse_config.ts";
+import type { UiSource } from "../ui/files.ts";
 
 /** The surroundings of one server. */
 export interface Context {
   readonly config: Config;
+  /** The files of the web interface, unless it is off. */
+  readonly ui?: UiSource | undefined;
   readonly log: Logger;
   /** Aborts when the server stops. */
   readonly signal: AbortSignal;

@@ -53,6 +53,7 @@ import type { MachineChannel } from "./machine_channel.ts";
 import { admissionMetrics } from "./metrics.ts";
 import { openTalosAccess } from "./talos_access.ts";
 import { type SignInApis, startSignIn } from "./sign_in.ts";
+import { uiRoutes } from "./ui.ts";
 import { startWorkloadProxy } from "./workload_proxy.ts";
 
 /** Opens the provision port and returns its number. */
@@ -160,6 +161,7 @@ export async function serveApi(
     ],
     http: {
       ...signIn.http,
+      ...uiRoutes(context, apiPort, state),
       ...kubernetes.http,
       ...await startWorkloadProxy(context, apiPort, state, tunnel.net),
       ...createHttpRoutes({

@@ -52,6 +52,7 @@ export function startSignIn(context: Context, apiPort: ApiPort, state: StateCore
     localAccounts: config.auth.localAccounts,
     provider: providerOf(context, site),
     loginCommand: `batuta ctl ${loginArguments(url, caPem)}`,
+    hasUi: context.ui !== undefined,
     log,
   });
   inBackground(context, sweep(context, state));

@@ -14,6 +14,10 @@ const asked = {
   link: new URLSearchParams(location.hash.slice(1)).get("link") ?? "",
 };
 
+// The view to return to. It waits in the tab's storage during a visit to an identity provider.
+const next = query.get("next") ?? sessionStorage.getItem("next") ?? "";
+sessionStorage.removeItem("next");
+
 async function call(action, fields = {}) {
   const reply = await fetch(`/auth/api/${action}`, {
     method: "POST",
@@ -125,7 +129,11 @@ async function signInWithPasskey() {
 }
 
 function providerButton({ ways }) {
-  const go = async () => location.assign((await call("provider")).redirect);
+  const go = async () => {
+    const { redirect } = await call("provider");
+    sessionStorage.setItem("next", next);
+    location.assign(redirect);
+  };
   return ways.provider && button(`Continue with ${ways.provider}`, go);
 }
 
@@ -237,6 +245,7 @@ function linkSection() {
 function showAccount(view) {
   show(
     "You are signed in",
+    view.hasUi && button("Open the fleet", () => location.assign("/ui/"), "primary"),
     text("To use the command line, run:"),
     element("code", {}, view.person.loginCommand),
     ...(view.person.isLocal ? credentialSections(view) : []),
@@ -257,6 +266,7 @@ async function refresh(fields) {
   if (view.link) showLink(view);
   else if (!person) showSignIn(view);
   else if (view.question) showQuestion(view);
+  else if (next.startsWith("/ui/")) location.replace(location.origin + next);
   else showAccount(view);
   if (!view.link) asked.link = "";
   fill("problem", view.problem);

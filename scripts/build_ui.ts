@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Builds the web interface and the plug-in for Headlamp with `deno bundle`.
+ *
+ * Usage: `build_ui.ts [--out FOLDER] [--watch]` fills a folder for `serve --ui-dir`, by default
+ * `dist/ui`; `--print` prints the files as a server takes them.
+ *
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+import { mkdir, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { gzipSync } from "node:zlib";
+import { formatError } from "../base/errors.ts";
+import { START_PAGE, type UiFiles } from "../server/ui/files.ts";
+import { ROOT } from "./tree.ts";
+
+/** Files by name, as a browser gets them. */
+export type Built = Map<string, string | Uint8Array>;
+
+/** The first build on a host fetches the bundler and the libraries. */
+const BUNDLE_TIMEOUT_MS = 180_000;
+
+/** Bundles a module for browsers and gives the text of each file. */
+export async function bundleForBrowser(
+  entry: string,
+  flags: readonly string[],
+): Promise<Map<string, string>> {
+  const folder = await Deno.makeTempDir({ prefix: "batuta-ui-" });
+  try {
+    const { success, stderr } = await new Deno.Command(Deno.execPath(), {
+      args: [
+        "bundle",
+        "--quiet",
+        "--platform=browser",
+        "--minify",
+        `--outdir=${folder}`,
+        ...flags,
+        entry,
+      ],
+      cwd: ROOT,
+      env: { NO_COLOR: "1", DENO_NO_UPDATE_CHECK: "1" },
+      stdin: "null",
+      signal: AbortSignal.timeout(BUNDLE_TIMEOUT_MS),
+    }).output();
+    if (!success) throw new Error(`Cannot bundle "${entry}": ${new TextDecoder().decode(stderr)}`);
+    const names = [...Deno.readDirSync(folder)].map(({ name }) => name).sort();
+    return new Map(names.map((name) => [name, Deno.readTextFileSync(join(folder, name))]));
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+}
+
+/** A script and all that has to be there before it runs. */
+export function neededBy(files: Built, script: string): Set<string> {
+  const needed = new Set([script]);
+  for (const name of needed) {
+    for (
+      const [, next = ""] of String(files.get(name)).matchAll(/(?:from|import)"\.\/([\w-]+\.js)"/g)
+    ) {
+      needed.add(next);
+    }
+  }
+  return needed;
+}
+
+/** Builds the page. Every file but the start page has a hash of its content in its name. */
+export async function buildPage(): Promise<Built> {
+  const bundled = await bundleForBrowser("ui/app/main.tsx", [
+    "--config=deno.json",
+    "--code-splitting",
+  ]);
+  // `main.css` has the styles of all other scripts too.
+  const files: Built = new Map([...bundled].filter(([name]) => /-\w{8}\.js$/.test(name)));
+  const add = (name: string, text = bundled.get(name) ?? ""): string => {
+    const hash = createHash("sha256").update(text).digest("hex").slice(0, 8).toUpperCase();
+    const hashed = name.replace(".", `-${hash}.`);
+    files.set(hashed, text);
+    return hashed;
+  };
+  const read = (name: string) => Deno.readTextFileSync(join(ROOT, "ui/app", name));
+  const [main, ...chunks] = neededBy(files, add("main.js"));
+  const links = [
+    `<link rel="icon" href="/ui/files/${add("icon.svg", read("icon.svg"))}">`,
+    `<link rel="stylesheet" href="/ui/files/${add("main.css")}">`,
+    `<script type="module" src="/ui/files/${main}"></script>`,
+    ...chunks.map((name) => `<link rel="modulepreload" href="/ui/files/${name}">`),
+  ];
+  return files.set(START_PAGE, read("start.html").replace("</head>", `${links.join("\n")}</head>`));
+}
+
+/** Builds all that a server serves. */
+export async function buildUi(): Promise<Built> {
+  return await buildPage();
+}
+
+/** The files as a server keeps them. */
+export function compress(files: Built): UiFiles {
+  return Object.fromEntries([...files].map(([name, content]) => [
+    name,
+    (typeof content === "string" ? gzipSync(content, { level: 9 }) : content).toBase64(),
+  ]));
+}
+
+async function writeTo(folder: string): Promise<void> {
+  const files = await buildUi();
+  await mkdir(folder, { recursive: true });
+  for (const [name, content] of files) await writeFile(join(folder, name), content);
+  console.log(`${folder}: ${files.size} files`);
+}
+
+async function main(): Promise<void> {
+  const { values: { out = join(ROOT, "dist/ui"), print, watch } } = parseArgs({
+    args: Deno.args,
+    options: { out: { type: "string" }, print: { type: "boolean" }, watch: { type: "boolean" } },
+  });
+  if (print) return console.log(JSON.stringify(compress(await buildUi())));
+  await writeTo(out);
+  if (!watch) return;
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  let last = Promise.resolve();
+  for await (const { kind } of Deno.watchFs(join(ROOT, "ui"))) {
+    if (kind === "access") continue;
+    clearTimeout(timer);
+    timer = setTimeout(() => {
+      last = last.then(() => writeTo(out)).catch((error) => console.error(formatError(error)));
+    }, 100);
+  }
+}
+
+if (import.meta.main) {
+  try {
+    await main();
+  } catch (error) {
+    console.error(formatError(error));
+    Deno.exit(1);
+  }
+}

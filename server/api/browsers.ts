@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Which web pages may call: the server's own with the cookie of a sign-in, and those of
+ * `api.browserOrigins` with a signature. A browser adds the cookie whoever asks, so it counts only on
+ * a request that no other site can make.
+ *
+ * @module
+ */
+
+import type { Principal } from "../../access/rights/principal.ts";
+import { findSession, findSessionByHash, type SessionSite } from "../../access/sign_in/sessions.ts";
+import { COVERED, ENTRIES, notAuthenticated } from "../../access/signature/signed_call.ts";
+import { CodedError } from "../../base/errors.ts";
+import type { Caller } from "../../rpc/grpc/caller.ts";
+import type { Metadata } from "../../rpc/grpc/metadata.ts";
+import { isGrpcWeb } from "../../rpc/grpc/web.ts";
+import { findField } from "../../rpc/http1/head.ts";
+import type { HttpReply } from "../../rpc/http1/routes.ts";
+
+/** The origins of the pages that may call. */
+export interface Origins {
+  readonly own: string;
+  readonly others: readonly string[];
+}
+
+const ALLOWED_HEADERS = [
+  ...["content-type", "x-grpc-web", "x-user-agent", "grpc-timeout", "node"],
+  ...[ENTRIES.signature, ENTRIES.payload, ...COVERED],
+].join(", ").toLowerCase();
+
+/** A header, without decoding all of them: this is on the way of every call. */
+export function headerOf({ metadata }: Caller, name: string): string | undefined {
+  return findField(metadata.toFields(), name);
+}
+
+/** The refusal of a page of another site. */
+export function foreignPage({ own }: Origins): CodedError {
+  return new CodedError(
+    "permissionDenied",
+    `Cannot serve a web page of another origin: open ${own}/ui/ (api.advertisedUrl), or name the ` +
+      "page's origin in api.browserOrigins",
+  );
+}
+
+/** Refuses a call that a page of an unknown origin makes. */
+export function checkOrigin(origins: Origins, call: Caller): void {
+  const origin = headerOf(call, "origin") ?? origins.own;
+  if (origin !== origins.own && !origins.others.includes(origin)) throw foreignPage(origins);
+}
+
+/** Whether a cookie is what a call has to show. */
+export function isOfOwnPage({ own }: Origins, call: Caller): boolean {
+  return isGrpcWeb(headerOf(call, "content-type")) && (headerOf(call, "origin") ?? own) === own &&
+    !call.metadata.has(ENTRIES.signature);
+}
+
+/** Whose cookie a call has. Throws `unauthenticated`. */
+export function holderOfCookie(site: SessionSite, call: Caller): Principal {
+  const session = findSession(site, call);
+  if (session === undefined) throw notAuthenticated(`sign in at ${site.url}/auth/`);
+  return { ...session.account, session: session.hash };
+}
+
+/** The holder of a cookie as things stand. Throws `unauthenticated`. */
+export function stillSignedIn(site: SessionSite, userId: string, session: string): Principal {
+  const found = findSessionByHash(site, userId, session);
+  if (found === undefined) throw notAuthenticated("the sign-in has ended");
+  return { ...found.account, session };
+}
+
+/** What lets a page of a named origin read a reply; never that to a request with cookies. */
+export function corsHeaders({ others }: Origins, request: Metadata): Record<string, string> {
+  const origin = request.text("origin") ?? "";
+  if (!others.includes(origin)) return {};
+  return {
+    "access-control-allow-origin": origin,
+    "access-control-expose-headers": "grpc-status, grpc-message",
+    vary: "origin",
+  };
+}
+
+/** Answers a browser that asks whether a page may call. */
+export function answerPreflight(origins: Origins, { metadata }: Caller): HttpReply {
+  if (!origins.others.includes(metadata.text("origin") ?? "")) {
+    return { status: 403, contentType: "text/plain", body: `${foreignPage(origins).message}\n` };
+  }
+  const headers = {
+    ...corsHeaders(origins, metadata),
+    "access-control-allow-methods": "POST",
+    "access-control-allow-headers": ALLOWED_HEADERS,
+    "access-control-max-age": "600",
+  };
+  return { status: 200, contentType: "text/plain", body: "", headers };
+}

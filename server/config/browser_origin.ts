@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { parseOrigin } from "../../lang/config/values.ts";
+
+/** Reads an origin into the form in which browsers name it. */
+export function parseBrowserOrigin(value: unknown): ReturnType<typeof parseOrigin> {
+  const parsed = parseOrigin(value);
+  if ("ok" in parsed && !parsed.ok.includes("*")) return parsed;
+  return {
+    rule: 'must be one origin without a path or a "*", such as "https://headlamp.example.org"',
+  };
+}

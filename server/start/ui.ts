@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { findSession } from "../../access/sign_in/sessions.ts";
+import { systemClock } from "../../base/clock.ts";
+import type { StateView } from "../../cosi/typed.ts";
+import type { HttpRoutes } from "../../rpc/http1/routes.ts";
+import { textReply } from "../api/http.ts";
+import { createUiRoutes } from "../ui/routes.ts";
+import type { ApiPort } from "./api_port.ts";
+import type { Context } from "./context.ts";
+
+/** The routes of the web interface, as the configuration asks. */
+export function uiRoutes(
+  { ui, config, log }: Context,
+  { url }: ApiPort,
+  state: StateView,
+): HttpRoutes {
+  if (ui === undefined) {
+    return { "/ui/*": () => textReply(404, ["The web interface is off (ui.enabled)"]) };
+  }
+  const site = { state, url, clock: systemClock };
+  return createUiRoutes({
+    source: ui,
+    mustSignIn: (request) => config.auth.enabled && findSession(site, request) === undefined,
+    log,
+  });
+}

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Serves the web interface: its files under `/ui/files/`, its one page everywhere else in `/ui/`. @module */
+
+import { createHash } from "node:crypto";
+import { extname } from "node:path";
+import { gunzipSync } from "node:zlib";
+import { browserReply, redirect } from "../../access/sign_in/browser.ts";
+import type { Logger } from "../../base/log.ts";
+import type { HttpReply, HttpRequest, HttpRoutes } from "../../rpc/http1/routes.ts";
+import { START_PAGE, type UiSource } from "./files.ts";
+
+/** Options of {@linkcode createUiRoutes}. */
+export interface UiOptions {
+  readonly source: UiSource;
+  readonly mustSignIn: (request: HttpRequest) => boolean;
+  readonly log: Logger;
+}
+
+const FILES = "/ui/files/";
+
+const POLICY = "default-src 'self'; object-src 'none'; base-uri 'none'; form-action 'self'; " +
+  "frame-ancestors 'none'";
+
+const TYPES: Readonly<Record<string, string>> = {
+  ".html": "text/html; charset=utf-8",
+  ".js": "text/javascript; charset=utf-8",
+  ".css": "text/css; charset=utf-8",
+  ".svg": "image/svg+xml",
+  ".gz": "application/gzip",
+};
+
+/** Creates the routes. */
+export function createUiRoutes({ source, mustSignIn, log }: UiOptions): HttpRoutes {
+  let logged = "";
+  const serve = async (request: HttpRequest, name: string): Promise<HttpReply> => {
+    const type = /^\w[\w.-]{0,100}$/.test(name) ? TYPES[extname(name)] : undefined;
+    try {
+      const bytes = type && await source(name);
+      if (type && bytes) return fileReply(request, name, type, bytes);
+      return browserReply(404, "text/plain", "There is no such file: reload the page\n");
+    } catch (error) {
+      if (logged !== String(error)) log.error("web interface is not available", { error });
+      logged = String(error);
+      const text =
+        "The web interface is not available: the server's log says why. The API works.\n";
+      return browserReply(503, "text/plain", text, { refresh: "15" });
+    }
+  };
+  return {
+    "/": () => redirect("/ui/"),
+    "/ui": ({ path }) => redirect(path.replace("/ui", "/ui/")),
+    "/ui/*": (request) => {
+      const [path = ""] = request.path.split("?", 1);
+      if (path.startsWith(FILES)) return serve(request, path.slice(FILES.length));
+      if (mustSignIn(request)) return redirect(`/auth/?next=${encodeURIComponent(request.path)}`);
+      return serve(request, START_PAGE);
+    },
+  };
+}
+
+function fileReply(
+  { metadata }: HttpRequest,
+  name: string,
+  contentType: string,
+  gzip: Uint8Array,
+): HttpReply {
+  const tag = `"${createHash("sha256").update(gzip).digest("base64url").slice(0, 22)}"`;
+  const isHashed = /-[A-Z0-9]{8}\.\w+$/.test(name);
+  const { headers = {} } = browserReply(200, "", "", {
+    "content-security-policy": POLICY,
+    "cache-control": isHashed ? "public, max-age=31536000, immutable" : "no-cache",
+    // Weak, because it is the same with and without compression.
+    etag: `W/${tag}`,
+    vary: "accept-encoding",
+  });
+  const reply = { status: 200, contentType, headers, body: gzip };
+  if (metadata.getAll("if-none-match").join().includes(tag)) {
+    return { ...reply, status: 304, body: "" };
+  }
+  if (name.endsWith(".gz")) return reply;
+  const takesGzip = metadata.getAll("accept-encoding").join().split(",")
+    .some((coding) => /^gzip(?: *; *q=(?:1|0\.0*[1-9]).*)?$/i.test(coding.trim()));
+  if (!takesGzip) return { ...reply, body: gunzipSync(gzip) };
+  return { ...reply, headers: { ...headers, "content-encoding": "gzip" } };
+}

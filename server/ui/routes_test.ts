@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match, rejects, strictEqual, throws } from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { gunzipSync } from "node:zlib";
+import { silentLogger } from "../../base/log.ts";
+import { Metadata } from "../../rpc/grpc/metadata.ts";
+import { findField } from "../../rpc/http1/head.ts";
+import { answer, routeOf } from "../../rpc/http1/routes.ts";
+import { startBuilder } from "./builder.ts";
+import { filesIn, sourceOf, type UiSource } from "./files.ts";
+import { createUiRoutes } from "./routes.ts";
+
+async function get(source: UiSource, path: string, ...headers: string[]) {
+  const routes = createUiRoutes({
+    source,
+    log: silentLogger,
+    mustSignIn: ({ metadata }) => metadata.has("x-stranger"),
+  });
+  const { status, fields, body } = await answer(routeOf(routes, "GET", path), {
+    ...{ method: "GET", path, host: "t", contentType: "", remoteAddress: "::1", remotePort: 1 },
+    metadata: new Metadata(headers),
+    body: new Uint8Array(),
+  });
+  return {
+    status,
+    body: Buffer.from(body),
+    header: (name: string) => findField(fields, name) ?? "",
+  };
+}
+
+function makeFolder(cleanup: DisposableStack): string {
+  return cleanup.adopt(
+    Deno.makeTempDirSync(),
+    (path) => Deno.removeSync(path, { recursive: true }),
+  );
+}
+
+Deno.test("every view gets the page, files are compressed and cached, nothing else is served", async () => {
+  using cleanup = new DisposableStack();
+  const folder = makeFolder(cleanup);
+  throws(() => filesIn(folder), /--ui-dir .* has no index.html/);
+  Deno.mkdirSync(`${folder}/ui`);
+  for (const name of ["ui/index.html", "ui/a-12AB34CD.js", "ui/state.key", "outside.js"]) {
+    Deno.writeTextFileSync(`${folder}/${name}`, name);
+  }
+  const ask = get.bind(null, filesIn(`${folder}/ui`));
+  const page = await ask("/ui/clusters/a.js?tab=b");
+  deepStrictEqual([String(page.body), page.header("cache-control")], ["ui/index.html", "no-cache"]);
+  match(
+    page.header("content-security-policy"),
+    /^default-src 'self'(?:; [a-z-]+ '(?:none|self)')+$/,
+  );
+  strictEqual((await ask("/ui/", "if-none-match", `"x", ${page.header("etag")}`)).status, 304);
+  Deno.writeTextFileSync(`${folder}/ui/index.html`, "new");
+  strictEqual(String((await ask("/ui/", "if-none-match", page.header("etag"))).body), "new");
+  const script = await ask("/ui/files/a-12AB34CD.js", "accept-encoding", "br, GZIP;q=0.5");
+  strictEqual(String(gunzipSync(script.body)), "ui/a-12AB34CD.js");
+  match(script.header("cache-control"), /immutable/);
+  strictEqual(String((await ask("/ui/", "accept-encoding", "gzip;q=0")).body), "new");
+  for (const name of ["b.js", "../outside.js", "..%2Foutside.js", "state.key", "", "constructor"]) {
+    strictEqual((await ask(`/ui/files/${name}`)).status, 404, name);
+  }
+  strictEqual((await ask("/ui?q=a")).header("location"), "/ui/?q=a");
+  strictEqual(
+    (await ask("/ui/x?a=b&c", "x-stranger", "1")).header("location"),
+    "/auth/?next=%2Fui%2Fx%3Fa%3Db%26c",
+  );
+});
+
+Deno.test("the build runs when it is first needed, again after a failure, and without secrets", async () => {
+  using cleanup = new DisposableStack();
+  const runs = `${makeFolder(cleanup)}/the runs`;
+  Deno.env.set("BATUTA_BUILD_SECRET", "secret");
+  const script =
+    `echo "run$BATUTA_BUILD_SECRET" >>"$0"; [ $(wc -l <"$0") = 1 ] && echo offline || echo '{"a.gz":"b2s="}'`;
+  await using builder = startBuilder(["sh", "-c", script, runs], 0);
+  Deno.env.delete("BATUTA_BUILD_SECRET");
+  const ask = get.bind(null, sourceOf(builder.build), "/ui/files/a.gz");
+  strictEqual((await ask()).status, 503);
+  deepStrictEqual((await Promise.all([ask(), ask()])).map(({ body }) => String(body)), [
+    "ok",
+    "ok",
+  ]);
+  strictEqual(Deno.readTextFileSync(runs), "run\nrun\n");
+  await using failing = startBuilder(["sh", "-c", 'echo >>"$0"; wc -l <"$0"', runs], 3_600_000);
+  await rejects(failing.build(), /web interface: 3$/);
+  await rejects(failing.build(), /web interface: 3$/);
+});

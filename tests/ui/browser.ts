@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Chromium for tests: pages that are watched for what must never happen, and checks of a page. @module */
+
+import { deepStrictEqual } from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { type Browser, type BrowserContext, chromium, type Page } from "playwright-core";
+
+const PROGRAM = (Deno.env.get("PATH") ?? "").split(":").map((folder) => `${folder}/chromium`).find(
+  existsSync,
+);
+
+/** Whether there is a browser to test with. */
+export const HAS_BROWSER = PROGRAM !== undefined;
+
+/** Starts it, without anything that calls other hosts by itself. */
+export function launchBrowser(): Promise<Browser> {
+  if (PROGRAM === undefined) throw new Error('Cannot find "chromium" on the path: install it');
+  return chromium.launch({
+    executablePath: PROGRAM,
+    args: [
+      ...[
+        "--disable-gpu",
+        "--disable-quic",
+        "--no-first-run",
+        "--disable-sync",
+        "--no-proxy-server",
+      ],
+      ...["--disable-background-networking", "--disable-component-update"],
+      // Names under `.test` stand for other sites; no other host is found.
+      "--host-resolver-rules=MAP localhost 127.0.0.1, MAP *.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+    ],
+  });
+}
+
+/** Notes errors of scripts, violations of the content security policy and requests to other origins. */
+export async function watchForFaults(
+  context: BrowserContext,
+  origins: readonly string[],
+  faults: string[],
+): Promise<void> {
+  await context.addInitScript(`addEventListener("securitypolicyviolation", (event) =>
+    reportError(new Error("The policy forbids " + event.violatedDirective + " " + event.blockedURI)))`);
+  context.on("weberror", (fault) => void faults.push(fault.error().stack || String(fault.error())));
+  context.on("request", (request) => {
+    if (!origins.includes(new URL(request.url()).origin)) faults.push(`Asks ${request.url()}`);
+  });
+}
+
+/** Fails for whatever axe-core finds on the page as it is. */
+export async function assertAccessible(page: Page): Promise<void> {
+  if (!await page.evaluate(`"axe" in globalThis`)) {
+    await page.evaluate((await import("axe-core")).default.source);
+  }
+  const found = await page.evaluate(`axe.run({ resultTypes: ["violations"], preload: false })
+    .then(({ violations }) => violations.flatMap(({ id, nodes }) => nodes.slice(0, 3).map((node) =>
+      id + ": " + node.html.slice(0, 160) + " " + node.failureSummary)))`);
+  deepStrictEqual(found, []);
+}

@@ -1,0 +1,274 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The web interface as people have it: a whole server, emulated machines and a browser.
+ *
+ * A test fails when one of its pages throws, violates the content security policy or asks another
+ * origin. `BATUTA_UI_WAIT_MS` shortens every wait for something on a page.
+ *
+ * @module
+ */
+
+import { deepStrictEqual } from "node:assert/strict";
+import type { Browser, Page } from "playwright-core";
+import { enrol } from "../../access/accounts/testing.ts";
+import { createAccount, findAccount } from "../../access/accounts/users.ts";
+import { ANONYMOUS } from "../../access/rights/principal.ts";
+import { identityProven } from "../../access/sign_in/sessions.ts";
+import { systemClock } from "../../base/clock.ts";
+import { createLogger } from "../../base/log.ts";
+import { prepareLab } from "../../cli/lab/config.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import { listResources } from "../../cosi/typed.ts";
+import { type Fleet, type FleetOptions, startFleet } from "../../lab/fleet.ts";
+import { startImageFactory } from "../../lab/image_factory.ts";
+import type { Role } from "../../resources/auth/roles.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { ConnectionParam } from "../../resources/link/connection_param.ts";
+import { Metadata } from "../../rpc/grpc/metadata.ts";
+import { buildPage, buildUi, compress } from "../../scripts/build_ui.ts";
+import { ROOT } from "../../scripts/tree.ts";
+import { parseConfig } from "../../server/config/parse_config.ts";
+import { type Server, startServer } from "../../server/serve.ts";
+import { PLUGIN_ARCHIVE, sourceOf, type UiSource } from "../../server/ui/files.ts";
+import {
+  createCluster,
+  DEADLINE_MS,
+  isReady,
+  untilInventoried,
+} from "../integration/emulated_cluster.ts";
+import { freeTcpPort, TALOS_VERSION, within } from "../integration/server_process.ts";
+import { HAS_BROWSER, launchBrowser, watchForFaults } from "./browser.ts";
+
+/** Options of {@linkcode startUi}. */
+export interface UiOptions {
+  /** Emulated machines, which have joined when it has started. */
+  readonly machines?: number;
+  /** So many of them run as the cluster "one", the first as its control plane; `true` is all. */
+  readonly cluster?: number | boolean;
+  /** With accounts and TLS, and so over HTTP/2. */
+  readonly secured?: boolean;
+  /** Keys of the configuration, laid over those of the lab's sections. */
+  readonly config?: Readonly<Record<string, object>>;
+}
+
+/** Who opens a page, and in what. */
+export interface Visit {
+  /** On a secured server: that of `ROLE@example.org`, by default Admin; `false` is not signed in. */
+  readonly role?: Role | false;
+  readonly identity?: string;
+  readonly width?: number;
+  readonly height?: number;
+  readonly theme?: "light" | "dark";
+  /** Further origins that the page may ask. */
+  readonly origins?: readonly string[];
+}
+
+/** All that a test of the interface works with. */
+export interface Ui extends AsyncDisposable {
+  readonly url: string;
+  /** Of the present run. */
+  readonly server: Server;
+  /** Of the present run, past the gate. */
+  readonly state: StateCore;
+  readonly fleet: Fleet;
+  /** The UUIDs of `fleet`. */
+  readonly ids: readonly string[];
+  readonly kernelArgs: string;
+  /** Boots further machines, in a world of their own; it does not wait for them. */
+  boot(options?: Partial<FleetOptions>): Fleet;
+  /** Opens a path such as `/ui/machines` in a window with cookies and storage of its own. */
+  open(path: string, visit?: Visit): Promise<Page>;
+  /** Runs `batuta ctl`, as an Admin; gives its exit code and all that it printed. */
+  ctl(...args: string[]): Promise<[number, string]>;
+  /** The same for a command line as a page shows it. */
+  shell(command: string): Promise<[number, string]>;
+  until(what: string, holds: () => boolean | Promise<boolean>): Promise<void>;
+  /** Stops the server, does something meanwhile, and starts it on the same state and ports. */
+  restart(meanwhile?: () => Promise<unknown>): Promise<void>;
+  /** Has the page built again at its next load. */
+  rebuild(): void;
+}
+
+let page = buildOnDemand();
+
+function buildOnDemand(): UiSource {
+  const alone = sourceOf(() => buildPage().then(compress));
+  const all = sourceOf(() => buildUi().then(compress));
+  return (name) => name === PLUGIN_ARCHIVE ? all(name) : alone(name);
+}
+
+/** Declares a test that is skipped where there is no browser. */
+export function uiTest(
+  name: string,
+  options: UiOptions,
+  test: (ui: Ui, t: Deno.TestContext) => Promise<void>,
+): void {
+  Deno.test(
+    HAS_BROWSER ? name : `${name} (needs chromium)`,
+    { ignore: !HAS_BROWSER },
+    async (t) => {
+      await using ui = await startUi(options);
+      await test(ui, t);
+    },
+  );
+}
+
+/** Signs a person in, whose account is made where it is missing; gives `name=value` of the cookie. */
+export async function cookieOf(
+  { state, url }: Server,
+  identity: string,
+  role: Role,
+): Promise<string> {
+  if (findAccount(state, identity) === undefined) await createAccount(state, { identity, role });
+  const account = findAccount(state, identity);
+  if (account === undefined) throw new Error(`"${identity}" has no account`);
+  const gate = { principalOf: () => ANONYMOUS, audit: () => {} };
+  const cookie = await identityProven(
+    { state, url, gate, clock: systemClock },
+    { path: "", metadata: new Metadata(), remoteAddress: "127.0.0.1", remotePort: 0 },
+    { account, method: "test", change: () => {} },
+  );
+  return cookie.slice(0, cookie.indexOf(";"));
+}
+
+/** Starts server and machines on loopback; the browser starts with the first page. */
+export async function startUi(options: UiOptions = {}): Promise<Ui> {
+  const { machines = 0, cluster = 0, secured = false } = options;
+  await using starting = new AsyncDisposableStack();
+  const cleanup = starting.use(new AsyncDisposableStack());
+  const home = cleanup.adopt(
+    await Deno.makeTempDir(),
+    (path) => Deno.remove(path, { recursive: true }),
+  );
+  const apiBind = `127.0.0.1:${freeTcpPort()}`;
+  const place = await prepareLab({
+    state: home,
+    apiBind,
+    logLevel: "error",
+    download: false,
+    auth: secured,
+  });
+  cleanup.adopt(await startImageFactory({ port: place.factoryPort }), (factory) => factory.close());
+  const document = JSON.parse(place.document);
+  // Tests that run side by side share one environment.
+  const env = document.state.key.env = `BATUTA_UI_KEY_${place.factoryPort}`;
+  Deno.env.set(env, Deno.readTextFileSync(`${home}/state.key`).trim());
+  cleanup.defer(() => Deno.env.delete(env));
+  for (const [key, more] of Object.entries(options.config ?? {})) {
+    document[key] = Array.isArray(more) ? more : { ...document[key], ...more };
+  }
+  const log = createLogger({ level: "error" });
+  const start = () =>
+    startServer(parseConfig(JSON.stringify(document)), { log, ui: (name) => page(name) });
+  let server = await start();
+  cleanup.defer(() => server.close());
+  const { url } = server;
+  const kernelArgs = listResources(server.state, ConnectionParam)[0]?.spec.args ?? "";
+  let boots = 0;
+  const boot: Ui["boot"] = (more) => {
+    const usual = { kernelArgs, talosVersion: `v${TALOS_VERSION}`, bindAddress: "127.0.0.1" };
+    const started = startFleet({ ...usual, count: 1, seed: `ui-${boots++}`, ...more });
+    return cleanup.adopt(started, () => started.close());
+  };
+  const fleet = boot({ count: machines });
+  const ids = fleet.machines.map(({ uuid }) => uuid);
+  for (const id of ids) await untilInventoried(server.state, id);
+  if (cluster) await runCluster(server.state, cluster === true ? ids : ids.slice(0, cluster));
+  const faults: string[] = [];
+  let browser: Promise<Browser> | undefined;
+  cleanup.defer(async () => await (await browser)?.close());
+  const running = starting.move();
+  return {
+    url,
+    fleet,
+    ids,
+    kernelArgs,
+    boot,
+    get server() {
+      return server;
+    },
+    get state() {
+      return server.state;
+    },
+    async open(path, visit = {}) {
+      const { role = "Admin", width = 1280, height = 800, theme = "light", origins = [] } = visit;
+      const opened = await (await (browser ??= launchBrowser())).newPage({
+        baseURL: url,
+        viewport: { width, height },
+        colorScheme: theme,
+        ignoreHTTPSErrors: true,
+        permissions: ["clipboard-read", "clipboard-write"],
+      });
+      const context = opened.context();
+      context.setDefaultTimeout(Number(Deno.env.get("BATUTA_UI_WAIT_MS") ?? 60_000));
+      context.setDefaultNavigationTimeout(DEADLINE_MS);
+      await watchForFaults(context, [url, ...origins], faults);
+      if (secured && role !== false) {
+        const identity = visit.identity ?? `${role.toLowerCase()}@example.org`;
+        const [name = "", value = ""] = (await cookieOf(server, identity, role)).split("=");
+        await context.addCookies([{ name, value, url, httpOnly: true, sameSite: "Lax" }]);
+      }
+      await opened.goto(path);
+      return opened;
+    },
+    ctl: (...args) => runShell(server, home, secured, 'batuta ctl "$@"', args),
+    shell: (command) => runShell(server, home, secured, command, []),
+    until: (what, holds) => within(DEADLINE_MS, what, holds),
+    async restart(meanwhile) {
+      await server.close();
+      try {
+        await meanwhile?.();
+      } finally {
+        server = await start();
+      }
+    },
+    rebuild: () => void (page = buildOnDemand()),
+    async [Symbol.asyncDispose]() {
+      await running.disposeAsync();
+      // Beside another failure, this one would not be shown.
+      for (const fault of faults) console.error(fault);
+      deepStrictEqual(faults, []);
+    },
+  };
+}
+
+/** Makes the cluster "one" of machines that have joined, and waits until it runs. */
+export async function runCluster(state: StateCore, ids: readonly string[]): Promise<void> {
+  await createCluster(state, ids.slice(0, 1), ids.slice(1));
+  await within(
+    DEADLINE_MS,
+    "the cluster runs",
+    () =>
+      listResources(state, ClusterMachineStatus).filter(({ spec }) => spec.ready).length ===
+        ids.length &&
+      isReady(state),
+  );
+}
+
+async function runShell(
+  { url, state, caPem }: Server,
+  home: string,
+  secured: boolean,
+  command: string,
+  args: readonly string[],
+): Promise<[number, string]> {
+  const env: Record<string, string> = {
+    DENO: Deno.execPath(),
+    ROOT,
+    URL: url,
+    XDG_CONFIG_HOME: home,
+    NO_COLOR: "1",
+  };
+  if (secured) env.OMNI_SERVICE_ACCOUNT_KEY = (await enrol(state, "ctl", "Admin")).serviceKey;
+  if (caPem !== undefined) await Deno.writeTextFile(`${home}/ca.pem`, caPem);
+  const batuta = 'batuta() { shift; "$DENO" run -A --no-check --config "$ROOT/deno.json" ' +
+    `"$ROOT/main.ts" ctl --endpoint "$URL" ${caPem === undefined ? "" : "--ca ca.pem"} "$@"; }`;
+  const { code, stdout } = await new Deno.Command("bash", {
+    args: ["-ec", `exec 2>&1\n${batuta}\n${command}`, "bash", ...args],
+    cwd: home,
+    env,
+    signal: AbortSignal.timeout(DEADLINE_MS),
+  }).output();
+  return [code, new TextDecoder().decode(stdout)];
+}
