@@ -144,6 +144,8 @@ export const ANNOTATION_RECLAIMED_WITHOUT_NODE_TOKEN =
   "batuta.altlinux.org/reclaimed-without-node-token";
 /** The Talos inside the image: of a TalosVersion, or on the options of a machine that was upgraded. */
 export const ANNOTATION_TALOS_VERSION = "batuta.altlinux.org/talos-version";
+/** On the Link of an installed machine that has long been away: when it is removed. */
+export const ANNOTATION_FORGOTTEN_AT = "batuta.altlinux.org/forgotten-at";
 /** On a Link: the WireGuard key that an operator has revoked. */
 export const ANNOTATION_REVOKED_KEY = "batuta.altlinux.org/revoked-key";
 /** On a Link: an operator has reset the node token, which opens the place no more. */

@@ -231,6 +231,14 @@ export const DOCUMENT = section({
       false,
       "Allows advertised addresses that no other machine reaches, for runs on a single host.",
     ),
+    forgetInstalledAfter: key({
+      syntax: "duration",
+      fallback: "8760h",
+      doc:
+        "How long an installed machine in no cluster may be away before its Link gets 30 days' " +
+        "notice and is then removed; `0s`: never.",
+      parse: parseTimeSpan(0, 'or "0s" for never'),
+    }),
     tls: section(TLS_FILES),
   }),
   wireguard: section({

@@ -16,8 +16,12 @@ import type { Logger } from "../../base/log.ts";
 import { refOf, type Resource } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { longLoops } from "../../cosi/state/slices.ts";
-import { listResources, peekResource, removeResource } from "../../cosi/typed.ts";
-import { LABEL_MACHINE_REQUEST, LABEL_STATIC_MACHINE } from "../../resources/labels.ts";
+import { listResources, peekResource, removeResource, replaceResource } from "../../cosi/typed.ts";
+import {
+  ANNOTATION_FORGOTTEN_AT,
+  LABEL_MACHINE_REQUEST,
+  LABEL_STATIC_MACHINE,
+} from "../../resources/labels.ts";
 import { JoinTokenUsage } from "../../resources/link/join_token_usage.ts";
 import { Link } from "../../resources/link/link.ts";
 import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
@@ -27,6 +31,7 @@ import { MachineRequest } from "../../resources/provider/machine_request.ts";
 import type { LinkMonitor } from "./link_monitor.ts";
 import { isMember, placeOf } from "./place.ts";
 import type { JoinRefusals } from "./refusals.ts";
+import { decideNotice, NOTICE_MS } from "./link_notice.ts";
 
 /** What decides whether a Link is kept. */
 export interface LinkUse {
@@ -72,6 +77,8 @@ export interface LeftoversOptions {
   readonly refusals: Pick<JoinRefusals, "expire">;
   readonly clock: Clock;
   readonly log: Logger;
+  /** How long an installed machine may be away before its Link gets notice, in ms; 0 for ever. */
+  readonly forgetAfterMs: number;
 }
 
 /** Between two rounds, in ms. */
@@ -102,17 +109,25 @@ export async function removeOnce(options: LeftoversOptions): Promise<void> {
   for (const link of listResources(state, Link)) {
     const pause = longLoops.step(steps++);
     if (pause !== undefined) await pause;
-    if (link.metadata.phase === "tearingDown" || link.spec.connected) continue;
+    if (link.metadata.phase === "tearingDown") continue;
+    if (link.spec.connected) {
+      if (ANNOTATION_FORGOTTEN_AT in link.metadata.annotations) await writeNotice(state, link);
+      continue;
+    }
     // Its provider has switched it off until it is needed.
     if (LABEL_STATIC_MACHINE in link.metadata.labels) continue;
     idle.push({ id: link.metadata.id, use: useOf(link, nowMs, options) });
   }
   const unseen = idle.filter(({ use }) => !use.isSeen).length;
   for (const { id } of idle.filter(({ use }) => isUseless(use, unseen))) {
-    // It may have come back since it was looked at.
-    if (peekResource(state, Link, id)?.spec.connected === true) continue;
+    // It may have come back, or been taken, since it was looked at.
+    if (peekResource(state, Link, id)?.spec.connected === true || isMember(state, id)) continue;
     log.info("link of no more use removed", { machine: id });
     await tearDown(state, id);
+  }
+  for (const { id } of idle.filter(({ use }) => use.isInstalled)) {
+    await longLoops.step(steps++);
+    await followNotice(id, options);
   }
   for (const { metadata: { id } } of state.snapshot(JoinTokenUsage)) {
     if (state.peek(refOf(Link, id)) !== undefined) continue;
@@ -125,6 +140,40 @@ export async function removeOnce(options: LeftoversOptions): Promise<void> {
   for (const { metadata: { id } } of listResources(state, MachineStatusSnapshot)) {
     if (peekResource(state, Link, id) !== undefined) continue;
     await removeResource(state, MachineStatusSnapshot, id);
+  }
+}
+
+async function followNotice(
+  id: string,
+  { state, clock, monitor, log, forgetAfterMs }: LeftoversOptions,
+): Promise<void> {
+  const [link, nowMs] = [peekResource(state, Link, id), clock.nowMs()];
+  if (link?.metadata.phase !== "running" || link.spec.connected) return;
+  const due = isMember(state, id) ? "keep" : decideNotice(state, link, { nowMs, forgetAfterMs });
+  if (due === "keep") return await writeNotice(state, link);
+  // It may be the server that was away.
+  if (due === "wait" || (monitor.silentMs(id) ?? 0) < HOUR_MS) return;
+  if (due === "announce") {
+    log.warn("machine is forgotten in 30 days unless it connects", { machine: id });
+    return await writeNotice(state, link, new Date(nowMs + NOTICE_MS).toISOString());
+  }
+  log.info("link of no more use removed", { machine: id });
+  await tearDown(state, id);
+}
+
+/** Gives notice, or without a time takes it back. A Link that was written meanwhile is left for the next round. */
+async function writeNotice(
+  state: StateCore,
+  link: Resource<typeof Link>,
+  at?: string,
+): Promise<void> {
+  const { [ANNOTATION_FORGOTTEN_AT]: before, ...others } = link.metadata.annotations;
+  if (before === at) return;
+  const annotations = at === undefined ? others : { ...others, [ANNOTATION_FORGOTTEN_AT]: at };
+  try {
+    await replaceResource(state, Link, link, { spec: link.spec, annotations });
+  } catch (error) {
+    if (!["conflict", "phaseConflict", "notFound"].includes(codeOf(error) ?? "")) throw error;
   }
 }
 

@@ -12,6 +12,13 @@ import { MachineReadmission } from "../../resources/link/machine_readmission.ts"
 import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
 import { isUseless, type LinkUse, removeOnce } from "./leftovers.ts";
 import { createJoinRefusals } from "./refusals.ts";
+import {
+  ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN,
+  ANNOTATION_FORGOTTEN_AT,
+} from "../../resources/labels.ts";
+import { JoinToken } from "../../resources/link/join_token.ts";
+import { JoinTokenUsage } from "../../resources/link/join_token_usage.ts";
+import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
 
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
@@ -53,11 +60,16 @@ Deno.test("isUseless() has less patience when somebody makes Links by the thousa
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 const OTHER = "1d4f0c6e-0000-4000-8000-000000000002";
 
-async function run(state: StateCore, nowMs: number, silentMs: number): Promise<void> {
+async function run(
+  state: StateCore,
+  nowMs: number,
+  silentMs: number,
+  forgetAfterMs = 365 * DAY,
+): Promise<void> {
   const clock = { nowMs: () => nowMs, sleep: () => Promise.resolve() };
   const refusals = createJoinRefusals(state, clock);
   const monitor = { silentMs: () => silentMs };
-  await removeOnce({ state, monitor, refusals, clock, log: silentLogger });
+  await removeOnce({ state, monitor, refusals, clock, log: silentLogger, forgetAfterMs });
 }
 
 Deno.test("removeOnce() removes what is of no more use, and nothing before its time", async () => {
@@ -87,6 +99,41 @@ Deno.test("removeOnce() removes what is of no more use, and nothing before its t
   deepStrictEqual(phases(), ["tearingDown", "running"]);
   strictEqual(peekResource(state, JoinRefusal, ID), undefined);
   strictEqual(peekResource(state, MachineReadmission, ID), undefined);
+});
+
+Deno.test("removeOnce() forgets an installed machine after notice, where that costs it nothing", async () => {
+  await using state = await openTestState();
+  await putResource(state, JoinToken, { id: "good", spec: {} });
+  await putResource(state, JoinToken, { id: "ended", spec: { revoked: true } });
+  for (const id of ["back", "gone", "member", "shut-out", "taken"]) {
+    const annotations = { [ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN]: "" };
+    await putResource(state, Link, { id, spec: { nodePublicKey: id }, annotations });
+    await putResource(state, NodeUniqueToken, {
+      id,
+      spec: { token: '{"Fingerprint":"f","Token":"t"}' },
+    });
+    await putResource(state, JoinTokenUsage, {
+      id,
+      spec: { tokenId: id === "shut-out" ? "ended" : "good" },
+    });
+  }
+  await putResource(state, MachineSetNode, { id: "member", spec: {} });
+  const after = async (days: number, silentMs = HOUR, forgetAfterMs?: number) => {
+    await run(state, Date.now() + days * DAY, silentMs, forgetAfterMs);
+    return listResources(state, Link).flatMap(({ metadata: { id, phase, annotations } }) =>
+      phase !== "running" ? `${id} removed` : ANNOTATION_FORGOTTEN_AT in annotations ? id : []
+    ).join();
+  };
+  deepStrictEqual([await after(364), await after(900, 0), await after(900, HOUR, 0)], ["", "", ""]);
+  strictEqual(await after(900), "back,gone,taken");
+  await putResource(state, MachineSetNode, { id: "taken", spec: {} });
+  const { annotations = {} } = peekResource(state, Link, "back")?.metadata ?? {};
+  await putResource(state, Link, { id: "back", spec: { connected: true }, annotations });
+  deepStrictEqual([await after(929), await after(931, 0), await after(931)], [
+    "gone",
+    "gone",
+    "gone removed",
+  ]);
 });
 
 Deno.test("createJoinRefusals() shows the latest machines, however many knock", async () => {

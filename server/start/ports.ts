@@ -67,7 +67,14 @@ export function openProvision(
   const refusals = createJoinRefusals(state, systemClock);
   inBackground(
     context,
-    removeLeftovers({ state, monitor, refusals, clock: systemClock, log }, context.signal),
+    removeLeftovers({
+      state,
+      monitor,
+      refusals,
+      clock: systemClock,
+      log,
+      forgetAfterMs: config.siderolink.forgetInstalledAfter,
+    }, context.signal),
   );
   const port = createJoinPort({
     state,

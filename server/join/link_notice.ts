@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * How the Link of an installed machine ends: after a long absence it gets notice, and goes when that
+ * has run out too. Both times are stored, because no server runs for a year on end.
+ *
+ * @module
+ */
+
+import type { Resource } from "../../cosi/resource.ts";
+import { peekResource, type StateView } from "../../cosi/typed.ts";
+import { ANNOTATION_FORGOTTEN_AT, LABEL_INFRA_PROVIDER_ID } from "../../resources/labels.ts";
+import { JoinToken } from "../../resources/link/join_token.ts";
+import { expiryMs, limitsOf } from "../../resources/link/join_token_terms.ts";
+import { JoinTokenUsage } from "../../resources/link/join_token_usage.ts";
+import { hasRevokedKey, type Link } from "../../resources/link/link.ts";
+
+/** From the notice to the removal, in ms. */
+export const NOTICE_MS = 30 * 24 * 3_600_000;
+
+/** What is due for the Link of a machine that is away and in no cluster. */
+export function decideNotice(
+  state: StateView,
+  link: Resource<typeof Link>,
+  { nowMs, forgetAfterMs }: { readonly nowMs: number; readonly forgetAfterMs: number },
+): "keep" | "announce" | "wait" | "remove" {
+  const { annotations, updated, created } = link.metadata;
+  const writtenMs = Number((updated ?? created)?.seconds ?? 0n) * 1000;
+  const endMs = Date.parse(annotations[ANNOTATION_FORGOTTEN_AT] ?? "");
+  if (forgetAfterMs === 0 || !couldJoinAnew(state, link)) return "keep";
+  if (Number.isNaN(endMs)) return nowMs - writtenMs >= forgetAfterMs ? "announce" : "keep";
+  // A machine that was back for a moment has had its Link written.
+  return nowMs >= Math.max(endMs, writtenMs + NOTICE_MS) ? "remove" : "wait";
+}
+
+/** A machine whose join token ends gets in by its Link alone; that of a provider goes with its request. */
+function couldJoinAnew(state: StateView, link: Resource<typeof Link>): boolean {
+  const { id, labels } = link.metadata;
+  if (LABEL_INFRA_PROVIDER_ID in labels || hasRevokedKey(link)) return false;
+  const token = peekResource(
+    state,
+    JoinToken,
+    peekResource(state, JoinTokenUsage, id)?.spec.tokenId ?? "",
+  );
+  if (token?.metadata.phase !== "running" || token.spec.revoked) return false;
+  const { maxUses, machines = [id] } = limitsOf(token.metadata);
+  return expiryMs(token.spec) === Infinity && maxUses === undefined && machines.includes(id);
+}
