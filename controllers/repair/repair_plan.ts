@@ -59,6 +59,7 @@ interface Situation {
   readonly obstacle: string | undefined;
 }
 
+const CANCELLED = "a user has cancelled its replacement";
 const MAX_EVENTS = 100;
 /** How long a machine is asked to reboot, and may go on running after it said yes. */
 const REBOOT_MS = 120_000;
@@ -111,14 +112,20 @@ const STEPS: Readonly<Record<RepairStep, (situation: Situation) => Move | Stay>>
     const reason = `not ready after another ${spanOf(replaceAfterMs)}: ${ailment}`;
     return { to: "replacing", event: ["replace", reason], action: { kind: "replace", node } };
   },
-  "replacing": ({ member: { replacement } }) => {
-    if (replacement === "none") return { to: "failed" };
+  "replacing": ({ open, member: { replacement } }) => {
+    if (replacement === "none") {
+      // A case that has waited has seen its mark; before that, another write may have overtaken it.
+      return open.waiting === ""
+        ? { to: "failed" }
+        : { to: "kept", event: ["given up", CANCELLED] };
+    }
     return {
       waiting: replacement === "asked"
         ? "its replacement waits for a free machine of its class"
         : "another machine is taking its place",
     };
   },
+  "kept": () => ({ waiting: `it needs a person, for ${CANCELLED}` }),
   "given up": (situation) => {
     const why = whyNoReplacement(situation);
     return why === undefined ? { to: "failed" } : { waiting: `it needs a person, for ${why}` };
@@ -211,7 +218,11 @@ function decide(
   // In these steps the mark on the node may be this repair's own.
   const isOwn = step === "failed" || step === "replacing";
   const excuse = (isOwn ? member.excuse : excuseOf(member)) ?? facts.outage;
-  if (excuse !== undefined && !isTold) return { ...close("ended", excuse), ...withdrawal };
+  // A case that ended would begin anew, and ask again.
+  const isKept = step === "kept" && replacement === "none";
+  if (excuse !== undefined && !isTold && !isKept) {
+    return { ...close("ended", excuse), ...withdrawal };
+  }
   const { after, replaceAfter, rebootOnly = false } = facts.maintenance.repair ?? {};
   const afterMs = findMs(after) ?? Infinity;
   return STEPS[step]({

@@ -150,3 +150,12 @@ Deno.test("planRepair() works outside of the windows where the rule says so", ()
   const ward = new Ward({ repair: ANY_TIME, windows }).set("w1", ILL);
   assert.deepEqual(ward.runTo(15).deeds, ["10 reboot w1"]);
 });
+
+Deno.test("planRepair() does not ask again for a cancelled replacement until the machine was ready", () => {
+  const ward = new Ward().set("w1", DEAD).runTo(30).set("w1", { replacement: "none" }).runTo(60);
+  ward.set("c1 c2", ILL).runTo(62).set("c1 c2", { ailment: undefined }).runTo(100);
+  assert.deepEqual(ward.deeds, ["20 replace w1"]);
+  assert.match(ward.current.cases[0]?.waiting ?? "", /needs a person.*cancelled/);
+  ward.set("w1", { ailment: undefined }).runTo(101).set("w1", DEAD).runTo(130);
+  assert.equal(ward.deeds[1], "122 replace w1");
+});

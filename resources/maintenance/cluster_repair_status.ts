@@ -32,6 +32,8 @@ export type RepairStep =
   /** Neither time nor a reboot has helped. */
   | "failed"
   | "replacing"
+  /** A user has cancelled its replacement. */
+  | "kept"
   | "given up";
 
 /** The purpose of the slots that repairs take. */
