@@ -6,7 +6,7 @@ import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/st
 import { Visitor } from "../../access/sign_in/testing.ts";
 import { CodedError } from "../../base/errors.ts";
 import { silentLogger as log } from "../../base/log.ts";
-import { listResources, peekResource, removeResource } from "../../cosi/typed.ts";
+import { listResources, peekResource, putResource, removeResource } from "../../cosi/typed.ts";
 import { startMachine } from "../../lab/machine.ts";
 import { createWorld } from "../../lab/world.ts";
 import { Cluster as Discovery } from "../../proto/gen/talos/discovery_pb.ts";
@@ -29,6 +29,8 @@ import { startSecuredSite } from "../access/secured_cluster.ts";
 import { edit } from "../integration/edit.ts";
 import { CLUSTER, createCluster, DEADLINE_MS } from "../integration/emulated_cluster.ts";
 import { createResource, freeTcpPort, within } from "../integration/server_process.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { ControllerWait } from "../../resources/system/controller_wait.ts";
 
 const labels = { [LABEL_CLUSTER]: CLUSTER };
 const SERVICE = `apiVersion: v1
@@ -91,9 +93,22 @@ Deno.test("the server looks after the inside of a cluster", async (t) => {
 
   await t.step("a person reaches a service, until the feature is switched off", async () => {
     await createResource(state, KubernetesManifestGroup, "web", { mode: 1, data: SERVICE }, labels);
-    await edit(state, Cluster, CLUSTER, { spec: { features: { enableWorkloadProxy: true } } });
     const hasExposer = () =>
       cluster.objects.all.has("DaemonSet/kube-system/batuta-service-exposer");
+    const switchInPause = async (enableWorkloadProxy: boolean) => {
+      await putResource(state, ClusterMaintenance, { id: CLUSTER, spec: { pause: {} } });
+      await edit(state, Cluster, CLUSTER, { spec: { features: { enableWorkloadProxy } } });
+      await until(
+        "the exposer waits",
+        () =>
+          listResources(state, ControllerWait).some(({ spec }) =>
+            spec.controller.includes("WorkloadProxy") && spec.reason.includes("paused")
+          ),
+      );
+      strictEqual(hasExposer(), !enableWorkloadProxy);
+      await putResource(state, ClusterMaintenance, { id: CLUSTER, spec: {} });
+    };
+    await switchInPause(true);
     await until("it is exposed", () => hasExposer() && listResources(state, ExposedService)[0]);
     using person = new Visitor(site);
     using jar = new Visitor(site, { allowHost: true });
@@ -111,7 +126,7 @@ Deno.test("the server looks after the inside of a cluster", async (t) => {
       url = (await hop.fetch(url)).headers.get("location") ?? "";
     }
     match((await browser.fetch(url)).text, /"port":50080.*"\/cart"/);
-    await edit(state, Cluster, CLUSTER, { spec: { features: {} } });
+    await switchInPause(false);
     await until("it is gone", () => !hasExposer() && !listResources(state, ExposedService)[0]);
     strictEqual((await browser.fetch(url)).status, 404);
   });

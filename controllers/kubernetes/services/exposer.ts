@@ -2,6 +2,7 @@
 
 /** Runs, in each cluster that exposes services, what opens their ports on the tunnel's addresses. @module */
 
+import type { Clock } from "../../../base/clock.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { type Controller, defineController } from "../../../cosi/controller.ts";
 import { many, one } from "../../../cosi/inputs.ts";
@@ -16,6 +17,8 @@ import { KubernetesServices } from "../../../resources/kubernetes/kubernetes_ser
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../cluster/kubernetes_target.ts";
 import type { KubernetesAdapters } from "../adapters.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { findStandstill } from "../standstill.ts";
 
 const NAME = "batuta-service-exposer";
 
@@ -63,7 +66,9 @@ function manifestsOf({ image, network }: KubernetesAdapters["exposer"]): Manifes
 }
 
 /** Creates the controller. */
-export function exposerController({ manifests, exposer }: KubernetesAdapters): Controller {
+export function exposerController(
+  { manifests, exposer, clock }: KubernetesAdapters & { readonly clock: Clock },
+): Controller {
   const sync = async (target: KubernetesTarget, wanted: Manifest[], signal: AbortSignal) => {
     const options = {
       inventory: NAME,
@@ -83,27 +88,30 @@ export function exposerController({ manifests, exposer }: KubernetesAdapters): C
     inputs: {
       ...KUBERNETES_TARGET_INPUTS,
       cluster: one(Cluster),
+      maintenance: one(ClusterMaintenance),
       balancer: one(LoadBalancerStatus),
       services: many(ExposedService, LABEL_CLUSTER),
     },
     output: ClusterWorkloadProxyStatus,
-    gather: async ({ metadata }, reader, { inputs: { balancer } }) => ({
+    gather: async ({ metadata }, reader, { inputs: { balancer, cluster, maintenance } }) => ({
+      standstill: findStandstill({ cluster, maintenance, nowMs: clock.nowMs() }),
       target: balancer?.spec.healthy ? await findKubernetesTarget(metadata.id, reader) : undefined,
     }),
     plan: (
       { metadata },
-      { target, services },
+      { target, services, standstill },
     ): Plan<typeof ClusterWorkloadProxyStatus, KubernetesTarget> =>
       target === undefined ? wait("the Kubernetes API is not ready") : {
         kind: "write",
         labels: { [LABEL_CLUSTER]: metadata.id },
         spec: { numExposedServices: services.filter(({ spec }) => spec.error === "").length },
-        action: target,
-        retryAfterMs: 10 * 60_000,
+        ...(standstill === undefined ? { action: target } : { waiting: standstill.reason }),
+        retryAfterMs: standstill?.retryAfterMs ?? 10 * 60_000,
       },
     act: (_services, target, { signal }) => sync(target, manifestsOf(exposer), signal),
-    finalize: async (_services, { facts: { cluster, target }, signal }) => {
+    finalize: async (_services, { facts: { cluster, target, standstill }, signal }) => {
       if (cluster?.metadata.phase !== "running") return;
+      if (standstill !== undefined) return standstill;
       if (target === undefined) {
         return wait("the exposer is deleted when the Kubernetes API is ready");
       }
