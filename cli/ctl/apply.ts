@@ -18,6 +18,7 @@ import { type ConnectOptions, withState } from "./connect.ts";
 import { readDocuments } from "../../resources/text/document.ts";
 import { readText } from "../input_file.ts";
 import { usageError } from "../usage.ts";
+import { warnOfUntried } from "./apply_warnings.ts";
 
 /** Options of `apply`. */
 interface ApplyOptions extends ConnectOptions {
@@ -133,6 +134,7 @@ export async function runApply(parsed: object): Promise<void> {
   const drafts = await readDrafts(file);
   if (drafts.length === 0) throw usageError(`no resource in ${file.join(", ")}`);
   await withState(options, async (state, channel) => {
+    for (const draft of drafts) await warnOfUntried(state, draft);
     if (dryRun) return await tryDrafts(channel, drafts);
     for (const draft of drafts) {
       const { type, id } = draft.metadata;

@@ -133,7 +133,7 @@ function tell(
   const spec = { ...appliedSpec(config, sha256, facts), preRebootBootId };
   const lengthMs = trialMsOf(facts.maintenance?.spec);
   if (
-    isRunning && preRebootBootId === "" && lengthMs > 0 &&
+    isRunning && lengthMs > 0 &&
     current.spec.clusterMachineConfigSha256 !== "" &&
     changesNetwork(current.spec.redactedCurrentMachineConfig, spec.redactedCurrentMachineConfig)
   ) {
@@ -157,7 +157,7 @@ function applyForGood(
   machine: Resource<typeof ClusterMachine>,
   facts: ApplyFacts,
   { config, target, isRunning }: Telling,
-  spec: ReturnType<typeof appliedSpec>,
+  spec: ReturnType<typeof appliedSpec> & { readonly preRebootBootId: string },
 ): Write<typeof ClusterMachineConfigStatus, ConfigAction> {
   const { current, nowMs } = facts;
   const previous = {
@@ -218,11 +218,16 @@ function followTrial(
     }
     case "confirm": {
       const telling = { config, sha256, target, isRunning: true };
-      return applyForGood(machine, facts, telling, appliedSpec(config, sha256, facts));
+      const preRebootBootId = current.spec.preRebootBootId && facts.boot;
+      return applyForGood(machine, facts, telling, {
+        ...appliedSpec(config, sha256, facts),
+        preRebootBootId,
+      });
     }
     case "fail": {
       const failure = {
         lastConfigError: trialFailure(trial),
+        preRebootBootId: "",
         clusterMachineConfigVersion: version,
       };
       const undone = withTrial(machine, current, { ...trial, step: "undone" });
@@ -233,7 +238,10 @@ function followTrial(
       const plan = { ...withTrial(machine, current, next.trial), waiting, retryAfterMs: 1_000 };
       if (next.kind === "wait") return plan;
       const action = { target, config: config.spec.data, version, trialMs: trial.lengthMs };
-      return { ...plan, action: { kind: "trial", ...action } };
+      return {
+        ...plan,
+        action: { kind: "trial", ...action, isNetworkAlone: current.spec.preRebootBootId !== "" },
+      };
     }
   }
 }

@@ -45,10 +45,11 @@ import { LIVE_STATUS } from "../talos/live_status.ts";
 import { BOOT, TARGET } from "../talos/target.ts";
 import { type ApplyFacts, planApply } from "./apply_plan.ts";
 import type { AppliedConfig, ApplyAction, ConfigAction, TrialAction } from "./config_facts.ts";
-import { documentsOf } from "./config_text.ts";
+import { changesNetwork, documentsOf } from "./config_text.ts";
 import { DISK_WISH_INPUTS } from "./install_disk_wishes.ts";
 import { confirmDisk, type GateFacts, planInstalled } from "./installation_gate.ts";
 import { readTrial, type TrialAnswer } from "./trial_plan.ts";
+import { withNetworkOf } from "../../talos/config/network_alone.ts";
 
 /** The calls on machines that are made here. */
 export type ConfigPort =
@@ -64,6 +65,9 @@ export interface ConfigStatusPorts {
 
 /** A call during a trial may well stay without an answer, and other machines wait meanwhile. */
 const TRIAL_CALL_MS = 3_000;
+
+const NOT_ALONE = "The change needs a reboot, and its network cannot be tried without the rest; " +
+  'make it in two steps, or untried after "batuta ctl cluster maintenance --trial 0" and an edit of the patch: ';
 
 const INPUTS = {
   config: one(ClusterMachineConfig),
@@ -158,7 +162,11 @@ async function askOnTrial(
   try {
     const present = await talos.readConfiguration(target, { signal, timeoutMs: TRIAL_CALL_MS });
     if (present === undefined) return "none";
-    return isSameConfig(present, new TextDecoder().decode(config?.spec.data)) ? "wanted" : "other";
+    const wanted = new TextDecoder().decode(config?.spec.data);
+    const isWanted = current?.spec.preRebootBootId
+      ? !changesNetwork(present, wanted)
+      : isSameConfig(present, wanted);
+    return isWanted ? "wanted" : "other";
   } catch (error) {
     if (!isSilence(error)) throw error;
     return "none";
@@ -167,16 +175,24 @@ async function askOnTrial(
 
 async function giveOnTrial(
   talos: ConfigPort,
-  { target, config, version, trialMs }: TrialAction,
+  { target, config, version, trialMs, isNetworkAlone }: TrialAction,
   signal: AbortSignal,
-): Promise<void | { lastConfigError: string; clusterMachineConfigVersion: string }> {
+): Promise<
+  void | { lastConfigError: string; clusterMachineConfigVersion: string; preRebootBootId: "" }
+> {
   try {
-    await talos.applyConfiguration(target, config, { signal, trialMs, timeoutMs: TRIAL_CALL_MS });
+    const options = { signal, timeoutMs: TRIAL_CALL_MS };
+    const present = isNetworkAlone ? await talos.readConfiguration(target, options) : undefined;
+    const tried = present === undefined
+      ? config
+      : new TextEncoder().encode(withNetworkOf(present, new TextDecoder().decode(config)));
+    await talos.applyConfiguration(target, tried, { ...options, trialMs });
   } catch (error) {
     // The answer is the first thing to be lost by a machine that cuts itself off.
     if (isSilence(error)) return;
     if (codeOf(error) !== "invalidArgument") throw error;
-    return { lastConfigError: formatError(error), clusterMachineConfigVersion: version };
+    const lastConfigError = (isNetworkAlone ? NOT_ALONE : "") + formatError(error);
+    return { lastConfigError, clusterMachineConfigVersion: version, preRebootBootId: "" };
   }
 }
 

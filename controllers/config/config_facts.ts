@@ -68,6 +68,8 @@ export interface TrialAction {
   /** Its number, under which a refusal is written down. */
   readonly version: string;
   readonly trialMs: number;
+  /** The rest of it needs a reboot, and comes with the confirmation. */
+  readonly isNetworkAlone: boolean;
 }
 
 /** The status as it stands, for a decision that changes nothing of it. */

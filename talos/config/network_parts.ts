@@ -6,7 +6,8 @@ import type { ConfigDocument } from "./documents.ts";
 import { NETWORK_FIELDS } from "./fields_network.ts";
 import { MAIN_KIND } from "./schema.ts";
 
-const KINDS = new Set([
+/** The kinds of documents that are about the network alone. */
+export const NETWORK_KINDS: ReadonlySet<string> = new Set([
   ...NETWORK_FIELDS.match(/^\w+(?=@)/gm) ?? [],
   "KernelModuleConfig",
   "PCIDriverRebindConfig",
@@ -25,7 +26,7 @@ export function networkPartsOf(documents: readonly ConfigDocument[]): unknown[] 
   const sysctlsOf = (value: unknown) => entriesOf(value).filter(([name]) => SYSCTL.test(name));
   return documents.flatMap(({ kind, value }): unknown[] => {
     if (kind === "SysctlConfig") return sysctlsOf(value.params);
-    if (kind !== MAIN_KIND) return KINDS.has(kind) ? [value] : [];
+    if (kind !== MAIN_KIND) return NETWORK_KINDS.has(kind) ? [value] : [];
     const { network, kernel, sysctls } = Object.fromEntries(entriesOf(value.machine));
     return [
       ...entriesOf(network).filter(([name]) => name !== "hostname"),
@@ -33,4 +34,18 @@ export function networkPartsOf(documents: readonly ConfigDocument[]): unknown[] 
       ...sysctlsOf(sysctls),
     ];
   });
+}
+
+/** What no trial takes back of a patch, for whoever is about to write it; empty for most patches. */
+export function listUntried(patch: readonly ConfigDocument[], hasTrial: boolean): string[] {
+  if (networkPartsOf(patch).length === 0) return [];
+  if (!hasTrial) {
+    return [
+      "it changes the network, and the cluster's trials are off: a machine that it cuts off stays cut off",
+    ];
+  }
+  return [
+    "it changes the network: a running machine that it cuts off takes it back, but not one that " +
+    "gets it with its first configuration, or is cut off only at its next boot",
+  ];
 }

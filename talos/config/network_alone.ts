@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Talos tries no change that needs a reboot, but it can try the network of one. @module */
+
+import { encodeConfig, loadConfig } from "./config_load.ts";
+import type { Fields } from "./decode.ts";
+import { NETWORK_KINDS } from "./network_parts.ts";
+import { MAIN_KIND } from "./schema.ts";
+
+/**
+ * A configuration with the network of another one. The host keeps its name.
+ *
+ * @throws CodedError `invalidArgument` when one of them cannot be loaded.
+ */
+export function withNetworkOf(present: string, wanted: string): string {
+  const isTaken = (kind: string) => NETWORK_KINDS.has(kind) || kind === "SysctlConfig";
+  const before = loadConfig(present);
+  const main = before.find(({ kind }) => kind === MAIN_KIND)?.value ?? {};
+  const taken = loadConfig(wanted).flatMap((document) => {
+    if (document.kind !== MAIN_KIND) return isTaken(document.kind) ? [document] : [];
+    const { network, kernel, sysctls } = fieldsOf(document.value.machine);
+    const { hostname } = fieldsOf(fieldsOf(main.machine).network);
+    const machine = {
+      ...fieldsOf(main.machine),
+      network: (network ?? hostname) === undefined ? undefined : { ...fieldsOf(network), hostname },
+      kernel,
+      sysctls,
+    };
+    return [{ ...document, value: { ...main, machine } }];
+  });
+  return encodeConfig([
+    ...taken,
+    ...before.filter(({ kind }) => kind !== MAIN_KIND && !isTaken(kind)),
+  ]);
+}
+
+function fieldsOf(value: unknown): Fields {
+  return (value ?? {}) as Fields;
+}
