@@ -6,6 +6,7 @@
  * @module
  */
 
+import { createHash } from "node:crypto";
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { type FactsOf, many, one, parent, siblings } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
@@ -33,11 +34,13 @@ import { clusterLockOf, machineLockOf } from "../rollout/turn.ts";
 import { allocationOf, sizeOf } from "./allocation.ts";
 import { listed } from "./listed.ts";
 import type { TeardownPort } from "./teardown_port.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 
 const INPUTS = {
   nodes: many(MachineSetNode, LABEL_MACHINE_SET),
   /** All machines of the cluster: names are unique among them. */
   clusterMachines: siblings(ClusterMachineStatus, LABEL_CLUSTER),
+  applied: many(ClusterMachineConfigStatus, LABEL_MACHINE_SET),
   pending: many(MachinePendingUpdate, LABEL_MACHINE_SET),
   upgrades: many(MachineUpgrade, LABEL_MACHINE_SET),
   cluster: parent(Cluster, LABEL_CLUSTER),
@@ -47,7 +50,7 @@ const INPUTS = {
 /** The members of a set. */
 export type MachineSetFacts =
   & ReturnType<typeof membersOf>
-  & Partial<Pick<FactsOf<typeof INPUTS>, "allocation">>;
+  & Partial<Pick<FactsOf<typeof INPUTS>, "allocation" | "applied">>;
 
 /** Nodes are to be given up. */
 export interface TearDownNodes {
@@ -92,11 +95,13 @@ function membersOf(
 /** Derives the status, and what to give up when the set is being removed. */
 export function planMachineSetStatus(
   set: Resource<typeof MachineSet>,
-  { nodes, machines, clusterMachines, lockedUpdates, allocation, isUpgrading }: MachineSetFacts,
+  { nodes, machines, clusterMachines, lockedUpdates, allocation, isUpgrading, applied }:
+    MachineSetFacts,
 ): Plan<typeof MachineSetStatus, TearDownNodes> {
   const requested = nodes.filter(({ metadata }) => metadata.phase === "running");
   const wanted = wantedOf(set, requested.length);
   const spec = {
+    configHash: hashOf(applied),
     lockedUpdates: lockedUpdates.size,
     machines: {
       total: machines.length,
@@ -143,6 +148,12 @@ export function planMachineSetStatus(
     spec: { ...spec, phase, ready, error: error || shortage },
     ...(error === "" ? {} : { waiting: error }),
   };
+}
+
+/** One value for the configurations that the machines have confirmed; empty before the first. */
+function hashOf(applied: MachineSetFacts["applied"] = []): string {
+  const hashes = applied.flatMap(({ spec }) => spec.clusterMachineConfigSha256 || []).sort();
+  return hashes.length === 0 ? "" : createHash("sha256").update(hashes.join()).digest("hex");
 }
 
 /** A class may have fewer free machines than the set asks for; an unlimited set lacks none. */

@@ -22,6 +22,7 @@ import {
 } from "../../resources/labels.ts";
 import { type ClusterStatusFacts, planClusterStatus } from "./cluster_status.ts";
 import { planMachineSetStatus } from "./machine_set_status.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 
 const SET = fakeResource(MachineSet, "s", {});
 const GOING = { phase: "tearingDown" } as const;
@@ -221,4 +222,23 @@ Deno.test("planMachineSetStatus() is not ready with fewer machines than its clas
     false,
     3,
   ]);
+});
+
+Deno.test("planMachineSetStatus() has one hash for the configurations that machines confirmed", () => {
+  const hashOf = (...hashes: string[]) => {
+    const applied = hashes.map((hash) =>
+      fakeResource(ClusterMachineConfigStatus, "m", { clusterMachineConfigSha256: hash })
+    );
+    const plan = planMachineSetStatus(SET, {
+      nodes: [],
+      machines: [],
+      clusterMachines: [],
+      lockedUpdates: NONE,
+      applied,
+    });
+    return plan.kind === "write" && plan.spec.configHash;
+  };
+  strictEqual(hashOf(""), "");
+  strictEqual(hashOf("a", "b"), hashOf("b", "", "a"));
+  strictEqual(new Set([hashOf("a"), hashOf("a", "b"), hashOf("a", "c")]).size, 3);
 });
