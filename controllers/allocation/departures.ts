@@ -19,6 +19,7 @@ import { msOf } from "../cluster/instant.ts";
 import { listedNames } from "../cluster/listed.ts";
 import { parallelismOf } from "../rollout/parallelism.ts";
 import { inLeavingOrder, type SetMember } from "./members.ts";
+import { afterPatience, releaseWords } from "../etcd/overdue.ts";
 
 /** What the turns follow from besides the set. */
 export interface DepartureFacts {
@@ -75,14 +76,17 @@ export function planDepartures(
   const admitted: SetMember[] = [];
   let reason = "";
   for (const member of removed) {
+    const forEtcd = (why: string | undefined) =>
+      why &&
+      afterPatience(facts.nowMs - msOf(member.node.metadata.updated), why, releaseWords(member.id));
     const obstacle = isHeld(member, facts)
       ? facts.hold?.reason
       : member.id === facts.starter
-      ? `etcd may have been started on ${member.id}, which stays until that is known`
+      ? forEtcd(`etcd may have been started on ${member.id}, which stays until that is known`)
       : needsTurn(set, member) && busy.length >= leaveLimit(set)
       ? `other machines of the set leave first, as its delete strategy says: ${listedNames(busy)}`
       : isControlPlane(set.metadata) && facts.hasEtcd
-      ? whyNeeded(member, admitted, facts)
+      ? forEtcd(whyNeeded(member, admitted, facts))
       : undefined;
     reason ||= obstacle ?? "";
     if (obstacle !== undefined) continue;

@@ -47,6 +47,7 @@ Deno.test("planDepartures() gives turns by the strategy, the quorum and the bala
       [PLANES, "a b> c-?", "c", /^$/],
       [PLANES, "a b! c-", "", /lose its quorum without c: bring b back/],
       [PLANES, "a- b+", "", /etcd would be lost.*: b/],
+      [PLANES, "a b! c-", "", /^needs a person.*bring b back.*release c".*keys/, { nowMs: 1e10 }],
       [PLANES, "a- b+", "a", /^$/, { hasEtcd: false }],
       [PLANES, "a-+ b+", "", /may have been started on a/, { hasEtcd: false, starter: "a" }],
       [OF_CLASS, "a-? b-?", "b", /etcd would be lost/],

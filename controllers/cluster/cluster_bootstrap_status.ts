@@ -7,6 +7,10 @@
  * is written down before it is called, and while it is in the cluster no other one is tried. Before
  * that it must show that it has no data of etcd: from then on data can only be of this cluster.
  *
+ * A removal cannot pass a start unseen. Here the machine is written down, and then it is read whether
+ * it leaves; there it is marked as leaving, and then it is read who is written down. Where each sees
+ * the other, the removal waits, and the machine is asked here whether it was started.
+ *
  * A start from a backup counts only when etcd is seen to run: a reboot may take the upload away.
  *
  * @module
@@ -22,6 +26,7 @@ import {
   type ReaderOf,
 } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
+import type { Clock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
@@ -48,6 +53,8 @@ import {
   MACHINE_SOURCES,
   restartKubelets,
 } from "../backup/survey.ts";
+import { afterPatience, releaseWords } from "../etcd/overdue.ts";
+import { msOf } from "./instant.ts";
 
 const INPUTS = {
   controlPlanes: many(ClusterMachineStatus, LABEL_CLUSTER, { [LABEL_CONTROL_PLANE_ROLE]: "" }),
@@ -65,6 +72,9 @@ export interface BootstrapFacts extends FactsOf<typeof INPUTS> {
   readonly ready: readonly TalosTarget[];
   /** Only before a start from a backup. */
   readonly workers: readonly Listed[];
+  /** The machine that is written down leaves, and has shown that etcd was never started on it. */
+  readonly isCalledOff: boolean;
+  readonly nowMs: number;
 }
 
 /** Machines are to be looked at, or etcd is to be started on one. */
@@ -77,9 +87,13 @@ type RestorePorts = Omit<BackupPorts, "clock">;
 /** Until it is asked again whether a restored etcd runs, in ms. */
 const LOOK_AGAIN_MS = 2_000;
 
+/** Bounds all but the upload of a backup, in ms. */
+const START_MS = 2 * 60_000;
+
 /** Creates the controller. */
 export function clusterBootstrapStatusController(
-  { talos, ...ports }: RestorePorts & {
+  { talos, clock, ...ports }: RestorePorts & {
+    readonly clock: Clock;
     readonly talos: Pick<TalosApi, "bootstrap" | "hasEtcdData">;
   },
 ): Controller {
@@ -90,40 +104,76 @@ export function clusterBootstrapStatusController(
     output: ClusterBootstrapStatus,
     plansTeardown: true,
     actTimeoutMs: TRANSFER_MS,
-    gather: gatherReady,
+    gather: async (cluster, reader, options) => ({
+      ...await gatherReady(talos, cluster, reader, options),
+      nowMs: clock.nowMs(),
+    }),
     plan: planClusterBootstrapStatus,
     act: async (_cluster, action, { signal, facts }) => {
-      if (action.kind === "start") return await talos.bootstrap(action.target, { signal });
-      if (action.kind !== "inspect") return await restore(ports, action.target, { signal, facts });
-      for (const target of action.targets) await requireEmpty(talos, target, signal);
+      if (action.kind === "restore") return await restore(ports, action.target, { signal, facts });
+      await inTime(clock, signal, async (signal) => {
+        if (action.kind !== "inspect") return await talos.bootstrap(action.target, { signal });
+        for (const target of action.targets) await requireEmpty(talos, target, signal);
+      });
     },
   });
 }
 
+async function inTime(
+  clock: Clock,
+  outer: AbortSignal,
+  work: (signal: AbortSignal) => Promise<void>,
+): Promise<void> {
+  const end = new AbortController();
+  const timer = clock.sleep(START_MS, end.signal).then(() =>
+    end.abort(
+      new CodedError(
+        "deadlineExceeded",
+        `Cannot start etcd: no answer within ${START_MS / 1000} s`,
+      ),
+    )
+  );
+  try {
+    await work(AbortSignal.any([outer, end.signal]));
+  } finally {
+    end.abort();
+    await timer;
+  }
+}
+
 async function gatherReady(
+  talos: Pick<TalosApi, "hasEtcdData">,
   { metadata }: Resource<typeof Cluster>,
   reader: ReaderOf<typeof INPUTS>,
-  { inputs: { controlPlanes, sessions, backup, current } }: GatherOptions<typeof INPUTS>,
-): Promise<Pick<BootstrapFacts, "ready" | "workers">> {
+  options: GatherOptions<typeof INPUTS>,
+): Promise<Pick<BootstrapFacts, "ready" | "workers" | "isCalledOff">> {
+  const { controlPlanes, sessions, backup, current } = options.inputs;
   const reached = new Set(
     sessions.filter(({ spec }) => spec.connected).map(({ metadata }) => metadata.id),
   );
   const ready: TalosTarget[] = [];
-  for (const controlPlane of controlPlanes) {
-    // One that was removed meanwhile is kept until its start is confirmed.
-    const isKept = controlPlane.spec.stage === Stage.BEFORE_DESTROY &&
-      current?.metadata.annotations[ANNOTATION_ETCD_MACHINES] === controlPlane.metadata.id;
-    if (!(isKept || isReadyForBootstrap(controlPlane)) || !reached.has(controlPlane.metadata.id)) {
-      continue;
-    }
-    // Its status may lag behind a removal that has found no etcd, and is about to wipe it.
-    const member = await reader.find(ClusterMachine, controlPlane.metadata.id);
-    if (member?.metadata.phase === "tearingDown") continue;
-    const machine = await reader.find(Machine, controlPlane.metadata.id);
-    if (machine !== undefined) ready.push(await findTarget(machine, reader));
+  let isCalledOff = false;
+  if (current?.spec.bootstrapped || metadata.phase !== "running") {
+    return { ready, workers: [], isCalledOff };
   }
-  const isRestoring = backup !== undefined && current?.spec.bootstrapped !== true;
-  return { ready, workers: isRestoring ? await listMachines(metadata.id, "workers", reader) : [] };
+  for (const controlPlane of controlPlanes) {
+    const { id } = controlPlane.metadata;
+    const machine = reached.has(id) ? await reader.find(Machine, id) : undefined;
+    if (machine === undefined) continue;
+    const target = await findTarget(machine, reader);
+    const isChosen = current?.metadata.annotations[ANNOTATION_ETCD_MACHINES] === id;
+    // Its status may lag behind a removal that has found no etcd, and is about to wipe it.
+    if ((await reader.find(ClusterMachine, id))?.metadata.phase === "running") {
+      // One that was removed meanwhile is kept until its start is confirmed.
+      const isKept = isChosen && controlPlane.spec.stage === Stage.BEFORE_DESTROY;
+      if (isKept || isReadyForBootstrap(controlPlane)) ready.push(target);
+    } else if (isChosen) {
+      isCalledOff = !await talos.hasEtcdData(target, { signal: options.signal });
+      if (!isCalledOff) ready.push(target);
+    }
+  }
+  const workers = backup === undefined ? [] : await listMachines(metadata.id, "workers", reader);
+  return { ready, workers, isCalledOff };
 }
 
 async function restore(
@@ -163,7 +213,7 @@ function isReadyForBootstrap({ spec }: Resource<typeof ClusterMachineStatus>): b
 /** Decides whether etcd must be started, and where. */
 export function planClusterBootstrapStatus(
   cluster: Resource<typeof Cluster>,
-  { current, machines, ready, backup, controlPlanes: statuses }: BootstrapFacts,
+  { current, machines, ready, backup, controlPlanes: statuses, isCalledOff, nowMs }: BootstrapFacts,
 ): Plan<typeof ClusterBootstrapStatus, Bootstrap> {
   const release = planRelease(cluster, machines.length);
   if (release !== undefined) return release;
@@ -183,6 +233,7 @@ export function planClusterBootstrapStatus(
   if (before.length > 0 && backup === undefined && hasJoined) {
     return writtenFor(controlPlanes, { bootstrapped: true });
   }
+  if (isCalledOff) return { kind: "destroy", reason: "the machine that was to start etcd leaves" };
   const [chosen] = holders;
   if (chosen === undefined) {
     const [first] = ready;
@@ -195,10 +246,12 @@ export function planClusterBootstrapStatus(
   }
   const target = ready.find(({ machineId }) => machineId === chosen);
   if (target === undefined) {
-    return wait(
-      `etcd may have been started on machine "${chosen}", which is not ready: ` +
-        "bring it back, or take it out of the cluster",
-    );
+    const reason = `etcd may have been started on machine "${chosen}", which is not ready: ` +
+      "bring it back, or take it out of the cluster";
+    const elapsedMs = nowMs - msOf(current?.metadata.updated ?? current?.metadata.created);
+    return wait(afterPatience(elapsedMs, reason, `after that ${releaseWords(chosen)}`), {
+      retryAfterMs: 60_000,
+    });
   }
   if (backup !== undefined) {
     return {

@@ -12,20 +12,25 @@ import { Machine } from "../../resources/machine/machine.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import { clusterBootstrapStatusController } from "./cluster_bootstrap_status.ts";
 import { NO_BACKUPS } from "../backup/testing.ts";
+import { systemClock } from "../../base/clock.ts";
 
 const CONTROLLER = "cluster.ClusterBootstrapStatusController";
 const CLUSTER = { [LABEL_CLUSTER]: "c" };
 const CONTROL_PLANE = { labels: { ...CLUSTER, [LABEL_CONTROL_PLANE_ROLE]: "" } };
 
-function startFixture(failures = 0) {
+function startFixture(failures = 0, clock = systemClock) {
   const calls: string[] = [];
   const withData = new Set<string>();
   const harness = startHarness(clusterBootstrapStatusController({
     ...NO_BACKUPS,
+    clock,
     talos: {
       hasEtcdData: ({ machineId }) => Promise.resolve(withData.has(machineId)),
-      bootstrap: ({ machineId }) => {
+      bootstrap: ({ machineId }, { signal } = {}) => {
         calls.push(machineId);
+        if (machineId === "hangs") {
+          return systemClock.sleep(60_000, signal).then(() => signal?.throwIfAborted());
+        }
         return calls.length <= failures ? Promise.reject(new Error("not yet")) : Promise.resolve();
       },
     },
@@ -143,4 +148,43 @@ Deno.test("etcd is not started beside control planes with data of an earlier one
   await harness.create(Cluster, "c", {});
   await harness.eventuallyWaits(CONTROLLER, "c", ({ reason }) => match(reason, /"b" has data/));
   deepStrictEqual(calls, []);
+});
+
+Deno.test("a machine that leaves before its start is confirmed is asked whether it happened", async () => {
+  for (const wasStarted of [true, false]) {
+    const { calls, withData, harness } = startFixture(1_000);
+    await using _ = harness;
+    await harness.create(Cluster, "c", {});
+    await createMachine(harness, "a", Stage.BOOTING);
+    await harness.eventuallyWaits(CONTROLLER, "c", () => strictEqual(calls[0], "a"));
+    await harness.stop();
+    if (wasStarted) withData.add("a");
+    await harness.teardown(ClusterMachine, "a");
+    await createMachine(harness, "b", Stage.BOOTING);
+    calls.length = 1_000;
+    await harness.restart();
+    await harness.eventually(
+      ClusterBootstrapStatus,
+      "c",
+      ({ spec }) => strictEqual(spec.bootstrapped, true),
+    );
+    deepStrictEqual(calls.slice(1_000), [wasStarted ? "a" : "b"]);
+  }
+});
+
+Deno.test("a start that hangs is given up long before an upload would be, and comes to need a person", async () => {
+  const { harness } = startFixture(0, {
+    nowMs: () => Date.now() + 3_600_000,
+    sleep: (ms, signal) => systemClock.sleep(ms / 10_000, signal),
+  });
+  await using _ = harness;
+  await harness.create(Cluster, "c", {});
+  await createMachine(harness, "hangs", Stage.BOOTING);
+  await harness.eventuallyWaits(CONTROLLER, "c", ({ reason }) => match(reason, /within 120 s/));
+  await harness.update(TalosSessionStatus, "hangs", { connected: false });
+  await harness.eventuallyWaits(
+    CONTROLLER,
+    "c",
+    ({ reason }) => match(reason, /^needs a person.*release hangs/),
+  );
 });

@@ -27,6 +27,7 @@ import type { TeardownPort } from "./teardown_port.ts";
 import { whyNotStarted } from "../provider/static_machine.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { InfraMachine } from "../../resources/provider/infra_machine.ts";
+import { NEEDS_A_PERSON } from "../etcd/overdue.ts";
 
 const INPUTS = {
   cluster: parent(Cluster, LABEL_CLUSTER),
@@ -75,6 +76,7 @@ function planLeaving(
     return { kind: "destroy", reason: "the node is removed" };
   }
   const reason = allocation?.spec.departureReason ?? "";
+  if (reason.startsWith(NEEDS_A_PERSON)) return wait(reason, { retryAfterMs: LOOK_AGAIN_MS });
   return reason === ""
     ? wait("the machine waits for its turn to leave", { retryAfterMs: LOOK_AGAIN_MS / 10 })
     : wait(`${reason} ("batuta ctl machine release ${id}" does not wait)`, {

@@ -41,7 +41,7 @@ export async function leaveCluster(
     case "reset":
       // It may have joined etcd since: it was still booting, or has been restarted.
       if (action.etcd !== undefined) {
-        await leaveEtcd(talos, { target: action.target, etcd: action.etcd }, signal);
+        await leaveEtcd(talos, { ...action, etcd: action.etcd }, signal);
       }
       return await resetMachine(talos, action.target, signal);
     case "check":

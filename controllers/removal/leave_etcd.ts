@@ -12,7 +12,7 @@
 
 import { CodedError } from "../../base/errors.ts";
 import type { EtcdMember, TalosApi } from "../../talos/api.ts";
-import { asOneChange } from "../etcd/one_change.ts";
+import { asOneChange, listAnnounced } from "../etcd/one_change.ts";
 import {
   findVoter,
   isMemberAt,
@@ -26,6 +26,9 @@ import type { EtcdMembership, LeaveEtcd } from "./removal_facts.ts";
 /** The calls that are made here. */
 export type EtcdPort = SurveyPort & Pick<TalosApi, "etcdLeave" | "etcdRemoveMember">;
 
+const ADVICE = "if that lasts, bring the other control planes back, or let it go as it is with " +
+  '"batuta ctl machine release"';
+
 /** Has the machine leave by itself, or takes it out through another control plane. */
 export async function leaveEtcd(
   talos: EtcdPort,
@@ -37,8 +40,7 @@ export async function leaveEtcd(
   } catch (cause) {
     throw new CodedError(
       "unavailable",
-      "Cannot take the machine's member out of etcd (if that lasts, bring the other control " +
-        'planes back, or let it go as it is with "batuta ctl machine release")',
+      `Cannot take the machine's member out of etcd (${action.overdue ?? ADVICE})`,
       { cause },
     );
   }
@@ -50,6 +52,7 @@ async function takeOut(
   signal: AbortSignal,
   isGentle = true,
 ): Promise<void> {
+  const announced = listAnnounced(talos);
   const survey = await surveyEtcd(
     talos,
     target === undefined ? etcd.peers : [...etcd.peers, target],
@@ -59,7 +62,7 @@ async function takeOut(
   const otherMemberIds = [...etcd.otherMemberIds, ...survey.alive.keys()];
   const member = own ?? memberOf(survey.members, { ...etcd, otherMemberIds });
   if (member === undefined) return;
-  const obstacle = whyIndispensable(survey, member, await etcd.findAway());
+  const obstacle = whyIndispensable(survey, member, [...announced, ...await etcd.findAway()]);
   const voter = findVoter(survey, member);
   if (obstacle !== undefined || voter === undefined) {
     throw new CodedError(

@@ -24,6 +24,7 @@ import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import { NodeForceDestroyRequest } from "../../resources/cluster/node_force_destroy_request.ts";
 import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import {
+  ANNOTATION_ETCD_MACHINES,
   ANNOTATION_REMOVAL_STEP,
   ANNOTATION_SESSION_BOOT,
   LABEL_CLUSTER,
@@ -65,6 +66,8 @@ export interface RemovalFacts {
   readonly sessionError: string;
   /** Absent for a worker, and where there is no etcd to keep. */
   readonly etcd: EtcdMembership | undefined;
+  /** For a control plane: the machine on which etcd may have been started, while that is not known. */
+  readonly starter?: string | undefined;
   /** Absent where the machine has no node, or nobody can be asked about it. */
   readonly node: NodeReference | undefined;
   /** While the node is drained: the pods that have to go; absent when its Kubernetes does not answer. */
@@ -107,6 +110,7 @@ export type RemovalAction =
     readonly kind: "reset";
     readonly target: TalosTarget;
     readonly etcd?: EtcdMembership | undefined;
+    readonly overdue?: LeaveEtcd["overdue"];
   }
   /** Makes sure that the machine, in maintenance, has not just taken a configuration. */
   | { readonly kind: "check"; readonly target: TalosTarget }
@@ -118,6 +122,8 @@ export interface LeaveEtcd {
   /** The machine itself, where it can be asked; its own farewell is the gentlest. */
   readonly target: TalosTarget | undefined;
   readonly etcd: EtcdMembership;
+  /** What a failure says once it has lasted too long. */
+  readonly overdue?: string | undefined;
 }
 
 /** What is asked beside the state. */
@@ -161,9 +167,9 @@ export async function gatherRemovalFacts(
     isAuthenticated: session?.spec.connected === true && LABEL_CLUSTER in session.metadata.labels &&
       session.metadata.annotations[ANNOTATION_SESSION_BOOT] === boot,
     sessionError: session?.spec.lastError ?? "",
-    etcd: LABEL_CONTROL_PLANE_ROLE in labels && !isClusterLeaving
+    ...LABEL_CONTROL_PLANE_ROLE in labels && !isClusterLeaving
       ? await findMembership(clusterId, identity, machine, reader)
-      : undefined,
+      : NO_ETCD,
     node,
     pods: node !== undefined && step.startsWith("drain ")
       ? await kubernetes.listLeavingPods(node.cluster, node.name, options).catch(() => undefined)
@@ -185,19 +191,28 @@ async function isNameKept(
   return false;
 }
 
+const NO_ETCD = { etcd: undefined };
+
 async function findMembership(
   cluster: string,
   identity: Resource<typeof ClusterMachineIdentity> | undefined,
   { metadata: { id, labels } }: Resource<typeof ClusterMachine>,
   reader: ReaderOf<typeof REMOVAL_INPUTS>,
-): Promise<EtcdMembership | undefined> {
+): Promise<Pick<RemovalFacts, "etcd" | "starter">> {
   const status = await reader.find(ClusterBootstrapStatus, cluster);
-  if (status?.spec.bootstrapped !== true) return undefined;
+  if (status === undefined) return NO_ETCD;
   const planes = await reader.list(ClusterMachine, {
     labels: { [LABEL_CLUSTER]: cluster, [LABEL_CONTROL_PLANE_ROLE]: "" },
   });
   const isAnyStaying = planes.some(({ metadata }) => metadata.phase === "running");
-  if (!isAnyStaying && await isEmptied(labels[LABEL_MACHINE_SET] ?? "", reader)) return undefined;
+  if (!isAnyStaying && await isEmptied(labels[LABEL_MACHINE_SET] ?? "", reader)) return NO_ETCD;
+  if (!status.spec.bootstrapped) {
+    const chosen = status.metadata.annotations[ANNOTATION_ETCD_MACHINES];
+    return {
+      ...NO_ETCD,
+      starter: planes.find(({ metadata }) => metadata.id === chosen)?.metadata.id,
+    };
+  }
   const others = planes.map(({ metadata }) => metadata.id).filter((other) => other !== id);
   const peers: TalosTarget[] = [];
   const otherMemberIds: bigint[] = [];
@@ -208,7 +223,7 @@ async function findMembership(
       (await reader.find(ClusterMachineIdentity, other))?.spec.etcdMemberId ?? 0n,
     );
   }
-  return {
+  const etcd: EtcdMembership = {
     cluster,
     findAway: async () => {
       const slots = await reader.find(MachineSetSlots, labels[LABEL_MACHINE_SET] ?? "");
@@ -220,6 +235,7 @@ async function findMembership(
     peers,
     otherMemberIds,
   };
+  return { etcd };
 }
 
 /** Whether a set is to have no machine at all: only then has its user given etcd up. */

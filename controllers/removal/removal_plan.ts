@@ -6,8 +6,8 @@
  * Its node is closed and drained, its member leaves etcd, it wipes itself, its node is removed. Each step is
  * written down with its time before anything is done for it: a server that was killed goes on there,
  * and what has its limit in time keeps it. Only a member that etcd cannot do without is waited for
- * without end, because going on would cost the cluster. Every wait says what stands in the way, and a
- * NodeForceDestroyRequest of the user ends it.
+ * without end, because going on would cost the cluster: that wait comes to ask for a person. Every wait
+ * says what stands in the way, and a NodeForceDestroyRequest of the user ends it.
  *
  * @module
  */
@@ -28,6 +28,7 @@ import { type ConfigStatusFacts, kept } from "../config/config_facts.ts";
 import { cordonStep, drainStep } from "./drain.ts";
 import type { RemovalAction, RemovalFacts } from "./removal_facts.ts";
 import { DONE, type Outcome, type Situation } from "./step.ts";
+import { afterPatience, PATIENCE_MS, releaseWords } from "../etcd/overdue.ts";
 
 /** Looks again at a machine that leaves, in ms; events usually come first. */
 const LOOK_AGAIN_MS = 10_000;
@@ -140,24 +141,50 @@ function readStep(
 function etcdStep(situation: Situation): Outcome {
   const { facts, removal, elapsedMs } = situation;
   const { etcd, isForced, isAuthenticated, isClusterLeaving } = removal;
+  if (removal.starter !== undefined && facts.stage !== Stage.MACHINE_STAGE_MAINTENANCE) {
+    const isLetGo = isForced && (!facts.isConnected || elapsedMs > FORCED_ETCD_MS);
+    return isLetGo ? { kind: "letGo" } : untilStartIsKnown(situation);
+  }
   if (etcd === undefined || isClusterLeaving) return DONE;
   // A member that lives is not wiped while etcd needs it, whoever forces it.
   if (isForced && elapsedMs > FORCED_ETCD_MS) return { kind: "letGo" };
   const target = facts.isConnected && isAuthenticated ? facts.target : undefined;
   if (target === undefined && etcd.peers.length === 0) {
-    return isForced ? { kind: "letGo" } : {
-      kind: "wait",
-      waiting:
-        "the machine's member must leave etcd, and no control plane is connected that could " +
-        `take it out: connect one, or ${letGo(situation)}`,
-    };
+    return isForced ? { kind: "letGo" } : waitForEtcd(
+      situation,
+      "the machine's member must leave etcd, and no control plane is connected that could " +
+        "take it out: connect one",
+    );
   }
   return {
     kind: "act",
-    action: { kind: "leaveEtcd", target, etcd },
+    action: { kind: "leaveEtcd", target, etcd, overdue: overdueWords(situation) },
     waiting: "the machine's member is leaving etcd",
     endsStep: true,
   };
+}
+
+/** Nobody can say yet whether the machine has a member. */
+function untilStartIsKnown(situation: Situation): Outcome {
+  return waitForEtcd(
+    situation,
+    `etcd may have been started on ${situation.removal.starter}, which has to answer first: keep it connected`,
+  );
+}
+
+function waitForEtcd(situation: Situation, reason: string): Outcome {
+  return {
+    kind: "wait",
+    waiting: overdueWords(situation, reason) ?? `${reason}, or ${letGo(situation)}`,
+  };
+}
+
+function overdueWords(
+  { elapsedMs, current }: Situation,
+  reason = "bring the other control planes back",
+): string | undefined {
+  if (elapsedMs < PATIENCE_MS) return undefined;
+  return afterPatience(elapsedMs, reason, releaseWords(current.metadata.id));
 }
 
 /** How a user ends a wait that would have no end. */
@@ -171,6 +198,10 @@ function resetStep(situation: Situation): Outcome {
   if (facts.target === undefined || elapsedMs > WIPE_DAYS * 86_400_000) return DONE;
   if (removal.isForced && (!facts.isConnected || elapsedMs > FORCED_RESET_MS)) return DONE;
   if (facts.stage === Stage.MACHINE_STAGE_MAINTENANCE) return maintenanceOutcome(situation);
+  // It may join what another one starts. On itself nothing is started once it has come this far.
+  if (removal.starter !== undefined && removal.starter !== facts.target.machineId) {
+    return untilStartIsKnown(situation);
+  }
   return facts.isConnected ? runningOutcome(situation) : {
     kind: "wait",
     waiting: `${awayWords(situation)}: start and connect it, or ${letGo(situation)}; ` +
@@ -227,7 +258,7 @@ function runningOutcome(situation: Situation): Outcome {
     : `the machine said yes to a reset and is not wiped yet: restart it, or ${letGo(situation)}`;
   const resets: Outcome = target === undefined ? DONE : {
     kind: "act",
-    action: { kind: "reset", target, etcd: removal.etcd },
+    action: { kind: "reset", target, etcd: removal.etcd, overdue: overdueWords(situation) },
     waiting,
     annotations: {
       [ANNOTATION_RESET_IN_BOOT]: boot,

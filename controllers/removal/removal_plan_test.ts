@@ -303,3 +303,30 @@ Deno.test("planRemoval() waits a week for a machine that is off, and no longer",
   match(decide({ at: ["reset", 6 * 86_400], facts }).says, /after 7 days it is let go/);
   strictEqual(decide({ at: ["reset", 8 * 86_400], facts }).does, "destroy");
 });
+
+Deno.test("planRemoval() wipes no control plane while a start of etcd is not confirmed", () => {
+  for (
+    const [step, starter, does] of [["etcd", ID, "wait"], ["etcd", "other", "wait"], [
+      "reset",
+      "other",
+      "wait",
+    ], ["reset", ID, "reset"]] as const
+  ) {
+    const decided = decide({ at: [step, 0], removal: { starter } });
+    deepStrictEqual([decided.does, decided.next], [does, step]);
+  }
+  deepStrictEqual(
+    walk({ removal: { starter: ID, isForced: true }, facts: { isConnected: false } }),
+    ["destroy"],
+  );
+});
+
+Deno.test("planRemoval() never gives etcd up by itself, and asks for a person after its limit", () => {
+  for (const removal of [{ etcd: { ...ETCD, peers: [] } }, { starter: ID }]) {
+    const after = (seconds: number) =>
+      decide({ at: ["etcd", seconds], removal, facts: { isConnected: false } });
+    strictEqual(after(1_799).says.includes("person"), false);
+    match(after(1_800).says, /^needs a person.*machine release.*keys on its disk/);
+    strictEqual(after(1e8).next, "etcd");
+  }
+});

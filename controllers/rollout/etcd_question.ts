@@ -12,6 +12,7 @@ import type { MachineSlot } from "../../proto/gen/batuta/rollout_pb.ts";
 import type { EtcdMemberStatus, TalosApi } from "../../talos/api.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import type { EtcdQuestion } from "./slot_plan.ts";
+import { listAnnounced } from "../etcd/one_change.ts";
 
 /** The calls on control planes. */
 export type EtcdPort = Pick<TalosApi, "etcdMembers" | "etcdStatus">;
@@ -28,6 +29,7 @@ export async function askEtcd(
   { kind, machine, isWell = false, peers, slots }: EtcdQuestion,
   { signal }: CallOptions,
 ): Promise<Answer | undefined> {
+  const away = [machine, ...listAnnounced(talos)];
   const statuses = await Promise.all(peers.map((peer) => findStatus(talos, peer, signal)));
   const healthy = peers.filter((_, index) => isHealthy(statuses[index]));
   const refuse = (reason: string): Answer => ({ slots: [...slots], reason });
@@ -43,7 +45,7 @@ export async function askEtcd(
   if (first === undefined) return undefined;
   const members = await talos.etcdMembers(first, { signal });
   if (members.some(({ isLearner }) => isLearner)) return refuse("a new member is joining etcd");
-  const others = healthy.filter(({ machineId }) => machineId !== machine).length;
+  const others = healthy.filter(({ machineId }) => !away.includes(machineId)).length;
   if (canSpareOne(members.length, others)) return undefined;
   return refuse(
     `etcd cannot do without ${machine}: ${others} of its ${members.length} members ` +

@@ -42,7 +42,9 @@ import type { TalosTarget } from "../../talos/target.ts";
 import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
 import { askEtcd, type EtcdPort } from "./etcd_question.ts";
 import { parallelismOf, upgradeLimitOf } from "./parallelism.ts";
-import { planSlots, type SlotFacts, type SlotMember } from "./slot_plan.ts";
+import { type EtcdQuestion, planSlots, type SlotFacts, type SlotMember } from "./slot_plan.ts";
+import { msOf } from "../cluster/instant.ts";
+import { announceAbsence, asOneChange } from "../etcd/one_change.ts";
 
 const INPUTS = {
   machines: many(ClusterMachine, LABEL_MACHINE_SET),
@@ -61,14 +63,31 @@ const INPUTS = {
 export function machineSetSlotsController(
   { talos, clock }: { readonly talos: EtcdPort; readonly clock: Clock },
 ): Controller {
+  // By set: the question whose yes may not be stored yet. It is, or never will be, by the next look.
+  const granted = new Map<string, EtcdQuestion>();
   return defineController({
     name: "rollout.MachineSetSlotsController",
     primary: MachineSet,
     inputs: INPUTS,
     output: MachineSetSlots,
-    gather: (set, reader, { inputs }) => gatherSlotFacts(set, inputs, reader, clock),
+    gather: (set, reader, { inputs }) => {
+      granted.delete(set.metadata.id);
+      return gatherSlotFacts(set, inputs, reader, clock);
+    },
     plan: (_set, facts) => planSlots(facts),
-    act: (_set, question, options) => askEtcd(talos, question, options),
+    act: ({ metadata: { id, labels } }, question, options) =>
+      asOneChange(talos, labels[LABEL_CLUSTER] ?? "", async () => {
+        const refusal = await askEtcd(talos, question, options);
+        if (refusal !== undefined) {
+          return { ...refusal, lastNumber: options.facts.current.lastNumber };
+        }
+        granted.set(id, question);
+        announceAbsence(talos, {
+          machine: question.machine,
+          isPending: () => granted.get(id) === question,
+        });
+      }),
+    finalize: ({ metadata }) => Promise.resolve(void granted.delete(metadata.id)),
   });
 }
 
@@ -104,6 +123,7 @@ async function gatherSlotFacts(
     limit: limitOf(set, etcd !== undefined),
     upgradeLimit: upgradeLimitOf(set),
     etcd,
+    changedMs: stored && msOf(stored.metadata.updated ?? stored.metadata.created),
     hold: findHold(inputs.maintenance?.spec, clock.nowMs()),
     nowMs: clock.nowMs(),
   };

@@ -22,6 +22,7 @@ import type {
 import type { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import type { Hold } from "../../resources/maintenance/hold.ts";
 import type { TalosTarget } from "../../talos/target.ts";
+import { afterPatience } from "../etcd/overdue.ts";
 
 /** Who works by a slot; empty for the configuration. Stored. */
 export type SlotPurpose = "" | "upgrade" | "repair";
@@ -56,6 +57,8 @@ export interface SlotFacts {
   readonly etcd: readonly TalosTarget[] | undefined;
   /** A pause, or a window that is closed: slots are only taken back. */
   readonly hold?: Hold | undefined;
+  /** When the slots or their reason last changed. */
+  readonly changedMs?: number | undefined;
   readonly nowMs: number;
 }
 
@@ -78,11 +81,17 @@ const ASK_AGAIN_MS = 1_000;
 /** Until it is looked again whether a machine is still in the way, in ms; news of it come first. */
 const LOOK_AGAIN_MS = 30_000;
 
+const FORCE = '"batuta ctl machine replace" gives up a control plane that stays away; ' +
+  "its disk keeps the cluster's keys until it is wiped";
+
 /** Takes slots back, and gives out those that are free. */
 export function planSlots(facts: SlotFacts): SlotPlan {
-  const { current: { slots } } = facts;
+  const { current: { slots, reason }, etcd, hold, nowMs, changedMs = nowMs } = facts;
   const ended = slots.find((slot) => hasEnded(slot, findMember(facts, slot.machine)));
-  return ended === undefined ? giveOut(facts) : takeBack(ended, facts);
+  const plan = ended === undefined ? giveOut(facts) : takeBack(ended, facts);
+  const isForEtcd = etcd !== undefined && hold === undefined && reason !== "";
+  if (!isForEtcd || plan.kind !== "write" || plan.waiting !== reason) return plan;
+  return { ...plan, waiting: afterPatience(nowMs - changedMs, reason, FORCE) };
 }
 
 function findMember({ members }: SlotFacts, id: string): SlotMember | undefined {

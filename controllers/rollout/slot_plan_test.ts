@@ -116,3 +116,11 @@ Deno.test("planSlots() takes slots back during a hold, and gives none out", () =
     retryAfterMs: 9,
   });
 });
+
+Deno.test("planSlots() asks for a person when a control plane stays away, and gives no slot", () => {
+  const current = { ...FACTS.current, slots: held("a"), reason: "a has to be back first" };
+  const members = [member("a"), member("b", WANTS)];
+  const plan = planSlots({ ...FACTS, members, current, etcd: ETCD, changedMs: 0, nowMs: 1e10 });
+  deepStrictEqual(plan.kind === "write" && plan.spec, current);
+  match(plan.kind === "write" && plan.waiting || "", /^needs a person.*a has to be back.*replace/);
+});

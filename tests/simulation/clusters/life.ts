@@ -38,13 +38,17 @@ import { VirtualClock } from "../virtual_clock.ts";
 import type { SimulatedMachine } from "./machine.ts";
 import { type SimulatedServer, startSimulatedServer } from "./server.ts";
 import { Site } from "./site.ts";
-import { act, attend, removeCluster, stayingIn } from "./user.ts";
+import { act, attend, patchCluster, removeCluster, removeNode, stayingIn } from "./user.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
 
 /** Virtual time between two steps. */
 const STEP_MS = 4_000;
 
 /** Steps in which everything must have come to rest: half an hour. */
 const REST_STEPS = 450;
+
+/** Steps for which a failure may go unnoticed. */
+const UNNOTICED_STEPS = 4;
 
 /** What is there without any cluster. */
 const LASTING: readonly ResourceType[] = [
@@ -97,6 +101,7 @@ class Life {
     site.note("rest");
     site.faultRate = 0;
     if (!await this.#rest(unfinished)) return;
+    if (chance.happens(0.5) && await this.#deceive() && !await this.#rest(unfinished)) return;
     if (chance.happens(0.2)) this.#server?.doom(chance.below(150));
     for (const cluster of listResources(site.state, Cluster)) await removeCluster(site, cluster);
     await this.#rest(leftBehind);
@@ -106,6 +111,34 @@ class Life {
     await this.#server?.kill();
     this.#server = undefined;
     for (const machine of this.#site.machines) await machine.forget(this.#site.state);
+  }
+
+  /**
+   * Members fail that the statuses go on calling healthy, and just then another one is to leave or
+   * to reboot: only a question to etcd itself keeps the quorum. False where etcd has none to spare.
+   */
+  async #deceive(): Promise<boolean> {
+    const site = this.#site;
+    const { chance, state } = site;
+    const voters = site.machines.filter(({ isMember, isReady, role }) =>
+      isMember && isReady && role?.cluster === "one"
+    );
+    const isQuiet = site.calls === 0 &&
+      listResources(state, MachineSetSlots).every(({ spec }) => spec.slots.length === 0);
+    if (voters.length < 3 || !isQuiet) return false;
+    const draw = () => voters.splice(chance.below(voters.length), 1);
+    for (const machine of [...voters.length > 4 && chance.happens(0.5) ? draw() : [], ...draw()]) {
+      site.note(`${machine.id} is off, and nobody knows`);
+      machine.goDown("off");
+      site.unnoticed.add(machine);
+    }
+    const deed = chance.pick(["patch", "remove", "both"]);
+    const node = peekResource(state, MachineSetNode, draw()[0]?.id ?? "");
+    if (deed !== "remove") await patchCluster(site, "one");
+    if (deed !== "patch" && node !== undefined) await removeNode(site, node);
+    for (let step = 0; step < UNNOTICED_STEPS; step++) await this.#step(0);
+    site.unnoticed.clear();
+    return true;
   }
 
   #fail(): void {
@@ -132,7 +165,11 @@ class Life {
     }
     // News take their time.
     const heard = site.machines.filter(() => this.#server !== undefined && chance.happens(0.8));
-    await Promise.all(heard.map((machine) => machine.report(site.state)));
+    await Promise.all(
+      heard.filter((machine) => !site.unnoticed.has(machine)).map((machine) =>
+        machine.report(site.state)
+      ),
+    );
     for (const share of [0.2, 0.8]) {
       await setImmediate();
       await clock.advance(STEP_MS * share);

@@ -22,6 +22,8 @@ export class Site {
   readonly machines: SimulatedMachine[] = [];
   /** By the name of the cluster. */
   readonly etcds = new Map<string, Etcd>();
+  /** Machines that failed before any turn was given, and of which no status tells yet. */
+  readonly unnoticed = new Set<SimulatedMachine>();
   readonly problems: string[] = [];
   readonly trace: string[] = [];
   /** The probability that a call or its answer is lost. */
@@ -92,7 +94,12 @@ export class Site {
     }
     this.note(`${machine.id} gets a configuration of ${cluster}`);
     machine.role = { text, cluster, etcd, isControlPlane: text.includes("controlplane") };
+    const isGuarded = etcd.hasQuorum && etcd.voters.length > 2 &&
+      this.unnoticed.values().some(({ role }) => role?.etcd === etcd);
     machine.goDown("booting");
+    if (isGuarded && !etcd.hasQuorum) {
+      this.violate(`etcd lost its quorum by the reboot of ${machine.id}`);
+    }
   }
 
   #bootstrap(machine: SimulatedMachine): void {

@@ -58,18 +58,22 @@ export async function act(site: Site): Promise<void> {
     "switch",
     "patch",
   ]);
-  if (deed === "patch") {
-    site.note(`user patches ${name}`);
-    await putResource(state, ConfigPatch, {
-      id: name,
-      spec: { data: String(chance.below(99)) },
-      labels: { [LABEL_CLUSTER]: name },
-    });
-  } else if (node === undefined || deed === "scale") {
+  if (deed === "patch") await patchCluster(site, name);
+  else if (node === undefined || deed === "scale") {
     await (hasClass ? resize(site, set, true) : addNode(site, set));
   } else if (deed === "switch") await resize(site, set, !hasClass);
   else if (deed === "remove") await removeNode(site, node);
   else await askReplacement(site, node, hasClass);
+}
+
+/** Changes the configuration of all machines, which reboot for it. */
+export async function patchCluster(site: Site, name: string): Promise<void> {
+  site.note(`user patches ${name}`);
+  await putResource(site.state, ConfigPatch, {
+    id: name,
+    spec: { data: String(site.chance.below(99)) },
+    labels: { [LABEL_CLUSTER]: name },
+  });
 }
 
 /** The nodes of a set that nobody has removed. */
@@ -141,7 +145,7 @@ async function addNode(site: Site, { metadata }: SetResource): Promise<void> {
 }
 
 /** Who names the control planes never removes them all: that would give etcd up. */
-async function removeNode(site: Site, { metadata }: Node): Promise<void> {
+export async function removeNode(site: Site, { metadata }: Node): Promise<void> {
   const set = peekResource(site.state, MachineSet, metadata.labels[LABEL_MACHINE_SET] ?? "");
   const isNamed = set?.metadata.phase === "running" && isControlPlane(metadata) &&
     allocationOf(set) === undefined;

@@ -166,6 +166,7 @@ async function replaceSet(
   server.controllers = [
     ...server.controllers,
     clusterBootstrapStatusController({
+      clock: server.clock,
       etcdDisk,
       findArchive: () => archive,
       talos: {

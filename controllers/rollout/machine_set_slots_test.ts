@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import assert from "node:assert/strict";
+import { systemClock } from "../../base/clock.ts";
+import { formatError } from "../../base/errors.ts";
+import { startHarness } from "../../cosi/testing.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import {
+  ANNOTATION_WANTS_SLOT,
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
+} from "../../resources/labels.ts";
+import { Machine } from "../../resources/machine/machine.ts";
+import { fakeEtcd, fakeTarget } from "../etcd/testing.ts";
+import { leaveEtcd } from "../removal/leave_etcd.ts";
+import { machineSetSlotsController } from "./machine_set_slots.ts";
+
+Deno.test("a removal counts a member as away whose turn to reboot is granted and not stored yet", async () => {
+  const talos = fakeEtcd("a b c d e!");
+  const { etcdMembers } = talos;
+  const removal = Promise.withResolvers<void>();
+  talos.etcdMembers = (target) => {
+    talos.etcdMembers = etcdMembers;
+    const etcd = {
+      cluster: "c",
+      findAway: () => Promise.resolve([]),
+      memberId: 1n,
+      nodename: "a",
+      addresses: [],
+      peers: [..."bcd"].map(fakeTarget),
+      otherMemberIds: [],
+    };
+    removal.resolve(
+      leaveEtcd(talos, { target: fakeTarget("a"), etcd }, new AbortController().signal),
+    );
+    return etcdMembers(target);
+  };
+  const outcome = removal.promise.then(() => "it has left", formatError);
+  await using harness = startHarness(machineSetSlotsController({ talos, clock: systemClock }));
+  const labels = { [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "s", [LABEL_CONTROL_PLANE_ROLE]: "" };
+  await harness.create(ClusterBootstrapStatus, "c", { bootstrapped: true });
+  for (const id of "abcd") {
+    await harness.create(Machine, id, { connected: true });
+    await harness.create(ClusterMachine, id, {}, { labels });
+  }
+  await harness.create(ClusterMachineConfigStatus, "b", {}, {
+    labels,
+    annotations: { [ANNOTATION_WANTS_SLOT]: "well" },
+  });
+  await harness.create(MachineSet, "s", {}, { labels });
+  assert.match(await outcome, /no quorum; away: .*"b".*"e"/);
+  assert.equal(talos.left(), "a b c d e!");
+});
