@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The look, and all keys. @module */
+
+import { Button } from "../../core/parts/button.tsx";
+import { Dialog } from "../../core/parts/dialog.tsx";
+import { Checkbox, Select, TextField } from "../../core/parts/form.tsx";
+import { Facts } from "../../core/parts/page.tsx";
+import { PLACES } from "./places.ts";
+import type { Preferences } from "./preferences.ts";
+
+const LETTERS: readonly (readonly [string, string])[] = [
+  [":", "Search and commands"],
+  ["/", "Filter"],
+  ["j", "Move down"],
+  ["k", "Move up"],
+  ["x", "Select"],
+  [".", "Actions"],
+  ["w", "Why?"],
+  ["l", "Logs"],
+  ["e", "Edit"],
+  ["[", "Previous"],
+  ["]", "Next"],
+  ["?", "This list"],
+  ...PLACES.map(({ key, label }) => [key, `Go to ${label}`] as const),
+];
+
+const FIXED = [
+  ["Ctrl K", "Search and commands"],
+  ["Arrows", "Move; with Shift, select"],
+  ["Enter", "Open the side panel, and then the page"],
+  ["Space, Ctrl A", "Select one, or all that the filter shows"],
+  ["Esc", "Close, drop the selection, or go one level up"],
+] as const;
+
+/** Every change holds at once. */
+export function PreferencesDialog({ value, onChange, onClose }: {
+  value: Preferences;
+  onChange(change: Partial<Preferences>): void;
+  onClose(): void;
+}) {
+  const keysOf = (usual: string): string => value.instead[usual] ?? usual;
+  const problemOf = (usual: string): string | undefined => {
+    const keys = keysOf(usual);
+    if (keys === "") return undefined;
+    if (!/^\S( \S)?$/.test(keys)) return "One key, or two with a space between";
+    const other = LETTERS.find(([one]) =>
+      one !== usual && `${keysOf(one)} `.startsWith(`${keys} `)
+    );
+    return other && `Also used for "${other[1]}"`;
+  };
+  return (
+    <Dialog title="Look and keys" wide onClose={onClose}>
+      <div className="split">
+        <div className="stack tight">
+          <Select
+            label="Theme"
+            options={["system", "light", "dark"]}
+            value={value.theme}
+            onChange={(theme) => onChange({ theme })}
+          />
+          <Select
+            label="Density"
+            options={["comfortable", "compact"]}
+            value={value.density}
+            onChange={(density) => onChange({ density })}
+          />
+        </div>
+        <Facts items={FIXED} />
+      </div>
+      <Checkbox
+        label="Shortcuts with single keys"
+        hint="They do nothing in text fields. Type another key to change one, or none to switch it off."
+        value={value.hasLetters}
+        onChange={(hasLetters) => onChange({ hasLetters })}
+      />
+      <div className="shortcuts">
+        {LETTERS.map(([usual, label]) => (
+          <TextField
+            key={usual}
+            label={label}
+            value={keysOf(usual)}
+            error={problemOf(usual)}
+            onChange={(keys) => onChange({ instead: { ...value.instead, [usual]: keys } })}
+          />
+        ))}
+      </div>
+      <Button
+        label="Restore the usual keys"
+        run={() => onChange({ instead: {}, hasLetters: true })}
+      />
+    </Dialog>
+  );
+}

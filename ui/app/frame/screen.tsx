@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { useErrorBoundary } from "preact/hooks";
+import { useHost } from "../../core/hooks/host.ts";
+import { Empty, Failure, onDemand } from "../../core/parts/load.tsx";
+import { Page } from "../../core/parts/page.tsx";
+import { ROUTES } from "../routes.ts";
+import { matchPath } from "./address.ts";
+
+const SCREENS = ROUTES.map(({ path, load }) => ({ pattern: path, View: onDemand(load) }));
+
+/** The screen of a path. A fault in it leaves the frame usable. */
+export function Screen({ path }: { path: string }) {
+  const { navigate } = useHost();
+  const [error, retry] = useErrorBoundary((error) => reportError(error));
+  if (error) return <Failure what="show this page" error={error} retry={retry} />;
+  for (const { pattern, View } of SCREENS) {
+    const params = matchPath(pattern, path);
+    if (params !== undefined) return <View params={params} />;
+  }
+  return (
+    <Page title="No such page">
+      <Empty
+        title="This address leads nowhere"
+        action={{ label: "Go to Fleet", run: () => navigate("/") }}
+      >
+        {path}
+      </Empty>
+    </Page>
+  );
+}

@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Machines as the fleet's subscription tells them. @module */
+
+import type { Ref } from "../../../cosi/resource.ts";
+import { type FleetBatch, MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
+import type { Round } from "../connection/live.ts";
+import { compareNames } from "../text/order.ts";
+
+/** By their numbers on the wire. */
+const STATES = ["running", "changing", "attention", "offline", "free"] as const;
+
+/** How a machine is. */
+export type MachineState = typeof STATES[number];
+
+/** The worst first. */
+export const STATES_BY_WEIGHT: readonly MachineState[] = [
+  "attention",
+  "offline",
+  "changing",
+  "free",
+  "running",
+];
+
+/** A state as people read it. */
+export function stateWord(state: MachineState): string {
+  return state === "attention" ? "needs you" : state;
+}
+
+/** One machine. Immutable: a change makes another object. */
+export interface MachineRow {
+  readonly id: string;
+  /** Its host name, or else its ID. */
+  readonly name: string;
+  readonly cluster: string;
+  readonly set: string;
+  readonly role: "control plane" | "worker" | "";
+  readonly state: MachineState;
+  readonly stage: string;
+  readonly reason: string;
+  readonly sinceMs: number;
+  readonly talos: string;
+  readonly provider: string;
+  /** Separated by spaces. */
+  readonly addresses: string;
+  readonly serial: string;
+  readonly isConnected: boolean;
+  readonly isLocked: boolean;
+  readonly isAvailable: boolean;
+  /** Without a prototype: a label may have any name. */
+  readonly labels: Readonly<Record<string, string>>;
+}
+
+/** Names a machine without its type, whose schema is too large for the first load. */
+export function machineRef({ id }: { readonly id: string }): Ref {
+  return { namespace: "default", type: "MachineStatuses.omni.sidero.dev", id };
+}
+
+function readRows(batch: FleetBatch): MachineRow[] {
+  const shared = new Map<string, MachineRow["labels"]>();
+  const pairs = batch.strings.map((pair) => pair.split(/=(.*)/s));
+  let end = 0;
+  const readLabels = (count: number): MachineRow["labels"] => {
+    const indexes = batch.labels.slice(end, end += count);
+    const name = indexes.join();
+    const known = shared.get(name);
+    if (known !== undefined) return known;
+    const labels: Record<string, string> = Object.create(null);
+    for (const index of indexes) labels[pairs[index]?.[0] ?? ""] = pairs[index]?.[1] ?? "";
+    shared.set(name, labels);
+    return labels;
+  };
+  return batch.ids.map((id, at) => {
+    const text = (column: readonly number[]): string => batch.strings[column[at] ?? 0] ?? "";
+    const has = (flag: MachineFlag): boolean => ((batch.flags[at] ?? 0) & flag) !== 0;
+    const cluster = text(batch.cluster);
+    return {
+      id,
+      name: batch.names[at] || id,
+      cluster,
+      set: text(batch.set),
+      role: cluster === "" ? "" : has(MachineFlag.CONTROL_PLANE) ? "control plane" : "worker",
+      state: STATES[batch.state[at] ?? 0] ?? "changing",
+      stage: text(batch.stage),
+      reason: text(batch.reason),
+      sinceMs: (batch.since[at] ?? 0) * 1000,
+      talos: text(batch.talos),
+      provider: text(batch.provider),
+      addresses: batch.addresses[at] ?? "",
+      serial: batch.serials[at] ?? "",
+      isConnected: has(MachineFlag.CONNECTED),
+      isLocked: has(MachineFlag.LOCKED),
+      isAvailable: has(MachineFlag.AVAILABLE),
+      labels: readLabels(batch.labelCounts[at] ?? 0),
+    };
+  });
+}
+
+/** Keeps rows by name. It sorts only when a machine comes or is renamed. */
+export function beginFleet(): Round<readonly MachineRow[]> {
+  const places = new Map<string, { row: MachineRow }>();
+  let order: { row: MachineRow }[] = [];
+  let isSorted = true;
+  return {
+    take(content) {
+      if (content.case !== "fleet") return;
+      const { removed } = content.value;
+      for (const id of removed) places.delete(id);
+      if (removed.length > 0) order = order.filter(({ row }) => places.has(row.id));
+      for (const row of readRows(content.value)) {
+        let place = places.get(row.id);
+        isSorted &&= place?.row.name === row.name;
+        if (place === undefined) {
+          order.push(place = { row });
+          places.set(row.id, place);
+        }
+        place.row = row;
+      }
+    },
+    value() {
+      if (!isSorted) {
+        order.sort(({ row: a }, { row: b }) =>
+          compareNames(a.name, b.name) || (a.id < b.id ? -1 : 1)
+        );
+      }
+      isSorted = true;
+      return order.map(({ row }) => row);
+    },
+  };
+}

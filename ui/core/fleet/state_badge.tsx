@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { Badge } from "../parts/badge.tsx";
+import { type MachineRow, stateWord } from "./row.ts";
+
+/** The state of a machine; of one that changes, what it is doing. */
+export function StateBadge({ row: { state, stage } }: { row: MachineRow }) {
+  return (
+    <Badge tone={state}>
+      {state === "changing" && stage !== "running" && stage || stateWord(state)}
+    </Badge>
+  );
+}

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { useEffect, useMemo, useState } from "react";
+import type { Api } from "../connection/api.ts";
+import { failed, LOADING, type Remote } from "../connection/remote.ts";
+import { useHost, useStore } from "./host.ts";
+
+/** The answer of a call. It is made again after a break of the connection, and after a change. */
+export function useCall<T>(
+  call: (api: Api, signal: AbortSignal) => Promise<T>,
+  deps: readonly unknown[],
+  { everyMs }: { readonly everyMs?: number | undefined } = {},
+): Remote<T> {
+  const { api, live, applied } = useHost();
+  const { returns } = useStore(live.link);
+  const changes = useStore(applied);
+  const [attempt, setAttempt] = useState(0);
+  const question = useMemo(() => ({}), deps);
+  const [last, setLast] = useState<{ question?: object; answer: Remote<T> }>({ answer: LOADING });
+  useEffect(() => {
+    const end = new AbortController();
+    const retry = (): void => setAttempt((before) => before + 1);
+    let timer: ReturnType<typeof setInterval> | undefined;
+    const settle = (answer: (before: T | undefined) => Remote<T>): void => {
+      if (end.signal.aborted) return;
+      setLast((before) => ({
+        question,
+        answer: answer(before.question === question ? before.answer.value : undefined),
+      }));
+      if (everyMs === undefined) return;
+      timer = setInterval(() => {
+        if (!document.hidden && live.link.get().status === "online") retry();
+      }, everyMs);
+    };
+    Promise.resolve().then(() => call(api, end.signal)).then(
+      (value) => settle(() => ({ value, status: "ready", retry })),
+      (error) => settle((before) => failed(before, error, retry)),
+    );
+    return () => {
+      end.abort();
+      clearInterval(timer);
+    };
+  }, [question, attempt, returns, changes, everyMs]);
+  return last.question === question ? last.answer : LOADING;
+}

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Resources, live. @module */
+
+import { fromBinary } from "@bufbuild/protobuf";
+import { useMemo } from "react";
+import type { Kind, Resource, ResourceType } from "../../../cosi/resource.ts";
+import { ResourceSchema } from "../../../proto/gen/cosi/resource_pb.ts";
+import { decode, fromWire, type Undecoded } from "../connection/api.ts";
+import type { Topic } from "../connection/live.ts";
+import type { Remote } from "../connection/remote.ts";
+import { compareNames } from "../text/order.ts";
+import { useTopic } from "./topic.ts";
+
+interface Query {
+  readonly id?: string | undefined;
+  /** Labels that all must have, or a selector as `ctl get -l` takes it. */
+  readonly labels?: Readonly<Record<string, string>> | string | undefined;
+  readonly limit?: number | undefined;
+  readonly namespace?: string | undefined;
+}
+
+function topicOf<R>(
+  kind: Kind,
+  query: Query,
+  form: string,
+  read: (raw: Undecoded) => R,
+): Topic<readonly R[]> {
+  const { id = "", labels = "", limit = 0, namespace = kind.namespace } = query;
+  const selector = typeof labels === "string"
+    ? labels
+    : Object.entries(labels).map(([key, value]) => value === "" ? key : `${key}=${value}`).join();
+  const value = { type: kind.type, namespace, id, labels: selector, limit };
+  return {
+    name: form + JSON.stringify(value),
+    what: { case: "resources", value },
+    begin() {
+      let all = new Map<string, R>();
+      let isSorted = true;
+      return {
+        take(content) {
+          if (content.case !== "resources") return;
+          for (const id of content.value.removed) all.delete(id);
+          for (const bytes of content.value.resources) {
+            const raw = fromWire(fromBinary(ResourceSchema, bytes));
+            isSorted &&= all.has(raw.metadata.id);
+            all.set(raw.metadata.id, read(raw));
+          }
+        },
+        value() {
+          if (!isSorted) all = new Map([...all].sort(([a], [b]) => compareNames(a, b)));
+          isSorted = true;
+          return [...all.values()];
+        },
+      };
+    },
+  };
+}
+
+/** The resources of a type, by ID. */
+export function useResources<T extends ResourceType>(
+  type: T | undefined,
+  query: Query = {},
+): Remote<readonly Resource<T>[]> {
+  return useTopic(type && topicOf(type, query, "typed", (raw) => decode(type, raw)));
+}
+
+/** The same for a type of which only the name is known. */
+export function useRawResources(
+  kind: Kind | undefined,
+  query: Query = {},
+): Remote<readonly Undecoded[]> {
+  return useTopic(kind && topicOf(kind, query, "raw", (raw) => raw));
+}
+
+/** One resource. When it is destroyed it is `gone`, and keeps its last value. */
+export function useResource<T extends ResourceType>(
+  type: T,
+  id: string | undefined,
+): Remote<Resource<T>> {
+  const all = useResources(id ? type : undefined, { id });
+  return useLasting({ ...all, value: all.value?.[0] }, `${type.type}/${id}`);
+}
+
+/** Keeps the last value of the thing with this name after it has gone. */
+export function useLasting<T>(remote: Remote<T>, name: string): Remote<T> {
+  const kept = useMemo<{ value?: T }>(() => ({}), [name]);
+  if (remote.value !== undefined) kept.value = remote.value;
+  const isGone = remote.status === "ready" && remote.value === undefined && "value" in kept;
+  return isGone ? { ...remote, value: kept.value, status: "gone" } : remote;
+}

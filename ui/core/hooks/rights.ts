@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Who looks at the page. This only explains buttons: the server judges every call. @module */
+
+import { BinaryReader } from "@bufbuild/protobuf/wire";
+import { createContext, useContext } from "react";
+import { State } from "../../../proto/gen/cosi/resource_pb.ts";
+import { findRole, type Role, satisfies } from "../../../resources/auth/roles.ts";
+import { type Api, fromWire, type Undecoded } from "../connection/api.ts";
+
+/** A role on the whole server, or on one cluster. */
+export type Need = Role | { readonly role: Role; readonly cluster: string | undefined };
+
+/** A person and what they may. */
+export interface Rights {
+  /** Empty until the server has told; "anonymous" where it has no accounts. */
+  readonly identity: string;
+  readonly role: Role;
+  may(need: Need): boolean;
+}
+
+/** While nothing is known, nothing is kept from being tried. */
+export const UNKNOWN_RIGHTS: Rights = { identity: "", role: "None", may: () => true };
+
+/** Provided by `Root`. */
+export const RightsContext = createContext(UNKNOWN_RIGHTS);
+
+/** The rights of the person. */
+export function useRights(): Rights {
+  return useContext(RightsContext);
+}
+
+// Fields are read by their numbers: the contract's schemas would take half of the first load.
+const [IDENTITY, ROLE, CAN_ADD_MACHINES] = [1, 3, 1];
+
+function seek({ protoSpec }: Undecoded, field: number): BinaryReader | undefined {
+  for (const reader = new BinaryReader(protoSpec); reader.pos < reader.len;) {
+    const [number, wireType] = reader.tag();
+    if (number === field) return reader;
+    reader.skip(wireType);
+  }
+}
+
+/** Asks the server. */
+export async function readRights(api: Api): Promise<Rights> {
+  const list = async (type: string): Promise<Undecoded[]> =>
+    (await Array.fromAsync(api.client(State).list({ namespace: "virtual", type })))
+      .flatMap(({ resource }) => resource ? [fromWire(resource)] : []);
+  const [user] = await list("CurrentUsers.omni.sidero.dev");
+  if (user === undefined) return UNKNOWN_RIGHTS;
+  const role = findRole(seek(user, ROLE)?.string() ?? "") ?? "None";
+  const clusters = satisfies(role, "Operator")
+    ? []
+    : await list("ClusterPermissions.omni.sidero.dev");
+  const roles = new Map<string | undefined, Role>(
+    clusters.map((
+      one,
+    ) => [one.metadata.id, seek(one, CAN_ADD_MACHINES)?.bool() ? "Operator" : "Reader"]),
+  );
+  return {
+    identity: seek(user, IDENTITY)?.string() ?? "",
+    role,
+    may: (need) =>
+      typeof need === "string"
+        ? satisfies(role, need)
+        : satisfies(role, need.role) || satisfies(roles.get(need.cluster) ?? "None", need.role),
+  };
+}

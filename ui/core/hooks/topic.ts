@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { useMemo } from "react";
+import type { Topic } from "../connection/live.ts";
+import { LOADING, type Remote } from "../connection/remote.ts";
+import { createCell } from "../connection/store.ts";
+import { useHost, useStore } from "./host.ts";
+
+/** Follows a topic while the component is shown. Without one it is ready, and has no value. */
+export function useTopic<T>(topic: Topic<T> | undefined): Remote<T> {
+  const { live } = useHost();
+  return useStore(useMemo(
+    () => topic ? live.watch(topic) : createCell<Remote<T>>({ ...LOADING, status: "ready" }),
+    [live, topic?.name],
+  ));
+}

@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What a person may not do now is not hidden: it says why not. @module */
+
+import { useLayoutEffect, useRef, useState } from "react";
+import { useHost, useOnline } from "../hooks/host.ts";
+import { type Need, useRights } from "../hooks/rights.ts";
+import { visible } from "../text/safe.ts";
+import { copyText } from "../text/transfer.ts";
+
+/** Something that can be done, by button, menu, palette or key. */
+export interface Action {
+  readonly label: string;
+  run(): void;
+  /** Bound where it is an action of a page. */
+  readonly key?: string | undefined;
+  /** What needs a role also needs the connection. */
+  readonly needs?: Need | undefined;
+  /** Why it cannot be done. */
+  readonly disabled?: string | false | undefined;
+  readonly kind?: "primary" | "danger" | "quiet" | undefined;
+}
+
+/** Tells what hinders an action, and runs it or says so. */
+export function useActions(): {
+  hindrance(action: Action): string | undefined;
+  attempt(action: Action): void;
+} {
+  const { message } = useHost();
+  const isOnline = useOnline();
+  const { may, role } = useRights();
+  const hindrance = ({ needs, disabled }: Action): string | undefined => {
+    if (needs !== undefined && !isOnline) return "Not connected to the server";
+    if (needs === undefined || may(needs)) return disabled ? visible(disabled) : undefined;
+    return `Needs the role ${typeof needs === "string" ? needs : needs.role}; yours is ${role}`;
+  };
+  return {
+    hindrance,
+    attempt(action) {
+      const text = hindrance(action);
+      if (text === undefined) action.run();
+      else message.set({ text });
+    },
+  };
+}
+
+/** The one button. It keeps its focus when disabled, so that the reason can be had by keyboard. */
+export function Button(action: Action & { submits?: boolean; role?: "menuitem" }) {
+  const { hindrance, attempt } = useActions();
+  const reason = hindrance(action);
+  return (
+    <button
+      type={action.submits ? "submit" : "button"}
+      role={action.role}
+      className={`button ${action.kind ?? ""}`}
+      aria-disabled={reason !== undefined}
+      title={reason}
+      onClick={(event) => {
+        if (reason !== undefined) event.preventDefault();
+        attempt(action);
+      }}
+    >
+      {visible(action.label)}
+    </button>
+  );
+}
+
+/** Actions behind one button. */
+export function Menu({ label, actions }: { label: string; actions: readonly Action[] }) {
+  const [isOpen, setOpen] = useState(false);
+  const opener = useRef<HTMLButtonElement>(null);
+  const list = useRef<HTMLDivElement>(null);
+  const close = (): void => {
+    opener.current?.focus();
+    setOpen(false);
+  };
+  useLayoutEffect(() => {
+    const [menu, from] = [list.current, opener.current?.getBoundingClientRect()];
+    if (menu === null || from === undefined) return;
+    // In the top layer no table or panel cuts it off.
+    menu.popover = "manual";
+    menu.showPopover();
+    menu.style.left = `${Math.max(8, from.right - menu.offsetWidth)}px`;
+    menu.style.top = `${
+      Math.max(8, Math.min(from.bottom + 4, innerHeight - menu.offsetHeight - 8))
+    }px`;
+    menu.querySelector("button")?.focus();
+    const leave = ({ target }: Event): void => {
+      if (!menu.parentElement?.contains(target as Node)) setOpen(false);
+    };
+    document.addEventListener("pointerdown", leave);
+    return () => document.removeEventListener("pointerdown", leave);
+  }, [isOpen]);
+  return (
+    <span className="menu">
+      <button
+        type="button"
+        className="button"
+        ref={opener}
+        aria-haspopup="menu"
+        aria-expanded={isOpen}
+        onClick={() => setOpen(!isOpen)}
+      >
+        {visible(label)}
+      </button>
+      {isOpen && (
+        <div
+          role="menu"
+          aria-label={visible(label)}
+          ref={list}
+          onKeyDown={(event) => {
+            event.stopPropagation();
+            const items = [...event.currentTarget.querySelectorAll("button")];
+            const at = items.findIndex((item) => item === event.target);
+            const to = { ArrowDown: at + 1, ArrowUp: at - 1, Home: 0, End: -1 }[event.key];
+            if (to !== undefined) items.at(to % items.length)?.focus();
+            else if (event.key === "Escape" || event.key === "Tab") close();
+            else return;
+            event.preventDefault();
+          }}
+        >
+          {actions.map(({ key: _, ...action }) => (
+            <Button
+              key={action.label}
+              {...action}
+              role="menuitem"
+              run={() => {
+                close();
+                action.run();
+              }}
+            />
+          ))}
+        </div>
+      )}
+    </span>
+  );
+}
+
+/** Copies a text, and says that it has. */
+export function CopyButton({ text, label = "Copy" }: { text: string; label?: string }) {
+  const { message } = useHost();
+  const run = async (): Promise<void> =>
+    message.set({ text: await copyText(text) ? "Copied" : "The browser does not allow copying" });
+  return <Button label={label} run={run} />;
+}
+
+/** The cross in a corner. */
+export function CloseButton({ onClose }: { onClose(): void }) {
+  return (
+    <button type="button" className="button quiet close" aria-label="Close" onClick={onClose}>
+      <svg viewBox="0 0 16 16" aria-hidden="true" className="icon">
+        <path d="m4 4 8 8m0-8-8 8" />
+      </svg>
+    </button>
+  );
+}

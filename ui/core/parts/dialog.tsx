@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What lies above the page. @module */
+
+import { type ReactNode, useEffect, useLayoutEffect, useRef } from "react";
+import { useHost, useStore } from "../hooks/host.ts";
+import { visible } from "../text/safe.ts";
+import { CloseButton } from "./button.tsx";
+import { shown } from "./text.tsx";
+
+interface DialogProps {
+  title: string;
+  onClose(): void;
+  wide?: boolean;
+  className?: string;
+  children?: ReactNode;
+}
+
+/** Modal while it is rendered. Its first field gets the focus, which returns afterwards. */
+export function Dialog({ title, onClose, wide, className = "", children }: DialogProps) {
+  const ref = useRef<HTMLDialogElement>(null);
+  useLayoutEffect(() => {
+    const dialog = ref.current;
+    dialog?.showModal();
+    return () => dialog?.close();
+  }, []);
+  return (
+    <dialog
+      ref={ref}
+      className={`${wide ? "wide" : ""} ${className}`}
+      aria-label={visible(title)}
+      onKeyDown={(event) => {
+        if (event.key !== "Escape" || event.defaultPrevented) return;
+        // Left to the browser, a second Escape closes it whatever its owner says.
+        event.preventDefault();
+        onClose();
+      }}
+      onCancel={(event) => {
+        if (event.target !== ref.current) return;
+        event.preventDefault();
+        onClose();
+      }}
+    >
+      <h2>{shown(title)}</h2>
+      <div className="dialog-body stack">{children}</div>
+      <CloseButton onClose={onClose} />
+      <Message />
+    </dialog>
+  );
+}
+
+const MESSAGE_MS = 4_000;
+
+/** The host's message. A dialog has its own, because what is behind it is neither seen nor read. */
+export function Message() {
+  const { message } = useHost();
+  const present = useStore(message);
+  useEffect(() => {
+    if (present === undefined) return;
+    const timer = setTimeout(() => message.set(undefined), MESSAGE_MS);
+    return () => clearTimeout(timer);
+  }, [present]);
+  return <div aria-live="polite" className="message">{shown(present?.text)}</div>;
+}

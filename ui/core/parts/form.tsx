@@ -1,0 +1,213 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Fields with their names, hints and errors. @module */
+
+import { type ReactNode, useId, useRef, useState } from "react";
+import { useKeys } from "../hooks/keys.ts";
+import { visible } from "../text/safe.ts";
+import { type Action, Button } from "./button.tsx";
+import { shown } from "./text.tsx";
+
+interface FieldProps<T> {
+  label: string;
+  value: T;
+  onChange(value: T): void;
+  hint?: ReactNode;
+  error?: string | false | undefined;
+}
+
+interface FormProps extends Pick<Action, "needs" | "disabled" | "kind"> {
+  onSubmit(): void;
+  submit?: string;
+  children?: ReactNode;
+}
+
+/** Fields with one button, which Enter presses too. */
+export function Form({ onSubmit, submit = "Preview", children, ...action }: FormProps) {
+  return (
+    <form
+      className="stack"
+      onSubmit={(event) => {
+        event.preventDefault();
+        onSubmit();
+      }}
+    >
+      {children}
+      <div className="row end">
+        <Button submits kind="primary" label={submit} run={() => {}} {...action} />
+      </div>
+    </form>
+  );
+}
+
+function Field({ of: { label, hint, error }, className = "", children }: {
+  of: Omit<FieldProps<unknown>, "onChange">;
+  className?: string;
+  children(names: { id: string }): ReactNode;
+}) {
+  const id = useId();
+  const note = error || hint;
+  const names = {
+    id,
+    "aria-invalid": Boolean(error),
+    "aria-describedby": note ? `${id}n` : undefined,
+  };
+  return (
+    <div className={`field ${className}`}>
+      <label htmlFor={id}>{shown(label)}</label>
+      {children(names)}
+      {note && <small id={`${id}n`} className={error ? "wrong" : "muted"}>{shown(note)}</small>}
+    </div>
+  );
+}
+
+/** One line of text. */
+export function TextField(
+  props: FieldProps<string> & {
+    type?: string;
+    placeholder?: string | undefined;
+    required?: boolean;
+    suggestions?: readonly string[] | undefined;
+  },
+) {
+  const { value, onChange, type = "text", placeholder, required, suggestions } = props;
+  const list = useId();
+  return (
+    <Field of={props}>
+      {(names) => (
+        <>
+          <input
+            {...names}
+            {...{ type, list: suggestions && list } as object}
+            value={value}
+            placeholder={placeholder}
+            required={required}
+            autoComplete="off"
+            onInput={(event) => onChange(event.currentTarget.value)}
+          />
+          {suggestions && (
+            <datalist id={list}>
+              {suggestions.map((one) => <option key={one} value={one} />)}
+            </datalist>
+          )}
+        </>
+      )}
+    </Field>
+  );
+}
+
+/** Several lines of text. */
+export function TextArea(props: FieldProps<string> & { rows?: number; placeholder?: string }) {
+  const { value, onChange, rows = 4, placeholder } = props;
+  return (
+    <Field of={props}>
+      {(names) => (
+        <textarea
+          {...names}
+          value={value}
+          rows={rows}
+          placeholder={placeholder}
+          onInput={(event) => onChange(event.currentTarget.value)}
+        />
+      )}
+    </Field>
+  );
+}
+
+/** A whole number. */
+export function NumberField(props: FieldProps<number> & { min?: number; max?: number }) {
+  const { value, onChange, min = 0, max } = props;
+  // An emptied field must not fill itself with a 0.
+  const [typed, setTyped] = useState(String(value));
+  return (
+    <Field of={props}>
+      {(names) => (
+        <input
+          {...names}
+          type="number"
+          required
+          min={min}
+          max={max}
+          value={Number(typed) === value ? typed : value}
+          onInput={({ currentTarget }) => {
+            setTyped(currentTarget.value);
+            onChange(Number(currentTarget.value));
+          }}
+        />
+      )}
+    </Field>
+  );
+}
+
+/** One of several. */
+export function Select(
+  props: FieldProps<string> & {
+    options: readonly (string | { value: string; label: string })[];
+    inline?: boolean;
+  },
+) {
+  const options = props.options.map((one) =>
+    typeof one === "string" ? { value: one, label: one } : one
+  );
+  return (
+    <Field of={props} className={props.inline ? "inline" : ""}>
+      {(names) => (
+        <select
+          {...names}
+          value={props.value}
+          onChange={(event) => props.onChange(event.currentTarget.value)}
+        >
+          {options.map(({ value, label }) => (
+            <option key={value} value={value}>{visible(label)}</option>
+          ))}
+        </select>
+      )}
+    </Field>
+  );
+}
+
+/** Yes or no. */
+export function Checkbox(props: FieldProps<boolean>) {
+  return (
+    <Field of={props} className="check">
+      {(names) => (
+        <input
+          {...names}
+          type="checkbox"
+          checked={props.value}
+          onChange={(event) => props.onChange(event.currentTarget.checked)}
+        />
+      )}
+    </Field>
+  );
+}
+
+/** The filter of a page: `/` leads into it, Enter and Escape on to what it filters. */
+export function FilterField(props: FieldProps<string> & { placeholder?: string }) {
+  const ref = useRef<HTMLInputElement>(null);
+  useKeys({ "/": () => ref.current?.focus() });
+  return (
+    <Field of={props} className="filter">
+      {(names) => (
+        <input
+          {...names}
+          ref={ref}
+          type="search"
+          autoComplete="off"
+          value={props.value}
+          placeholder={props.placeholder ?? props.label}
+          onInput={(event) => props.onChange(event.currentTarget.value)}
+          onKeyDown={(event) => {
+            if (
+              !["Enter", "Escape", "ArrowDown"].includes(event.key) ||
+              event.currentTarget.closest("dialog")
+            ) return;
+            event.preventDefault();
+            event.currentTarget.blur();
+            ref.current?.closest(".page")?.querySelector<HTMLElement>(".main")?.focus();
+          }}
+        />
+      )}
+    </Field>
+  );
+}

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The states that every part of a page has: empty, loading, failed, not allowed, gone. @module */
+
+import { type ReactNode, useEffect, useState } from "react";
+import { codeOf, formatError } from "../../../base/errors.ts";
+import type { Role } from "../../../resources/auth/roles.ts";
+import type { Remote } from "../connection/remote.ts";
+import { useHost, useStore } from "../hooks/host.ts";
+import { useRights } from "../hooks/rights.ts";
+import { visible } from "../text/safe.ts";
+import { Notice } from "./badge.tsx";
+import { type Action, Button } from "./button.tsx";
+import { shown, Text } from "./text.tsx";
+
+/** One sentence, and the one next step. */
+export function Empty(
+  { title, action, children }: { title: string; action?: Action | undefined; children?: ReactNode },
+) {
+  return (
+    <div className="empty">
+      <strong>{shown(title)}</strong>
+      {children && <div className="muted">{shown(children)}</div>}
+      {action && <Button kind="primary" {...action} />}
+    </div>
+  );
+}
+
+/** What was tried, the server's words, and a code to quote. */
+export function Failure(
+  { what, error, retry }: { what: string; error: unknown; retry?: (() => void) | undefined },
+) {
+  return (
+    <div className="notice attention" role="alert">
+      <strong>
+        Cannot <Text value={what} />
+      </strong>
+      <Text lines value={formatError(error)} />
+      <div className="row">
+        {retry && <Button label="Try again" run={retry} />}
+        <span className="muted">Code: {codeOf(error) ?? "unknown"}</span>
+      </div>
+    </div>
+  );
+}
+
+/** A thin line that takes no room, and shows only when the wait is felt. */
+export function Loading({ what }: { what: string }) {
+  return <div className="loading" role="progressbar" aria-label={`Loading ${visible(what)}`} />;
+}
+
+interface LoadProps<T> {
+  of: Remote<T>;
+  what: string;
+  needs?: Role;
+  empty?: ReactNode;
+  children(value: T): ReactNode;
+}
+
+/** Shows something of the server in whatever state it is. */
+export function Load<T>({ of, what, needs, empty, children }: LoadProps<T>) {
+  const { role } = useRights();
+  const isOffline = useStore(useHost().live.link).status === "offline";
+  const { value, status, error, retry } = of;
+  const isEmpty = value === undefined || Array.isArray(value) && value.length === 0;
+  if (status === "forbidden") {
+    return (
+      <Empty title={`You are not allowed to see ${what}`}>
+        <p>
+          <Text value={formatError(error)} />
+        </p>
+        <p>
+          {needs && `It needs the role ${needs}. `}Your role is {role}; an Admin can change that.
+        </p>
+      </Empty>
+    );
+  }
+  return (
+    <>
+      {status === "loading" && (isOffline
+        ? <p className="muted">Shown once the server answers again.</p>
+        : <Loading what={what} />)}
+      {status === "failed" && <Failure what={`load ${what}`} error={error} retry={retry} />}
+      {status === "gone" && (
+        <Notice tone="offline" title="This is gone">You see its last state.</Notice>
+      )}
+      {!isEmpty
+        ? children(value)
+        : status === "ready" && (empty === undefined ? <p className="muted">None.</p> : empty)}
+    </>
+  );
+}
+
+/** A component whose code is fetched when it is first shown. */
+export function onDemand<P extends object>(
+  load: () => Promise<(props: P) => ReactNode>,
+): (props: P) => ReactNode {
+  let Loaded: ((props: P) => ReactNode) | undefined;
+  return function OnDemand(props) {
+    const [outcome, setOutcome] = useState<{ error?: unknown }>();
+    const isMissing = Loaded === undefined;
+    useEffect(() => {
+      if (!isMissing) return;
+      load().then((component) => {
+        Loaded = component;
+        setOutcome({});
+      }, (error) => setOutcome({ error }));
+    }, []);
+    if (Loaded !== undefined) return <Loaded {...props} />;
+    if (outcome === undefined) return <Loading what="the page" />;
+    // Browsers remember a failed import, and a newer server has other files.
+    return (
+      <Failure
+        what="load this part of the page"
+        error={outcome.error}
+        retry={() => location.reload()}
+      />
+    );
+  };
+}

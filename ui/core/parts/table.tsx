@@ -1,0 +1,213 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The one table. Rows are of equal height, and only those in sight are in the document. @module */
+
+import { type ReactNode, useId, useLayoutEffect, useMemo, useRef, useState } from "react";
+import { useParam } from "../hooks/host.ts";
+import { useSize } from "../hooks/size.ts";
+import { sortedBy } from "../text/order.ts";
+import { visible } from "../text/safe.ts";
+import { type Choosing, useCursor } from "./cursor.ts";
+import { shown } from "./text.tsx";
+
+/** One column. */
+export interface Column<R> {
+  readonly title: string;
+  cell(row: R): ReactNode;
+  readonly sort?: (row: R) => string | number;
+  /** The least width in pixels. */
+  readonly width?: number;
+  /** Its share of the room that is left. */
+  readonly grow?: number;
+  readonly align?: "end";
+}
+
+interface TableProps<R> extends Choosing<R> {
+  label: string;
+  columns: readonly Column<R>[];
+}
+
+/** Rows beyond each edge, so that a fast scroll shows no gap. */
+const SPARE_ROWS = 8;
+const TICK_PX = 36;
+
+/** Rows in the order that a title names, backwards after a minus. */
+export function inOrder<R>(
+  rows: readonly R[],
+  columns: readonly Column<R>[],
+  order: string,
+): readonly R[] {
+  const keyOf = columns.find(({ title }) => title === order.replace(/^-/, ""))?.sort;
+  return keyOf === undefined ? rows : sortedBy(rows, keyOf, order.startsWith("-"));
+}
+
+/** A table of any length. */
+export function Table<R>(props: TableProps<R>) {
+  const { label, columns, idOf, selected, main } = props;
+  const [inAddress, local] = [useParam("sort"), useState("")];
+  const [order, setOrder] = main ? inAddress : local;
+  const rows = useMemo(() => inOrder(props.rows, columns, order), [props.rows, columns, order]);
+  const [box, head] = [useRef<HTMLDivElement>(null), useRef<HTMLDivElement>(null)];
+  const rowPx = useSize(head).height || 36;
+  const inSight = Math.ceil(useSize(box).height / rowPx);
+  const [top, setTop] = useState(0);
+  const prefix = useId();
+  const cursor = useCursor(
+    { ...props, rows },
+    box,
+    (key, at) =>
+      ({
+        ArrowDown: at + 1,
+        ArrowUp: at - 1,
+        PageDown: at + inSight - 2,
+        PageUp: at - inSight + 2,
+      })[key],
+  );
+  useLayoutEffect(() => {
+    if (box.current === null || cursor.at < 0) return;
+    const { scrollTop, clientHeight } = box.current;
+    box.current.scrollTop = Math.min(
+      cursor.at * rowPx,
+      Math.max(scrollTop, (cursor.at + 2) * rowPx - clientHeight),
+    );
+  }, [cursor.id]);
+  const first = Math.max(0, Math.min(top, rows.length - inSight) - SPARE_ROWS);
+  const drawn = rows.slice(first, first + inSight + 2 * SPARE_ROWS);
+  return (
+    <div
+      ref={box}
+      role="grid"
+      tabIndex={0}
+      className={`table ${main ? "main" : ""} ${props.onOpen ? "opens" : ""}`}
+      aria-label={visible(label)}
+      aria-rowcount={rows.length + 1}
+      aria-multiselectable={selected && true}
+      aria-activedescendant={drawn[cursor.at - first] === undefined
+        ? undefined
+        : prefix + cursor.at}
+      style={tracksOf(columns, selected !== undefined)}
+      onScroll={(event) => setTop(Math.floor(event.currentTarget.scrollTop / rowPx))}
+      onKeyDown={cursor.onKeyDown}
+    >
+      <div role="row" aria-rowindex={1} className="table-head" ref={head}>
+        {selected && (
+          <Tick
+            role="columnheader"
+            label="Select all"
+            isOn={cursor.hasAll}
+            onToggle={cursor.toggleAll}
+          />
+        )}
+        {columns.map((column, index) => (
+          <Heading key={index} column={column} order={order} onOrder={setOrder} />
+        ))}
+      </div>
+      <div role="rowgroup" style={{ height: `${rows.length * rowPx}px` }}>
+        {drawn.map((row, offset) => {
+          const [id, at] = [idOf(row), first + offset];
+          return (
+            <div
+              key={id}
+              role="row"
+              id={prefix + at}
+              aria-rowindex={at + 2}
+              aria-selected={selected?.has(id)}
+              className={at === cursor.at ? "current" : undefined}
+              style={{ top: `${at * rowPx}px` }}
+              onClick={(event) => {
+                if (!(event.target as Element).closest("a,button,label,select,input")) {
+                  cursor.click(at, event);
+                }
+              }}
+            >
+              {selected && (
+                <Tick
+                  role="gridcell"
+                  label="Select"
+                  isOn={selected.has(id)}
+                  onToggle={(shiftKey) => cursor.click(at, { shiftKey, ctrlKey: true })}
+                />
+              )}
+              <Cells row={row} columns={columns} />
+            </div>
+          );
+        })}
+      </div>
+    </div>
+  );
+}
+
+function tracksOf<R>(columns: readonly Column<R>[], hasTicks: boolean): Record<string, string> {
+  const tracks = [...hasTicks ? [{ width: TICK_PX, grow: 0 }] : [], ...columns];
+  return {
+    "--tracks": tracks.map(({ width = 120, grow = 1 }) => `minmax(${width}px,${grow}fr)`).join(" "),
+    "--least": `${tracks.reduce((sum, { width = 120 }) => sum + width, 0)}px`,
+  };
+}
+
+function Cells<R>({ row, columns }: { row: R; columns: readonly Column<R>[] }) {
+  return useMemo(() => (
+    <>
+      {columns.map(({ cell, align }, index) => (
+        <div
+          key={index}
+          role="gridcell"
+          className={align}
+          onMouseEnter={({ currentTarget: box }) => {
+            box.title = box.scrollWidth > box.clientWidth ? box.textContent ?? "" : "";
+          }}
+        >
+          {shown(cell(row))}
+        </div>
+      ))}
+    </>
+  ), [row, columns]);
+}
+
+function Heading<R>(
+  { column: { title, sort, align }, order, onOrder }: {
+    column: Column<R>;
+    order: string;
+    onOrder(order: string): void;
+  },
+) {
+  const way = !sort
+    ? undefined
+    : order === title
+    ? "ascending"
+    : order === `-${title}`
+    ? "descending"
+    : undefined;
+  const next = way === undefined ? title : way === "ascending" ? `-${title}` : "";
+  return (
+    <div role="columnheader" aria-sort={way} className={align}>
+      {sort
+        ? <button type="button" onClick={() => onOrder(next)}>{visible(title)}</button>
+        : visible(title) || <span className="unseen">Actions</span>}
+    </div>
+  );
+}
+
+function Tick(
+  { role, label, isOn, onToggle }: {
+    role: "gridcell" | "columnheader";
+    label: string;
+    isOn: boolean;
+    onToggle(isRange: boolean): void;
+  },
+) {
+  return (
+    <div role={role} className="tick">
+      <label>
+        <input
+          type="checkbox"
+          tabIndex={role === "gridcell" ? -1 : 0}
+          checked={isOn}
+          readOnly
+          onClick={(event) => onToggle(event.shiftKey)}
+        />
+        <span className="unseen">{label}</span>
+      </label>
+    </div>
+  );
+}

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Several views of one thing. @module */
+
+import { type ReactNode, useId } from "react";
+import { useParam } from "../hooks/host.ts";
+import { useKeys } from "../hooks/keys.ts";
+import { figure } from "../text/words.ts";
+
+/** One of several views of a thing; only the open one is rendered. */
+export interface Tab {
+  readonly id: string;
+  readonly label: string;
+  readonly count?: number | undefined;
+  readonly key?: string;
+  render(): ReactNode;
+}
+
+/** Tabs, of which the address names the open one. */
+export function Tabs({ tabs }: { tabs: readonly Tab[] }) {
+  const [id, open] = useParam("tab", tabs[0]?.id);
+  const prefix = useId();
+  const at = Math.max(0, tabs.findIndex((tab) => tab.id === id));
+  const go = (to: number): void => open(tabs.at(to % tabs.length)?.id ?? "");
+  useKeys(Object.fromEntries(tabs.flatMap(({ key, id }) => key ? [[key, () => open(id)]] : [])));
+  useKeys({ "[": () => go(at - 1), "]": () => go(at + 1) }, true);
+  return (
+    <>
+      <div
+        role="tablist"
+        onKeyDown={(event) => {
+          const to = { ArrowLeft: at - 1, ArrowRight: at + 1, Home: 0, End: -1 }[event.key];
+          if (to === undefined || event.altKey) return;
+          event.preventDefault();
+          go(to);
+          [...event.currentTarget.querySelectorAll("button")].at(to % tabs.length)?.focus();
+        }}
+      >
+        {tabs.map(({ id, label, count }, index) => (
+          <button
+            key={id}
+            type="button"
+            role="tab"
+            id={prefix + index}
+            aria-selected={index === at}
+            tabIndex={index === at ? 0 : -1}
+            onClick={() => open(id)}
+          >
+            {label} {count !== undefined && <span className="count">{figure(count)}</span>}
+          </button>
+        ))}
+      </div>
+      <div role="tabpanel" key={tabs[at]?.id} aria-labelledby={prefix + at} className="stack">
+        {tabs[at]?.render()}
+      </div>
+    </>
+  );
+}

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** How texts of others get onto the page. @module */
+
+import { type ReactNode, useEffect, useState } from "react";
+import { useHost } from "../hooks/host.ts";
+import { visible } from "../text/safe.ts";
+import { ago } from "../text/words.ts";
+import { CopyButton } from "./button.tsx";
+
+/** A text that can neither hide anything nor turn its neighbours around. */
+export function Text(
+  { value, mono, lines = false }: { value: string; mono?: boolean; lines?: boolean },
+) {
+  return (
+    <bdi className={mono ? "mono" : lines ? "lines" : undefined}>{visible(value, { lines })}</bdi>
+  );
+}
+
+/** Content in which plain strings are taken for texts of others. */
+export function shown(content: ReactNode): ReactNode {
+  return typeof content === "string" ? <Text value={content} /> : content;
+}
+
+/** A browser takes seconds to lay out more. */
+const MAX_CODE_SIGNS = 200_000;
+
+/** A block of commands, YAML or keys. */
+export function Code(
+  { text, label, copy = true }: { text: string; label: string; copy?: boolean },
+) {
+  return (
+    <div className="code">
+      <pre tabIndex={0} role="group" aria-label={visible(label)}>
+        {visible(text.slice(0, MAX_CODE_SIGNS), { lines: true })}
+        {text.length > MAX_CODE_SIGNS && "\n… (cut here; a copy is whole)"}
+      </pre>
+      {copy && <CopyButton text={text} />}
+    </div>
+  );
+}
+
+/** A moment as its distance from now, and exactly on hover. Nothing for 0. */
+export function Time({ ms }: { ms: number }) {
+  const [, setTick] = useState(0);
+  useEffect(() => {
+    const timer = setInterval(() => setTick(Date.now()), 10_000);
+    return () => clearInterval(timer);
+  }, []);
+  const date = new Date(ms);
+  if (!(date.getTime() > 0)) return null;
+  return <time dateTime={date.toISOString()} title={date.toString()}>{ago(ms, Date.now())}</time>;
+}
+
+/** Leads to another view without loading the page again. */
+export function Link({ to, children, isCurrent, className }: {
+  to: string;
+  children: ReactNode;
+  isCurrent?: boolean;
+  className?: string;
+}) {
+  const { href, navigate } = useHost();
+  return (
+    <a
+      href={href(to)}
+      className={className}
+      aria-current={isCurrent ? "page" : undefined}
+      onClick={(event) => {
+        if (event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return;
+        event.preventDefault();
+        navigate(to);
+      }}
+    >
+      {shown(children)}
+    </a>
+  );
+}
+
+/** Labels as chips. */
+export function Labels({ labels }: { labels: Readonly<Record<string, string>> }) {
+  return (
+    <span className="labels">
+      {Object.entries(labels).sort().map(([key, value]) => (
+        <Text key={key} value={value === "" ? key : `${key}=${value}`} />
+      ))}
+    </span>
+  );
+}

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Makes the steps of a plan, and knows afterwards what became of each. @module */
+
+import type { ReactNode } from "react";
+import { CodedError, codeOf } from "../../../base/errors.ts";
+import { State } from "../../../proto/gen/cosi/resource_pb.ts";
+import type { Api } from "../connection/api.ts";
+import { documentOf, toWire } from "./documents.ts";
+import type { Forecast } from "./forecast.ts";
+import { isWrite, type Step, update, type Write } from "./steps.ts";
+
+/** What became of a step. One whose answer was lost may have been made. */
+export interface Outcome {
+  readonly step: Step;
+  readonly status: "made" | "refused" | "unknown" | "untried";
+  readonly error?: unknown;
+  readonly result?: ReactNode;
+}
+
+/** Without TLS a browser has six connections, and the stream takes one. */
+const SIDE_BY_SIDE = 4;
+const MAX_ATTEMPTS = 5;
+
+/** Works on each of the items, on a few at a time. */
+export async function inTurns<T>(
+  items: readonly T[],
+  work: (item: T, at: number) => Promise<void>,
+  width = SIDE_BY_SIDE,
+): Promise<void> {
+  const queue = items.entries();
+  await Promise.all(Array.from({ length: width }, async () => {
+    for (const [at, item] of queue) await work(item, at);
+  }));
+}
+
+function rebased({ type, after }: Write, onto: NonNullable<Write["before"]>): Write {
+  return update(type, onto, { ...after?.metadata, spec: after?.spec });
+}
+
+async function write(api: Api, step: Write, attempt = 1): Promise<void> {
+  const { type, id, before, after } = step;
+  const state = api.client(State);
+  try {
+    if (after === undefined) {
+      const ref = { namespace: before?.metadata.namespace ?? "", type: type.type, id };
+      if ((await state.teardown(ref)).destroyReady) await state.destroy(ref);
+    } else if (before === undefined) await state.create({ resource: toWire(type, after) });
+    else {await state.update({
+        newResource: toWire(type, after),
+        options: { expectedPhase: "running" },
+      });}
+  } catch (error) {
+    if (after === undefined && codeOf(error) === "notFound") return;
+    if (!before || !after || codeOf(error) !== "failedPrecondition") throw error;
+    const stored = await api.find(type, id);
+    if (stored?.metadata.version === before.metadata.version || attempt === MAX_ATTEMPTS) {
+      throw error;
+    }
+    if (stored === undefined || documentOf(type, stored) !== documentOf(type, before)) {
+      throw new CodedError("conflict", "Somebody else has changed it since the preview");
+    }
+    await write(api, rebased(step, stored), attempt + 1);
+  }
+}
+
+/** Makes what was shown. It stops at the signal, and at a failure unless the steps are independent. */
+export async function applyForecast(
+  api: Api,
+  { plan, clashes }: Pick<Forecast, "plan" | "clashes">,
+  signal: AbortSignal,
+  onProgress: (tried: number) => void,
+): Promise<Outcome[]> {
+  const outcomes = plan.steps.map((step): Outcome => ({ step, status: "untried" }));
+  let [tried, hasFailed] = [0, false];
+  await inTurns(plan.steps, async (step, at) => {
+    if (hasFailed || signal.aborted) return;
+    try {
+      const theirs = clashes.find(({ write }) => write === step)?.theirs;
+      const result =
+        await (isWrite(step) ? write(api, theirs ? rebased(step, theirs) : step) : step.run(api));
+      outcomes[at] = { step, status: "made", result: result ?? undefined };
+    } catch (error) {
+      const isUnknown = codeOf(error) === "unavailable" || codeOf(error) === "deadlineExceeded";
+      outcomes[at] = { step, status: isUnknown ? "unknown" : "refused", error };
+      hasFailed ||= !plan.independent;
+    }
+    onProgress(++tried);
+  }, plan.independent ? SIDE_BY_SIDE : 1);
+  return outcomes;
+}

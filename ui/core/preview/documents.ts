@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Writes as people, `ctl` and the server read them. @module */
+
+import { create, toBinary } from "@bufbuild/protobuf";
+import { timestampNow } from "@bufbuild/protobuf/wkt";
+import type { Resource, ResourceType } from "../../../cosi/resource.ts";
+import {
+  type Resource as WireResource,
+  ResourceSchema,
+} from "../../../proto/gen/cosi/resource_pb.ts";
+import { yamlDocument } from "../../../resources/text/print.ts";
+import { encodeYamlSpec } from "../../../resources/yaml_spec.ts";
+import { ctl } from "../text/safe.ts";
+import { isWrite, type Step } from "./steps.ts";
+
+/** What a user decides of a resource, as YAML; empty for none. */
+export function documentOf(
+  type: ResourceType,
+  resource: Resource<ResourceType> | undefined,
+): string {
+  if (resource === undefined) return "";
+  const metadata = { ...resource.metadata, created: undefined, updated: undefined, finalizers: [] };
+  return yamlDocument({ metadata, yamlSpec: encodeYamlSpec(type.schema, resource.spec) })
+    .replace(/^ {4}version: .*\n {4}owner: .*\n {4}phase: .*\n/m, "");
+}
+
+/** A resource for a write. */
+export function toWire(
+  type: ResourceType,
+  { metadata, spec }: Resource<ResourceType>,
+): WireResource {
+  return create(ResourceSchema, {
+    metadata: {
+      ...metadata,
+      version: String(metadata.version || "undefined"),
+      finalizers: [...metadata.finalizers],
+      created: metadata.created ?? timestampNow(),
+      updated: timestampNow(),
+    },
+    spec: { protoSpec: toBinary(type.schema, spec) },
+  });
+}
+
+const APPLY = `${ctl("apply", "-f", "-")} <<'EOF'\n`;
+
+/** The commands that make the same writes. Users' lines are indented, so none ends the input. */
+export function commandOf(steps: readonly Step[]): string {
+  return steps.filter(isWrite).map(({ type, id, after }) =>
+    after === undefined
+      ? ctl("delete", type.type, ...id.startsWith("-") ? ["--", id] : [id])
+      : `${APPLY}${documentOf(type, after)}EOF`
+  ).join("\n").replaceAll(`\nEOF\n${APPLY}`, "\n---\n");
+}

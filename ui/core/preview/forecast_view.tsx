@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Left the request, right what follows from it. @module */
+
+import { useMemo, useState } from "react";
+import { writtenMs } from "../../../cosi/resource.ts";
+import { type Effect, Reboot } from "../../../proto/gen/batuta/preview_pb.ts";
+import { Badge, Notice } from "../parts/badge.tsx";
+import { Button } from "../parts/button.tsx";
+import { Conflict, Difference } from "../parts/difference.tsx";
+import { Code, Text, Time } from "../parts/text.tsx";
+import { count, figure } from "../text/words.ts";
+import { commandOf, documentOf } from "./documents.ts";
+import { type Clash, type Forecast, weightOf } from "./forecast.ts";
+import { isWrite, type Step, titleOf } from "./steps.ts";
+
+const FIRST_ITEMS = 8;
+const MORE_ITEMS = 100;
+const WEIGHT_WORDS = { restart: "restarts services", reboot: "reboots", dataLoss: "loses data" };
+
+function useFirst<T>(all: readonly T[]) {
+  const [most, setMost] = useState(FIRST_ITEMS);
+  const more = all.length > most && (
+    <li>
+      <Button
+        kind="quiet"
+        label={`and ${figure(all.length - most)} more…`}
+        run={() => setMost(most + MORE_ITEMS)}
+      />
+    </li>
+  );
+  return [all.slice(0, most), more] as const;
+}
+
+/** Sentences, of which there may be thousands. */
+export function Sentences({ of }: { of: readonly string[] }) {
+  const [first, more] = useFirst(of);
+  if (of.length === 0) return null;
+  return (
+    <ul className="sentences">
+      {first.map((text, at) => (
+        <li key={at}>
+          <Text lines value={text} />
+        </li>
+      ))}
+      {more}
+    </ul>
+  );
+}
+
+/** A forecast with the command that does the same. */
+export function ForecastView({ forecast }: { forecast: Forecast }) {
+  return useMemo(() => {
+    const { plan, problems, clashes, actions, effects, isComplete } = forecast;
+    const { steps, skipped = [], notes = [], command = commandOf(steps) } = plan;
+    const weight = weightOf(forecast);
+    const said = (isWarning: boolean): string[] =>
+      actions.filter((one) => one.isWarning === isWarning).map(({ text }) => text);
+    const isQuiet = notes.length + actions.length + effects.length === 0 && !plan.detail && !weight;
+    return (
+      <>
+        {problems.length > 0 && (
+          <div role="alert">
+            <Notice tone="attention" title="This would be refused">
+              <Sentences of={problems} />
+            </Notice>
+          </div>
+        )}
+        {clashes.slice(0, FIRST_ITEMS).map((clash, at) => <Clashing key={at} {...clash} />)}
+        {skipped.length > 0 && (
+          <Notice tone="changing" title={`${figure(skipped.length)} left out`}>
+            <Sentences of={skipped} />
+          </Notice>
+        )}
+        <div className="split">
+          <section className="stack tight" aria-label="The request">
+            <h3>The request</h3>
+            <Request steps={steps} />
+          </section>
+          <section className="stack tight" aria-label="What follows">
+            <div className="row">
+              <h3>What follows</h3>
+              {weight && (
+                <Badge tone={weight === "dataLoss" ? "attention" : "changing"}>
+                  {WEIGHT_WORDS[weight]}
+                </Badge>
+              )}
+            </div>
+            {said(true).length > 0 && (
+              <Notice tone="changing">
+                <Sentences of={said(true)} />
+              </Notice>
+            )}
+            <Sentences of={[...said(false), ...notes]} />
+            {effects.map((effect, at) => <Configured key={at} effect={effect} isOpen={at < 3} />)}
+            {plan.detail}
+            {!isComplete && (
+              <p className="muted">And more, which the server had no time to work out.</p>
+            )}
+            {isQuiet && isComplete && <p className="muted">Nothing further is foreseen.</p>}
+          </section>
+        </div>
+        {command && (
+          <div className="stack tight command">
+            <h3>The same in a terminal</h3>
+            <Code text={command} label="Command" />
+          </div>
+        )}
+      </>
+    );
+  }, [forecast]);
+}
+
+function Request({ steps }: { steps: readonly Step[] }) {
+  const [first, more] = useFirst(steps);
+  if (steps.length === 0) return <p className="muted">There is nothing to do.</p>;
+  return (
+    <ul className="stack tight">
+      {first.map((step, at) => (
+        <li key={at}>
+          {isWrite(step)
+            ? (
+              <details open={step.after !== undefined && (at === 0 || steps.length <= 3)}>
+                <summary>
+                  <Text value={titleOf(step)} />
+                </summary>
+                <Difference
+                  before={documentOf(step.type, step.before)}
+                  after={documentOf(step.type, step.after)}
+                />
+              </details>
+            )
+            : <Text value={step.text} />}
+        </li>
+      ))}
+      {more}
+    </ul>
+  );
+}
+
+function Configured({ effect, isOpen }: { effect: Effect; isOpen: boolean }) {
+  const how = {
+    [Reboot.YES]: "with a reboot",
+    [Reboot.NO]: "without a reboot",
+    [Reboot.UNKNOWN]: "perhaps with a reboot",
+  }[effect.reboot];
+  return (
+    <details open={isOpen}>
+      <summary>
+        {effect.count > 1 ? "Same on" : "On"} {count(effect.count, "machine")}, {how}
+      </summary>
+      <Difference unified={effect.diff} label="Change of the configuration" />
+      <p className="muted">
+        <Text lines value={effect.details} />
+      </p>
+    </details>
+  );
+}
+
+function Clashing({ write: { type, id, before, after }, theirs }: Clash) {
+  return (
+    <div className="notice changing" role="alert">
+      <strong>
+        <Text value={`${id} was changed by somebody else`} />{" "}
+        <Time ms={writtenMs(theirs.metadata)} />
+      </strong>
+      <Conflict
+        base={documentOf(type, before)}
+        theirs={documentOf(type, theirs)}
+        mine={documentOf(type, after)}
+      />
+    </div>
+  );
+}

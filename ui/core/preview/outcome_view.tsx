@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { Fragment } from "react";
+import { codeOf, formatError } from "../../../base/errors.ts";
+import { Notice } from "../parts/badge.tsx";
+import { shown } from "../parts/text.tsx";
+import { figure } from "../text/words.ts";
+import { Why } from "../why/why.tsx";
+import type { Outcome } from "./apply.ts";
+import type { Forecast } from "./forecast.ts";
+import { Sentences } from "./forecast_view.tsx";
+import { isWrite, titleOf } from "./steps.ts";
+
+const HEADINGS = [
+  ["refused", "Refused"],
+  ["unknown", "No answer came: look before you repeat these"],
+  ["untried", "Not tried"],
+  ["made", "Applied, and not taken back"],
+] as const;
+
+function lineOf({ step, error }: Outcome): string {
+  return titleOf(step) + (error ? `: ${formatError(error)} (${codeOf(error) ?? "unknown"})` : "");
+}
+
+/** What was made and what was not, and how the things that it touched come to rest. */
+export function OutcomeView(
+  { forecast: { plan, actions }, outcomes }: { forecast: Forecast; outcomes: readonly Outcome[] },
+) {
+  const groups = Object.groupBy(outcomes, ({ status }) => status);
+  const { made = [] } = groups;
+  const isWhole = made.length === outcomes.length;
+  const follow = plan.follow ?? [
+    ...actions.flatMap(({ ref }) => ref ?? []),
+    ...made.flatMap(({ step }) => isWrite(step) && step.after ? [step.after.metadata] : []),
+  ];
+  const refs = [...new Map(follow.map((ref) => [`${ref.type}/${ref.id}`, ref])).values()];
+  return (
+    <>
+      <div role={isWhole ? "status" : "alert"}>
+        <Notice
+          tone={isWhole ? "running" : "attention"}
+          title={isWhole
+            ? "Applied"
+            : `${figure(made.length)} of ${figure(outcomes.length)} applied`}
+        >
+          {plan.skipped?.length
+            ? `${figure(plan.skipped.length)} left out, as the preview said.`
+            : undefined}
+        </Notice>
+      </div>
+      {!isWhole && HEADINGS.map(([status, title]) =>
+        groups[status] && (
+          <section key={status} className="stack tight" aria-label={title}>
+            <h3>{title}</h3>
+            <Sentences of={groups[status].map(lineOf)} />
+          </section>
+        )
+      )}
+      {made.map(({ result }, at) => result && <Fragment key={at}>{shown(result)}</Fragment>)}
+      {made.length > 0 && (plan.progress || refs.length > 0) && (
+        <section className="stack tight" aria-label="Progress">
+          <h3>Progress</h3>
+          {plan.progress}
+          {refs.length > 0 && <Why brief refs={refs} />}
+          <p className="muted">The server goes on when you close this.</p>
+        </section>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The panel that every change passes: preview, confirmation, progress. @module */
+
+import { useEffect, useLayoutEffect, useRef, useState } from "react";
+import { useHost } from "../hooks/host.ts";
+import { Meter, Notice } from "../parts/badge.tsx";
+import { Button } from "../parts/button.tsx";
+import { Dialog } from "../parts/dialog.tsx";
+import { Checkbox, Form, TextField } from "../parts/form.tsx";
+import { Failure, Loading } from "../parts/load.tsx";
+import { visible } from "../text/safe.ts";
+import { figure } from "../text/words.ts";
+import { applyForecast, type Outcome } from "./apply.ts";
+import { type Forecast, isSameForecast, makeForecast, weightOf, wordsToType } from "./forecast.ts";
+import { ForecastView } from "./forecast_view.tsx";
+import { OutcomeView } from "./outcome_view.tsx";
+import type { Proposal } from "./proposal.ts";
+
+type Stage =
+  | { name: "asking" }
+  | { name: "failed"; error: unknown }
+  | { name: "shown"; forecast: Forecast; isRenewed: boolean }
+  | { name: "applying"; forecast: Forecast; tried: number }
+  | { name: "over"; forecast: Forecast; outcomes: readonly Outcome[] };
+
+function useStages(proposal: Proposal) {
+  const { api, live, applied } = useHost();
+  const [stage, setStage] = useState<Stage>({ name: "asking" });
+  const running = useRef<AbortController | undefined>(undefined);
+  const stop = (): void => running.current?.abort();
+  const advance = async (agreed?: Forecast): Promise<void> => {
+    if (running.current !== undefined) return;
+    const { signal } = running.current = new AbortController();
+    setStage(agreed ? { name: "applying", forecast: agreed, tried: 0 } : { name: "asking" });
+    try {
+      const forecast = await makeForecast(api, await proposal.plan(api));
+      if (agreed === undefined || !isSameForecast(agreed, forecast)) {
+        return setStage({ name: "shown", forecast, isRenewed: agreed !== undefined });
+      }
+      const outcomes = await applyForecast(api, agreed, signal, (tried) => {
+        if (live.link.get().status === "offline") stop();
+        setStage({ name: "applying", forecast: agreed, tried });
+      });
+      setStage({ name: "over", forecast: agreed, outcomes });
+      applied.set(applied.get() + 1);
+      if (outcomes.every(({ status }) => status === "made")) proposal.onApplied?.();
+    } catch (error) {
+      setStage({ name: "failed", error });
+    } finally {
+      running.current = undefined;
+    }
+  };
+  useEffect(() => void advance(), []);
+  useEffect(() => {
+    if (stage.name !== "applying") return;
+    const warn = (event: Event): void => event.preventDefault();
+    addEventListener("beforeunload", warn);
+    return () => removeEventListener("beforeunload", warn);
+  }, [stage.name]);
+  return { stage, advance, stop };
+}
+
+/** Shows what a proposal would do, makes it when told to, and shows what came of it. */
+export function PreviewPanel({ proposal, onClose }: { proposal: Proposal; onClose(): void }) {
+  const { stage, advance, stop } = useStages(proposal);
+  const foot = useRef<HTMLDivElement>(null);
+  const isMade = stage.name === "over" && stage.outcomes.every(({ status }) => status === "made");
+  const close = (): void => {
+    if (stage.name === "applying") return;
+    onClose();
+    if (isMade) proposal.onDone?.();
+  };
+  useLayoutEffect(() => {
+    const isWaiting = stage.name === "asking" || stage.name === "applying";
+    (isWaiting ? foot.current : foot.current?.querySelector<HTMLElement>("input,button"))?.focus();
+  }, [stage.name]);
+  return (
+    <Dialog title={proposal.title} wide onClose={close}>
+      {stage.name === "asking" && (
+        <>
+          <Loading what="the preview" />
+          <p className="muted">Asking the server what would follow…</p>
+        </>
+      )}
+      {stage.name === "failed" && (
+        <Failure what="make the preview; nothing was changed" error={stage.error} />
+      )}
+      {stage.name === "shown" && stage.isRenewed && (
+        <div role="alert">
+          <Notice tone="changing" title="Nothing was applied: something has changed meanwhile">
+            This is the preview for the present state.
+          </Notice>
+        </div>
+      )}
+      {(stage.name === "shown" || stage.name === "applying") && (
+        <ForecastView forecast={stage.forecast} />
+      )}
+      {stage.name === "over" && (
+        <div
+          className="stack"
+          onClick={({ target }) =>
+            (target as Element).closest("a:not([download],[target])") && onClose()}
+        >
+          <OutcomeView forecast={stage.forecast} outcomes={stage.outcomes} />
+        </div>
+      )}
+      <div
+        className="dialog-foot row end"
+        ref={foot}
+        tabIndex={-1}
+        // An Enter that is still held from the form must not agree to what nobody has read.
+        onKeyDown={(event) => event.repeat && event.key === "Enter" && event.preventDefault()}
+      >
+        {stage.name === "shown" && (
+          <Consent
+            forecast={stage.forecast}
+            verb={proposal.verb ?? "Apply"}
+            onGiven={() => advance(stage.forecast)}
+          />
+        )}
+        {stage.name === "applying" && (
+          <>
+            <Meter label="Steps made" value={stage.tried} max={stage.forecast.plan.steps.length} />
+            <span>{figure(stage.tried)} of {figure(stage.forecast.plan.steps.length)}</span>
+            <Button label="Stop" run={stop} />
+          </>
+        )}
+        {stage.name === "failed" && <Button label="Try again" run={() => advance()} />}
+        {stage.name !== "applying" && (
+          <Button
+            label={isMade ? "Done" : stage.name === "over" ? "Back" : "Cancel"}
+            kind={isMade ? "primary" : undefined}
+            run={close}
+          />
+        )}
+      </div>
+    </Dialog>
+  );
+}
+
+function Consent(
+  { forecast, verb, onGiven }: { forecast: Forecast; verb: string; onGiven(): void },
+) {
+  const [typed, setTyped] = useState<Record<number, string>>({});
+  const [overwrites, setOverwrites] = useState(false);
+  const blocked = forecast.problems.length > 0 && "The change would be refused" ||
+    forecast.plan.steps.length === 0 && "There is nothing to do";
+  const words = blocked ? [] : wordsToType(forecast).map((word) => visible(word).trim());
+  const missing = words.find((word, at) => typed[at]?.trim() !== word);
+  const clashes = forecast.clashes.length > 0;
+  return (
+    <Form
+      submit={verb}
+      needs="None"
+      kind={weightOf(forecast) === "dataLoss" ? "danger" : "primary"}
+      onSubmit={onGiven}
+      disabled={blocked || clashes && !overwrites && "Somebody else has changed this" ||
+        missing !== undefined && `Type ${missing} first`}
+    >
+      {clashes && (
+        <Checkbox label="Overwrite their change" value={overwrites} onChange={setOverwrites} />
+      )}
+      {words.map((word, at) => (
+        <TextField
+          key={at}
+          label={`Type ${word} to confirm`}
+          value={typed[at] ?? ""}
+          onChange={(text) => setTyped({ ...typed, [at]: text })}
+        />
+      ))}
+    </Form>
+  );
+}

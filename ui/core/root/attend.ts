@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Ties a host to the document: its keys, and its stream to whether the tab is looked at. @module */
+
+import type { Host } from "../hooks/host.ts";
+
+const DOZE_AFTER_MS = 300_000;
+/** Without TLS all tabs share six connections, so a hidden one soon gives up its own. */
+const HANG_UP_AFTER_MS = 5_000;
+
+const TAKES_KEYS =
+  "input:not([type=checkbox]),textarea,select,[contenteditable],dialog,[role=dialog]";
+
+/** The result undoes it. */
+export function attend({ live, keyboard, baseUrl }: Host): () => void {
+  const end = new AbortController();
+  const { signal } = end;
+  const isPlain = (baseUrl || location.origin).startsWith("http:");
+  let stream: AbortController | undefined;
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const hangUp = (): void => {
+    stream?.abort();
+    stream = undefined;
+  };
+  const look = (): void => {
+    clearTimeout(timer);
+    if (stream === undefined) void live.run((stream = new AbortController()).signal);
+    if (!document.hidden) live.doze(false);
+    else if (isPlain) timer = setTimeout(hangUp, HANG_UP_AFTER_MS);
+    else timer = setTimeout(() => live.doze(true), DOZE_AFTER_MS);
+  };
+  look();
+  document.addEventListener("visibilitychange", look, { signal });
+  addEventListener("online", () => live.tryNow(), { signal });
+  document.addEventListener("keydown", (event) => {
+    const [target] = event.composedPath();
+    // Many layouts have their brackets behind AltGr.
+    const isChord = (event.ctrlKey || event.metaKey || event.altKey) &&
+      !event.getModifierState("AltGraph");
+    if (event.defaultPrevented || isChord || document.querySelector("dialog[open]")) return;
+    if (target instanceof Element && target.closest(TAKES_KEYS)) return;
+    if (keyboard.press(event.key, event.timeStamp)) event.preventDefault();
+  }, { signal });
+  return () => {
+    end.abort();
+    clearTimeout(timer);
+    hangUp();
+  };
+}

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What stands around all components, in our own page and in another program's. @module */
+
+import { type ReactNode, useLayoutEffect, useMemo, useState } from "react";
+import { codeOf, formatError } from "../../../base/errors.ts";
+import { createCell } from "../connection/store.ts";
+import { useCall } from "../hooks/call.ts";
+import { type Host, HostContext, useHost, useParam, useStore } from "../hooks/host.ts";
+import { useKeys } from "../hooks/keys.ts";
+import { readRights, RightsContext, UNKNOWN_RIGHTS } from "../hooks/rights.ts";
+import { Button } from "../parts/button.tsx";
+import { Message } from "../parts/dialog.tsx";
+import { onDemand } from "../parts/load.tsx";
+import { OutlineContext, type PageOutline } from "../parts/page.tsx";
+import { Text } from "../parts/text.tsx";
+import { type Proposal, ProposeContext } from "../preview/proposal.ts";
+import { attend } from "./attend.ts";
+
+const PreviewPanel = onDemand(async () => (await import("../preview/panel.tsx")).PreviewPanel);
+const WhyDialog = onDemand(async () => (await import("../why/why_dialog.tsx")).WhyDialog);
+
+interface RootProps {
+  host: Host;
+  /** `light` or `dark`, and `compact`. */
+  className?: string;
+  children?: ReactNode;
+}
+
+/** Keeps the host's stream open, and gives styles, rights, keys, "why" and the preview. */
+export function Root({ host, className = "", children }: RootProps) {
+  useLayoutEffect(() => attend(host), [host]);
+  return (
+    <HostContext.Provider value={host}>
+      <div className={`batuta ${className}`}>
+        <Surroundings>{children}</Surroundings>
+      </div>
+    </HostContext.Provider>
+  );
+}
+
+function Surroundings({ children }: { children?: ReactNode }) {
+  const rights = useCall(readRights, []).value ?? UNKNOWN_RIGHTS;
+  const outline = useMemo(() => createCell<PageOutline>({ title: "" }), []);
+  const [open, setOpen] = useState<{ proposal: Proposal; key: number }>();
+  const propose = useMemo(
+    () => (proposal: Proposal) => setOpen({ proposal, key: performance.now() }),
+    [],
+  );
+  const [why, setWhy] = useParam("why");
+  useKeys({ w: () => setWhy("1") }, true);
+  return (
+    <RightsContext.Provider value={rights}>
+      <OutlineContext.Provider value={outline}>
+        <ProposeContext.Provider value={propose}>
+          <OfflineBar />
+          {children}
+          {why !== "" && <WhyDialog onClose={() => setWhy("")} />}
+          {open && (
+            <PreviewPanel
+              key={open.key}
+              proposal={open.proposal}
+              onClose={() => setOpen(undefined)}
+            />
+          )}
+          <Message />
+        </ProposeContext.Provider>
+      </OutlineContext.Provider>
+    </RightsContext.Provider>
+  );
+}
+
+function OfflineBar() {
+  const { live } = useHost();
+  const { status, sinceMs = 0, error } = useStore(live.link);
+  if (status !== "offline") return null;
+  return (
+    <div className="offline-bar row" role="status">
+      <strong>
+        Not connected since {new Date(sinceMs).toTimeString().slice(0, 5)}, trying again.
+      </strong>
+      <Text
+        value={!error || codeOf(error) === "unavailable"
+          ? "You see the last state."
+          : formatError(error)}
+      />
+      <Button label="Try now" run={() => live.tryNow()} />
+    </div>
+  );
+}

@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The order that people expect: `node-9` before `node-10`. @module */
+
+/** Compares texts, with runs of digits as numbers. */
+export const compareNames = new Intl.Collator("en", { numeric: true }).compare;
+
+/** Sorts stably. Only keys that differ are compared: thousands of rows mostly share a few. */
+export function sortedBy<R>(
+  rows: readonly R[],
+  keyOf: (row: R) => string | number,
+  isDescending = false,
+): R[] {
+  const groups = [...Map.groupBy(rows, keyOf)].sort(([a], [b]) =>
+    typeof a === "number" && typeof b === "number" ? a - b : compareNames(String(a), String(b))
+  );
+  return (isDescending ? groups.reverse() : groups).flatMap(([, group]) => group);
+}

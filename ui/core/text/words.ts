@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Numbers, sizes and times as people say them. @module */
+
+/** A whole number with separators. */
+export function figure(value: number): string {
+  return String(value).replace(/\B(?=(\d{3})+$)/g, ",");
+}
+
+/** A number with its noun. */
+export function count(value: number, one: string, many = `${one}s`): string {
+  return `${figure(value)} ${value === 1 ? one : many}`;
+}
+
+/** A size in binary units. */
+export function bytes(size: number | bigint): string {
+  const power = Math.min(5, Math.floor(Math.log2(Math.max(1, Number(size))) / 10));
+  const value = Number(size) / 1024 ** power;
+  const unit = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"][power];
+  return `${Number(value.toFixed(value < 100 ? 1 : 0))} ${unit}`;
+}
+
+const UNITS = [[86_400, "d"], [3_600, "h"], [60, "min"], [1, "s"]] as const;
+
+/** How far a moment is from now. */
+export function ago(ms: number, nowMs: number): string {
+  const seconds = Math.abs(nowMs - ms) / 1000;
+  const unit = UNITS.find(([size]) => seconds >= size);
+  if (unit === undefined || seconds < 10) return "just now";
+  const span = `${Math.floor(seconds / unit[0])} ${unit[1]}`;
+  return ms > nowMs ? `in ${span}` : `${span} ago`;
+}
+
+/** The first few of a list, and how many more there are. */
+export function some(names: readonly string[], most = 3): string {
+  const first = names.slice(0, most).join(", ");
+  return names.length > most ? `${first} and ${figure(names.length - most)} more` : first;
+}

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { useContext, useRef } from "react";
+import { useFleet } from "../hooks/fleet.ts";
+import { useStore } from "../hooks/host.ts";
+import { Dialog } from "../parts/dialog.tsx";
+import { Load } from "../parts/load.tsx";
+import { OutlineContext } from "../parts/page.tsx";
+import { Link } from "../parts/text.tsx";
+import { restlessRefs } from "../fleet/summary.ts";
+import type { Ref } from "../../../cosi/resource.ts";
+import { Why } from "./why.tsx";
+
+/** Explains what the page is about, or else all machines that are not at rest. */
+export function WhyDialog({ onClose }: { onClose(): void }) {
+  const { why, title, subject = title } = useStore(useContext(OutlineContext));
+  return (
+    <Dialog title={`Why? ${why ? subject : "All machines"}`} className="drawer" onClose={onClose}>
+      {why ? <SteadyWhy refs={why} /> : <WhyFleet />}
+      <p className="muted">
+        <Link to="/add">My machine does not show up</Link>: refused joins, and what to check.
+      </p>
+    </Dialog>
+  );
+}
+
+function WhyFleet() {
+  return (
+    <Load of={useFleet()} what="machines" empty={<Why refs={[]} />}>
+      {(rows) => <SteadyWhy refs={restlessRefs(rows)} />}
+    </Load>
+  );
+}
+
+/** In a large fleet the set of restless machines changes faster than anybody reads. */
+function SteadyWhy({ refs }: { refs: readonly Ref[] }) {
+  const first = useRef(refs);
+  if (first.current.length === 0) first.current = refs;
+  return <Why refs={first.current} />;
+}
