@@ -15,6 +15,7 @@ import { decodeAny, isNullNode } from "./decode.ts";
 import { orderAny } from "./encode.ts";
 import { formatErrors } from "./error_list.ts";
 import { parseStrategicPatch } from "./patch.ts";
+import { MAIN_KIND } from "./schema.ts";
 import { StepBudget } from "../../lang/yaml/node.ts";
 import { parseConfigText } from "./config_text.ts";
 import { joinDocuments, PATCH_LAYOUT, writeYaml } from "../../lang/yaml/write.ts";
@@ -60,6 +61,11 @@ const ROLE_LISTS: ReadonlyMap<string, string> = new Map([
 ]);
 
 const FORBIDDEN_ROLE = "os:admin";
+
+/** Whether the server decides about a document, or about the field with this path in it. */
+export function isForbidden(kind: string, field = ""): boolean {
+  return FORBIDDEN_DOCUMENTS.has(kind) || fieldsOf(kind === MAIN_KIND ? "" : kind).includes(field);
+}
 
 /**
  * The disk that a patch chooses by holding `machine.install.disk` and nothing else, which is how

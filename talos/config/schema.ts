@@ -109,6 +109,11 @@ export function documentType(kind: string): StructType | undefined {
   return loadTable().documents.get(kind);
 }
 
+/** The types of all documents, by kind. */
+export function documentTypes(): ReadonlyMap<string, StructType> {
+  return loadTable().documents;
+}
+
 function loadTable(): Table {
   table ??= parseTable([
     V1ALPHA1_MACHINE_FIELDS,

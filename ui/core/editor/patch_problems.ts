@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The server's check of a patch, with each finding at its line. @module */
+
+import { codeOf, formatError } from "../../../base/errors.ts";
+import type { YamlNode } from "../../../lang/yaml/node.ts";
+import { parseConfigText } from "../../../talos/config/config_text.ts";
+import { checkUserPatch } from "../../../talos/config/forbidden.ts";
+import { type Problem, problemsOf } from "./assistance.ts";
+
+/** None for a text that is not begun yet. */
+export function patchProblems(text: string): Problem[] {
+  try {
+    if (text.trim() !== "") checkUserPatch(text);
+    return [];
+  } catch (error) {
+    const all = formatError(error);
+    const found = codeOf(error) === "permissionDenied"
+      ? [...all.matchAll(/\* (.*"(.+?)".*)/g)].map(([, message = "", name = ""]) => ({ message, line: lineOf(text, name) }))
+      : [...all.matchAll(/(?:^|\): )line (\d+)(?:, column \d+)?: (.*)/gm)].map(([, line, message = ""]) => ({ message, line: Number(line) }));
+    return found.length > 0 ? found : problemsOf(error);
+  }
+}
+
+/** Of a field by its path, or of a document by its kind. */
+function lineOf(text: string, name: string): number | undefined {
+  const parsed = parseConfigText(text);
+  const [offset] = parsed.roots.flatMap(({ node }) => offsetOf(node, name.split(".")) ?? []);
+  return offset === undefined ? undefined : parsed.position(offset).line;
+}
+
+function offsetOf(node: YamlNode, [step, ...rest]: readonly string[]): number | undefined {
+  if (node.kind !== "map") return undefined;
+  const entry = node.entries.find(({ key, value }) => key === step || key === "kind" && value.kind === "scalar" && value.text === step);
+  return entry === undefined || rest.length === 0 ? entry?.keyOffset : offsetOf(entry.value, rest);
+}
