@@ -155,3 +155,6 @@ export interface Resource<T extends ResourceType> {
   readonly metadata: Metadata;
   readonly spec: SpecOf<T>;
 }
+
+/** The resources of a followed type at this moment, by ID. */
+export type LiveView = <T extends ResourceType>(type: T) => ReadonlyMap<string, Resource<T>>;

@@ -2,6 +2,7 @@
 
 /** `batuta ctl cluster status`: the tree of a cluster, once or as it changes. @module */
 
+import type { LiveView } from "../../cosi/resource.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { findResource, selectionOf } from "../../cosi/typed.ts";
@@ -13,7 +14,7 @@ import { writeOutput } from "../output_write.ts";
 import { getCluster } from "./cluster_list.ts";
 import { isSettled, LABELLED, renderCluster } from "./cluster_tree.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
-import { liveFrames, type LiveView } from "./live_view.ts";
+import { liveFrames } from "./live_view.ts";
 import { readWait } from "./usage.ts";
 
 interface StatusOptions extends ConnectOptions {

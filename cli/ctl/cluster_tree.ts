@@ -2,7 +2,7 @@
 
 /** A cluster as a tree of its sets and machines, with the reason under whatever is not ready. @module */
 
-import type { Resource, ResourceType } from "../../cosi/resource.ts";
+import type { LiveView, Resource, ResourceType } from "../../cosi/resource.ts";
 import {
   ClusterMachineStatusSpec_Stage as Stage,
   ClusterStatusSpec_Phase as Phase,
@@ -27,7 +27,6 @@ import {
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import type { Explanation } from "./explanation.ts";
-import type { LiveView } from "./live_view.ts";
 import { compareNames, oneLine, wordsOf } from "../../base/words.ts";
 
 type Member = Resource<typeof ClusterMachineStatus>;

@@ -3,7 +3,7 @@
 /** `batuta ctl cluster upgrade`: changes the versions of a cluster and follows its machines. @module */
 
 import { CodedError } from "../../base/errors.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import type { LiveView, Resource } from "../../cosi/resource.ts";
 import { RawResource } from "../../cosi/state/raw_resource.ts";
 import { draftOf, replaceResource, selectionOf } from "../../cosi/typed.ts";
 import type { State } from "../../cosi/state/state.ts";
@@ -13,30 +13,27 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { KubernetesUpgradeStatus } from "../../resources/kubernetes/kubernetes_upgrade_status.ts";
+import { progressOf } from "../../resources/cluster/upgrade_outlook.ts";
 import {
-  ANNOTATION_REBOOT_ANYWAY,
-  ANNOTATION_UPGRADE_ATTEMPT,
-  LABEL_CLUSTER,
-} from "../../resources/labels.ts";
+  type UpgradeWish,
+  weightOfPreChecks,
+  withUpgradeWish,
+} from "../../resources/cluster/upgrade_wish.ts";
+import { KubernetesUpgradeStatus } from "../../resources/kubernetes/kubernetes_upgrade_status.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { hasChanged } from "../../resources/rules.ts";
 import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
 import { type Channel, createClient } from "../../rpc/client.ts";
 import { writeOutput } from "../output_write.ts";
 import { getCluster } from "./cluster_list.ts";
-import { progressOf, renderLogs, renderPlan } from "./cluster_upgrade_view.ts";
+import { renderLogs, renderPlan } from "./cluster_upgrade_view.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
-import { liveFrames, type LiveView } from "./live_view.ts";
+import { liveFrames } from "./live_view.ts";
 import { readWait } from "./usage.ts";
 import { oneLine } from "../../base/words.ts";
 
-interface UpgradeOptions extends ConnectOptions {
-  readonly talos?: string;
-  readonly kubernetes?: string;
-  readonly abort?: boolean;
-  readonly retry?: boolean;
-  readonly rebootAnyway?: boolean;
+interface UpgradeOptions extends ConnectOptions, UpgradeWish {
   readonly dryRun?: boolean;
   readonly wait?: string;
 }
@@ -52,7 +49,7 @@ export async function runClusterUpgrade(word: string, parsed: object): Promise<v
     const id = await getCluster(state, word);
     for await (const { view } of frames(state, id)) {
       const cluster = clusterIn(view, id);
-      const next = changed(cluster, view, options);
+      const next = withUpgradeWish(cluster, view, options, new Date());
       const isChange = hasChanged([cluster.spec, cluster.metadata.annotations], [
         next.spec,
         next.annotations,
@@ -85,47 +82,11 @@ function clusterIn(view: LiveView, id: string): Resource<typeof Cluster> {
   throw new CodedError("notFound", `Cluster "${id}" is being removed`);
 }
 
-function changed(
-  { metadata, spec }: Resource<typeof Cluster>,
-  view: LiveView,
-  options: UpgradeOptions,
-) {
-  const choose = (word: string | undefined, last: string | undefined, present: string): string =>
-    options.abort ? last || present : word?.trim().replace(/^v/i, "") ?? present;
-  const talosVersion = choose(
-    options.talos,
-    view(TalosUpgradeStatus).get(metadata.id)?.spec.lastUpgradeVersion,
-    spec.talosVersion,
-  );
-  const kubernetesVersion = choose(
-    options.kubernetes,
-    view(KubernetesUpgradeStatus).get(metadata.id)?.spec.lastUpgradeVersion,
-    spec.kubernetesVersion,
-  );
-  if (
-    options.abort && talosVersion === spec.talosVersion &&
-    kubernetesVersion === spec.kubernetesVersion
-  ) {
-    throw new CodedError(
-      "failedPrecondition",
-      `Cannot abort: cluster "${metadata.id}" is on its way to no other version; ` +
-        "name one with --talos or --kubernetes, or undo the change of its extensions or kernel arguments",
-    );
-  }
-  const annotations = { ...metadata.annotations };
-  if (options.retry) annotations[ANNOTATION_UPGRADE_ATTEMPT] = new Date().toISOString();
-  if (annotations[ANNOTATION_REBOOT_ANYWAY] !== "always") {
-    if (talosVersion !== spec.talosVersion) delete annotations[ANNOTATION_REBOOT_ANYWAY];
-    if (options.rebootAnyway) annotations[ANNOTATION_REBOOT_ANYWAY] = talosVersion;
-  }
-  return { spec: { ...spec, talosVersion, kubernetesVersion }, annotations };
-}
-
 /** Asks the server what it would say, so that no plan is shown for a change that it refuses. */
 async function check(
   channel: Channel,
   cluster: Resource<typeof Cluster>,
-  next: ReturnType<typeof changed>,
+  next: ReturnType<typeof withUpgradeWish>,
   view: LiveView,
 ): Promise<void> {
   const { metadata, protoSpec, yamlSpec } = draftOf(Cluster, cluster.metadata, next);
@@ -133,17 +94,14 @@ async function check(
     resources: [new RawResource(metadata, protoSpec, yamlSpec).wire],
   });
   if (refusal !== "") throw new CodedError("invalidArgument", refusal);
-  const { kubernetesVersion: newVersion, talosVersion } = next.spec;
-  const known = [
-    cluster.spec.kubernetesVersion,
-    view(KubernetesUpgradeStatus).get(metadata.id)?.spec.lastUpgradeVersion,
-  ];
-  if (known.includes(newVersion) || view(MachineUpgrade).size === 0) return;
+  const newVersion = next.spec.kubernetesVersion;
+  const weight = weightOfPreChecks(cluster, view, next.spec);
+  if (weight === "none") return;
   const { ok, reason } = await createClient(ManagementService, channel).kubernetesUpgradePreChecks({
     newVersion,
   }, { metadata: { context: metadata.id } });
   if (ok) return;
-  if (talosVersion === view(TalosUpgradeStatus).get(metadata.id)?.spec.lastUpgradeVersion) {
+  if (weight === "binding") {
     throw new CodedError(
       "failedPrecondition",
       `Cannot upgrade Kubernetes to ${newVersion}: ${oneLine(reason)}`,

@@ -1,137 +1,24 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The plan and the progress of an upgrade, as people read them. @module */
+/** An upgrade in a terminal. @module */
 
-import type { Resource } from "../../cosi/resource.ts";
-import {
-  type ClusterSpec,
-  KubernetesUpgradeStatusSpec_Phase as KubernetesPhase,
-  TalosUpgradeStatusSpec_Phase as TalosPhase,
-} from "../../proto/gen/omni/specs_pb.ts";
-import type { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { KubernetesUpgradeStatus } from "../../resources/kubernetes/kubernetes_upgrade_status.ts";
-import {
-  ANNOTATION_MACHINE_LOCKED,
-  LABEL_CONNECTED,
-  LABEL_CONTROL_PLANE_ROLE,
-  LABEL_MACHINE_SET,
-  LABEL_NODE_NAME,
-} from "../../resources/labels.ts";
-import { isPending, MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
-import {
-  isTalosUpgrading,
-  TalosUpgradeStatus,
-} from "../../resources/talos/talos_upgrade_status.ts";
-import { isFancy } from "../output_write.ts";
-import type { LiveView } from "./live_view.ts";
-import { createTable } from "./output_table.ts";
 import { oneLine } from "../../base/words.ts";
-
-function nameOf(view: LiveView, id: string): string {
-  return view(ClusterMachineStatus).get(id)?.metadata.labels[LABEL_NODE_NAME] ?? id;
-}
-
-function change(from: string | undefined, to: string): string {
-  return !from || from === to ? to : `${from} → ${to}`;
-}
+import type { LiveView } from "../../cosi/resource.ts";
+import type { ClusterSpec } from "../../proto/gen/omni/specs_pb.ts";
+import { nameOf, planUpgrade } from "../../resources/cluster/upgrade_outlook.ts";
+import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
+import { isFancy } from "../output_write.ts";
+import { createTable } from "./output_table.ts";
 
 /** A row for each machine, control planes first. */
 export function renderPlan(view: LiveView, cluster: string, wanted: ClusterSpec): string {
-  const status = view(KubernetesUpgradeStatus).get(cluster)?.spec;
-  const isBack = status?.lastUpgradeVersion === wanted.kubernetesVersion;
-  const kubernetes = change(
-    isBack ? status.currentUpgradeVersion : status?.lastUpgradeVersion,
-    wanted.kubernetesVersion,
-  );
-  const keyOf = ({ metadata: { labels, id } }: Resource<typeof MachineUpgrade>): string =>
-    `${LABEL_CONTROL_PLANE_ROLE in labels ? "" : labels[LABEL_MACHINE_SET]} ${id}`;
-  const machines = [...view(MachineUpgrade).values()].sort((a, b) => keyOf(a) < keyOf(b) ? -1 : 1);
-  const rows = machines.map((machine) => [
-    nameOf(view, machine.metadata.id),
-    machine.metadata.labels[LABEL_MACHINE_SET] ?? "",
-    change(machine.spec.installed?.version, wanted.talosVersion),
-    kubernetes,
-    treatmentOf(view, machine, wanted, kubernetes !== wanted.kubernetesVersion),
-  ]);
+  const rows = planUpgrade(view, cluster, wanted)
+    .map((
+      { name, set, talos, kubernetes, treatment },
+    ) => [name, set, talos, kubernetes, treatment]);
   return createTable(["machine", "set", "talos", "kubernetes", "plan"], { bold: isFancy() }).render(
     rows,
   );
-}
-
-function treatmentOf(
-  view: LiveView,
-  { metadata: { id, labels }, spec }: Resource<typeof MachineUpgrade>,
-  { talosVersion }: ClusterSpec,
-  hasNewKubernetes: boolean,
-): string {
-  if (spec.installed === undefined) return "is being installed";
-  const reboots = spec.installed.version !== talosVersion ||
-    spec.target?.version === talosVersion && isPending(spec);
-  if (!reboots && !hasNewKubernetes) return "nothing to do";
-  if (ANNOTATION_MACHINE_LOCKED in (view(MachineSetNode).get(id)?.metadata.annotations ?? {})) {
-    return "locked: stays behind";
-  }
-  const status = view(ClusterMachineStatus).get(id);
-  if (!(LABEL_CONNECTED in (status?.metadata.labels ?? {}))) {
-    return "not connected: follows when it is back";
-  }
-  const isControlPlane = LABEL_CONTROL_PLANE_ROLE in labels;
-  const limit =
-    view(MachineSet).get(labels[LABEL_MACHINE_SET] ?? "")?.spec.upgradeStrategyConfig?.rolling
-      ?.maxParallelism || 1;
-  const order = isControlPlane ? "one by one, etcd's leader last" : `${limit} at a time`;
-  return [
-    ...reboots
-      ? [
-        `${
-          status?.spec.ready ? "drain and reboot" : "not ready: reboot without a drain"
-        } (${order})`,
-      ]
-      : [],
-    ...hasNewKubernetes
-      ? [isControlPlane ? "restart static pods and kubelet" : "restart kubelet"]
-      : [],
-  ].join(", then ");
-}
-
-/** What happens at this moment, with machines by their names. */
-export function progressOf(
-  view: LiveView,
-  cluster: Resource<typeof Cluster>,
-): { readonly text: string; readonly error: string; readonly isDone: boolean } {
-  const { metadata: { id }, spec: { talosVersion, kubernetesVersion } } = cluster;
-  const line = (...parts: (string | undefined)[]): string =>
-    oneLine(
-      parts.filter(Boolean).join("; ").replace(/[0-9a-f]{8}-[0-9a-f-]{27}/g, (machine) =>
-        nameOf(view, machine)),
-    );
-  const talos = view(TalosUpgradeStatus).get(id);
-  if (talos !== undefined && isTalosUpgrading(cluster, talos)) {
-    const { status, step, error, phase } = talos.spec;
-    return {
-      text: `Talos: ${line(status, step) || "begins"}`,
-      error: phase === TalosPhase.Failed ? line(error) : "",
-      isDone: false,
-    };
-  }
-  const kubernetes = view(KubernetesUpgradeStatus).get(id)?.spec;
-  if (
-    kubernetes !== undefined &&
-    (kubernetes.phase !== KubernetesPhase.Done ||
-      kubernetes.lastUpgradeVersion !== kubernetesVersion)
-  ) {
-    const { status, step, error, phase } = kubernetes;
-    return {
-      text: `Kubernetes: ${line(step, status) || "begins"}`,
-      error: phase === KubernetesPhase.Failed ? line(error) : "",
-      isDone: false,
-    };
-  }
-  const done = `cluster "${id}" is at Talos ${talosVersion} and Kubernetes ${kubernetesVersion}`;
-  return { text: line(done, talos?.spec.status, kubernetes?.status), error: "", isDone: true };
 }
 
 /** What the machines that failed said last. */

@@ -3,13 +3,13 @@
 /** Waits for what the server does to a cluster. @module */
 
 import { CodedError } from "../../base/errors.ts";
-import type { ResourceType } from "../../cosi/resource.ts";
+import type { LiveView, ResourceType } from "../../cosi/resource.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { selectionOf } from "../../cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../resources/system/controller_wait.ts";
-import { followTypes, type LiveView } from "./live_view.ts";
+import { followTypes } from "./live_view.ts";
 import { oneLine } from "../../base/words.ts";
 
 /** Looks after each change until `look` gives a result. What it says is printed unless it was just said. */

@@ -4,12 +4,9 @@
 
 import { systemClock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
-import type { Resource, ResourceType } from "../../cosi/resource.ts";
+import type { LiveView, Resource, ResourceType } from "../../cosi/resource.ts";
 import type { Selection, State } from "../../cosi/state/state.ts";
 import { decoded } from "../../cosi/typed.ts";
-
-/** The resources of a followed type at this moment, by ID. */
-export type LiveView = <T extends ResourceType>(type: T) => ReadonlyMap<string, Resource<T>>;
 
 /** Calls back once all types are read, and after each change, until the signal aborts. */
 export async function followTypes(

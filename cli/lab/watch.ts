@@ -6,6 +6,7 @@
  * @module
  */
 
+import type { LiveView } from "../../cosi/resource.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { MachineStatusEvent_MachineStage as Stage } from "../../proto/gen/talos/machine_pb.ts";
 import { ClusterStatusSpec_Phase as Phase } from "../../proto/gen/omni/specs_pb.ts";
@@ -14,7 +15,7 @@ import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
 import type { LabStatus } from "./status.ts";
-import { followTypes, type LiveView } from "../ctl/live_view.ts";
+import { followTypes } from "../ctl/live_view.ts";
 import { wordsOf } from "../../base/words.ts";
 
 /** Watches until the signal aborts and calls back with the whole status after each change. */

@@ -55,21 +55,41 @@ export function Editor(props: EditorProps) {
     };
   }, [value]);
 
-  const hints = ["Esc, then Tab leaves", assistance && "Ctrl Space suggests", onSubmit && "Ctrl Enter previews"];
+  const hints = [
+    "Esc, then Tab leaves",
+    assistance && "Ctrl Space suggests",
+    onSubmit && "Ctrl Enter previews",
+  ];
   return (
     <div className="editor">
       {isPlain
-        ? <textarea className="editor-text mono" aria-label={label} value={value} readOnly={readOnly} onChange={(event) => onChange?.(event.currentTarget.value)} />
+        ? (
+          <textarea
+            className="editor-text mono"
+            aria-label={label}
+            value={value}
+            readOnly={readOnly}
+            onChange={(event) => onChange?.(event.currentTarget.value)}
+          />
+        )
         : <div className="editor-text" ref={host} />}
-      {!readOnly && !isPlain && <small className="muted">{hints.filter(Boolean).join(" · ")}</small>}
+      {!readOnly && !isPlain && <small className="muted">{hints.filter(Boolean).join(" · ")}
+      </small>}
       <div role="status" aria-label={`Problems of ${label}`}>
         {problems.slice(0, MAX_LISTED).map((problem, at) => (
-          <button key={at} type="button" className="editor-problem" onClick={() => editor?.goTo(problem)}>
+          <button
+            key={at}
+            type="button"
+            className="editor-problem"
+            onClick={() => editor?.goTo(problem)}
+          >
             {problem.line !== undefined && <b>{`Line ${problem.line}: `}</b>}
             {visible(problem.message.trim(), { lines: true })}
           </button>
         ))}
-        {problems.length > MAX_LISTED && <small className="muted">and {problems.length - MAX_LISTED} more</small>}
+        {problems.length > MAX_LISTED && (
+          <small className="muted">and {problems.length - MAX_LISTED} more</small>
+        )}
       </div>
     </div>
   );

@@ -8,12 +8,25 @@
  */
 
 import { acceptCompletion, autocompletion, type CompletionSource } from "@codemirror/autocomplete";
-import { defaultKeymap, history, historyKeymap, indentLess, indentMore } from "@codemirror/commands";
+import {
+  defaultKeymap,
+  history,
+  historyKeymap,
+  indentLess,
+  indentMore,
+} from "@codemirror/commands";
 import { yaml } from "@codemirror/lang-yaml";
 import { type Diagnostic, setDiagnostics } from "@codemirror/lint";
 import { searchKeymap } from "@codemirror/search";
 import { EditorState, type Extension, type Text, Transaction } from "@codemirror/state";
-import { EditorView, highlightSpecialChars, hoverTooltip, keymap, lineNumbers, placeholder } from "@codemirror/view";
+import {
+  EditorView,
+  highlightSpecialChars,
+  hoverTooltip,
+  keymap,
+  lineNumbers,
+  placeholder,
+} from "@codemirror/view";
 import type { Assistance, Problem } from "./assistance.ts";
 import { editorLook } from "./look.ts";
 
@@ -76,7 +89,9 @@ export function mountEditor(host: HTMLElement, settings: () => EditorSettings): 
     },
     mark: (problems) => {
       const placed = problems.filter(({ line }) => line !== undefined);
-      view.dispatch(setDiagnostics(view.state, placed.map((one) => diagnosticOf(view.state.doc, one))));
+      view.dispatch(
+        setDiagnostics(view.state, placed.map((one) => diagnosticOf(view.state.doc, one))),
+      );
     },
     goTo: (problem) => {
       const anchor = diagnosticOf(view.state.doc, problem).from;
@@ -132,7 +147,11 @@ function assisted(settings: () => EditorSettings): Extension {
     if (found === undefined || found.from === pos && !explicit) return null;
     // Enter behind a value that is complete begins a line.
     if (found.options.some(({ text }) => text === state.sliceDoc(found.from, pos))) return null;
-    const options = found.options.map(({ label, detail, text }) => ({ label, detail, apply: text }));
+    const options = found.options.map(({ label, detail, text }) => ({
+      label,
+      detail,
+      apply: text,
+    }));
     return { from: found.from, options };
   };
   return [

@@ -8,7 +8,14 @@
  */
 
 import { isForbidden } from "../../../talos/config/forbidden.ts";
-import { type ConfigType, documentType, documentTypes, MAIN_KIND, type ScalarName, type StructField } from "../../../talos/config/schema.ts";
+import {
+  type ConfigType,
+  documentType,
+  documentTypes,
+  MAIN_KIND,
+  type ScalarName,
+  type StructField,
+} from "../../../talos/config/schema.ts";
 import type { Assistance, Suggestion } from "./assistance.ts";
 
 /** Indentation with the dashes of lists, and a key. */
@@ -63,7 +70,9 @@ function placeOf(text: string, offset: number) {
   }
   const struct = documentType(kind);
   const type = path.reduce(typeBelow, struct && { form: "struct", struct, isPointer: false });
-  const fields: ReadonlyMap<string, StructField> = type?.form === "struct" ? type.struct.fields : new Map();
+  const fields: ReadonlyMap<string, StructField> = type?.form === "struct"
+    ? type.struct.fields
+    : new Map();
   return { kind, path, fields, key, typed, indent: lead.length };
 }
 
@@ -119,11 +128,20 @@ export function patchAssistance(minor: number): Assistance {
       if (key !== undefined) {
         const word = /^\S+: +(\S*)$/.exec(typed.slice(indent))?.[1];
         if (word === undefined) return { from: offset, options: [] };
-        const values = key === "kind" && path.length === 0 ? kinds : key === "apiVersion" && path.length === 0 ? [MAIN_KIND] : valuesOf(fields.get(key)?.type);
-        return { from: offset - word.length, options: values.map((label) => ({ label, detail: "", text: label })) };
+        const values = key === "kind" && path.length === 0
+          ? kinds
+          : key === "apiVersion" && path.length === 0
+          ? [MAIN_KIND]
+          : valuesOf(fields.get(key)?.type);
+        return {
+          from: offset - word.length,
+          options: values.map((label) => ({ label, detail: "", text: label })),
+        };
       }
       const own = [...fields.values()]
-        .filter(({ name, since }) => since <= minor && !isForbidden(kind, [...path, name].join(".")))
+        .filter(({ name, since }) =>
+          since <= minor && !isForbidden(kind, [...path, name].join("."))
+        )
         .map((field) => suggestField(field, indent));
       const from = offset - typed.slice(indent).length;
       const separator = /(?:^|---)$/.test(text.slice(0, from).trimEnd()) ? "" : "---\n";

@@ -16,8 +16,13 @@ export function patchProblems(text: string): Problem[] {
   } catch (error) {
     const all = formatError(error);
     const found = codeOf(error) === "permissionDenied"
-      ? [...all.matchAll(/\* (.*"(.+?)".*)/g)].map(([, message = "", name = ""]) => ({ message, line: lineOf(text, name) }))
-      : [...all.matchAll(/(?:^|\): )line (\d+)(?:, column \d+)?: (.*)/gm)].map(([, line, message = ""]) => ({ message, line: Number(line) }));
+      ? [...all.matchAll(/\* (.*"(.+?)".*)/g)].map(([, message = "", name = ""]) => ({
+        message,
+        line: lineOf(text, name),
+      }))
+      : [...all.matchAll(/(?:^|\): )line (\d+)(?:, column \d+)?: (.*)/gm)].map((
+        [, line, message = ""],
+      ) => ({ message, line: Number(line) }));
     return found.length > 0 ? found : problemsOf(error);
   }
 }
@@ -31,6 +36,8 @@ function lineOf(text: string, name: string): number | undefined {
 
 function offsetOf(node: YamlNode, [step, ...rest]: readonly string[]): number | undefined {
   if (node.kind !== "map") return undefined;
-  const entry = node.entries.find(({ key, value }) => key === step || key === "kind" && value.kind === "scalar" && value.text === step);
+  const entry = node.entries.find(({ key, value }) =>
+    key === step || key === "kind" && value.kind === "scalar" && value.text === step
+  );
   return entry === undefined || rest.length === 0 ? entry?.keyOffset : offsetOf(entry.value, rest);
 }

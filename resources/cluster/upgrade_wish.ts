@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What is written into a Cluster to start, retry or take back an upgrade. @module */
+
+import { CodedError } from "../../base/errors.ts";
+import type { LiveView, Resource } from "../../cosi/resource.ts";
+import type { ClusterSpec } from "../../proto/gen/omni/specs_pb.ts";
+import { KubernetesUpgradeStatus } from "../kubernetes/kubernetes_upgrade_status.ts";
+import { ANNOTATION_REBOOT_ANYWAY, ANNOTATION_UPGRADE_ATTEMPT } from "../labels.ts";
+import { MachineUpgrade } from "../machine/machine_upgrade.ts";
+import { TalosUpgradeStatus } from "../talos/talos_upgrade_status.ts";
+import type { Cluster } from "./cluster.ts";
+
+/** In the words of `ctl cluster upgrade`. */
+export interface UpgradeWish {
+  readonly talos?: string;
+  readonly kubernetes?: string;
+  readonly abort?: boolean;
+  readonly retry?: boolean;
+  readonly rebootAnyway?: boolean;
+}
+
+/** Spec and annotations that a cluster has with a wish. */
+export function withUpgradeWish(
+  { metadata, spec }: Resource<typeof Cluster>,
+  view: LiveView,
+  wish: UpgradeWish,
+  now: Date,
+) {
+  const choose = (word: string | undefined, last: string | undefined, present: string): string =>
+    wish.abort ? last || present : word?.trim().replace(/^v/i, "") ?? present;
+  const talosVersion = choose(
+    wish.talos,
+    view(TalosUpgradeStatus).get(metadata.id)?.spec.lastUpgradeVersion,
+    spec.talosVersion,
+  );
+  const kubernetesVersion = choose(
+    wish.kubernetes,
+    view(KubernetesUpgradeStatus).get(metadata.id)?.spec.lastUpgradeVersion,
+    spec.kubernetesVersion,
+  );
+  if (
+    wish.abort && talosVersion === spec.talosVersion &&
+    kubernetesVersion === spec.kubernetesVersion
+  ) {
+    throw new CodedError(
+      "failedPrecondition",
+      `Cannot abort: cluster "${metadata.id}" is on its way to no other version; ` +
+        "name one with --talos or --kubernetes, or undo the change of its extensions or kernel arguments",
+    );
+  }
+  const annotations = { ...metadata.annotations };
+  if (wish.retry) annotations[ANNOTATION_UPGRADE_ATTEMPT] = now.toISOString();
+  if (annotations[ANNOTATION_REBOOT_ANYWAY] !== "always") {
+    if (talosVersion !== spec.talosVersion) delete annotations[ANNOTATION_REBOOT_ANYWAY];
+    if (wish.rebootAnyway) annotations[ANNOTATION_REBOOT_ANYWAY] = talosVersion;
+  }
+  return { spec: { ...spec, talosVersion, kubernetesVersion }, annotations };
+}
+
+/** What the pre-checks of Kubernetes count for: after a new Talos they are made again. */
+export function weightOfPreChecks(
+  { metadata: { id }, spec }: Resource<typeof Cluster>,
+  view: LiveView,
+  { kubernetesVersion, talosVersion }: ClusterSpec,
+): "none" | "advice" | "binding" {
+  const known = [
+    spec.kubernetesVersion,
+    view(KubernetesUpgradeStatus).get(id)?.spec.lastUpgradeVersion,
+  ];
+  if (known.includes(kubernetesVersion) || view(MachineUpgrade).size === 0) return "none";
+  return talosVersion === view(TalosUpgradeStatus).get(id)?.spec.lastUpgradeVersion
+    ? "binding"
+    : "advice";
+}
