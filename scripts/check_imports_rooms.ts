@@ -83,12 +83,13 @@ const ROOMS: Readonly<Record<string, Floors>> = {
   "cli/": [[LOOSE], ["ctl/", "soul/", "config/"], ["soulctl/"], ["lab/", "keeper/"], [
     "program.ts",
   ]],
+  "server/view/": [["outlet.ts", "sight.ts"], ["fleet/", "preview/"], [LOOSE]],
   "server/": [
     ["config/"],
     ["compression/", "seed/", "ui/"],
     ["join/"],
     ["mirror/", "providers/", "api/"],
-    ["proxy/", "support/", "history/"],
+    ["proxy/", "view/", "support/", "history/"],
     ["management/"],
     ["start/"],
     ["serve.ts"],

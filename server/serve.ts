@@ -44,6 +44,8 @@ export interface Server extends Pick<ApiPort, "url" | "caPem"> {
   readonly state: StateCore;
   /** The one-time link that makes the first Admin of a server with accounts. */
   readonly adminLink: Secret | undefined;
+  /** Leaves the state as it is written from now on, for a program that stages one. */
+  stopControllers(): Promise<void>;
   /** Rejects when a part fails that the server cannot go on without. */
   readonly failed: Promise<never>;
   /** Stops within a few seconds: calls that run are finished, nothing acknowledged is lost. */
@@ -145,6 +147,7 @@ async function startParts(
     adminLink,
     provisionPort,
     state,
+    stopControllers: runtime.stop,
   };
 }
 

@@ -16,6 +16,8 @@ const SERVICES: Readonly<Record<string, Readonly<Record<string, Need>> | Need>> 
   "cosi.resource.State": "None",
   "batuta.KubernetesTokenService": "None",
   "batuta.TrialService": "None",
+  "batuta.view.v1.ViewService": "None",
+  "batuta.view.v1.PreviewService": "None",
   "auth.AuthService": {
     RegisterPublicKey: "nothing",
     AwaitPublicKeyConfirmation: "nothing",

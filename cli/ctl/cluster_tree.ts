@@ -26,7 +26,7 @@ import {
 } from "../../resources/labels.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
-import type { Explanation } from "./explanation.ts";
+import type { Explanation } from "../../resources/explain/explanation.ts";
 import { compareNames, oneLine, wordsOf } from "../../base/words.ts";
 
 type Member = Resource<typeof ClusterMachineStatus>;

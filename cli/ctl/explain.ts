@@ -3,7 +3,8 @@
 import { type ConnectOptions, withState } from "./connect.ts";
 import { resolveType } from "./type_names.ts";
 import { explain } from "./explain_reasons.ts";
-import { renderExplanation } from "./explanation.ts";
+import { renderExplanation } from "../../resources/explain/explanation.ts";
+import { renderNextSteps } from "../../resources/explain/next_step.ts";
 import { writeOutput } from "../output_write.ts";
 import { resolveIds } from "./machine_name.ts";
 
@@ -19,6 +20,7 @@ export async function runExplain(word: string, name: string, parsed: object): Pr
     const { type, namespace } = await resolveType(state, word);
     const kind = { namespace: options.namespace ?? namespace, type };
     const [id = name] = await resolveIds(state, kind, [name]);
-    writeOutput(renderExplanation(await explain(state, { ...kind, id }, Date.now())));
+    const explanation = await explain(state, { ...kind, id }, Date.now());
+    writeOutput(renderExplanation(explanation) + renderNextSteps(explanation));
   });
 }

@@ -15,7 +15,7 @@ import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { explain, type ExplainedState } from "./explain_reasons.ts";
-import { renderExplanation } from "./explanation.ts";
+import { renderExplanation } from "../../resources/explain/explanation.ts";
 
 const NOW_MS = 1_000_000_000;
 

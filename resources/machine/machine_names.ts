@@ -24,17 +24,21 @@ export function namesOfMachine({ network, managementAddress }: MachineStatusSpec
     .map(plainName).filter((name) => name !== "");
 }
 
+/** Its addresses that others may reach, each with the length of its prefix. */
+export function usableAddresses({ network, managementAddress }: MachineStatusSpec): string[][] {
+  return (network?.addresses ?? []).map((prefix) => prefix.split("/"))
+    .filter(([address = ""]) =>
+      address !== managementAddress && !/^(?:127\.|169\.254\.|fe80:|::1$)/.test(address)
+    );
+}
+
 /**
  * The address by which its neighbours know it. A machine also lists those of its loopback, its pods
  * and its tunnel; the one in the network of a default gateway is preferred.
  */
-export function findMainAddress(
-  { network, managementAddress }: MachineStatusSpec,
-): string | undefined {
-  const usable = (network?.addresses ?? []).map((prefix) => prefix.split("/"))
-    .filter(([address = ""]) =>
-      address !== managementAddress && !/^(?:127\.|169\.254\.|fe80:|::1$)/.test(address)
-    );
+export function findMainAddress(spec: MachineStatusSpec): string | undefined {
+  const { network } = spec;
+  const usable = usableAddresses(spec);
   const routed = usable.find(([address = "", length = ""]) => {
     const [family, most] = isIP(address) === 4 ? ["ipv4", 32] as const : ["ipv6", 128] as const;
     if (isIP(address) === 0 || !/^\d+$/.test(length) || Number(length) > most) return false;

@@ -26,6 +26,7 @@ import {
 } from "../../access/rights/principal.ts";
 import { ResourceRights } from "../../access/rights/resource_rights.ts";
 import type { SessionSite } from "../../access/sign_in/sessions.ts";
+import type { Share } from "../../access/rights/share.ts";
 import {
   claimOfCall,
   claimOfRequest,
@@ -243,6 +244,37 @@ export class Gate {
       this.#rights.shareOf(this.#state, current, { verb: "list", target });
     this.#endOnChange(caller, (current) => shareOf(current)?.basis);
     return shareOf(this.#current(this.principalOf(caller)))?.has;
+  }
+
+  /**
+   * What an admitted caller reads of a kind at this moment. For those who look around in its name:
+   * nothing is refused, recorded or asked again.
+   */
+  sightOf(caller: Caller, target: Kind): Pick<Share, "has" | "mayName"> | "all" | "nothing" {
+    try {
+      if (this.mode !== "accounts") {
+        this.allow(caller, "list", target);
+        return "all";
+      }
+      this.#checkAvailable("list", target);
+      const current = this.#current(this.principalOf(caller));
+      return this.#rights.shareOf(this.#state, current, { verb: "list", target }) ?? "all";
+    } catch (error) {
+      if (codeOf(error) !== "permissionDenied") throw error;
+      return "nothing";
+    }
+  }
+
+  /** The caller for one part of an admitted stream: its checks end that part alone, and end with it. */
+  branch(caller: Caller, part: Pick<CallContext, "ended" | "fail">): Caller {
+    const { path, metadata, remoteAddress, remotePort } = caller;
+    const branch = { path, metadata, remoteAddress, remotePort };
+    if (this.mode !== "accounts") return branch;
+    const principal = { ...this.principalOf(caller) };
+    this.#principals.set(branch, principal);
+    this.#callers.set(principal, branch);
+    this.#streams.add(principal, part);
+    return branch;
   }
 
   /** Ends the stream of a caller when any of its roles changes, up or down. */

@@ -4,13 +4,14 @@
 
 import { create } from "@bufbuild/protobuf";
 import { CodedError } from "../../base/errors.ts";
-import { parseMachineId } from "../../base/ids.ts";
+import { type MachineId, parseMachineId } from "../../base/ids.ts";
 import { refOf } from "../../cosi/resource.ts";
 import type { LogLine } from "../../link/line_feeds.ts";
 import { redactLogLine } from "../../link/log_secrets.ts";
 import type { MachineStore } from "../../link/machine_store.ts";
 import { DataSchema } from "../../proto/gen/talos/common_pb.ts";
 import { Machine } from "../../resources/machine/machine.ts";
+import type { Caller } from "../../rpc/grpc/caller.ts";
 import type { Gate } from "./gate.ts";
 import type { ManagementHandlers } from "./management.ts";
 
@@ -30,15 +31,7 @@ export function logHandlers(
   return {
     machineLogs: async function* ({ machineId, follow, tailLines }, call) {
       const { signal } = call;
-      const machine = parseMachineId(machineId);
-      if (machine === undefined) {
-        throw new CodedError(
-          "invalidArgument",
-          `Cannot read logs: machine_id must be a UUID: current value is "${machineId}"`,
-        );
-      }
-      // A log is for those who may see its machine.
-      gate.allow(call, "get", refOf(Machine, machine));
+      const machine = allowLog(gate, call, machineId);
       // Clients leave the field at zero for everything.
       const tail = tailLines === 0 ? -1 : tailLines;
       for await (const line of store.readLog(machine, { tailLines: tail, follow, signal })) {
@@ -47,6 +40,19 @@ export function logHandlers(
       }
     },
   };
+}
+
+/** The machine whose log a caller asks for, if it may see that machine. */
+export function allowLog(gate: Pick<Gate, "allow">, caller: Caller, machineId: string): MachineId {
+  const machine = parseMachineId(machineId);
+  if (machine === undefined) {
+    throw new CodedError(
+      "invalidArgument",
+      `Cannot read logs: machine_id must be a UUID: current value is "${machineId}"`,
+    );
+  }
+  gate.allow(caller, "get", refOf(Machine, machine));
+  return machine;
 }
 
 /** Adds when the line came: the clock of a machine may be wrong. Other lines are left as they are. */

@@ -44,7 +44,7 @@ export function startControllers(
   { state, backend }: WatchedState,
   { tunnel, talos, mirror, logs, sessions }: MachineChannel,
   kubernetes: KubernetesAccess,
-): Pick<Runtime, "isIdle"> {
+): Pick<Runtime, "isIdle" | "stop"> {
   const { config, log, telemetry, decompressor, cleanup, registry, fail } = context;
   const clock = systemClock;
   const balancers = createBalancers({ net: tunnel.net, clock, log, check: kubernetes.check });

@@ -10,6 +10,7 @@ import type { AuditLog } from "../../access/audit/log.ts";
 import { systemClock } from "../../base/clock.ts";
 import { codeOf } from "../../base/errors.ts";
 import type { Runtime } from "../../cosi/engine/runtime.ts";
+import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
 import { createStateService } from "../../cosi/remote/service.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { listResources } from "../../cosi/typed.ts";
@@ -29,7 +30,7 @@ import { createHttpRoutes } from "../api/http.ts";
 import { logHandlers } from "../api/machine_logs.ts";
 import { createManagementServices, schematicHandlers } from "../api/management.ts";
 import { createRemovals } from "../api/removals.ts";
-import { connectImageFactory } from "../api/schematics.ts";
+import { connectImageFactory, type ImageFactory } from "../api/schematics.ts";
 import { createTrialService } from "../api/trial.ts";
 import { createYamlSpecOf } from "../api/yaml.ts";
 import { createJoinPort } from "../join/join.ts";
@@ -54,6 +55,7 @@ import { admissionMetrics } from "./metrics.ts";
 import { openTalosAccess } from "./talos_access.ts";
 import { type SignInApis, startSignIn } from "./sign_in.ts";
 import { uiRoutes } from "./ui.ts";
+import { viewServices } from "./view.ts";
 import { startWorkloadProxy } from "./workload_proxy.ts";
 
 /** Opens the provision port and returns its number. */
@@ -116,7 +118,7 @@ export async function serveApi(
   context: Context,
   apiPort: ApiPort,
   state: StateCore,
-  { logs, tunnel, sessions }: MachineChannel,
+  { logs, tunnel, sessions, talos: machines }: MachineChannel,
   planes: KubernetesAccess,
   runtime: Pick<Runtime, "isIdle">,
   audit: AuditLog | undefined,
@@ -126,15 +128,8 @@ export async function serveApi(
   const checks = { gate, types: CATALOGUE, state, decompressor };
   const decompress = readable(decompressor.decompress);
   const { policy, history } = startHistory(context, { ...checks, logs, decompress });
-  const declared = new Set(CATALOGUE.map(({ type }) => type));
   const factory = connectImageFactory({ baseUrl: config.factoryUrls.base });
-  const fresh = withFreshStatuses(policy, { isIdle: () => runtime.isIdle, clock: systemClock });
-  const service = createStateService(state, {
-    policy: withExtensionLists(fresh, { ...context, state, factory, clock: systemClock }),
-    yamlSpecOf: createYamlSpecOf(CATALOGUE, decompress),
-    isDeclared: (type) => declared.has(type),
-    removalOf: createRemovals(state),
-  });
+  const { service, ...reading } = serveState(context, state, { policy, factory, runtime });
   for (const reason of describeExposure(config, CATALOGUE)) log.warn("api is public", { reason });
   const talos = openTalosAccess(context, apiPort, state, tunnel.net);
   const signIn = startSignIn(context, apiPort, state);
@@ -146,6 +141,7 @@ export async function serveApi(
       history,
       ...signIn.services,
       kubernetes.service,
+      ...viewServices(context, { ...checks, ...reading, logs, talos: machines }),
       createTrialService({ ...checks, clock: systemClock }),
       ...createManagementServices({
         ...accountHandlers({
@@ -181,6 +177,27 @@ export async function serveApi(
     },
   });
   return signIn;
+}
+
+/** The state service, and by what others read as it does. */
+function serveState(
+  context: Context,
+  state: StateCore,
+  parts: { policy: AccessPolicy; factory: ImageFactory; runtime: Pick<Runtime, "isIdle"> },
+) {
+  const { factory, runtime } = parts;
+  const clock = systemClock;
+  const declared = new Set(CATALOGUE.map(({ type }) => type));
+  const fresh = withFreshStatuses(parts.policy, { isIdle: () => runtime.isIdle, clock });
+  const policy = withExtensionLists(fresh, { ...context, state, factory, clock });
+  const yamlSpecOf = createYamlSpecOf(CATALOGUE, readable(context.decompressor.decompress));
+  const service = createStateService(state, {
+    policy,
+    yamlSpecOf,
+    isDeclared: (type) => declared.has(type),
+    removalOf: createRemovals(state),
+  });
+  return { service, policy, yamlSpecOf };
 }
 
 /** What cannot be read shows as empty: a reader of other resources must not fail for one. */

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Follows the rows of the machines that a caller sees. @module */
+
+import { inSlices, longLoops } from "../../../cosi/state/slices.ts";
+import { type FleetQuery, MachineState } from "../../../proto/gen/batuta/view_pb.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import type { Gate } from "../../api/gate.ts";
+import { type Feed, type Outlet, Pacer } from "../outlet.ts";
+import { encodeBatch } from "./batch.ts";
+import type { Row } from "./row.ts";
+import type { Fleet } from "./table.ts";
+
+const BATCH_ROWS = 500;
+const ORDER = [
+  MachineState.NEEDS_YOU,
+  MachineState.OFFLINE,
+  MachineState.CHANGING,
+  MachineState.RUNNING,
+  MachineState.FREE,
+];
+
+/** Checks a query. */
+export function fleetFeed(
+  gate: Gate,
+  fleet: Fleet,
+  { onlyNeedsYou }: FleetQuery,
+  outlet: Outlet,
+): Feed {
+  gate.allow(outlet.caller, "watch", MachineStatus);
+  const isVisible = gate.filterOf(outlet.caller, MachineStatus);
+  const isWanted = ({ state, metadata }: Row): boolean =>
+    (!onlyNeedsYou || state === MachineState.NEEDS_YOU) && isVisible?.(metadata) !== false;
+  // Who sees a part must not learn the IDs of the rest by their removal.
+  const shown = isVisible !== undefined || onlyNeedsYou ? new Set<string>() : undefined;
+  return async () => {
+    const pacer = new Pacer();
+    const changed = new Set<string>();
+    using lease = fleet({ changed, wake: pacer.wake });
+    let isFirst = true;
+    await pacer.run(outlet, async () => {
+      const table = await lease.refresh();
+      const ids = [...isFirst ? table.keys() : changed];
+      isFirst = false;
+      changed.clear();
+      const byState: Row[][] = ORDER.map(() => []);
+      const removed = await inSlices(ids, (id) => {
+        const row = table.get(id);
+        if (row === undefined || !isWanted(row)) return shown?.delete(id) ?? true;
+        shown?.add(id);
+        byState[ORDER.indexOf(row.state)]?.push(row);
+        return false;
+      });
+      const rows = byState.flat();
+      while (rows.length > 0 || removed.length > 0) {
+        await longLoops.pause();
+        await outlet.send(encodeBatch(rows.splice(0, BATCH_ROWS), removed.splice(0, BATCH_ROWS)));
+      }
+    });
+  };
+}

@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** One machine as the map and the table show it. @module */
+
+import { fromBinary } from "@bufbuild/protobuf";
+import { Buffer } from "node:buffer";
+import { oneLine } from "../../../base/words.ts";
+import {
+  type Metadata,
+  refOf,
+  type Resource,
+  type ResourceType,
+  type SpecOf,
+  writtenMs,
+} from "../../../cosi/resource.ts";
+import { ProtoReader } from "../../../cosi/state/proto_bytes.ts";
+import { listResources, type StateView } from "../../../cosi/typed.ts";
+import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import {
+  ANNOTATION_MACHINE_LOCKED,
+  LABEL_AVAILABLE,
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
+import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
+import { findMainAddress, usableAddresses } from "../../../resources/machine/machine_names.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import { TalosSystemInformation } from "../../../resources/mirror/system_information.ts";
+import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
+import { type Standing, standingOf } from "./standing.ts";
+
+/** A row; it says nothing that a reader of the machine's cluster could not get. */
+export interface Row extends Standing {
+  /** Of the MachineStatus: ID and labels, and who sees the row. */
+  readonly metadata: Metadata;
+  readonly name: string;
+  readonly cluster: string;
+  readonly set: string;
+  readonly flags: number;
+  readonly talos: string;
+  readonly addresses: string;
+  readonly serial: string;
+}
+
+/** What rows are made of. */
+export const ROW_SOURCES: readonly ResourceType[] = [
+  MachineStatus,
+  Machine,
+  ClusterMachineStatus,
+  MachineSetNode,
+  MachineUpgrade,
+  ControllerWait,
+  JoinRefusal,
+  TalosSystemInformation,
+];
+
+/** The types that stand for a machine itself. */
+export const MACHINE_TYPES: ReadonlySet<string> = new Set([
+  Link.type,
+  Machine.type,
+  MachineStatus.type,
+]);
+
+const MAX_REASON = 400;
+
+/** Reads some fields of a type: to decode the hardware of 10,000 machines takes seconds. */
+function partOf<T extends ResourceType>(type: T, ...names: (keyof SpecOf<T> & string)[]) {
+  const numbers = new Set(names.map((name) => type.schema.field[name]?.number));
+  return (state: StateView, id: string): Resource<T> | undefined => {
+    const raw = state.peek(refOf(type, id));
+    if (raw === undefined) return undefined;
+    const { metadata, protoSpec } = raw;
+    const reader = new ProtoReader(protoSpec, 0, protoSpec.length);
+    const parts: Uint8Array[] = [];
+    for (let start = 0; start < protoSpec.length; start = reader.at) {
+      const tag = reader.tag();
+      reader.skip(tag);
+      if (numbers.has(tag >>> 3)) parts.push(protoSpec.subarray(start, reader.at));
+    }
+    return { metadata, spec: fromBinary<T["schema"]>(type.schema, Buffer.concat(parts)) };
+  };
+}
+
+const readStatus = partOf(
+  MachineStatus,
+  "talosVersion",
+  "network",
+  "lastError",
+  "managementAddress",
+  "connected",
+  "maintenance",
+  "cluster",
+  "powerState",
+);
+const readMember = partOf(
+  ClusterMachineStatus,
+  "ready",
+  "stage",
+  "configUpToDate",
+  "lastConfigError",
+);
+const readUpgrade = partOf(MachineUpgrade, "standing", "status", "obstacle", "error");
+const readFirmware = partOf(TalosSystemInformation, "serialNumber");
+
+/** The machine that a resource of {@linkcode ROW_SOURCES} may be about. */
+export function machineOf({ type, id, labels }: Metadata): string {
+  if (type === ControllerWait.type) return labels[LABEL_ITEM_ID] ?? "";
+  return type === TalosSystemInformation.type ? id.slice(0, id.indexOf("/")) : id;
+}
+
+/** The row of a machine at this moment. */
+export function findRow(state: StateView, id: string, nowMs: number): Row | undefined {
+  const status = readStatus(state, id);
+  if (status === undefined) return undefined;
+  const { metadata, spec } = status;
+  // A machine that moves has resources of two clusters for a while, whose readers may differ.
+  const here = <R extends { readonly metadata: Metadata }>(part: R | undefined): R | undefined =>
+    (part?.metadata.labels[LABEL_CLUSTER] ?? spec.cluster) === spec.cluster ? part : undefined;
+  const node = state.peek(refOf(MachineSetNode, id));
+  const member = here(readMember(state, id));
+  const waits = listResources(state, ControllerWait, { [LABEL_ITEM_ID]: id }).map(({ spec }) =>
+    spec
+  )
+    .filter(({ state: how, itemType }) =>
+      how !== "declined" && (MACHINE_TYPES.has(itemType) ||
+        itemType === MachineSetNode.type && (spec.cluster === "" || here(node)) ||
+        itemType === ClusterMachine.type && here(state.peek(refOf(ClusterMachine, id))))
+    );
+  const { state: condition, stage, reason, sinceMs, untilMs = Infinity } = standingOf({
+    status,
+    member,
+    upgrade: member && here(readUpgrade(state, id)),
+    waits,
+    isWanted: node !== undefined,
+    isRefused: state.peek(refOf(JoinRefusal, id)) !== undefined,
+    linkMs: writtenMs((state.peek(refOf(Machine, id)) ?? status).metadata),
+    nowMs,
+  });
+  const name = spec.network?.hostname ?? "";
+  const isLocked = here(node)?.metadata.annotations[ANNOTATION_MACHINE_LOCKED] !== undefined;
+  return {
+    state: condition,
+    stage,
+    sinceMs,
+    untilMs,
+    reason: reason && generalReason(reason, id, name),
+    metadata,
+    name,
+    cluster: spec.cluster,
+    set: metadata.labels[LABEL_MACHINE_SET] ?? "",
+    flags: (spec.connected ? MachineFlag.CONNECTED : 0) |
+      (LABEL_CONTROL_PLANE_ROLE in metadata.labels ? MachineFlag.CONTROL_PLANE : 0) |
+      (isLocked ? MachineFlag.LOCKED : 0) | (spec.maintenance ? MachineFlag.MAINTENANCE : 0) |
+      (member?.spec.ready ? MachineFlag.READY : 0) |
+      (LABEL_AVAILABLE in metadata.labels && node === undefined ? MachineFlag.AVAILABLE : 0),
+    talos: spec.talosVersion.replace(/^v/, ""),
+    addresses: addressesOf(spec),
+    serial: readFirmware(state, `${id}/systeminformation`)?.spec.serialNumber ?? "",
+  };
+}
+
+function addressesOf(spec: SpecOf<typeof MachineStatus>): string {
+  const usable = usableAddresses(spec).map(([address]) => address);
+  return (usable.length < 2 ? usable : [...new Set([findMainAddress(spec), ...usable])]).join(" ");
+}
+
+/** A reason without what tells one machine from the next, so that equal ones can be counted. */
+export function generalReason(reason: string, id: string, name: string): string {
+  // A host may be called "etcd" or "worker": such a name is taken for one only in quotes.
+  const isOwn = (word: string): boolean => word === id || word === name && /[\d-]/.test(name);
+  const text = oneLine(reason.slice(0, 4 * MAX_REASON))
+    .replace(/\[[\da-f]*:[\da-f:]+\](?::\d+)?|\b\d{1,3}(?:\.\d{1,3}){3}:\d+/g, "<address>")
+    .replace(/[\w-]+/g, (word) => isOwn(word) ? "<machine>" : word)
+    .replaceAll(`"${name || id}"`, '"<machine>"');
+  return text.length > MAX_REASON ? `${text.slice(0, MAX_REASON).toWellFormed()}…` : text;
+}

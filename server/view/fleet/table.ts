@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The rows of all machines: made once for all tabs, and only while one of them looks. @module */
+
+import type { Clock } from "../../../base/clock.ts";
+import type { StateCore } from "../../../cosi/state/core.ts";
+import { sameRecord } from "../../../cosi/state/same_record.ts";
+import { longLoops } from "../../../cosi/state/slices.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { listen } from "../outlet.ts";
+import { findRow, machineOf, type Row, ROW_SOURCES } from "./row.ts";
+
+/** Who uses the table. */
+export interface Viewer {
+  /** Gets the IDs of rows that have changed or gone. */
+  readonly changed?: Set<string>;
+  /** Is told that a refresh may find something. */
+  readonly wake?: () => void;
+}
+
+/** The use of the table by one viewer. */
+export interface Lease extends Disposable {
+  /** Brings the rows up to date. */
+  refresh(): Promise<ReadonlyMap<string, Row>>;
+}
+
+/** Lends the table. */
+export type Fleet = (viewer: Viewer) => Lease;
+
+interface FleetOptions {
+  readonly state: StateCore;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+}
+
+/** The table outlives a reload of the page, and the pause between two keys of a search. */
+const LINGER_MS = 30_000;
+
+/** Makes the table for its first viewer, and drops it after the last. */
+export function shareFleet(options: FleetOptions): Fleet {
+  let shared: Table | undefined;
+  let idle = new AbortController();
+  options.signal.addEventListener("abort", () => {
+    idle.abort();
+    shared?.close();
+  });
+  const dropLater = async (): Promise<void> => {
+    const { signal } = idle = new AbortController();
+    if (!options.signal.aborted) await options.clock.sleep(LINGER_MS, signal);
+    if (signal.aborted) return;
+    shared?.close();
+    shared = undefined;
+  };
+  return (viewer) => {
+    idle.abort();
+    const table = shared ??= new Table(options);
+    table.viewers.add(viewer);
+    return {
+      refresh: () => table.refresh(),
+      [Symbol.dispose]() {
+        table.viewers.delete(viewer);
+        if (table.viewers.size === 0) void dropLater();
+      },
+    };
+  };
+}
+
+class Table {
+  readonly viewers = new Set<Viewer>();
+  readonly #options: FleetOptions;
+  readonly #rows = new Map<string, Row>();
+  readonly #stop = new AbortController();
+  #stale = new Set<string>();
+  #work: Promise<unknown>;
+  #alarm: { readonly atMs: number; readonly stop: AbortController } | undefined;
+
+  constructor(options: FleetOptions) {
+    this.#options = options;
+    this.#work = Promise.all(ROW_SOURCES.map((type) => this.#watch(type)));
+    this.#touchAll();
+  }
+
+  async #watch(type: (typeof ROW_SOURCES)[number]): Promise<void> {
+    const watcher = await this.#options.state.openKindWatch(type, { signal: this.#stop.signal });
+    listen(watcher, ({ resource: { metadata } }) => {
+      const id = machineOf(metadata);
+      if (type === MachineStatus || this.#rows.has(id)) this.#touch(id);
+    });
+  }
+
+  close(): void {
+    this.#stop.abort();
+    this.#alarm?.stop.abort();
+  }
+
+  async refresh(): Promise<ReadonlyMap<string, Row>> {
+    await (this.#work = this.#work.then(() => this.#renew()));
+    return this.#rows;
+  }
+
+  #touchAll(): void {
+    for (const { metadata } of this.#options.state.snapshot(MachineStatus)) {
+      this.#touch(metadata.id);
+    }
+  }
+
+  #touch(id: string): void {
+    if (this.#stale.size === 0) { for (const { wake } of this.viewers) wake?.(); }
+    this.#stale.add(id);
+  }
+
+  async #renew(): Promise<void> {
+    const { state, clock } = this.#options;
+    const stale = this.#stale;
+    this.#stale = new Set();
+    for (const id of stale) {
+      const pause = longLoops.pause();
+      if (pause !== undefined) await pause;
+      const before = this.#rows.get(id);
+      const row = findRow(state, id, clock.nowMs());
+      if (row === undefined) this.#rows.delete(id);
+      else {this.#rows.set(
+          id,
+          before?.state === row.state ? { ...row, sinceMs: before.sinceMs } : row,
+        );}
+      this.#lookAgainAt(row?.untilMs);
+      if (looksSame(before, row)) continue;
+      for (const { changed } of this.viewers) changed?.add(id);
+    }
+  }
+
+  #lookAgainAt(atMs = Infinity): void {
+    if (atMs >= (this.#alarm?.atMs ?? Infinity) || this.#stop.signal.aborted) return;
+    const { clock } = this.#options;
+    this.#alarm?.stop.abort();
+    const { stop: { signal } } = this.#alarm = { atMs, stop: new AbortController() };
+    // A second late, so that those which are due together are found in one look.
+    void clock.sleep(atMs - clock.nowMs() + 1_000, signal).then(() => {
+      if (signal.aborted) return;
+      this.#alarm = undefined;
+      const nowMs = clock.nowMs();
+      for (const [id, { untilMs = Infinity }] of this.#rows) {
+        if (untilMs <= nowMs) this.#touch(id);
+        else this.#lookAgainAt(untilMs);
+      }
+    });
+  }
+}
+
+const SHOWN = [
+  "state",
+  "stage",
+  "reason",
+  "name",
+  "cluster",
+  "flags",
+  "talos",
+  "addresses",
+  "serial",
+] as const;
+
+function looksSame(a: Row | undefined, b: Row | undefined): boolean {
+  if (a === undefined || b === undefined) return a === b;
+  return SHOWN.every((field) => a[field] === b[field]) &&
+    sameRecord(a.metadata.labels, b.metadata.labels);
+}

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Follows the kernel log of a machine. @module */
+
+import type { StateCore } from "../../cosi/state/core.ts";
+import { longLoops } from "../../cosi/state/slices.ts";
+import { redactLogLine } from "../../link/log_secrets.ts";
+import type { MachineStore } from "../../link/machine_store.ts";
+import type { LogQuery } from "../../proto/gen/batuta/view_pb.ts";
+import type { Gate } from "../api/gate.ts";
+import { allowLog, withReceived } from "../api/machine_logs.ts";
+import { knownTokens } from "../join/known_tokens.ts";
+import { type Feed, type Outlet, Pacer } from "./outlet.ts";
+
+/** Where lines come from. */
+export interface LogSource {
+  readonly gate: Gate;
+  readonly state: StateCore;
+  readonly logs: Pick<MachineStore, "readLog">;
+}
+
+const DEFAULT_TAIL = 200;
+const MAX_TAIL = 5_000;
+const BATCH_LINES = 200;
+
+/** Checks a query. What a slow browser has not read stays in the store. */
+export function logFeed({ gate, state, logs }: LogSource, query: LogQuery, outlet: Outlet): Feed {
+  const { caller, signal, send } = outlet;
+  const machine = allowLog(gate, caller, query.machine);
+  const tailLines = Math.min(query.tail || DEFAULT_TAIL, MAX_TAIL);
+  const pacer = new Pacer();
+  const lines: string[] = [];
+  const caughtUp = Promise.withResolvers<void>();
+  let sending = Promise.resolve();
+  const flush = (): Promise<void> =>
+    sending = sending.then(async () => {
+      if (lines.length > 0) await send({ case: "lines", value: { lines: lines.splice(0) } });
+    });
+  const read = async (): Promise<void> => {
+    // A log that is followed does not say where its past ends.
+    let past = 0;
+    for await (const _ of logs.readLog(machine, { tailLines, follow: false, signal })) past++;
+    if (past === 0) caughtUp.resolve();
+    for await (const line of logs.readLog(machine, { tailLines, follow: true, signal })) {
+      lines.push(redactLogLine(withReceived(line), knownTokens(state, machine)));
+      if (--past === 0) caughtUp.resolve();
+      pacer.wake();
+      await (lines.length < BATCH_LINES ? longLoops.pause() : flush());
+    }
+    caughtUp.resolve();
+  };
+  return async () => {
+    await Promise.all([read(), caughtUp.promise.then(() => pacer.run(outlet, flush))]);
+  };
+}

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Where one subscription sends, and the loop that all of them share.
+ *
+ * Nothing is queued: a change only wakes the loop, which sends what is there once the browser has
+ * taken what came before.
+ *
+ * @module
+ */
+
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import type { Clock } from "../../base/clock.ts";
+import type { StateEvent } from "../../cosi/state/state.ts";
+import type { Watcher } from "../../cosi/state/watcher.ts";
+import type { UpdateSchema } from "../../proto/gen/batuta/view_pb.ts";
+import type { Caller } from "../../rpc/grpc/caller.ts";
+
+/** What an update says. */
+export type Content = NonNullable<MessageInitShape<typeof UpdateSchema>["content"]>;
+
+/** One subscription's part of a session. */
+export interface Outlet {
+  /** What the gate lets it do is asked again while the subscription lasts. */
+  readonly caller: Caller;
+  readonly signal: AbortSignal;
+  readonly clock: Clock;
+  /** Waits for room first; throws once the subscription is over. Bytes are an encoded Update. */
+  send(content: Content | Uint8Array): Promise<void>;
+}
+
+/** Runs a subscription that has passed its checks, until its signal aborts. */
+export type Feed = () => Promise<void>;
+
+const PACE_MS = 250;
+
+/** Repeats a pass after changes, at most four times a second. */
+export class Pacer {
+  #woken = Promise.withResolvers<void>();
+
+  /** Asks for another pass. */
+  readonly wake = (): void => this.#woken.resolve();
+
+  /** A costly pass returns for how many ms to rest. */
+  async run({ signal, clock, send }: Outlet, pass: () => Promise<number | void>): Promise<void> {
+    signal.addEventListener("abort", this.wake, { once: true });
+    for (let isFirst = true; !signal.aborted; isFirst = false) {
+      this.#woken = Promise.withResolvers();
+      const restMs = await pass() ?? 0;
+      if (isFirst) await send({ case: "synced", value: true });
+      await clock.sleep(Math.max(PACE_MS, restMs), signal);
+      await this.#woken.promise;
+    }
+  }
+}
+
+/** Takes the events of a watch as they come, so that it is never behind. */
+export function listen(watcher: Watcher, hear: (event: StateEvent) => void): void {
+  watcher.onReady = () => {
+    for (let events = watcher.take(); events; events = watcher.take()) events.forEach(hear);
+  };
+  watcher.onReady();
+}

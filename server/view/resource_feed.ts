@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Follows resources of one kind, by the policy of the state service. @module */
+
+import { codeOf } from "../../base/errors.ts";
+import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import { parseSelector } from "../../cosi/state/label_selector.ts";
+import { RawResource } from "../../cosi/state/raw_resource.ts";
+import { inSlices, longLoops } from "../../cosi/state/slices.ts";
+import { draftOf } from "../../cosi/typed.ts";
+import type { ResourceQuery } from "../../proto/gen/batuta/view_pb.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { TalosExtensions } from "../../resources/media/talos_extensions.ts";
+import type { Decompressor } from "../compression/dictionary.ts";
+import { type Feed, listen, type Outlet, Pacer } from "./outlet.ts";
+import { readRef } from "./sight.ts";
+
+/** Where resources come from. */
+export interface ResourceSource {
+  readonly state: StateCore;
+  readonly policy: AccessPolicy;
+  readonly yamlSpecOf: (resource: RawResource) => string | undefined;
+  readonly decompressor: Decompressor;
+}
+
+const MAX_RESOURCES = 10_000;
+const BATCH_BYTES = 64 << 10;
+
+/** Checks a query. */
+export function resourceFeed(source: ResourceSource, query: ResourceQuery, outlet: Outlet): Feed {
+  const { policy } = source;
+  const { caller, signal } = outlet;
+  const ref = readRef(query);
+  const target = { ...ref, id: ref.id || undefined };
+  const selection = query.labels.trim() === ""
+    ? {}
+    : { labelQueries: [parseSelector(query.labels)] };
+  const limit = Math.min(query.limit || MAX_RESOURCES, MAX_RESOURCES);
+  policy.check("watch", target, caller);
+  const isVisible = policy.filterOf?.(target, caller);
+  const state = policy.computed?.(target, caller) ?? source.state;
+  return async () => {
+    const pacer = new Pacer();
+    // A list of extensions is fetched for who names it. Statuses need no wait: their changes follow.
+    if (ref.type === TalosExtensions.type) await policy.settle?.(ref.type, target.id);
+    listen(
+      ref.id === ""
+        ? await state.openKindWatch(ref, { ...selection, signal })
+        : state.openWatch(ref, { signal }),
+      pacer.wake,
+    );
+    if (isVisible !== undefined) {
+      // What is a machine's comes into sight and goes out of it with no change of its own.
+      listen(
+        await state.openKindWatch(ClusterMachine, { signal }),
+        ({ type }) => type === "updated" || pacer.wake(),
+      );
+    }
+    const sendDifference = createSender(source, outlet);
+    await pacer.run(outlet, async () => {
+      const all = ref.id === "" ? await state.list(ref, selection) : [state.peek(ref) ?? []].flat();
+      const visible = isVisible ? await inSlices(all, ({ metadata }) => isVisible(metadata)) : all;
+      await sendDifference(visible.slice(0, limit), visible.length);
+    });
+  };
+}
+
+function createSender(
+  source: ResourceSource,
+  { send }: Outlet,
+): (present: readonly RawResource[], total: number) => Promise<void> {
+  let sent: readonly RawResource[] = [];
+  let sentTotal = 0;
+  return async (present, total) => {
+    const before = new Map(sent.map((resource) => [resource.metadata.id, resource]));
+    let resources: Uint8Array[] = [];
+    let bytes = 0;
+    for (const resource of present) {
+      const isKnown = before.get(resource.metadata.id) === resource;
+      before.delete(resource.metadata.id);
+      if (isKnown) continue;
+      if (bytes >= BATCH_BYTES) {
+        await send({ case: "resources", value: { resources, total } });
+        [resources, bytes] = [[], 0];
+      }
+      const wire = wireOf(source, resource);
+      resources.push(wire);
+      bytes += wire.length;
+      await longLoops.pause();
+    }
+    if (resources.length > 0 || before.size > 0 || total !== sentTotal) {
+      await send({ case: "resources", value: { resources, removed: [...before.keys()], total } });
+    }
+    [sent, sentTotal] = [present, total];
+  };
+}
+
+function wireOf({ yamlSpecOf, decompressor }: ResourceSource, resource: RawResource): Uint8Array {
+  const text = yamlSpecOf(resource);
+  if (text === undefined) return resource.wire;
+  return new RawResource(resource.metadata, unpacked(resource, decompressor), text).wire;
+}
+
+/** Clients compress large patches with a dictionary that no browser has. */
+function unpacked(resource: RawResource, decompressor: Decompressor): Uint8Array {
+  const { metadata, protoSpec } = resource;
+  if (metadata.type !== ConfigPatch.type) return protoSpec;
+  const { compressedData } = resource.decode(ConfigPatch.schema);
+  if (compressedData.length === 0) return protoSpec;
+  try {
+    const data = new TextDecoder().decode(decompressor.decompress(compressedData));
+    return draftOf(ConfigPatch, metadata, { spec: { data } }).protoSpec;
+  } catch (error) {
+    if (codeOf(error) === undefined) throw error;
+    return protoSpec;
+  }
+}

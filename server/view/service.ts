@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The view service: sessions of tabs, what they subscribe to, and the search. @module */
+
+import { CodedError } from "../../base/errors.ts";
+import { type SubscribeRequest, ViewService } from "../../proto/gen/batuta/view_pb.ts";
+import type { Caller } from "../../rpc/grpc/caller.ts";
+import {
+  type CallContext,
+  implementService,
+  type MessageSink,
+  rawService,
+  type Service,
+} from "../../rpc/grpc/service.ts";
+import { explanationFeed } from "./explanation_feed.ts";
+import { fleetFeed } from "./fleet/feed.ts";
+import { type Fleet, shareFleet } from "./fleet/table.ts";
+import { logFeed, type LogSource } from "./log_feed.ts";
+import type { Feed, Outlet } from "./outlet.ts";
+import { resourceFeed, type ResourceSource } from "./resource_feed.ts";
+import { search } from "./search.ts";
+import { Session, type SessionOptions } from "./session.ts";
+import { createSight } from "./sight.ts";
+
+/** Options of {@linkcode createViewService}. */
+export interface ViewOptions extends SessionOptions, ResourceSource, LogSource {}
+
+const MAX_SESSIONS = 16;
+
+/** Creates the service. */
+export function createViewService(options: ViewOptions): Service {
+  const { gate, state } = options;
+  const fleet = shareFleet(options);
+  const sessions = new Map<string, Session>();
+  const follow = async (_: Uint8Array, call: CallContext, sink: MessageSink): Promise<void> => {
+    const { identity } = gate.principalOf(call);
+    const own = sessions.values().filter((each) =>
+      gate.principalOf(each.call).identity === identity
+    );
+    if (own.toArray().length >= MAX_SESSIONS) {
+      throw new CodedError(
+        "resourceExhausted",
+        `Cannot follow: "${identity}" has ${MAX_SESSIONS} tabs open, the limit; close some`,
+      );
+    }
+    gate.endOnNewRights(call);
+    const session = new Session(options, call, sink);
+    sessions.set(session.id.toHex(), session);
+    await session.run().finally(() => sessions.delete(session.id.toHex()));
+  };
+  // Two keys of one account may have different roles.
+  const ownerOf = (caller: Caller): string => {
+    const { userId, keyId } = gate.principalOf(caller);
+    return `${userId} ${keyId}`;
+  };
+  const getSession = (id: Uint8Array, caller: Caller): Session => {
+    const session = id.length === 16 ? sessions.get(id.toHex()) : undefined;
+    if (session !== undefined && ownerOf(session.call) === ownerOf(caller)) return session;
+    throw new CodedError("notFound", "Cannot find the session: follow again");
+  };
+  const { name, methods } = implementService(ViewService, {
+    subscribe: ({ session, key, what }, call) => {
+      getSession(session, call).subscribe(key, (outlet) => feedOf(options, fleet, what, outlet));
+      return {};
+    },
+    unsubscribe: ({ session, key }, call) => {
+      getSession(session, call).unsubscribe(key);
+      return {};
+    },
+    search: (request, call) => search(state, fleet, createSight(gate, state, call), request),
+  });
+  const stream = rawService(name, { Follow: { serverSink: follow } });
+  return {
+    name,
+    methods: [...methods.filter((each) => each.name !== "Follow"), ...stream.methods],
+  };
+}
+
+function feedOf(
+  options: ViewOptions,
+  fleet: Fleet,
+  what: SubscribeRequest["what"],
+  outlet: Outlet,
+): Feed {
+  switch (what.case) {
+    case "fleet":
+      return fleetFeed(options.gate, fleet, what.value, outlet);
+    case "resources":
+      return resourceFeed(options, what.value, outlet);
+    case "explain":
+      return explanationFeed(options, what.value, outlet);
+    case "machineLog":
+      return logFeed(options, what.value, outlet);
+    default:
+      throw new CodedError(
+        "invalidArgument",
+        "Cannot subscribe: name fleet, resources, explain or machine_log",
+      );
+  }
+}

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The stream of one tab, and the subscriptions that share it. @module */
+
+import { Buffer } from "node:buffer";
+import type { Clock } from "../../base/clock.ts";
+import { CodedError } from "../../base/errors.ts";
+import type { Logger } from "../../base/log.ts";
+import { UpdateSchema } from "../../proto/gen/batuta/view_pb.ts";
+import { type CallContext, encodeMessage, type MessageSink } from "../../rpc/grpc/service.ts";
+import { statusOfErrorCode } from "../../rpc/grpc/status.ts";
+import type { Gate } from "../api/gate.ts";
+import type { Content, Feed, Outlet } from "./outlet.ts";
+
+/** What a session needs. */
+export interface SessionOptions {
+  readonly gate: Gate;
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** Aborts when the server stops. */
+  readonly signal: AbortSignal;
+}
+
+const MAX_SUBSCRIPTIONS = 64;
+/** Proxies close what is silent for a minute, and the browser wants to know that it is connected. */
+const HEARTBEAT_MS = 15_000;
+
+/** A session. */
+export class Session {
+  readonly id: Uint8Array = crypto.getRandomValues(new Uint8Array(16));
+  readonly call: CallContext;
+  readonly #options: SessionOptions;
+  readonly #sink: MessageSink;
+  readonly #subscriptions = new Map<number, AbortController>();
+  /** Those who wait for the browser to read; absent while there is room. */
+  #line: Set<() => void> | undefined;
+
+  constructor(options: SessionOptions, call: CallContext, sink: MessageSink) {
+    this.#options = options;
+    this.call = call;
+    this.#sink = sink;
+  }
+
+  /** Settles when the browser has gone or the server stops. */
+  async run(): Promise<void> {
+    const signal = AbortSignal.any([this.call.signal, this.#options.signal]);
+    this.#write(encodeMessage(UpdateSchema, { session: this.id }));
+    for (;;) {
+      await this.#options.clock.sleep(HEARTBEAT_MS, signal);
+      if (signal.aborted) break;
+      if (this.#line === undefined) this.#write(new Uint8Array());
+    }
+    for (const key of this.#subscriptions.keys()) this.unsubscribe(key);
+    if (!this.call.ended) throw new CodedError("unavailable", "Cannot go on: the server stops");
+  }
+
+  /** Starts a subscription; throws what `open` refuses it with. */
+  subscribe(key: number, open: (outlet: Outlet) => Feed): void {
+    this.unsubscribe(key);
+    if (this.#subscriptions.size >= MAX_SUBSCRIPTIONS) {
+      throw new CodedError(
+        "resourceExhausted",
+        `Cannot subscribe: the session has ${MAX_SUBSCRIPTIONS} subscriptions, the limit; end some`,
+      );
+    }
+    const { gate, clock } = this.#options;
+    const [held, running] = [new AbortController(), new AbortController()];
+    const { signal } = running;
+    held.signal.addEventListener("abort", () => running.abort());
+    const fail = (error: unknown): void => {
+      if (signal.aborted) return;
+      running.abort();
+      // It counts until the browser has been told: one that does not read cannot pile up failures.
+      this.#send(key, this.#failureOf(error), held.signal)
+        .then(() => held.signal.aborted || this.unsubscribe(key), () => {});
+    };
+    const caller = gate.branch(this.call, {
+      get ended() {
+        return signal.aborted;
+      },
+      fail,
+    });
+    this.#subscriptions.set(key, held);
+    try {
+      const feed = open({
+        caller,
+        signal,
+        clock,
+        send: (content) => this.#send(key, content, signal),
+      });
+      feed().catch(fail);
+    } catch (error) {
+      this.unsubscribe(key);
+      throw error;
+    }
+  }
+
+  /** Ends a subscription, if there is one. */
+  unsubscribe(key: number): void {
+    this.#subscriptions.get(key)?.abort();
+    this.#subscriptions.delete(key);
+  }
+
+  #failureOf(error: unknown): Content {
+    const isCoded = error instanceof CodedError;
+    if (!isCoded) this.#options.log.error("subscription failed", { error });
+    const { code, message } = isCoded
+      ? error
+      : new CodedError("internal", "Cannot go on: see the server's log");
+    return { case: "failure", value: { code: statusOfErrorCode(code), message } };
+  }
+
+  async #send(key: number, content: Content | Uint8Array, signal: AbortSignal): Promise<void> {
+    while (this.#line !== undefined && !signal.aborted) {
+      const line = this.#line;
+      const { promise, resolve } = Promise.withResolvers<void>();
+      const goOn = (): void => resolve();
+      line.add(goOn);
+      signal.addEventListener("abort", goOn);
+      await promise;
+      line.delete(goOn);
+      signal.removeEventListener("abort", goOn);
+    }
+    signal.throwIfAborted();
+    this.#write(
+      content instanceof Uint8Array
+        ? Buffer.concat([encodeMessage(UpdateSchema, { key }), content])
+        : encodeMessage(UpdateSchema, { key, content }),
+    );
+  }
+
+  #write(message: Uint8Array): void {
+    const full = this.#sink.send(message);
+    if (full === undefined) return;
+    const line = this.#line = new Set<() => void>();
+    const open = (): void => {
+      this.#line = undefined;
+      for (const goOn of line) goOn();
+    };
+    full.then(open, open);
+  }
+}

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The state as one caller sees it, for what looks at many kinds in its name. @module */
+
+import { checkNames, withNameLimits } from "../../cosi/remote/request_limits.ts";
+import type { Kind, Metadata, Ref } from "../../cosi/resource.ts";
+import type { RawResource } from "../../cosi/state/raw_resource.ts";
+import type { StateView } from "../../cosi/typed.ts";
+import { CATALOGUE } from "../../resources/catalogue.ts";
+import type { Caller } from "../../rpc/grpc/caller.ts";
+import type { Gate } from "../api/gate.ts";
+
+/** By the rights of the moment: each answer makes its own. */
+export interface Sight {
+  has(metadata: Metadata): boolean;
+  /** What a Get would come to. */
+  look(ref: Ref): RawResource | "missing" | "hidden";
+}
+
+const NAMESPACES = new Map(CATALOGUE.map(({ type, namespace }) => [type, namespace]));
+const LIMITS = withNameLimits();
+
+/** Checks a reference of a request, and fills in the namespace of its type. */
+export function readRef({ namespace, type, id }: Ref): Ref {
+  checkNames({ namespace, type, id }, LIMITS);
+  return { namespace: namespace || (NAMESPACES.get(type) ?? "default"), type, id };
+}
+
+/** Asks the gate once for each kind. */
+export function createSight(gate: Gate, state: StateView, caller: Caller): Sight {
+  const known = new Map<string, ReturnType<Gate["sightOf"]>>();
+  const shareOf = ({ namespace, type }: Kind) => {
+    const key = NAMESPACES.get(type) === namespace ? type : JSON.stringify([namespace, type]);
+    const share = known.get(key) ?? gate.sightOf(caller, { namespace, type });
+    known.set(key, share);
+    return share;
+  };
+  const has = (metadata: Metadata): boolean => {
+    const share = shareOf(metadata);
+    return share === "all" || share !== "nothing" && share.has(metadata);
+  };
+  return {
+    has,
+    look(ref) {
+      const share = shareOf(ref);
+      if (share === "nothing" || share !== "all" && !share.mayName(ref.id)) return "hidden";
+      const stored = state.peek(ref);
+      return stored === undefined ? "missing" : has(stored.metadata) ? stored : "hidden";
+    },
+  };
+}

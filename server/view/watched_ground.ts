@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What an explanation reads on the server; a change to any of it is told. @module */
+
+import type { Kind, Metadata } from "../../cosi/resource.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import { longLoops } from "../../cosi/state/slices.ts";
+import { listResources, selectionOf } from "../../cosi/typed.ts";
+import { CATALOGUE } from "../../resources/catalogue.ts";
+import type { Ground } from "../../resources/explain/walk.ts";
+import { TALOS_MIRROR_NAMESPACE } from "../../resources/namespaces.ts";
+import { Controller } from "../../resources/system/controller.ts";
+import { ControllerWait, LABEL_ITEM_ID } from "../../resources/system/controller_wait.ts";
+import { listen } from "./outlet.ts";
+import type { Sight } from "./sight.ts";
+
+/** The ground of one pass. */
+export interface WatchedGround extends Ground {
+  /** The pass has read as much as it may; it finds no more dependents. */
+  isSpent(): boolean;
+}
+
+/** About a thousand machines with all that is made of them. */
+const MAX_LOOKS = 50_000;
+
+/** Returns how to begin a pass. `wake` hears of what has an ID that the last pass asked for. */
+export function watchGround(
+  state: StateCore,
+  signal: AbortSignal,
+  wake: () => void,
+): (sight: Sight) => Promise<WatchedGround> {
+  // Only declared kinds, which are few: a query may name any number of others.
+  const unwatched = new Map<string, Kind>(CATALOGUE.map((kind) => [kind.type, kind]));
+  const ids = new Set<string>();
+  const labels = new Set([LABEL_ITEM_ID]);
+  const concerns = (metadata: Metadata): boolean =>
+    ids.has(metadata.id) ||
+    labels.values().some((label) => ids.has(metadata.labels[label] ?? "\0"));
+  const note = async ({ type }: Kind, id: string): Promise<void> => {
+    ids.add(id);
+    const kind = unwatched.get(type);
+    if (kind !== undefined && unwatched.delete(type)) {
+      listen(
+        await state.openKindWatch(kind, { signal }),
+        ({ resource }) => concerns(resource.metadata) && wake(),
+      );
+    }
+    await longLoops.pause();
+    signal.throwIfAborted();
+  };
+  return async (sight) => {
+    ids.clear();
+    await note(ControllerWait, "");
+    let looks = 0;
+    const visible = (kind: Kind, by: Record<string, string>) =>
+      state.snapshot(kind, selectionOf(by)).filter(({ metadata }) => sight.has(metadata));
+    return {
+      controllers: new Map(
+        listResources(state, Controller).map(({ metadata, spec }) => [metadata.id, spec]),
+      ),
+      isSpent: () => looks >= MAX_LOOKS,
+      async look(ref) {
+        looks++;
+        await note(ref, ref.id);
+        return sight.look(ref);
+      },
+      async labelled(kind, label, value) {
+        // Copies of a machine's resources are many and change often, and nothing waits at them.
+        if (kind.namespace === TALOS_MIRROR_NAMESPACE || looks >= MAX_LOOKS) return [];
+        labels.add(label);
+        await note(kind, value);
+        return visible(kind, { [label]: value }).map(({ metadata }) => metadata.id);
+      },
+      waitsAt: (type, id) =>
+        visible(ControllerWait, { [LABEL_ITEM_ID]: id })
+          .map((raw) => raw.decode(ControllerWait.schema)).filter(({ itemType }) =>
+            itemType === type
+          ),
+      waitsOf: (controller) =>
+        state.snapshot(ControllerWait).values()
+          .filter(({ metadata }) => metadata.id.startsWith(`${controller}/`) && sight.has(metadata))
+          .take(100).map((raw) => raw.decode(ControllerWait.schema)).toArray(),
+    };
+  };
+}

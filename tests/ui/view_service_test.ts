@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { codeOf } from "../../base/errors.ts";
+import { explain } from "../../cli/ctl/explain_reasons.ts";
+import { refOf } from "../../cosi/resource.ts";
+import { poll } from "../../cosi/testing_until.ts";
+import { peekResource, putResource, removeResource, replaceResource } from "../../cosi/typed.ts";
+import { CATALOGUE } from "../../resources/catalogue.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { renderExplanation } from "../../resources/explain/explanation.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { ControllerWait } from "../../resources/system/controller_wait.ts";
+import { Code } from "../../rpc/grpc/status.ts";
+import { grant, outcomeOf } from "../../server/api/testing_gate.ts";
+import { type Secured, startSecured } from "../access/secured_server.ts";
+import { fillFleet, type LargeFleet } from "./large_fleet.ts";
+import { openTab } from "./view_client.ts";
+
+const FLEET = { case: "fleet", value: {} } as const;
+const COUNT = 600;
+
+const STEPS: Record<string, (server: Secured, fleet: LargeFleet) => Promise<void>> = {
+  async "rows come whole, the worst first, and follow their machines"(server, fleet) {
+    await using tab = await openTab(await server.as("reader", "Reader"));
+    const { rows } = await tab.subscribe(FLEET);
+    const states = () => [...rows.values()].map(({ state }) => state);
+    const before = states();
+    strictEqual(rows.size, COUNT);
+    deepStrictEqual([...new Set(before)], ["NEEDS_YOU", "OFFLINE", "CHANGING", "RUNNING", "FREE"]);
+    const { name, addresses, serial, labels } = rows.get(fleet.ids[0] ?? "") ?? {};
+    deepStrictEqual([name, addresses, serial], [
+      "prod-ams-1-cp1",
+      "10.0.0.10 172.20.0.1",
+      "SN7000000",
+    ]);
+    ok(labels?.includes("site=ams"));
+    const urgent = await tab.subscribe({ case: "fleet", value: { onlyNeedsYou: true } });
+    strictEqual(urgent.rows.size, before.lastIndexOf("NEEDS_YOU") + 1);
+    const stop = new AbortController();
+    const churning = fleet.churn(500, stop.signal);
+    await poll(() => ok(states().filter((state) => state === "CHANGING").length > 100)).finally(
+      () => stop.abort(),
+    );
+    await churning;
+    await poll(() => deepStrictEqual(states(), before));
+    strictEqual(urgent.updates, 2);
+  },
+
+  async "every type is read as the state service gives it"(server, { clusters: [own = ""] }) {
+    const [tenant, reader] = [
+      await server.as("tenant", "None"),
+      await server.as("reader", "Reader"),
+    ];
+    await grant(server.state, ["tenant@serviceaccount.omni.sidero.dev", "Reader", own]);
+    for (const visitor of [tenant, reader]) {
+      // These change with every call.
+      const types = CATALOGUE.filter(({ type }) => !type.includes("LastActive"));
+      while (types.length > 0) {
+        await using tab = await openTab(visitor);
+        await Promise.all(
+          types.splice(0, 60).map(async ({ type, namespace }) => {
+            const listed = visitor.state.list({ type, namespace });
+            const followed = tab.subscribe({ case: "resources", value: { type } }).then((
+              { resources },
+            ) => [...resources.values()]);
+            const [got, wanted] = await Promise.all(
+              [followed, listed].map((all) =>
+                all.then((each) => each.map(({ wire }) => wire.toBase64()), () => outcomeOf(all))
+              ),
+            );
+            deepStrictEqual(got, wanted, type);
+          }),
+        );
+      }
+    }
+  },
+
+  async "resources keep to selector and limit, and a burst is sent as its result"(server) {
+    await using tab = await openTab(await server.as("operator", "Operator"));
+    const put = (id: string, data = "", labels = { a: "b" }) =>
+      putResource(server.state, ConfigPatch, { id, labels, spec: { data } });
+    for (const id of ["p1", "p2", "p3"]) await put(id);
+    const { type } = ConfigPatch;
+    const some = await tab.subscribe({
+      case: "resources",
+      value: { type, labels: "a=b", limit: 2 },
+    });
+    deepStrictEqual([...some.resources.keys(), some.total], ["p1", "p2", 3]);
+    await put("p1", "", { a: "c" });
+    await poll(() => deepStrictEqual([...some.resources.keys(), some.total], ["p2", "p3", 2]));
+    const one = await tab.subscribe({ case: "resources", value: { type, id: "late" } });
+    for (let at = 1; at <= 5_000; at++) await put("late", `# ${at}`);
+    await poll(() => strictEqual(one.resources.get("late")?.metadata.version, 5_000));
+    ok(one.updates < 10);
+    await rejects(tab.subscribe({ case: "resources", value: { type, labels: "a in (" } }), {
+      code: "invalidArgument",
+    });
+  },
+
+  async "explanations are those of ctl, added up, and end with their cause"(server, { ids }) {
+    const reader = await server.as("reader", "Reader");
+    await using tab = await openTab(reader);
+    const rows = [...(await tab.subscribe(FLEET)).rows.values()];
+    const diskless = rows.filter(({ reason }) => reason.includes("no disk"));
+    const group = await tab.subscribe({
+      case: "explain",
+      value: { refs: ids.map((id) => refOf(MachineStatus, id)) },
+    });
+    const find = (words: string, of = group) =>
+      of.explanation?.obstacles.find(({ reason }) => reason.includes(words));
+    deepStrictEqual([
+      find("no disk")?.count,
+      find("no disk")?.needsPerson,
+      find("upgrades")?.needsPerson,
+    ], [diskless.length, true, false]);
+    match(find("no disk")?.nextStep ?? "", /another install disk/);
+    const ref = refOf(Cluster, diskless[0]?.cluster ?? "");
+    const cluster = await tab.subscribe({ case: "explain", value: { refs: [ref] } });
+    strictEqual(find("no disk", cluster)?.chain[0]?.ref?.id, ref.id, cluster.explanation?.text);
+    const timeless = (text = "") => text.replace(/for \d+\w/g, "").split("Next:")[0];
+    strictEqual(
+      timeless(cluster.explanation?.text),
+      timeless(renderExplanation(await explain(reader.state, ref, Date.now()))),
+    );
+    for (const { metadata } of server.state.snapshot(ControllerWait)) {
+      await server.state.destroy(metadata, metadata);
+    }
+    await poll(() => deepStrictEqual(cluster.explanation?.obstacles, []));
+  },
+
+  async "search finds by name, address, serial number and label"(server) {
+    await using tab = await openTab(await server.as("reader", "Reader"));
+    const first = async (text: string) => (await tab.client.search({ text })).hits[0]?.name;
+    for (const text of [" PROD-ams-1-CP1\r\n", "10.0.0.10", "sn7000000", "cp1 site=ams"]) {
+      strictEqual(await first(text), "prod-ams-1-cp1");
+    }
+    strictEqual(await first("prod-ams-1"), "prod-ams-1");
+    strictEqual(await first("late"), undefined, "a Reader sees no patches");
+    await rejects(first("x".repeat(257)), /the limit is 256/);
+  },
+
+  async "who has one cluster hears nothing of others, and nothing after the right"(server, fleet) {
+    const [own = "", other = ""] = fleet.clusters;
+    const tenant = await server.as("tenant", "None");
+    await using tab = await openTab(tenant);
+    const { rows, removed } = await tab.subscribe(FLEET);
+    deepStrictEqual([...new Set(rows.values().map(({ cluster }) => cluster))], [own]);
+    strictEqual((await tab.client.search({ text: other })).total, 0);
+    const [id = ""] = rows.keys();
+    const foreign = fleet.ids.find((each) => !rows.has(each)) ?? "";
+    const refs = [refOf(Cluster, other), refOf(Cluster, "none"), refOf(MachineStatus, foreign)];
+    const { explanation } = await tab.subscribe({ case: "explain", value: { refs } });
+    deepStrictEqual([explanation?.omitted, explanation?.text], [3, ""]);
+    await rejects(tab.subscribe({ case: "machineLog", value: { machine: foreign } }), {
+      code: "permissionDenied",
+    });
+    const one = await tab.subscribe({ case: "resources", value: refOf(MachineStatus, id) });
+    await removeResource(server.state, MachineStatus, foreign);
+    const status = peekResource(server.state, MachineStatus, id);
+    ok(status);
+    await replaceResource(server.state, MachineStatus, status, {
+      spec: { cluster: other },
+      labels: { [LABEL_CLUSTER]: other },
+    });
+    await poll(() => deepStrictEqual([removed, one.failure?.code], [[id], Code.PermissionDenied]));
+    await grant(server.state);
+    strictEqual(codeOf(await tab.ended), "aborted");
+  },
+
+  async "sessions are their owner's, are limited, and leave no watch"(server) {
+    const visitor = await server.as("many", "Reader");
+    const watches = server.state.watchCount();
+    await using tabs = new AsyncDisposableStack();
+    const tab = tabs.use(await openTab(visitor));
+    const admin = tabs.use(await openTab(await server.as("admin", "Admin")));
+    await rejects(admin.client.subscribe({ session: tab.session, what: FLEET }), {
+      code: "notFound",
+    });
+    const what = { case: "resources", value: { type: Cluster.type, limit: 1 } } as const;
+    await Promise.all(Array.from({ length: 64 }, () => tab.subscribe(what)));
+    await rejects(tab.subscribe(what), /64 subscriptions/);
+    await tab.client.unsubscribe({ session: tab.session, key: 1 });
+    await tab.subscribe(what);
+    for (let open = 1; open < 16; open++) tabs.use(await openTab(visitor));
+    await rejects(openTab(visitor), /16 tabs/);
+    await tabs.disposeAsync();
+    await poll(() => ok(server.state.watchCount() <= watches));
+  },
+};
+
+Deno.test("the view service", async (t) => {
+  await using server = await startSecured();
+  const fleet = await fillFleet(server, COUNT);
+  for (const [name, step] of Object.entries(STEPS)) await t.step(name, () => step(server, fleet));
+});
