@@ -21,6 +21,9 @@ export interface Question {
   readonly machineType?: string;
   readonly options?: object;
   readonly patches?: readonly string[];
+  /** Asks for a report on `base` with its patches: validation, redaction and difference. */
+  readonly mode?: string;
+  readonly strict?: boolean;
 }
 
 /** An answer; errors are absent when there are none. */
@@ -29,6 +32,9 @@ export interface Answer {
   readonly generateError?: string;
   readonly loadError?: string;
   readonly validationError?: string;
+  readonly warnings?: readonly string[];
+  readonly redacted?: string;
+  readonly diff?: string;
 }
 
 /** Builds the program, or tells in a few words why it cannot be built. */

@@ -26,7 +26,7 @@ const program = build.program;
 const NOTE = program === undefined ? ` (skipped: ${build.reason})` : "";
 
 Deno.test({
-  name: `generateConfig() gives what Talos's library gives for contracts 1.2 to 1.13${NOTE}`,
+  name: `generateConfig() gives what Talos's library gives for contracts 1.0 to 1.14${NOTE}`,
   ignore: program === undefined,
   async fn() {
     if (program === undefined) return;
@@ -59,7 +59,7 @@ async function makeCases(folder: string): Promise<Case[]> {
   const cases: Case[] = [];
   // Words that YAML 1.1 takes for booleans are left out: versions of the library quote them differently.
   let bundle = await generateBundle({ contract: parseContract("v1.2"), nowMs: Date.now() });
-  for (let minor = 2; minor <= 13; minor++) {
+  for (let minor = 0; minor <= 14; minor++) {
     const contract = parseContract(`v1.${minor}`);
     // Secrets change with these contracts; making them takes longest.
     if (minor === 3 || minor === 7) bundle = await generateBundle({ contract, nowMs: Date.now() });
@@ -77,7 +77,7 @@ async function makeCases(folder: string): Promise<Case[]> {
         machineType,
         options: randomOptions(random, minor, machineType),
       };
-      const patches = pick(random, PATCHES);
+      const patches = minor < 14 ? pick(random, PATCHES) : [];
       const generated = generateConfig({ ...input, bundle, contract });
       cases.push({
         name: `contract 1.${minor}, set ${set}`,
@@ -94,6 +94,7 @@ async function makeCases(folder: string): Promise<Case[]> {
   return cases;
 }
 
+/** Of settings that have documents of their own from 1.14 on; `operations_test.ts` has those. */
 const PATCHES: readonly (readonly string[])[] = [
   [],
   ["machine: {nodeLabels: {pool: blue}, sysctls: {net.core.somaxconn: 1024}}\n"],

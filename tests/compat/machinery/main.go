@@ -19,7 +19,6 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/generate"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"github.com/siderolabs/talos/pkg/machinery/config/machine"
-	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"github.com/siderolabs/talos/pkg/machinery/config/validation"
 	"go.yaml.in/yaml/v4"
 )
@@ -42,6 +41,9 @@ type Question struct {
 	Config string `json:"config"`
 	// NewBundle is a contract to make a bundle of secrets for, instead of all else.
 	NewBundle string `json:"newBundle"`
+	// Mode asks for a report on Base with its patches, validated for metal, cloud or container.
+	Mode   string `json:"mode"`
+	Strict bool   `json:"strict"`
 }
 
 // Options have the names of the input files of "batuta config".
@@ -62,6 +64,7 @@ type Options struct {
 	ClusterDiscovery               *bool               `json:"clusterDiscovery"`
 	HostDNSForwardKubeDNSToHost    *bool               `json:"hostDNSForwardKubeDNSToHost"`
 	KubeSpanEnabled                *bool               `json:"kubeSpanEnabled"`
+	SkipUnattendedInstallConfig    bool                `json:"skipUnattendedInstallConfig"`
 }
 
 // Answer is a line of output.
@@ -71,14 +74,16 @@ type Answer struct {
 	LoadError       string   `json:"loadError,omitempty"`
 	ValidationError string   `json:"validationError,omitempty"`
 	Warnings        []string `json:"warnings,omitempty"`
+	Redacted        string   `json:"redacted,omitempty"`
+	Diff            string   `json:"diff,omitempty"`
 }
 
-// metalMode needs an installation and is no container.
-type metalMode struct{}
+// mode is where Talos runs: metal, cloud or container.
+type mode string
 
-func (metalMode) String() string        { return "metal" }
-func (metalMode) RequiresInstall() bool { return true }
-func (metalMode) InContainer() bool     { return false }
+func (m mode) String() string        { return string(m) }
+func (m mode) RequiresInstall() bool { return m == "metal" }
+func (m mode) InContainer() bool     { return m == "container" }
 
 func main() {
 	if len(os.Args) > 1 && os.Args[1] == "bench" {
@@ -119,6 +124,10 @@ func answer(question Question) Answer {
 		return Answer{Generated: string(text)}
 	}
 
+	if question.Mode != "" {
+		return report(question)
+	}
+
 	var result Answer
 
 	if question.Base != "" {
@@ -144,11 +153,11 @@ func answer(question Question) Answer {
 		return result
 	}
 
-	if _, err = cfg.Validate(metalMode{}, validation.WithLocal(), validation.WithStrict()); err != nil {
+	if _, err = cfg.ValidateAsClient(mode("metal"), validation.WithLocal(), validation.WithStrict()); err != nil {
 		result.ValidationError = err.Error()
 	}
 
-	result.Warnings, _ = cfg.Validate(metalMode{}, validation.WithLocal()) //nolint:errcheck // asked for above
+	result.Warnings, _ = cfg.ValidateAsClient(mode("metal"), validation.WithLocal()) //nolint:errcheck // asked for above
 
 	return result
 }
@@ -228,6 +237,7 @@ func generateOptions(o Options) []generate.Option {
 		generate.WithAllowSchedulingOnControlPlanes(o.AllowSchedulingOnControlPlanes),
 		generate.WithLocalAPIServerPort(o.LocalAPIServerPort),
 		generate.WithDebug(o.Debug),
+		generate.WithSkipUnattendedInstallConfig(o.SkipUnattendedInstallConfig),
 	}
 
 	if o.DNSDomain != "" {
@@ -247,10 +257,7 @@ func generateOptions(o Options) []generate.Option {
 	}
 
 	if o.CustomCNIURL != "" {
-		options = append(options, generate.WithClusterCNIConfig(&v1alpha1.CNIConfig{
-			CNIName: "custom",
-			CNIUrls: []string{o.CustomCNIURL},
-		}))
+		options = append(options, generate.WithCustomCNIUrl(o.CustomCNIURL))
 	}
 
 	for host, endpoints := range o.RegistryMirrors {

@@ -28,7 +28,7 @@ const PATCHES: readonly string[] = [
   // Items without a value.
   "machine:\n  certSANs:\n    -\n    - a\n    - ~\n    - ''\n",
   "machine: {kubelet: {nodeIP: {validSubnets: [192.0.2.0/24, null]}, extraMounts: [~]}}",
-  "machine: {network: {extraHostEntries: [{ip: 192.0.2.1, aliases: [a, ~]}, ~]}, pods: [~]}",
+  "machine: {network: {extraHostEntries: [{ip: 192.0.2.1, aliases: [a, ~]}]}, pods: [~]}",
   "machine: {kubelet: {extraArgs: {a: ~, b: [x, ~]}, extraConfig: {a: [~, 1], b: ~}}}",
   "cluster: {network: {podSubnets: [~, 10.0.0.0/8]}, inlineManifests: [~], extraManifests: [~]}",
   // Values in quotes, and words of YAML 1.1.
@@ -59,7 +59,7 @@ const PATCHES: readonly string[] = [
   "machine:\r\n  type: worker\r\n",
   "\ufeffmachine: {type: worker}\n",
   '{"machine":{"type":"worker"}}',
-  "machine: {env: &e {a: b}, sysctls: {<<: *e, c: d}}\n",
+  "machine: {env: &e {a: b}, sysctls: *e}\n",
   "machine:\n\ttype: worker\n",
   "machine: {env: {a: b, a: c}}\n",
 ];
@@ -123,4 +123,23 @@ Deno.test({
       assert.equal(findings.length === 0, validationError === undefined, EXPRESSIONS[i] ?? "");
     }
   },
+});
+
+Deno.test({
+  name: `applyPatches() keeps an empty item as Talos 1.13 does, which 1.14.1 refuses${NOTE}`,
+  ignore: program === undefined,
+  async fn() {
+    if (program === undefined) return;
+    const config = applyPatches(BASE, ["machine: {network: {extraHostEntries: [~]}}"]);
+    assert.match(config, /extraHostEntries:\n +- null\n/);
+    const [answer] = await askMachinery(program, [{ config }]);
+    assert.match(answer?.loadError ?? "", /null value is not allowed/);
+  },
+});
+
+Deno.test("applyPatches() resolves a merge key as Talos 1.13 does, so 1.14.1 never sees one", () => {
+  assert.equal(
+    applyPatches(BASE, ["machine: {env: &e {a: b}, sysctls: {<<: *e, c: d}}"]),
+    applyPatches(BASE, ["machine: {env: {a: b}, sysctls: {a: b, c: d}}"]),
+  );
 });
