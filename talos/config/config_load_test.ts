@@ -7,7 +7,7 @@ import { goldenFiles, goldenFolders, goldenTest, readGolden } from "./testing.ts
 /** Examples that leave out a field which is always printed. */
 const INCOMPLETE = /^volumeconfig_tpm_encryption_(?:no_options|with_pcr)/;
 
-goldenTest("talos", "encodeConfig() prints the golden examples of all documents back", () => {
+goldenTest("encodeConfig() prints the golden examples of all documents back", () => {
   for (const folder of goldenFolders("talos/types")) {
     for (const file of goldenFiles(`talos/types/${folder}/`)) {
       if (file.startsWith("args_") || file.includes("_redacted")) continue;
@@ -19,7 +19,7 @@ goldenTest("talos", "encodeConfig() prints the golden examples of all documents 
   }
 });
 
-goldenTest("talos", "loadConfig() loads the golden complete files", () => {
+goldenTest("loadConfig() loads the golden complete files", () => {
   for (const file of goldenFiles("talos/loader/")) {
     assert.doesNotThrow(() => loadConfig(readGolden(`talos/loader/${file}`)), file);
   }

@@ -48,28 +48,22 @@ function randomNumbers(seed: number): () => number {
   };
 }
 
-goldenTest(
-  "talos",
-  "parseConfigText() reads golden files as another reader does, damaged too",
-  () => {
-    const seed = Number(Deno.env.get("CONFIG_SEED") ?? Math.floor(Math.random() * 2 ** 31));
-    const random = randomNumbers(seed);
-    const texts = goldenFolders("talos/types").flatMap((folder) =>
-      goldenFiles(`talos/types/${folder}/`).map((file) =>
-        readGolden(`talos/types/${folder}/${file}`)
-      )
-    );
-    for (const text of texts) assert.deepEqual(readOurs(text), readOther(text), text);
-    for (let round = 0; round < 1000; round++) {
-      const text = texts[Math.floor(random() * texts.length)] ?? "";
-      const at = Math.floor(random() * text.length);
-      const damaged = text.slice(0, at) + PIECES[Math.floor(random() * PIECES.length)] +
-        text.slice(at);
-      const ours = readOurs(damaged);
-      // Each refuses some texts that the other takes; none may take one for something else.
-      const other = ours === undefined ? undefined : readOther(damaged);
-      if (other === undefined) continue;
-      assert.deepEqual(ours, other, `CONFIG_SEED=${seed}: ${JSON.stringify(damaged)}`);
-    }
-  },
-);
+goldenTest("parseConfigText() reads golden files as another reader does, damaged too", () => {
+  const seed = Number(Deno.env.get("CONFIG_SEED") ?? Math.floor(Math.random() * 2 ** 31));
+  const random = randomNumbers(seed);
+  const texts = goldenFolders("talos/types").flatMap((folder) =>
+    goldenFiles(`talos/types/${folder}/`).map((file) => readGolden(`talos/types/${folder}/${file}`))
+  );
+  for (const text of texts) assert.deepEqual(readOurs(text), readOther(text), text);
+  for (let round = 0; round < 1000; round++) {
+    const text = texts[Math.floor(random() * texts.length)] ?? "";
+    const at = Math.floor(random() * text.length);
+    const damaged = text.slice(0, at) + PIECES[Math.floor(random() * PIECES.length)] +
+      text.slice(at);
+    const ours = readOurs(damaged);
+    // Each refuses some texts that the other takes; none may take one for something else.
+    const other = ours === undefined ? undefined : readOther(damaged);
+    if (other === undefined) continue;
+    assert.deepEqual(ours, other, `CONFIG_SEED=${seed}: ${JSON.stringify(damaged)}`);
+  }
+});

@@ -26,7 +26,7 @@ Deno.test("diffTexts() gives up on what is too large", () => {
   );
 });
 
-goldenTest("talos", "diffTexts() tells the golden configurations apart", () => {
+goldenTest("diffTexts() tells the golden configurations apart", () => {
   const [before, after] = ["original", "modified"].map((name) =>
     applyPatches(readGolden(`talos/configdiff/${name}.yaml`), ["machine: {}"])
   );

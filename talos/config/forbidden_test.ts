@@ -2,7 +2,6 @@
 
 import assert from "node:assert/strict";
 import { checkUserPatch, installDiskOf, sanitizeUserPatch } from "./forbidden.ts";
-import { goldenTest, readGolden } from "./testing.ts";
 
 Deno.test("checkUserPatch() names everything that is not allowed", () => {
   const patch =
@@ -47,27 +46,3 @@ Deno.test("sanitizeUserPatch() keeps what a user may set", () => {
   const patch = "machine: {token: a, nodeLabels: {b: c}}\ncluster: {ca: {}}\n";
   assert.equal(sanitizeUserPatch(patch), "machine:\n  nodeLabels:\n    b: c\n");
 });
-
-interface ForbiddenCase {
-  readonly name: string;
-  readonly patch: string;
-  readonly ok: boolean;
-  readonly error?: string;
-  readonly sanitized?: string | null;
-  readonly sanitizeError?: string;
-}
-
-goldenTest(
-  "talos-cases",
-  "checkUserPatch() and sanitizeUserPatch() follow the golden cases",
-  () => {
-    const cases: ForbiddenCase[] = JSON.parse(readGolden("talos-cases/cases_forbidden.json"));
-    for (const { name, patch, ok, error, sanitized, sanitizeError } of cases) {
-      if (ok) assert.doesNotThrow(() => checkUserPatch(patch), name);
-      else assert.throws(() => checkUserPatch(patch), { message: error }, name);
-      if (sanitizeError === undefined) {
-        assert.equal(sanitizeUserPatch(patch), sanitized ?? "", name);
-      } else assert.throws(() => sanitizeUserPatch(patch), { message: sanitizeError }, name);
-    }
-  },
-);

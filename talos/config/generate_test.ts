@@ -9,21 +9,17 @@ import { goldenTest, readGolden } from "./testing.ts";
 
 for (let minor = 3; minor <= 15; minor++) {
   for (const machineType of ["controlplane", "worker"] as const) {
-    goldenTest(
-      "talos",
-      `generateConfig() gives the golden ${machineType} of contract 1.${minor}`,
-      () => {
-        const config = generateConfig({
-          bundle: bundleFromYaml(readGolden("talos/stability/secrets.yaml")),
-          clusterName: "base",
-          endpoint: "https://base:6443",
-          kubernetesVersion: "1.28.0",
-          contract: parseContract(`v1.${minor}`),
-          machineType,
-        });
-        assert.equal(config, readGolden(`talos/stability/v1.${minor}/base-${machineType}.yaml`));
-      },
-    );
+    goldenTest(`generateConfig() gives the golden ${machineType} of contract 1.${minor}`, () => {
+      const config = generateConfig({
+        bundle: bundleFromYaml(readGolden("talos/stability/secrets.yaml")),
+        clusterName: "base",
+        endpoint: "https://base:6443",
+        kubernetesVersion: "1.28.0",
+        contract: parseContract(`v1.${minor}`),
+        machineType,
+      });
+      assert.equal(config, readGolden(`talos/stability/v1.${minor}/base-${machineType}.yaml`));
+    });
   }
 }
 

@@ -240,13 +240,13 @@ const FOLDERS:
   ];
 
 for (const [folder, base, patches, result] of FOLDERS) {
-  goldenTest("talos", `applyPatches() gives the golden ${folder}/${result}`, () => {
+  goldenTest(`applyPatches() gives the golden ${folder}/${result}`, () => {
     const read = (name: string) => readGolden(`talos/configpatcher/${folder}/${name}.yaml`);
     assert.equal(applyPatches(read(base), patches.split(" ").map(read)), read(result));
   });
 }
 
-goldenTest("talos", "applyPatches() refuses what the golden data says", () => {
+goldenTest("applyPatches() refuses what the golden data says", () => {
   const read = (name: string) => readGolden(`talos/configpatcher/${name}.yaml`);
   assert.throws(
     () =>
@@ -265,7 +265,7 @@ goldenTest("talos", "applyPatches() refuses what the golden data says", () => {
   );
 });
 
-goldenTest("talos", "applyPatches() merges the golden strategic cases", () => {
+goldenTest("applyPatches() merges the golden strategic cases", () => {
   for (const folder of goldenFolders("talos/strategic")) {
     const read = (name: string) => readGolden(`talos/strategic/${folder}/${name}.yaml`);
     const expected = encodeConfig(loadConfig(read("expected")));

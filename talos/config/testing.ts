@@ -12,16 +12,9 @@ const DATA = new URL(
   import.meta.url,
 );
 
-/**
- * Declares a test of golden data: files of Talos itself (`talos`), or cases that were recorded with its
- * tools (`talos-cases`). Without them there is no such test; `golden_cases_test.ts` says so, once.
- */
-export function goldenTest(
-  data: "talos" | "talos-cases",
-  name: string,
-  fn: () => void | Promise<void>,
-): void {
-  if (isGolden(data)) Deno.test(name, fn);
+/** Declares a test of Talos's own golden files; without them, `deno task test:compat` runs it. */
+export function goldenTest(name: string, fn: () => void | Promise<void>): void {
+  if (isGolden("talos")) Deno.test(name, fn);
 }
 
 /** Reads a golden file as text. */

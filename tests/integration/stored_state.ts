@@ -2,7 +2,7 @@
 
 /**
  * Opens states that earlier releases have stored, and compares what is in them with what those
- * releases showed. They lie beside the repository; the format alone is tested in `cosi/store`.
+ * releases showed. The format alone is tested in `cosi/store`.
  *
  * @module
  */
@@ -26,43 +26,25 @@ import { isPending, MachineUpgrade } from "../../resources/machine/machine_upgra
 import { createYamlSpecOf } from "../../server/api/yaml.ts";
 import { startServerProcess } from "./server_process.ts";
 
-const STATES = new URL("../../../shared/data/states/", import.meta.url);
-
-/** Of all these states; made for them only. */
-const KEY = new TextEncoder().encode("batuta-state-of-a-released-main!");
-
 /** What a later release shows in another way on purpose, by type. Nothing so far. */
 const MEANT: Readonly<Record<string, (text: string) => string>> = {};
 
 /** Types whose resources users write, and a server leaves as they are. */
-const OF_USERS = ["clusters", "configpatches", "machineclasses", "machinesets", "machinesetnodes"];
+export const OF_USERS = [
+  "clusters",
+  "configpatches",
+  "machineclasses",
+  "machinesets",
+  "machinesetnodes",
+];
 
 const yamlSpecOf = createYamlSpecOf(CATALOGUE);
 
-interface StoredState {
-  readonly name: string;
+/** A folder with `state.KIND`, `machines.sqlite` and what its release showed, `expected/TYPE.yaml`. */
+export interface StoredState {
+  readonly key: Uint8Array;
   readonly kind: "sqlite" | "kv";
   readonly folder: URL;
-}
-
-function findStates(): StoredState[] {
-  const folders = (url: URL): string[] => {
-    try {
-      return [...Deno.readDirSync(url)].filter((entry) => entry.isDirectory)
-        .map(({ name }) => name).sort();
-    } catch (error) {
-      if (error instanceof Deno.errors.NotFound) return [];
-      throw error;
-    }
-  };
-  return folders(STATES).flatMap((release) =>
-    (["sqlite", "kv"] as const).flatMap((kind) => {
-      const folder = new URL(`${release}/${kind}/`, STATES);
-      return folders(new URL(`${release}/`, STATES)).includes(kind)
-        ? [{ name: `${kind} state of ${release}`, kind, folder }]
-        : [];
-    })
-  );
 }
 
 /** Copies the files of a state, which may be read-only; returns the path of the state. */
@@ -94,13 +76,17 @@ async function expectedOf({ folder }: StoredState): Promise<Map<string, string>>
   return found;
 }
 
-async function checkMachineStore(path: string, machines: readonly string[]): Promise<void> {
+async function checkMachineStore(
+  path: string,
+  key: Uint8Array,
+  machines: readonly string[],
+): Promise<void> {
   const store = openMachineStore({
     path,
     retentionMs: Number.MAX_SAFE_INTEGER,
     bytesPerMachine: 1e9,
     bytesInTotal: 1e9,
-    key: new Secret(KEY),
+    key: new Secret(key),
     clock: systemClock,
     onRemoved: () => {},
   });
@@ -129,60 +115,53 @@ async function checkNoUpgrade(state: State): Promise<void> {
   }
 }
 
-const found = findStates();
-
-Deno.test({
-  name: `stored states are looked for${found.length === 0 ? " (skipped: there are none)" : ""}`,
-  ignore: found.length === 0,
-  fn: () => {},
-});
-
-for (const stored of found) {
-  Deno.test(`the ${stored.name} opens whole`, async () => {
-    const directory = await Deno.makeTempDir();
-    try {
-      const path = await copyState(stored, directory);
-      const keys = { current: KEY };
-      const store = stored.kind === "sqlite"
-        ? await openSqliteStore({ path, keys })
-        : await openKvStore({ path, keys });
-      const state = await openState({ store });
-      const expected = await expectedOf(stored);
-      for (const [type, text] of expected) strictEqual(await showAll(state, type), text, type);
-      const machines = await state.list({ namespace: "default", type: "Machines.omni.sidero.dev" });
-      await checkMachineStore(
-        `${directory}/machines.sqlite`,
-        machines.map(({ metadata }) => metadata.id),
-      );
-      await state.close();
-    } finally {
-      await Deno.remove(directory, { recursive: true });
-    }
-  });
-
-  Deno.test(`a server takes up the ${stored.name} and leaves what users wrote`, async () => {
-    await using server = await startServerProcess({
-      prepare: async (directory) => void await copyState(stored, directory),
-      store: (directory) =>
-        `kind: ${stored.kind}, ${stored.kind}: {path: ${directory}/state.${stored.kind}}`,
-      stateKey: KEY.toBase64(),
-    });
+/** Asserts that every resource and log reads as it did. */
+export async function checkOpensWhole(stored: StoredState): Promise<void> {
+  const directory = await Deno.makeTempDir();
+  try {
+    const path = await copyState(stored, directory);
+    const keys = { current: stored.key };
+    const store = stored.kind === "sqlite"
+      ? await openSqliteStore({ path, keys })
+      : await openKvStore({ path, keys });
+    const state = await openState({ store });
     const expected = await expectedOf(stored);
-    const specsOf = (text: string) => text.split("---\n").map((each) => each.split(/^spec:/m)[1]);
-    for (const type of OF_USERS) {
-      const shown = specsOf(await showAll(server.state, type));
-      strictEqual(shown.join(), specsOf(expected.get(type) ?? "").join(), type);
-    }
-    await checkNoUpgrade(server.state);
-    ok(server.logLines.some((line) => line.includes("state backed up before its upgrade")));
-    const { stdout } = await new Deno.Command(Deno.execPath(), {
-      args: ["run", "-A", "main.ts", "state", "changes", "--config", server.configPath],
-      env: { BATUTA_STATE_KEY: server.stateKey },
-    }).output();
-    match(new TextDecoder().decode(stdout), /every record was read .*\n.* changes nothing/);
-    const metrics = await (await fetch(`http://127.0.0.1:${server.apiPort}/metrics`)).text();
-    const crashes = metrics.match(/^batuta_controller_crashes_total\b.* [1-9]\d*$/gm) ?? [];
-    deepStrictEqual(crashes, [], "what an earlier release stored crashes no controller");
-    deepStrictEqual(server.logLines.filter((line) => line.includes('"level":"error"')), []);
+    for (const [type, text] of expected) strictEqual(await showAll(state, type), text, type);
+    const machines = await state.list({ namespace: "default", type: "Machines.omni.sidero.dev" });
+    await checkMachineStore(
+      `${directory}/machines.sqlite`,
+      stored.key,
+      machines.map(({ metadata }) => metadata.id),
+    );
+    await state.close();
+  } finally {
+    await Deno.remove(directory, { recursive: true });
+  }
+}
+
+/** Asserts that a server takes the state up and leaves what users wrote. */
+export async function checkTakenUp(stored: StoredState): Promise<void> {
+  await using server = await startServerProcess({
+    prepare: async (directory) => void await copyState(stored, directory),
+    store: (directory) =>
+      `kind: ${stored.kind}, ${stored.kind}: {path: ${directory}/state.${stored.kind}}`,
+    stateKey: stored.key.toBase64(),
   });
+  const expected = await expectedOf(stored);
+  const specsOf = (text: string) => text.split("---\n").map((each) => each.split(/^spec:/m)[1]);
+  for (const type of OF_USERS) {
+    const shown = specsOf(await showAll(server.state, type));
+    strictEqual(shown.join(), specsOf(expected.get(type) ?? "").join(), type);
+  }
+  await checkNoUpgrade(server.state);
+  ok(server.logLines.some((line) => line.includes("state backed up before its upgrade")));
+  const { stdout } = await new Deno.Command(Deno.execPath(), {
+    args: ["run", "-A", "main.ts", "state", "changes", "--config", server.configPath],
+    env: { BATUTA_STATE_KEY: server.stateKey },
+  }).output();
+  match(new TextDecoder().decode(stdout), /every record was read .*\n.* changes nothing/);
+  const metrics = await (await fetch(`http://127.0.0.1:${server.apiPort}/metrics`)).text();
+  const crashes = metrics.match(/^batuta_controller_crashes_total\b.* [1-9]\d*$/gm) ?? [];
+  deepStrictEqual(crashes, [], "what an earlier release stored crashes no controller");
+  deepStrictEqual(server.logLines.filter((line) => line.includes('"level":"error"')), []);
 }

@@ -2,10 +2,9 @@
 
 import { strictEqual } from "node:assert";
 import { CodedError } from "../../base/errors.ts";
-import { parseTemplate } from "./template.ts";
-import type { Value } from "./values.ts";
-
-const CASES = new URL("../../../shared/facts/soul-stack/template-cases.json", import.meta.url);
+import { parseTemplate } from "../../lang/template/template.ts";
+import type { Value } from "../../lang/template/values.ts";
+import { recordingTest } from "./recording.ts";
 
 interface Case {
   readonly name: string;
@@ -31,24 +30,11 @@ function outcome(template: string, data: Value): string {
   }
 }
 
-let text: string | undefined;
-try {
-  text = Deno.readTextFileSync(CASES);
-} catch {
-  // Outside of the project's own checkouts the cases are not there.
-}
-const { data, cases }: { data: unknown; cases: readonly Case[] } = text === undefined
-  ? { data: {}, cases: [] }
-  : JSON.parse(text);
-
-Deno.test({
-  name: "S48: parseTemplate() does what Go does in each recorded case",
-  ignore: text === undefined,
-  fn: () => {
-    const root = withInts(data);
-    for (const { name, template, output, error } of cases) {
-      const expected = output === undefined ? `error ${error}` : `output ${output}`;
-      strictEqual(outcome(template, root), expected, `${name}: ${template}`);
-    }
-  },
+recordingTest("S48: templates do what Go's did", "facts/soul-stack", ({ read }) => {
+  const { data, cases }: { data: unknown; cases: Case[] } = JSON.parse(read("template-cases.json"));
+  const root = withInts(data);
+  for (const { name, template, output, error } of cases) {
+    const expected = output === undefined ? `error ${error}` : `output ${output}`;
+    strictEqual(outcome(template, root), expected, `${name}: ${template}`);
+  }
 });

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Takes the first release out of git's history, has it make a cluster, and goes to this release and back.
+ */
+
+import { match, ok, rejects } from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { readdirSync } from "node:fs";
+import { pathToFileURL } from "node:url";
+import { promisify } from "node:util";
+import { ROOT } from "../../scripts/tree.ts";
+import { endChild } from "../child_process.ts";
+import { freeTcpPort, startServerProcess, within } from "../integration/server_process.ts";
+import { checkOpensWhole, checkTakenUp, OF_USERS } from "../integration/stored_state.ts";
+
+const RELEASE = "6ce3ff6";
+const MAIN = ["run", "-A", "--no-check", "main.ts"];
+
+async function run(cwd: string, program: string, ...args: string[]): Promise<string> {
+  return (await promisify(execFile)(program, args, { cwd, timeout: 300_000 })).stdout;
+}
+
+/** Runs the release's lab until its cluster is ready, and notes what its command line shows. */
+async function record(source: string, folder: string): Promise<void> {
+  const api = `127.0.0.1:${freeTcpPort()}`;
+  const list = (type: string) =>
+    run(
+      source,
+      Deno.execPath(),
+      ...MAIN,
+      "ctl",
+      "list",
+      type,
+      "-oyaml",
+      "--endpoint",
+      `http://${api}`,
+    );
+  const lab = new Deno.Command(Deno.execPath(), {
+    args: [...MAIN, "lab", "--state", folder, "--api-bind", api],
+    cwd: source,
+    stdout: "null",
+  }).spawn();
+  try {
+    const isReady = async () =>
+      (await list("clusterstatuses").catch(() => "")).includes(" ready: true");
+    await within(300_000, "the release's cluster is ready", isReady);
+    await Deno.mkdir(`${folder}/expected`);
+    for (const type of [...OF_USERS, "clustermachines"]) {
+      await Deno.writeTextFile(`${folder}/expected/${type}.yaml`, await list(type));
+    }
+  } finally {
+    await endChild(lab, "SIGTERM");
+  }
+}
+
+async function goForthAndBack(source: string, folder: string, stateKey: string): Promise<void> {
+  const path = `${folder}/state.sqlite`;
+  await using server = await startServerProcess({
+    stateKey,
+    store: () => `sqlite: {path: ${path}}`,
+  });
+  await server.end("SIGTERM");
+  const lab = ["lab", "--once", "--no-cluster", "--state", folder, "--api-bind", "127.0.0.1:0"];
+  await rejects(run(source, Deno.execPath(), ...MAIN, ...lab), /newer|format|version/);
+  const backup = readdirSync(folder).find((name) => name.includes(".format-1-revision-"));
+  ok(backup !== undefined);
+  await Deno.copyFile(`${folder}/${backup}/state.sqlite`, path);
+  match(await run(source, Deno.execPath(), ...MAIN, ...lab), /machines/);
+}
+
+const ignore = await run(ROOT, "git", "cat-file", "-e", RELEASE).then(() => false, () => true);
+
+Deno.test({
+  name: `a state of release ${RELEASE}${ignore ? " (skipped: git does not have it)" : ""}`,
+  ignore,
+  async fn(t) {
+    const source = await Deno.makeTempDir();
+    const folder = `${source}/kept`;
+    try {
+      await run(ROOT, "git", "archive", "--output", `${source}/release.tar`, RELEASE);
+      await run(source, "tar", "-xf", "release.tar");
+      await record(source, folder);
+      const stateKey = (await Deno.readTextFile(`${folder}/state.key`)).trim();
+      const key = Uint8Array.fromBase64(stateKey);
+      const stored = { kind: "sqlite", folder: pathToFileURL(`${folder}/`), key } as const;
+      await t.step("opens whole", () => checkOpensWhole(stored));
+      await t.step("is taken up by a server", () => checkTakenUp(stored));
+      await t.step("goes back by its backup alone", () => goForthAndBack(source, folder, stateKey));
+    } finally {
+      await Deno.remove(source, { recursive: true });
+    }
+  },
+});

@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { checkOpensWhole, checkTakenUp } from "../integration/stored_state.ts";
+import { recordingTest } from "./recording.ts";
+
+/** Of all these states; made for them only. */
+const KEY = new TextEncoder().encode("batuta-state-of-a-released-main!");
+
+recordingTest("what earlier releases stored is kept", "data/states", async (states, t) => {
+  for (const release of states.list("")) {
+    for (const kind of ["sqlite", "kv"] as const) {
+      if (!states.has(`${release}/${kind}`)) continue;
+      const stored = { kind, folder: states.url(`${release}/${kind}/`), key: KEY };
+      await t.step(`${kind} of ${release} opens whole`, () => checkOpensWhole(stored));
+      await t.step(`a server takes up ${kind} of ${release}`, () => checkTakenUp(stored));
+    }
+  }
+});
