@@ -22,6 +22,7 @@ import { logHandlers } from "./log_calls.ts";
 import { checkReady, requestReboot, requestReset, requestShutdown } from "./power.ts";
 import { setMeta } from "./status.ts";
 import { serviceHandlers } from "./service_calls.ts";
+import { countCall } from "./machine_core.ts";
 
 /** The one path that can be listed. */
 const ETCD_DATA = "/var/lib/etcd/member";
@@ -45,6 +46,24 @@ export function machineService(boot: Boot): Service {
 /** Serves `storage.StorageService`. */
 export function storageService(boot: Boot): Service {
   return implementService(StorageService, {
+    blockDeviceWipe: ({ devices }) => {
+      const { hardware, disk: { installation } } = boot.core;
+      for (const { device } of devices) {
+        const disk = hardware.disks.find(({ name }) => name === device);
+        if (disk === undefined) {
+          throw new CodedError("notFound", `blockdevice "${device}" not found`);
+        }
+        if (disk.readonly || installation?.disk === `/dev/${device}`) {
+          throw new CodedError(
+            "failedPrecondition",
+            `blockdevice "${device}" is read-only or in use`,
+          );
+        }
+      }
+      // These disks hold nothing, so the count is all that shows of a wipe.
+      for (const { device } of devices) countCall(boot.core, `BlockDeviceWipe ${device}`);
+      return { messages: [{}] };
+    },
     disks: () => ({
       messages: [{
         disks: boot.core.hardware.disks.map((disk) => ({

@@ -90,7 +90,7 @@ const ROOMS: Readonly<Record<string, Floors>> = {
     ["join/"],
     ["mirror/", "providers/", "api/"],
     ["proxy/", "view/", "support/", "history/"],
-    ["management/"],
+    ["operations/", "management/"],
     ["start/"],
     ["serve.ts"],
   ],

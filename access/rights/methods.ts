@@ -15,6 +15,7 @@ const SERVICES: Readonly<Record<string, Readonly<Record<string, Need>> | Need>> 
   "batuta.HistoryService": "None",
   "cosi.resource.State": "None",
   "batuta.KubernetesTokenService": "None",
+  "batuta.MachineOperationService": "None",
   "batuta.TrialService": "None",
   "batuta.view.v1.ViewService": "None",
   "batuta.view.v1.PreviewService": "None",
@@ -80,6 +81,10 @@ const OF_PROVIDERS =
 const WITHOUT_ACCOUNTS =
   /^\/(?:cosi\.resource\.State|batuta\.TrialService)\/|\.ManagementService\/(?:CreateSchematicFromRaw|Get\w+URL|MachineLogs)$/;
 
+/** The operations that come to a write of the state, which such a port takes too. */
+const STATE_OPERATIONS =
+  /^\/batuta\.MachineOperationService\/(?:Lock|Unlock|Replace|CancelReplacement|Wipe|Release)$/;
+
 function own<T>(table: Readonly<Record<string, T>>, key: string): T | undefined {
   return Object.hasOwn(table, key) ? table[key] : undefined;
 }
@@ -104,5 +109,5 @@ export function isOfProviders(path: string): boolean {
 
 /** Whether strangers on other hosts may call the method where there are no accounts. */
 export function isServedToStrangers(path: string): boolean {
-  return WITHOUT_ACCOUNTS.test(path);
+  return WITHOUT_ACCOUNTS.test(path) || STATE_OPERATIONS.test(path);
 }

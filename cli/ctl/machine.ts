@@ -104,6 +104,11 @@ function replaceCommand(): Command {
 
 function wipeCommand(): Command {
   return onMachine("wipe", "drain a machine, take it out of its cluster, and wipe its state")
+    .option(
+      "--disk <name>",
+      "of a machine in no cluster: wipe this disk; may be repeated",
+      (name: string, others: string[] = []) => [...others, name],
+    )
     .option("--yes", "do it; without this it only says what would be lost")
     .option("--no-wait", "only set it off")
     .option("--timeout <duration>", "how long to wait", "30m")

@@ -1,28 +1,18 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** `batuta ctl machine reboot` and `shutdown`, by the same way that `talosctl` takes. @module */
+/** `batuta ctl machine reboot` and `shutdown`. @module */
 
 import { systemClock } from "../../base/clock.ts";
 import { CodedError, codeOf, formatError } from "../../base/errors.ts";
-import type { Metadata } from "../../cosi/resource.ts";
 import type { State } from "../../cosi/state/state.ts";
-import { findResource, findResources, selectionOf } from "../../cosi/typed.ts";
+import { findResource } from "../../cosi/typed.ts";
 import { MachineService } from "../../proto/gen/talos/machine_pb.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
-import {
-  LABEL_CLUSTER,
-  LABEL_CONTROL_PLANE_ROLE,
-  LABEL_MACHINE_SET,
-} from "../../resources/labels.ts";
-import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { findMachineHold } from "../../resources/maintenance/hold.ts";
 import { type CallOptions, type Client, createClient } from "../../rpc/client.ts";
 import { reasonsOfMember, stageOfMember } from "./cluster_tree.ts";
-import { type ConnectOptions, withState } from "./connect.ts";
-import { resolveMachine } from "./machine_name.ts";
+import type { ConnectOptions } from "./connect.ts";
 import { readWait } from "./usage.ts";
-import { InfraMachineConfig } from "../../resources/provider/infra_machine_config.ts";
+import { withMachine } from "./machine_operations.ts";
 
 interface PowerOptions extends ConnectOptions {
   readonly force?: boolean;
@@ -39,15 +29,11 @@ const POLL_MS = 500;
 export async function runMachineReboot(word: string, parsed: object): Promise<void> {
   const options = parsed as PowerOptions;
   const untilMs = Date.now() + readWait("--timeout", options.timeout);
-  await withState(options, async (state, channel) => {
-    const id = await resolveMachine(state, word);
+  const { now = false, force = false } = options;
+  await withMachine(word, options, async ({ state, channel, operations, machine: id }) => {
     const machines = createClient(MachineService, channel);
-    const before = await attempt(`reboot machine "${word}"`, async () => {
-      await checkMoment(state, id, options);
-      const boot = options.wait ? await readBootId(machines, id) : "";
-      await machines.reboot({}, to(id));
-      return boot;
-    });
+    const before = options.wait ? await readBootId(machines, id).catch(unlessInMaintenance) : "";
+    await operations.reboot({ machine: id, now, force });
     console.log(`machine ${word} is rebooting`);
     if (!options.wait) return;
     for (;;) {
@@ -65,18 +51,10 @@ export async function runMachineReboot(word: string, parsed: object): Promise<vo
 
 /** Has a machine drain its node and switch itself off. */
 export async function runMachineShutdown(word: string, parsed: object): Promise<void> {
-  const options = parsed as PowerOptions;
-  const { force = false } = options;
-  await withState(options, async (state, channel) => {
-    const id = await resolveMachine(state, word);
-    await attempt(`shut down machine "${word}"`, async () => {
-      await checkMoment(state, id, options);
-      await createClient(MachineService, channel).shutdown({ force }, to(id));
-    });
-    const wayBack = await findResource(state, InfraMachineConfig, id) === undefined
-      ? "the server cannot switch it on again"
-      : `"batuta ctl machine power-on ${word}" switches it on again`;
-    console.log(`machine ${word} is shutting down; ${wayBack}`);
+  const { now = false, force = false } = parsed as PowerOptions;
+  await withMachine(word, parsed, async ({ operations, machine }) => {
+    const { effects } = await operations.shutdown({ machine, now, force });
+    console.log(`machine ${word} is shutting down; ${effects.join("; ")}`);
   });
 }
 
@@ -85,47 +63,10 @@ function to(id: string): CallOptions {
   return { metadata: { runtime: "Talos", nodes: id }, timeoutMs: 15_000 };
 }
 
-async function attempt<T>(action: string, work: () => Promise<T>): Promise<T> {
-  try {
-    return await work();
-  } catch (cause) {
-    const code = codeOf(cause) ?? "internal";
-    const advice = code === "unimplemented"
-      ? " (in maintenance that needs Talos 1.13; use its power switch)"
-      : "";
-    throw new CodedError(code, `Cannot ${action}${advice}`, { cause });
-  }
-}
-
-async function checkMoment(state: State, id: string, { force, now }: PowerOptions): Promise<void> {
-  const member = force === true ? undefined : await findResource(state, ClusterMachineStatus, id);
-  if (member === undefined) return;
-  const { labels } = member.metadata;
-  if (LABEL_CONTROL_PLANE_ROLE in labels) await protectQuorum(state, member.metadata);
-  if (now === true) return;
-  const maintenance = await findResource(state, ClusterMaintenance, labels[LABEL_CLUSTER] ?? "");
-  const hold = findMachineHold(maintenance?.spec, id, Date.now());
-  if (hold === undefined) return;
-  throw new CodedError("failedPrecondition", `${hold.reason}; add --now to do it all the same`);
-}
-
-/** A single control plane has no better moment to go; one of several has. */
-async function protectQuorum(state: State, { id, labels }: Metadata): Promise<void> {
-  // One that has its turn may look ready, and go down the next moment.
-  const turns = await findResource(state, MachineSetSlots, labels[LABEL_MACHINE_SET] ?? "");
-  const away = new Set(turns?.spec.slots.map(({ machine }) => machine)).add(id);
-  const cluster = labels[LABEL_CLUSTER] ?? "";
-  const all =
-    (await findResources(state, ClusterMachineStatus, selectionOf({ [LABEL_CLUSTER]: cluster })))
-      .filter(({ metadata }) => LABEL_CONTROL_PLANE_ROLE in metadata.labels);
-  const left =
-    all.filter((other) => !away.has(other.metadata.id) && stageOfMember(other) === "ready").length;
-  if (all.length === 1 || left > all.length / 2) return;
-  throw new CodedError(
-    "failedPrecondition",
-    `etcd of cluster "${cluster}" would have no quorum, with ${left} of ${all.length} control ` +
-      `planes ready; see "batuta ctl cluster status ${cluster}", or add --force`,
-  );
+/** A machine that cannot tell its boot cannot reboot either, and that refusal says why. */
+function unlessInMaintenance(error: unknown): string {
+  if (codeOf(error) !== "unimplemented") throw error;
+  return "";
 }
 
 async function readBootId(machines: Machines, id: string): Promise<string> {

@@ -16,7 +16,7 @@ import { getCluster } from "./cluster_list.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
 import { resolveMachine } from "./machine_name.ts";
 import { showMaintenance, showRepairs } from "./maintenance_show.ts";
-import { rewrite } from "./rewrite.ts";
+import { rewrite } from "../../base/rewrite.ts";
 import { readSeconds, readWait } from "./usage.ts";
 
 interface Options extends ConnectOptions {

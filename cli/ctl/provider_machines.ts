@@ -6,7 +6,7 @@ import { create } from "@bufbuild/protobuf";
 import { systemClock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
 import { createResource, findResource, replaceResource } from "../../cosi/typed.ts";
-import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
+import { MachineOperationService } from "../../proto/gen/batuta/operations_pb.ts";
 import {
   InfraMachineConfigSpec_AcceptanceStatus as Acceptance,
   MachineStatusSpec_PowerState as Power,
@@ -91,7 +91,7 @@ export async function runMachinePowerOn(
   const untilMs = Date.now() + readWait("--timeout", options.timeout);
   await withState(options, async (state, channel) => {
     const machineId = await resolveMachine(state, word);
-    await createClient(ManagementService, channel).machinePowerOn({ machineId });
+    await createClient(MachineOperationService, channel).powerOn({ machine: machineId });
     console.log(`the provider of machine ${word} is asked to switch it on`);
     if (!options.wait) return;
     while ((await findResource(state, MachineStatus, machineId))?.spec.powerState !== Power.ON) {

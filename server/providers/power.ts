@@ -26,7 +26,7 @@ export async function keepOff(state: StateCore, id: string): Promise<void> {
 }
 
 /** Has the provider switch a machine on. Throws `failedPrecondition` where none will. */
-export async function switchOn(state: StateCore, id: string): Promise<void> {
+export async function switchOn(state: StateCore, id: string, isDryRun = false): Promise<void> {
   const refusal = (why: string) =>
     new CodedError("failedPrecondition", `Cannot power on machine "${id}": ${why}`);
   const machine = peekResource(state, InfraMachine, id);
@@ -43,6 +43,7 @@ export async function switchOn(state: StateCore, id: string): Promise<void> {
   if (config.spec.cordoned) {
     throw refusal(`it is cordoned; run "batuta ctl provider uncordon ${id}"`);
   }
+  if (isDryRun) return;
   // A machine of a cluster is on without being asked, and shall not stay so when it is free again.
   const powerState = LABEL_CLUSTER in machine.metadata.labels
     ? config.spec.powerState

@@ -131,7 +131,11 @@ export async function serveApi(
   const factory = connectImageFactory({ baseUrl: config.factoryUrls.base });
   const { service, ...reading } = serveState(context, state, { policy, factory, runtime });
   for (const reason of describeExposure(config, CATALOGUE)) log.warn("api is public", { reason });
-  const talos = openTalosAccess(context, apiPort, state, tunnel.net);
+  const talos = openTalosAccess(context, apiPort, state, {
+    net: tunnel.net,
+    policy,
+    talos: machines,
+  });
   const signIn = startSignIn(context, apiPort, state);
   const kubernetes = await startKubernetesProxy(context, apiPort, state, planes);
   await apiPort.handTo({
@@ -140,6 +144,7 @@ export async function serveApi(
       service,
       history,
       ...signIn.services,
+      talos.operations,
       kubernetes.service,
       ...viewServices(context, { ...checks, ...reading, logs, talos: machines }),
       createTrialService({ ...checks, clock: systemClock }),

@@ -2,12 +2,15 @@
 
 /** Opens the way of users to the API of machines. @module */
 
+import { systemClock } from "../../base/clock.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
+import type { Service } from "../../rpc/grpc/service.ts";
 import type { RpcServerOptions } from "../../rpc/server.ts";
 import type { TunnelDialer } from "../../talos/dial.ts";
 import type { ManagementHandlers } from "../api/management.ts";
 import { clientConfigHandlers } from "../management/client_configs.ts";
-import { powerHandlers } from "../management/machine_power.ts";
+import type { OperationParts } from "../operations/operation.ts";
+import { createOperationService, powerHandlers } from "../operations/service.ts";
 import { keepOff } from "../providers/power.ts";
 import { createMachineConnections } from "../proxy/talos/connections.ts";
 import { TalosProxy } from "../proxy/talos/proxy.ts";
@@ -16,6 +19,7 @@ import type { Context } from "./context.ts";
 
 /** What the API port serves for it. */
 export interface TalosAccess extends Required<Pick<RpcServerOptions, "divert">> {
+  readonly operations: Service;
   readonly handlers: ManagementHandlers;
 }
 
@@ -24,7 +28,7 @@ export function openTalosAccess(
   { config, cleanup }: Context,
   { gate, url, caPem }: ApiPort,
   state: StateCore,
-  net: TunnelDialer,
+  { net, ...others }: Pick<OperationParts, "policy" | "talos"> & { readonly net: TunnelDialer },
 ): TalosAccess {
   const connections = createMachineConnections(state, net);
   cleanup.defer(() => connections.close());
@@ -34,12 +38,14 @@ export function openTalosAccess(
     connections,
     onShutdown: (id) => keepOff(state, id),
   });
+  const parts = { ...others, state, gate, proxy, connections, clock: systemClock };
   return {
+    operations: createOperationService(parts),
     // The state of a machine has the same methods as the server's; clients mark which one they mean.
     divert: { key: "runtime", value: "Talos", services: proxy.services() },
     handlers: {
       ...clientConfigHandlers({ state, gate, url, caPem, isAllowed: config.auth.breakGlass }),
-      ...powerHandlers(proxy, gate, state),
+      ...powerHandlers(parts),
     },
   };
 }

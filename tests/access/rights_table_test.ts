@@ -18,6 +18,10 @@ import { dialTcp } from "../../rpc/stream/tcp.ts";
 import { isRemovable } from "../../server/api/removals.ts";
 import { grant, outcomeOf, startGated, type Visitor } from "../../server/api/testing_gate.ts";
 import { type Connection, startSecured } from "./secured_server.ts";
+import { MachineOperationService } from "../../proto/gen/batuta/operations_pb.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET, LABEL_WORKER_ROLE } from "../../resources/labels.ts";
 
 const nameOf = (role: Role) =>
   role === "InfraProvider" ? "infra-provider:p" : `${role}@example.com`;
@@ -241,4 +245,31 @@ Deno.test("the port of the machines serves neither state nor management, not eve
   } finally {
     channel.close();
   }
+});
+
+Deno.test("operations on a machine are for the Operators of its cluster", async () => {
+  await using server = await startSecured();
+  const machine = "1d4f0c6e-0000-4000-8000-000000000001";
+  const labels = { [LABEL_CLUSTER]: "a", [LABEL_MACHINE_SET]: "a-w", [LABEL_WORKER_ROLE]: "" };
+  await putResource(server.state, Cluster, { id: "a", spec: {} });
+  await putResource(server.state, MachineSet, { id: "a-w", spec: {}, labels });
+  await putResource(server.state, MachineSetNode, { id: machine, spec: {}, labels });
+  await grant(server.state, ["owner", "Operator", "a"], ["neighbour", "Admin", "b"]);
+  const clientOf = async (name: string, role: Role) =>
+    createClient(MachineOperationService, (await server.as(name, role)).channel);
+  for (const client of [await clientOf("reader", "Reader"), await clientOf("neighbour", "None")]) {
+    for (const { localName } of MachineOperationService.methods) {
+      equal(
+        await outcomeOf(client[localName as "lock"]({ machine })),
+        "permissionDenied",
+        localName,
+      );
+    }
+  }
+  const owner = await clientOf("owner", "None");
+  equal(await outcomeOf(owner.wipe({ machine, disks: ["vdb"] })), "permissionDenied");
+  await owner.lock({ machine, dryRun: true });
+  await owner.wipe({ machine, dryRun: true });
+  await owner.lock({ machine: ` ${machine.toUpperCase()}` });
+  equal(await outcomeOf(owner.wipe({ machine })), "failedPrecondition");
 });

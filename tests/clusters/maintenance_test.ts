@@ -101,7 +101,7 @@ async function holdChanges(site: Site): Promise<void> {
   assert.match(other.config ?? "", /tier: gold/);
 }
 
-async function cutOff(site: Site): Promise<void> {
+async function cutOff(site: Site, beside = ""): Promise<void> {
   const workers = await settled(site);
   const look = () => workers.map(({ config, disk, bootId }) => [config, disk.config, bootId]);
   const before = look();
@@ -111,7 +111,7 @@ async function cutOff(site: Site): Promise<void> {
   await patchWorkers(
     site,
     "down",
-    "apiVersion: v1alpha1\nkind: LinkConfig\nname: eth0\nup: false\n",
+    `${beside}apiVersion: v1alpha1\nkind: LinkConfig\nname: eth0\nup: false\n`,
   );
   await within(
     DEADLINE_MS,
@@ -126,6 +126,31 @@ async function cutOff(site: Site): Promise<void> {
   await removeResource(site.server.state, ConfigPatch, "down");
   await settled(site);
   assert.equal(hit.size, 1);
+}
+
+async function cutOffWithReboot(site: Site): Promise<void> {
+  const udev = `udev: {rules: ['TAG+="rebooted"']}`;
+  await cutOff(site, `machine: {${udev}}\n---\n`);
+  const workers = await settled(site);
+  const boots = new Set(workers.map(({ bootId }) => bootId)).add("");
+  for (const one of workers) one.onChange(() => boots.add(one.bootId));
+  const file = `${site.server.configPath}.patch`;
+  const labels = { [LABEL_CLUSTER]: CLUSTER, [LABEL_MACHINE_SET]: WORKERS };
+  await Deno.writeTextFile(
+    file,
+    JSON.stringify({
+      metadata: { namespace: "default", type: ConfigPatch.type, id: "both", labels },
+      spec: { data: `machine: {${udev}, network: {searchDomains: [good.test]}}` },
+    }),
+  );
+  await says(site, `apply -f ${file}`, /changes the network.*only at its next boot/);
+  await within(
+    DEADLINE_MS,
+    "both have stored it",
+    () => workers.every(({ disk }) => /good.test.*rebooted/s.test(disk.config ?? "")),
+  );
+  await settled(site);
+  assert.equal(boots.size, 5);
 }
 
 async function repair(site: Site): Promise<void> {
@@ -159,12 +184,24 @@ async function operate(site: Site): Promise<void> {
   await says(site, `machine lock ${replaced.uuid}`, /is locked/);
   await says(site, `machine replace ${replaced.uuid}`, /it is locked/, 1);
   await says(site, `machine unlock ${replaced.uuid}`, /unlocked/);
+  await says(site, "cluster pause", /paused/);
+  const waiting = says(site, `machine replace ${replaced.uuid} --timeout 2m`, /was cancelled/, 1);
+  await within(
+    DEADLINE_MS,
+    "a successor is there",
+    async () => (await findResources(site.server.state, ClusterMachineStatus)).length === 4,
+  );
+  await says(site, `machine replace ${replaced.uuid} --cancel`, /has joined its set already/);
+  await waiting;
+  await says(site, "cluster resume", /^cluster one: /);
+  assert.deepEqual(await settled(site), [replaced, wiped]);
   await says(site, `machine replace ${replaced.uuid} --timeout 2m`, /has left cluster "one"/);
   assert.ok(!(await settled(site)).includes(replaced));
   await says(site, `machine wipe ${site.machines[0]?.uuid} --yes`, /only control plane/, 1);
+  const resets = wiped.calls.get("Reset") ?? 0;
   await says(site, `machine wipe ${wiped.uuid}`, /add --yes/, 1);
   await says(site, `machine wipe ${wiped.uuid} --yes --timeout 2m`, /has left/);
-  assert.equal(wiped.calls.get("Reset"), 1);
+  assert.equal(wiped.calls.get("Reset"), resets + 1);
 }
 
 Deno.test("a cluster is cared for", async (t) => {
@@ -187,6 +224,7 @@ Deno.test("a cluster is cared for", async (t) => {
   const steps = {
     "a patch goes to one machine first, and to the others when pause and window allow": holdChanges,
     "a patch that cuts a machine off is taken back, and spares the others": cutOff,
+    "of a patch that needs a reboot the network is tried first": cutOffWithReboot,
     "a machine that is not ready is rebooted, and replaced where that does not help": repair,
     "machines are locked, replaced and wiped": operate,
   };

@@ -41,12 +41,17 @@ interface Order {
   readonly method: PassedMethod;
   readonly request: Uint8Array;
   readonly call: CallContext;
+  /** In place of the caller's deadline. */
+  readonly timeoutMs?: number;
 }
 
 /** Calls to machines that one account may have open. */
 export const MAX_OPEN_CALLS = 2_000;
 /** No client of machines takes a larger message. */
 const MAX_JOINED_BYTES = 32 * 1024 * 1024;
+
+/** Others may wait in line behind a machine that is told something, in ms. */
+const TELL_MS = 15_000;
 
 /** Passes calls on to machines. */
 export class TalosProxy {
@@ -80,7 +85,7 @@ export class TalosProxy {
   async tell(call: CallContext, machine: string, path: string, request: Uint8Array): Promise<void> {
     const method = PASSED.find((each) => each.path === path);
     if (method === undefined) throw new TypeError(`"${path}" does not pass to machines`);
-    const order = { method, request, call };
+    const order = { method, request, call, timeoutMs: TELL_MS };
     for (const node of this.#admit(order, { cluster: undefined, names: [machine] })) {
       await this.#forward(order, node, () => {});
     }
@@ -188,7 +193,7 @@ export class TalosProxy {
 
   /** The next reply is read when `take` is done: a slow caller holds the machine back. */
   async #forward(
-    { method, request, call }: Order,
+    { method, request, call, timeoutMs = call.deadlineMs }: Order,
     node: Node,
     take: (reply: Uint8Array) => Promise<void> | void,
   ): Promise<void> {
@@ -200,7 +205,7 @@ export class TalosProxy {
       // Nothing of the caller's metadata: it holds a signature, and could name a role or a next hop.
       metadata: { "talos-role": method.talosRole },
       signal: call.signal,
-      ...(call.deadlineMs === undefined ? {} : { timeoutMs: call.deadlineMs }),
+      ...(timeoutMs === undefined ? {} : { timeoutMs }),
     };
     try {
       await connections.use(node, async (channel) => {

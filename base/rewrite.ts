@@ -2,7 +2,7 @@
 
 /** Changes of resources that others write too. @module */
 
-import { codeOf } from "../../base/errors.ts";
+import { codeOf } from "./errors.ts";
 
 const ATTEMPTS = 5;
 

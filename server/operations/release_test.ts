@@ -9,7 +9,7 @@ import {
   LABEL_STATIC_MACHINE,
 } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { leftBehind } from "./machine_release.ts";
+import { leftBehind } from "./release.ts";
 
 Deno.test("leftBehind() tells that a provider does not leave the disks alone", async () => {
   await using harness = startHarness();
@@ -19,7 +19,7 @@ Deno.test("leftBehind() tells that a provider does not leave the disks alone", a
     await harness.create(Machine, id, {}, { labels: { [label]: "r" } });
     await harness.create(ClusterMachine, id, {}, { labels: { [LABEL_CLUSTER]: "c" } });
     const member = await harness.eventually(ClusterMachine, id);
-    const lines = await leftBehind(await harness.state(), member, false);
+    const lines = leftBehind(await harness.state(), member, false);
     told.push(/its provider (\w+)/.exec(lines.join())?.[1]);
   }
   deepStrictEqual(told, [undefined, "wipes", "destroys"]);

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Lock, replace and wipe: what is said on a machine's node, for the controllers to carry out. @module */
+
+import { refOf, type Resource } from "../../cosi/resource.ts";
+import { draftOf, listResources, peekResource } from "../../cosi/typed.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import {
+  ANNOTATION_MACHINE_LOCKED,
+  ANNOTATION_REPLACE,
+  ANNOTATION_REPLACES,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_FROM_CLASS,
+  LABEL_MACHINE_SET,
+} from "../../resources/labels.ts";
+import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { type Operation, refusal, writeFor } from "./operation.ts";
+
+type Node = Resource<typeof MachineSetNode>;
+
+function getNode(operation: Operation): Node {
+  const node = peekResource(operation.state, MachineSetNode, operation.id);
+  if (node?.metadata.phase === "running") return node;
+  throw refusal(
+    operation,
+    node === undefined ? "it is in no cluster" : "it is leaving its cluster",
+  );
+}
+
+function getUnlocked(operation: Operation): Node {
+  const node = getNode(operation);
+  if (!(ANNOTATION_MACHINE_LOCKED in node.metadata.annotations)) return node;
+  throw refusal(operation, `it is locked; run "batuta ctl machine unlock ${operation.id}"`);
+}
+
+function listStaying({ state }: Operation, { metadata: { labels } }: Node): Node[] {
+  return listResources(state, MachineSetNode, {
+    [LABEL_MACHINE_SET]: labels[LABEL_MACHINE_SET] ?? "",
+  })
+    .filter(({ metadata }) => metadata.phase === "running");
+}
+
+/** Sets an annotation, or without a value removes it. */
+function annotate(
+  operation: Operation,
+  { metadata, spec }: Node,
+  name: string,
+  value?: string,
+): Promise<void> {
+  const { [name]: _, ...others } = metadata.annotations;
+  const annotations = value === undefined ? others : { ...others, [name]: value };
+  return writeFor(operation, "update", draftOf(MachineSetNode, metadata, { spec, annotations }));
+}
+
+/** Has a worker left as it is, or lets it change again. */
+export async function setLocked(operation: Operation, isLocked: boolean): Promise<string[]> {
+  const node = getNode(operation);
+  if (isLocked && LABEL_CONTROL_PLANE_ROLE in node.metadata.labels) {
+    throw refusal(operation, 'it is a control plane; "batuta ctl cluster pause" holds them all');
+  }
+  await annotate(operation, node, ANNOTATION_MACHINE_LOCKED, isLocked ? "" : undefined);
+  return [
+    isLocked
+      ? "it is not changed, upgraded, repaired or removed"
+      : "it takes the changes that have waited, and may reboot for them",
+  ];
+}
+
+/** Has another machine take its place: the one that is named, or else one of its class. */
+export async function replace(operation: Operation, successor: string): Promise<string[]> {
+  const { state, policy, call, cluster } = operation;
+  const node = getUnlocked(operation);
+  if (successor !== "") {
+    policy.check("get", refOf(MachineStatus, successor), call);
+    if (peekResource(state, MachineStatus, successor) === undefined) {
+      throw refusal(operation, `machine "${successor}" has not joined`);
+    }
+  } else if (!(LABEL_FROM_CLASS in node.metadata.labels)) {
+    throw refusal(operation, "its set has no class; name the new machine by --with");
+  }
+  await annotate(operation, node, ANNOTATION_REPLACE, successor);
+  return [
+    `${successor || "a free machine of its class"} is installed and takes its place`,
+    `then ${leavingWords(cluster)}`,
+  ];
+}
+
+/** Keeps a machine that was to be replaced. */
+export async function cancelReplacement(operation: Operation): Promise<string[]> {
+  const node = getNode(operation);
+  const successors = listStaying(operation, node)
+    .filter(({ metadata }) => metadata.annotations[ANNOTATION_REPLACES] === operation.id);
+  await annotate(operation, node, ANNOTATION_REPLACE);
+  return [
+    "it keeps its place",
+    ...successors.map(({ metadata }) => `${metadata.id} has joined its set already`),
+  ];
+}
+
+/** Takes a machine out of its cluster, which is the one way to wipe it that etcd is safe with. */
+export async function wipeMember(operation: Operation): Promise<string[]> {
+  const node = getUnlocked(operation);
+  const { labels } = node.metadata;
+  if (LABEL_CONTROL_PLANE_ROLE in labels && listStaying(operation, node).length === 1) {
+    throw refusal(
+      operation,
+      `it is the only control plane of cluster "${operation.cluster}"; replace it instead`,
+    );
+  }
+  await writeFor(operation, "teardown", draftOf(MachineSetNode, node.metadata, node));
+  return [
+    leavingWords(operation.cluster),
+    ...(LABEL_FROM_CLASS in labels ? ["its set fills the place from its class"] : []),
+  ];
+}
+
+function leavingWords(cluster = ""): string {
+  return `it is drained, leaves cluster "${cluster}", and loses its configuration and /var`;
+}

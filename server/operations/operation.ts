@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What all operations on a machine work with. @module */
+
+import type { Clock } from "../../base/clock.ts";
+import { CodedError } from "../../base/errors.ts";
+import type { SurveyPort } from "../../controllers/etcd/survey.ts";
+import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import type { ResourceDraft } from "../../cosi/state/state.ts";
+import type { CallContext } from "../../rpc/grpc/service.ts";
+import type { Gate } from "../api/gate.ts";
+import type { MachineConnections } from "../proxy/talos/connections.ts";
+import type { TalosProxy } from "../proxy/talos/proxy.ts";
+
+/** The parts of the server that operations use. */
+export interface OperationParts {
+  readonly state: StateCore;
+  readonly gate: Gate;
+  readonly policy: AccessPolicy;
+  readonly proxy: Pick<TalosProxy, "tell">;
+  readonly connections: Pick<MachineConnections, "use">;
+  /** The very adapter of the controllers: their questions to etcd stand in one line with ours. */
+  readonly talos: SurveyPort;
+  readonly clock: Pick<Clock, "nowMs">;
+}
+
+/** One call on one machine. */
+export interface Operation extends OperationParts {
+  readonly call: CallContext;
+  /** Follows "Cannot" in a refusal. */
+  readonly verb: string;
+  readonly id: string;
+  readonly cluster: string | undefined;
+  readonly dryRun: boolean;
+}
+
+/** Why the operation is not carried out. */
+export function refusal({ verb, id }: Operation, why: string): CodedError {
+  return new CodedError("failedPrecondition", `Cannot ${verb} machine "${id}": ${why}`);
+}
+
+/** Writes in the caller's name, by the rights, rules and records of a write of its own. */
+export async function writeFor(
+  { state, policy, call, dryRun }: Operation,
+  verb: "create" | "update" | "teardown",
+  draft: ResourceDraft,
+): Promise<void> {
+  const content = verb === "teardown" ? undefined : draft;
+  policy.check(verb, draft.metadata, call, content);
+  if (dryRun) return;
+  const record = policy.record?.(verb, draft.metadata, call, content);
+  if (verb === "create") await state.create(draft);
+  else if (verb === "update") await state.update(draft, { owner: "", expectedPhase: "running" });
+  else await state.teardown(draft.metadata);
+  record?.();
+}

@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reboots machines, and switches them off and on. @module */
+
+import { create, toBinary } from "@bufbuild/protobuf";
+import { CodedError, codeOf } from "../../base/errors.ts";
+import { asOneChange } from "../../controllers/etcd/one_change.ts";
+import { peekResource } from "../../cosi/typed.ts";
+import type { PowerRequest } from "../../proto/gen/batuta/operations_pb.ts";
+import { ShutdownRequestSchema } from "../../proto/gen/talos/machine_pb.ts";
+import { Machine } from "../../resources/machine/machine.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { findMachineHold } from "../../resources/maintenance/hold.ts";
+import { InfraMachineConfig } from "../../resources/provider/infra_machine_config.ts";
+import { switchOn } from "../providers/power.ts";
+import { type Operation, refusal } from "./operation.ts";
+import { countVoters, hasMember, whileAnnounced } from "./quorum.ts";
+
+type Urgency = Pick<PowerRequest, "now" | "force">;
+
+/** Reboots a machine. */
+export async function reboot(operation: Operation, urgency: Urgency): Promise<string[]> {
+  const ofEtcd = await takeDown(operation, "Reboot", urgency, new Uint8Array());
+  return [
+    operation.cluster === undefined
+      ? "it reboots"
+      : "it reboots; its pods stop and are not moved first",
+    ...ofEtcd,
+  ];
+}
+
+/** Has a machine drain its node and switch itself off. */
+export async function shutDown(operation: Operation, urgency: Urgency): Promise<string[]> {
+  const { state, id, cluster } = operation;
+  const { force } = urgency;
+  const request = toBinary(ShutdownRequestSchema, create(ShutdownRequestSchema, { force }));
+  const ofEtcd = await takeDown(operation, "Shutdown", urgency, request);
+  return [
+    ...(cluster === undefined
+      ? []
+      : [force ? "its pods stop and are not moved first" : "it is drained first"]),
+    ...ofEtcd,
+    peekResource(state, InfraMachineConfig, id) === undefined
+      ? "the server cannot switch it on again"
+      : `"batuta ctl machine power-on ${id}" switches it on again`,
+  ];
+}
+
+/** Has a static provider switch a machine on. */
+export async function powerOn(
+  { state, gate, call, id, cluster, dryRun }: Operation,
+): Promise<string[]> {
+  await switchOn(state, id, dryRun);
+  const deed = {
+    type: "update",
+    resourceType: InfraMachineConfig.type,
+    resourceId: id,
+    cluster,
+  } as const;
+  if (!dryRun) {
+    gate.audit(call, gate.principalOf(call), { ...deed, details: { machine: { power: "on" } } });
+  }
+  return ["its provider switches it on"];
+}
+
+/** Returns what it means for etcd. */
+async function takeDown(
+  operation: Operation,
+  method: "Reboot" | "Shutdown",
+  { now, force }: Urgency,
+  request: Uint8Array,
+): Promise<string[]> {
+  const { state, talos, clock, id, cluster = "", dryRun } = operation;
+  const anyway = (flag: string) =>
+    `"batuta ctl machine ${method.toLowerCase()} ${id} ${flag}" does it all the same`;
+  const machine = peekResource(state, Machine, id);
+  if (!machine?.spec.connected) {
+    const [code, why] = machine === undefined
+      ? ["notFound", "has not joined"] as const
+      : ["unavailable", "is not connected"] as const;
+    throw new CodedError(code, refusal(operation, `it ${why}`).message);
+  }
+  const hold = findMachineHold(
+    peekResource(state, ClusterMaintenance, cluster)?.spec,
+    id,
+    clock.nowMs(),
+  );
+  if (hold !== undefined && !now && !force) {
+    throw refusal(operation, `${hold.reason}; ${anyway("--now")}`);
+  }
+  const send = () => tell(operation, method, request);
+  if (!hasMember(operation)) return dryRun ? [] : await send().then(() => []);
+  // Force does not stand in line: it may be what ends the wait of those that do.
+  if (force && !dryRun) return await whileAnnounced(operation, send).then(() => []);
+  const judge = async (): Promise<string[]> => {
+    const { all, left } = await countVoters(operation);
+    if (left * 2 > all) return [`etcd keeps its quorum, with ${left} of ${all} members`];
+    // A single control plane has no better moment to go; one of several has.
+    if (all === 1 || force) return ["etcd and the Kubernetes API stop until it is back"];
+    throw refusal(
+      operation,
+      `etcd of cluster "${cluster}" would have no quorum, with ${left} of ${all} members; ${
+        anyway("--force")
+      }`,
+    );
+  };
+  return dryRun ? await judge() : await asOneChange(talos, cluster, async () => {
+    const effects = await judge();
+    await whileAnnounced(operation, send);
+    return effects;
+  });
+}
+
+async function tell(operation: Operation, method: string, request: Uint8Array): Promise<void> {
+  const { proxy, call, id } = operation;
+  try {
+    await proxy.tell(call, id, `/machine.MachineService/${method}`, request);
+  } catch (error) {
+    if (codeOf(error) !== "unimplemented") throw error;
+    throw new CodedError(
+      "unimplemented",
+      refusal(operation, "in maintenance that needs Talos 1.13; use its power switch").message,
+    );
+  }
+}

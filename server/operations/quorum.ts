@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Whether etcd can do without a control plane that a person is about to take down. @module */
+
+import { codeOf } from "../../base/errors.ts";
+import { announceAbsence, listAnnounced } from "../../controllers/etcd/one_change.ts";
+import { surveyEtcd, type SurveyPort } from "../../controllers/etcd/survey.ts";
+import { targetOf } from "../../controllers/talos/target.ts";
+import { listResources, peekResource } from "../../cosi/typed.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
+} from "../../resources/labels.ts";
+import { Link } from "../../resources/link/link.ts";
+import { Machine } from "../../resources/machine/machine.ts";
+import { TalosConfig } from "../../resources/talos/talos_config.ts";
+import type { Operation } from "./operation.ts";
+
+/** A person waits for the answer, and a machine that has just died gives none; in ms. */
+const ASK_MS = 5_000;
+
+/** A machine that said yes has drained its node and gone by then, or never will; in ms. */
+const GOES_DOWN_MS = 10 * 60_000;
+
+/** What the question reads and calls. */
+type Asking = Pick<Operation, "state" | "talos" | "clock" | "id" | "cluster" | "call">;
+
+/** Whether the machine is a control plane of a cluster whose etcd was started. */
+export function hasMember({ state, id, cluster = "" }: Asking): boolean {
+  return LABEL_CONTROL_PLANE_ROLE in
+      (peekResource(state, ClusterMachine, id)?.metadata.labels ?? {}) &&
+    peekResource(state, ClusterBootstrapStatus, cluster)?.spec.bootstrapped === true;
+}
+
+/** How many members vote, and how many of them would be left without the machine. */
+export async function countVoters(
+  { state, talos, id, cluster = "", call }: Asking,
+): Promise<{ readonly all: number; readonly left: number }> {
+  const planes = listResources(state, ClusterMachine, {
+    [LABEL_CLUSTER]: cluster,
+    [LABEL_CONTROL_PLANE_ROLE]: "",
+  });
+  const turns = peekResource(
+    state,
+    MachineSetSlots,
+    planes[0]?.metadata.labels[LABEL_MACHINE_SET] ?? "",
+  );
+  // They may answer, and go down the next moment.
+  const away = [
+    id,
+    ...listAnnounced(talos),
+    ...turns?.spec.slots.map(({ machine }) => machine) ?? [],
+  ];
+  const talosConfig = peekResource(state, TalosConfig, cluster);
+  const targets = planes.flatMap((clusterMachine) => {
+    const machine = peekResource(state, Machine, clusterMachine.metadata.id);
+    const link = peekResource(state, Link, clusterMachine.metadata.id);
+    return machine?.spec.connected
+      ? [targetOf(machine, { clusterMachine, link, talosConfig })]
+      : [];
+  });
+  const hasty: SurveyPort = {
+    etcdStatus: (target, options) => talos.etcdStatus(target, { ...options, timeoutMs: ASK_MS }),
+    etcdMembers: (target, options) => talos.etcdMembers(target, { ...options, timeoutMs: ASK_MS }),
+  };
+  try {
+    const { members, alive } = await surveyEtcd(hasty, targets, call.signal);
+    const voters = members.filter(({ isLearner }) => !isLearner).map((member) =>
+      alive.get(member.id)
+    );
+    return {
+      all: voters.length,
+      left: voters.filter((target) => target && !away.includes(target.machineId)).length,
+    };
+  } catch (error) {
+    if (codeOf(error) !== "unavailable") throw error;
+    return { all: planes.length, left: 0 };
+  }
+}
+
+/** Tells the machine to go down, and has it counted as away for the rest of its boot. */
+export async function whileAnnounced(
+  { state, talos, clock, id }: Asking,
+  tell: () => Promise<void>,
+): Promise<void> {
+  const bootOf = () => peekResource(state, Link, id)?.spec.nodePublicKey;
+  const boot = bootOf();
+  let untilMs = clock.nowMs() + GOES_DOWN_MS;
+  announceAbsence(talos, {
+    machine: id,
+    isPending: () => bootOf() === boot && clock.nowMs() < untilMs,
+  });
+  try {
+    await tell();
+  } catch (error) {
+    // After any other failure it may have heard the call.
+    if (codeOf(error) === "failedPrecondition" || codeOf(error) === "permissionDenied") untilMs = 0;
+    throw error;
+  }
+}

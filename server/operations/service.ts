@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The operations on a machine as the API serves them: to `ctl`, the web page and the public client. @module */
+
+import { parseMachineId } from "../../base/ids.ts";
+import { CodedError } from "../../base/errors.ts";
+import { rewrite } from "../../base/rewrite.ts";
+import { asOneChange } from "../../controllers/etcd/one_change.ts";
+import { peekResource } from "../../cosi/typed.ts";
+import {
+  MachineOperationService,
+  type PowerRequest,
+} from "../../proto/gen/batuta/operations_pb.ts";
+import { satisfies } from "../../resources/auth/roles.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { type CallContext, implementService, type Service } from "../../rpc/grpc/service.ts";
+import type { ManagementHandlers } from "../api/management.ts";
+import { findNodes } from "../proxy/talos/nodes.ts";
+import type { Operation, OperationParts } from "./operation.ts";
+import { wipeDisks } from "./disks.ts";
+import { cancelReplacement, replace, setLocked, wipeMember } from "./membership.ts";
+import { powerOn, reboot, shutDown } from "./power.ts";
+import { release } from "./release.ts";
+
+interface Request {
+  readonly machine: string;
+  readonly dryRun: boolean;
+}
+
+type Work<R> = (operation: Operation, request: R) => Promise<string[]>;
+
+/** Refusals tell of the machine, so the gate comes first. */
+function begin(
+  parts: OperationParts,
+  call: CallContext,
+  verb: string,
+  { machine, dryRun }: Request,
+  role: "Reader" | "Operator" = "Operator",
+): Operation {
+  const { state, gate } = parts;
+  const id = machine.trim().toLowerCase();
+  const member = peekResource(state, ClusterMachine, id) ?? peekResource(state, MachineSetNode, id);
+  const cluster = member?.metadata.labels[LABEL_CLUSTER];
+  // Without accounts strangers get only to the methods whose writes they could make themselves.
+  if (gate.mode !== "exposed") gate.require(gate.principalOf(call), role, cluster);
+  return { ...parts, call, verb, id, cluster, dryRun };
+}
+
+function readId(field: string, text: string): string {
+  const id = parseMachineId(text.trim());
+  if (id !== undefined) return id;
+  throw new CodedError(
+    "invalidArgument",
+    `Cannot choose a machine: ${field} must be a UUID: current value is ${
+      JSON.stringify(text.slice(0, 80))
+    }`,
+  );
+}
+
+/** One at a time in a cluster: two control planes must not each go because the other one stays. */
+function inTurn(operation: Operation, readAndWrite: () => Promise<string[]>): Promise<string[]> {
+  return asOneChange(operation.state, operation.cluster ?? "", () => rewrite(readAndWrite));
+}
+
+/** Creates `batuta.MachineOperationService`. */
+export function createOperationService(parts: OperationParts): Service {
+  const serve =
+    <R extends Request>(verb: string, work: Work<R>) => async (request: R, call: CallContext) => {
+      const machine = readId("machine", request.machine);
+      const role = verb === "release" && request.dryRun ? "Reader" : "Operator";
+      return {
+        effects: await work(begin(parts, call, verb, { ...request, machine }, role), request),
+      };
+    };
+  const write = <R extends Request>(verb: string, work: Work<R>) =>
+    serve<R>(verb, (operation, request) => inTurn(operation, () => work(operation, request)));
+  return implementService(MachineOperationService, {
+    reboot: serve<PowerRequest>("reboot", reboot),
+    shutdown: serve<PowerRequest>("shut down", shutDown),
+    powerOn: write("power on", powerOn),
+    lock: write("lock", (operation) => setLocked(operation, true)),
+    unlock: write("unlock", (operation) => setLocked(operation, false)),
+    replace: write(
+      "replace",
+      (operation, { successor }) => replace(operation, successor && readId("successor", successor)),
+    ),
+    cancelReplacement: write("keep", cancelReplacement),
+    wipe: serve(
+      "wipe",
+      (operation, { disks }) =>
+        operation.cluster === undefined || disks.length > 0
+          ? wipeDisks(operation, disks)
+          : inTurn(operation, () => wipeMember(operation)),
+    ),
+    release: write("release", (operation, { loseEtcd }) => release(operation, loseEtcd)),
+  });
+}
+
+/** MachinePowerOff and MachinePowerOn of the public contract, which has no force. */
+export function powerHandlers(parts: OperationParts): ManagementHandlers {
+  const { state, gate } = parts;
+  return {
+    machinePowerOff: async ({ machineId }, call) => {
+      const maySee = (cluster?: string) =>
+        satisfies(gate.rightsOn(gate.principalOf(call), cluster).role, "Reader");
+      for (const node of findNodes(state, { cluster: undefined, names: [machineId] }, maySee)) {
+        await shutDown(
+          begin(parts, call, "shut down", { machine: node.machineId, dryRun: false }),
+          { now: false, force: false },
+        );
+      }
+      return {};
+    },
+    machinePowerOn: async ({ machineId }, call) => {
+      await powerOn(begin(parts, call, "power on", { machine: machineId, dryRun: false }));
+      return {};
+    },
+  };
+}

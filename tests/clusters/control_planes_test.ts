@@ -1,0 +1,201 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// Three control planes of a class and a spare, through operations over the API, repair and audit.
+
+import assert from "node:assert/strict";
+import { findResource, findResources, putResource } from "../../cosi/typed.ts";
+import { hardwareOf } from "../../lab/hardware.ts";
+import { createWorld } from "../../lab/world.ts";
+import { MachineOperationService } from "../../proto/gen/batuta/operations_pb.ts";
+import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { EtcdAuditResult } from "../../resources/cluster/etcd_audit_result.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
+import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { ClusterRepairStatus } from "../../resources/maintenance/cluster_repair_status.ts";
+import { createChannel } from "../../rpc/channel.ts";
+import { createClient } from "../../rpc/client.ts";
+import { dialTcp } from "../../rpc/stream/tcp.ts";
+import {
+  CLUSTER,
+  createCluster,
+  DEADLINE_MS,
+  isReady,
+  startTestMachine,
+  untilInventoried,
+} from "../integration/emulated_cluster.ts";
+import { ctl, startServerProcess, within } from "../integration/server_process.ts";
+
+async function startSite(cleanup: AsyncDisposableStack) {
+  const server = cleanup.use(await startServerProcess());
+  const { state, apiPort: port } = server;
+  const world = createWorld(Date.now);
+  const disks = ["vda", "vdb", "vdc"].map((name, at) => ({
+    name,
+    sizeBytes: (at + 1) * 50e9,
+    transport: "virtio",
+  }));
+  const start = (index: number) =>
+    cleanup.use(
+      startTestMachine(server, world, { hardware: hardwareOf("planes", index, { disks }) }),
+    );
+  const [planes, spare] = [[start(1), start(2), start(3)] as const, start(4)];
+  for (const { uuid } of [...planes, spare]) await untilInventoried(state, uuid);
+  await createCluster(state, planes.map(({ uuid }) => uuid));
+  await within(DEADLINE_MS, "the cluster is ready", () => isReady(state));
+  const channel = createChannel({
+    dial: (signal) => dialTcp({ hostname: "127.0.0.1", port, signal }),
+    authority: `127.0.0.1:${port}`,
+  });
+  cleanup.defer(() => channel.close());
+  const cluster = world.cluster([...world.clusters().keys()].find(Boolean) ?? "");
+  const operations = createClient(MachineOperationService, channel);
+  return {
+    server,
+    state,
+    planes,
+    spare,
+    cluster,
+    operations,
+    management: createClient(ManagementService, channel),
+  };
+}
+
+type Site = Awaited<ReturnType<typeof startSite>>;
+
+async function keepQuorum({ state, planes, operations, management }: Site): Promise<void> {
+  const [{ uuid: machine }] = planes;
+  assert.match(
+    (await operations.reboot({ machine, dryRun: true })).effects.join(),
+    /2 of 3 members/,
+  );
+  await putResource(state, ClusterMaintenance, { id: CLUSTER, spec: { pause: {} } });
+  await assert.rejects(management.machinePowerOff({ machineId: machine }), /paused.*--now/);
+  await putResource(state, ClusterMaintenance, { id: CLUSTER, spec: {} });
+  const outcomes = await Promise.all(
+    planes.map(({ uuid }) =>
+      management.machinePowerOff({ machineId: uuid }).then(() => "off", String)
+    ),
+  );
+  assert.equal(
+    outcomes.filter((text) => /no quorum, with 1 of 3.*--force/.test(text)).length,
+    2,
+    outcomes.join(),
+  );
+  const [off, other] = [planes[outcomes.indexOf("off")], planes.at(outcomes.indexOf("off") - 1)];
+  assert.ok(off && other);
+  await off.until(({ isOn }) => !isOn);
+  off.powerOn();
+  await within(
+    DEADLINE_MS,
+    "another one may go",
+    () => operations.reboot({ machine: other.uuid, dryRun: true }).then(() => true, () => false),
+  );
+  await within(DEADLINE_MS, "the cluster is ready", () => isReady(state));
+  assert.deepEqual(planes.flatMap(({ calls }) => calls.get("Reboot") ?? []), []);
+}
+
+async function repair({ state, planes: [ill], spare, cluster: { etcd } }: Site): Promise<void> {
+  await putResource(state, MachineClass, {
+    id: "any",
+    spec: { matchLabels: ["omni.sidero.dev/arch"] },
+  });
+  await putResource(state, MachineSet, {
+    id: `${CLUSTER}-control-planes`,
+    spec: { machineAllocation: { name: "any", machineCount: 3 } },
+    labels: { [LABEL_CLUSTER]: CLUSTER, [LABEL_CONTROL_PLANE_ROLE]: "" },
+  });
+  await putResource(state, ClusterMaintenance, { id: CLUSTER, spec: { repair: { after: "2s" } } });
+  using faults = new DisposableStack();
+  faults.defer(
+    ill.onChange(() => ill.view().services.kubelet === "Running" && ill.failService("kubelet")),
+  );
+  // Its member stays behind for the audit, as after a forced removal, which takes minutes.
+  const { remove } = etcd;
+  etcd.remove = () => {};
+  faults.defer(() => void (etcd.remove = remove));
+  ill.failService("kubelet");
+  await within(
+    DEADLINE_MS,
+    "the spare has its place",
+    async () =>
+      spare.view().isReady && spare.view().isControlPlane &&
+      await findResource(state, ClusterMachineStatus, ill.uuid) === undefined,
+  );
+  const { events = [] } = (await findResource(state, ClusterRepairStatus, CLUSTER))?.spec ?? {};
+  assert.deepEqual(
+    events.map(({ what, machine }) => [what, machine]),
+    ["reboot", "replace", "replaced"].map((what) => [what, ill.uuid]),
+  );
+  assert.deepEqual([ill.calls.get("Reboot"), ill.disk.config], [1, undefined]);
+}
+
+async function audit(
+  { state, planes: [gone, ...others], spare, cluster: { etcd } }: Site,
+): Promise<void> {
+  const left = etcd.members().find(({ machineId }) => machineId === gone.uuid);
+  const url = "https://192.0.2.9:2380";
+  const stranger = etcd.join({
+    machineId: "stranger",
+    hostname: "stranger",
+    peerUrl: url,
+    clientUrl: url,
+  });
+  assert.ok(left);
+  await within(
+    DEADLINE_MS,
+    "both are shown, and that of the removed machine is removed",
+    async () => {
+      const shown = (await findResources(state, EtcdAuditResult)).flatMap(({ spec }) =>
+        spec.etcdMemberIds
+      );
+      return shown.includes(left.id) && shown.includes(stranger.id) && etcd.members().length < 5;
+    },
+  );
+  assert.deepEqual(
+    new Set(etcd.members().map(({ machineId }) => machineId)),
+    new Set([...others, spare].map(({ uuid }) => uuid)).add("stranger"),
+  );
+}
+
+async function wipe({ server, operations, planes: [free, member] }: Site): Promise<void> {
+  const run = async (...flags: string[]) =>
+    (await ctl(server, "machine", "wipe", free.uuid, ...flags)).join(" ");
+  const wiped = () => [...free.calls.keys()].filter((name) => name.startsWith("BlockDeviceWipe "));
+  await assert.rejects(
+    operations.wipe({ machine: member.uuid, disks: ["vdb"] }),
+    /only outside of clusters/,
+  );
+  await assert.rejects(
+    operations.wipe({ machine: free.uuid, disks: ["vdb", "sdz"] }),
+    /no writable disk "sdz"/,
+  );
+  assert.match(await run("--yes"), /^1 .*--disk.*vda \(system\), .dev.vdb/);
+  assert.match(await run("--disk", "vdb"), /^1 .*100 GB.*add --yes/);
+  assert.deepEqual(wiped(), []);
+  assert.match(
+    await run("--disk", "/dev/vda,", "--disk", " VDB", "--yes"),
+    /^0 .*vdb.*vda loses Talos/,
+  );
+  await within(DEADLINE_MS, "its system is gone", () => free.installation === undefined);
+  assert.deepEqual(wiped(), ["BlockDeviceWipe vdb"]);
+}
+
+Deno.test("control planes are cared for, and etcd never loses its quorum", async (t) => {
+  await using cleanup = new AsyncDisposableStack();
+  const site = await startSite(cleanup);
+  let hadQuorum = true;
+  cleanup.defer(site.cluster.changed.subscribe(() => hadQuorum &&= site.cluster.etcd.hasQuorum()));
+  const steps = {
+    "of three that are shut down at once one goes": keepQuorum,
+    "one that is not ready is rebooted, then replaced": repair,
+    "the audit shows members without a machine, and removes the proven one": audit,
+    "a machine in no cluster wipes the disks that are named": wipe,
+  };
+  for (const [name, step] of Object.entries(steps)) {
+    if (!await t.step(name, () => step(site))) return;
+    assert.ok(hadQuorum, name);
+  }
+});
