@@ -79,6 +79,17 @@ const ROOMS: Readonly<Record<string, Floors>> = {
   "soulstack/soul/": [["host/"], ["archive/", "backends/"], ["modules/"], [LOOSE], ["daemon/"]],
   "access/": [["signature/"], ["accounts/"], ["rights/"], ["audit/"], ["sign_in/"], ["issuer/"]],
   "ui/": [["core/"], ["app/", "headlamp/"]],
+  "ui/core/": [
+    ["text/", "connection/", "styles/"],
+    ["fleet/"],
+    ["hooks/"],
+    ["parts/"],
+    ["fleet/state_badge.tsx"],
+    ["why/", "map/", "editor/"],
+    ["preview/"],
+    ["operations/"],
+    ["machines/", "root/"],
+  ],
   "talos/": [["config/"], [LOOSE]],
   "cli/": [[LOOSE], ["ctl/", "soul/", "config/"], ["soulctl/"], ["lab/", "keeper/"], [
     "program.ts",

@@ -3,6 +3,7 @@
 /** The screens. A `*` stands for one part of the path, which the screen gets decoded. @module */
 
 import type { ReactNode } from "react";
+import { FleetPage } from "../core/machines/fleet_page.tsx";
 
 /** One screen, whose code is fetched when it is first shown. */
 export interface Route {
@@ -13,7 +14,11 @@ export interface Route {
 /** The first that fits is shown. */
 export const ROUTES: readonly Route[] = [
   // Fleet and machines.
-
+  { path: "/", load: () => Promise.resolve(FleetPage) },
+  {
+    path: "/machines",
+    load: async () => (await import("../core/machines/machines_page.tsx")).MachinesPage,
+  },
   // Clusters.
 
   // The server.

@@ -3,6 +3,7 @@
 /** Counts instead of lists. @module */
 
 import type { Ref } from "../../../cosi/resource.ts";
+import { OWN_LABELS } from "./filter.ts";
 import { machineRef, type MachineRow, type MachineState, STATES_BY_WEIGHT } from "./row.ts";
 import { sortedBy } from "../text/order.ts";
 
@@ -46,4 +47,17 @@ export function listTroubles(all: readonly MachineRow[]): Trouble[] {
       sinceMs: rows.reduce((first, { sinceMs }) => Math.min(first || sinceMs, sinceMs || first), 0),
     })).sort((a, b) => b.rows.length - a.rows.length);
   });
+}
+
+/** The names of all labels: those of users, then the server's own that have values, in short. */
+export function listLabelNames(rows: readonly MachineRow[]): string[] {
+  const [given, own] = [new Set<string>(), new Set<string>()];
+  for (const labels of new Set(rows.map(({ labels }) => labels))) {
+    for (const name in labels) {
+      if (!name.startsWith(OWN_LABELS)) given.add(name);
+      else if (labels[name]) own.add(name.slice(OWN_LABELS.length));
+    }
+  }
+  own.delete("cluster");
+  return [...new Set([...[...given].sort(), ...[...own].sort()])];
 }

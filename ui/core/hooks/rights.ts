@@ -2,11 +2,11 @@
 
 /** Who looks at the page. This only explains buttons: the server judges every call. @module */
 
-import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { createContext, useContext } from "react";
 import { State } from "../../../proto/gen/cosi/resource_pb.ts";
 import { findRole, type Role, satisfies } from "../../../resources/auth/roles.ts";
 import { type Api, fromWire, type Undecoded } from "../connection/api.ts";
+import { seek } from "../connection/fields.ts";
 
 /** A role on the whole server, or on one cluster. */
 export type Need = Role | { readonly role: Role; readonly cluster: string | undefined };
@@ -30,16 +30,7 @@ export function useRights(): Rights {
   return useContext(RightsContext);
 }
 
-// Fields are read by their numbers: the contract's schemas would take half of the first load.
 const [IDENTITY, ROLE, CAN_ADD_MACHINES] = [1, 3, 1];
-
-function seek({ protoSpec }: Undecoded, field: number): BinaryReader | undefined {
-  for (const reader = new BinaryReader(protoSpec); reader.pos < reader.len;) {
-    const [number, wireType] = reader.tag();
-    if (number === field) return reader;
-    reader.skip(wireType);
-  }
-}
 
 /** Asks the server. */
 export async function readRights(api: Api): Promise<Rights> {

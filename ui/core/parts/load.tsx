@@ -2,7 +2,7 @@
 
 /** The states that every part of a page has: empty, loading, failed, not allowed, gone. @module */
 
-import { type ReactNode, useEffect, useState } from "react";
+import { type ReactNode, useLayoutEffect, useState } from "react";
 import { codeOf, formatError } from "../../../base/errors.ts";
 import type { Role } from "../../../resources/auth/roles.ts";
 import type { Remote } from "../connection/remote.ts";
@@ -99,7 +99,7 @@ export function onDemand<P extends object>(
   return function OnDemand(props) {
     const [outcome, setOutcome] = useState<{ error?: unknown }>();
     const isMissing = Loaded === undefined;
-    useEffect(() => {
+    useLayoutEffect(() => {
       if (!isMissing) return;
       load().then((component) => {
         Loaded = component;

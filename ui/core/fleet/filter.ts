@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The filter language: terms that all have to hold, in any letter case.
+ *
+ * A filter that cannot be read matches nothing, so that a slip never widens a selection.
+ *
+ * @module
+ */
+
+import { compareNames } from "../text/order.ts";
+import { type MachineRow, STATES_BY_WEIGHT, stateWord } from "./row.ts";
+
+type Test = (row: MachineRow) => boolean;
+
+/** What the server's own labels begin with; it may be left out. */
+export const OWN_LABELS = "omni.sidero.dev/";
+
+const MAX_LENGTH = 4_000;
+const FIELDS = [
+  "name",
+  "id",
+  "cluster",
+  "set",
+  "role",
+  "state",
+  "stage",
+  "reason",
+  "talos",
+  "provider",
+  "serial",
+] as const;
+
+const QUOTED = String.raw`"(?:[^"\\]|\\.)*"?`;
+/** A comma parts alternatives, unless another term follows it, as in selectors. */
+const VALUE = String.raw`(?:${QUOTED}|[^\s",]|,(?=[^\s!])(?![\w./-]+(?:!=|[=<>:])))*`;
+const TERM = new RegExp(
+  String.raw`(!?)(?:(${QUOTED}|[\w./-]+)(:|\s*(?:[!=<>]=|[=<>]))\s*)?(${VALUE})`,
+  "gs",
+);
+
+function squeeze(word: string): string {
+  return word.toLowerCase().replace(/[ _-]/g, "");
+}
+
+const FLAGS = new Map<string, Test>([
+  ...STATES_BY_WEIGHT.map((
+    state,
+  ): [string, Test] => [squeeze(stateWord(state)), (row) => row.state === state]),
+  ["connected", (row) => row.isConnected],
+  ["locked", (row) => row.isLocked],
+  ["available", (row) => row.isAvailable],
+]);
+
+/** A value that a filter takes to the letter. */
+export function literal(value: string): string {
+  return /^[\w./-]+$/.test(value)
+    ? value
+    : `"${value.replace(/["\\]/g, "\\$&").replaceAll("\n", "\\n")}"`;
+}
+
+function unquote(text: string): string {
+  return text.startsWith('"')
+    ? text.replace(/\\(.)|"/gs, (_, sign = "") => sign === "n" ? "\n" : sign)
+    : text;
+}
+
+/** The value of a label, whose name may be short or in another case. */
+export function labelOf({ labels }: MachineRow, key: string): string | undefined {
+  const exact = labels[key] ?? labels[OWN_LABELS + key.toLowerCase()];
+  if (exact !== undefined) return exact;
+  for (const name in labels) {
+    if (name.length === key.length && name.toLowerCase() === key.toLowerCase()) return labels[name];
+  }
+}
+
+/** Without a regular expression, which many stars would keep busy for good. */
+function hasParts(text: string, parts: readonly string[]): boolean {
+  const [first = "", last = ""] = [parts[0], parts.at(-1)];
+  if (parts.length === 1) return text === first;
+  let at = first.length;
+  for (const part of parts.slice(1, -1)) {
+    const found = text.indexOf(part, at);
+    if (found < 0) return false;
+    at = found + part.length;
+  }
+  return text.startsWith(first) && text.endsWith(last) && at <= text.length - last.length;
+}
+
+function alternatives(value: string): string[] {
+  return value.toLowerCase().match(new RegExp(`${QUOTED}|[^,"]+`, "gs")) ?? [""];
+}
+
+function oneOf(
+  value: string,
+  { isPart = false, takesQuotedPart = false } = {},
+): (text: string | undefined) => boolean {
+  const patterns = alternatives(value).map((one) => {
+    const isQuoted = one.startsWith('"');
+    const parts = isQuoted ? [unquote(one)] : one.split("*");
+    return (isQuoted ? takesQuotedPart : isPart) ? ["", ...parts, ""] : parts;
+  });
+  return (text) =>
+    text !== undefined && patterns.some((parts) => hasParts(text.toLowerCase(), parts));
+}
+
+function holds(order: number, sign: string): boolean {
+  return sign.includes(order < 0 ? "<" : order > 0 ? ">" : "=");
+}
+
+function ofVersion(sign: string, value: string): Test | string {
+  const wanted = alternatives(value).map((one) => unquote(one).replace(/^v|\.[*x]?$/g, ""));
+  if (wanted.some((one) => !/^\d/.test(one))) {
+    return `talos needs a version such as 1.13, not "${value}"`;
+  }
+  // 1.13 stands for all its patches.
+  return ({ talos }) =>
+    talos !== "" &&
+    wanted.some((one) =>
+      holds(compareNames(talos.split(".", one.split(".").length).join("."), one), sign)
+    );
+}
+
+function ofField(key: string, value: string): Test | string {
+  const field = FIELDS.find((one) => one === key.toLowerCase());
+  if (key.toLowerCase() === "label") return (row) => labelOf(row, unquote(value)) !== undefined;
+  if (field === undefined) {
+    return `"${key}:" is unknown. There are ${
+      FIELDS.join(", ")
+    } and label; a label's value is ${key}=…`;
+  }
+  if (field === "state" || field === "role") {
+    const matches = oneOf(squeeze(value));
+    return (row) => matches(squeeze(field === "state" ? stateWord(row.state) : row.role));
+  }
+  const matches = oneOf(value, { isPart: field === "reason" });
+  return (row) => matches(row[field]);
+}
+
+function ofWord(word: string): Test {
+  const matches = oneOf(word, { isPart: true, takesQuotedPart: true });
+  const flags = alternatives(word).map((one) => FLAGS.get(squeeze(one)));
+  if (flags.every(Boolean)) return (row) => flags.some((flag) => flag?.(row));
+  const ofLabels = new WeakMap<object, boolean>();
+  return ({ name, id, cluster, role, stage, reason, addresses, serial, labels }) => {
+    if (!ofLabels.has(labels)) {
+      ofLabels.set(
+        labels,
+        Object.entries(labels).some(([key, value]) =>
+          matches(key.startsWith(OWN_LABELS) ? value : `${key}=${value}`)
+        ),
+      );
+    }
+    // A few digits occur in many UUIDs by chance.
+    return ofLabels.get(labels) ||
+      matches(
+        [name, cluster, role, stage, reason, addresses, serial, word.length < 6 ? "" : id].join(
+          "\n",
+        ),
+      );
+  };
+}
+
+function ofTerm(key: string | undefined, sign: string, value: string): Test | string {
+  if (key === undefined) return ofWord(value);
+  // The beginning of an IPv6 address.
+  if (sign === ":" && /^[\da-f]{1,4}$/i.test(key)) return ofWord(`${key}:${value}`);
+  if (key.toLowerCase() === "talos" && value !== '""') {
+    return ofVersion(sign.replace(":", "="), value);
+  }
+  if (sign === ":") return ofField(key, value);
+  const name = unquote(key);
+  if (!/[<>]/.test(sign)) {
+    const matches = oneOf(value);
+    return (row) => matches(labelOf(row, name));
+  }
+  if (!/^\d+(\.\d+)?$/.test(value)) return `${name}${sign} needs a number, not "${value}"`;
+  return (row) => {
+    const number = parseFloat(labelOf(row, name) ?? "");
+    return !isNaN(number) && holds(number - Number(value), sign);
+  };
+}
+
+/** Reads a filter. Its test remembers its answers: of thousands of rows few change at a time. */
+export function parseFilter(text: string): { readonly matches: Test; readonly problem?: string } {
+  if (text.length > MAX_LENGTH) {
+    return { matches: () => false, problem: `A filter has at most ${MAX_LENGTH} characters` };
+  }
+  const tests: Test[] = [];
+  for (const [, not, key, sign = "", value = ""] of text.matchAll(TERM)) {
+    if (key === undefined && value === "") continue;
+    const test = ofTerm(key, sign.trim(), value);
+    if (typeof test === "string") return { matches: () => false, problem: test };
+    tests.push((not === "!") === sign.includes("!") ? test : (row) => !test(row));
+  }
+  const known = new WeakMap<MachineRow, boolean>();
+  return {
+    matches(row) {
+      let answer = known.get(row);
+      if (answer === undefined) known.set(row, answer = tests.every((test) => test(row)));
+      return answer;
+    },
+  };
+}
+
+/** The terms of a filter as they were written. */
+export function termsOf(text: string): string[] {
+  return text.slice(0, MAX_LENGTH + 1).match(TERM)?.filter(Boolean) ?? [];
+}

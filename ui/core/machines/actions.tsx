@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What can be done to machines, one or many. Forms and plans are fetched when they are needed. @module */
+
+import { type ReactNode, useState } from "react";
+import type { MachineRow } from "../fleet/row.ts";
+import { useRights } from "../hooks/rights.ts";
+import type { Action } from "../parts/button.tsx";
+import { onDemand } from "../parts/load.tsx";
+import type { Deed } from "../operations/deed.tsx";
+
+const StartDeed = onDemand(async () => (await import("../operations/deed.tsx")).StartDeed);
+
+interface Offer extends Pick<Action, "key" | "kind"> {
+  readonly label: Deed;
+  /** What at least one of the machines has to be. */
+  readonly only?: readonly [string, (row: MachineRow) => boolean];
+  /** A role on the machine's cluster is not enough. */
+  readonly isOfServer?: boolean;
+}
+
+const MEMBER: Offer["only"] & object = ["in a cluster", (row) => row.cluster !== ""];
+const OUTSIDE: typeof MEMBER = ["in no cluster", (row) => row.cluster === ""];
+const CONNECTED: typeof MEMBER = ["that are connected", (row) => row.isConnected];
+
+const OFFERS: readonly Offer[] = [
+  { label: "Label", key: "e", isOfServer: true },
+  { label: "Add to cluster", only: OUTSIDE, isOfServer: true },
+  { label: "Reboot", only: CONNECTED },
+  {
+    label: "Lock",
+    only: ["that are workers and not locked", (row) => row.role === "worker" && !row.isLocked],
+  },
+  { label: "Unlock", only: ["that are locked", (row) => row.isLocked] },
+  { label: "Shut down", only: CONNECTED },
+  {
+    label: "Power on",
+    only: ["of a provider that are off", (row) => row.provider !== "" && !row.isConnected],
+  },
+  { label: "Replace", only: MEMBER },
+  { label: "Cancel replacement", only: MEMBER },
+  { label: "Wipe", kind: "danger" },
+  {
+    label: "Release",
+    kind: "danger",
+    only: ["that are leaving a cluster", (row) => row.cluster !== "" && row.state !== "running"],
+  },
+  { label: "Remove", kind: "danger", only: OUTSIDE, isOfServer: true },
+];
+
+/** The actions, and the dialog that the caller renders. An action keeps the machines that it began with. */
+export function useMachineActions(
+  rows: readonly MachineRow[],
+): { actions: Action[]; dialog: ReactNode } {
+  const { may } = useRights();
+  const [begun, begin] = useState<{ deed: Deed; rows: readonly MachineRow[] }>();
+  const cluster = rows.find(({ cluster }) => may({ role: "Operator", cluster }))?.cluster;
+  return {
+    actions: OFFERS.map(({ only, isOfServer, ...action }) => ({
+      ...action,
+      needs: isOfServer ? "Operator" : { role: "Operator", cluster },
+      disabled: rows.length === 0
+        ? "Select machines first"
+        : only && !rows.some(only[1]) && `Only for machines ${only[0]}`,
+      run: () => begin({ deed: action.label, rows }),
+    })),
+    dialog: begun && <StartDeed {...begun} onClose={() => begin(undefined)} />,
+  };
+}

@@ -1,0 +1,207 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What map and table share: filter, selection and side panel, all kept in the address. @module */
+
+import { type ReactNode, useMemo, useState } from "react";
+import { createCell } from "../connection/store.ts";
+import { parseFilter, termsOf } from "../fleet/filter.ts";
+import { machineRef, type MachineRow, STATES_BY_WEIGHT, stateWord } from "../fleet/row.ts";
+import { countStates, restlessRefs } from "../fleet/summary.ts";
+import { useFleet } from "../hooks/fleet.ts";
+import { path, useHost, useParam, useStore } from "../hooks/host.ts";
+import { useKeys } from "../hooks/keys.ts";
+import { Badge } from "../parts/badge.tsx";
+import { type Action, Button } from "../parts/button.tsx";
+import { FilterField } from "../parts/form.tsx";
+import { Empty, Load, onDemand } from "../parts/load.tsx";
+import { Actions, Page } from "../parts/page.tsx";
+import { count, figure } from "../text/words.ts";
+import { useMachineActions } from "./actions.tsx";
+import { NoMachines } from "./no_machines.tsx";
+
+const MachinePanel = onDemand(async () => (await import("./machine_panel.tsx")).MachinePanel);
+
+/** Servers and proxies refuse longer addresses; a larger selection stays in the tab. */
+const MAX_IN_ADDRESS = 100;
+const MANY = "many";
+const largeSelection = createCell<ReadonlySet<string>>(new Set());
+const NONE: readonly MachineRow[] = [];
+
+function idOf({ id }: MachineRow): string {
+  return id;
+}
+
+/** The machines, and what a person has narrowed them to. */
+export function useBrowsing() {
+  const { navigate } = useHost();
+  const fleet = useFleet();
+  const all = fleet.value ?? NONE;
+  const [query, setQuery] = useParam("q");
+  const [open, setOpen] = useParam("machine");
+  const [listed, setListed] = useParam("selected");
+  const [pointed, setPointed] = useState("");
+  const large = useStore(largeSelection);
+  const { matches, problem } = useMemo(() => parseFilter(query), [query]);
+  const rows = useMemo(() => query === "" ? all : all.filter(matches), [all, matches]);
+  const selected = useMemo(
+    () => listed === MANY ? large : new Set(listed.split(",").filter(Boolean)),
+    [listed, large],
+  );
+  const choosing = {
+    rows,
+    idOf,
+    selected,
+    main: true,
+    current: open || undefined,
+    onOpen: ({ id }: MachineRow) => id === open ? navigate(path`/machines/${id}`) : setOpen(id),
+    onMove({ id }: MachineRow) {
+      setPointed(id);
+      if (open) setOpen(id);
+    },
+    onSelect(ids: ReadonlySet<string>) {
+      largeSelection.set(ids);
+      setListed(ids.size > MAX_IN_ADDRESS ? MANY : [...ids].join());
+    },
+  };
+  return { fleet, all, query, setQuery, matches, problem, open, setOpen, pointed, choosing };
+}
+
+type Browsing = ReturnType<typeof useBrowsing>;
+
+interface BrowsingPageProps {
+  title: string;
+  browsing: Browsing;
+  actions: readonly Action[];
+  fill?: boolean;
+  above?: ReactNode;
+  tools?: ReactNode;
+  children: ReactNode;
+}
+
+/** A page of machines. Its keys act on the selection, or else on the machine under the cursor. */
+export function BrowsingPage({ browsing, above, tools, children, ...page }: BrowsingPageProps) {
+  const { fleet, all, query, setQuery, matches, open, setOpen, pointed } = browsing;
+  const { rows, selected, onSelect } = browsing.choosing;
+  const { navigate } = useHost();
+  const chosen = selected.size === 0 ? NONE : all.filter(({ id }) => selected.has(id));
+  const under = open || pointed
+    ? (open ? all : rows).find(({ id }) => id === (open || pointed))
+    : undefined;
+  const targets = chosen.length > 0 || !under ? chosen : [under];
+  const hidden = query === "" ? 0 : chosen.filter((row) => !matches(row)).length;
+  const { actions, dialog } = useMachineActions(targets);
+  const clusters = useMemo(() => new Set(rows.map(({ cluster }) => cluster)).add("").size - 1, [
+    rows,
+  ]);
+  const clear = (): void => onSelect(new Set());
+  useKeys({
+    Escape: open
+      ? () => setOpen("")
+      : selected.size > 0
+      ? clear
+      : query
+      ? () => setQuery("")
+      : undefined,
+  });
+  return (
+    <Page
+      {...page}
+      summary={all.length > 0 &&
+        `${query && `${figure(rows.length)} of `}${count(all.length, "machine")} · ${
+          count(clusters, "cluster")
+        }`}
+      subject={targets.length > 1
+        ? count(targets.length, "machine")
+        : targets[0]?.name ?? (query || undefined)}
+      why={targets.length === 1
+        ? targets.map(machineRef)
+        : restlessRefs(targets.length > 0 ? targets : rows)}
+      inner={[
+        ...targets.length > 0 ? actions : [],
+        ...under
+          ? [{
+            label: `Logs of ${under.name}`,
+            key: "l",
+            run: () => navigate(path`/machines/${under.id}?tab=logs`),
+          }]
+          : [],
+        { label: "Select all that are shown", run: () => onSelect(new Set(rows.map(idOf))) },
+      ]}
+      panel={open && (
+        <MachinePanel
+          id={open}
+          onClose={() => setOpen("")}
+        />
+      )}
+    >
+      <Load of={fleet} what="machines" needs="Reader" empty={<NoMachines />}>
+        {() => (
+          <>
+            {above}
+            <div className="row filters">
+              <Filters browsing={browsing} />
+              {tools}
+            </div>
+            {rows.length > 0 ? children : fleet.status === "ready" && (
+              <Empty
+                title="No machine matches"
+                action={{ label: "Clear the filter", run: () => setQuery("") }}
+              >
+                Try a part of a name, an address or a serial number, or cluster:prod, site=north,
+                !connected, talos&lt;1.13.
+              </Empty>
+            )}
+          </>
+        )}
+      </Load>
+      {chosen.length > 0 && (
+        <div className="selection row" role="group" aria-label="Selection">
+          <strong>{figure(chosen.length)} selected</strong>
+          <span className="grow">
+            {hidden > 0 && `${figure(hidden)} of them hidden by the filter`}
+          </span>
+          <Actions actions={actions} />
+          <Button label="Clear" kind="quiet" run={clear} />
+        </div>
+      )}
+      {dialog}
+    </Page>
+  );
+}
+
+const STATE_TERMS = new Map(
+  STATES_BY_WEIGHT.map((state) => [stateWord(state).replace(" ", "-"), state]),
+);
+
+/** The field, and buttons that write into it; they are the legend too. */
+function Filters({ browsing: { all, query, setQuery, problem } }: { browsing: Browsing }) {
+  const terms = termsOf(query);
+  const others = terms.filter((term) => !STATE_TERMS.has(term)).join(" ");
+  const { matches } = useMemo(() => parseFilter(others), [others]);
+  const counts = useMemo(() => countStates(others ? all.filter(matches) : all), [all, matches]);
+  return (
+    <>
+      <FilterField
+        label="Filter machines"
+        placeholder="Filter: name, cluster:prod, talos<1.13"
+        value={query}
+        onChange={setQuery}
+        error={problem}
+      />
+      <div className="row states" role="group" aria-label="States">
+        {[...STATE_TERMS].map(([term, state]) => (
+          <button
+            key={term}
+            type="button"
+            className={`button ${counts[state] === 0 ? "none" : ""}`}
+            aria-pressed={terms.includes(term)}
+            onClick={() => setQuery(terms.includes(term) ? others : `${term} ${others}`.trim())}
+          >
+            <Badge tone={state}>{stateWord(state)}</Badge>{" "}
+            <span className="muted">{figure(counts[state])}</span>
+          </button>
+        ))}
+      </div>
+    </>
+  );
+}

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Machines in columns, on the page and in a file. @module */
+
+import { labelOf } from "../fleet/filter.ts";
+import { type MachineRow, stateWord } from "../fleet/row.ts";
+import { StateBadge } from "../fleet/state_badge.tsx";
+import { weightOf } from "../fleet/summary.ts";
+import type { Column } from "../parts/table.tsx";
+import { Text, Time } from "../parts/text.tsx";
+import { csv } from "../text/safe.ts";
+
+function plain(
+  title: string,
+  width: number,
+  grow: number,
+  text: (row: MachineRow) => string,
+): Column<MachineRow> {
+  return { title, width, grow, cell: text, sort: text };
+}
+
+/** The usual columns, and one for each of these labels. */
+export function columnsOf(labels: readonly string[]): Column<MachineRow>[] {
+  return [
+    {
+      ...plain("Name", 190, 2, (row) => row.name),
+      cell: (row) => (
+        <strong>
+          <Text value={row.name} />
+        </strong>
+      ),
+    },
+    {
+      title: "State",
+      width: 124,
+      grow: 0,
+      cell: (row) => <StateBadge row={row} />,
+      sort: weightOf,
+    },
+    plain("Cluster", 130, 1, (row) => row.cluster),
+    plain("Role", 124, 0, (row) => row.isLocked ? `${row.role}, locked` : row.role),
+    ...labels.map((name) =>
+      plain(name, 100, 1, (row) => labelOf(row, name)?.replace(/^$/, "✓") ?? "")
+    ),
+    plain("Reason", 160, 3, (row) => row.reason),
+    plain("Talos", 80, 0, (row) => row.talos),
+    {
+      title: "Last seen",
+      width: 108,
+      grow: 0,
+      cell: (row) =>
+        row.isConnected ? <span className="muted">now</span> : <Time ms={row.sinceMs} />,
+      sort: (row) => row.isConnected ? Number.MAX_VALUE : row.sinceMs,
+    },
+  ];
+}
+
+const EXPORTED = [
+  "name",
+  "id",
+  "cluster",
+  "role",
+  "reason",
+  "talos",
+  "addresses",
+  "serial",
+] as const;
+
+/** CSV with a byte order mark, by which spreadsheets know UTF-8. */
+export function exportOf(rows: readonly MachineRow[], labels: readonly string[]): string {
+  return "\ufeff" + csv([
+    [...EXPORTED, "state", "since", ...labels],
+    ...rows.map((row) => [
+      ...EXPORTED.map((field) => row[field]),
+      stateWord(row.state),
+      row.sinceMs > 0 ? new Date(row.sinceMs).toISOString() : "",
+      ...labels.map((name) => labelOf(row, name)?.replace(/^$/, "✓") ?? ""),
+    ]),
+  ]);
+}

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The start page: what needs a person, and the map of all machines. @module */
+
+import { useMemo, useState } from "react";
+import { labelOf, literal, termsOf } from "../fleet/filter.ts";
+import { listLabelNames } from "../fleet/summary.ts";
+import { useHost, useParam } from "../hooks/host.ts";
+import { FleetMap, type Grouping } from "../map/map.tsx";
+import { Select } from "../parts/form.tsx";
+import { BrowsingPage, useBrowsing } from "./browsing.tsx";
+import { NeedsYou } from "./needs_you.tsx";
+
+const FIELDS = ["cluster", "talos", "provider", "role"] as const;
+
+function groupingOf(by: string): Grouping & { termOf(name: string): string } {
+  const field = FIELDS.find((one) => one === by);
+  if (field) {
+    return {
+      noun: field,
+      of: (row) => row[field],
+      termOf: (name) => `${field}:${literal(name)}`,
+    };
+  }
+  const key = by.replace(/^label:/, "");
+  return {
+    noun: key,
+    of(row) {
+      const value = labelOf(row, key);
+      return value === "" ? key : value ?? "";
+    },
+    termOf: (name) =>
+      name === ""
+        ? `!label:${literal(key)}`
+        : `${literal(key)}=${literal(name)}${name === key ? ',""' : ""}`,
+  };
+}
+
+/** The screen "Fleet". */
+export function FleetPage() {
+  const { navigate, address } = useHost();
+  const browsing = useBrowsing();
+  const { all, fleet, query, setQuery, choosing } = browsing;
+  const isWhole = fleet.status !== "loading";
+  const [by, setBy] = useParam("group", "cluster");
+  const grouping = useMemo(() => groupingOf(by), [by]);
+  // Going through all labels is too much for every update.
+  const [labels, setLabels] = useState<readonly string[]>([]);
+  const findLabels = (): void => setLabels(listLabelNames(all).map((name) => `label:${name}`));
+  const options = [...new Set([...FIELDS, ...labels, by])].map((value) => ({
+    value,
+    label: value.replace(/^label:/, ""),
+  }));
+  return (
+    <BrowsingPage
+      title="Fleet"
+      browsing={browsing}
+      actions={[{
+        label: "Show as a table",
+        run: () => navigate(address.get().replace(/^[^?]*/, "/machines")),
+      }]}
+      above={<NeedsYou rows={all} isWhole={isWhole} />}
+      tools={
+        <div className="grouping" onPointerEnter={findLabels} onFocusCapture={findLabels}>
+          <Select inline label="Group by" value={by} onChange={setBy} options={options} />
+        </div>
+      }
+    >
+      {/* Its places would change with each batch. */}
+      {isWhole && (
+        <FleetMap
+          {...choosing}
+          grouping={grouping}
+          onGroup={(name) =>
+            setQuery([...new Set([...termsOf(query), grouping.termOf(name)])].join(" "))}
+        />
+      )}
+    </BrowsingPage>
+  );
+}

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { mapRemote } from "../connection/remote.ts";
+import { OWN_LABELS } from "../fleet/filter.ts";
+import { machineRef, type MachineRow } from "../fleet/row.ts";
+import { StateBadge } from "../fleet/state_badge.tsx";
+import { useFleet } from "../hooks/fleet.ts";
+import { path } from "../hooks/host.ts";
+import { useLasting } from "../hooks/resources.ts";
+import { Menu } from "../parts/button.tsx";
+import { Empty, Load } from "../parts/load.tsx";
+import { Facts, Panel } from "../parts/page.tsx";
+import { Labels, Link, Text, Time } from "../parts/text.tsx";
+import { Why } from "../why/why.tsx";
+import { useMachineActions } from "./actions.tsx";
+
+/** One machine beside the map or the table. */
+export function MachinePanel({ id, onClose }: { id: string; onClose(): void }) {
+  const machine = useLasting(
+    mapRemote(useFleet(), (rows) => rows.find((row) => row.id === id)),
+    id,
+  );
+  const isThere = machine.status !== "gone";
+  const { actions, dialog } = useMachineActions(machine.value && isThere ? [machine.value] : []);
+  return (
+    <Panel title={machine.value?.name ?? id} onClose={onClose}>
+      <Load
+        of={machine}
+        what="the machine"
+        empty={<Empty title="No such machine">It was removed, or is not yours to see.</Empty>}
+      >
+        {(row) => (
+          <>
+            <div className="row">
+              <Link className="button" to={path`/machines/${id}`}>Open</Link>
+              <Link className="button" to={path`/machines/${id}?tab=logs`}>Logs</Link>
+              <Menu label="Actions" actions={actions} />
+            </div>
+            <MachineFacts row={row} />
+            {isThere && row.state !== "running" && row.state !== "free" && (
+              <div>
+                <h3>Why?</h3>
+                <Why brief refs={[machineRef(row)]} />
+              </div>
+            )}
+          </>
+        )}
+      </Load>
+      {dialog}
+    </Panel>
+  );
+}
+
+function MachineFacts({ row }: { row: MachineRow }) {
+  const own = (name: string): string | undefined => row.labels[OWN_LABELS + name];
+  const given = Object.entries(row.labels).filter(([name]) => !name.startsWith(OWN_LABELS));
+  const state = (
+    <>
+      <StateBadge row={row} />{" "}
+      <small className="muted">
+        <Time ms={row.sinceMs} />
+      </small>
+    </>
+  );
+  const id = <Text mono value={row.id} />;
+  return (
+    <Facts
+      items={[
+        ["State", state],
+        [
+          "Cluster",
+          row.cluster && (
+            <Link key="cluster" to={path`/clusters/${row.cluster}`}>{row.cluster}</Link>
+          ),
+        ],
+        ["Role", row.isLocked ? `${row.role}, locked` : row.role],
+        ["Talos", row.talos],
+        [
+          "Hardware",
+          [own("arch"), own("cores") && `${own("cores")} cores`, own("mem"), own("storage")].filter(
+            Boolean,
+          ).join(" · "),
+        ],
+        ["Addresses", row.addresses.replaceAll(" ", ", ")],
+        ["Serial", row.serial],
+        ["Provider", row.provider],
+        ["UUID", id],
+        ["Labels", given.length > 0 && <Labels key="labels" labels={Object.fromEntries(given)} />],
+      ]}
+    />
+  );
+}

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Machines that are not there: none yet, or refused. @module */
+
+import { seek } from "../connection/fields.ts";
+import { useHost } from "../hooks/host.ts";
+import { useRawResources } from "../hooks/resources.ts";
+import { Notice } from "../parts/badge.tsx";
+import { Empty } from "../parts/load.tsx";
+import { count } from "../text/words.ts";
+
+const REFUSALS = { namespace: "ephemeral", type: "JoinRefusals.batuta.altlinux.org" };
+const REASON = 1;
+
+/** Why machines are not let in, and how many for each reason; nothing for those who may not know. */
+export function useRefusals(): { who: string; reason: string }[] {
+  const { value = [] } = useRawResources(REFUSALS);
+  return [...Map.groupBy(value, (one) => seek(one, REASON)?.string() ?? "")]
+    .map(([reason, { length }]) => ({ who: `${count(length, "machine")} refused`, reason }));
+}
+
+/** The first thing that a new server shows. */
+export function NoMachines() {
+  const { navigate } = useHost();
+  return (
+    <div className="stack welcome">
+      <Empty
+        title="No machine has connected yet"
+        action={{ label: "Get a boot image", needs: "Operator", run: () => navigate("/add") }}
+      >
+        Boot one with an image from this server. It finds its way here, also from behind NAT, and
+        appears on this page by itself.
+      </Empty>
+      {useRefusals().slice(0, 7).map(({ who, reason }) => (
+        <Notice key={reason} tone="attention" title={who}>{reason}</Notice>
+      ))}
+    </div>
+  );
+}

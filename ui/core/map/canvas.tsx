@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { useEffect, useLayoutEffect, useRef, useState } from "react";
+import type { MachineRow } from "../fleet/row.ts";
+import type { Layout } from "./layout.ts";
+import { createPainter, type Painter } from "./painter.ts";
+
+/** The cells of a layout; `rows` are in their order. */
+export function Canvas({ layout, width, rows, selected }: {
+  layout: Layout;
+  width: number;
+  rows: readonly MachineRow[];
+  selected: ReadonlySet<string>;
+}) {
+  const canvas = useRef<HTMLCanvasElement>(null);
+  const painter = useRef<Painter | undefined>(undefined);
+  const [theme, setTheme] = useState({});
+  useEffect(() => {
+    const renew = (): void => setTheme({});
+    const system = matchMedia("(prefers-color-scheme: dark)");
+    const chosen = new MutationObserver(renew);
+    system.addEventListener("change", renew);
+    chosen.observe(canvas.current?.closest(".batuta") ?? document.body, {
+      attributeFilter: ["class"],
+    });
+    return () => {
+      system.removeEventListener("change", renew);
+      chosen.disconnect();
+    };
+  }, []);
+  useLayoutEffect(() => {
+    if (canvas.current !== null) {
+      painter.current = createPainter(canvas.current, width, layout.height);
+    }
+    return painter.current?.stop;
+  }, [width, layout.height, theme]);
+  useLayoutEffect(() => painter.current?.paint(layout.cells, rows, selected), [
+    layout,
+    rows,
+    selected,
+    theme,
+  ]);
+  return <canvas ref={canvas} aria-hidden="true" />;
+}

@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Where each machine lies on the map. Places depend on names and groups, not on states, so that
+ * people learn them; only a group that is larger than the screen puts its worst first.
+ *
+ * @module
+ */
+
+import type { MachineRow } from "../fleet/row.ts";
+import { weightOf } from "../fleet/summary.ts";
+import { compareNames, sortedBy } from "../text/order.ts";
+
+/** In pixels of the page. */
+export interface Box {
+  readonly x: number;
+  readonly y: number;
+  readonly width: number;
+  readonly height: number;
+}
+
+/** The place of one machine. */
+export interface Cell extends Box {
+  /** Into the rows. */
+  readonly index: number;
+}
+
+/** A frame with a heading: one group, or all those that are too many and too small for their own. */
+export interface Tile extends Box {
+  readonly names: readonly string[];
+  readonly members: readonly number[];
+  /** Members without a cell. */
+  readonly rest: number;
+}
+
+/** The whole map. */
+export interface Layout {
+  readonly tiles: readonly Tile[];
+  readonly cells: readonly Cell[];
+  readonly height: number;
+  /** Few machines are cards with their names. */
+  readonly hasCards: boolean;
+}
+
+type Group = [name: string, members: number[]];
+
+const [PAD, HEAD, GAP] = [10, 32, 8];
+const MAX_CARDS = 48;
+const [CARD_WIDTH, CARD_HEIGHT] = [224, 84];
+const MIN_TILE_WIDTH = 168;
+const MAX_TILES = 60;
+/** Among more groups than that, only so many of the largest keep a heading. */
+const MAX_LARGE_TILES = 18;
+const [BLOCK_LINES, BLOCK_GAP] = [3, 4];
+
+/** Fills lines from the left, and stretches each to the whole width. */
+function shelve(groups: readonly Group[], width: number, wish: (size: number) => number) {
+  const shelves: { group: Group; x: number; width: number }[][] = [];
+  let used = Infinity;
+  for (const group of groups) {
+    const wanted = Math.min(width, wish(group[1].length));
+    if (used + wanted > width) {
+      shelves.push([]);
+      used = 0;
+    }
+    shelves.at(-1)?.push({ group, x: used, width: wanted });
+    used += wanted + GAP;
+  }
+  return shelves.map((shelf) => {
+    const scale = (width + GAP) / shelf.reduce((sum, one) => sum + one.width + GAP, 0);
+    return shelf.map((one) => {
+      const x = Math.round(one.x * scale);
+      return { ...one, x, width: Math.round((one.x + one.width + GAP) * scale) - x - GAP };
+    });
+  });
+}
+
+/** Small groups as blocks side by side, like words in lines. */
+function packBlocks(
+  groups: readonly Group[],
+  top: number,
+  width: number,
+  pitch: number,
+  cells: Cell[],
+): Tile {
+  const line = BLOCK_LINES * pitch + BLOCK_GAP;
+  let [x, y] = [PAD, top + HEAD];
+  for (const [, members] of groups) {
+    for (const [at, index] of members.entries()) {
+      const columns = at === 0 ? Math.ceil(members.length / BLOCK_LINES) : 1;
+      if (at % BLOCK_LINES === 0 && x > PAD && x + columns * pitch > width - PAD) {
+        [x, y] = [PAD, y + line];
+      }
+      cells.push({ index, x, y: y + at % BLOCK_LINES * pitch, width: pitch, height: pitch });
+      if ((at + 1) % BLOCK_LINES === 0 || at === members.length - 1) x += pitch;
+    }
+    x += BLOCK_GAP;
+  }
+  const [names, members] = [groups.map(([name]) => name), groups.flatMap(([, all]) => all)];
+  return { names, members, rest: 0, x: 0, y: top, width, height: y + line - BLOCK_GAP + PAD - top };
+}
+
+/** Lays rows out in their order, in groups by name; the group without a name comes last. */
+export function layOut(
+  rows: readonly MachineRow[],
+  groupOf: (row: MachineRow) => string,
+  screen: Pick<Box, "width" | "height">,
+): Layout {
+  const names = rows.map(groupOf);
+  const groups = [...Map.groupBy(rows.keys(), (at) => names[at] ?? "")]
+    .sort(([a], [b]) => Number(a === "") - Number(b === "") || compareNames(a, b));
+  const sizes = groups.map(([, members]) => members.length).sort((a, b) => b - a);
+  const small = groups.length > MAX_TILES ? sizes[MAX_LARGE_TILES] ?? 0 : 0;
+  const { own = [], shared } = Object.groupBy(
+    groups,
+    ([name, { length }]) => length > small || name === "" ? "own" : "shared",
+  );
+  const hasCards = rows.length <= MAX_CARDS;
+  const pitch = Math.max(
+    8,
+    Math.min(20, Math.floor(Math.sqrt(screen.width * screen.height * 0.45 / rows.length))),
+  );
+  const lines = Math.max(2, Math.min(8, Math.ceil(rows.length / 150)));
+  const wish = (size: number): number =>
+    Math.max(
+      MIN_TILE_WIDTH,
+      2 * PAD + (hasCards ? size * CARD_WIDTH : Math.ceil(size / lines) * pitch),
+    );
+  const tiles: Tile[] = [];
+  const cells: Cell[] = [];
+  let y = 0;
+  for (const shelf of shelve(own, screen.width, wish)) {
+    let height = 0;
+    const placed = shelf.map(({ group: [name, members], x, width }) => {
+      const inner = width - 2 * PAD;
+      const columns = Math.max(1, Math.floor(inner / (hasCards ? CARD_WIDTH : pitch)));
+      const size = hasCards
+        ? { width: Math.floor(inner / columns), height: CARD_HEIGHT }
+        : { width: pitch, height: pitch };
+      const most = hasCards ? Infinity : columns * Math.ceil(screen.height / pitch);
+      const drawn = members.length <= most
+        ? members
+        : sortedBy(members, (at) => rows[at] ? weightOf(rows[at]) : 0).slice(0, most);
+      for (const [at, index] of drawn.entries()) {
+        cells.push({
+          index,
+          x: x + PAD + at % columns * size.width,
+          y: y + HEAD + Math.floor(at / columns) * size.height,
+          ...size,
+        });
+      }
+      height = Math.max(height, HEAD + Math.ceil(drawn.length / columns) * size.height + PAD);
+      return { names: [name], members, rest: members.length - drawn.length, x, y, width };
+    });
+    tiles.push(...placed.map((tile) => ({ ...tile, height })));
+    y += height + GAP;
+  }
+  if (shared) tiles.push(packBlocks(shared, y, screen.width, pitch, cells));
+  return {
+    tiles,
+    cells,
+    hasCards,
+    height: Math.max(0, ...tiles.map((tile) => tile.y + tile.height)),
+  };
+}
+
+/** Whether two boxes share any area. */
+export function overlaps(a: Box, b: Box): boolean {
+  return a.x < b.x + b.width && b.x < a.x + a.width && a.y < b.y + b.height && b.y < a.y + a.height;
+}
+
+const WAYS: Readonly<Record<string, readonly [number, number]>> = {
+  ArrowLeft: [-1, 0],
+  ArrowRight: [1, 0],
+  ArrowUp: [0, -1],
+  ArrowDown: [0, 1],
+};
+
+/** The cell that an arrow key leads to: the nearest that way, straight on if there is one. */
+export function stepFrom(cells: readonly Cell[], key: string, at: number): number | undefined {
+  const [way, from] = [WAYS[key], cells[at]];
+  if (way === undefined || from === undefined) return way && 0;
+  let [best, least] = [at, Infinity];
+  for (const [to, cell] of cells.entries()) {
+    const [dx, dy] = [cell.x - from.x, cell.y - from.y];
+    const ahead = dx * way[0] + dy * way[1];
+    const cost = ahead + Math.abs(dx * way[1] + 20 * dy * way[0]);
+    if (ahead > 0 && cost < least) [best, least] = [to, cost];
+  }
+  return best;
+}

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Operations that the server carries out on a machine. Their dry run is their preview. @module */
+
+import { formatError } from "../../../base/errors.ts";
+import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
+import type { Api } from "../connection/api.ts";
+import { machineRef, type MachineRow } from "../fleet/row.ts";
+import { inTurns } from "../preview/apply.ts";
+import type { Plan } from "../preview/proposal.ts";
+import { call } from "../preview/steps.ts";
+import { ctl } from "../text/safe.ts";
+import { count } from "../text/words.ts";
+
+interface Operation {
+  readonly method: keyof typeof MachineOperationService.method;
+  /** Of `ctl machine`: the subcommand, then its flags. */
+  readonly words: readonly [string, ...string[]];
+  readonly weight?: Plan["weight"];
+}
+
+const OPERATIONS = {
+  "Reboot": { method: "reboot", words: ["reboot", "--no-wait"], weight: "reboot" },
+  "Shut down": { method: "shutdown", words: ["shutdown"] },
+  "Power on": { method: "powerOn", words: ["power-on", "--no-wait"] },
+  "Lock": { method: "lock", words: ["lock"] },
+  "Unlock": { method: "unlock", words: ["unlock"] },
+  "Replace": { method: "replace", words: ["replace", "--no-wait"], weight: "dataLoss" },
+  "Cancel replacement": { method: "cancelReplacement", words: ["replace", "--cancel"] },
+  "Wipe": { method: "wipe", words: ["wipe", "--yes", "--no-wait"], weight: "dataLoss" },
+  "Release": { method: "release", words: ["release"], weight: "dataLoss" },
+} as const satisfies Record<string, Operation>;
+
+/** An operation as its button names it. */
+export type Verb = keyof typeof OPERATIONS;
+
+/** What some operations take beside the machine. */
+export interface Choices {
+  readonly now?: boolean;
+  readonly force?: boolean;
+  readonly successor?: string;
+  readonly disks?: string[];
+}
+
+/** Each costs three calls. */
+const MAX_MACHINES = 1_000;
+const TAKE_DOWN: readonly Verb[] = ["Reboot", "Shut down", "Wipe", "Release"];
+/** Disks take their time. */
+const TIMEOUT_MS = 150_000;
+
+function flagsOf({ now, force, successor, disks = [] }: Choices): string[] {
+  return [
+    ...force ? ["--force"] : now ? ["--now"] : [],
+    ...successor ? ["--with", successor] : [],
+    ...disks.flatMap((disk) => ["--disk", disk]),
+  ];
+}
+
+/** Machines that are refused are left out; if all are, that is the plan's problem. */
+export async function planCalls(
+  api: Api,
+  verb: Verb,
+  rows: readonly MachineRow[],
+  choices: Choices,
+): Promise<Plan> {
+  if (rows.length > MAX_MACHINES) {
+    return {
+      steps: [],
+      problems: [`At most ${count(MAX_MACHINES, "machine")} at a time: select fewer`],
+    };
+  }
+  const { method, words: [subcommand, ...flags], weight }: Operation = OPERATIONS[verb];
+  const ask = ({ id }: MachineRow, dryRun: boolean) =>
+    api.client(MachineOperationService)[method]({ ...choices, machine: id, dryRun }, {
+      timeoutMs: TIMEOUT_MS,
+    });
+  const answers = new Map<MachineRow, string[] | string>();
+  await inTurns(
+    rows,
+    async (row) =>
+      void answers.set(row, await ask(row, true).then(({ effects }) => effects, formatError)),
+  );
+  const skipped: string[] = [];
+  const weakened = new Set<string>();
+  const taken = rows.filter((row) => {
+    const answer = answers.get(row);
+    const isMemberOfEtcd = row.role === "control plane" && TAKE_DOWN.includes(verb);
+    if (typeof answer === "string") {
+      skipped.push(`${row.name}: ${answer.replace(/^Cannot [^"]*"[^"]*": /, "")}`);
+    } else if (isMemberOfEtcd && weakened.has(row.cluster)) {
+      // Each dry run has counted on the others to stay.
+      skipped.push(
+        `${row.name}: only one control plane of "${row.cluster}" at a time, so that etcd keeps its quorum`,
+      );
+    } else {
+      if (isMemberOfEtcd) weakened.add(row.cluster);
+      return true;
+    }
+    return false;
+  });
+  if (taken.length === 0) return { steps: [], problems: skipped };
+  const effects = taken.flatMap((row) =>
+    [answers.get(row) ?? []].flat().map((text) => ({ text, row }))
+  );
+  return {
+    steps: taken.map((row) => call(`${verb} ${row.name}`, async () => void await ask(row, false))),
+    notes: [
+      ...taken.length > 1 && (verb === "Reboot" || verb === "Shut down")
+        ? ["They all go down together, not one after another."]
+        : [],
+      ...[...Map.groupBy(effects, ({ text }) => text)].map(([text, all]) =>
+        `${all.length > 1 ? `Each of ${count(all.length, "machine")}` : all[0]?.row.name}: ${text}.`
+      ),
+    ],
+    command: taken.map(({ id }) => ctl("machine", subcommand, id, ...flags, ...flagsOf(choices)))
+      .join("\n"),
+    name: taken.length === 1 ? taken[0]?.name : verb.toLowerCase(),
+    follow: taken.map(machineRef),
+    independent: true,
+    skipped,
+    weight,
+  };
+}

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Leads from an action on machines to its preview, through a form where it needs one. @module */
+
+import { useLayoutEffect } from "react";
+import type { MachineRow } from "../fleet/row.ts";
+import { StateBadge } from "../fleet/state_badge.tsx";
+import { useFleet } from "../hooks/fleet.ts";
+import { Button } from "../parts/button.tsx";
+import { Dialog } from "../parts/dialog.tsx";
+import { type Column, Table } from "../parts/table.tsx";
+import { type Proposal, usePropose } from "../preview/proposal.ts";
+import { Text } from "../parts/text.tsx";
+import { count, some } from "../text/words.ts";
+import { type Choices, planCalls, type Verb } from "./call_plan.ts";
+import { DisksForm, JoinForm, LabelForm, ReplaceForm } from "./forms.tsx";
+import { planRemoval } from "./write_plans.ts";
+
+/** An action on machines as its button names it. */
+export type Deed = Verb | "Label" | "Add to cluster" | "Remove";
+
+function formOf(deed: Deed, rows: readonly MachineRow[]): typeof LabelForm | undefined {
+  if (deed === "Label") return LabelForm;
+  if (deed === "Add to cluster") return JoinForm;
+  if (rows.length > 1) return undefined;
+  if (deed === "Replace") return ReplaceForm;
+  return deed === "Wipe" && rows[0]?.cluster === "" ? DisksForm : undefined;
+}
+
+/** Rendered from the choice of an action until its form or its preview has taken over. */
+export function StartDeed(
+  { deed, rows, onClose }: { deed: Deed; rows: readonly MachineRow[]; onClose(): void },
+) {
+  const propose = usePropose();
+  const whom = rows.length === 1 ? rows[0]?.name : count(rows.length, "machine");
+  const Ask = formOf(deed, rows);
+  const preview = (makePlan: Proposal["plan"]): void =>
+    propose({
+      title: `${deed}: ${whom}`,
+      verb: deed === "Label" || deed === "Cancel replacement" ? "Apply" : deed,
+      onDone: onClose,
+      async plan(api) {
+        const plan = await makePlan(api);
+        const ids = new Set(plan.follow?.map(({ id }) => id));
+        return { ...plan, follow: [], progress: ids.size > 0 && <Progress ids={ids} /> };
+      },
+    });
+  const previewCalls = (verb: Verb, choices: Choices): void =>
+    preview(async (api) => {
+      const plan = await planCalls(api, verb, rows, choices);
+      const refusals = [...plan.problems ?? [], ...plan.skipped ?? []].join();
+      // Quorum is given up for one machine at a time only.
+      const flag = refusals.includes("--now")
+        ? "now"
+        : refusals.includes("--force") && rows.length === 1 && "force";
+      const detail = flag && (
+        <Button
+          kind="danger"
+          label={`Preview with --${flag}`}
+          run={() => previewCalls(verb, { [flag]: true })}
+        />
+      );
+      return { ...plan, detail };
+    });
+  useLayoutEffect(() => {
+    if (Ask !== undefined) return;
+    onClose();
+    if (deed === "Remove") preview((api) => planRemoval(api, rows));
+    else if (deed !== "Label" && deed !== "Add to cluster") previewCalls(deed, {});
+  }, [deed]);
+  return Ask
+    ? (
+      <Dialog title={deed} onClose={onClose}>
+        <p className="muted">
+          <Text value={some(rows.map(({ name }) => name))} />
+        </p>
+        <Ask rows={rows} onPlan={preview} />
+      </Dialog>
+    )
+    : null;
+}
+
+const COLUMNS: readonly Column<MachineRow>[] = [
+  { title: "Machine", width: 160, cell: (row) => row.name },
+  { title: "State", grow: 0, cell: (row) => <StateBadge row={row} /> },
+  { title: "Cluster", cell: (row) => row.cluster },
+  { title: "Waits for", grow: 3, cell: (row) => row.reason },
+];
+
+function Progress({ ids }: { ids: ReadonlySet<string> }) {
+  const rows = useFleet().value?.filter(({ id }) => ids.has(id)) ?? [];
+  return <Table label="These machines now" rows={rows} idOf={({ id }) => id} columns={COLUMNS} />;
+}

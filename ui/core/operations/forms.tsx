@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What has to be asked before the preview of an action on machines. @module */
+
+import { useMemo, useState } from "react";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { LABEL_CLUSTER, LABEL_WORKER_ROLE } from "../../../resources/labels.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { OWN_LABELS } from "../fleet/filter.ts";
+import type { MachineRow } from "../fleet/row.ts";
+import { useFleet } from "../hooks/fleet.ts";
+import { path, useHost } from "../hooks/host.ts";
+import { useResource, useResources } from "../hooks/resources.ts";
+import { Checkbox, Form, Select, TextField } from "../parts/form.tsx";
+import { Empty, Load } from "../parts/load.tsx";
+import { Link } from "../parts/text.tsx";
+import type { Proposal } from "../preview/proposal.ts";
+import { bytes } from "../text/words.ts";
+import { planCalls } from "./call_plan.ts";
+import { parseLabels, planJoin, planLabels } from "./write_plans.ts";
+
+interface FormProps {
+  rows: readonly MachineRow[];
+  onPlan(plan: Proposal["plan"]): void;
+}
+
+function useTicks() {
+  const [ticked, setTicked] = useState<string[]>([]);
+  const propsOf = (name: string) => ({
+    value: ticked.includes(name),
+    onChange: (isOn: boolean) =>
+      setTicked(isOn ? [...ticked, name] : ticked.filter((one) => one !== name)),
+  });
+  return [ticked, propsOf] as const;
+}
+
+/** Labels to set, and labels to remove. */
+export function LabelForm({ rows, onPlan }: FormProps) {
+  const [text, setText] = useState("");
+  const [dropped, tick] = useTicks();
+  const present = useMemo(
+    () =>
+      [...new Set(rows.flatMap(({ labels }) => Object.keys(labels)))].filter((name) =>
+        !name.startsWith(OWN_LABELS)
+      ).sort(),
+    [rows],
+  );
+  const read = parseLabels(text);
+  const [labels, error] = typeof read === "string" ? [{}, read] : [read, undefined];
+  return (
+    <Form
+      disabled={error ??
+        (Object.keys(labels).length + dropped.length === 0 && "Name a label first")}
+      onSubmit={() => onPlan((api) => planLabels(api, rows, labels, dropped))}
+    >
+      <TextField
+        label="Labels to set"
+        value={text}
+        onChange={setText}
+        error={error}
+        hint='Such as site=north, gpu, room="hall 2". Other labels stay.'
+      />
+      {present.length > 0 && (
+        <div>
+          {present.map((name) => <Checkbox key={name} label={`Remove ${name}`} {...tick(name)} />)}
+        </div>
+      )}
+    </Form>
+  );
+}
+
+/** The cluster and the set that machines join. */
+export function JoinForm({ rows, onPlan }: FormProps) {
+  const { navigate } = useHost();
+  const clusters = useResources(Cluster);
+  const [chosen, choose] = useState<{ cluster?: string; set?: string }>({});
+  const { cluster = clusters.value?.[0]?.metadata.id ?? "" } = chosen;
+  const sets = useResources(cluster ? MachineSet : undefined, {
+    labels: { [LABEL_CLUSTER]: cluster },
+  });
+  const open =
+    sets.value?.filter(({ spec, metadata }) =>
+      !spec.machineAllocation && !spec.machineClass && metadata.phase === "running"
+    ) ?? [];
+  // Nobody becomes a control plane by default.
+  const set = open.find(({ metadata }) =>
+    chosen.set === undefined ? LABEL_WORKER_ROLE in metadata.labels : metadata.id === chosen.set
+  );
+  return (
+    <Load
+      of={clusters}
+      what="clusters"
+      empty={
+        <Empty
+          title="There is no cluster yet"
+          action={{ label: "Create a cluster", run: () => navigate("/new-cluster") }}
+        />
+      }
+    >
+      {(all) => (
+        <Form
+          disabled={!set && "Choose a machine set first"}
+          onSubmit={() => set && onPlan((api) => planJoin(api, rows, set))}
+        >
+          <Select
+            label="Cluster"
+            value={cluster}
+            options={all.map(({ metadata }) => metadata.id)}
+            onChange={(cluster) => choose({ cluster })}
+          />
+          <Select
+            label="Machine set"
+            value={set?.metadata.id ?? ""}
+            onChange={(set) => choose({ cluster, set })}
+            options={[{ value: "", label: "Choose…" }, ...open.map(({ metadata }) => metadata.id)]}
+            hint={
+              <>
+                Sets with a class pick their machines themselves. New sets are made on{" "}
+                <Link to={path`/clusters/${cluster}`}>the cluster's page</Link>.
+              </>
+            }
+          />
+          <Load of={sets} what="machine sets" empty={null}>{() => null}</Load>
+        </Form>
+      )}
+    </Load>
+  );
+}
+
+/** The successor of one machine. */
+export function ReplaceForm({ rows, onPlan }: FormProps) {
+  const [successor, setSuccessor] = useState("");
+  const free = useFleet().value?.filter((row) => row.isAvailable && row.isConnected) ?? [];
+  return (
+    <Form onSubmit={() => onPlan((api) => planCalls(api, "Replace", rows, { successor }))}>
+      <Select
+        label="New machine"
+        value={successor}
+        onChange={setSuccessor}
+        hint="It joins first; then the old one leaves and is wiped."
+        options={[
+          { value: "", label: "One of its set's class" },
+          ...free.map(({ id, name }) => ({ value: id, label: name })),
+        ]}
+      />
+    </Form>
+  );
+}
+
+/** The disks of one machine that is in no cluster. */
+export function DisksForm({ rows, onPlan }: FormProps) {
+  const [disks, tick] = useTicks();
+  return (
+    <Load of={useResource(MachineStatus, rows[0]?.id)} what="its disks">
+      {({ spec }) => (
+        <Form
+          disabled={disks.length === 0 && "Choose a disk first"}
+          onSubmit={() => onPlan((api) => planCalls(api, "Wipe", rows, { disks }))}
+        >
+          {spec.hardware?.blockdevices.filter((disk) => !disk.readonly).map((
+            { linuxName, size, model, systemDisk },
+          ) => (
+            <Checkbox
+              key={linuxName}
+              label={linuxName}
+              hint={[bytes(size), model, systemDisk && "holds Talos"].filter(Boolean).join(" · ")}
+              {...tick(linuxName)}
+            />
+          ))}
+        </Form>
+      )}
+    </Load>
+  );
+}

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What is done to machines by writing resources: labels, joining a cluster, being forgotten. @module */
+
+import type { Lookup } from "../../../cosi/lookup.ts";
+import type { Resource, ResourceType } from "../../../cosi/resource.ts";
+import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
+  LABEL_WORKER_ROLE,
+} from "../../../resources/labels.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { MachineLabel } from "../../../resources/machine/machine_label.ts";
+import { sameRecord } from "../../../cosi/state/same_record.ts";
+import { machineRef, type MachineRow } from "../fleet/row.ts";
+import type { Plan } from "../preview/proposal.ts";
+import { creation, removal, update, type Write } from "../preview/steps.ts";
+import { ctl } from "../text/safe.ts";
+
+/** For more machines one list is cheaper than a call each. */
+const MAX_SINGLE_READS = 16;
+
+async function readFor<T extends ResourceType>(
+  api: Lookup,
+  type: T,
+  rows: readonly MachineRow[],
+): Promise<Map<string | undefined, Resource<T> | undefined>> {
+  const found =
+    await (rows.length > MAX_SINGLE_READS
+      ? api.list(type)
+      : Promise.all(rows.map(({ id }) => api.find(type, id))));
+  return new Map(found.map((one) => [one?.metadata.id, one]));
+}
+
+/** A write for each machine, or the reason why it is left out. */
+function forEach(rows: readonly MachineRow[], decide: (row: MachineRow) => Write | string) {
+  const steps: Write[] = [];
+  const skipped: string[] = [];
+  for (const row of rows) {
+    const decision = decide(row);
+    if (typeof decision === "string") skipped.push(`${row.name}: ${decision}`);
+    else steps.push(decision);
+  }
+  return { steps, skipped, independent: true };
+}
+
+/** Reads `a=b, c: d; e f="g, h"`; gives the problem where it cannot. */
+export function parseLabels(text: string): Record<string, string> | string {
+  const labels = new Map<string, string>();
+  const item = /([^\s,;=:]*)(?:\s*[=:](?: +(?![^\s,;="]+=))?(?:"([^"]*)"|([^\s,;]*)))?/g;
+  for (const [whole, name = "", quoted, value = quoted ?? ""] of text.matchAll(item)) {
+    if (whole === "") continue;
+    if (!/^[\p{L}\p{N}_./-]+$/u.test(name)) {
+      return `"${whole.trim()}" needs a name of letters, digits and _ . / -`;
+    }
+    if (quoted === undefined && value.startsWith('"')) {
+      return `The value of "${name}" lacks its closing quote`;
+    }
+    if ((labels.get(name) ?? value) !== value) return `"${name}" has two values`;
+    labels.set(name, value);
+  }
+  return Object.fromEntries(labels);
+}
+
+/** Sets some labels and drops others; the rest stays. */
+export async function planLabels(
+  api: Lookup,
+  rows: readonly MachineRow[],
+  set: Readonly<Record<string, string>>,
+  dropped: readonly string[],
+): Promise<Plan> {
+  const all = await readFor(api, MachineLabel, rows);
+  return {
+    follow: [],
+    ...forEach(rows, (row) => {
+      const stored = all.get(row.id);
+      const before = stored?.metadata.labels ?? {};
+      const labels = {
+        ...Object.fromEntries(Object.entries(before).filter(([name]) => !dropped.includes(name))),
+        ...set,
+      };
+      if (!sameRecord(before, labels)) {
+        return stored
+          ? update(MachineLabel, stored, { labels })
+          : creation(MachineLabel, row.id, { labels });
+      }
+      const brought = dropped.find((name) => name in row.labels && !Object.hasOwn(before, name));
+      return brought
+        ? `"${brought}" comes from its image, token or provider`
+        : "its labels are like that already";
+    }),
+  };
+}
+
+/** Binds machines to a set. */
+export async function planJoin(
+  api: Lookup,
+  rows: readonly MachineRow[],
+  { metadata: set }: Resource<typeof MachineSet>,
+): Promise<Plan> {
+  const nodes = await readFor(api, MachineSetNode, rows);
+  const labels = {
+    [LABEL_CLUSTER]: set.labels[LABEL_CLUSTER] ?? "",
+    [LABEL_MACHINE_SET]: set.id,
+    [LABEL_CONTROL_PLANE_ROLE in set.labels ? LABEL_CONTROL_PLANE_ROLE : LABEL_WORKER_ROLE]: "",
+  };
+  const plan = forEach(rows, ({ id, cluster }) => {
+    const holder = nodes.get(id)?.metadata.labels[LABEL_CLUSTER] ?? cluster;
+    return holder ? `it is in cluster "${holder}"` : creation(MachineSetNode, id, { labels });
+  });
+  return { ...plan, name: set.labels[LABEL_CLUSTER], follow: plan.steps.map(machineRef) };
+}
+
+/** Forgets machines that are in no cluster. */
+export async function planRemoval(api: Lookup, rows: readonly MachineRow[]): Promise<Plan> {
+  const [links, nodes] = await Promise.all([
+    readFor(api, Link, rows),
+    readFor(api, MachineSetNode, rows),
+  ]);
+  const plan = forEach(rows, ({ id, cluster }) => {
+    const link = links.get(id);
+    if (cluster || nodes.has(id)) return "it is in a cluster; wipe it first";
+    return link ? removal(Link, link) : "it is gone already";
+  });
+  return {
+    ...plan,
+    follow: [],
+    notes: ["Disks stay as they are. A machine that still runs joins anew within a few minutes."],
+    command: plan.steps.map(({ id }) => ctl("machine", "remove", id)).join("\n"),
+  };
+}
