@@ -87,7 +87,8 @@ async function pick(
   return picked;
 }
 
-function rankOf(set: Resource<typeof MachineSet>): number {
+/** Sets of a lower rank are served first. */
+export function rankOf(set: Resource<typeof MachineSet>): number {
   return (sizeOf(set) === Infinity ? 2 : 0) + (isControlPlane(set.metadata) ? 0 : 1);
 }
 

@@ -54,7 +54,7 @@ export async function askEtcd(
 }
 
 /** Whether a quorum stays. One or two members never have one to spare: all of them must be well. */
-function canSpareOne(members: number, healthyOthers: number): boolean {
+export function canSpareOne(members: number, healthyOthers: number): boolean {
   if (members <= 2) return healthyOthers >= members - 1;
   return healthyOthers > members / 2;
 }

@@ -200,7 +200,7 @@ async function findEtcdPeers(
 }
 
 /** How many machines may be away at once; a cluster without etcd has nothing to lose yet. */
-function limitOf({ metadata, spec }: Resource<typeof MachineSet>, hasEtcd: boolean): number {
+export function limitOf({ metadata, spec }: Resource<typeof MachineSet>, hasEtcd: boolean): number {
   if (isControlPlane(metadata)) return hasEtcd ? 1 : Number.POSITIVE_INFINITY;
   return parallelismOf(spec.updateStrategy, spec.updateStrategyConfig) ?? Number.POSITIVE_INFINITY;
 }

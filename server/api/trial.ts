@@ -12,16 +12,17 @@
 import { isSameBytes } from "../../base/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import { CodedError, codeOf, formatError } from "../../base/errors.ts";
-import type { Kind, Metadata, Ref } from "../../cosi/resource.ts";
+import { checkDraft, withNameLimits } from "../../cosi/remote/request_limits.ts";
+import type { Ref } from "../../cosi/resource.ts";
 import { RawResource } from "../../cosi/state/raw_resource.ts";
-import { decideCreate, decideUpdate } from "../../cosi/state/rules.ts";
+import { decideCreate, decideTeardown, decideUpdate, notFound } from "../../cosi/state/rules.ts";
 import { sameRecord } from "../../cosi/state/same_record.ts";
-import { compileSelection } from "../../cosi/state/selection.ts";
-import type { ResourceDraft, Selection } from "../../cosi/state/state.ts";
-import type { StateView } from "../../cosi/typed.ts";
+import type { ResourceDraft } from "../../cosi/state/state.ts";
 import { TrialService } from "../../proto/gen/batuta/trial_pb.ts";
 import { type CallContext, implementService, type Service } from "../../rpc/grpc/service.ts";
+import { createOverlay, type Overlay } from "./overlay.ts";
 import { createPolicy, type PolicyOptions } from "./policy.ts";
+import { isRemovable } from "./removals.ts";
 
 /** Options of {@linkcode createTrialService}. */
 export interface TrialOptions extends PolicyOptions {
@@ -32,11 +33,11 @@ export interface TrialOptions extends PolicyOptions {
 export function createTrialService(options: TrialOptions): Service {
   return implementService(TrialService, {
     apply: async ({ resources }, context) => {
-      const tryOne = createTrial(options, context);
+      const trial = createTrial(options, context);
       const outcomes: string[] = [];
       for (const wire of resources) {
         try {
-          outcomes.push(await tryOne(RawResource.fromWire(wire)));
+          outcomes.push(await trial.apply(RawResource.fromWire(wire)));
         } catch (error) {
           if (!(error instanceof CodedError)) throw error;
           return { outcomes, refusal: formatError(error) };
@@ -47,67 +48,77 @@ export function createTrialService(options: TrialOptions): Service {
   });
 }
 
-type Outcome = "created" | "updated" | "unchanged";
+/** Writes that stay in an overlay; each throws what the real one would. */
+export interface Trial {
+  readonly overlay: Overlay;
+  create(draft: ResourceDraft): Promise<"created">;
+  update(draft: ResourceDraft): Promise<"updated">;
+  apply(draft: ResourceDraft): Promise<"created" | "updated" | "unchanged">;
+  /** Counts the resource as gone, however long that would take. */
+  delete(ref: Ref): "deleted";
+}
 
-function createTrial(
+const LIMITS = withNameLimits();
+
+/** Begins a trial in the name of a caller. */
+export function createTrial(
   { state, clock, ...options }: TrialOptions,
   context: CallContext,
-): (draft: ResourceDraft) => Promise<Outcome> {
+): Trial {
   const overlay = createOverlay(state);
   const policy = createPolicy({ ...options, state: overlay });
   const now = { seconds: BigInt(Math.floor(clock.nowMs() / 1000)), nanos: 0 };
-  return async ({ metadata, protoSpec, yamlSpec }) => {
-    const draft = { metadata, protoSpec, yamlSpec };
-    try {
-      // As in a real apply. Else the words of a refusal would tell whether the resource exists.
-      policy.check("get", metadata, context);
-    } catch (error) {
-      if (codeOf(error) !== "notFound") throw error;
-    }
-    const stored = overlay.peek(metadata);
-    if (stored === undefined) {
-      await policy.prepare?.("create", draft, context);
-      policy.check("create", metadata, context, draft);
-      overlay.put(decideCreate(stored, draft, {}, now));
-      return "created";
-    }
-    if (isSame(stored, draft)) return "unchanged";
-    const { labels, annotations } = metadata;
-    const next = { ...draft, metadata: { ...stored.metadata, labels, annotations } };
-    await policy.prepare?.("update", next, context);
-    policy.check("update", metadata, context, next);
-    overlay.put(decideUpdate(stored, next, { expectedPhase: "running" }, now));
-    return "updated";
+  const check = async (verb: "create" | "update", draft: ResourceDraft): Promise<void> => {
+    checkDraft(draft, LIMITS);
+    await policy.prepare?.(verb, draft, context);
+    policy.check(verb, draft.metadata, context, draft);
   };
+  const trial: Trial = {
+    overlay,
+    async create(draft) {
+      await check("create", draft);
+      overlay.put(decideCreate(overlay.peek(draft.metadata), draft, {}, now));
+      return "created";
+    },
+    async update(draft) {
+      await check("update", draft);
+      overlay.put(
+        decideUpdate(overlay.peek(draft.metadata), draft, { expectedPhase: "running" }, now),
+      );
+      return "updated";
+    },
+    async apply({ metadata, protoSpec, yamlSpec }) {
+      const draft = { metadata, protoSpec, yamlSpec };
+      try {
+        // As in a real apply. Else the words of a refusal would tell whether the resource exists.
+        policy.check("get", metadata, context);
+      } catch (error) {
+        if (codeOf(error) !== "notFound") throw error;
+      }
+      const stored = overlay.peek(metadata);
+      if (stored === undefined) return await trial.create(draft);
+      if (isSame(stored, draft)) return "unchanged";
+      const { labels, annotations } = metadata;
+      return await trial.update({
+        ...draft,
+        metadata: { ...stored.metadata, labels, annotations },
+      });
+    },
+    delete(ref) {
+      policy.check("teardown", ref, context);
+      policy.check("destroy", ref, context);
+      const stored = overlay.peek(ref);
+      if (stored === undefined) throw notFound(ref);
+      if (!isRemovable(ref)) decideTeardown(stored, ref, {}, now);
+      overlay.remove(ref);
+      return "deleted";
+    },
+  };
+  return trial;
 }
 
 function isSame(stored: RawResource, { metadata, protoSpec }: ResourceDraft): boolean {
   const { labels, annotations } = stored.metadata;
   return sameRecord(labels, metadata.labels) && sameRecord(annotations, metadata.annotations) &&
     isSameBytes(stored.protoSpec, protoSpec);
-}
-
-/** The state with resources on top that are not written. */
-interface Overlay extends StateView {
-  put(resource: RawResource): void;
-}
-
-function createOverlay(state: StateView): Overlay {
-  const put = new Map<string, RawResource>();
-  const keyOf = ({ namespace, type, id }: Ref): string => JSON.stringify([namespace, type, id]);
-  const isOf = ({ namespace, type }: Kind, metadata: Metadata): boolean =>
-    metadata.namespace === namespace && metadata.type === type;
-  return {
-    put: (resource) => void put.set(keyOf(resource.metadata), resource),
-    peek: (ref) => put.get(keyOf(ref)) ?? state.peek(ref),
-    snapshot: (kind, selection: Selection = {}) => {
-      const matches = compileSelection(selection) ?? (() => true);
-      const stored = state.snapshot(kind, selection)
-        .filter(({ metadata }) => !put.has(keyOf(metadata)));
-      const drafted = [...put.values()].filter((resource) =>
-        isOf(kind, resource.metadata) && matches(resource)
-      );
-      return [...stored, ...drafted];
-    },
-  };
 }

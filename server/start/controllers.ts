@@ -27,6 +27,7 @@ import { connectImageFactory } from "../api/schematics.ts";
 import { knownTokens } from "../join/known_tokens.ts";
 import { readLastLines } from "../mirror/last_lines.ts";
 import { followFactoryVersions } from "../seed/versions.ts";
+import type { ConfigSources } from "../view/preview/configs.ts";
 import type { Context } from "./context.ts";
 import type { KubernetesAccess } from "./kubernetes_access.ts";
 import { kubernetesAdapters } from "./kubernetes_upkeep.ts";
@@ -45,7 +46,7 @@ export function startControllers(
   { tunnel, talos, mirror, logs, sessions }: MachineChannel,
   kubernetes: KubernetesAccess,
 ): Pick<Runtime, "isIdle" | "stop"> {
-  const { config, log, telemetry, decompressor, cleanup, registry, fail } = context;
+  const { config, log, telemetry, cleanup, registry, fail } = context;
   const clock = systemClock;
   const balancers = createBalancers({ net: tunnel.net, clock, log, check: kubernetes.check });
   cleanup.defer(() => balancers.close());
@@ -65,10 +66,7 @@ export function startControllers(
       firstPort: config.loadBalancer.portRange.first,
       lastPort: config.loadBalancer.portRange.last,
     },
-    installImages: {
-      factoryHost: new URL(config.factoryUrls.base).host,
-      template: config.imageFactory.installerImage,
-    },
+    ...configSources(context),
     schematics: startFactory(context, state),
     lastLogLines: (machine, isOfBootBefore, signal) =>
       readLastLines(logs, machine, {
@@ -82,10 +80,6 @@ export function startControllers(
     newUuid: () => crypto.randomUUID(),
     onTokenAssigned: assignmentMetrics(registry),
     newToken: () => encodeToken(secureRandom(32)),
-    patchText: ({ spec }) =>
-      spec.compressedData.length === 0
-        ? spec.data
-        : new TextDecoder().decode(decompressor.decompress(spec.compressedData)),
   });
   const metrics = engineMetrics(registry);
   const runtime = startRuntime({
@@ -108,6 +102,20 @@ export function startControllers(
   });
   cleanup.defer(() => runtime.stop());
   return runtime;
+}
+
+/** What configurations are made with besides the state. */
+export function configSources({ config, decompressor }: Context): ConfigSources {
+  return {
+    installImages: {
+      factoryHost: new URL(config.factoryUrls.base).host,
+      template: config.imageFactory.installerImage,
+    },
+    patchText: ({ spec }) =>
+      spec.compressedData.length === 0
+        ? spec.data
+        : new TextDecoder().decode(decompressor.decompress(spec.compressedData)),
+  };
 }
 
 /** Connects the image factory, and keeps the versions up to date that come from it. */

@@ -18,6 +18,7 @@ import { TRUSTD_PORT } from "../../link/trustd.ts";
 import { type PacketTunnel, startTunnel, type Tunnel } from "../../link/tunnel.ts";
 import { createRpcServer } from "../../rpc/server.ts";
 import { createTalosApi, type TalosApi } from "../../talos/api.ts";
+import { withOrderedTrials } from "../../talos/ordered_trials.ts";
 import { createTalosSessions, type TalosSessions } from "../../talos/session.ts";
 import { readStateKeys } from "../config/state_key.ts";
 import { closeRpc, type Context, inBackground } from "./context.ts";
@@ -69,7 +70,7 @@ export async function startMachineChannel(
   inBackground(context, monitor.run(signal));
   const sessions = createTalosSessions({ net: tunnel.net, log, telemetry });
   cleanup.defer(() => sessions.closeAll());
-  const talos = createTalosApi(sessions);
+  const talos = withOrderedTrials(createTalosApi(sessions));
   const newcomers = createNewcomers({
     peers: tunnel.peers,
     talos,

@@ -3,15 +3,22 @@
 /** Makes the services that the web interface reads from. @module */
 
 import { systemClock } from "../../base/clock.ts";
+import { CATALOGUE } from "../../resources/catalogue.ts";
 import type { Service } from "../../rpc/grpc/service.ts";
+import { createPreviewService } from "../view/preview/service.ts";
 import { createViewService, type ViewOptions } from "../view/service.ts";
 import type { Context } from "./context.ts";
+import { configSources } from "./controllers.ts";
 import type { MachineChannel } from "./machine_channel.ts";
 
 /** They do nothing until somebody calls. */
 export function viewServices(
-  { log, signal }: Context,
+  context: Context,
   parts: Omit<ViewOptions, "clock" | "log" | "signal"> & Pick<MachineChannel, "talos">,
 ): Service[] {
-  return [createViewService({ ...parts, clock: systemClock, log, signal })];
+  const options = { ...parts, clock: systemClock, log: context.log, signal: context.signal };
+  return [
+    createViewService(options),
+    createPreviewService({ ...options, types: CATALOGUE, ...configSources(context) }),
+  ];
 }

@@ -10,7 +10,7 @@
 
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
-import type { Ref, RefSchema } from "./view_pb.ts";
+import type { Ref } from "./view_pb.ts";
 import { file_batuta_view } from "./view_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
 
@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/preview.proto.
  */
 export const file_batuta_preview: GenFile = /*@__PURE__*/
-  fileDesc("ChRiYXR1dGEvcHJldmlldy5wcm90bxIOYmF0dXRhLnZpZXcudjEiagoGQ2hhbmdlEiwKCW9wZXJhdGlvbhgBIAEoDjIZLmJhdHV0YS52aWV3LnYxLk9wZXJhdGlvbhIQCghyZXNvdXJjZRgCIAEoDBIgCgNyZWYYAyABKAsyEy5iYXR1dGEudmlldy52MS5SZWYiOQoOUHJldmlld1JlcXVlc3QSJwoHY2hhbmdlcxgBIAMoCzIWLmJhdHV0YS52aWV3LnYxLkNoYW5nZSLaAQoMUHJldmlld1JlcGx5EikKCHByb2JsZW1zGAEgAygLMhcuYmF0dXRhLnZpZXcudjEuUHJvYmxlbRInCgdlZmZlY3RzGAIgAygLMhYuYmF0dXRhLnZpZXcudjEuRWZmZWN0EicKB2FjdGlvbnMYAyADKAsyFi5iYXR1dGEudmlldy52MS5BY3Rpb24SEAoIY29tcGxldGUYBCABKAgSKQoIdmVyc2lvbnMYBSADKAsyFy5iYXR1dGEudmlldy52MS5WZXJzaW9uEhAKCG91dGNvbWVzGAYgAygJIjUKB1Byb2JsZW0SDgoGY2hhbmdlGAEgASgNEgwKBGNvZGUYAiABKA0SDAoEdGV4dBgDIAEoCSJwCgZFZmZlY3QSEAoIbWFjaGluZXMYASADKAkSDQoFY291bnQYAiABKA0SDAoEZGlmZhgDIAEoCRImCgZyZWJvb3QYBCABKA4yFi5iYXR1dGEudmlldy52MS5SZWJvb3QSDwoHZGV0YWlscxgFIAEoCSKVAQoGQWN0aW9uEiAKA3JlZhgBIAEoCzITLmJhdHV0YS52aWV3LnYxLlJlZhIMCgR0ZXh0GAIgASgJEiYKBndlaWdodBgDIAEoDjIWLmJhdHV0YS52aWV3LnYxLldlaWdodBIQCghtYWNoaW5lcxgEIAMoCRINCgVjb3VudBgFIAEoDRISCgppc193YXJuaW5nGAYgASgIIjwKB1ZlcnNpb24SIAoDcmVmGAEgASgLMhMuYmF0dXRhLnZpZXcudjEuUmVmEg8KB3ZlcnNpb24YAiABKA0iUAoUTWFjaGluZUNvbmZpZ1JlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRInCgdjaGFuZ2VzGAIgAygLMhYuYmF0dXRhLnZpZXcudjEuQ2hhbmdlIlMKEk1hY2hpbmVDb25maWdSZXBseRIMCgR0ZXh0GAEgASgJEg8KB3BhdGNoZXMYAiADKAkSDwoHb3JpZ2lucxgDIAMoDRINCgVlcnJvchgEIAEoCSI9Cg5SZXZpc2lvbnNSZXBseRIrCglyZXZpc2lvbnMYASADKAsyGC5iYXR1dGEudmlldy52MS5SZXZpc2lvbiJMCghSZXZpc2lvbhIPCgd0aW1lX21zGAEgASgBEhAKCGlkZW50aXR5GAIgASgJEg4KBmJlZm9yZRgDIAEoDBINCgVhZnRlchgEIAEoDCpfCglPcGVyYXRpb24SCQoFQVBQTFkQABIKCgZDUkVBVEUQARIKCgZVUERBVEUQAhIKCgZERUxFVEUQAxIKCgZSRUJPT1QQBBINCglQT1dFUl9PRkYQBRIICgRXSVBFEAYqJgoGUmVib290EgsKB1VOS05PV04QABIGCgJOTxABEgcKA1lFUxACKj4KBldlaWdodBILCgdOT1RISU5HEAASCwoHUkVTVEFSVBABEgsKB1JFQk9PVFMQAhINCglEQVRBX0xPU1MQAzL2AQoOUHJldmlld1NlcnZpY2USRwoHUHJldmlldxIeLmJhdHV0YS52aWV3LnYxLlByZXZpZXdSZXF1ZXN0GhwuYmF0dXRhLnZpZXcudjEuUHJldmlld1JlcGx5ElkKDU1hY2hpbmVDb25maWcSJC5iYXR1dGEudmlldy52MS5NYWNoaW5lQ29uZmlnUmVxdWVzdBoiLmJhdHV0YS52aWV3LnYxLk1hY2hpbmVDb25maWdSZXBseRJACglSZXZpc2lvbnMSEy5iYXR1dGEudmlldy52MS5SZWYaHi5iYXR1dGEudmlldy52MS5SZXZpc2lvbnNSZXBseWIGcHJvdG8z", [file_batuta_view]);
+  fileDesc("ChRiYXR1dGEvcHJldmlldy5wcm90bxIOYmF0dXRhLnZpZXcudjEiagoGQ2hhbmdlEiwKCW9wZXJhdGlvbhgBIAEoDjIZLmJhdHV0YS52aWV3LnYxLk9wZXJhdGlvbhIQCghyZXNvdXJjZRgCIAEoDBIgCgNyZWYYAyABKAsyEy5iYXR1dGEudmlldy52MS5SZWYiOQoOUHJldmlld1JlcXVlc3QSJwoHY2hhbmdlcxgBIAMoCzIWLmJhdHV0YS52aWV3LnYxLkNoYW5nZSLaAQoMUHJldmlld1JlcGx5EikKCHByb2JsZW1zGAEgAygLMhcuYmF0dXRhLnZpZXcudjEuUHJvYmxlbRInCgdlZmZlY3RzGAIgAygLMhYuYmF0dXRhLnZpZXcudjEuRWZmZWN0EicKB2FjdGlvbnMYAyADKAsyFi5iYXR1dGEudmlldy52MS5BY3Rpb24SEAoIY29tcGxldGUYBCABKAgSKQoIdmVyc2lvbnMYBSADKAsyFy5iYXR1dGEudmlldy52MS5WZXJzaW9uEhAKCG91dGNvbWVzGAYgAygJIjUKB1Byb2JsZW0SDgoGY2hhbmdlGAEgASgNEgwKBGNvZGUYAiABKA0SDAoEdGV4dBgDIAEoCSJwCgZFZmZlY3QSEAoIbWFjaGluZXMYASADKAkSDQoFY291bnQYAiABKA0SDAoEZGlmZhgDIAEoCRImCgZyZWJvb3QYBCABKA4yFi5iYXR1dGEudmlldy52MS5SZWJvb3QSDwoHZGV0YWlscxgFIAEoCSKVAQoGQWN0aW9uEiAKA3JlZhgBIAEoCzITLmJhdHV0YS52aWV3LnYxLlJlZhIMCgR0ZXh0GAIgASgJEiYKBndlaWdodBgDIAEoDjIWLmJhdHV0YS52aWV3LnYxLldlaWdodBIQCghtYWNoaW5lcxgEIAMoCRINCgVjb3VudBgFIAEoDRISCgppc193YXJuaW5nGAYgASgIIjwKB1ZlcnNpb24SIAoDcmVmGAEgASgLMhMuYmF0dXRhLnZpZXcudjEuUmVmEg8KB3ZlcnNpb24YAiABKA0iUAoUTWFjaGluZUNvbmZpZ1JlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRInCgdjaGFuZ2VzGAIgAygLMhYuYmF0dXRhLnZpZXcudjEuQ2hhbmdlIlMKEk1hY2hpbmVDb25maWdSZXBseRIMCgR0ZXh0GAEgASgJEg8KB3BhdGNoZXMYAiADKAkSDwoHb3JpZ2lucxgDIAMoDRINCgVlcnJvchgEIAEoCSo6CglPcGVyYXRpb24SCQoFQVBQTFkQABIKCgZDUkVBVEUQARIKCgZVUERBVEUQAhIKCgZERUxFVEUQAyomCgZSZWJvb3QSCwoHVU5LTk9XThAAEgYKAk5PEAESBwoDWUVTEAIqPgoGV2VpZ2h0EgsKB05PVEhJTkcQABILCgdSRVNUQVJUEAESCwoHUkVCT09UUxACEg0KCURBVEFfTE9TUxADMrQBCg5QcmV2aWV3U2VydmljZRJHCgdQcmV2aWV3Eh4uYmF0dXRhLnZpZXcudjEuUHJldmlld1JlcXVlc3QaHC5iYXR1dGEudmlldy52MS5QcmV2aWV3UmVwbHkSWQoNTWFjaGluZUNvbmZpZxIkLmJhdHV0YS52aWV3LnYxLk1hY2hpbmVDb25maWdSZXF1ZXN0GiIuYmF0dXRhLnZpZXcudjEuTWFjaGluZUNvbmZpZ1JlcGx5YgZwcm90bzM", [file_batuta_view]);
 
 /**
  * @generated from message batuta.view.v1.Change
@@ -37,7 +37,7 @@ export type Change = Message<"batuta.view.v1.Change"> & {
   resource: Uint8Array;
 
   /**
-   * For the others.
+   * For DELETE.
    *
    * @generated from field: batuta.view.v1.Ref ref = 3;
    */
@@ -75,7 +75,7 @@ export const PreviewRequestSchema: GenMessage<PreviewRequest> = /*@__PURE__*/
  */
 export type PreviewReply = Message<"batuta.view.v1.PreviewReply"> & {
   /**
-   * With any of them the changes should not be made.
+   * With any of them the changes should not be made. The first 100.
    *
    * @generated from field: repeated batuta.view.v1.Problem problems = 1;
    */
@@ -108,7 +108,7 @@ export type PreviewReply = Message<"batuta.view.v1.PreviewReply"> & {
   versions: Version[];
 
   /**
-   * For each change: "created", "updated", "unchanged", "deleted", "called" or "refused".
+   * For each change: "created", "updated", "unchanged", "deleted" or "refused".
    *
    * @generated from field: repeated string outcomes = 6;
    */
@@ -339,61 +339,6 @@ export const MachineConfigReplySchema: GenMessage<MachineConfigReply> = /*@__PUR
   messageDesc(file_batuta_preview, 8);
 
 /**
- * @generated from message batuta.view.v1.RevisionsReply
- */
-export type RevisionsReply = Message<"batuta.view.v1.RevisionsReply"> & {
-  /**
-   * The newest first.
-   *
-   * @generated from field: repeated batuta.view.v1.Revision revisions = 1;
-   */
-  revisions: Revision[];
-};
-
-/**
- * Describes the message batuta.view.v1.RevisionsReply.
- * Use `create(RevisionsReplySchema)` to create a new message.
- */
-export const RevisionsReplySchema: GenMessage<RevisionsReply> = /*@__PURE__*/
-  messageDesc(file_batuta_preview, 9);
-
-/**
- * @generated from message batuta.view.v1.Revision
- */
-export type Revision = Message<"batuta.view.v1.Revision"> & {
-  /**
-   * Milliseconds since 1970, next to `event_ts` of the audit log.
-   *
-   * @generated from field: double time_ms = 1;
-   */
-  timeMs: number;
-
-  /**
-   * @generated from field: string identity = 2;
-   */
-  identity: string;
-
-  /**
-   * Each a cosi.resource.Resource; empty where it did not exist.
-   *
-   * @generated from field: bytes before = 3;
-   */
-  before: Uint8Array;
-
-  /**
-   * @generated from field: bytes after = 4;
-   */
-  after: Uint8Array;
-};
-
-/**
- * Describes the message batuta.view.v1.Revision.
- * Use `create(RevisionSchema)` to create a new message.
- */
-export const RevisionSchema: GenMessage<Revision> = /*@__PURE__*/
-  messageDesc(file_batuta_preview, 10);
-
-/**
  * @generated from enum batuta.view.v1.Operation
  */
 export enum Operation {
@@ -424,23 +369,6 @@ export enum Operation {
    * @generated from enum value: DELETE = 3;
    */
   DELETE = 3,
-
-  /**
-   * Calls to the machine with the ID of `ref`, whose type does not count.
-   *
-   * @generated from enum value: REBOOT = 4;
-   */
-  REBOOT = 4,
-
-  /**
-   * @generated from enum value: POWER_OFF = 5;
-   */
-  POWER_OFF = 5,
-
-  /**
-   * @generated from enum value: WIPE = 6;
-   */
-  WIPE = 6,
 }
 
 /**
@@ -492,12 +420,14 @@ export enum Weight {
   RESTART = 1,
 
   /**
+   * Also the installation of a free machine.
+   *
    * @generated from enum value: REBOOTS = 2;
    */
   REBOOTS = 2,
 
   /**
-   * A disk is overwritten or etcd goes back in time: a name has to be typed.
+   * What a cluster has stored is wiped, or goes back in time: a name has to be typed.
    *
    * @generated from enum value: DATA_LOSS = 3;
    */
@@ -511,7 +441,7 @@ export const WeightSchema: GenEnum<Weight> = /*@__PURE__*/
   enumDesc(file_batuta_preview, 2);
 
 /**
- * What a change would do, and what changes did. It writes nothing.
+ * What a change would do. It writes nothing.
  *
  * @generated from service batuta.view.v1.PreviewService
  */
@@ -535,17 +465,6 @@ export const PreviewService: GenService<{
     methodKind: "unary";
     input: typeof MachineConfigRequestSchema;
     output: typeof MachineConfigReplySchema;
-  },
-  /**
-   * The last changes that clients made to a patch, whose content the audit log must not hold. For
-   * those who read the patch.
-   *
-   * @generated from rpc batuta.view.v1.PreviewService.Revisions
-   */
-  revisions: {
-    methodKind: "unary";
-    input: typeof RefSchema;
-    output: typeof RevisionsReplySchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_batuta_preview, 0);

@@ -226,7 +226,7 @@ export const ResourceQuerySchema: GenMessage<ResourceQuery> = /*@__PURE__*/
  */
 export type ExplainQuery = Message<"batuta.view.v1.ExplainQuery"> & {
   /**
-   * At most 10,000, of which the first 200 are looked at.
+   * At most 10,000.
    *
    * @generated from field: repeated batuta.view.v1.Ref refs = 1;
    */
@@ -267,7 +267,7 @@ export const LogQuerySchema: GenMessage<LogQuery> = /*@__PURE__*/
   messageDesc(file_batuta_view, 8);
 
 /**
- * The first has only `session`. An empty one comes after 15 s of silence. A subscription gets all
+ * The first has only `session`. An empty one comes every 15 s. A subscription gets all
  * that is there, then `synced`, then what changes, at most four times a second.
  *
  * @generated from message batuta.view.v1.Update
@@ -554,7 +554,7 @@ export type Explanation = Message<"batuta.view.v1.Explanation"> & {
   text: string;
 
   /**
-   * Refs of the query that were not looked at.
+   * Refs of the query that were not looked at: too many, or out of sight.
    *
    * @generated from field: uint32 omitted = 3;
    */

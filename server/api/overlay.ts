@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The state with changes on top that are not written. @module */
+
+import type { Kind, Ref } from "../../cosi/resource.ts";
+import type { RawResource } from "../../cosi/state/raw_resource.ts";
+import { compileSelection } from "../../cosi/state/selection.ts";
+import type { StateView } from "../../cosi/typed.ts";
+
+/** Reads fall through where nothing was changed. */
+export interface Overlay extends StateView {
+  put(resource: RawResource): void;
+  remove(ref: Ref): void;
+}
+
+/** Creates one without changes. */
+export function createOverlay(state: StateView): Overlay {
+  const kinds = new Map<string, Map<string, RawResource | undefined>>();
+  const changesOf = ({ namespace, type }: Kind) => {
+    const key = JSON.stringify([namespace, type]);
+    const changes = kinds.get(key) ?? new Map<string, RawResource | undefined>();
+    kinds.set(key, changes);
+    return changes;
+  };
+  return {
+    put: (resource) => void changesOf(resource.metadata).set(resource.metadata.id, resource),
+    remove: (ref) => void changesOf(ref).set(ref.id, undefined),
+    peek(ref) {
+      const changes = changesOf(ref);
+      return changes.has(ref.id) ? changes.get(ref.id) : state.peek(ref);
+    },
+    snapshot(kind, selection = {}) {
+      const [changes, stored] = [changesOf(kind), state.snapshot(kind, selection)];
+      if (changes.size === 0) return stored;
+      const matches = compileSelection(selection);
+      const all = stored.filter(({ metadata }) => !changes.has(metadata.id));
+      for (const each of changes.values()) if (each && matches?.(each) !== false) all.push(each);
+      return all.sort((a, b) => a.metadata.id < b.metadata.id ? -1 : 1);
+    },
+  };
+}

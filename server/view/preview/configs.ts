@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Lets the controllers that make a configuration decide over an overlay. @module */
+
+import { clusterMachineConfigController } from "../../../controllers/config/cluster_machine_config.ts";
+import { clusterMachineConfigPatchesController } from "../../../controllers/config/cluster_machine_config_patches.ts";
+import type { InstallImageSource } from "../../../controllers/config/install_image.ts";
+import { machineInstallDiskStatusController } from "../../../controllers/config/machine_install_disk_status.ts";
+import type { Controller } from "../../../cosi/controller.ts";
+import { readInputs } from "../../../cosi/inputs.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import { peekResource } from "../../../cosi/typed.ts";
+import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
+import type { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import type { Overlay } from "../../api/overlay.ts";
+import { derive, readerOf } from "./scene.ts";
+
+/** What configurations are made with besides the state. */
+export interface ConfigSources {
+  readonly installImages: InstallImageSource;
+  readonly patchText: (patch: Resource<typeof ConfigPatch>) => string;
+}
+
+/** A configuration with its secrets, why there can be none, or why there is none yet. */
+export type Generated = { readonly data: Uint8Array } | { readonly error: string } | {
+  readonly waiting: string;
+};
+
+/** Each step writes its output for one machine into the overlay. */
+export interface Configs extends Pick<ConfigSources, "patchText"> {
+  collectPatches(state: Overlay, id: string): Promise<unknown>;
+  chooseDisk(state: Overlay, id: string): Promise<unknown>;
+  generate(state: Overlay, id: string): Promise<Generated>;
+}
+
+/** Creates the steps. */
+export function createConfigs({ installImages, patchText }: ConfigSources): Configs {
+  const generate = stepOf(clusterMachineConfigController(installImages));
+  return {
+    patchText,
+    collectPatches: stepOf(clusterMachineConfigPatchesController({ textOf: patchText })),
+    chooseDisk: stepOf(machineInstallDiskStatusController()),
+    async generate(state, id) {
+      const waiting = await generate(state, id);
+      const spec = peekResource(state, ClusterMachineConfig, id)?.spec;
+      if (waiting !== "" || spec === undefined) return { waiting };
+      return spec.generationError === "" ? { data: spec.data } : { error: spec.generationError };
+    },
+  };
+}
+
+/** A step gives the reason for which it wrote nothing. */
+function stepOf(controller: Controller): (state: Overlay, id: string) => Promise<string> {
+  if (controller.shape !== "transform") throw new TypeError(`${controller.name} is not pure`);
+  return async (state, id) => {
+    const primary = peekResource(state, controller.primary, id);
+    if (primary === undefined) return "the machine is gone";
+    const plan = controller.plan(
+      primary,
+      await readInputs(controller.inputs, primary, readerOf(state)),
+    );
+    if (plan.kind !== "write") return plan.reason;
+    if ("spec" in plan) derive(state, controller.output.type, id, plan);
+    return "";
+  };
+}

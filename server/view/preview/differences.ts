@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** How the configurations of members change, by groups that change alike. @module */
+
+import { createHash } from "node:crypto";
+import { isSameBytes } from "../../../base/bytes.ts";
+import {
+  changesNetwork,
+  documentsOf,
+  redactedText,
+} from "../../../controllers/config/config_text.ts";
+import { refOf } from "../../../cosi/resource.ts";
+import { peekResource } from "../../../cosi/typed.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
+import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
+import { LABEL_CONTROL_PLANE_ROLE, LABEL_TALOS_VERSION } from "../../../resources/labels.ts";
+import { MachineInstallDiskConfig } from "../../../resources/machine/machine_install_disk_config.ts";
+import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { trialMsOf } from "../../../resources/maintenance/timings.ts";
+import { diffTexts } from "../../../talos/config/diff.ts";
+import { listUntried } from "../../../talos/config/network_parts.ts";
+import type { Configs } from "./configs.ts";
+import { clustersOf, type Member, type Scene, stayingIn } from "./scene.ts";
+
+/** Members of one cluster with equal changed lines, or with the same error. */
+export interface Difference {
+  readonly cluster: string;
+  /** The change that is to blame. */
+  readonly change: number;
+  readonly members: Member[];
+  readonly diff: string;
+  /** Why no configuration can be made, and whether that was so before. */
+  readonly error?: { readonly text: string; readonly isOld: boolean };
+  readonly warnings: readonly string[];
+}
+
+/** No further configuration is generated after this time; each takes some 20 ms. */
+const GENERATING_MS = 3_000;
+const ONLY_SECRETS = "@@ -1 +1 @@ only secrets change, which are not shown\n";
+
+/** Generates one configuration for all members that have the same sources. */
+export async function findDifferences(
+  scene: Scene,
+  configs: Configs,
+): Promise<{ differences: Difference[]; unseen: Member[] }> {
+  const groups = new Map<string, Difference>();
+  const unseen: Member[] = [];
+  let leftMs = GENERATING_MS;
+  for (
+    const [cluster, change] of clustersOf(scene, ConfigPatch, Cluster, MachineInstallDiskConfig)
+  ) {
+    const bySources = new Map<string, Difference | undefined>();
+    for (const member of stayingIn(scene, cluster)) {
+      await scene.pause();
+      const { id } = member.metadata;
+      if (typeof scene.sight.look(refOf(ClusterMachineConfigPatch, id)) === "string") continue;
+      const sources = await findChangedSources(scene, configs, cluster, member);
+      if (sources === undefined) continue;
+      if (!bySources.has(sources)) {
+        if (leftMs <= 0) {
+          unseen.push(member);
+          continue;
+        }
+        const startMs = performance.now();
+        const found = await compare(scene, configs, cluster, id);
+        leftMs -= performance.now() - startMs;
+        // Whether a change reboots depends on the version of Talos.
+        const key = JSON.stringify([
+          cluster,
+          talosOf(scene, id),
+          found?.error,
+          found?.diff.match(/^[+-].*/gm),
+        ]);
+        if (found && !groups.has(key)) groups.set(key, { ...found, cluster, change, members: [] });
+        bySources.set(sources, found && groups.get(key));
+      }
+      bySources.get(sources)?.members.push(member);
+    }
+  }
+  return {
+    differences: [...groups.values()].sort((a, b) => b.members.length - a.members.length),
+    unseen,
+  };
+}
+
+function talosOf({ before }: Scene, id: string): string | undefined {
+  return before.peek(refOf(MachineStatus, id))?.metadata.labels[LABEL_TALOS_VERSION];
+}
+
+/** A digest of what a member's configuration is made of, if any of it changes. */
+async function findChangedSources(
+  scene: Scene,
+  configs: Configs,
+  cluster: string,
+  { metadata: { id, labels, annotations } }: Member,
+): Promise<string | undefined> {
+  await configs.collectPatches(scene.after, id);
+  await configs.chooseDisk(scene.after, id);
+  const [before, after] = [scene.before, scene.after].map((state) =>
+    JSON.stringify([
+      peekResource(state, ClusterMachineConfigPatch, id)?.spec.patches,
+      peekResource(state, MachineInstallDiskStatus, id)?.spec.disk,
+      peekResource(state, Cluster, cluster)?.spec.features,
+    ])
+  );
+  if (before === after) return undefined;
+  const image = scene.before.peek(refOf(MachineConfigGenOption, id))?.protoSpec.toBase64();
+  const hasConfig = scene.before.peek(refOf(ClusterMachineConfig, id)) !== undefined;
+  const rest = [
+    LABEL_CONTROL_PLANE_ROLE in labels,
+    annotations,
+    talosOf(scene, id),
+    image,
+    hasConfig,
+  ];
+  return createHash("sha256").update(`${before}${after}${JSON.stringify(rest)}`).digest("base64");
+}
+
+async function compare(
+  scene: Scene,
+  configs: Configs,
+  cluster: string,
+  id: string,
+): Promise<Pick<Difference, "diff" | "error" | "warnings"> | undefined> {
+  const stored = peekResource(scene.before, ClusterMachineConfig, id)?.spec;
+  const made = await configs.generate(scene.after, id);
+  if (!("data" in made)) {
+    const text = "error" in made ? made.error : made.waiting;
+    const isOld = stored === undefined ? "waiting" in made : stored.generationError !== "";
+    return { diff: "", warnings: [], error: { text, isOld } };
+  }
+  if (stored !== undefined && isSameBytes(stored.data, made.data)) return undefined;
+  await scene.pause();
+  const [before, after] = [stored ? redactedText(stored.data) : "", redactedText(made.data)];
+  await scene.pause();
+  const hasTrial = trialMsOf(peekResource(scene.after, ClusterMaintenance, cluster)?.spec) > 0;
+  const warnings = changesNetwork(before, after)
+    ? listUntried([before, after].flatMap((text) => documentsOf(text) ?? []), hasTrial)
+    : [];
+  return { diff: diffTexts(before, after) || ONLY_SECRETS, warnings };
+}

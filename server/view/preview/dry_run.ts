@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Asks a machine whether it would reboot.
+ *
+ * A dry run stops the timer of a configuration on trial, after which a machine that has cut itself off
+ * stays so. A trial is in the state before the machine hears of it; so the state is read in the turn in
+ * which the call begins, and `talos/ordered_trials.ts` keeps a later trial behind the call.
+ *
+ * @module
+ */
+
+import { codeOf, formatError } from "../../../base/errors.ts";
+import { redactParameters } from "../../../base/redact.ts";
+import { TARGET } from "../../../controllers/talos/target.ts";
+import { refOf } from "../../../cosi/resource.ts";
+import { peekResource, type StateView } from "../../../cosi/typed.ts";
+import { Reboot } from "../../../proto/gen/batuta/preview_pb.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import {
+  ANNOTATION_APPLYING_SHA256,
+  ANNOTATION_CONFIG_TRIAL,
+  LABEL_NODE_NAME,
+} from "../../../resources/labels.ts";
+import type { TalosApi } from "../../../talos/api.ts";
+import type { Configs } from "./configs.ts";
+import { type Member, readerOf, type Scene } from "./scene.ts";
+
+/** What was learnt. */
+export interface Answer {
+  readonly reboot: Reboot;
+  readonly details: string;
+  readonly isRefusal?: true;
+}
+
+const TIMEOUT_MS = 5_000;
+
+function isAtRest(state: StateView, { metadata: { id } }: Member): boolean {
+  const marks = state.peek(refOf(ClusterMachineConfigStatus, id))?.metadata.annotations;
+  if (!marks || ANNOTATION_CONFIG_TRIAL in marks || ANNOTATION_APPLYING_SHA256 in marks) {
+    return false;
+  }
+  return peekResource(state, ClusterMachineStatus, id)?.spec.ready === true;
+}
+
+/** Asks one of the members that is at rest, with its own configuration. */
+export async function dryRun(
+  { before, after, pause }: Scene,
+  configs: Configs,
+  talos: Pick<TalosApi, "tryConfiguration">,
+  members: readonly Member[],
+): Promise<Answer> {
+  const unasked = {
+    reboot: Reboot.UNKNOWN,
+    details: "No machine was asked: each is not ready, or is just taking another configuration.",
+  };
+  await pause();
+  const member = members.find((each) => isAtRest(before, each));
+  if (member === undefined) return unasked;
+  const { id } = member.metadata;
+  const made = await configs.generate(after, id);
+  const target = await TARGET.read(member, readerOf(before));
+  if (!("data" in made) || target?.credentials === undefined || !isAtRest(before, member)) {
+    return unasked;
+  }
+  const name = before.peek(refOf(ClusterMachineStatus, id))?.metadata.labels[LABEL_NODE_NAME] ?? id;
+  try {
+    // Not cancelled with the caller: the machine would work on, and a trial would wait no longer.
+    // Its own summary is not passed on, because that has a difference with the secrets in it.
+    const reboots =
+      await talos.tryConfiguration(target, made.data, { timeoutMs: TIMEOUT_MS }) === "reboots";
+    return {
+      reboot: reboots ? Reboot.YES : Reboot.NO,
+      details: `${name} says that it ${reboots ? "would reboot" : "needs no reboot"}.`,
+    };
+  } catch (error) {
+    if (codeOf(error) === undefined) throw error;
+    const words = redactParameters(formatError(error));
+    return codeOf(error) === "invalidArgument"
+      ? { ...unasked, details: `${name} refuses the configuration: ${words}`, isRefusal: true }
+      : { ...unasked, details: `${name} could not be asked: ${words}` };
+  }
+}

@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The configuration of one machine, with the patch that each line comes from. @module */
+
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { diffArrays } from "diff";
+import { CodedError, codeOf } from "../../../base/errors.ts";
+import { patchesOf } from "../../../controllers/config/cluster_machine_config_patches.ts";
+import { redactedText } from "../../../controllers/config/config_text.ts";
+import { listResources } from "../../../cosi/typed.ts";
+import type { MachineConfigReplySchema } from "../../../proto/gen/batuta/preview_pb.ts";
+import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE } from "../../../resources/labels.ts";
+import { installDiskOf } from "../../../talos/config/forbidden.ts";
+import { applyPatches } from "../../../talos/config/patch.ts";
+import { redactConfig } from "../../../talos/config/redact.ts";
+import type { Configs } from "./configs.ts";
+import { derive, type Member, type Scene } from "./scene.ts";
+
+interface Traced {
+  readonly lines: string[];
+  readonly origins: number[];
+}
+
+const MAX_COMPARISON_MS = 200;
+
+/** Applies the patches one by one: a line is of the last that changed it. */
+export async function traceConfig(
+  { after, sight, pause }: Scene,
+  configs: Configs,
+  member: Member,
+): Promise<MessageInitShape<typeof MachineConfigReplySchema>> {
+  const { id, labels } = member.metadata;
+  const patches = patchesOf(member, {
+    ofMachine: listResources(after, ConfigPatch, { [LABEL_MACHINE]: id }),
+    ofCluster: listResources(after, ConfigPatch, { [LABEL_CLUSTER]: labels[LABEL_CLUSTER] ?? "" }),
+  });
+  await configs.collectPatches(after, id);
+  await configs.chooseDisk(after, id);
+  const whole = await configs.generate(after, id);
+  await pause();
+  derive(after, ClusterMachineConfigPatch, id, { spec: {} });
+  const base = await configs.generate(after, id);
+  if (!("data" in base)) {
+    throw new CodedError(
+      "failedPrecondition",
+      `Cannot make the configuration: ${"error" in base ? base.error : base.waiting}`,
+    );
+  }
+  let text = new TextDecoder().decode(base.data);
+  let traced = retrace({ lines: [], origins: [] }, redactConfig(text), 0);
+  for (const [index, patch] of patches.entries()) {
+    await pause();
+    const content = configs.patchText(patch);
+    // The choice of a disk stands in the base already.
+    if (content.trim() === "" || installDiskOf(content) !== undefined) continue;
+    try {
+      text = applyPatches(text, [content]);
+      traced = retrace(traced, redactConfig(text), index + 1);
+    } catch (error) {
+      if (codeOf(error) !== "invalidArgument") throw error;
+      break;
+    }
+  }
+  if ("data" in whole) traced = retrace(traced, redactedText(whole.data), 0);
+  return {
+    text: `${traced.lines.join("\n")}\n`,
+    origins: traced.origins,
+    patches: patches.map(({ metadata }) =>
+      sight.has(metadata) ? metadata.id : "(a patch of the machine)"
+    ),
+    error: "error" in whole ? whole.error : "",
+  };
+}
+
+function retrace(before: Traced, text: string, origin: number): Traced {
+  const lines = text.replace(/\n$/, "").split("\n");
+  // Lines that only one side has are left out: a long file in a patch then costs nothing.
+  const shared = (own: string[], other: Set<string>): number[] =>
+    own.flatMap((line, at) => other.has(line) ? at : []);
+  const [from, to] = [shared(before.lines, new Set(lines)), shared(lines, new Set(before.lines))];
+  const parts = diffArrays(from.map((at) => before.lines[at]), to.map((at) => lines[at]), {
+    timeout: MAX_COMPARISON_MS,
+  });
+  if (parts === undefined) {
+    throw new CodedError(
+      "resourceExhausted",
+      "Cannot tell where lines come from: a patch changes too many",
+    );
+  }
+  const origins = lines.map(() => origin);
+  let [left, right] = [0, 0];
+  for (const { added, removed, count } of parts) {
+    for (let at = 0; !added && !removed && at < count; at++) {
+      origins[to[right + at] ?? 0] = before.origins[from[left + at] ?? 0] ?? 0;
+    }
+    if (!added) left += count;
+    if (!removed) right += count;
+  }
+  return { lines, origins };
+}

@@ -1,0 +1,322 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Which machines come into sets and leave them, by the rules of `controllers/allocation/`. @module */
+
+import { lackOf } from "../../../controllers/allocation/allocation_plan.ts";
+import { findDemand, listMisfits } from "../../../controllers/allocation/candidates.ts";
+import { isHeld, leaveLimit, planDepartures } from "../../../controllers/allocation/departures.ts";
+import {
+  inLeavingOrder,
+  type SetMember,
+  setMembersOf,
+} from "../../../controllers/allocation/members.ts";
+import { placeHolders } from "../../../controllers/allocation/replacements.ts";
+import { findSupply, rankOf } from "../../../controllers/allocation/supply.ts";
+import { allocationOf, sizeOf } from "../../../controllers/cluster/allocation.ts";
+import { refOf, type Resource } from "../../../cosi/resource.ts";
+import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { LoadBalancerStatus } from "../../../resources/cluster/load_balancer_status.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetAllocation } from "../../../resources/cluster/machine_set_allocation.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
+import { NodeForceDestroyRequest } from "../../../resources/cluster/node_force_destroy_request.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CONNECTED,
+  LABEL_INSTALLED,
+  LABEL_MACHINE_REQUEST_SET,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
+import { MachineClass } from "../../../resources/machine/machine_class.ts";
+import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
+import type { Configs } from "./configs.ts";
+import {
+  counted,
+  type Deed,
+  derive,
+  madeOf,
+  paceOf,
+  readerOf,
+  type Scene,
+  sidesOf,
+} from "./scene.ts";
+
+type SetResource = Resource<typeof MachineSet>;
+type Words = Omit<Deed, "ref">;
+
+/** Finds who comes and goes; what classes pick and give up is left in the overlay. */
+export async function membershipDeeds(scene: Scene, configs: Configs): Promise<Deed[]> {
+  const { before, after } = scene;
+  const deeds = forgettingDeeds(scene);
+  for (const set of changedSets(scene)) {
+    await scene.pause();
+    const ref = refOf(Cluster, set.metadata.labels[LABEL_CLUSTER] ?? "");
+    const isGone = after.peek(set.metadata) === undefined || after.peek(ref) === undefined;
+    const resizing = isGone ? [] : await resize(scene, set);
+    const members = membersOf(before, set);
+    const [were, are] = [stayingOf(members), stayingOf(isGone ? [] : membersOf(after, set))];
+    const [coming, going] = [are.difference(were), were.difference(are)];
+    const all = [
+      ...await arrivals(scene, configs, set, [...coming]),
+      ...departures(scene, set, members.filter(({ id }) => going.has(id)), isGone),
+      ...resizing,
+      ...isControlPlane(set.metadata)
+        ? etcdWords(were.size, isGone ? 0 : Math.max(are.size, sizeOf(set)))
+        : [],
+    ];
+    deeds.push(
+      ...all.filter(({ machines }) => machines?.length !== 0).map((words) => ({ ...words, ref })),
+    );
+  }
+  return deeds;
+}
+
+/** In the order in which sets are served. */
+function changedSets(scene: Scene): SetResource[] {
+  const { before, after, sight } = scene;
+  const idOf = ({ metadata }: SetResource): string => metadata.id;
+  const classes = new Set(madeOf(scene, MachineClass).map(({ ref }) => ref.id));
+  const ids = new Set([
+    ...madeOf(scene, MachineSet).map(({ ref }) => ref.id),
+    ...madeOf(scene, MachineSetNode).flatMap(({ ref }) => sidesOf(scene, ref)).flatMap((
+      { labels },
+    ) => labels[LABEL_MACHINE_SET] ?? []),
+    ...madeOf(scene, Cluster).filter(({ ref }) => after.peek(ref) === undefined).flatMap((
+      { ref },
+    ) => listResources(before, MachineSet, { [LABEL_CLUSTER]: ref.id })).map(idOf),
+    ...classes.size === 0
+      ? []
+      : listResources(after, MachineSet).filter((set) => classes.has(allocationOf(set)?.name ?? ""))
+        .map(idOf),
+  ]);
+  return [...ids].flatMap((id) =>
+    peekResource(after, MachineSet, id) ?? peekResource(before, MachineSet, id) ?? []
+  )
+    .filter(({ metadata }) => sight.has(metadata)).sort((a, b) => rankOf(a) - rankOf(b));
+}
+
+function membersOf(state: StateView, { metadata }: SetResource): SetMember[] {
+  const labels = { [LABEL_MACHINE_SET]: metadata.id };
+  return setMembersOf(
+    listResources(state, MachineSetNode, labels),
+    listResources(state, ClusterMachine, labels),
+    listResources(state, ClusterMachineStatus, labels),
+  );
+}
+
+function stayingOf(members: readonly SetMember[]): Set<string> {
+  return new Set(members.filter(({ standing }) => standing === "staying").map(({ id }) => id));
+}
+
+/** Brings a set with a class to its size. */
+async function resize({ after }: Scene, set: SetResource): Promise<Words[]> {
+  const name = allocationOf(set)?.name;
+  if (name === undefined) return [];
+  const { id, labels } = set.metadata;
+  const [reader, members, size] = [readerOf(after), membersOf(after, set), sizeOf(set)];
+  const demand = await findDemand(set, reader);
+  const holders = placeHolders(members);
+  if (holders.length > size) {
+    const movable = holders.filter(({ isLocked }) => !isLocked);
+    const chosen = inLeavingOrder(set, movable, demand && await listMisfits(demand, reader)).slice(
+      0,
+      holders.length - size,
+    );
+    for (const { node } of chosen) after.remove(node.metadata);
+    return holders.length - chosen.length > size
+      ? [{ text: `${id} stays larger than ${size}: locked machines do not leave.` }]
+      : [];
+  }
+  const count = lackOf(set, members);
+  if (count === 0) return [];
+  if (demand === undefined) {
+    return [{ text: `${id} gets no machines: class "${name}" does not exist.` }];
+  }
+  const former = peekResource(after, MachineSetAllocation, id)?.spec.former ?? [];
+  const { free, shortage } = await findSupply(set, { demand, count, former }, reader);
+  for (const machine of free) {
+    derive(after, MachineSetNode, machine, {
+      spec: {},
+      labels: { ...labels, [LABEL_MACHINE_SET]: id },
+    });
+  }
+  if (size === Infinity) {
+    return [{ text: `${id} also takes every machine that fits class "${name}" later.` }];
+  }
+  const missing = count - free.length;
+  derive(after, MachineSetAllocation, id, { spec: { wanted: size, missing } });
+  if (missing === 0) return [];
+  const more = counted({ length: missing }, "more machine");
+  return demand.isProvided
+    ? [{ text: `Asks the provider of class "${name}" for ${more}.`, weight: Weight.NOTHING }]
+    : [{
+      text: `${id} will wait for ${more}: ${
+        shortage || `class "${name}" has no more that are free`
+      }.`,
+    }];
+}
+
+async function arrivals(
+  { after, sight, pause }: Scene,
+  configs: Configs,
+  { metadata }: SetResource,
+  ids: readonly string[],
+): Promise<Words[]> {
+  const fates: { how: string; obstacle: string }[] = [];
+  for (const id of ids) {
+    await pause();
+    const status = sight.look(refOf(MachineStatus, id));
+    if (typeof status === "string") {
+      fates.push({
+        how: "installs Talos and reboots",
+        obstacle: status === "missing" ? "not joined yet" : "",
+      });
+      continue;
+    }
+    derive(after, ClusterMachine, id, {
+      spec: {},
+      labels: { ...metadata.labels, [LABEL_MACHINE_SET]: metadata.id },
+    });
+    await configs.collectPatches(after, id);
+    await configs.chooseDisk(after, id);
+    const { disk = "", message = "" } = peekResource(after, MachineInstallDiskStatus, id)?.spec ??
+      {};
+    const { labels } = status.metadata;
+    fates.push({
+      how: LABEL_INSTALLED in labels
+        ? "configures the Talos that is installed"
+        : `installs Talos, which overwrites ${disk || "a disk"}, and reboots`,
+      obstacle: !(LABEL_CONNECTED in labels) ? "not connected" : disk === "" ? message : "",
+    });
+  }
+  return [
+    ...Map.groupBy(ids, (_, at) => fates[at]?.how).entries().map(([how, machines]) => ({
+      machines,
+      weight: Weight.REBOOTS,
+      text: `Takes ${counted(machines)} into ${metadata.id}: ${how}.`,
+    })),
+    ...Map.groupBy(ids, (_, at) => fates[at]?.obstacle).entries().filter(([why]) => why).map((
+      [why, machines],
+    ) => ({ machines, text: `${counted(machines)} of ${metadata.id} will wait: ${why}.` })),
+  ];
+}
+
+function departures(
+  scene: Scene,
+  set: SetResource,
+  going: readonly SetMember[],
+  isGone: boolean,
+): Words[] {
+  const { id } = set.metadata;
+  const ordered = inLeavingOrder(
+    set,
+    going.filter(({ id }) => scene.before.peek(refOf(ClusterMachine, id))),
+  );
+  const machines = ordered.map(({ id }) => id);
+  const away = ordered.filter(({ isConnected }) => !isConnected).map(({ id }) => id);
+  const provided = machines.filter((machine) =>
+    scene.before.peek(refOf(MachineStatus, machine))?.metadata.labels[LABEL_MACHINE_REQUEST_SET] ===
+      id
+  );
+  const obstacle = isGone ? "" : whyNoDeparture(scene, set, ordered);
+  const weight = Weight.DATA_LOSS;
+  return [
+    {
+      machines,
+      weight,
+      text: isGone
+        ? `Wipes ${counted(machines)} of ${id}.`
+        : `Drains and wipes ${counted(machines)} of ${id}${paceOf(leaveLimit(set), machines)}.`,
+    },
+    { machines: provided, weight, text: `Has the provider destroy ${counted(provided)}.` },
+    { machines: away, text: `${counted(away)} of ${id} cannot be wiped while not connected.` },
+    ...obstacle === "" ? [] : [{ text: `The removal from ${id} will wait: ${obstacle}.` }],
+  ];
+}
+
+/** Plays the turns through until all have left or one cannot. */
+function whyNoDeparture(
+  { before, after, nowMs }: Scene,
+  set: SetResource,
+  going: readonly SetMember[],
+): string {
+  const cluster = set.metadata.labels[LABEL_CLUSTER] ?? "";
+  const facts = {
+    nowMs,
+    hasEtcd: peekResource(before, ClusterBootstrapStatus, cluster)?.spec.bootstrapped === true,
+    isBalancerHealthy: peekResource(before, LoadBalancerStatus, cluster)?.spec.healthy === true,
+    hold: findHold(peekResource(after, ClusterMaintenance, cluster)?.spec, nowMs),
+  };
+  // Workers wait for nothing else but each other.
+  if (!isControlPlane(set.metadata)) {
+    return going.some((each) => isHeld(each, facts)) ? facts.hold?.reason ?? "" : "";
+  }
+  let members = [
+    ...membersOf(after, set),
+    ...going.map((each): SetMember => ({ ...each, standing: "removed" })),
+  ];
+  for (;;) {
+    const { admitted, reason } = planDepartures(set, { ...facts, members });
+    if (admitted.length === 0) return reason;
+    members = members.filter((each) => !admitted.includes(each));
+  }
+}
+
+function etcdWords(before: number, after: number): Words[] {
+  if (before === after || after === Infinity) return [];
+  if (after === 0) {
+    return [{
+      weight: Weight.DATA_LOSS,
+      text: "Gives up etcd, with all that Kubernetes has stored.",
+    }];
+  }
+  const spare = Math.floor((after - 1) / 2);
+  const text = `etcd will have ${counted({ length: after }, "member")}, of which ${
+    spare || "none"
+  } may fail`;
+  return [
+    after % 2 === 0
+      ? { text: `${text}: no more than of ${after - 1}.` }
+      : { text: `${text}.`, weight: Weight.NOTHING },
+  ];
+}
+
+/** Machines that are let go as they are. */
+function forgettingDeeds(scene: Scene): Deed[] {
+  const made = [
+    ...madeOf(scene, Link, Machine),
+    ...madeOf(scene, NodeForceDestroyRequest).filter(({ ref }) => scene.after.peek(ref)),
+  ];
+  const clusterOf = (id: string) =>
+    scene.before.peek(refOf(ClusterMachine, id))?.metadata.labels[LABEL_CLUSTER];
+  return [...Map.groupBy(new Set(made.map(({ ref }) => ref.id)), clusterOf)].map((
+    [cluster, machines],
+  ) =>
+    cluster === undefined
+      ? {
+        ref: refOf(MachineStatus, machines[0] ?? ""),
+        machines,
+        weight: Weight.NOTHING,
+        text: `Forgets ${counted(machines)}; one that runs may join anew.`,
+      }
+      : {
+        ref: refOf(Cluster, cluster),
+        machines,
+        weight: Weight.DATA_LOSS,
+        text: `Lets ${
+          counted(machines)
+        } go from ${cluster} without waiting for a wipe: the cluster's secrets may stay on disk.`,
+      }
+  );
+}

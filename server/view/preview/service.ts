@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The preview service: tries changes by the rights and rules of their writes, and tells what follows. @module */
+
+import { CodedError, formatError } from "../../../base/errors.ts";
+import { type Ref, refOf } from "../../../cosi/resource.ts";
+import { RawResource } from "../../../cosi/state/raw_resource.ts";
+import { longLoops } from "../../../cosi/state/slices.ts";
+import { peekResource, selectionOf } from "../../../cosi/typed.ts";
+import { type Change, Operation, PreviewService } from "../../../proto/gen/batuta/preview_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { type CallContext, implementService, type Service } from "../../../rpc/grpc/service.ts";
+import { statusOfErrorCode } from "../../../rpc/grpc/status.ts";
+import type { TalosApi } from "../../../talos/api.ts";
+import { createTrial, type Trial, type TrialOptions } from "../../api/trial.ts";
+import { createSight, readRef } from "../sight.ts";
+import { type ConfigSources, createConfigs } from "./configs.ts";
+import { forecast } from "./forecast.ts";
+import { traceConfig } from "./machine_config.ts";
+import type { Made, Scene } from "./scene.ts";
+
+/** Options of {@linkcode createPreviewService}. */
+export interface PreviewOptions extends TrialOptions, ConfigSources {
+  readonly talos: Pick<TalosApi, "tryConfiguration">;
+}
+
+const MAX_CHANGES = 10_000;
+const MAX_PROBLEMS = 100;
+const MAX_FURTHER_VERSIONS = 1_000;
+/** For one identity: each holds an overlay. */
+const MAX_AT_ONCE = 8;
+const LONGEST_MS = 30_000;
+
+/** Creates the service. */
+export function createPreviewService(options: PreviewOptions): Service {
+  const { gate, state, talos } = options;
+  const configs = createConfigs(options);
+  const running = new Set<CallContext>();
+  const bounded = async <T>(call: CallContext, work: () => Promise<T>): Promise<T> => {
+    const { identity } = gate.principalOf(call);
+    if (
+      [...running].filter((each) => gate.principalOf(each).identity === identity).length >=
+        MAX_AT_ONCE
+    ) {
+      throw new CodedError(
+        "resourceExhausted",
+        `Cannot preview: ${MAX_AT_ONCE} previews of yours are under way, the limit; try again`,
+      );
+    }
+    running.add(call);
+    return await work().finally(() => running.delete(call));
+  };
+  return implementService(PreviewService, {
+    preview: ({ changes }, call) =>
+      bounded(call, async () => {
+        const { scene, refusals, outcomes, versions } = await tryAll(options, changes, call);
+        const { problems, ...follows } = await forecast(scene, configs, talos);
+        const refused = refusals.map(({ change, error }) => ({
+          change,
+          code: statusOfErrorCode(error.code),
+          text: formatError(error),
+        }));
+        return {
+          ...follows,
+          outcomes,
+          problems: [...refused, ...problems].slice(0, MAX_PROBLEMS),
+          versions: [...versions, ...furtherVersions(scene, follows.actions.map(({ ref }) => ref))],
+        };
+      }),
+    machineConfig: ({ machine, changes }, call) =>
+      bounded(call, async () => {
+        const ref = readRef(refOf(ClusterMachineConfigPatch, machine.trim().toLowerCase()));
+        gate.allow(call, "get", ref);
+        const member = peekResource(state, ClusterMachine, ref.id);
+        if (member === undefined) {
+          throw new CodedError(
+            "notFound",
+            `Cannot make the configuration of "${ref.id}": the machine is in no cluster`,
+          );
+        }
+        const { scene, refusals: [refusal] } = await tryAll(options, changes, call);
+        if (refusal !== undefined) throw refusal.error;
+        const reply = await traceConfig(scene, configs, member);
+        // It may have changed hands meanwhile.
+        gate.allow(call, "get", ref);
+        return reply;
+      }),
+  });
+}
+
+async function tryAll(options: PreviewOptions, changes: readonly Change[], call: CallContext) {
+  if (changes.length > MAX_CHANGES) {
+    throw new CodedError(
+      "invalidArgument",
+      `Cannot preview ${changes.length} changes: the limit is ${MAX_CHANGES}`,
+    );
+  }
+  const { gate, state, clock } = options;
+  const [trial, sight, nowMs] = [
+    createTrial(options, call),
+    createSight(gate, state, call),
+    clock.nowMs(),
+  ];
+  const pause = async (): Promise<void> => {
+    await longLoops.pause();
+    if (call.cancelled) throw new CodedError("cancelled", "The caller has gone");
+    if (clock.nowMs() - nowMs < LONGEST_MS) return;
+    throw new CodedError(
+      "resourceExhausted",
+      `Cannot preview within ${LONGEST_MS / 1000} s: make fewer changes at once`,
+    );
+  };
+  const made: Made[] = [];
+  const refusals: { change: number; error: CodedError }[] = [];
+  const outcomes: string[] = [];
+  const versions: { ref?: Ref; version: number }[] = changes.map(() => ({ version: 0 }));
+  for (const [index, change] of changes.entries()) {
+    await pause();
+    try {
+      const { ref, run } = readChange(trial, change);
+      const stored = sight.look(ref);
+      versions[index] = { ref, version: typeof stored === "string" ? 0 : stored.metadata.version };
+      outcomes.push(await run());
+      if (outcomes[index] !== "unchanged") made.push({ index, ref });
+    } catch (error) {
+      if (!(error instanceof CodedError)) throw error;
+      outcomes.push("refused");
+      if (refusals.length < MAX_PROBLEMS) refusals.push({ change: index, error });
+    }
+  }
+  const scene: Scene = { before: state, after: trial.overlay, made, sight, nowMs, pause };
+  return { scene, refusals, outcomes, versions };
+}
+
+const WRITES = new Map(
+  [[Operation.APPLY, "apply"], [Operation.CREATE, "create"], [Operation.UPDATE, "update"]] as const,
+);
+
+function readChange(trial: Trial, change: Change): { ref: Ref; run(): string | Promise<string> } {
+  if (change.operation === Operation.DELETE) {
+    if (change.ref === undefined) {
+      throw new CodedError("invalidArgument", "Cannot delete: the change has no ref");
+    }
+    const ref = readRef(change.ref);
+    return { ref, run: () => trial.delete(ref) };
+  }
+  const verb = WRITES.get(change.operation);
+  if (verb === undefined) {
+    throw new CodedError(
+      "invalidArgument",
+      `Cannot preview: there is no operation ${change.operation}`,
+    );
+  }
+  const { metadata, protoSpec, yamlSpec } = RawResource.fromWire(change.resource);
+  return { ref: readRef(metadata), run: () => trial[verb]({ metadata, protoSpec, yamlSpec }) };
+}
+
+/** What users have written of the clusters on which something follows. */
+function furtherVersions(
+  { before, sight }: Scene,
+  refs: readonly Ref[],
+): { ref: Ref; version: number }[] {
+  return new Set(refs.filter(({ type }) => type === Cluster.type).map(({ id }) => id)).values()
+    .flatMap((id) =>
+      [
+        before.peek(refOf(Cluster, id)) ?? [],
+        ...[MachineSet, ConfigPatch].map((type) =>
+          before.snapshot(type, selectionOf({ [LABEL_CLUSTER]: id }))
+        ),
+      ].flat()
+    )
+    .filter(({ metadata }) => sight.has(metadata)).take(MAX_FURTHER_VERSIONS)
+    .map(({ metadata }) => ({ ref: refOf(metadata, metadata.id), version: metadata.version }))
+    .toArray();
+}

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What upgrades, restores, rotations and the ends of locks do to the members that stay. @module */
+
+import { IMAGE_WISHES, wishKey } from "../../../controllers/config/image_wishes.ts";
+import { upgradeLimitOf } from "../../../controllers/rollout/parallelism.ts";
+import { refOf } from "../../../cosi/resource.ts";
+import { peekResource } from "../../../cosi/typed.ts";
+import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
+import { EtcdRecovery } from "../../../resources/backup/etcd_recovery.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
+import { MachinePendingUpdate } from "../../../resources/config/machine_pending_update.ts";
+import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { RotateKubernetesCA } from "../../../resources/rotation/rotate_kubernetes_ca.ts";
+import { RotateTalosCA } from "../../../resources/rotation/rotate_talos_ca.ts";
+import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
+import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
+import {
+  clustersOf,
+  counted,
+  type Deed,
+  madeOf,
+  type Member,
+  readerOf,
+  type Scene,
+  stayingIn,
+} from "./scene.ts";
+import { inTurns, whyHeld } from "./turns.ts";
+
+/** Finds all of it. */
+export async function upkeepDeeds(scene: Scene): Promise<Deed[]> {
+  const deeds = madeOf(scene, EtcdRecovery).flatMap(({ ref }) => recoveryDeeds(scene, ref.id));
+  const causes = [
+    Cluster,
+    MachineSet,
+    MachineSetNode,
+    ExtensionsConfiguration,
+    KernelArgs,
+    ClusterMaintenance,
+  ];
+  for (const cluster of clustersOf(scene, ...causes).keys()) {
+    deeds.push(...await upgradeDeeds(scene, cluster));
+  }
+  for (const { ref } of madeOf(scene, RotateTalosCA, RotateKubernetesCA)) {
+    if (scene.after.peek(ref) === undefined) continue;
+    const of = ref.type === RotateTalosCA.type ? "Talos" : "Kubernetes";
+    deeds.push(
+      ...await inTurns(scene, stayingIn(scene, ref.id), {
+        words: (machines) => `Gives ${machines} a new authority of ${of}, in several steps`,
+        weight: Weight.RESTART,
+      }),
+    );
+  }
+  return deeds;
+}
+
+async function upgradeDeeds(scene: Scene, cluster: string): Promise<Deed[]> {
+  const { before, after, nowMs } = scene;
+  const [from, to] = [before, after].map((state) => peekResource(state, Cluster, cluster)?.spec);
+  if (from === undefined || to === undefined) return [];
+  const members = stayingIn(scene, cluster);
+  const by: Record<"version" | "image" | "release", Member[]> = {
+    version: [],
+    image: [],
+    release: [],
+  };
+  for (const member of members) {
+    await scene.pause();
+    const { id } = member.metadata;
+    const [wished, wishes] = await Promise.all(
+      [before, after].map((state) => IMAGE_WISHES.read(member, readerOf(state)).then(wishKey)),
+    );
+    // On the way back, those that were not reached yet stay as they are.
+    if (
+      from.talosVersion !== to.talosVersion &&
+      peekResource(before, MachineUpgrade, id)?.spec.installed?.version !== to.talosVersion
+    ) by.version.push(member);
+    else if (wished !== wishes) by.image.push(member);
+    else if (
+      before.peek(refOf(MachinePendingUpdate, id)) && whyHeld(before, member, nowMs) &&
+      !whyHeld(after, member, nowMs)
+    ) by.release.push(member);
+  }
+  const upgrade = { weight: Weight.REBOOTS, limitOf: upgradeLimitOf };
+  return [
+    ...await inTurns(scene, by.version, {
+      ...upgrade,
+      words: (machines) => `Drains ${machines} and reboots into Talos ${to.talosVersion}`,
+    }),
+    ...await inTurns(scene, by.image, {
+      ...upgrade,
+      words: (machines) => `Drains ${machines} and reboots where the image changes`,
+    }),
+    ...await inTurns(scene, by.release, {
+      weight: Weight.REBOOTS,
+      words: (machines) =>
+        `Lets ${machines} take the changes that were held back, which may need a reboot`,
+    }),
+    ...await inTurns(scene, from.kubernetesVersion === to.kubernetesVersion ? [] : members, {
+      weight: Weight.RESTART,
+      words: (machines) => `Restarts Kubernetes as version ${to.kubernetesVersion} on ${machines}`,
+    }),
+  ];
+}
+
+function recoveryDeeds(scene: Scene, cluster: string): Deed[] {
+  const asked = peekResource(scene.after, EtcdRecovery, cluster)?.spec;
+  if (
+    !asked || asked.dryRun ||
+    asked.request === peekResource(scene.before, EtcdRecovery, cluster)?.spec.request
+  ) return [];
+  const ref = refOf(Cluster, cluster);
+  const [planes = [], workers = []] = [true, false].map((is) =>
+    stayingIn(scene, cluster).filter(({ metadata }) => isControlPlane(metadata) === is).map((
+      { metadata },
+    ) => metadata.id)
+  );
+  const source = asked.snapshot === ""
+    ? "the data of one member: what only others had"
+    : `backup ${asked.snapshot}: what Kubernetes has stored since`;
+  return [
+    {
+      ref,
+      machines: planes,
+      weight: Weight.DATA_LOSS,
+      text: `Wipes etcd on ${
+        counted(planes, "control plane")
+      } and starts it from ${source} is lost.`,
+    },
+    ...workers.length === 0 ? [] : [{
+      ref,
+      machines: workers,
+      weight: Weight.RESTART,
+      text: `Restarts the kubelet of ${counted(workers, "worker")}.`,
+    }],
+    ...asked.noCopy ? [{ ref, text: "No copy of the present etcd is saved first." }] : [],
+  ];
+}

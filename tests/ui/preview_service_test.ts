@@ -1,0 +1,309 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { enrol } from "../../access/accounts/testing.ts";
+import { redactedText } from "../../controllers/config/config_text.ts";
+import { refOf, type ResourceType } from "../../cosi/resource.ts";
+import { RawResource } from "../../cosi/state/raw_resource.ts";
+import { poll } from "../../cosi/testing_until.ts";
+import {
+  type Content,
+  draftOf,
+  listResources,
+  newMetadata,
+  peekResource,
+  replaceResource,
+} from "../../cosi/typed.ts";
+import { APPLY_DRY_RUN } from "../../lab/apply.ts";
+import {
+  type ChangeSchema,
+  Operation,
+  type PreviewReply,
+  PreviewService,
+  Reboot,
+  Weight,
+} from "../../proto/gen/batuta/preview_pb.ts";
+import type { Role } from "../../resources/auth/roles.ts";
+import { EtcdRecovery } from "../../resources/backup/etcd_recovery.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import * as label from "../../resources/labels.ts";
+import { JoinToken } from "../../resources/link/join_token.ts";
+import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { KernelArgs } from "../../resources/talos/kernel_args.ts";
+import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
+import { createChannel, createClient } from "../../rpc/client.ts";
+import { Code } from "../../rpc/grpc/status.ts";
+import { dialTcp } from "../../rpc/stream/tcp.ts";
+import { grant } from "../../server/api/testing_gate.ts";
+import { TALOS_VERSION } from "../integration/server_process.ts";
+import { startUi, type Ui } from "./harness.ts";
+import { openTab } from "./view_client.ts";
+
+type Change = MessageInitShape<typeof ChangeSchema>;
+
+const OF_ONE = { [label.LABEL_CLUSTER]: "one" };
+const VERSIONS = { talosVersion: TALOS_VERSION, kubernetesVersion: "1.34.1" };
+
+function put<T extends ResourceType>(type: T, id: string, spec: Content<T>["spec"], labels = {}) {
+  const { metadata, protoSpec } = draftOf(type, newMetadata(type, id), { spec, labels });
+  return { resource: new RawResource(metadata, protoSpec).wire };
+}
+
+const patch = (id: string, data: string) => put(ConfigPatch, id, { data }, OF_ONE);
+const removal = (type: ResourceType, id = ""): Change => ({
+  operation: Operation.DELETE,
+  ref: refOf(type, id),
+});
+const LABELS = patch("b", "machine: {nodeLabels: {floor: first, room: '7'}}");
+
+function wordsOf({ actions, problems }: PreviewReply): string {
+  deepStrictEqual(problems, []);
+  return actions.map(({ text, weight, isWarning }) => `${isWarning ? "!" : Weight[weight]} ${text}`)
+    .join("\n");
+}
+
+async function connect({ state, server }: Ui, name: string, role: Role) {
+  const { sign } = await enrol(state, name, role);
+  const dial = (signal: AbortSignal) =>
+    dialTcp({ hostname: "127.0.0.1", port: server.apiPort, signal });
+  const channel = createChannel({ dial, authority: "test", sign });
+  const client = createClient(PreviewService, channel);
+  return {
+    channel,
+    client,
+    preview: (...changes: Change[]) => client.preview({ changes }),
+    [Symbol.dispose]: () => channel.close(),
+  };
+}
+
+const STEPS: Record<
+  string,
+  (ui: Ui, admin: Awaited<ReturnType<typeof connect>>) => Promise<void>
+> = {
+  async "machines at rest have calm rows, nothing in their way, and logs without tokens"(
+    { ids, state },
+    admin,
+  ) {
+    await using tab = await openTab(admin);
+    const { rows } = await tab.subscribe({ case: "fleet", value: {} });
+    await poll(() =>
+      deepStrictEqual(ids.map((id) => rows.get(id)?.state), [
+        "RUNNING",
+        "RUNNING",
+        "RUNNING",
+        "FREE",
+        "FREE",
+      ])
+    );
+    const [machine = ""] = ids;
+    const why = await tab.subscribe({
+      case: "explain",
+      value: { refs: [refOf(MachineStatus, machine)] },
+    });
+    await poll(() => strictEqual(why.explanation?.obstacles.length, 0, why.explanation?.text));
+    const { lines } = await tab.subscribe({ case: "machineLog", value: { machine } });
+    ok(lines.length > 2);
+    for (const { metadata } of state.snapshot(JoinToken)) ok(!lines.join().includes(metadata.id));
+  },
+
+  async "a patch shows one difference, and a machine says whether it reboots"(
+    { state },
+    { preview },
+  ) {
+    const calm = await preview(LABELS);
+    match(wordsOf(calm), /RESTART Reconfigures 2 machines of one-workers without a reboot/);
+    ok(
+      calm.effects.every(({ reboot, diff }) =>
+        reboot === Reboot.NO && /^\+ +floor: first$/m.test(diff)
+      ),
+    );
+    const heavy = await preview(patch("env", "machine: {env: {A: b}}"));
+    deepStrictEqual(heavy.effects.map(({ count, reboot }) => [count, reboot]), [[3, Reboot.YES]]);
+    match(wordsOf(heavy), /! etcd has only 1 member/);
+    match(
+      (await preview(patch("bad", "machine: {network: {interfaces: [{addresses: [x]}]}}")))
+        .problems[0]?.text ?? "",
+      /would get no configuration/,
+    );
+    match(
+      wordsOf(await preview(LABELS, put(ClusterMaintenance, "one", { pause: {} }))),
+      /! 2 machines of one-workers will wait: the cluster is paused/,
+    );
+    deepStrictEqual(state.snapshot(ConfigPatch), []);
+  },
+
+  async "a configuration is the one that is made afterwards, with origins and without secrets"(
+    { ids: [machine = ""], state },
+    { client, preview },
+  ) {
+    const changes = [
+      LABELS,
+      patch(
+        "a",
+        "machine: {nodeLabels: {floor: ground}, registries: {config: {r.test: {auth: {username: u, password: hunter2}}}}}",
+      ),
+    ];
+    const { text, patches, origins } = await client.machineConfig({ machine, changes });
+    const originOf = (words: string) =>
+      patches[(origins[text.split("\n").findIndex((line) => line.includes(words))] ?? 0) - 1];
+    deepStrictEqual(["floor: first", "username", "clusterName"].map(originOf), [
+      "b",
+      "a",
+      undefined,
+    ]);
+    const shown = text + JSON.stringify(await preview(...changes));
+    for (const { resource } of changes) await state.create(RawResource.fromWire(resource));
+    const stored = () =>
+      peekResource(state, ClusterMachineConfig, machine)?.spec.data ?? new Uint8Array();
+    await poll(() => strictEqual(redactedText(stored()), text));
+    const secrets = new TextDecoder().decode(stored()).match(
+      /(?<=(?:key|token|secret|password)(?:: |=))\S{7,}/gi,
+    ) ?? [];
+    ok(secrets.length > 8);
+    deepStrictEqual(secrets.filter((secret) => shown.includes(secret)), []);
+    const again = await preview(LABELS, removal(ConfigPatch, "a"));
+    deepStrictEqual([again.outcomes, again.versions[0]?.version], [["unchanged", "deleted"], 1]);
+    match(again.effects[0]?.diff ?? "", /^- +username: u$/m);
+  },
+
+  async "removals, upgrades and restores have their weights"({ ids, state }, { preview }) {
+    strictEqual(
+      wordsOf(await preview(removal(MachineSetNode, ids[1]))),
+      "DATA_LOSS Drains and wipes 1 machine of one-workers.",
+    );
+    match(
+      wordsOf(await preview(removal(Cluster, "one"))),
+      /Wipes 1 machine.*\nDATA_LOSS Gives up etcd.*\nDATA_LOSS Wipes 2 machines/,
+    );
+    const plane = put(MachineSetNode, ids[3] ?? "", {}, {
+      ...OF_ONE,
+      [label.LABEL_MACHINE_SET]: "one-control-planes",
+      [label.LABEL_CONTROL_PLANE_ROLE]: "",
+    });
+    match(wordsOf(await preview(plane)), /! etcd will have 2 members, of which none may fail/);
+    match(
+      wordsOf(await preview(plane, removal(MachineSetNode, ids[0]))),
+      /! The removal .* will wait: etcd would be lost/,
+    );
+    const talosVersion =
+      state.snapshot(OfferedTalosVersion).map(({ metadata }) => metadata.id).find((id) =>
+        id.startsWith("1.13.")
+      ) ?? "";
+    match(
+      wordsOf(await preview(put(Cluster, "one", { ...VERSIONS, talosVersion }))),
+      /^REBOOTS .*control-planes.*\nREBOOTS Drains 2 machines .* 1 at a time/,
+    );
+    deepStrictEqual(
+      (await preview(put(KernelArgs, ids[2] ?? "", { args: ["quiet"] }))).actions.map((
+        { machines },
+      ) => machines),
+      [[ids[2]]],
+    );
+    match(
+      wordsOf(await preview(put(EtcdRecovery, "one", { request: "1" }))),
+      /^DATA_LOSS Wipes etcd on 1 control plane/,
+    );
+  },
+
+  async "it needs the rights of the write, and tells nothing without them"(ui) {
+    await grant(ui.state, ["tenant@serviceaccount.omni.sidero.dev", "Operator", "two"]);
+    for (const [name, role] of [["reader", "Reader"], ["tenant", "None"]] as const) {
+      using visitor = await connect(ui, name, role);
+      const { problems, actions, effects, versions } = await visitor.preview(
+        LABELS,
+        removal(Cluster, "one"),
+        { resource: Uint8Array.of(255) },
+      );
+      deepStrictEqual(problems.map(({ code }) => code), [
+        Code.PermissionDenied,
+        Code.PermissionDenied,
+        Code.InvalidArgument,
+      ]);
+      deepStrictEqual([actions, effects, versions[0]?.version], [[], [], 0]);
+      await rejects(visitor.client.machineConfig({ machine: ui.ids[0] ?? "" }), {
+        code: "permissionDenied",
+      });
+    }
+  },
+
+  async "a new cluster gets the machines that were named, and a smaller set gives them up"(
+    { state },
+    { preview },
+  ) {
+    const set = (id: string, role: string, machineCount: number) =>
+      put(MachineSet, id, { machineAllocation: { name: "all", machineCount } }, {
+        [label.LABEL_CLUSTER]: "two",
+        [role]: "",
+      });
+    const changes = [
+      put(MachineClass, "all", { matchLabels: [label.LABEL_ARCH] }),
+      put(Cluster, "two", VERSIONS),
+      set("two-control-planes", label.LABEL_CONTROL_PLANE_ROLE, 1),
+      set("two-workers", label.LABEL_WORKER_ROLE, 3),
+    ];
+    deepStrictEqual((await preview(...changes.slice(3))).outcomes, ["refused"]);
+    const reply = await preview(...changes);
+    match(wordsOf(reply), /overwrites \/dev\/[^]*! two-workers will wait for 2 more machines/);
+    for (const { resource } of changes) await state.create(RawResource.fromWire(resource));
+    const taken = (id: string) =>
+      listResources(state, ClusterMachineStatus, { [label.LABEL_MACHINE_SET]: id }).map((
+        { metadata },
+      ) => metadata.id);
+    await poll(() =>
+      deepStrictEqual(
+        ["two-control-planes", "two-workers"].map(taken),
+        reply.actions.slice(0, 2).map(({ machines }) => machines),
+      )
+    );
+    const [wipe] = (await preview(set("two-workers", label.LABEL_WORKER_ROLE, 0))).actions;
+    deepStrictEqual([wipe?.weight, wipe?.machines], [Weight.DATA_LOSS, taken("two-workers")]);
+  },
+
+  async "no machine with a configuration on trial gets a dry run"(
+    { server, state, fleet },
+    { preview },
+  ) {
+    await poll(() =>
+      ok(
+        listResources(state, ClusterMachineStatus, OF_ONE).every(({ spec }) =>
+          spec.ready && spec.configUpToDate
+        ),
+      )
+    );
+    await server.stopControllers();
+    const dryRuns = () => fleet.machines.map(({ calls }) => calls.get(APPLY_DRY_RUN));
+    const before = dryRuns();
+    for (const status of listResources(state, ClusterMachineConfigStatus, OF_ONE)) {
+      await replaceResource(state, ClusterMachineConfigStatus, status, {
+        spec: status.spec,
+        annotations: { [label.ANNOTATION_CONFIG_TRIAL]: "told 1 60000 1" },
+      });
+    }
+    match(wordsOf(await preview(patch("env", "machine: {env: {A: b}}"))), /may reboot 2 machines/);
+    deepStrictEqual(dryRuns(), before);
+  },
+};
+
+Deno.test("previews of a running cluster", async (t) => {
+  await using ui = await startUi({
+    machines: 5,
+    cluster: 3,
+    secured: true,
+    config: { api: { tls: { enabled: false } } },
+  });
+  const admin = await connect(ui, "admin", "Admin");
+  try {
+    for (const [name, step] of Object.entries(STEPS)) await t.step(name, () => step(ui, admin));
+  } finally {
+    admin.channel.close();
+  }
+});
