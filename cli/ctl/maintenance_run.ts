@@ -4,13 +4,13 @@
 
 import { create, equals, type MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { CodedError } from "../../base/errors.ts";
 import { createResource, findResource, replaceResource } from "../../cosi/typed.ts";
 import {
   type ClusterMaintenanceSpec as Spec,
   ClusterMaintenanceSpecSchema as Schema,
 } from "../../proto/gen/batuta/maintenance_pb.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { withoutWindows, withWindow } from "../../resources/maintenance/windows.ts";
 import { usageError } from "../usage.ts";
 import { getCluster } from "./cluster_list.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
@@ -42,10 +42,6 @@ function fromNow(ms: number) {
   return timestampFromMs(Date.now() + Math.round(ms));
 }
 
-function plain(text: string): string {
-  return text.trim().replace(/\s+/g, " ").toLowerCase();
-}
-
 const CHANGES = {
   pause: (fields, { reason = "", except = [], for: length }) => {
     const end = length === undefined
@@ -54,12 +50,10 @@ const CHANGES = {
     return { ...fields, pause: { reason: reason.trim(), except: [...except], ...end } };
   },
   resume: ({ pause: _, ...fields }) => fields,
-  add: (fields, { cron = "", for: duration = "", timeZone = "" }) => {
-    const others = fields.windows.filter((window) =>
-      plain(window.cron) !== plain(cron) || plain(window.timeZone || "UTC") !== plain(timeZone)
-    );
-    return { ...fields, windows: [...others, { cron: plain(cron), duration, timeZone }] };
-  },
+  add: (fields, { cron = "", for: duration = "", timeZone = "" }) => ({
+    ...fields,
+    windows: withWindow(fields.windows, { cron, duration, timeZone }),
+  }),
   open: ({ openUntil: _, ...fields }, { for: length = "" }) => {
     const ms = readWait("--for", length);
     return ms === 0 ? fields : { ...fields, openUntil: fromNow(ms) };
@@ -67,10 +61,7 @@ const CHANGES = {
   remove: (fields, { cron, all }) => {
     if (all === true) return { ...fields, windows: [] };
     if (cron === undefined) throw usageError("name the windows by --cron, or give --all");
-    const windows = fields.windows.filter((window) => plain(window.cron) !== plain(cron));
-    if (windows.length < fields.windows.length) return { ...fields, windows };
-    const there = windows.map((window) => `"${window.cron}"`).join(", ") || "none";
-    throw new CodedError("notFound", `Cannot remove window "${cron}": the cluster has ${there}`);
+    return { ...fields, windows: withoutWindows(fields.windows, cron) };
   },
   maintenance: (fields, { trial, controlPlaneWatch }) => ({
     ...fields,

@@ -20,6 +20,26 @@ export const ROUTES: readonly Route[] = [
     load: async () => (await import("../core/machines/machines_page.tsx")).MachinesPage,
   },
   // Clusters.
-
+  {
+    path: "/clusters",
+    load: async () => (await import("./clusters/clusters_screen.tsx")).ClustersScreen,
+  },
+  {
+    path: "/new-cluster",
+    load: async () => (await import("./clusters/new_cluster_screen.tsx")).NewClusterScreen,
+  },
+  {
+    path: "/clusters/*",
+    load: async () => (await import("./cluster/cluster_screen.tsx")).ClusterScreen,
+  },
+  {
+    path: "/clusters/*/upgrade",
+    load: async () => (await import("./upgrade/upgrade_screen.tsx")).UpgradeScreen,
+  },
+  {
+    path: "/clusters/*/config",
+    load: async () =>
+      (await import("./configuration/configuration_screen.tsx")).ConfigurationScreen,
+  },
   // The server.
 ];

@@ -9,7 +9,7 @@ import { tags } from "@lezer/highlight";
 
 const LINE = "1px solid var(--line)";
 const RAISED = { background: "var(--surface)", color: "var(--text)" };
-const TINT = "color-mix(in srgb, var(--accent) 22%, transparent)";
+const TINT = "color-mix(in srgb, var(--accent) 14%, transparent)";
 
 /** Theme and highlighting. */
 export function editorLook(): Extension {

@@ -61,7 +61,7 @@ Deno.test("patchProblems() puts the server's findings at their lines", () => {
       ["machine:\r\n  time:\r\n    disabled: 7\r\n", [3], /machine.time.disabled/],
       ["cluster:\n  token: a\nmachine:\n  token: b\n", [2, 4], /overriding "cluster.token"/],
       ["machine: {}\n---\napiVersion: v1alpha1\nkind: KubeClusterConfig\n", [4], /not allowed/],
-      ["machine:\n  a: b: c\n", [2], /decode error/],
+      ["machine:\n  a: b: c\n", [2], /^mapping/],
       ["machine:\n  time:\n    $patch: delete\n", [], /^$/],
     ] as const
   ) {

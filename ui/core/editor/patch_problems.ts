@@ -14,7 +14,8 @@ export function patchProblems(text: string): Problem[] {
     if (text.trim() !== "") checkUserPatch(text);
     return [];
   } catch (error) {
-    const all = formatError(error);
+    // The place is shown beside the message.
+    const all = formatError(error).replace(/^decode error: .*? at L(\d+)\.C\d+/, "line $1");
     const found = codeOf(error) === "permissionDenied"
       ? [...all.matchAll(/\* (.*"(.+?)".*)/g)].map(([, message = "", name = ""]) => ({
         message,

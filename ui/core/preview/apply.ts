@@ -38,7 +38,8 @@ function rebased({ type, after }: Write, onto: NonNullable<Write["before"]>): Wr
   return update(type, onto, { ...after?.metadata, spec: after?.spec });
 }
 
-async function write(api: Api, step: Write, attempt = 1): Promise<void> {
+/** Makes one write at once; on its own only for the request of a dry run. */
+export async function write(api: Api, step: Write, attempt = 1): Promise<void> {
   const { type, id, before, after } = step;
   const state = api.client(State);
   try {

@@ -37,6 +37,21 @@ export interface Forecast {
 const WEIGHTS = [undefined, "restart", "reboot", "dataLoss"] as const;
 const TYPED_FROM = 20;
 
+/** Writes as the server takes them for a preview. */
+export function changesOf(writes: readonly Write[]) {
+  return writes.map(({ type, id, before, after }) =>
+    after === undefined
+      ? {
+        operation: Operation.DELETE,
+        ref: { namespace: before?.metadata.namespace ?? "", type: type.type, id },
+      }
+      : {
+        operation: before ? Operation.APPLY : Operation.CREATE,
+        resource: toBinary(ResourceSchema, toWire(type, after)),
+      }
+  );
+}
+
 /** Has the server judge the writes of a plan. */
 export async function makeForecast(api: Api, plan: Plan): Promise<Forecast> {
   const writes = plan.steps.filter(isWrite);
@@ -46,17 +61,7 @@ export async function makeForecast(api: Api, plan: Plan): Promise<Forecast> {
     return { plan, problems, clashes, effects: [], actions: [], isComplete: true };
   }
   const reply = await api.client(PreviewService).preview({
-    changes: writes.map(({ type, id, before, after }) =>
-      after === undefined
-        ? {
-          operation: Operation.DELETE,
-          ref: { namespace: before?.metadata.namespace ?? "", type: type.type, id },
-        }
-        : {
-          operation: before ? Operation.APPLY : Operation.CREATE,
-          resource: toBinary(ResourceSchema, toWire(type, after)),
-        }
-    ),
+    changes: changesOf(writes),
   });
   problems.push(...reply.problems.map(({ text }) => text));
   for (const [at, write] of problems.length > 0 ? [] : writes.entries()) {

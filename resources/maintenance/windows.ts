@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Adds and removes maintenance windows, however their times were spelt. @module */
+
+import { CodedError } from "../../base/errors.ts";
+import type { MaintenanceWindow } from "../../proto/gen/batuta/maintenance_pb.ts";
+
+type Window = Pick<MaintenanceWindow, "cron" | "duration" | "timeZone">;
+
+function plain(text: string): string {
+  return text.trim().replace(/\s+/g, " ").toLowerCase();
+}
+
+/** It takes the place of one that opens at the same times. */
+export function withWindow(
+  windows: readonly Window[],
+  { cron, duration, timeZone }: Window,
+): Window[] {
+  const others = windows.filter((window) =>
+    plain(window.cron) !== plain(cron) ||
+    plain(window.timeZone || "UTC") !== plain(timeZone || "UTC")
+  );
+  return [...others, { cron: plain(cron), duration, timeZone }];
+}
+
+/** Throws `notFound` where none opens then. */
+export function withoutWindows(windows: readonly Window[], cron: string): Window[] {
+  const others = windows.filter((window) => plain(window.cron) !== plain(cron));
+  if (others.length < windows.length) return others;
+  const there = windows.map((window) => `"${window.cron}"`).join(", ") || "none";
+  throw new CodedError("notFound", `Cannot remove window "${cron}": the cluster has ${there}`);
+}

@@ -1,0 +1,201 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The backups of a cluster's etcd. @module */
+
+import { durationFromMs } from "@bufbuild/protobuf/wkt";
+import { useState } from "react";
+import { instantMs, type LiveView, refOf } from "../../../cosi/resource.ts";
+import { printDuration } from "../../../lang/duration.ts";
+import { EtcdBackupStatusSpec_Status as Status } from "../../../proto/gen/omni/specs_pb.ts";
+import { EtcdBackup } from "../../../resources/backup/etcd_backup.ts";
+import { EtcdBackupStatus } from "../../../resources/backup/etcd_backup_status.ts";
+import {
+  EtcdBackupStoreStatus,
+  NO_STORE,
+} from "../../../resources/backup/etcd_backup_store_status.ts";
+import { EtcdManualBackup } from "../../../resources/backup/etcd_manual_backup.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import type { Api } from "../../core/connection/api.ts";
+import { useParam } from "../../core/hooks/host.ts";
+import { useResources } from "../../core/hooks/resources.ts";
+import { Notice } from "../../core/parts/badge.tsx";
+import { Dialog } from "../../core/parts/dialog.tsx";
+import { Form, TextField } from "../../core/parts/form.tsx";
+import { Load } from "../../core/parts/load.tsx";
+import { Section } from "../../core/parts/page.tsx";
+import { Table } from "../../core/parts/table.tsx";
+import { Text, Time } from "../../core/parts/text.tsx";
+import { type Plan, type Proposal, usePropose } from "../../core/preview/proposal.ts";
+import { put, update } from "../../core/preview/steps.ts";
+import { ctl } from "../../core/text/safe.ts";
+import { bytes } from "../../core/text/words.ts";
+import { getCluster } from "./cluster_proposals.ts";
+import { operatorOf, useClusterView } from "./cluster_view.ts";
+import { readLength } from "./length.ts";
+import { newRequestWord, RestoreDialog } from "./restore.tsx";
+
+const TYPES = { named: [Cluster, EtcdBackupStatus], labelled: [EtcdBackup] };
+
+/** Asks for a backup at once. */
+export function backupRequest(id: string): Proposal {
+  // No time in the spec: this computer's clock need not be the server's.
+  const content = { spec: {}, annotations: { request: newRequestWord() } };
+  return {
+    title: `Back up etcd of ${id}`,
+    verb: "Back up",
+    plan: async (api) => ({
+      steps: [await put(api, EtcdManualBackup, id, content)],
+      command: ctl("cluster", "backup", id),
+      follow: [refOf(Cluster, id)],
+    }),
+  };
+}
+
+/** The tab. */
+export function BackupsTab({ id }: { readonly id: string }) {
+  return (
+    <Load of={useClusterView(id, TYPES)} what="backups">
+      {(view) => <Backups id={id} view={view} />}
+    </Load>
+  );
+}
+
+function Backups({ id, view }: { readonly id: string; readonly view: LiveView }) {
+  const propose = usePropose();
+  const [dialog, setDialog] = useParam("dialog");
+  const [restoring, restore] = useParam("restore");
+  const store = useResources(EtcdBackupStoreStatus).value?.[0]?.spec;
+  const status = view(EtcdBackupStatus).get(id)?.spec;
+  const schedule = view(Cluster).get(id)?.spec.backupConfiguration;
+  const interval = schedule?.enabled ? printDuration(Number(schedule.interval?.seconds ?? 0)) : "";
+  const backups = [...view(EtcdBackup).values()].map(({ spec }) => spec).sort((a, b) =>
+    instantMs(b.createdAt) - instantMs(a.createdAt)
+  );
+  const [needs, admin] = [operatorOf(id), { role: "Admin", cluster: id } as const];
+  const fault = store?.configurationName === "disabled" ? NO_STORE : store?.configurationError;
+  return (
+    <div className="stack">
+      {fault && (
+        <Notice tone="attention" title="No backup can be made">
+          <Text value={fault} />
+        </Notice>
+      )}
+      {status?.error && (
+        <Notice tone="attention" title="Last attempt">
+          <Text value={status.error} />
+        </Notice>
+      )}
+      <Section
+        title="Backups of etcd"
+        summary={status?.status === Status.Running
+          ? "one is being made"
+          : interval
+          ? `every ${interval}`
+          : "no schedule"}
+        actions={[
+          { label: "Back up now", needs, run: () => propose(backupRequest(id)) },
+          {
+            label: "Schedule",
+            needs,
+            run: () => setDialog("schedule"),
+          },
+          {
+            label: "Restore",
+            needs: admin,
+            disabled: backups.length === 0 && "There is no backup",
+            run: () => restore(backups[0]?.snapshot ?? ""),
+          },
+        ]}
+      >
+        {backups.length === 0
+          ? (
+            <p className="muted">
+              None yet. Without one, the cluster is lost with its control planes.
+            </p>
+          )
+          : (
+            <Table
+              label="Backups"
+              rows={backups}
+              idOf={({ snapshot }) => snapshot}
+              onOpen={({ snapshot }) => restore(snapshot)}
+              columns={[
+                { title: "Made", cell: ({ createdAt }) => <Time ms={instantMs(createdAt)} /> },
+                {
+                  title: "Backup",
+                  cell: ({ snapshot }) => <Text value={snapshot} mono />,
+                  width: 220,
+                  grow: 2,
+                },
+                { title: "Size", cell: ({ size }) => bytes(Number(size)), align: "end" },
+              ]}
+            />
+          )}
+      </Section>
+      <Section
+        title="Lost quorum"
+        actions={[{ label: "Recover", needs: admin, run: () => setDialog("recover") }]}
+      >
+        <p className="muted">
+          When most control planes are gone, etcd can be rebuilt from a member that is left, without
+          a backup.
+        </p>
+      </Section>
+      {dialog === "schedule" && (
+        <ScheduleDialog
+          id={id}
+          interval={interval}
+          onClose={() => setDialog("")}
+        />
+      )}
+      {dialog === "recover" && (
+        <RestoreDialog
+          id={id}
+          snapshot=""
+          backups={[]}
+          onClose={() => setDialog("")}
+        />
+      )}
+      {restoring !== "" && (
+        <RestoreDialog
+          id={id}
+          snapshot={restoring}
+          backups={backups}
+          onClose={() => restore("")}
+        />
+      )}
+    </div>
+  );
+}
+
+function ScheduleDialog(
+  { id, interval, onClose }: { id: string; interval: string; onClose: () => void },
+) {
+  const propose = usePropose();
+  const [text, setText] = useState(interval);
+  const { ms, error } = readLength(text);
+  const plan = async (api: Api): Promise<Plan> => {
+    const stored = await getCluster(api, id);
+    const { $typeName: _, ...spec } = stored.spec;
+    const backupConfiguration = ms === 0 ? {} : { enabled: true, interval: durationFromMs(ms) };
+    return { steps: [update(Cluster, stored, { spec: { ...spec, backupConfiguration } })] };
+  };
+  return (
+    <Dialog title="Schedule backups" onClose={onClose}>
+      <Form
+        submit="Preview"
+        needs={operatorOf(id)}
+        disabled={error}
+        onSubmit={() => propose({ title: `Schedule the backups of ${id}`, plan, onDone: onClose })}
+      >
+        <TextField
+          label="Interval"
+          value={text}
+          onChange={setText}
+          error={error}
+          hint="Such as 1h or 24h; empty for no schedule."
+        />
+      </Form>
+    </Dialog>
+  );
+}

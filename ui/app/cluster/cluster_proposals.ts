@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Changes of a cluster as a whole. @module */
+
+import { CodedError } from "../../../base/errors.ts";
+import { refOf, type Resource } from "../../../cosi/resource.ts";
+import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ANNOTATION_CLUSTER_LOCKED } from "../../../resources/labels.ts";
+import { RotateKubernetesCA } from "../../../resources/rotation/rotate_kubernetes_ca.ts";
+import { RotateTalosCA } from "../../../resources/rotation/rotate_talos_ca.ts";
+import type { Api } from "../../core/connection/api.ts";
+import type { Proposal } from "../../core/preview/proposal.ts";
+import { call, put, removal, update } from "../../core/preview/steps.ts";
+import { ctl } from "../../core/text/safe.ts";
+import { download } from "../../core/text/transfer.ts";
+
+/** Whether it is frozen. */
+export function isLockedCluster({ metadata }: Resource<typeof Cluster>): boolean {
+  return ANNOTATION_CLUSTER_LOCKED in metadata.annotations;
+}
+
+/** The cluster as it is stored at this moment. */
+export async function getCluster(api: Api, id: string): Promise<Resource<typeof Cluster>> {
+  const cluster = await api.find(Cluster, id);
+  if (cluster !== undefined) return cluster;
+  throw new CodedError("notFound", `Cannot find cluster "${id}": it was deleted`);
+}
+
+/** Deletes clusters with all that they own. */
+export function clusterDeletion(ids: readonly string[]): Proposal {
+  const name = ids.length === 1 ? ids.join() : `${ids.length} clusters`;
+  return {
+    title: `Delete ${name}`,
+    verb: "Delete",
+    plan: async (api) => ({
+      steps: await Promise.all(ids.map(async (id) => removal(Cluster, await getCluster(api, id)))),
+      weight: "dataLoss",
+      name,
+      independent: true,
+    }),
+  };
+}
+
+/** Freezes a cluster, or lets it change again. */
+export function clusterLock(id: string, isLocked: boolean): Proposal {
+  const verb = isLocked ? "Lock" : "Unlock";
+  return {
+    title: `${verb} ${id}`,
+    verb,
+    plan: async (api) => {
+      const stored = await getCluster(api, id);
+      const { [ANNOTATION_CLUSTER_LOCKED]: _, ...others } = stored.metadata.annotations;
+      const annotations = isLocked ? { ...others, [ANNOTATION_CLUSTER_LOCKED]: "" } : others;
+      const note = isLocked
+        ? "Its machines take no change, and neither it nor any of them can be removed."
+        : "What was written while it was locked reaches its machines.";
+      return { steps: [update(Cluster, stored, { annotations })], notes: [note] };
+    },
+  };
+}
+
+const AUTHORITIES = {
+  Talos: { type: RotateTalosCA, after: "Break-glass talosconfigs of before work no longer." },
+  Kubernetes: {
+    type: RotateKubernetesCA,
+    after:
+      "Afterwards restart pods that call the API: they trust the ca.crt that they read at their start.",
+  },
+};
+
+/** Replaces a certificate authority. */
+export function authorityRotation(id: string, which: keyof typeof AUTHORITIES): Proposal {
+  const { type, after } = AUTHORITIES[which];
+  const annotations = { timestamp: new Date().toISOString() };
+  return {
+    title: `Rotate the ${which} CA of ${id}`,
+    verb: "Rotate",
+    plan: async (api) => ({
+      steps: [await put(api, type, id, { spec: {}, annotations })],
+      command: ctl("cluster", "rotate", id, `${which.toLowerCase()}-ca`),
+      notes: ["Once it has begun, a rotation only goes forward.", after],
+      weight: "restart",
+      follow: [refOf(Cluster, id)],
+    }),
+  };
+}
+
+/** Hands out a file for `kubectl` or `talosctl` that leads through the server. */
+export function clientFile(id: string, file: "kubeconfig" | "talosconfig"): Proposal {
+  const fetchFile = async (api: Api): Promise<void> => {
+    const [management, options] = [api.client(ManagementService), { metadata: { context: id } }];
+    const content = file === "kubeconfig"
+      ? (await management.kubeconfig({}, options)).kubeconfig
+      : (await management.talosconfig({}, options)).talosconfig;
+    download(`${id}-${file}.yaml`, content);
+  };
+  return {
+    title: `Download the ${file} of ${id}`,
+    verb: "Download",
+    plan: () => ({
+      steps: [call(`Save ${id}-${file}.yaml`, fetchFile)],
+      command: ctl(file, id),
+      notes: [
+        "The file leads through this server, with your own rights.",
+        ...file === "kubeconfig"
+          ? [
+            "With accounts, kubectl signs in by its plug-in oidc-login. The command below needs no plug-in.",
+          ]
+          : [],
+      ],
+    }),
+  };
+}

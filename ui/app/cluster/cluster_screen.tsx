@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** One cluster: how it stands, its parts, and all that can be done with it. @module */
+
+import { refOf } from "../../../cosi/resource.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
+import { LABEL_TAINTED } from "../../../resources/labels.ts";
+import { path, useHost, useParam } from "../../core/hooks/host.ts";
+import { useResource } from "../../core/hooks/resources.ts";
+import { Notice } from "../../core/parts/badge.tsx";
+import type { Action } from "../../core/parts/button.tsx";
+import { Load } from "../../core/parts/load.tsx";
+import { Page, Section } from "../../core/parts/page.tsx";
+import { Tabs } from "../../core/parts/tabs.tsx";
+import { Link, Text } from "../../core/parts/text.tsx";
+import { usePropose } from "../../core/preview/proposal.ts";
+import { Why } from "../../core/why/why.tsx";
+import { backupRequest, BackupsTab } from "./backups_tab.tsx";
+import { HealthBadge, Holds, NoCluster } from "./cluster_parts.tsx";
+import { clientFile, clusterDeletion, clusterLock, isLockedCluster } from "./cluster_proposals.ts";
+import { crumbsOf, operatorOf, useClusterView } from "./cluster_view.ts";
+import { ControlPlaneTab } from "./control_plane_tab.tsx";
+import { activitiesOf, healthOf, shareOf } from "./health.ts";
+import { MaintenanceTab, usePause } from "./maintenance.tsx";
+import { RecoveryNotice } from "./restore.tsx";
+import { ScaleDialog } from "./scale_dialog.tsx";
+import { SetsTab } from "./sets_tab.tsx";
+import { WorkloadsTab } from "./workloads_tab.tsx";
+import "./cluster.css";
+
+const TYPES = { named: [ClusterStatus], labelled: [OngoingTask] };
+
+/** The screen. */
+export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly string[] }) {
+  const { navigate } = useHost();
+  const propose = usePropose();
+  const remote = useResource(Cluster, id);
+  const view = useClusterView(id, TYPES).value;
+  const pause = usePause(id, "Pause");
+  const [scaled, scale] = useParam("scale");
+  const cluster = remote.status === "gone" ? undefined : remote.value;
+  const status = view?.(ClusterStatus).get(id);
+  const activities = activitiesOf(view?.(OngoingTask).values() ?? []);
+  const isLocked = cluster !== undefined && isLockedCluster(cluster);
+  const [needs, reader] = [operatorOf(id), { role: "Reader", cluster: id } as const];
+  const showBackups = () => navigate(path`/clusters/${id}?tab=backups`);
+  const actions: Action[] = [
+    { label: "Configuration", key: "e", run: () => navigate(path`/clusters/${id}/config`) },
+    { label: "Upgrade", run: () => navigate(path`/clusters/${id}/upgrade`) },
+    pause.action,
+    {
+      label: "Download kubeconfig",
+      needs: reader,
+      run: () => propose(clientFile(id, "kubeconfig")),
+    },
+    {
+      label: "Download talosconfig",
+      needs: reader,
+      run: () => propose(clientFile(id, "talosconfig")),
+    },
+    {
+      label: "Back up etcd",
+      needs,
+      run: () => propose({ ...backupRequest(id), onDone: showBackups }),
+    },
+    { label: "Show changes", run: () => navigate(path`/changes?cluster=${id}`) },
+    { label: isLocked ? "Unlock" : "Lock", needs, run: () => propose(clusterLock(id, !isLocked)) },
+    {
+      label: "Delete cluster",
+      kind: "danger",
+      needs,
+      disabled: isLocked && "The cluster is locked",
+      run: () => propose(clusterDeletion([id])),
+    },
+  ];
+  const spec = remote.value?.spec;
+  const summary = [
+    ...status ? [`${shareOf(status.spec.machines)} machines healthy`] : [],
+    ...spec ? [`Talos ${spec.talosVersion}`, `Kubernetes ${spec.kubernetesVersion}`] : [],
+  ];
+  return (
+    <Page
+      title={id}
+      crumbs={crumbsOf(id).slice(0, 1)}
+      summary={summary.join(" · ")}
+      badge={cluster && view && <HealthBadge {...healthOf(status?.spec, activities)} />}
+      actions={cluster?.metadata.phase === "running" ? actions : []}
+      why={[refOf(Cluster, id)]}
+    >
+      <Load of={remote} what="the cluster" empty={<NoCluster id={id} />}>
+        {() =>
+          cluster && (
+            <div className="stack">
+              <Holds cluster={cluster} />
+              {LABEL_TAINTED in (status?.metadata.labels ?? {}) && (
+                <Notice tone="changing" title="Tainted">
+                  Break-glass credentials have been issued. They work until the authorities are
+                  rotated.
+                </Notice>
+              )}
+              {activities.map(({ tone, word, text, isUpgrade }) => (
+                <Notice
+                  key={word}
+                  tone={tone}
+                  title={word.replace(/^./, (first) => first.toUpperCase())}
+                >
+                  <Text value={text} />{" "}
+                  {isUpgrade && <Link to={path`/clusters/${id}/upgrade`}>Follow it</Link>}
+                </Notice>
+              ))}
+              <RecoveryNotice id={id} />
+              <Tabs
+                tabs={[
+                  { id: "machines", label: "Machines", render: () => <SetsTab id={id} /> },
+                  {
+                    id: "control-plane",
+                    label: "Control plane",
+                    render: () => <ControlPlaneTab id={id} />,
+                  },
+                  { id: "workloads", label: "Workloads", render: () => <WorkloadsTab id={id} /> },
+                  { id: "backups", label: "Backups", render: () => <BackupsTab id={id} /> },
+                  {
+                    id: "maintenance",
+                    label: "Maintenance",
+                    render: () => <MaintenanceTab id={id} />,
+                  },
+                ]}
+              />
+              {status?.spec.ready === false && (
+                <Section title="Why it is not ready">
+                  <Why refs={[refOf(Cluster, id)]} />
+                </Section>
+              )}
+              {scaled !== "" && (
+                <ScaleDialog
+                  key={scaled}
+                  cluster={id}
+                  set={scaled}
+                  onClose={() => scale("")}
+                />
+              )}
+              {pause.dialog}
+            </div>
+          )}
+      </Load>
+    </Page>
+  );
+}

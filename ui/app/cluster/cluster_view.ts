@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What the screens of one cluster follow. @module */
+
+import { useMemo } from "react";
+import type { LiveView, Resource, ResourceType } from "../../../cosi/resource.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import type { Remote } from "../../core/connection/remote.ts";
+import type { MachineRow } from "../../core/fleet/row.ts";
+import { useFleet } from "../../core/hooks/fleet.ts";
+import { path } from "../../core/hooks/host.ts";
+import { useResource, useResources } from "../../core/hooks/resources.ts";
+import type { Need } from "../../core/hooks/rights.ts";
+import { compareNames } from "../../core/text/order.ts";
+
+/** Types whose ID is the name of the cluster, and types with its label. It must be a constant. */
+export interface ClusterTypes {
+  readonly named: readonly ResourceType[];
+  readonly labelled: readonly ResourceType[];
+}
+
+/** Several types of a cluster as one value, as `ctl` sees them. */
+export function useClusterView(id: string, { named, labelled }: ClusterTypes): Remote<LiveView> {
+  const labels = { [LABEL_CLUSTER]: id };
+  const parts: Remote<Resource<ResourceType> | readonly Resource<ResourceType>[]>[] = [
+    ...named.map((type) => useResource(type, id)),
+    ...labelled.map((type) => useResources(type, { labels })),
+  ];
+  const values = parts.map(({ status, value }) => status === "gone" ? undefined : value);
+  const view = useMemo(() => {
+    const all = new Map([...named, ...labelled].map((type, at) => [
+      type,
+      new Map([values[at] ?? []].flat().map((one) => [one.metadata.id, one])),
+    ]));
+    // Each map holds what was decoded with its key.
+    return ((type: ResourceType) => all.get(type) ?? new Map()) as LiveView;
+  }, values);
+  const failed = parts.filter(({ status }) => status === "failed" || status === "forbidden");
+  const retry = () => failed.forEach((part) => part.retry());
+  const lacking = failed[0] ?? parts.find(({ status }) => status === "loading");
+  return lacking === undefined
+    ? { status: "ready", value: view, retry }
+    : { ...lacking, value: undefined, retry };
+}
+
+/** The machines of a cluster, control planes first. */
+export function useMembers(cluster: string): Remote<readonly MachineRow[]> {
+  const fleet = useFleet();
+  const value = useMemo(
+    () =>
+      fleet.value?.filter((row) => row.cluster === cluster).sort((a, b) =>
+        compareNames(`${a.role} ${a.name}`, `${b.role} ${b.name}`)
+      ),
+    [fleet.value, cluster],
+  );
+  return { ...fleet, value };
+}
+
+/** The right to change a cluster. */
+export function operatorOf(cluster: string): Need {
+  return { role: "Operator", cluster };
+}
+
+/** The way from the list to a screen of a cluster. */
+export function crumbsOf(cluster: string) {
+  return [{ label: "Clusters", to: "/clusters" }, {
+    label: cluster,
+    to: path`/clusters/${cluster}`,
+  }];
+}

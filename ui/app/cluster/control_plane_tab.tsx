@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** etcd, the balancer, and what Kubernetes says of its own parts. @module */
+
+import { wordsOf } from "../../../base/words.ts";
+import type { LiveView } from "../../../cosi/resource.ts";
+import {
+  ConditionType,
+  ControlPlaneStatusSpec_Condition_Status as Condition,
+} from "../../../proto/gen/omni/specs_pb.ts";
+import { ClusterEndpoint } from "../../../resources/cluster/cluster_endpoint.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { ControlPlaneStatus } from "../../../resources/cluster/control_plane_status.ts";
+import { EtcdRoster } from "../../../resources/cluster/etcd_roster.ts";
+import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
+import { LoadBalancerStatus } from "../../../resources/cluster/load_balancer_status.ts";
+import { KubernetesStatus } from "../../../resources/kubernetes/kubernetes_status.ts";
+import { ANNOTATION_ETCD_HEALTH } from "../../../resources/labels.ts";
+import { mapRemote } from "../../core/connection/remote.ts";
+import { useResource } from "../../core/hooks/resources.ts";
+import { Badge, Notice } from "../../core/parts/badge.tsx";
+import { Load } from "../../core/parts/load.tsx";
+import { Facts, Section } from "../../core/parts/page.tsx";
+import { Table } from "../../core/parts/table.tsx";
+import { Text } from "../../core/parts/text.tsx";
+import { Readiness } from "./cluster_parts.tsx";
+import { useClusterView } from "./cluster_view.ts";
+
+const ETCD = { named: [], labelled: [EtcdRoster, ControlPlaneStatus, ClusterMachineStatus] };
+const BALANCER = {
+  named: [ClusterStatus, LoadBalancerStatus, LoadBalancerConfig, ClusterEndpoint],
+  labelled: [],
+};
+
+/** The tab. */
+export function ControlPlaneTab({ id }: { readonly id: string }) {
+  const [etcd, balancer] = [useClusterView(id, ETCD), useClusterView(id, BALANCER)];
+  const parts = mapRemote(useResource(KubernetesStatus, id), ({ spec }) => [
+    ...spec.staticPods.flatMap(({ nodename, staticPods }) =>
+      staticPods.map(({ app, version, ready }) => ({ nodename, app, version, ready }))
+    ),
+    ...spec.nodes.map(({ nodename, kubeletVersion, ready }) => ({
+      nodename,
+      app: "kubelet",
+      version: kubeletVersion,
+      ready,
+    })),
+  ]);
+  return (
+    <div className="stack">
+      <div className="split">
+        <Section title="etcd">
+          <Load of={etcd} what="the members of etcd">{(view) => <Etcd view={view} />}</Load>
+        </Section>
+        <Section title="Endpoints">
+          <Load of={balancer} what="endpoints">{(view) => <Endpoints id={id} view={view} />}</Load>
+        </Section>
+      </div>
+      <Section title="Kubernetes">
+        <Load
+          of={parts}
+          what="the parts of Kubernetes"
+          empty={<p className="muted">Its API has not answered yet.</p>}
+        >
+          {(rows) => (
+            <Table
+              label="Parts of Kubernetes"
+              rows={rows}
+              idOf={(row) => `${row.nodename} ${row.app}`}
+              columns={[
+                { title: "Part", cell: (row) => row.app, sort: (row) => row.app, width: 180 },
+                {
+                  title: "Node",
+                  cell: (row) => row.nodename,
+                  sort: (row) => row.nodename,
+                },
+                {
+                  title: "Version",
+                  cell: (row) => row.version,
+                  sort: (row) => row.version,
+                },
+                {
+                  title: "State",
+                  cell: (row) => <Readiness isReady={row.ready} />,
+                  sort: (row) => Number(row.ready),
+                },
+              ]}
+            />
+          )}
+        </Load>
+      </Section>
+    </div>
+  );
+}
+
+function Etcd({ view }: { readonly view: LiveView }) {
+  const [[roster], [status]] = [view(EtcdRoster).values(), view(ControlPlaneStatus).values()];
+  const faults = status?.spec.conditions.filter((one) => one.status !== Condition.Ready) ?? [];
+  const members = (roster?.spec.members ?? []).map((member) => ({
+    ...member,
+    health: member.reason ||
+      view(ClusterMachineStatus).get(member.machine)?.metadata
+        .annotations[ANNOTATION_ETCD_HEALTH] ||
+      "unknown",
+  }));
+  return (
+    <>
+      {faults.map(({ type, reason }) => (
+        <Notice key={type} tone="attention" title={wordsOf(ConditionType[type])}>
+          <Text value={reason} />
+        </Notice>
+      ))}
+      {roster?.spec.error && (
+        <Notice tone="attention">
+          <Text value={roster.spec.error} />
+        </Notice>
+      )}
+      {members.length === 0 ? <p className="muted">No member is known yet.</p> : (
+        <Table
+          label="Members of etcd"
+          rows={members}
+          idOf={({ id }) => id}
+          columns={[
+            {
+              title: "Member",
+              cell: ({ hostname, isLearner }) => isLearner ? `${hostname} (learner)` : hostname,
+            },
+            { title: "ID", cell: ({ id }) => <Text value={id} mono />, width: 150, grow: 0 },
+            {
+              title: "Health",
+              cell: ({ health }) =>
+                health === "healthy" ? <Badge tone="running">healthy</Badge> : health,
+            },
+          ]}
+        />
+      )}
+    </>
+  );
+}
+
+function Endpoints({ id, view }: { readonly id: string; readonly view: LiveView }) {
+  const config = view(LoadBalancerConfig).get(id)?.spec;
+  const lines = (texts: readonly string[] = []) =>
+    texts.length === 0 ? "none" : texts.map((text) => (
+      <div key={text}>
+        <Text value={text} mono />
+      </div>
+    ));
+  const api = <Readiness isReady={view(ClusterStatus).get(id)?.spec.kubernetesAPIReady} />;
+  const balancer = <Readiness isReady={view(LoadBalancerStatus).get(id)?.spec.healthy} />;
+  return (
+    <Facts
+      items={[
+        ["Kubernetes API", api],
+        ["Balancer", balancer],
+        ["For machines", lines(config && [config.siderolinkEndpoint])],
+        ["Control planes", lines(view(ClusterEndpoint).get(id)?.spec.managementAddresses)],
+      ]}
+    />
+  );
+}

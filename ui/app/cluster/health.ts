@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** How a cluster stands, in a word and a tone. @module */
+
+import { wordsOf } from "../../../base/words.ts";
+import {
+  type ClusterStatusSpec,
+  ClusterStatusSpec_Phase as Phase,
+  type Machines,
+  type OngoingTaskSpec,
+} from "../../../proto/gen/omni/specs_pb.ts";
+import type { Tone } from "../../core/parts/badge.tsx";
+import { count } from "../../core/text/words.ts";
+
+/** A state as a badge shows it. */
+export interface Health {
+  readonly tone: Tone;
+  readonly word: string;
+}
+
+/** Something that is under way in a cluster. */
+export interface Activity extends Health {
+  readonly text: string;
+  readonly isUpgrade: boolean;
+}
+
+const WORDS = {
+  talosUpgrade: "upgrading Talos",
+  kubernetesUpgrade: "upgrading Kubernetes",
+  secretsRotation: "rotating",
+};
+
+/** Those of single machines are part of the cluster's own. */
+export function activitiesOf(tasks: Iterable<{ readonly spec: OngoingTaskSpec }>): Activity[] {
+  return [...tasks].flatMap(({ spec: { details } }): Activity[] => {
+    if (details.case === undefined || details.case === "machineUpgrade") return [];
+    if (details.case === "destroy") {
+      return [{ tone: "changing", word: "removing", text: details.value.phase, isUpgrade: false }];
+    }
+    const { error, status, step } = details.value;
+    return [{
+      tone: error === "" ? "changing" : "attention",
+      word: WORDS[details.case],
+      text: error || [status, step].filter(Boolean).join(": "),
+      isUpgrade: details.case !== "secretsRotation",
+    }];
+  });
+}
+
+/** The text says what is going on or wrong; it is empty for a cluster at rest. */
+export function healthOf(
+  status: ClusterStatusSpec | undefined,
+  activities: readonly Activity[],
+): Health & { readonly text: string } {
+  const activity = activities.find(({ tone }) => tone === "attention") ?? activities[0];
+  if (activity !== undefined) return activity;
+  if (status === undefined) return { tone: "changing", word: "new", text: "" };
+  if (status.ready) return { tone: "running", word: "running", text: "" };
+  const { total = 0, healthy = 0, connected = 0, requested = 0 } = status.machines ?? {};
+  const text = [
+    total < requested && `${count(requested - total, "machine")} missing`,
+    connected < total && `${count(total - connected, "machine")} not connected`,
+    healthy < connected && `${count(connected - healthy, "machine")} not ready`,
+    !status.kubernetesAPIReady && "the Kubernetes API does not answer",
+  ].filter(Boolean).join("; ");
+  if (total + requested === 0) return { tone: "offline", word: "no machines", text: "" };
+  if (total > 0 && connected === 0) return { tone: "offline", word: "offline", text };
+  if (status.phase !== Phase.RUNNING) {
+    return { tone: "changing", word: wordsOf(Phase[status.phase]), text };
+  }
+  if (text === "" && status.controlplaneReady) return { tone: "changing", word: "changing", text };
+  return { tone: "attention", word: "not ready", text: text || "the control plane is not ready" };
+}
+
+/** Healthy machines of all that are there or asked for. */
+export function shareOf(machines: Machines | undefined): string {
+  const { healthy = 0, total = 0, requested = 0 } = machines ?? {};
+  return `${healthy} of ${Math.max(total, requested)}`;
+}

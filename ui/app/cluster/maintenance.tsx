@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** When a cluster may be disrupted: pauses and windows. @module */
+
+import { type ReactNode, useState } from "react";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { mapRemote } from "../../core/connection/remote.ts";
+import { useParam } from "../../core/hooks/host.ts";
+import { useResource } from "../../core/hooks/resources.ts";
+import { type Action, Button } from "../../core/parts/button.tsx";
+import { Dialog } from "../../core/parts/dialog.tsx";
+import { Form, TextField } from "../../core/parts/form.tsx";
+import { Load } from "../../core/parts/load.tsx";
+import { Section } from "../../core/parts/page.tsx";
+import { Text } from "../../core/parts/text.tsx";
+import { usePropose } from "../../core/preview/proposal.ts";
+import { useHold } from "./cluster_parts.tsx";
+import { authorityRotation } from "./cluster_proposals.ts";
+import { operatorOf } from "./cluster_view.ts";
+import { readLength } from "./length.ts";
+import {
+  pausing,
+  resumption,
+  windowAddition,
+  windowOpening,
+  windowRemoval,
+} from "./maintenance_proposals.ts";
+
+/** The action that pauses a cluster under this label or resumes it, with its dialog. */
+export function usePause(id: string, label: string): { action: Action; dialog: ReactNode } {
+  const propose = usePropose();
+  const [dialog, setDialog] = useParam("dialog");
+  const needs = operatorOf(id);
+  return {
+    action: useHold(id)?.kind === "pause"
+      ? { label: "Resume", needs, run: () => propose(resumption(id)) }
+      : { label, needs, run: () => setDialog("pause") },
+    dialog: dialog === "pause" && <PauseDialog id={id} onClose={() => setDialog("")} />,
+  };
+}
+
+interface DialogProps {
+  readonly id: string;
+  readonly onClose: () => void;
+}
+
+function PauseDialog({ id, onClose }: DialogProps) {
+  const propose = usePropose();
+  const [reason, setReason] = useState("");
+  const [length, setLength] = useState("");
+  const { word, error } = readLength(length);
+  const preview = () => propose({ ...pausing(id, reason.trim(), word), onDone: onClose });
+  return (
+    <Dialog title="Pause the cluster" onClose={onClose}>
+      <Form submit="Preview" needs={operatorOf(id)} disabled={error} onSubmit={preview}>
+        <p className="muted">
+          No upgrade, change or repair begins on any machine. What has begun on one is finished.
+        </p>
+        <TextField
+          label="Reason"
+          value={reason}
+          onChange={setReason}
+          hint="For those who wonder."
+        />
+        <TextField
+          label="Length"
+          value={length}
+          onChange={setLength}
+          error={error}
+          hint="Such as 30m or 48h; empty until somebody resumes it."
+        />
+      </Form>
+    </Dialog>
+  );
+}
+
+function WindowDialog({ id, onClose }: DialogProps) {
+  const propose = usePropose();
+  const [cron, setCron] = useState("0 2 * * sat");
+  const [length, setLength] = useState("4h");
+  const [timeZone, setTimeZone] = useState(Intl.DateTimeFormat().resolvedOptions().timeZone);
+  const { word, error } = readLength(length);
+  const preview = () =>
+    propose({ ...windowAddition(id, cron, word, timeZone.trim() || "UTC"), onDone: onClose });
+  return (
+    <Dialog title="Add a maintenance window" onClose={onClose}>
+      <Form submit="Preview" needs={operatorOf(id)} disabled={error} onSubmit={preview}>
+        <TextField
+          label="Opens"
+          required
+          value={cron}
+          onChange={setCron}
+          hint="Minute, hour, day of the month, month, day of the week."
+        />
+        <TextField label="Length" required value={length} onChange={setLength} error={error} />
+        <TextField
+          label="Time zone"
+          value={timeZone}
+          onChange={setTimeZone}
+          suggestions={Intl.supportedValuesOf("timeZone")}
+        />
+      </Form>
+    </Dialog>
+  );
+}
+
+/** Windows, and the rotation of authorities. */
+export function MaintenanceTab({ id }: { readonly id: string }) {
+  const propose = usePropose();
+  const [dialog, setDialog] = useParam("dialog");
+  const windows = mapRemote(useResource(ClusterMaintenance, id), ({ spec }) => spec.windows);
+  const isClosed = useHold(id)?.kind === "window";
+  const needs = operatorOf(id);
+  const open = () => propose(windowOpening(id));
+  return (
+    <div className="stack">
+      <Section
+        title="Maintenance windows"
+        actions={[{
+          label: "Add a window",
+          needs,
+          run: () => setDialog("window"),
+        }, ...isClosed ? [{ label: "Open for an hour", needs, run: open }] : []]}
+      >
+        <Load
+          of={windows}
+          what="maintenance windows"
+          empty={<p className="muted">None: upgrades and changes may begin at any moment.</p>}
+        >
+          {(all) => (
+            <ul className="list">
+              {all.map(({ cron, duration, timeZone }, at) => (
+                <li key={at} className="row">
+                  <Text value={cron} mono />
+                  <Text value={`for ${duration}, ${timeZone || "UTC"}`} />
+                  <Button
+                    label="Remove"
+                    kind="quiet"
+                    needs={needs}
+                    run={() => propose(windowRemoval(id, cron))}
+                  />
+                </li>
+              ))}
+            </ul>
+          )}
+        </Load>
+      </Section>
+      <Section
+        title="Certificate authorities"
+        actions={(["Talos", "Kubernetes"] as const).map((which) => ({
+          label: `Rotate ${which} CA`,
+          needs,
+          run: () => propose(authorityRotation(id, which)),
+        }))}
+      >
+        <p className="muted">
+          An authority is replaced while the cluster runs, without a reboot. Break-glass credentials
+          stop working; files that lead through this server stay valid.
+        </p>
+      </Section>
+      {dialog === "window" && <WindowDialog id={id} onClose={() => setDialog("")} />}
+    </div>
+  );
+}

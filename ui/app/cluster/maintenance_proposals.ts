@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Changes of when a cluster may be disrupted. @module */
+
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import {
+  type ClusterMaintenanceSpec as Spec,
+  ClusterMaintenanceSpecSchema as Schema,
+} from "../../../proto/gen/batuta/maintenance_pb.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { withoutWindows, withWindow } from "../../../resources/maintenance/windows.ts";
+import type { Proposal } from "../../core/preview/proposal.ts";
+import { creation, update } from "../../core/preview/steps.ts";
+import { ctl } from "../../core/text/safe.ts";
+import { readLength } from "./length.ts";
+
+type Edit = (fields: Omit<Spec, "$typeName" | "$unknown">) => MessageInitShape<typeof Schema>;
+
+function proposalOf(title: string, id: string, words: readonly string[], edit: Edit): Proposal {
+  return {
+    title,
+    plan: async (api) => {
+      const stored = await api.find(ClusterMaintenance, id);
+      const { $typeName: _, ...fields } = stored?.spec ?? create(Schema);
+      const content = { spec: edit(fields) };
+      return {
+        steps: [
+          stored
+            ? update(ClusterMaintenance, stored, content)
+            : creation(ClusterMaintenance, id, content),
+        ],
+        command: ctl("cluster", ...words),
+      };
+    },
+  };
+}
+
+function fromNow(length: string) {
+  return timestampFromMs(Date.now() + readLength(length).ms);
+}
+
+/** Lets no disruption begin; without a length, until somebody resumes. */
+export function pausing(id: string, reason: string, length: string): Proposal {
+  const pause = { reason, ...length && { until: fromNow(length) } };
+  const words = [
+    "pause",
+    id,
+    ...reason ? ["--reason", reason] : [],
+    ...length ? ["--for", length] : [],
+  ];
+  return proposalOf(`Pause ${id}`, id, words, (fields) => ({ ...fields, pause }));
+}
+
+/** Ends a pause. */
+export function resumption(id: string): Proposal {
+  return proposalOf(`Resume ${id}`, id, ["resume", id], ({ pause: _, ...fields }) => fields);
+}
+
+/** Adds a window. */
+export function windowAddition(
+  id: string,
+  cron: string,
+  duration: string,
+  timeZone: string,
+): Proposal {
+  const words = ["window", "add", id, "--cron", cron, "--for", duration, "--time-zone", timeZone];
+  const edit: Edit = (fields) => ({
+    ...fields,
+    windows: withWindow(fields.windows, { cron, duration, timeZone }),
+  });
+  return proposalOf(`Add a window to ${id}`, id, words, edit);
+}
+
+/** Removes the windows that open then. */
+export function windowRemoval(id: string, cron: string): Proposal {
+  const edit: Edit = (fields) => ({ ...fields, windows: withoutWindows(fields.windows, cron) });
+  return proposalOf(`Remove a window of ${id}`, id, ["window", "remove", id, "--cron", cron], edit);
+}
+
+/** Lets disruptions begin for an hour, whatever the windows say. */
+export function windowOpening(id: string): Proposal {
+  const openUntil = fromNow("1h");
+  const edit: Edit = (fields) => ({ ...fields, openUntil });
+  return proposalOf(`Open the window of ${id}`, id, ["window", "open", id, "--for", "1h"], edit);
+}

@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Replaces etcd by a backup or by the data of a member; the server's dry run is the preview. @module */
+
+import { useState } from "react";
+import { CodedError } from "../../../base/errors.ts";
+import { wordsOf } from "../../../base/words.ts";
+import { instantMs, refOf } from "../../../cosi/resource.ts";
+import {
+  type EtcdRecoveryAnswer,
+  type EtcdRecoverySpec,
+  EtcdRecoveryStatusSpec_Phase as Phase,
+} from "../../../proto/gen/batuta/recovery_pb.ts";
+import type { EtcdBackupSpec } from "../../../proto/gen/omni/specs_pb.ts";
+import { EtcdRecovery } from "../../../resources/backup/etcd_recovery.ts";
+import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery_status.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import type { Api } from "../../core/connection/api.ts";
+import { useResource } from "../../core/hooks/resources.ts";
+import { Notice } from "../../core/parts/badge.tsx";
+import { Dialog } from "../../core/parts/dialog.tsx";
+import { Checkbox, Form, Select } from "../../core/parts/form.tsx";
+import { Text } from "../../core/parts/text.tsx";
+import { write } from "../../core/preview/apply.ts";
+import { type Plan, usePropose } from "../../core/preview/proposal.ts";
+import { call, put } from "../../core/preview/steps.ts";
+import { ctl } from "../../core/text/safe.ts";
+import { useMembers } from "./cluster_view.ts";
+
+type Wish = Pick<EtcdRecoverySpec, "snapshot" | "source" | "without" | "noCopy">;
+
+const POLL_MS = 250;
+const ANSWER_MS = 120_000;
+/** So long a finished recovery is told of. */
+const SHOWN_MS = 3_600_000;
+
+/** A word that no request before had; over plain HTTP there is no `randomUUID`. */
+export function newRequestWord(): string {
+  return crypto.getRandomValues(new BigUint64Array(1)).join();
+}
+
+async function ask(api: Api, id: string, wish: Wish, dryRun: boolean): Promise<EtcdRecoveryAnswer> {
+  const request = newRequestWord();
+  await write(
+    api,
+    await put(api, EtcdRecovery, id, {
+      spec: { ...wish, dryRun, request },
+      labels: { [LABEL_CLUSTER]: id },
+    }),
+  );
+  for (const endMs = Date.now() + ANSWER_MS; Date.now() < endMs;) {
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    const answer = (await api.find(EtcdRecoveryStatus, id))?.spec.answer;
+    if (answer?.request === request) return answer;
+    if ((await api.find(EtcdRecovery, id))?.spec.request !== request) break;
+  }
+  throw new CodedError(
+    "aborted",
+    `The request has no answer, or somebody else asks at the same time: see "batuta ctl get etcdrecoverystatus ${id} -o yaml"`,
+  );
+}
+
+async function planRecovery(api: Api, id: string, wish: Wish): Promise<Plan> {
+  const { findings, steps, problems } = await ask(api, id, wish, true);
+  const begin = async (): Promise<void> => {
+    const { problems } = await ask(api, id, wish, false);
+    if (problems.length === 0) return;
+    throw new CodedError(
+      "failedPrecondition",
+      `Cannot replace etcd of cluster "${id}": ${problems.join("; ")}`,
+    );
+  };
+  return {
+    steps: [call(`Replace etcd by ${wish.snapshot || "the data of a member"}`, begin)],
+    notes: steps.map((step, at) => `${at + 1}. ${step}`),
+    detail: (
+      <ul className="list" aria-label="Control planes">
+        {findings.map((text) => (
+          <li key={text}>
+            <Text value={text} />
+          </li>
+        ))}
+      </ul>
+    ),
+    problems,
+    weight: "dataLoss",
+    name: id,
+    follow: [refOf(Cluster, id)],
+    command: ctl(
+      "cluster",
+      ...wish.snapshot ? ["restore", id, wish.snapshot] : ["recover", id],
+      ...wish.source ? ["--from", wish.source] : [],
+      ...wish.without.flatMap((machine) => ["--without", machine]),
+      ...wish.noCopy ? ["--no-copy"] : [],
+    ),
+  };
+}
+
+interface RestoreProps {
+  readonly id: string;
+  /** Empty to take the data of a member. */
+  readonly snapshot: string;
+  readonly backups: readonly EtcdBackupSpec[];
+  readonly onClose: () => void;
+}
+
+/** Asks what to start from, and which control planes are away. */
+export function RestoreDialog({ id, snapshot, backups, onClose }: RestoreProps) {
+  const propose = usePropose();
+  const [wish, setWish] = useState<Wish>({ snapshot, source: "", without: [], noCopy: false });
+  const controlPlanes = (useMembers(id).value ?? []).filter(({ role }) => role !== "worker");
+  const verb = snapshot ? "Restore" : "Recover";
+  const preview = () =>
+    propose({
+      title: `${verb} etcd of ${id}`,
+      verb,
+      plan: (api) => planRecovery(api, id, wish),
+      onDone: onClose,
+    });
+  return (
+    <Dialog title={`${verb} etcd`} onClose={onClose}>
+      <Form submit="Preview" needs={{ role: "Admin", cluster: id }} onSubmit={preview}>
+        {snapshot
+          ? (
+            <>
+              <Select
+                label="Backup"
+                value={wish.snapshot}
+                onChange={(snapshot) => setWish({ ...wish, snapshot })}
+                hint="Kubernetes forgets everything that happened after it."
+                options={backups.map((one) => ({
+                  value: one.snapshot,
+                  label: new Date(instantMs(one.createdAt)).toLocaleString("en-GB", {
+                    dateStyle: "medium",
+                    timeStyle: "long",
+                  }),
+                }))}
+              />
+              <Checkbox
+                label="Save the present data first"
+                value={!wish.noCopy}
+                onChange={(isSaved) => setWish({ ...wish, noCopy: !isSaved })}
+              />
+            </>
+          )
+          : (
+            <Select
+              label="Take the data of"
+              value={wish.source}
+              onChange={(source) => setWish({ ...wish, source })}
+              options={[
+                { value: "", label: "The member that is furthest" },
+                ...controlPlanes.map(({ id, name }) => ({ value: id, label: name })),
+              ]}
+            />
+          )}
+        {controlPlanes.filter((row) => row.state !== "running" || wish.without.includes(row.id))
+          .map((row) => (
+            <Checkbox
+              key={row.id}
+              label={`${row.name} is switched off: go on without it`}
+              value={wish.without.includes(row.id)}
+              onChange={(isOff) =>
+                setWish({
+                  ...wish,
+                  without: isOff
+                    ? [...wish.without, row.id]
+                    : wish.without.filter((one) => one !== row.id),
+                })}
+            />
+          ))}
+      </Form>
+    </Dialog>
+  );
+}
+
+/** How far a recovery is, and what it has left to do by hand. */
+export function RecoveryNotice({ id }: { readonly id: string }) {
+  const run = useResource(EtcdRecoveryStatus, id).value?.spec;
+  if (run === undefined || run.phase === Phase.NONE) return null;
+  if (run.phase !== Phase.DONE && run.phase !== Phase.ABANDONED) {
+    return (
+      <Notice tone="changing" title={`Replacing etcd: ${wordsOf(Phase[run.phase])}`}>
+        <Text value={run.reason} />
+      </Notice>
+    );
+  }
+  if (run.stale.length === 0 && Date.now() - instantMs(run.started) > SHOWN_MS) return null;
+  if (run.phase === Phase.ABANDONED) {
+    return (
+      <Notice tone="attention" title="Replacing etcd was given up">
+        <Text value={run.reason} />
+      </Notice>
+    );
+  }
+  const rest = [
+    run.saved && run.saved !== run.snapshot && `What it held before is backup ${run.saved}.`,
+    run.missedKubelets.length > 0 &&
+    `Restart the kubelet, or reboot: ${run.missedKubelets.join(", ")}.`,
+    run.stale.length > 0 &&
+    `Bring back one at a time, or take out of the cluster: ${run.stale.join(", ")}.`,
+  ];
+  return (
+    <Notice tone="running" title={`etcd runs from ${run.snapshot}`}>
+      <Text value={rest.filter(Boolean).join(" ")} />
+    </Notice>
+  );
+}

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** A machine set as a form holds it, and the writes that make it so. @module */
+
+import { CodedError } from "../../../base/errors.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import {
+  MachineSetSpec_MachineAllocation_Type as Allocation,
+  MachineSetSpec_UpdateStrategy as Strategy,
+} from "../../../proto/gen/omni/specs_pb.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
+  LABEL_WORKER_ROLE,
+} from "../../../resources/labels.ts";
+import type { Api } from "../../core/connection/api.ts";
+import { creation, removal, type Step, update } from "../../core/preview/steps.ts";
+
+/** A set as somebody wants it. */
+export interface SetDraft {
+  /** Its ID without the name of the cluster. */
+  readonly name: string;
+  readonly isControlPlane: boolean;
+  /** Empty for machines that are picked by hand. */
+  readonly machineClass: string;
+  readonly size: number;
+  readonly takesAll: boolean;
+  readonly machines: ReadonlySet<string>;
+}
+
+/** A set without machines, under the name that cluster templates would give it. */
+export function newSetDraft(isControlPlane: boolean, taken: readonly string[] = []): SetDraft {
+  let name = isControlPlane ? "control-planes" : "workers";
+  for (let number = 2; taken.includes(name); number++) name = `workers-${number}`;
+  return {
+    name,
+    isControlPlane,
+    machineClass: "",
+    size: isControlPlane ? 3 : 1,
+    takesAll: false,
+    machines: new Set(),
+  };
+}
+
+/** A stored set with the machines that are to stay in it. */
+export function draftOfSet(
+  { metadata, spec }: Resource<typeof MachineSet>,
+  nodes: Iterable<Resource<typeof MachineSetNode>>,
+): SetDraft {
+  const allocation = spec.machineAllocation ?? spec.machineClass;
+  const takesAll = allocation?.allocationType === Allocation.Unlimited;
+  const own = [...nodes].map((node) => node.metadata).filter(({ labels, phase }) =>
+    labels[LABEL_MACHINE_SET] === metadata.id && phase === "running"
+  );
+  return {
+    name: metadata.id.replace(`${metadata.labels[LABEL_CLUSTER]}-`, ""),
+    isControlPlane: LABEL_CONTROL_PLANE_ROLE in metadata.labels,
+    machineClass: allocation?.name ?? "",
+    size: takesAll ? own.length : allocation?.machineCount ?? 0,
+    takesAll,
+    machines: new Set(own.map(({ id }) => id)),
+  };
+}
+
+/** Infinite for all machines of a class. */
+export function sizeOfSet({ machineClass, machines, takesAll, size }: SetDraft): number {
+  return machineClass === "" ? machines.size : takesAll ? Infinity : size;
+}
+
+/** What the server would take and nobody means. */
+export function problemsOfSet(draft: SetDraft): string[] {
+  return draft.isControlPlane && sizeOfSet(draft) === 0
+    ? ["A cluster needs at least one control plane, which holds its etcd."]
+    : [];
+}
+
+function labelsOf(cluster: string, { isControlPlane }: SetDraft): Record<string, string> {
+  return {
+    [LABEL_CLUSTER]: cluster,
+    [isControlPlane ? LABEL_CONTROL_PLANE_ROLE : LABEL_WORKER_ROLE]: "",
+  };
+}
+
+function allocationOf({ machineClass: name, takesAll, size }: SetDraft) {
+  return takesAll ? { name, allocationType: Allocation.Unlimited } : { name, machineCount: size };
+}
+
+function nodeCreations(cluster: string, set: string, draft: SetDraft): Step[] {
+  const labels = { ...labelsOf(cluster, draft), [LABEL_MACHINE_SET]: set };
+  return [...draft.machines].map((id) => creation(MachineSetNode, id, { spec: {}, labels }));
+}
+
+/** Makes a set and binds its machines. */
+export function setCreation(cluster: string, draft: SetDraft): Step[] {
+  const [id, labels] = [`${cluster}-${draft.name.trim()}`, labelsOf(cluster, draft)];
+  const spec = { updateStrategy: Strategy.Rolling };
+  return draft.machineClass === ""
+    ? [creation(MachineSet, id, { spec, labels }), ...nodeCreations(cluster, id, draft)]
+    : [
+      creation(MachineSet, id, {
+        spec: { ...spec, machineAllocation: allocationOf(draft) },
+        labels,
+      }),
+    ];
+}
+
+/** Only what differs from `before` is written: a machine that a colleague added meanwhile stays. */
+export async function setScaling(
+  api: Pick<Api, "find" | "list">,
+  id: string,
+  before: SetDraft,
+  draft: SetDraft,
+): Promise<Step[]> {
+  const set = await api.find(MachineSet, id);
+  if (set === undefined) {
+    throw new CodedError("notFound", `Cannot scale set "${id}": it was deleted`);
+  }
+  if (draft.machineClass !== "") {
+    const { $typeName: _type, machineClass: _class, ...others } = set.spec;
+    return [
+      update(MachineSet, set, { spec: { ...others, machineAllocation: allocationOf(draft) } }),
+    ];
+  }
+  const leaving = before.machines.difference(draft.machines);
+  const nodes = await api.list(MachineSetNode, { [LABEL_MACHINE_SET]: id });
+  // The new ones first: control planes then keep etcd until a successor has it.
+  return [
+    ...nodeCreations(set.metadata.labels[LABEL_CLUSTER] ?? "", id, {
+      ...draft,
+      machines: draft.machines.difference(before.machines),
+    }),
+    ...nodes.filter(({ metadata }) => leaving.has(metadata.id)).map((node) =>
+      removal(MachineSetNode, node)
+    ),
+  ];
+}

@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The fields that say which machines a set has: picked ones, or so many of a class. @module */
+
+import { useState } from "react";
+import { LABEL_CORES, LABEL_MEM, LABEL_STORAGE } from "../../../resources/labels.ts";
+import { MachineClass } from "../../../resources/machine/machine_class.ts";
+import { mapRemote } from "../../core/connection/remote.ts";
+import { parseFilter } from "../../core/fleet/filter.ts";
+import type { MachineRow } from "../../core/fleet/row.ts";
+import { StateBadge } from "../../core/fleet/state_badge.tsx";
+import { useFleet } from "../../core/hooks/fleet.ts";
+import { useResources } from "../../core/hooks/resources.ts";
+import { Notice } from "../../core/parts/badge.tsx";
+import { Checkbox, NumberField, Select, TextField } from "../../core/parts/form.tsx";
+import { Load } from "../../core/parts/load.tsx";
+import { type Column, Table } from "../../core/parts/table.tsx";
+import { Link } from "../../core/parts/text.tsx";
+import { count } from "../../core/text/words.ts";
+import { type SetDraft, sizeOfSet } from "./set_draft.ts";
+
+interface SetFieldsProps {
+  readonly draft: SetDraft;
+  readonly onChange: (draft: SetDraft) => void;
+  /** The set as it is stored; it keeps its kind. */
+  readonly before?: SetDraft | undefined;
+  /** Machines that other sets of the same form have. */
+  readonly taken?: ReadonlySet<string>;
+}
+
+const COLUMNS: readonly Column<MachineRow>[] = [
+  { title: "Machine", cell: (row) => row.name, sort: (row) => row.name, width: 140, grow: 2 },
+  { title: "State", cell: (row) => <StateBadge row={row} />, width: 110 },
+  {
+    title: "Cores",
+    cell: (row) => row.labels[LABEL_CORES] ?? "",
+    width: 70,
+    grow: 0,
+    align: "end",
+  },
+  { title: "Memory", cell: (row) => row.labels[LABEL_MEM] ?? "", width: 80, grow: 0, align: "end" },
+  {
+    title: "Storage",
+    cell: (row) => row.labels[LABEL_STORAGE] ?? "",
+    width: 80,
+    grow: 0,
+    align: "end",
+  },
+  { title: "Talos", cell: (row) => row.talos, width: 80, grow: 0 },
+];
+
+/** The fields of one set. */
+export function SetFields(props: SetFieldsProps) {
+  const { draft, onChange, before } = props;
+  const classes = (useResources(MachineClass).value ?? []).map(({ metadata }) => metadata.id);
+  const sources = [
+    ...new Set([before?.machineClass ?? "", ...before?.machineClass === "" ? [] : classes]),
+  ];
+  const size = sizeOfSet(draft);
+  const [filter, setFilter] = useState("");
+  const { matches, problem } = parseFilter(filter);
+  return (
+    <div className="stack">
+      <div className="field-grid">
+        {before === undefined && !draft.isControlPlane && (
+          <TextField
+            label="Name of the set"
+            required
+            value={draft.name}
+            onChange={(name) => onChange({ ...draft, name })}
+          />
+        )}
+        {sources.some(Boolean) && (
+          <Select
+            label="Machines"
+            value={draft.machineClass}
+            onChange={(machineClass) => onChange({ ...draft, machineClass })}
+            options={sources.map((value) => ({
+              value,
+              label: value ? `Of class ${value}` : "Picked by hand",
+            }))}
+          />
+        )}
+        {draft.machineClass !== "" && !draft.takesAll && (
+          <NumberField
+            label="Size"
+            min={Number(draft.isControlPlane)}
+            max={10_000}
+            value={draft.size}
+            onChange={(size) => onChange({ ...draft, size })}
+          />
+        )}
+        {draft.machineClass === "" && (
+          <TextField
+            label="Filter machines"
+            type="search"
+            placeholder="name, label=value"
+            value={filter}
+            onChange={setFilter}
+            error={problem}
+          />
+        )}
+      </div>
+      {draft.machineClass === ""
+        ? <MachinePicker {...props} matches={matches} />
+        : (!draft.isControlPlane || draft.takesAll) && (
+          <Checkbox
+            label="Take all machines of the class, also those that come later"
+            value={draft.takesAll}
+            onChange={(takesAll) => onChange({ ...draft, takesAll })}
+          />
+        )}
+      {draft.isControlPlane && size > 0 && size % 2 === 0 && (
+        <Notice tone="changing">
+          With {size} control planes etcd survives no more failures than with {size - 1}.
+        </Notice>
+      )}
+    </div>
+  );
+}
+
+function MachinePicker(
+  { draft, onChange, before, taken, matches }: SetFieldsProps & {
+    matches(row: MachineRow): boolean;
+  },
+) {
+  const isMember = (row: MachineRow) => before?.machines.has(row.id) === true;
+  const candidates = mapRemote(useFleet(), (rows) => [
+    ...rows.filter(isMember),
+    ...rows.filter((row) =>
+      !isMember(row) && (draft.machines.has(row.id) || row.isAvailable && !taken?.has(row.id))
+    ),
+  ]);
+  const none = (
+    <p className="muted">
+      No machine is free. <Link to="/add">Add machines</Link>: they appear here at once.
+    </p>
+  );
+  return (
+    <Load of={candidates} what="machines" empty={none}>
+      {(all) => {
+        const rows = all.filter(matches);
+        // What the filter hides stays as it is: to drop a member would wipe it.
+        const shown = new Set(rows.map(({ id }) => id));
+        return (
+          <div className="stack tight">
+            <Table
+              label={`Machines for ${draft.name}`}
+              rows={rows}
+              idOf={({ id }) => id}
+              columns={COLUMNS}
+              selected={draft.machines.intersection(shown)}
+              onSelect={(picked) =>
+                onChange({ ...draft, machines: draft.machines.difference(shown).union(picked) })}
+            />
+            <small className="muted">
+              {draft.machines.size} of {count(all.length, "machine")} picked
+            </small>
+          </div>
+        );
+      }}
+    </Load>
+  );
+}

@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What the server exposes of a cluster, and what it applies to it. @module */
+
+import { wordsOf } from "../../../base/words.ts";
+import {
+  KubernetesSyncManifestResponse_ResponseType as ResponseType,
+  ManagementService,
+} from "../../../proto/gen/omni/management_pb.ts";
+import { ClusterKubernetesManifestsStatusSpec_ManifestStatus_Phase as Phase } from "../../../proto/gen/omni/specs_pb.ts";
+import { ClusterKubernetesManifestsStatus } from "../../../resources/kubernetes/cluster_kubernetes_manifests_status.ts";
+import { ExposedService } from "../../../resources/kubernetes/exposed_service.ts";
+import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesUpgradeManifestStatus } from "../../../resources/kubernetes/kubernetes_upgrade_manifest_status.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import type { Api } from "../../core/connection/api.ts";
+import { mapRemote } from "../../core/connection/remote.ts";
+import { path } from "../../core/hooks/host.ts";
+import { useResource, useResources } from "../../core/hooks/resources.ts";
+import { Badge, Notice } from "../../core/parts/badge.tsx";
+import { Difference } from "../../core/parts/difference.tsx";
+import { Load } from "../../core/parts/load.tsx";
+import { Section } from "../../core/parts/page.tsx";
+import { Table } from "../../core/parts/table.tsx";
+import { Link, Text } from "../../core/parts/text.tsx";
+import { type Plan, usePropose } from "../../core/preview/proposal.ts";
+import { call } from "../../core/preview/steps.ts";
+import { ctl } from "../../core/text/safe.ts";
+import { count } from "../../core/text/words.ts";
+import { operatorOf } from "./cluster_view.ts";
+
+/** The tab. */
+export function WorkloadsTab({ id }: { readonly id: string }) {
+  const services = useResources(ExposedService, { labels: { [LABEL_CLUSTER]: id } });
+  const manifests = useResource(ClusterKubernetesManifestsStatus, id);
+  const objects = mapRemote(
+    manifests,
+    ({ spec }) =>
+      Object.entries(spec.groups).flatMap(([owner, group]) =>
+        Object.entries(group.manifests).map(([key, object]) => ({ ...object, owner, key }))
+      ),
+  );
+  return (
+    <div className="stack">
+      <Section title="Exposed services">
+        <Load
+          of={services}
+          what="exposed services"
+          empty={
+            <p className="muted">
+              None. With the workload proxy switched on for the cluster, an annotation on a Service
+              exposes it here.
+            </p>
+          }
+        >
+          {(rows) => (
+            <Table
+              label="Exposed services"
+              rows={rows}
+              idOf={({ metadata }) => metadata.id}
+              columns={[
+                { title: "Service", cell: ({ metadata, spec }) => spec.label || metadata.id },
+                { title: "Port", cell: ({ spec }) => String(spec.port), width: 80, grow: 0 },
+                {
+                  title: "Address",
+                  grow: 3,
+                  cell: ({ spec: { error, url } }) =>
+                    error ||
+                    /^https?:\/\//.test(url) && (
+                        <a href={url} target="_blank" rel="noreferrer">
+                          <Text value={url} />
+                        </a>
+                      ),
+                },
+              ]}
+            />
+          )}
+        </Load>
+      </Section>
+      <Section title="Manifests">
+        {manifests.value?.spec.lastError && (
+          <Notice tone="attention">
+            <Text value={manifests.value.spec.lastError} />
+          </Notice>
+        )}
+        <Load
+          of={objects}
+          what="manifests"
+          empty={
+            <p className="muted">
+              None. The server applies the{" "}
+              <Link to={path`/resources/${KubernetesManifestGroup.type}`}>groups of manifests</Link>
+              {" "}
+              that have this cluster's label.
+            </p>
+          }
+        >
+          {(rows) => (
+            <Table
+              label="Manifests"
+              rows={rows}
+              idOf={({ owner, key }) => `${owner} ${key}`}
+              columns={[
+                {
+                  title: "Object",
+                  cell: (row) => [row.namespace, row.name].filter(Boolean).join("/"),
+                  grow: 2,
+                },
+                { title: "Kind", cell: (row) => row.kind, sort: (row) => row.kind },
+                {
+                  title: "Group",
+                  cell: (row) => row.owner,
+                  sort: (row) => row.owner,
+                },
+                {
+                  title: "State",
+                  sort: (row) => row.phase,
+                  cell: ({ phase }) => (
+                    <Badge tone={phase === Phase.APPLIED ? "running" : "changing"}>
+                      {wordsOf(Phase[phase])}
+                    </Badge>
+                  ),
+                },
+              ]}
+            />
+          )}
+        </Load>
+      </Section>
+      <BootstrapManifests id={id} />
+    </div>
+  );
+}
+
+/** kube-proxy, CoreDNS and the like, which an upgrade of Kubernetes leaves as they are. */
+export function BootstrapManifests({ id }: { readonly id: string }) {
+  const status = useResource(KubernetesUpgradeManifestStatus, id);
+  const propose = usePropose();
+  const sync = async (api: Api, dryRun: boolean) =>
+    (await Array.fromAsync(
+      api.client(ManagementService).kubernetesSyncManifests({ dryRun }, {
+        metadata: { context: id },
+      }),
+    ))
+      .filter(({ responseType, skipped }) => responseType !== ResponseType.ROLLOUT && !skipped);
+  const plan = async (api: Api): Promise<Plan> => {
+    const changed = await sync(api, true);
+    if (changed.length === 0) {
+      return { steps: [], notes: ["The cluster has all bootstrap manifests as they should be."] };
+    }
+    return {
+      steps: [
+        call(
+          `Change ${count(changed.length, "object")}, and wait for the new pods`,
+          async () => void await sync(api, false),
+        ),
+      ],
+      detail: <Difference unified={changed.map(({ diff }) => diff).join("\n")} />,
+      command: ctl("cluster", "manifests", id, "--apply"),
+      weight: "restart",
+    };
+  };
+  const run = () => propose({ title: `Update the bootstrap manifests of ${id}`, plan });
+  return (
+    <Section
+      title="Bootstrap manifests"
+      summary="kube-proxy, CoreDNS and others"
+      actions={[{ label: "Compare", needs: operatorOf(id), run }]}
+    >
+      <Load
+        of={status}
+        what="bootstrap manifests"
+        empty={<p className="muted">Not compared yet.</p>}
+      >
+        {({ spec: { outOfSync, lastFatalError } }) =>
+          outOfSync === 0 && lastFatalError === ""
+            ? <p className="muted">The cluster has them as they should be.</p>
+            : (
+              <Notice tone={lastFatalError ? "attention" : "changing"}>
+                <Text value={lastFatalError || `${count(outOfSync, "object")} out of date.`} />
+              </Notice>
+            )}
+      </Load>
+    </Section>
+  );
+}

@@ -1,0 +1,221 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** All clusters, those that are not at rest first. @module */
+
+import { useMemo } from "react";
+import { refOf, type Resource } from "../../../cosi/resource.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
+import { LABEL_TAINTED } from "../../../resources/labels.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
+import { both, type Remote } from "../../core/connection/remote.ts";
+import { path, useHost, useParam } from "../../core/hooks/host.ts";
+import { useResources } from "../../core/hooks/resources.ts";
+import { type Action, Button } from "../../core/parts/button.tsx";
+import { FilterField } from "../../core/parts/form.tsx";
+import { Empty, Load } from "../../core/parts/load.tsx";
+import { Page } from "../../core/parts/page.tsx";
+import { type Column, Table } from "../../core/parts/table.tsx";
+import { usePropose } from "../../core/preview/proposal.ts";
+import { hasWords } from "../../core/text/has_words.ts";
+import { compareNames } from "../../core/text/order.ts";
+import { count } from "../../core/text/words.ts";
+import { HealthBadge } from "../cluster/cluster_parts.tsx";
+import { clusterDeletion, isLockedCluster } from "../cluster/cluster_proposals.ts";
+import { operatorOf } from "../cluster/cluster_view.ts";
+import { activitiesOf, type Activity, healthOf, shareOf } from "../cluster/health.ts";
+
+const GROUPS = {
+  attention: "needs-you",
+  offline: "offline",
+  changing: "changing",
+  running: "running",
+  free: "",
+};
+
+type ClusterRow = ReturnType<typeof rowOf>;
+
+function rowOf(
+  cluster: Resource<typeof Cluster>,
+  status: Resource<typeof ClusterStatus> | undefined,
+  activities: readonly Activity[],
+  isPaused: boolean,
+) {
+  const { metadata: { id, labels }, spec } = cluster;
+  const health = healthOf(status?.spec, activities);
+  const remarks = [
+    isLockedCluster(cluster) && "locked",
+    isPaused && "paused",
+    LABEL_TAINTED in (status?.metadata.labels ?? {}) && "tainted",
+    health.text,
+  ].filter(Boolean).join(" · ");
+  const words = [
+    id,
+    health.word,
+    remarks,
+    `state:${GROUPS[health.tone]}`,
+    `talos:${spec.talosVersion}`,
+    `kubernetes:${spec.kubernetesVersion}`,
+    ...Object.entries(labels).map((pair) => pair.join("=")),
+  ].join(" ");
+  return {
+    id,
+    spec,
+    health,
+    remarks,
+    words,
+    machines: status?.spec.machines,
+    rank: Object.keys(GROUPS).indexOf(health.tone),
+  };
+}
+
+const COLUMNS: readonly Column<ClusterRow>[] = [
+  { title: "Name", cell: (row) => row.id, sort: (row) => row.id, width: 140 },
+  {
+    title: "State",
+    cell: (row) => <HealthBadge {...row.health} />,
+    sort: (row) => row.rank,
+    width: 180,
+    grow: 0,
+  },
+  {
+    title: "Healthy",
+    cell: (row) => shareOf(row.machines),
+    sort: (row) => row.machines?.total ?? 0,
+    width: 110,
+    grow: 0,
+  },
+  {
+    title: "Talos",
+    cell: (row) => row.spec.talosVersion,
+    sort: (row) => row.spec.talosVersion,
+    width: 90,
+    grow: 0,
+  },
+  {
+    title: "Kubernetes",
+    cell: (row) => row.spec.kubernetesVersion,
+    sort: (row) => row.spec.kubernetesVersion,
+    width: 110,
+    grow: 0,
+  },
+  { title: "What is going on", cell: (row) => row.remarks, width: 200, grow: 3 },
+];
+
+function useClusterRows(): Remote<readonly ClusterRow[]> {
+  const remote = both(useResources(Cluster), useResources(ClusterStatus));
+  const [clusters, statuses = []] = remote.value ?? [];
+  const [tasks, maintenances] = [
+    useResources(OngoingTask).value,
+    useResources(ClusterMaintenance).value,
+  ];
+  const value = useMemo(() => {
+    const statusOf = new Map(statuses.map((one) => [one.metadata.id, one]));
+    const tasksOf = Map.groupBy(tasks ?? [], ({ spec }) => spec.resourceId);
+    const paused = new Set(
+      maintenances?.filter(({ spec }) => spec.pause && findHold(spec, Date.now())?.kind === "pause")
+        .map(({ metadata }) => metadata.id),
+    );
+
+    return clusters?.map((cluster) => {
+      const { id } = cluster.metadata;
+      return rowOf(cluster, statusOf.get(id), activitiesOf(tasksOf.get(id) ?? []), paused.has(id));
+    }).sort((a, b) => a.rank - b.rank || compareNames(a.id, b.id));
+  }, [clusters, statuses, tasks, maintenances]);
+  return { ...remote, value };
+}
+
+/** The screen. */
+export function ClustersScreen() {
+  const { navigate } = useHost();
+  const propose = usePropose();
+  const remote = useClusterRows();
+  const [filter, setFilter] = useParam("q");
+  const [selection, setSelection] = useParam("selected");
+  const selected = new Set(selection.split(",").filter(Boolean));
+  const all = remote.value ?? [];
+  const rows = useMemo(() => all.filter(({ words }) => hasWords(words, filter)), [all, filter]);
+  const chosen = rows.map(({ id }) => id).filter((id) => selected.has(id));
+  const create: Action = {
+    label: "Create cluster",
+    kind: "primary",
+    key: "n",
+    needs: "Operator",
+    run: () => navigate("/new-cluster"),
+  };
+  const remove: Action = {
+    label: `Delete ${count(chosen.length, "cluster")}`,
+    kind: "danger",
+    needs: operatorOf(chosen[0] ?? ""),
+    run: () => propose({ ...clusterDeletion(chosen), onDone: () => setSelection("") }),
+  };
+  return (
+    <Page
+      title="Clusters"
+      fill
+      actions={chosen.length > 0 ? [create, remove] : [create]}
+      summary={remote.value &&
+        `${rows.length < all.length ? `${rows.length} of ` : ""}${count(all.length, "cluster")}`}
+      why={(chosen.length > 0
+        ? chosen
+        : rows.filter(({ health }) => health.tone !== "running").map(({ id }) => id)).map((id) =>
+          refOf(Cluster, id)
+        )}
+    >
+      <Load
+        of={remote}
+        what="clusters"
+        empty={
+          <Empty title="No cluster yet" action={create}>
+            A cluster is made of free machines; one is enough to begin.
+          </Empty>
+        }
+      >
+        {() => (
+          <>
+            <div className="row">
+              <FilterField
+                label="Filter clusters"
+                value={filter}
+                onChange={setFilter}
+                placeholder="name, talos:1.12, label=value, !paused"
+              />
+              {[...Map.groupBy(all, ({ health }) => GROUPS[health.tone])].map((
+                [group, { length }],
+              ) => (
+                <Button
+                  key={group}
+                  label={`${length} ${group}`}
+                  run={() => setFilter(filter === `state:${group}` ? "" : `state:${group}`)}
+                />
+              ))}
+            </div>
+            {rows.length === 0
+              ? (
+                <Empty
+                  title="No cluster matches"
+                  action={{ label: "Clear the filter", run: () => setFilter("") }}
+                >
+                  Each word has to occur in a name, state, version or label.
+                </Empty>
+              )
+              : (
+                <Table
+                  main
+                  label="Clusters"
+                  rows={rows}
+                  idOf={({ id }) => id}
+                  columns={COLUMNS}
+                  selected={selected}
+                  onSelect={(ids) => setSelection([...ids].join())}
+                  onOpen={({ id }) => navigate(path`/clusters/${id}`)}
+                />
+              )}
+          </>
+        )}
+      </Load>
+    </Page>
+  );
+}

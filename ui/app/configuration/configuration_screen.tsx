@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What the machines of a cluster are told beyond what the server makes. @module */
+
+import { refOf } from "../../../cosi/resource.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { both } from "../../core/connection/remote.ts";
+import { path, useHost } from "../../core/hooks/host.ts";
+import { useResource, useResources } from "../../core/hooks/resources.ts";
+import type { Action } from "../../core/parts/button.tsx";
+import { Load } from "../../core/parts/load.tsx";
+import { Page } from "../../core/parts/page.tsx";
+import { Tabs } from "../../core/parts/tabs.tsx";
+import { Holds, NoCluster } from "../cluster/cluster_parts.tsx";
+import { crumbsOf, operatorOf, useMembers } from "../cluster/cluster_view.ts";
+import { ImageTab } from "./image_tab.tsx";
+import { PatchesTab } from "./patches_tab.tsx";
+
+/** The screen. */
+export function ConfigurationScreen({ params: [id = ""] }: { readonly params: readonly string[] }) {
+  const { navigate } = useHost();
+  const remote = useResource(Cluster, id);
+  const sets = useResources(MachineSet, { labels: { [LABEL_CLUSTER]: id } });
+  const parts = both(sets, useMembers(id));
+  const create: Action = {
+    label: "New patch",
+    kind: "primary",
+    key: "n",
+    needs: operatorOf(id),
+    run: () => navigate(path`/clusters/${id}/config?new=1`),
+  };
+  const history: Action = {
+    label: "Show changes",
+    run: () => navigate(path`/changes?cluster=${id}`),
+  };
+  return (
+    <Page
+      title="Configuration"
+      crumbs={crumbsOf(id)}
+      actions={remote.value ? [history, create] : []}
+      why={[refOf(Cluster, id)]}
+      summary={remote.value && `Talos ${remote.value.spec.talosVersion}`}
+    >
+      <Load of={remote} what="the cluster" empty={<NoCluster id={id} />}>
+        {(cluster) => (
+          <Load of={parts} what="its machines">
+            {([sets, members]) => {
+              const outline = { cluster, members, sets: sets.map(({ metadata }) => metadata.id) };
+              return (
+                <>
+                  <Holds cluster={cluster} />
+                  <Tabs
+                    tabs={[
+                      {
+                        id: "patches",
+                        label: "Patches",
+                        render: () => <PatchesTab outline={outline} create={create} />,
+                      },
+                      { id: "image", label: "Image", render: () => <ImageTab outline={outline} /> },
+                    ]}
+                  />
+                </>
+              );
+            }}
+          </Load>
+        )}
+      </Load>
+    </Page>
+  );
+}

@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What is wished of the images of a cluster's machines: extensions and kernel arguments. @module */
+
+import { useState } from "react";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
+import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
+import { extensionNames } from "../../../resources/talos/upgrade_rules.ts";
+import { mapRemote } from "../../core/connection/remote.ts";
+import type { MachineRow } from "../../core/fleet/row.ts";
+import { useParam } from "../../core/hooks/host.ts";
+import { useResource, useResources } from "../../core/hooks/resources.ts";
+import type { Need } from "../../core/hooks/rights.ts";
+import { Form, Select, TextArea } from "../../core/parts/form.tsx";
+import { Load } from "../../core/parts/load.tsx";
+import { Section } from "../../core/parts/page.tsx";
+import { usePropose } from "../../core/preview/proposal.ts";
+import { creation, removal, type Step, update } from "../../core/preview/steps.ts";
+import { operatorOf } from "../cluster/cluster_view.ts";
+import { type ClusterOutline, scopeOf, scopesOf } from "./scopes.ts";
+
+/** The tab. */
+export function ImageTab({ outline }: { readonly outline: ClusterOutline }) {
+  return (
+    <div className="split">
+      <Extensions outline={outline} />
+      <Arguments members={outline.members} />
+    </div>
+  );
+}
+
+function Extensions({ outline }: { readonly outline: ClusterOutline }) {
+  const { id } = outline.cluster.metadata;
+  const remote = useResources(ExtensionsConfiguration, { labels: { [LABEL_CLUSTER]: id } });
+  const [chosen, choose] = useParam("scope");
+  const scopes = scopesOf(outline);
+  const scope = scopes.find(({ value }) => value === chosen) ?? scopes[0];
+  const byScope = mapRemote(
+    remote,
+    (all) => new Map(all.map((one) => [scopeOf(one.metadata.labels, []).value, one])),
+  );
+  return (
+    <Section title="Extensions" summary="the narrowest scope wins as a whole">
+      <Load of={byScope} what="extensions">
+        {(wishes) => (
+          <>
+            <Select
+              label="Applies to"
+              value={scope.value}
+              onChange={choose}
+              options={scopes.map(({ value, label }) => ({
+                value,
+                label: wishes.has(value) ? `${label} (has a list)` : label,
+              }))}
+            />
+            <WishForm
+              key={scope.value}
+              label="Extensions"
+              hint="One a line, such as siderolabs/iscsi-tools."
+              needs={operatorOf(id)}
+              stored={wishes.get(scope.value)}
+              itemsOf={({ spec }) => spec.extensions}
+              stepOf={(text, stored) => {
+                const spec = { extensions: extensionNames(text.split(/[\s,]+/)) };
+                // The ID that a cluster template gives it.
+                const own = `schematic-${Object.values(scope.labels).at(-1)}`;
+                if (stored === undefined) {
+                  return creation(ExtensionsConfiguration, own, {
+                    spec,
+                    labels: scope.labels,
+                  });
+                }
+                return text === ""
+                  ? removal(ExtensionsConfiguration, stored)
+                  : update(ExtensionsConfiguration, stored, { spec });
+              }}
+            />
+          </>
+        )}
+      </Load>
+    </Section>
+  );
+}
+
+function Arguments({ members }: { readonly members: readonly MachineRow[] }) {
+  const [machine, choose] = useParam("machine", members[0]?.id);
+  const remote = useResource(KernelArgs, machine || undefined);
+  const isKnown = remote.status === "ready" || remote.status === "gone";
+  const stored = remote.status === "gone" ? undefined : remote.value;
+  return (
+    <Section title="Kernel arguments" summary="they stay with the machine">
+      {members.length === 0 ? <p className="muted">The cluster has no machines.</p> : (
+        <>
+          <Select
+            label="Machine"
+            value={machine}
+            onChange={choose}
+            options={members.map(({ id, name }) => ({ value: id, label: name }))}
+          />
+          <Load
+            of={{
+              ...remote,
+              value: isKnown || undefined,
+              status: isKnown ? "ready" : remote.status,
+            }}
+            what="kernel arguments"
+          >
+            {() => (
+              <WishForm
+                key={machine}
+                label="Kernel arguments"
+                hint="One a line, such as console=ttyS0."
+                needs="Operator"
+                stored={stored}
+                itemsOf={({ spec }) => spec.args}
+                stepOf={(text, from) => {
+                  const spec = {
+                    args: text.split("\n").map((line) => line.trim()).filter(Boolean),
+                  };
+                  if (from === undefined) return creation(KernelArgs, machine, { spec });
+                  return text === ""
+                    ? removal(KernelArgs, from)
+                    : update(KernelArgs, from, { spec });
+                }}
+              />
+            )}
+          </Load>
+        </>
+      )}
+    </Section>
+  );
+}
+
+interface WishProps<R> {
+  readonly label: string;
+  readonly hint: string;
+  readonly needs: Need;
+  readonly stored: R | undefined;
+  itemsOf(stored: R): readonly string[];
+  stepOf(text: string, stored: R | undefined): Step;
+}
+
+function WishForm<R>({ label, hint, needs, stored, itemsOf, stepOf }: WishProps<R>) {
+  const propose = usePropose();
+  const [typed, setTyped] = useState<string>();
+  const present = stored === undefined ? "" : itemsOf(stored).join("\n");
+  const text = typed ?? present;
+  const preview = () =>
+    propose({
+      title: `Change the ${label.toLowerCase()}`,
+      plan: () => ({ steps: [stepOf(text.trim(), stored)] }),
+      onDone: () => setTyped(undefined),
+    });
+  return (
+    <Form
+      onSubmit={preview}
+      needs={needs}
+      disabled={text.trim() === present && "Nothing is changed yet"}
+    >
+      <TextArea
+        label={label}
+        rows={8}
+        value={text}
+        onChange={setTyped}
+        hint={`${hint} An empty list takes the wish back.`}
+      />
+    </Form>
+  );
+}

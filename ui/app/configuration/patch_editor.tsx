@@ -1,0 +1,211 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** One patch, beside what it makes of a machine's configuration. @module */
+
+import { applyPatch, structuredPatch } from "diff";
+import { useMemo } from "react";
+import { refOf, type Resource } from "../../../cosi/resource.ts";
+import { talosMinor } from "../../../lang/version.ts";
+import { HistoryService } from "../../../proto/gen/batuta/history_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { LABEL_DISABLED } from "../../../resources/labels.ts";
+import type { Problem } from "../../core/editor/assistance.ts";
+import { Editor } from "../../core/editor/editor.tsx";
+import { patchAssistance } from "../../core/editor/patch_fields.ts";
+import { patchProblems } from "../../core/editor/patch_problems.ts";
+import { useCall } from "../../core/hooks/call.ts";
+import { path, useHost } from "../../core/hooks/host.ts";
+import { Notice } from "../../core/parts/badge.tsx";
+import { type Action, Button, useActions } from "../../core/parts/button.tsx";
+import { Conflict } from "../../core/parts/difference.tsx";
+import { Form, Select, TextField } from "../../core/parts/form.tsx";
+import { Section } from "../../core/parts/page.tsx";
+import { Text, Time } from "../../core/parts/text.tsx";
+import { usePropose } from "../../core/preview/proposal.ts";
+import { creation, update } from "../../core/preview/steps.ts";
+import { operatorOf } from "../cluster/cluster_view.ts";
+import { lostSecrets } from "./draft_secrets.ts";
+import { useDraft } from "./drafts.ts";
+import { patchDeletion, patchSwitch } from "./patch_proposals.ts";
+import { ResultSection } from "./result.tsx";
+import { type ClusterOutline, scopeOf, scopesOf } from "./scopes.ts";
+
+interface PatchEditorProps {
+  readonly outline: ClusterOutline;
+  /** Absent for a new one. */
+  readonly stored: Resource<typeof ConfigPatch> | undefined;
+  /** It was deleted while it was shown; to apply it makes it again. */
+  readonly isGone: boolean;
+}
+
+const EXAMPLE = "machine:\n  nodeLabels:\n    rack: r1";
+
+function check(text: string): Problem[] {
+  const lost = lostSecrets(text);
+  return lost.length > 0 ? lost : patchProblems(text);
+}
+
+/** The editor and the result, as two columns. */
+export function PatchEditor({ outline, stored, isGone }: PatchEditorProps) {
+  const { metadata: { id: cluster }, spec: { talosVersion } } = outline.cluster;
+  const { navigate } = useHost();
+  const { attempt } = useActions();
+  const propose = usePropose();
+  const { draft, hasConflict, edit, rebase, discard } = useDraft(cluster, stored);
+  const assistance = useMemo(
+    () => patchAssistance(talosMinor(talosVersion) < 0 ? Infinity : talosMinor(talosVersion)),
+    [talosVersion],
+  );
+  const scopes = scopesOf(outline);
+  const scope = stored
+    ? scopeOf(stored.metadata.labels, outline.members)
+    : scopes.find(({ value }) => value === (draft?.scope ?? scopes[0].value));
+  const { description: described = "", ...annotations } = stored?.metadata.annotations ?? {};
+  const { text = stored?.spec.data ?? "", description = described, id: name = "" } = draft ?? {};
+  const id = stored?.metadata.id ?? patchIdOf(cluster, name);
+  const content = {
+    spec: { data: text },
+    labels: scope?.labels ?? {},
+    annotations: { ...annotations, ...description && { description } },
+  };
+  const step = stored && !isGone
+    ? update(ConfigPatch, stored, content)
+    : creation(ConfigPatch, id, content);
+  const owner = stored?.metadata.owner;
+  const terms = { needs: operatorOf(cluster), disabled: owner && `It is written by ${owner}` };
+  const leave = (patch: string): void =>
+    navigate(path`/clusters/${cluster}/config?patch=${patch}`, { replace: true });
+  const preview: Action = {
+    label: "Preview",
+    needs: terms.needs,
+    disabled: terms.disabled || hasConflict && "Settle the conflict first" ||
+      !draft && !isGone && "Nothing is changed yet" ||
+      !stored && name.trim() === "" && "Give the patch a name" ||
+      !scope && "Choose whom it applies to",
+    run: () =>
+      propose({
+        title: `${stored ? "Change" : "Create"} patch ${id}`,
+        plan: () => ({
+          steps: [step],
+          problems: lostSecrets(text).map(({ line, message }) => `Line ${line}: ${message}`),
+          follow: [refOf(Cluster, cluster)],
+        }),
+        onApplied: discard,
+        onDone: () => stored || leave(id),
+      }),
+  };
+  const isOff = LABEL_DISABLED in content.labels;
+  const actions: Action[] = stored === undefined || isGone ? [] : [
+    { label: isOff ? "Enable" : "Disable", ...terms, run: () => propose(patchSwitch(id, isOff)) },
+    {
+      label: "Delete",
+      ...terms,
+      run: () => propose({ ...patchDeletion(id), onApplied: discard, onDone: () => leave("") }),
+    },
+  ];
+  return (
+    <div className="patch-pair">
+      <Section title={stored ? id : "New patch"} actions={actions}>
+        {hasConflict && (
+          <Overtaken
+            id={id}
+            base={draft?.base ?? ""}
+            theirs={stored?.spec.data ?? ""}
+            mine={text}
+            onSettle={rebase}
+          />
+        )}
+        <Form onSubmit={preview.run} needs={preview.needs} disabled={preview.disabled}>
+          {stored === undefined && (
+            <div className="field-grid">
+              <TextField
+                label="Name"
+                value={name}
+                onChange={(id) => edit({ id })}
+                hint={name ? `ID: ${id}` : "A number in front sets its order."}
+              />
+              <Select
+                label="Applies to"
+                value={scope?.value ?? ""}
+                options={scopes}
+                onChange={(scope) => edit({ scope })}
+              />
+            </div>
+          )}
+          <TextField
+            label="Description"
+            value={description}
+            onChange={(description) => edit({ description })}
+          />
+          <Editor
+            label="Patch"
+            value={text}
+            onChange={(text) => edit({ text })}
+            readOnly={Boolean(owner)}
+            check={check}
+            assistance={assistance}
+            placeholder={EXAMPLE}
+            onSubmit={() => attempt(preview)}
+          />
+        </Form>
+        {draft && (
+          <div className="row">
+            <span className="muted grow">Not applied; kept in this tab, without secrets.</span>
+            <Button label="Discard draft" kind="quiet" run={discard} />
+          </div>
+        )}
+      </Section>
+      <ResultSection
+        members={outline.members.filter((row) => scope?.covers(row))}
+        patch={id}
+        draft={draft && text.trim() !== "" ? step : undefined}
+        revision={JSON.stringify([id, text, scope?.value, stored?.metadata.version])}
+      />
+    </div>
+  );
+}
+
+/** IDs give the order and are shared by all clusters; templates number theirs from 200 and 400. */
+function patchIdOf(cluster: string, name: string): string {
+  const [, weight = "500", rest] = /^(?:(\d{1,3})-)?(.*)/.exec(name.trim().replace(/\s+/g, "-")) ??
+    [];
+  return `${weight.padStart(3, "0")}-${cluster}-${rest || "draft"}`;
+}
+
+function Overtaken(
+  { id, onSettle, ...texts }: Record<"id" | "base" | "theirs" | "mine", string> & {
+    onSettle(text: string): void;
+  },
+) {
+  const { base, theirs, mine } = texts;
+  const last = useCall(
+    (api) => api.client(HistoryService).listChanges({ type: ConfigPatch.type, id, limit: 1 }),
+    [id, theirs],
+  ).value?.changes[0];
+  const merged = useMemo(() => {
+    const edits = structuredPatch("", "", base, mine, "", "", { context: 1, timeout: 200 });
+    return edits !== undefined && applyPatch(theirs, edits);
+  }, [base, theirs, mine]);
+  return (
+    <>
+      <Notice tone="attention" title="Changed while you were editing">
+        {last && (
+          <span>
+            By <Text value={last.actor || "somebody else"} />, <Time ms={last.timeMs} />
+          </span>
+        )}
+      </Notice>
+      <Conflict {...texts} />
+      <div className="row">
+        <Button
+          label="Keep both"
+          disabled={merged === false && "Both edits touch the same lines"}
+          run={() => onSettle(merged || mine)}
+        />
+        <Button label="Keep mine" run={() => onSettle(mine)} />
+        <Button label="Take theirs" run={() => onSettle(theirs)} />
+      </div>
+    </>
+  );
+}

@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The patches of a cluster in the order in which they apply, and the one that is open. @module */
+
+import type { Resource } from "../../../cosi/resource.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { LABEL_CLUSTER, LABEL_DISABLED, LABEL_MACHINE } from "../../../resources/labels.ts";
+import { mapRemote } from "../../core/connection/remote.ts";
+import { path, useHost, useParam } from "../../core/hooks/host.ts";
+import { useKeys } from "../../core/hooks/keys.ts";
+import { useResource, useResources } from "../../core/hooks/resources.ts";
+import { Badge } from "../../core/parts/badge.tsx";
+import type { Action } from "../../core/parts/button.tsx";
+import { FilterField } from "../../core/parts/form.tsx";
+import { Empty, Load } from "../../core/parts/load.tsx";
+import { Link, Text } from "../../core/parts/text.tsx";
+import { hasWords } from "../../core/text/has_words.ts";
+import { compareNames } from "../../core/text/order.ts";
+import { PatchEditor } from "./patch_editor.tsx";
+import { ResultSection } from "./result.tsx";
+import { type ClusterOutline, scopeOf } from "./scopes.ts";
+
+type Patch = Resource<typeof ConfigPatch>;
+
+const MAX_LISTED = 200;
+
+/** The tab. */
+export function PatchesTab(
+  { outline, create }: { readonly outline: ClusterOutline; readonly create: Action },
+) {
+  const { cluster: { metadata: { id } }, members } = outline;
+  const [[current], [isNew], [machine]] = [
+    useParam("patch"),
+    useParam("new"),
+    useParam("machine", members[0]?.id),
+  ];
+  const ofCluster = useResources(ConfigPatch, { labels: { [LABEL_CLUSTER]: id } });
+  const opened = useResource(ConfigPatch, current || undefined);
+  const ofMachine =
+    useResources(machine ? ConfigPatch : undefined, { labels: { [LABEL_MACHINE]: machine } }).value
+      ?.filter(({ metadata }) => metadata.labels[LABEL_CLUSTER] !== id) ?? [];
+  return (
+    <Load
+      of={mapRemote(ofCluster, (own) => ({ all: [...ofMachine, ...own] }))}
+      what="patches"
+      needs="Operator"
+    >
+      {({ all }) => (
+        <div className="patches">
+          {all.length > 0
+            ? <PatchList patches={all} outline={outline} />
+            : (
+              <Empty title="No patch yet" action={isNew ? undefined : create}>
+                Machines run what the server makes for them.
+              </Empty>
+            )}
+          <div className="stack">
+            {isNew
+              ? <PatchEditor outline={outline} stored={undefined} isGone={false} />
+              : current
+              ? (
+                <Load
+                  of={opened}
+                  what="the patch"
+                  empty={<Empty title="No such patch">{`None has the ID ${current}.`}</Empty>}
+                >
+                  {(stored) => (
+                    <PatchEditor
+                      key={stored.metadata.id}
+                      outline={outline}
+                      stored={stored}
+                      isGone={opened.status === "gone"}
+                    />
+                  )}
+                </Load>
+              )
+              : (
+                <ResultSection
+                  members={members}
+                  revision={all.map(({ metadata }) => metadata.version).join()}
+                />
+              )}
+          </div>
+        </div>
+      )}
+    </Load>
+  );
+}
+
+function PatchList(
+  { patches, outline }: { readonly patches: readonly Patch[]; readonly outline: ClusterOutline },
+) {
+  const { navigate } = useHost();
+  const [[filter, setFilter], [current], [machine]] = [
+    useParam("q"),
+    useParam("patch"),
+    useParam("machine"),
+  ];
+  const found = patches.map((
+    { metadata: { id, labels, annotations: { name = "", description = "" } }, spec: { data } },
+  ) => ({ id, labels, name, description, data, scope: scopeOf(labels, outline.members) }))
+    .filter(({ id, name, description, scope, data }) =>
+      hasWords([id, name, description, scope.label, data].join("\n"), filter)
+    )
+    .sort((a, b) => compareNames(a.scope.value, b.scope.value));
+  const addressOf = (patch: string): string =>
+    path`/clusters/${outline.cluster.metadata.id}/config?patch=${patch}` +
+    (filter && path`&q=${filter}`) + (machine && path`&machine=${machine}`);
+  const move = (by: number) => () => {
+    const next = found[found.findIndex(({ id }) => id === current) + by];
+    if (next !== undefined) navigate(addressOf(next.id), { replace: true });
+  };
+  useKeys({ "[": move(-1), "]": move(1), k: move(-1), j: move(1) });
+  return (
+    <nav className="stack" aria-label="Patches">
+      <FilterField
+        label="Search patches"
+        value={filter}
+        onChange={setFilter}
+      />
+      {[...Map.groupBy(found.slice(0, MAX_LISTED), ({ scope }) => scope.label)].map((
+        [scope, ofScope],
+      ) => (
+        <div key={scope}>
+          <h2 className="muted">
+            <Text value={scope} />
+          </h2>
+          <ul>
+            {ofScope.map(({ id, labels, name, description, data }) => {
+              const line = filter && data.split("\n").find((one) => hasWords(one, filter));
+              return (
+                <li key={id} aria-current={id === current}>
+                  <Link to={addressOf(id)}>{id}</Link>{" "}
+                  {LABEL_DISABLED in labels && <Badge tone="offline">disabled</Badge>}
+                  <small className="muted">
+                    <Text
+                      value={(line || description || name).slice(0, 200)}
+                      mono={Boolean(line)}
+                    />
+                  </small>
+                </li>
+              );
+            })}
+          </ul>
+        </div>
+      ))}
+      <small className="muted">
+        {found.length === 0
+          ? "No patch has these words."
+          : found.length > MAX_LISTED
+          ? `${found.length - MAX_LISTED} more: search for them.`
+          : "Applied from top to bottom: the last one wins."}
+      </small>
+    </nav>
+  );
+}

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What has to pass before an upgrade begins, and before each further machine. @module */
+
+import type { LiveView, Resource } from "../../../cosi/resource.ts";
+import {
+  type ClusterSpec,
+  KubernetesHealthCheckStatusSpec_State as State,
+} from "../../../proto/gen/omni/specs_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { weightOfPreChecks } from "../../../resources/cluster/upgrade_wish.ts";
+import { KubernetesHealthCheck } from "../../../resources/kubernetes/kubernetes_health_check.ts";
+import { KubernetesHealthCheckStatus } from "../../../resources/kubernetes/kubernetes_health_check_status.ts";
+import { ANNOTATION_HELD_BY } from "../../../resources/labels.ts";
+import { UpgradeRollout } from "../../../resources/talos/upgrade_rollout.ts";
+import { useCall } from "../../core/hooks/call.ts";
+import { Load } from "../../core/parts/load.tsx";
+import { Facts, Section } from "../../core/parts/page.tsx";
+import { Text } from "../../core/parts/text.tsx";
+import { HealthBadge, Readiness } from "../cluster/cluster_parts.tsx";
+import { useClusterView } from "../cluster/cluster_view.ts";
+import type { Health } from "../cluster/health.ts";
+import { preChecks } from "./upgrade_proposals.ts";
+
+const TYPES = {
+  named: [ClusterStatus, UpgradeRollout],
+  labelled: [KubernetesHealthCheck, KubernetesHealthCheckStatus],
+};
+
+const CHECKS: Readonly<Record<State, Health>> = {
+  [State.UNKNOWN]: { tone: "offline", word: "not run" },
+  [State.RUNNING]: { tone: "changing", word: "running" },
+  [State.FAILED]: { tone: "attention", word: "failed" },
+  [State.PASSED]: { tone: "running", word: "passed" },
+};
+
+interface GatesProps {
+  readonly cluster: Resource<typeof Cluster>;
+  readonly view: LiveView;
+  readonly wanted: ClusterSpec;
+}
+
+/** The gates on the way to these versions. */
+export function Gates({ cluster, view, wanted }: GatesProps) {
+  const { id } = cluster.metadata;
+  const weight = weightOfPreChecks(cluster, view, wanted);
+  return (
+    <Section title="Gates">
+      <Load of={useClusterView(id, TYPES)} what="the gates">
+        {(gates) => {
+          const checks = [...gates(KubernetesHealthCheck).keys()].map((check) => {
+            const { state = State.UNKNOWN, error, output } =
+              gates(KubernetesHealthCheckStatus).get(check)?.spec ?? {};
+            const text = [check, error, state === State.FAILED && output].filter(Boolean).join(
+              ": ",
+            );
+            return (
+              <div key={check}>
+                <HealthBadge {...CHECKS[state]} /> <Text value={text} />
+              </div>
+            );
+          });
+          const controlPlane = (
+            <Readiness isReady={gates(ClusterStatus).get(id)?.spec.controlplaneReady} />
+          );
+          return (
+            <Facts
+              items={[
+                ["Control plane", controlPlane],
+                ["Health checks", checks.length > 0 ? checks : "none is defined"],
+                [
+                  "Pre-checks",
+                  weight !== "none" && (
+                    <PreChecks
+                      id={id}
+                      version={wanted.kubernetesVersion}
+                      isBinding={weight === "binding"}
+                    />
+                  ),
+                ],
+                [
+                  "In the way",
+                  gates(UpgradeRollout).get(id)?.metadata.annotations[ANNOTATION_HELD_BY],
+                ],
+              ]}
+            />
+          );
+        }}
+      </Load>
+    </Section>
+  );
+}
+
+function PreChecks(
+  { id, version, isBinding }: { id: string; version: string; isBinding: boolean },
+) {
+  const answer = useCall((api) => preChecks(api, id, version), [id, version]);
+  return (
+    <Load of={answer} what="the pre-checks" needs="Operator">
+      {({ ok, reason }) => (
+        <>
+          <HealthBadge {...CHECKS[ok ? State.PASSED : State.FAILED]} />{" "}
+          {!ok && <Text value={isBinding ? reason : `${reason} (checked again after Talos)`} />}
+        </>
+      )}
+    </Load>
+  );
+}

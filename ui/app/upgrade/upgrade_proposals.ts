@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What can be done about an upgrade. @module */
+
+import { wordsOf } from "../../../base/words.ts";
+import type { LiveView } from "../../../cosi/resource.ts";
+import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
+import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import type { PlannedMachine } from "../../../resources/cluster/upgrade_outlook.ts";
+import {
+  type UpgradeWish,
+  weightOfPreChecks,
+  withUpgradeWish,
+} from "../../../resources/cluster/upgrade_wish.ts";
+import type { Api } from "../../core/connection/api.ts";
+import type { Proposal } from "../../core/preview/proposal.ts";
+import { call, update } from "../../core/preview/steps.ts";
+import { ctl } from "../../core/text/safe.ts";
+import { getCluster } from "../cluster/cluster_proposals.ts";
+
+/** The change that `ctl cluster upgrade` makes with the same options, after the same checks. */
+export function upgradeProposal(
+  title: string,
+  id: string,
+  view: LiveView,
+  wish: UpgradeWish,
+): Proposal {
+  const now = new Date();
+  const flags = Object.entries(wish).flatMap((
+    [name, value],
+  ) => [`--${wordsOf(name).replace(" ", "-")}`, ...value === true ? [] : [value]]);
+  return {
+    title,
+    plan: async (api) => {
+      const stored = await getCluster(api, id);
+      const next = withUpgradeWish(stored, view, wish, now);
+      const weight = weightOfPreChecks(stored, view, next.spec);
+      const { ok, reason } = weight === "none"
+        ? { ok: true, reason: "" }
+        : await preChecks(api, id, next.spec.kubernetesVersion);
+      return {
+        steps: [update(Cluster, stored, next)],
+        command: ctl("cluster", "upgrade", id, ...flags),
+        problems: !ok && weight === "binding" ? [reason] : [],
+        notes: [
+          !ok && weight === "advice" &&
+          `Kubernetes is checked again after Talos; at present: ${reason}`,
+          wish.retry && "Machines whose upgrade has failed are drained and tried again.",
+          wish.rebootAnyway && "Pods that do not leave in time go down with their node.",
+        ].flatMap((note) => note || []),
+      };
+    },
+  };
+}
+
+/** Whether a cluster can take a version of Kubernetes. */
+export function preChecks(api: Api, id: string, newVersion: string) {
+  return api.client(ManagementService).kubernetesUpgradePreChecks({ newVersion }, {
+    metadata: { context: id },
+  });
+}
+
+/** An upgrade passes over the workers that are locked. */
+export function skipProposal(
+  { machine: { metadata: { id } }, name }: PlannedMachine,
+  isSkipped: boolean,
+): Proposal {
+  const method = isSkipped ? "lock" : "unlock";
+  return {
+    title: `${isSkipped ? "Skip" : "Include"} ${name}`,
+    plan: async (api) => {
+      const send = (dryRun: boolean) =>
+        api.client(MachineOperationService)[method]({ machine: id, dryRun });
+      return {
+        steps: [
+          call(`${isSkipped ? "Lock" : "Unlock"} ${name}`, async () => void await send(false)),
+        ],
+        notes: (await send(true)).effects,
+        command: ctl("machine", method, id),
+      };
+    },
+  };
+}

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The plan of an upgrade with how far each machine is. @module */
+
+import type { LiveView, Resource } from "../../../cosi/resource.ts";
+import { MachineUpgradeSpec_Standing as Standing } from "../../../proto/gen/batuta/upgrade_pb.ts";
+import type { ClusterSpec } from "../../../proto/gen/omni/specs_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { type PlannedMachine, planUpgrade } from "../../../resources/cluster/upgrade_outlook.ts";
+import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
+import { KubernetesStatus } from "../../../resources/kubernetes/kubernetes_status.ts";
+import { ANNOTATION_MACHINE_LOCKED } from "../../../resources/labels.ts";
+import { describeUpgrade, isPending } from "../../../resources/machine/machine_upgrade.ts";
+import type { Tone } from "../../core/parts/badge.tsx";
+import type { Health } from "../cluster/health.ts";
+
+/** One machine in its turn. */
+export interface UpgradeRow extends PlannedMachine, Health {
+  readonly turn: number;
+  readonly isLocked: boolean;
+  /** What happens to it at this moment, or else what will. */
+  readonly text: string;
+}
+
+/** The rows for these versions, which the cluster may have already. */
+export function upgradeRows(
+  view: LiveView,
+  cluster: Resource<typeof Cluster>,
+  wanted: ClusterSpec,
+): UpgradeRow[] {
+  const { id } = cluster.metadata;
+  const rollout = view(KubernetesRollout).get(id)?.spec;
+  const kubelets = new Map(
+    view(KubernetesStatus).get(id)?.spec.nodes.map((
+      node,
+    ) => [node.nodename, node.kubeletVersion.replace(/^v/, "")]),
+  );
+  const isWritten = wanted.talosVersion === cluster.spec.talosVersion &&
+    wanted.kubernetesVersion === cluster.spec.kubernetesVersion;
+  return planUpgrade(view, id, wanted).map((planned, at) => {
+    const { metadata, spec } = planned.machine;
+    const kubelet = kubelets.get(planned.name) ?? rollout?.version ??
+      cluster.spec.kubernetesVersion;
+    const isBehind = kubelet !== wanted.kubernetesVersion;
+    const kubernetes = isBehind ? `${kubelet} → ${wanted.kubernetesVersion}` : kubelet;
+    const isLocked = ANNOTATION_MACHINE_LOCKED in
+      (view(MachineSetNode).get(metadata.id)?.metadata.annotations ?? {});
+    const row = (tone: Tone, word: string, text = planned.treatment): UpgradeRow => ({
+      ...planned,
+      kubernetes,
+      turn: at + 1,
+      isLocked,
+      tone,
+      word,
+      text,
+    });
+    const news = describeUpgrade(spec);
+    if (isLocked && spec.standing !== Standing.UPGRADING) {
+      return row("offline", "skipped", "locked: stays behind");
+    }
+    if (isWritten && (spec.failure || spec.error)) return row("attention", "stopped", news);
+    if (spec.standing === Standing.UPGRADING) return row("changing", "upgrading", news);
+    if (spec.standing === Standing.NEW) return row("changing", "installing");
+    if (rollout?.step?.machine === metadata.id) {
+      return rollout.error
+        ? row("attention", "stopped", rollout.error)
+        : row("changing", "upgrading", rollout.activity);
+    }
+    if (!isBehind && !isPending(spec, wanted.talosVersion)) return row("running", "up to date", "");
+    if (spec.standing === Standing.AWAY) return row("offline", "away");
+    return isWritten ? row("free", "waiting", news || planned.treatment) : row("free", "planned");
+  });
+}

@@ -1,0 +1,255 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The plan of an upgrade before it starts, and the same list as its progress. @module */
+
+import { useMemo } from "react";
+import { type LiveView, refOf, type Resource } from "../../../cosi/resource.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { progressOf } from "../../../resources/cluster/upgrade_outlook.ts";
+import type { UpgradeWish } from "../../../resources/cluster/upgrade_wish.ts";
+import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
+import { KubernetesStatus } from "../../../resources/kubernetes/kubernetes_status.ts";
+import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
+import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
+import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import { whyNoKubernetesStep, whyNoTalosStep } from "../../../resources/talos/compatibility.ts";
+import {
+  isTalosUpgrading,
+  TalosUpgradeStatus,
+} from "../../../resources/talos/talos_upgrade_status.ts";
+import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
+import { path, useHost, useParam } from "../../core/hooks/host.ts";
+import { useResource, useResources } from "../../core/hooks/resources.ts";
+import { Badge, Meter, Notice } from "../../core/parts/badge.tsx";
+import { type Action, Button } from "../../core/parts/button.tsx";
+import { Form, Select } from "../../core/parts/form.tsx";
+import { Load } from "../../core/parts/load.tsx";
+import { Page, Section } from "../../core/parts/page.tsx";
+import { Table } from "../../core/parts/table.tsx";
+import { Code, Text } from "../../core/parts/text.tsx";
+import { usePropose } from "../../core/preview/proposal.ts";
+import { compareNames } from "../../core/text/order.ts";
+import { visible } from "../../core/text/safe.ts";
+import { count } from "../../core/text/words.ts";
+import { HealthBadge, Holds, NoCluster } from "../cluster/cluster_parts.tsx";
+import { crumbsOf, operatorOf, useClusterView } from "../cluster/cluster_view.ts";
+import { usePause } from "../cluster/maintenance.tsx";
+import { BootstrapManifests } from "../cluster/workloads_tab.tsx";
+import { Gates } from "./gates.tsx";
+import { skipProposal, upgradeProposal } from "./upgrade_proposals.ts";
+import { type UpgradeRow, upgradeRows } from "./upgrade_rows.ts";
+
+const TYPES = {
+  named: [TalosUpgradeStatus, KubernetesUpgradeStatus, KubernetesRollout, KubernetesStatus],
+  labelled: [MachineUpgrade, ClusterMachineStatus, MachineSet, MachineSetNode],
+};
+
+interface UpgradeProps {
+  readonly cluster: Resource<typeof Cluster>;
+  readonly view: LiveView;
+}
+
+/** The screen. */
+export function UpgradeScreen({ params: [id = ""] }: { readonly params: readonly string[] }) {
+  const propose = usePropose();
+  const { navigate } = useHost();
+  const [stored, followed] = [useResource(Cluster, id), useClusterView(id, TYPES)];
+  const pause = usePause(id, "Hold");
+  const [cluster, view] = [stored.value, followed.value];
+  const progress = cluster && view && progressOf(view, cluster);
+  const actions: Action[] = [];
+  if (cluster && view && !progress?.isDone) {
+    const wishing = (label: string, wish: UpgradeWish, disabled: string | false): Action => ({
+      label,
+      disabled,
+      needs: operatorOf(id),
+      run: () =>
+        propose({
+          ...upgradeProposal(`${label}: ${id}`, id, view, wish),
+          onDone: () => navigate(path`/clusters/${id}/upgrade`, { replace: true }),
+        }),
+    });
+    const talos = view(TalosUpgradeStatus).get(id);
+    const isBack = talos?.spec.lastUpgradeVersion === cluster.spec.talosVersion &&
+      view(KubernetesUpgradeStatus).get(id)?.spec.lastUpgradeVersion ===
+        cluster.spec.kubernetesVersion;
+    actions.push(
+      wishing("Go back", { abort: true }, isBack && "It is on its way to no other version"),
+      wishing(
+        "Retry",
+        { retry: true },
+        !view(MachineUpgrade).values().some(({ spec }) => spec.failure) && "No machine has failed",
+      ),
+      wishing(
+        "Reboot anyway",
+        { rebootAnyway: true },
+        !isTalosUpgrading(cluster, talos) && "No node is drained",
+      ),
+    );
+  }
+  return (
+    <Page
+      title="Upgrade"
+      crumbs={crumbsOf(id)}
+      actions={cluster ? [pause.action, ...actions] : []}
+      why={[refOf(Cluster, id)]}
+      summary={progress?.isDone ? progress.text : ""}
+      badge={progress?.isDone === false && (
+        <Badge tone={progress.error ? "attention" : "changing"}>
+          {progress.error ? "stopped" : "under way"}
+        </Badge>
+      )}
+    >
+      <Load of={stored} what="the cluster" empty={<NoCluster id={id} />}>
+        {(cluster) => (
+          <Load of={followed} what="the upgrade">
+            {(view) => <Upgrade cluster={cluster} view={view} />}
+          </Load>
+        )}
+      </Load>
+      {pause.dialog}
+    </Page>
+  );
+}
+
+function Upgrade({ cluster, view }: UpgradeProps) {
+  const { metadata: { id }, spec } = cluster;
+  const propose = usePropose();
+  const offered = useResources(OfferedTalosVersion).value ?? [];
+  const [talos, setTalos] = useParam("talos", spec.talosVersion);
+  const [kubernetes, setKubernetes] = useParam("kubernetes", spec.kubernetesVersion);
+  const wanted = { ...spec, talosVersion: talos, kubernetesVersion: kubernetes };
+  const wish = {
+    ...talos !== spec.talosVersion && { talos },
+    ...kubernetes !== spec.kubernetesVersion && { kubernetes },
+  };
+  const isPlan = Object.keys(wish).length > 0;
+  const rows = useMemo(() => upgradeRows(view, cluster, wanted), [
+    view,
+    cluster,
+    talos,
+    kubernetes,
+  ]);
+  const progress = progressOf(view, cluster);
+  const done = rows.filter(({ tone }) => tone === "running").length;
+  const optionsOf = (present: string, ...others: string[]) =>
+    [...new Set([present, ...others])].sort((a, b) => compareNames(b, a)).map((value) => ({
+      value,
+      label: value === present ? `${value} (present)` : value,
+    }));
+  const kubernetesVersions =
+    offered.find(({ metadata }) => metadata.id === talos)?.spec.compatibleKubernetesVersions
+      .filter((version) => whyNoKubernetesStep(spec.kubernetesVersion, version) === undefined) ??
+      [];
+  return (
+    <div className="stack">
+      <Holds cluster={cluster} />
+      <div className="split">
+        <Section title="Versions" summary="Talos goes first">
+          <Form
+            submit="Preview"
+            needs={operatorOf(id)}
+            disabled={!isPlan && "Choose another version"}
+            onSubmit={() =>
+              propose({ ...upgradeProposal(`Upgrade ${id}`, id, view, wish), verb: "Start" })}
+          >
+            <div className="field-grid">
+              <Select
+                label="Talos"
+                value={talos}
+                onChange={setTalos}
+                options={optionsOf(
+                  spec.talosVersion,
+                  talos,
+                  ...offered.map(({ metadata }) => metadata.id).filter((version) =>
+                    whyNoTalosStep(version, spec.talosVersion) === undefined &&
+                    whyNoTalosStep(spec.talosVersion, version) === undefined
+                  ),
+                )}
+              />
+              <Select
+                label="Kubernetes"
+                value={kubernetes}
+                onChange={setKubernetes}
+                options={optionsOf(spec.kubernetesVersion, kubernetes, ...kubernetesVersions)}
+              />
+            </div>
+          </Form>
+        </Section>
+        <Gates cluster={cluster} view={view} wanted={wanted} />
+      </div>
+      <Section
+        title={isPlan ? "Plan" : progress.isDone ? "Machines" : "Progress"}
+        summary={`${done} of ${count(rows.length, "machine")} up to date`}
+      >
+        {!progress.isDone && (
+          <>
+            <Meter label="Machines that are up to date" value={done} max={rows.length} />
+            <Notice tone={progress.error ? "attention" : "changing"}>
+              <Text value={progress.error || progress.text} />
+            </Notice>
+          </>
+        )}
+        {rows.length === 0
+          ? <p className="muted">The cluster has no machines: those that join get its versions.</p>
+          : <Turns id={id} rows={rows} />}
+      </Section>
+      {rows.filter(({ machine }) => machine.spec.log.length > 0).slice(0, 3).map((
+        { machine, name },
+      ) => (
+        <Section key={machine.metadata.id} title={`Last lines of ${name}`}>
+          <Code label={`Kernel log of ${name}`} text={machine.spec.log.join("\n")} copy />
+        </Section>
+      ))}
+      {progress.isDone && !isPlan && <BootstrapManifests id={id} />}
+    </div>
+  );
+}
+
+function Turns({ id, rows }: { readonly id: string; readonly rows: readonly UpgradeRow[] }) {
+  const propose = usePropose();
+  const { navigate } = useHost();
+  const skip = (row: UpgradeRow) =>
+    row.tone !== "running" && !(LABEL_CONTROL_PLANE_ROLE in row.machine.metadata.labels) && (
+      <Button
+        label={row.isLocked ? "Include" : "Skip"}
+        kind="quiet"
+        needs={operatorOf(id)}
+        run={() => propose(skipProposal(row, !row.isLocked))}
+      />
+    );
+  return (
+    <Table
+      label="Machines in their order"
+      rows={rows}
+      idOf={({ machine }) => machine.metadata.id}
+      onOpen={({ machine }) => navigate(path`/machines/${machine.metadata.id}`)}
+      columns={[
+        { title: "Machine", cell: (row) => `${row.turn}. ${row.name}`, width: 140 },
+        { title: "State", cell: (row) => <HealthBadge {...row} />, width: 110, grow: 0 },
+        {
+          title: "Set",
+          cell: (row) => row.set.replace(`${id}-`, ""),
+          width: 124,
+          grow: 0,
+        },
+        { title: "Talos", cell: (row) => row.talos, width: 140, grow: 0 },
+        { title: "Kubernetes", cell: (row) => row.kubernetes, width: 130, grow: 0 },
+        {
+          title: "What happens",
+          cell: ({ text }) => (
+            <span className="two-lines" title={visible(text)}>
+              <Text value={text} />
+            </span>
+          ),
+          width: 220,
+          grow: 5,
+        },
+        { title: "Action", cell: skip, width: 90, grow: 0 },
+      ]}
+    />
+  );
+}
