@@ -6,8 +6,8 @@ import { CodedError } from "../../base/errors.ts";
 import { peekResource, type StateView } from "../../cosi/typed.ts";
 import { ACCESS_POLICY_ID, AccessPolicy } from "../../resources/auth/access_policy.ts";
 import { nameOf } from "../../resources/auth/names.ts";
-import { higherRole, lowerRole, type Role, satisfies } from "../../resources/auth/roles.ts";
-import { type ClusterRights, compilePolicy, type Grant, sumUp } from "./policy.ts";
+import type { Role } from "../../resources/auth/roles.ts";
+import { type ClusterRights, compilePolicy, type Grant, sumUp, withOwnRole } from "./policy.ts";
 import type { Principal } from "./principal.ts";
 
 /** Rules by version of the policy (its metadata), and by version of an Identity (its labels). */
@@ -39,13 +39,7 @@ export function grantsOf(
 /** Role and groups on a cluster; without one, the role on the whole server. */
 export function rightsOn(state: StateView, principal: Principal, cluster?: string): ClusterRights {
   if (!cluster) return { role: principal.role, groups: [] };
-  const { keyRole = "Admin" } = principal;
-  const granted = sumUp(grantsOf(state, principal), cluster);
-  const role = higherRole(principal.role, lowerRole(granted.role, keyRole));
-  // A group may stand for anything in its cluster, which a key that only reads must not get.
-  const groups = new Set(satisfies(keyRole, "Operator") ? granted.groups : []);
-  if (satisfies(role, "Operator")) groups.add("system:masters");
-  return { role, groups: [...groups].toSorted() };
+  return withOwnRole(principal.role, sumUp(grantsOf(state, principal), cluster), principal.keyRole);
 }
 
 /** The refusal that names the role that is wanted and the one that is held. */

@@ -7,7 +7,13 @@ import { labelsMatch } from "../../cosi/state/label_query.ts";
 import { parseSelector } from "../../cosi/state/label_selector.ts";
 import type { AccessPolicySpec } from "../../proto/gen/omni/specs_pb.ts";
 import { foldCase, identityOf } from "../../resources/auth/names.ts";
-import { findRole, higherRole, type Role } from "../../resources/auth/roles.ts";
+import {
+  findRole,
+  higherRole,
+  lowerRole,
+  type Role,
+  satisfies,
+} from "../../resources/auth/roles.ts";
 import { compileGlob } from "./glob.ts";
 
 /** What somebody may on one cluster. */
@@ -151,6 +157,19 @@ export function sumUp(grants: readonly Grant[], cluster: string): ClusterRights 
     role: given.map(({ role }) => role).reduce(higherRole, "None"),
     groups: [...new Set(given.flatMap(({ groups }) => groups))].toSorted(),
   };
+}
+
+/** What an account may with what the rules give it, by a key that may at most `keyRole`. */
+export function withOwnRole(
+  own: Role,
+  granted: ClusterRights,
+  keyRole: Role = "Admin",
+): ClusterRights {
+  const role = higherRole(own, lowerRole(granted.role, keyRole));
+  // A group may stand for anything in its cluster, which a key that only reads must not get.
+  const groups = new Set(satisfies(keyRole, "Operator") ? granted.groups : []);
+  if (satisfies(role, "Operator")) groups.add("system:masters");
+  return { role, groups: [...groups].toSorted() };
 }
 
 /** Refuses what is wrong with a policy, and each of its own tests that fails. */

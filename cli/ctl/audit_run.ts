@@ -9,6 +9,7 @@ import {
   type ReadAuditLogResponse,
 } from "../../proto/gen/omni/management_pb.ts";
 import { identityOf } from "../../resources/auth/names.ts";
+import { auditCells, type AuditLine as Line } from "../../resources/text/audit_line.ts";
 import { type Client, createClient } from "../../rpc/client.ts";
 import { isFancy, writeOutput } from "../output_write.ts";
 import { usageError } from "../usage.ts";
@@ -27,16 +28,6 @@ interface AuditOptions extends ConnectOptions, Filters {
   readonly follow?: boolean;
   readonly fromId?: string;
   readonly output: "table" | "json";
-}
-
-/** A line of the log. */
-interface Line {
-  readonly event_type: string;
-  readonly event_ts: number;
-  readonly resource_type?: string;
-  readonly resource_id?: string;
-  readonly cluster_id?: string;
-  readonly event_data: Readonly<Record<string, Readonly<Record<string, unknown>> | undefined>>;
 }
 
 const DAY_MS = 86_400_000;
@@ -140,16 +131,7 @@ function matches(
     );
 }
 
+/** Callers choose these texts, and a terminal obeys some characters. */
 function rowOf(line: Line): string[] {
-  const { session, [line.event_type]: details = {} } = line.event_data;
-  const what = [line.resource_type?.split(".")[0], line.resource_id, ...Object.values(details)];
-  return [
-    new Date(line.event_ts).toISOString().replace(/\.\d+/, ""),
-    session?.email ?? "-",
-    session?.ip_address ?? "-",
-    line.event_type,
-    line.cluster_id ?? "-",
-    what.filter((part) => typeof part === "string").join(" "),
-    // Callers choose these texts, and a terminal obeys some characters.
-  ].map((cell) => String(cell).replace(/\p{C}/gu, "?"));
+  return auditCells(line).map((cell) => cell.replace(/\p{C}/gu, "?"));
 }

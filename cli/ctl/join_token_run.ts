@@ -15,7 +15,6 @@ import {
   replaceResource,
 } from "../../cosi/typed.ts";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
-import { JoinTokenStatusSpec_State as TokenState } from "../../proto/gen/omni/specs_pb.ts";
 import {
   ANNOTATION_DEPENDENTS,
   ANNOTATION_FOR_MACHINES,
@@ -30,7 +29,12 @@ import { JoinToken } from "../../resources/link/join_token.ts";
 import { JoinTokenStatus } from "../../resources/link/join_token_status.ts";
 import { JoinTokenUsage } from "../../resources/link/join_token_usage.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
-import { endOf, limitsOf, tokenFingerprint } from "../../resources/link/join_token_terms.ts";
+import {
+  endOf,
+  limitsOf,
+  tokenFingerprint,
+  tokenStateOf,
+} from "../../resources/link/join_token_terms.ts";
 import { createClient } from "../../rpc/client.ts";
 import { isFancy, writeOutput } from "../output_write.ts";
 import { usageError } from "../usage.ts";
@@ -129,11 +133,10 @@ export async function runList(options: ConnectOptions): Promise<void> {
     ({ metadata, spec }) => {
       const { maxUses, machines = ["any"] } = limitsOf(metadata);
       const uses = Number(metadata.annotations[ANNOTATION_USES] ?? 0);
-      const isUsedUp = spec.state === TokenState.ACTIVE && uses >= (maxUses ?? Infinity);
       return [
         spec.name,
         tokenFingerprint(metadata.id),
-        (isUsedUp ? "used up" : TokenState[spec.state].toLowerCase()) +
+        tokenStateOf({ metadata, spec }) +
         (spec.isDefault ? ", default" : ""),
         printExpiry(spec.expirationTime),
         maxUses === undefined ? "any" : `${uses}/${maxUses}`,

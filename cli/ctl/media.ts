@@ -3,24 +3,11 @@
 /** `batuta ctl media`: the address of an image whose machines join this server. @module */
 
 import { Command, Option } from "commander";
+import type { ImageWish } from "../../resources/media/image_request.ts";
 import { createClient } from "../../rpc/client.ts";
 import { type ConnectOptions, withConnection, withState } from "./connect.ts";
 
-interface MediaOptions extends ConnectOptions {
-  readonly format: string;
-  readonly platform: string;
-  readonly arch: string;
-  readonly board?: string;
-  readonly token?: string;
-  readonly extension?: string[];
-  readonly kernelArg?: string[];
-  readonly label?: string[];
-  readonly secureBoot?: boolean;
-  readonly grpcTunnel?: boolean;
-}
-
-/** The key of META that holds the labels of an image. */
-const META_LABELS = 12;
+type MediaOptions = ConnectOptions & ImageWish & { readonly token?: string };
 
 /** The command. */
 export function mediaCommand(): Command {
@@ -46,42 +33,15 @@ export function mediaCommand(): Command {
 }
 
 async function runMedia(talosVersion: string, options: MediaOptions): Promise<void> {
-  const {
-    ManagementService,
-    BootAssetURLRequest_BootAssetKind: Kind,
-    CreateSchematicRequest_SiderolinkGRPCTunnelMode: Tunnel,
-  } = await import("../../proto/gen/omni/management_pb.ts");
+  const { ManagementService } = await import("../../proto/gen/omni/management_pb.ts");
   const { resolveToken } = await import("./join_token_run.ts");
-  const items = (lists: string[] = []) =>
-    lists.flatMap((list) => list.split(",")).map((item) => item.trim()).filter(Boolean);
-  const labels = items(options.label).map((label) => label.split("=")).map((
-    [name, ...value],
-  ) => [name, value.join("=")]);
-  const format = options.format.toLowerCase();
+  const { requestImage } = await import("../../resources/media/image_request.ts");
   await withState(options, async (state, channel) => {
-    const client = createClient(ManagementService, channel);
-    const { schematicId } = await client.createSchematic({
-      talosVersion,
-      mediaId: options.board ?? "",
-      joinToken: options.token === undefined
-        ? ""
-        : (await resolveToken(state, options.token)).metadata.id,
-      extensions: items(options.extension),
-      extraKernelArgs: options.kernelArg ?? [],
-      metaValues: labels.length === 0
-        ? {}
-        : { [META_LABELS]: JSON.stringify({ machineLabels: Object.fromEntries(labels) }) },
-      siderolinkGrpcTunnelMode: options.grpcTunnel ? Tunnel.ENABLED : Tunnel.AUTO,
-    });
-    const { url } = await client.getBootAssetURL({
-      talosVersion,
-      schematicId,
-      format,
-      bootAssetKind: format === "iso" ? Kind.ISO : format === "pxe" ? Kind.PXE : Kind.DISK,
-      platform: options.platform,
-      architecture: options.arch,
-      secureBoot: options.secureBoot === true,
-    });
-    console.log(url);
+    const token = options.token === undefined
+      ? ""
+      : (await resolveToken(state, options.token)).metadata.id;
+    console.log(
+      await requestImage(createClient(ManagementService, channel), talosVersion, token, options),
+    );
   });
 }

@@ -6,8 +6,12 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Metadata } from "../../cosi/resource.ts";
-import type { JoinTokenSpec } from "../../proto/gen/omni/specs_pb.ts";
-import { ANNOTATION_FOR_MACHINES, ANNOTATION_MAX_USES } from "../labels.ts";
+import {
+  type JoinTokenSpec,
+  type JoinTokenStatusSpec,
+  JoinTokenStatusSpec_State as TokenState,
+} from "../../proto/gen/omni/specs_pb.ts";
+import { ANNOTATION_FOR_MACHINES, ANNOTATION_MAX_USES, ANNOTATION_USES } from "../labels.ts";
 
 /** What a token is limited to; `undefined` where it is not. */
 export interface TokenLimits {
@@ -39,4 +43,15 @@ export function endOf(spec: JoinTokenSpec, nowMs: number): string | undefined {
 /** Names a token where the secret must not stand. */
 export function tokenFingerprint(token: string): string {
   return bytesToHex(sha256(utf8ToBytes(token))).slice(0, 16);
+}
+
+/** "active", "used up", "revoked" or "expired". */
+export function tokenStateOf(
+  { metadata, spec }: { metadata: Metadata; spec: JoinTokenStatusSpec },
+): string {
+  const isUsedUp =
+    Number(metadata.annotations[ANNOTATION_USES] ?? 0) >= (limitsOf(metadata).maxUses ?? Infinity);
+  return spec.state === TokenState.ACTIVE && isUsedUp
+    ? "used up"
+    : TokenState[spec.state].toLowerCase();
 }

@@ -24,7 +24,7 @@ export function timeText(instant: Instant | undefined): string {
 }
 
 /** The spec as plain values; whole numbers beyond 2^53 stay exact. */
-export function specOf({ yamlSpec }: Printed): unknown {
+export function specOf({ yamlSpec }: Pick<Printed, "yamlSpec">): unknown {
   const text = parseYaml(yamlSpec);
   const [root] = text.roots;
   return root === undefined ? null : toValue(root.node, text);

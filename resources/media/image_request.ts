@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The two calls by which a client gets an image whose machines join. @module */
+
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import {
+  BootAssetURLRequest_BootAssetKind as Kind,
+  type BootAssetURLRequestSchema,
+  CreateSchematicRequest_SiderolinkGRPCTunnelMode as Tunnel,
+  type CreateSchematicRequestSchema,
+} from "../../proto/gen/omni/management_pb.ts";
+
+/** An image in the words of `ctl media`. */
+export interface ImageWish {
+  readonly format: string;
+  readonly platform: string;
+  readonly arch: string;
+  readonly board?: string;
+  readonly extension?: string[];
+  readonly kernelArg?: string[];
+  readonly label?: string[];
+  readonly secureBoot?: boolean;
+  readonly grpcTunnel?: boolean;
+}
+
+/** The key of META that holds the labels of an image. */
+const META_LABELS = 12;
+
+interface Management {
+  createSchematic(
+    request: MessageInitShape<typeof CreateSchematicRequestSchema>,
+  ): Promise<{ schematicId: string }>;
+  getBootAssetURL(
+    request: MessageInitShape<typeof BootAssetURLRequestSchema>,
+  ): Promise<{ url: string }>;
+}
+
+/** The URL of the image; an empty token is the default one. */
+export async function requestImage(
+  client: Management,
+  talosVersion: string,
+  joinToken: string,
+  options: ImageWish,
+): Promise<string> {
+  const items = (lists: string[] = []) =>
+    lists.flatMap((list) => list.split(",")).map((item) => item.trim()).filter(Boolean);
+  const labels = items(options.label).map((label) => label.split("=")).map((
+    [name, ...value],
+  ) => [name, value.join("=")]);
+  const format = options.format.toLowerCase();
+  const { schematicId } = await client.createSchematic({
+    talosVersion,
+    mediaId: options.board ?? "",
+    joinToken,
+    extensions: items(options.extension),
+    extraKernelArgs: options.kernelArg ?? [],
+    metaValues: labels.length === 0
+      ? {}
+      : { [META_LABELS]: JSON.stringify({ machineLabels: Object.fromEntries(labels) }) },
+    siderolinkGrpcTunnelMode: options.grpcTunnel ? Tunnel.ENABLED : Tunnel.AUTO,
+  });
+  const { url } = await client.getBootAssetURL({
+    talosVersion,
+    schematicId,
+    format,
+    bootAssetKind: format === "iso" ? Kind.ISO : format === "pxe" ? Kind.PXE : Kind.DISK,
+    platform: options.platform,
+    architecture: options.arch,
+    secureBoot: options.secureBoot === true,
+  });
+  return url;
+}

@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Events of the audit log as clients read them. @module */
+
+/** A line of the log. */
+export interface AuditLine {
+  readonly event_type: string;
+  readonly event_ts: number;
+  readonly resource_type?: string;
+  readonly resource_id?: string;
+  readonly cluster_id?: string;
+  readonly event_data: Readonly<Record<string, Readonly<Record<string, unknown>> | undefined>>;
+}
+
+/** Time, actor, address, event, cluster, and what it concerns. */
+export function auditCells(line: AuditLine): string[] {
+  const { session, [line.event_type]: details = {} } = line.event_data;
+  const what = [line.resource_type?.split(".")[0], line.resource_id, ...Object.values(details)];
+  return [
+    new Date(line.event_ts).toISOString().replace(/\.\d+/, ""),
+    session?.email ?? "-",
+    session?.ip_address ?? "-",
+    line.event_type,
+    line.cluster_id ?? "-",
+    what.filter((part) => typeof part === "string").join(" "),
+  ].map(String);
+}
