@@ -72,6 +72,7 @@ export async function seedState(
   await putResource(state, FeaturesConfig, {
     id: "features-config",
     spec: {
+      auditLogEnabled: config.audit.enabled,
       enableWorkloadProxying: config.workloadProxy.domain !== undefined,
       imageFactoryBaseUrl: config.factoryUrls.base,
       imageFactoryPxeBaseUrl: config.factoryUrls.pxe,

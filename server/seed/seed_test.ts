@@ -110,6 +110,7 @@ Deno.test("seedState() writes the connection parameters over changes made by han
     deepStrictEqual([params.eventsPort, params.logsPort], [8091, 8092]);
     const features = await specOf(state, FeaturesConfig, "features-config");
     strictEqual(features?.imageFactoryPxeBaseUrl, "https://pxe.factory.altlinux.space");
+    strictEqual(features.auditLogEnabled, true);
     const version = await specOf(state, SysVersion, "current");
     strictEqual(version?.backendVersion, "v1.10.4+batuta.1.2.3");
   }));
