@@ -69,6 +69,8 @@ export interface EmulatedMachine {
   reboot(): void;
   /** Lets a service die; the next boot starts it again. */
   failService(id: string): void;
+  /** Has its kernel write a warning. */
+  writeLog(message: string): void;
   /** Pulls the plug; resolves when nothing runs any more. */
   powerOff(): Promise<void>;
   powerOn(): void;
@@ -170,6 +172,10 @@ class Machine implements EmulatedMachine {
 
   reboot(): void {
     if (this.#boot !== undefined) requestReboot(this.#boot);
+  }
+
+  writeLog(message: string): void {
+    this.#boot?.kernelLog.write("warn", message);
   }
 
   failService(id: string): void {

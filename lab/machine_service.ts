@@ -23,6 +23,7 @@ import { checkReady, requestReboot, requestReset, requestShutdown } from "./powe
 import { setMeta } from "./status.ts";
 import { serviceHandlers } from "./service_calls.ts";
 import { countCall } from "./machine_core.ts";
+import { usageHandlers } from "./usage_calls.ts";
 
 /** The one path that can be listed. */
 const ETCD_DATA = "/var/lib/etcd/member";
@@ -40,6 +41,7 @@ export function machineService(boot: Boot): Service {
     ...logHandlers(boot),
     ...serviceHandlers(boot),
     ...imageHandlers(boot),
+    ...usageHandlers(boot),
   });
 }
 
