@@ -42,4 +42,27 @@ export const ROUTES: readonly Route[] = [
       (await import("./configuration/configuration_screen.tsx")).ConfigurationScreen,
   },
   // The server.
+  {
+    path: "/machines/*",
+    load: async () => (await import("./machine/machine_screen.tsx")).MachineScreen,
+  },
+  { path: "/add", load: async () => (await import("./add/add_screen.tsx")).AddScreen },
+  {
+    path: "/changes",
+    load: async () => (await import("./changes/changes_screen.tsx")).ChangesScreen,
+  },
+  { path: "/access", load: async () => (await import("./access/access_screen.tsx")).AccessScreen },
+  { path: "/server", load: async () => (await import("./server/server_screen.tsx")).ServerScreen },
+  {
+    path: "/resources",
+    load: async () => (await import("./resources/types_screen.tsx")).TypesScreen,
+  },
+  {
+    path: "/resources/*",
+    load: async () => (await import("./resources/resources_screen.tsx")).ResourcesScreen,
+  },
+  {
+    path: "/resources/*/*",
+    load: async () => (await import("./resources/resource_screen.tsx")).ResourceScreen,
+  },
 ];

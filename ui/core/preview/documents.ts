@@ -12,6 +12,7 @@ import {
 import { yamlDocument } from "../../../resources/text/print.ts";
 import { encodeYamlSpec } from "../../../resources/yaml_spec.ts";
 import { ctl } from "../text/safe.ts";
+import type { Plan } from "./proposal.ts";
 import { isWrite, type Step } from "./steps.ts";
 
 /** What a user decides of a resource, as YAML; empty for none. */
@@ -51,4 +52,12 @@ export function commandOf(steps: readonly Step[]): string {
       ? ctl("delete", type.type, ...id.startsWith("-") ? ["--", id] : [id])
       : `${APPLY}${documentOf(type, after)}EOF`
   ).join("\n").replaceAll(`\nEOF\n${APPLY}`, "\n---\n");
+}
+
+/** A text without the secrets of a plan. */
+export function masked({ secrets = {} }: Plan, text: string): string {
+  return Object.entries(secrets).reduce(
+    (rest, [secret, name]) => rest.replaceAll(secret, name),
+    text,
+  );
 }

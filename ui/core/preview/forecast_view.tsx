@@ -10,9 +10,10 @@ import { Button } from "../parts/button.tsx";
 import { Conflict, Difference } from "../parts/difference.tsx";
 import { Code, Text, Time } from "../parts/text.tsx";
 import { count, figure } from "../text/words.ts";
-import { commandOf, documentOf } from "./documents.ts";
+import { commandOf, documentOf, masked } from "./documents.ts";
 import { type Clash, type Forecast, weightOf } from "./forecast.ts";
-import { isWrite, type Step, titleOf } from "./steps.ts";
+import type { Plan } from "./proposal.ts";
+import { isWrite, titleOf } from "./steps.ts";
 
 const FIRST_ITEMS = 8;
 const MORE_ITEMS = 100;
@@ -55,14 +56,14 @@ export function ForecastView({ forecast }: { forecast: Forecast }) {
     const { steps, skipped = [], notes = [], command = commandOf(steps) } = plan;
     const weight = weightOf(forecast);
     const said = (isWarning: boolean): string[] =>
-      actions.filter((one) => one.isWarning === isWarning).map(({ text }) => text);
+      actions.filter((one) => one.isWarning === isWarning).map(({ text }) => masked(plan, text));
     const isQuiet = notes.length + actions.length + effects.length === 0 && !plan.detail && !weight;
     return (
       <>
         {problems.length > 0 && (
           <div role="alert">
             <Notice tone="attention" title="This would be refused">
-              <Sentences of={problems} />
+              <Sentences of={problems.map((text) => masked(plan, text))} />
             </Notice>
           </div>
         )}
@@ -75,7 +76,7 @@ export function ForecastView({ forecast }: { forecast: Forecast }) {
         <div className="split">
           <section className="stack tight" aria-label="The request">
             <h3>The request</h3>
-            <Request steps={steps} />
+            <Request plan={plan} />
           </section>
           <section className="stack tight" aria-label="What follows">
             <div className="row">
@@ -111,7 +112,8 @@ export function ForecastView({ forecast }: { forecast: Forecast }) {
   }, [forecast]);
 }
 
-function Request({ steps }: { steps: readonly Step[] }) {
+function Request({ plan }: { plan: Plan }) {
+  const { steps } = plan;
   const [first, more] = useFirst(steps);
   if (steps.length === 0) return <p className="muted">There is nothing to do.</p>;
   return (
@@ -122,11 +124,11 @@ function Request({ steps }: { steps: readonly Step[] }) {
             ? (
               <details open={step.after !== undefined && (at === 0 || steps.length <= 3)}>
                 <summary>
-                  <Text value={titleOf(step)} />
+                  <Text value={masked(plan, titleOf(step))} />
                 </summary>
                 <Difference
-                  before={documentOf(step.type, step.before)}
-                  after={documentOf(step.type, step.after)}
+                  before={masked(plan, documentOf(step.type, step.before))}
+                  after={masked(plan, documentOf(step.type, step.after))}
                 />
               </details>
             )

@@ -7,6 +7,7 @@ import { shown } from "../parts/text.tsx";
 import { figure } from "../text/words.ts";
 import { Why } from "../why/why.tsx";
 import type { Outcome } from "./apply.ts";
+import { masked } from "./documents.ts";
 import type { Forecast } from "./forecast.ts";
 import { Sentences } from "./forecast_view.tsx";
 import { isWrite, titleOf } from "./steps.ts";
@@ -52,7 +53,7 @@ export function OutcomeView(
         groups[status] && (
           <section key={status} className="stack tight" aria-label={title}>
             <h3>{title}</h3>
-            <Sentences of={groups[status].map(lineOf)} />
+            <Sentences of={groups[status].map((one) => masked(plan, lineOf(one)))} />
           </section>
         )
       )}

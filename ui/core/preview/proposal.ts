@@ -26,6 +26,8 @@ export interface Plan {
   readonly follow?: readonly Ref[] | undefined;
   /** A step that is refused does not stop the others. */
   readonly independent?: boolean | undefined;
+  /** What the panel shows in place of secrets, by the secret. */
+  readonly secrets?: Readonly<Record<string, string>> | undefined;
   /** Shown beside the effects. */
   readonly detail?: ReactNode;
   /** Shown after the change. */

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { doesNotMatch, match, strictEqual } from "node:assert/strict";
+import { enrol } from "../../../access/accounts/testing.ts";
+import { findAccount } from "../../../access/accounts/users.ts";
+import { listResources } from "../../../cosi/typed.ts";
+import { AccessPolicy } from "../../../resources/auth/access_policy.ts";
+import { identityOf } from "../../../resources/auth/names.ts";
+import { PublicKey } from "../../../resources/auth/public_key.ts";
+import { assertAccessible } from "../browser.ts";
+import { actOn, agree, openTab, press, rowWith, see, type Steps, writeYaml } from "./gestures.ts";
+
+const PERSON = "dev@example.org";
+
+function policyExpecting(role: string): string {
+  return `metadata: {type: ${AccessPolicy.type}, id: access-policy}
+spec:
+  rules:
+    - {users: [${PERSON}], clusters: [other], role: Reader}
+    - {users: [${PERSON}], clusters: [one], role: Operator}
+  tests:
+    - {name: own, user: {name: ${PERSON}}, cluster: {name: one}, expected: {role: ${role}}}`;
+}
+
+/** The screen Access, and what those see who may less. */
+export const ACCESS_STEPS: Steps = {
+  async "a person is invited, limited to one cluster, and removed"(ui, page) {
+    await page.goto("/ui/access");
+    await press(page, "Invite a person");
+    await page.getByLabel("E-mail address").fill(" Dev <DEV@example.org> ");
+    await press(page, "Preview");
+    const guest = await ui.open(await agree(page, "Invite", "One-time link"), { role: false });
+    await guest.getByLabel(/password/i).fill("seven tall lamps on a pier");
+    await assertAccessible(guest);
+    await guest.keyboard.press("Enter");
+    await guest.getByRole("button", { name: "Sign out", exact: true }).waitFor();
+    await actOn(page, PERSON, "Change role");
+    await page.getByLabel("Role", { exact: true }).selectOption("None");
+    await press(page, "Preview");
+    await agree(page);
+
+    await openTab(page, "Policy");
+    await press(page, "Write a policy");
+    await writeYaml(page, policyExpecting("Reader"));
+    await see(page, "it expects the role Reader, the rules give Operator");
+    await writeYaml(page, policyExpecting("Operator"));
+    await press(page, "Preview");
+    await agree(page);
+    await see(page, "passes");
+    await assertAccessible(page);
+    await openTab(page, "People");
+    await actOn(page, PERSON, "Check rights");
+    await page.getByLabel("Cluster", { exact: true }).fill("one");
+    await see(page, "Operator, by rule 2");
+    await assertAccessible(page);
+
+    await guest.goto(`/ui/machines/${ui.ids[0]}?tab=services`);
+    await press(rowWith(guest, "kubelet"), "Restart");
+    await agree(guest, "Restart");
+    await guest.goto(`/ui/machines/${ui.ids[1]}`);
+    await see(guest, "You are not allowed to see this machine");
+    await guest.goto("/ui/changes");
+    await rowWith(guest, "tint").waitFor();
+    doesNotMatch(await guest.getByRole("grid").innerText(), /MachineClasses|AccessPolicies/);
+
+    await enrol(ui.state, PERSON, "None");
+    await openTab(page, "People");
+    await actOn(page, PERSON, "Revoke keys");
+    await agree(page, "Revoke");
+    await ui.until(
+      "the keys are gone",
+      () => listResources(ui.state, PublicKey, { identity: PERSON }).length === 0,
+    );
+    await actOn(page, PERSON, "Remove");
+    await agree(page, "Remove");
+    await guest.getByRole("heading", { name: "Sign in" }).waitFor();
+    await guest.close();
+  },
+
+  async "a key that the browser made signs calls until it is revoked"(ui, page) {
+    await page.goto("/ui/access");
+    await press(page, "Create service account");
+    await page.getByLabel("Name").fill("Pipeline");
+    await press(page, "Preview");
+    const whoami = `${await agree(page, "Apply", "Key")}\nbatuta ctl whoami`;
+    match((await ui.shell(whoami))[1], /^pipeline@.*\(Reader\)/);
+    await actOn(page, "pipeline", "Revoke this key");
+    await agree(page, "Revoke");
+    await see(rowWith(page, "pipeline"), "no key");
+    await actOn(page, "pipeline", "Add a key");
+    await press(page, "Preview");
+    await agree(page);
+    await see(rowWith(page, "pipeline"), "valid");
+    await actOn(page, "pipeline", "Remove");
+    await agree(page, "Remove");
+    strictEqual(findAccount(ui.state, identityOf("pipeline")), undefined);
+  },
+
+  async "a Reader sees machines and refusals, no secrets, and can change nothing"(ui) {
+    await using page = await ui.open(`/ui/machines/${ui.ids[0]}?tab=services`, { role: "Reader" });
+    const isOff = (name: string) =>
+      page.getByRole("button", { name, disabled: true }).first().waitFor();
+    await isOff("Restart");
+    await openTab(page, "Configuration");
+    await see(page, "You are not allowed");
+    await page.goto("/ui/add");
+    await see(page, "You are not allowed to see join tokens");
+    await isOff("Give it its own UUID");
+    await page.goto("/ui/changes");
+    await rowWith(page, "MachineClasses").click();
+    await isOff("Revert");
+    doesNotMatch(await page.getByRole("main").innerText(), /ConfigPatches|admin@/);
+    await page.goto("/ui/access");
+    await see(page, "You are not allowed to see accounts");
+    await isOff("Invite a person");
+  },
+};

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { match, ok, strictEqual } from "node:assert/strict";
+import { peekResource, putResource, removeResource } from "../../../cosi/typed.ts";
+import { hardwareOf } from "../../../lab/hardware.ts";
+import { startMachine } from "../../../lab/machine.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
+import { MachineLabel } from "../../../resources/machine/machine_label.ts";
+import { assertAccessible } from "../browser.ts";
+import {
+  agree,
+  copied,
+  ODD,
+  ODD_SHOWN,
+  openTab,
+  press,
+  rowWith,
+  saved,
+  see,
+  type Steps,
+} from "./gestures.ts";
+
+/** The screens Machine and Server. */
+export const MACHINE_STEPS: Steps = {
+  async "a service is restarted, and its log and the time line tell of it"(ui, page) {
+    await page.goto(`/ui/machines/${ui.ids[0]}`);
+    await see(page.getByRole("region", { name: "Usage" }), /GiB of 50 GiB/);
+    await see(page, "system disk");
+    await openTab(page, "Services");
+    await press(rowWith(page, "kubelet"), "Restart");
+    await agree(page, "Restart");
+    await assertAccessible(page);
+    await rowWith(page, "kubelet").getByRole("link", { name: "Log" }).click();
+    await see(page.getByRole("log"), "service[kubelet](Finished)");
+    await assertAccessible(page);
+    await openTab(page, "Time line");
+    await see(page, "running, ready");
+    await assertAccessible(page);
+  },
+
+  async "what a machine tells stays text: shown, copied and saved"(ui, page) {
+    const disks = ["vda", "vdb"].map((name) => ({
+      name,
+      sizeBytes: 50 * 2 ** 30,
+      transport: "virtio",
+    }));
+    const hardware = hardwareOf("odd", 9, { productName: ODD, disks });
+    await page.goto(`/ui/machines/${hardware.uuid.toUpperCase()}`);
+    await see(page, "No machine has this UUID");
+    await using cleanup = new AsyncDisposableStack();
+    const machine = cleanup.adopt(
+      startMachine({ kernelArgs: ui.kernelArgs, hardware, bindAddress: "127.0.0.1" }),
+      (one) => one.close(),
+    );
+    await see(page.getByRole("region", { name: "Hardware" }), ODD_SHOWN);
+    await putResource(ui.state, MachineLabel, {
+      id: machine.uuid,
+      spec: {},
+      labels: { rack: ODD },
+    });
+    await see(page, `rack=${ODD_SHOWN}`);
+
+    await press(page, "Choose install disk");
+    await page.getByLabel("Disk", { exact: true }).selectOption("/dev/vdb");
+    await press(page, "Preview");
+    await agree(page);
+    await see(rowWith(page, "/dev/vdb"), "install disk");
+    strictEqual(
+      peekResource(ui.state, MachineInstallDiskStatus, machine.uuid)?.spec.disk,
+      "/dev/vdb",
+    );
+
+    await page.keyboard.press("l");
+    await page.getByRole("log").waitFor();
+    machine.writeLog(`${ODD}\nforged line`);
+    await page.getByLabel("Filter lines").fill("ALERT script");
+    await see(page.getByRole("log"), ODD_SHOWN);
+    for (
+      const text of [
+        await copied(page, "Copy"),
+        await saved(page, () => press(page, "Download")),
+      ]
+    ) {
+      ok(text.endsWith(`${ODD_SHOWN}\\nforged line\n`), text);
+      strictEqual(text.split("\n").length, 2);
+    }
+    await openTab(page, "Time line");
+    await see(page, "MachineInstallDiskConfigs created by admin@example.org");
+    await machine.powerOff();
+    await removeResource(ui.state, Link, machine.uuid);
+    await see(page, "This is gone");
+  },
+
+  async "the server tells its health and saves a bundle"(_ui, page) {
+    await page.goto("/ui/server");
+    await see(page, "sqlite, healthy");
+    await see(page, /^ready$/);
+    await press(page, "Support bundle");
+    await press(page, "Preview");
+    match(await saved(page, () => agree(page, "Collect")), /^PK.*mounts\.json/s);
+  },
+};

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match, ok } from "node:assert/strict";
+import { peekResource, putResource } from "../../../cosi/typed.ts";
+import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { MachineClass } from "../../../resources/machine/machine_class.ts";
+import { readDocuments } from "../../../resources/text/document.ts";
+import { assertAccessible } from "../browser.ts";
+import {
+  agree,
+  assertTame,
+  block,
+  copied,
+  ODD,
+  ODD_SHOWN,
+  openTab,
+  press,
+  rowWith,
+  saved,
+  see,
+  type Steps,
+  writeYaml,
+} from "./gestures.ts";
+
+function patchWith(value: string): string {
+  return `metadata: {type: ${ConfigPatch.type}, id: tint, labels: {${LABEL_CLUSTER}: one}}
+spec: {data: "machine: {nodeLabels: {tint: ${value}}}"}`;
+}
+
+/** The screens Resources and Changes. */
+export const RESOURCE_STEPS: Steps = {
+  async "a patch is applied, edited, and reverted on its machine"(ui, page) {
+    const runsWith = (value: string) =>
+      ui.until(
+        `the machine is ${value}`,
+        () => ui.fleet.machines[0]?.config?.includes(`tint: ${value}`) === true,
+      );
+    await page.goto("/ui/resources");
+    await press(page, "Apply YAML");
+    await writeYaml(page, patchWith("red").replace("data", "date"));
+    await see(page, /date.*known|known.*date/);
+    await writeYaml(page, patchWith("red"));
+    await press(page, "Preview");
+    await agree(page);
+    await runsWith("red");
+
+    await page.getByLabel("Filter types").fill("configpatches !machine");
+    await rowWith(page, "ConfigPatches").click();
+    await page.getByLabel("Filter resources").fill(`${LABEL_CLUSTER}=one red`);
+    await rowWith(page, "tint").click();
+    const document = await block(page, "Document");
+    await press(page, "Edit");
+    await writeYaml(page, document.replace("id: tint", "id: other"));
+    await see(page, "metadata.id cannot be edited");
+    await writeYaml(page, document.replace("tint: red", "tint: blue"));
+    await press(page, "Preview");
+    await agree(page);
+    await runsWith("blue");
+
+    await press(page, "Changes");
+    await rowWith(page, /admin@example.org.*updated/).click();
+    match(await block(page, "Difference"), /-.*red.*\n\+.*blue/);
+    await assertAccessible(page);
+    await press(page, "Revert");
+    await agree(page, "Revert");
+    await runsWith("red");
+    await press(page, "Revert");
+    await see(page, "It is already as it was before this change");
+    await page.goto(`/ui/machines/${ui.ids[0]}?tab=configuration`);
+    await see(page.getByRole("group", { name: "Last difference" }), /\+\s+tint: red/);
+    await assertAccessible(page);
+  },
+
+  async "a deleted resource with an odd name comes back, and is exported as text"(ui, page) {
+    const id = `=1+1/?#${ODD}`;
+    const labels = { [ODD]: ODD };
+    await putResource(ui.state, MachineClass, { id, labels, spec: { matchLabels: ["big"] } });
+    await page.goto("/ui/resources/machineclasses");
+    await rowWith(page, ODD_SHOWN).click();
+    await block(page, "Document");
+    const text = await copied(page, "Copy");
+    assertTame(text);
+    deepStrictEqual(
+      readDocuments(text, "the copy").map(({ metadata }) => [metadata.id, metadata.labels]),
+      [[id, labels]],
+    );
+    await press(page, "Delete");
+    await agree(page, "Delete");
+    await see(page, "There are none");
+
+    await page.goto("/ui/changes");
+    await rowWith(page, ODD_SHOWN).click();
+    const table = await saved(page, () => press(page, "Export CSV"));
+    assertTame(table);
+    ok(table.includes(`"'=1+1/?#${ODD_SHOWN.replaceAll('"', '""')}"`), table);
+    await press(page, "Revert");
+    await agree(page, "Revert");
+    deepStrictEqual({ ...peekResource(ui.state, MachineClass, id)?.metadata.labels }, labels);
+    await openTab(page, "Audit log");
+    await see(page.getByRole("grid", { name: "Audit log" }), ODD_SHOWN);
+    assertTame(await saved(page, () => press(page, "Export CSV")));
+    await assertAccessible(page);
+    await page.goto(`/ui/resources/machineclasses?q=${encodeURIComponent(`(${ODD}=`)}`);
+    await see(page.getByRole("alert"), "<script>");
+  },
+
+  async "what is under way is listed with its error"(ui, page) {
+    await page.goto("/ui/changes?tab=tasks");
+    await see(page, "Nothing is under way");
+    await putResource(ui.state, OngoingTask, {
+      id: "task",
+      spec: {
+        title: "Upgrading",
+        resourceId: "one",
+        details: { case: "talosUpgrade", value: { error: ODD } },
+      },
+    });
+    await see(rowWith(page, "failing"), ODD_SHOWN);
+  },
+};

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { uiTest } from "./harness.ts";
+import { ACCESS_STEPS } from "./operating/access.ts";
+import { assertTame } from "./operating/gestures.ts";
+import { JOIN_STEPS } from "./operating/joins.ts";
+import { MACHINE_STEPS } from "./operating/machine.ts";
+import { RESOURCE_STEPS } from "./operating/resources.ts";
+
+uiTest("machines, joins, changes, access, server and resources", {
+  machines: 2,
+  cluster: 1,
+  secured: true,
+}, async (ui, t) => {
+  const page = await ui.open("/ui/server");
+  for (
+    const [name, step] of Object.entries({
+      ...MACHINE_STEPS,
+      ...RESOURCE_STEPS,
+      ...JOIN_STEPS,
+      ...ACCESS_STEPS,
+    })
+  ) {
+    await t.step(name, async () => {
+      await step(ui, page);
+      assertTame(await page.locator("body").innerText());
+    });
+  }
+});

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** People, programs, and what each may. @module */
+
+import { useState } from "react";
+import { IdentityStatus } from "../../../resources/auth/identity_status.ts";
+import { kindOf } from "../../../resources/auth/names.ts";
+import { ServiceAccountStatus } from "../../../resources/auth/service_account_status.ts";
+import { mapRemote } from "../../core/connection/remote.ts";
+import { useParam } from "../../core/hooks/host.ts";
+import { useResources } from "../../core/hooks/resources.ts";
+import { useRights } from "../../core/hooks/rights.ts";
+import { Notice } from "../../core/parts/badge.tsx";
+import type { Action } from "../../core/parts/button.tsx";
+import { Page } from "../../core/parts/page.tsx";
+import { Tabs } from "../../core/parts/tabs.tsx";
+import { RightsCheck } from "./check.tsx";
+import { InviteDialog, People } from "./people.tsx";
+import { PolicyRules } from "./policy.tsx";
+import { KeyDialog, ServiceAccounts } from "./service_accounts.tsx";
+
+/** The screen. */
+export function AccessScreen() {
+  const { identity } = useRights();
+  const [dialog, setDialog] = useState<"person" | "program">();
+  const [, setTab] = useParam("tab", "people");
+  const accounts = useResources(IdentityStatus);
+  const people = mapRemote(
+    accounts,
+    (all) => all.filter(({ metadata }) => kindOf(metadata.id) === "user"),
+  );
+  const programs = useResources(ServiceAccountStatus);
+  const close = (): void => setDialog(undefined);
+  const invite: Action = {
+    label: "Invite a person",
+    kind: "primary",
+    needs: "Admin",
+    run: () => {
+      setTab("people");
+      setDialog("person");
+    },
+  };
+  const enrol: Action = {
+    label: "Create service account",
+    needs: "Admin",
+    run: () => {
+      setTab("programs");
+      setDialog("program");
+    },
+  };
+  return (
+    <Page
+      title="Access"
+      summary="Who may do what, on the server and on single clusters"
+      actions={[enrol, invite]}
+    >
+      {identity === "anonymous" && (
+        <Notice tone="changing" title="This server does not ask who calls">
+          Accounts and keys are stored already, and count once auth.enabled is true in its
+          configuration.
+        </Notice>
+      )}
+      <Tabs
+        tabs={[
+          {
+            id: "people",
+            label: "People",
+            count: people.value?.length,
+            render: () => <People of={people} />,
+          },
+          {
+            id: "programs",
+            label: "Service accounts",
+            count: programs.value?.length,
+            render: () => <ServiceAccounts of={programs} />,
+          },
+          { id: "policy", label: "Policy", render: () => <PolicyRules /> },
+          { id: "check", label: "Check", render: () => <RightsCheck accounts={accounts} /> },
+        ]}
+      />
+      {dialog === "person" && <InviteDialog onClose={close} />}
+      {dialog === "program" && <KeyDialog onClose={close} />}
+    </Page>
+  );
+}

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What somebody may do on a cluster, and by which rule; by the code with which the gate decides. @module */
+
+import { compilePolicy, sumUp, withOwnRole } from "../../../access/rights/policy.ts";
+import type { Resource, SpecOf } from "../../../cosi/resource.ts";
+import { ACCESS_POLICY_ID, AccessPolicy } from "../../../resources/auth/access_policy.ts";
+import { IdentityStatus } from "../../../resources/auth/identity_status.ts";
+import { identityOf, kindOf, nameOf } from "../../../resources/auth/names.ts";
+import { findRole, type Role, satisfies } from "../../../resources/auth/roles.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { both, type Remote } from "../../core/connection/remote.ts";
+import { useParam } from "../../core/hooks/host.ts";
+import { useResources } from "../../core/hooks/resources.ts";
+import { Badge, Notice } from "../../core/parts/badge.tsx";
+import { TextField } from "../../core/parts/form.tsx";
+import { Empty, Load } from "../../core/parts/load.tsx";
+import { Facts, Section } from "../../core/parts/page.tsx";
+import { matching } from "../../core/text/matching.ts";
+import { type NumberedRule, RuleTable } from "./policy.tsx";
+
+type Account = Resource<typeof IdentityStatus>;
+
+const DEEDS: readonly (readonly [Role, string])[] = [
+  ["Reader", "See the cluster, its machines and their logs"],
+  ["Operator", "Read and change its patches"],
+  ["Operator", "Scale, upgrade and delete it"],
+  ["Operator", "Reboot its machines and restart their services"],
+];
+
+/** The tab. */
+export function RightsCheck({ accounts }: { accounts: Remote<readonly Account[]> }) {
+  const [[who, setWho], [cluster, setCluster]] = [useParam("who"), useParam("cluster")];
+  const policies = useResources(AccessPolicy);
+  const clusters = useResources(Cluster).value?.map(({ metadata }) => metadata.id) ?? [];
+  const near = (names: string[], typed: string) => names.filter(matching(typed)).slice(0, 50);
+  return (
+    <Load of={both(accounts, policies)} what="accounts" needs="Admin">
+      {([all, stored]) => (
+        <>
+          <div className="split">
+            <TextField
+              label="Person or service account"
+              value={who}
+              onChange={setWho}
+              suggestions={near(all.map(({ metadata }) => nameOf(metadata.id)), who)}
+            />
+            <TextField
+              label="Cluster"
+              value={cluster}
+              onChange={setCluster}
+              suggestions={near(clusters, cluster)}
+            />
+          </div>
+          {who.trim() && cluster.trim()
+            ? (
+              <Verdict
+                identity={identityOf(who)}
+                cluster={cluster.trim()}
+                accounts={all}
+                policy={stored.find(({ metadata }) =>
+                  metadata.id === ACCESS_POLICY_ID && metadata.phase === "running"
+                )?.spec}
+              />
+            )
+            : (
+              <Empty title="What may somebody do on a cluster?">
+                Name both to see the role there, and the rules that give it.
+              </Empty>
+            )}
+        </>
+      )}
+    </Load>
+  );
+}
+
+function Verdict(
+  { identity, cluster, accounts, policy }: {
+    identity: string;
+    cluster: string;
+    accounts: readonly Account[];
+    policy: SpecOf<typeof AccessPolicy> | undefined;
+  },
+) {
+  const account = accounts.find(({ metadata }) => metadata.id === identity);
+  const own = findRole(account?.spec.role ?? "") ?? "None";
+  const all = policy && kindOf(identity) !== "provider" ? compilePolicy(policy) : [];
+  const grants = all.filter(({ hasUser, hasCluster }) =>
+    hasUser({ name: identity, labels: account?.metadata.labels ?? {} }) &&
+    hasCluster({ name: cluster })
+  );
+  const rules = grants.flatMap((grant): NumberedRule[] => {
+    const rule = policy?.rules[all.indexOf(grant)];
+    return rule ? [{ ...rule, number: all.indexOf(grant) + 1 }] : [];
+  });
+  const { role, groups } = withOwnRole(own, sumUp(grants, cluster));
+  const source = role === own
+    ? "the account's own role"
+    : `rule ${
+      rules.filter((rule) => findRole(rule.role) === role).map(({ number }) => number).join(", ")
+    }`;
+  return (
+    <>
+      {!account && (
+        <Notice tone="changing" title={`${nameOf(identity)} has no account yet`}>
+          This is what an account with the role None would get.
+        </Notice>
+      )}
+      <div className="cards">
+        <Section title="Answer">
+          <Facts
+            items={[["On this cluster", `${role}, by ${source}`], ["On the server", own], [
+              "Kubernetes groups",
+              groups.join(", ") || "none",
+            ]]}
+          />
+        </Section>
+        <Section title="That means">
+          {DEEDS.map(([wanted, deed]) => (
+            <div key={deed} className="row">
+              <span className="grow">{deed}</span>
+              {satisfies(role, wanted)
+                ? <Badge tone="running">yes</Badge>
+                : <Badge tone="offline">no</Badge>}
+            </div>
+          ))}
+        </Section>
+      </div>
+      <Section title="Rules that apply" summary={rules.length === 0 && "none"}>
+        {rules.length > 0 && <RuleTable rules={rules} />}
+      </Section>
+    </>
+  );
+}

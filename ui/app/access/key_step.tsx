@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The key of a program is made in the browser: the server gets only its public half. @module */
+
+import { makeServiceKey } from "../../../access/signature/new_key.ts";
+import { parseDuration } from "../../../lang/duration.ts";
+import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
+import { Notice } from "../../core/parts/badge.tsx";
+import { Code } from "../../core/parts/text.tsx";
+import type { Plan } from "../../core/preview/proposal.ts";
+import { call } from "../../core/preview/steps.ts";
+import { ctl } from "../../core/text/safe.ts";
+
+/** How long a key or a token may last, as `--ttl` takes it. */
+export const LIFETIMES = [
+  { value: "1h", label: "1 hour" },
+  { value: "24h", label: "1 day" },
+  { value: "168h", label: "7 days" },
+  { value: "720h", label: "30 days" },
+  { value: "2160h", label: "90 days" },
+  { value: "8760h", label: "1 year" },
+];
+
+/** Adds a key to an account; with a role, it makes the account. */
+export function keyPlan(name: string, ttl: string, role?: string): Plan {
+  const step = call(
+    role ? `Create ${name} with the role ${role} and a key` : `Add a key to ${name}`,
+    async (api) => {
+      const { publicKey: armoredPgpPublicKey, environment } = await makeServiceKey(
+        name,
+        parseDuration(ttl) ?? 0,
+        location.origin,
+      );
+      const management = api.client(ManagementService);
+      if (role) await management.createServiceAccount({ name, role, armoredPgpPublicKey });
+      else await management.renewServiceAccount({ name, armoredPgpPublicKey });
+      return (
+        <>
+          <Notice tone="changing" title="The key is shown this once">
+            Put these lines into the program's environment.
+          </Notice>
+          <Code label="Key" text={environment} />
+        </>
+      );
+    },
+  );
+  return {
+    steps: [step],
+    problems: isSecureContext ? [] : ["A browser makes keys only over HTTPS. Use the command."],
+    notes: [
+      `The key is made in this browser, and is valid for ${
+        LIFETIMES.find(({ value }) => value === ttl)?.label
+      }.${role ? "" : " Earlier keys stay valid."}`,
+    ],
+    command: ctl(
+      "serviceaccount",
+      ...role ? ["create", name, "--role", role] : ["renew", name],
+      "--ttl",
+      ttl,
+    ),
+  };
+}

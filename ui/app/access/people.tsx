@@ -1,0 +1,216 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The accounts of people. @module */
+
+import { useState } from "react";
+import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
+import type { Resource } from "../../../cosi/resource.ts";
+import { SignInService } from "../../../proto/gen/batuta/sign_in_pb.ts";
+import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
+import { IdentityStatus } from "../../../resources/auth/identity_status.ts";
+import { foldCase, isEmail } from "../../../resources/auth/names.ts";
+import { PublicKey } from "../../../resources/auth/public_key.ts";
+import type { Api } from "../../core/connection/api.ts";
+import type { Remote } from "../../core/connection/remote.ts";
+import { path, useHost, useParam } from "../../core/hooks/host.ts";
+import { useRights } from "../../core/hooks/rights.ts";
+import { type Action, Menu } from "../../core/parts/button.tsx";
+import { Dialog } from "../../core/parts/dialog.tsx";
+import { Checkbox, FilterField, Form, TextField } from "../../core/parts/form.tsx";
+import { Empty, Load } from "../../core/parts/load.tsx";
+import { type Column, Table } from "../../core/parts/table.tsx";
+import { Code, Time } from "../../core/parts/text.tsx";
+import { type Plan, usePropose } from "../../core/preview/proposal.ts";
+import { call, removal } from "../../core/preview/steps.ts";
+import { matching } from "../../core/text/matching.ts";
+import { ctl } from "../../core/text/safe.ts";
+import { ROLE_WORDS, RoleDialog, RoleField } from "./roles.tsx";
+
+type Person = Resource<typeof IdentityStatus>;
+
+const LINK_NOTE =
+  "Whoever opens the link within 72 hours becomes this person, once. The server sends no mail: pass it on yourself.";
+
+function linkStep(identity: string) {
+  return call(`Make a one-time link for ${identity}`, async (api) => {
+    const { url } = await api.client(SignInService).createLink({ identity }).catch((error) => {
+      if (codeOf(error) !== "permissionDenied") throw error;
+      throw new CodedError(
+        "permissionDenied",
+        `${formatError(error)}; then choose "One-time link" in the person's row`,
+      );
+    });
+    return <Code label="One-time link" text={url} />;
+  });
+}
+
+async function revokeKeysPlan(api: Api, identity: string): Promise<Plan> {
+  const keys = await api.list(PublicKey, { identity });
+  return {
+    steps: keys.map((key) => removal(PublicKey, key)),
+    problems: keys.length === 0 ? [`${identity} has no key.`] : [],
+    notes: ["Their command lines have to sign in again."],
+    command: ctl("delete", "publickey", "-l", `identity=${identity}`),
+  };
+}
+
+function removalPlan(email: string): Plan {
+  return {
+    steps: [
+      call(
+        `Remove the account of ${email}`,
+        async (api) => void await api.client(ManagementService).destroyUser({ email }),
+      ),
+    ],
+    notes: ["Password, passkeys, keys, sessions, tokens and open streams end with it."],
+    command: ctl("user", "delete", email),
+  };
+}
+
+/** The tab. */
+export function People({ of }: { of: Remote<readonly Person[]> }) {
+  const propose = usePropose();
+  const { navigate } = useHost();
+  const { identity } = useRights();
+  const [filter, setFilter] = useParam("q");
+  const [chosen, choose] = useState<Person>();
+  const admins = of.value?.filter(({ spec }) => spec.role === "Admin") ?? [];
+  const actionsOf = (person: Person): Action[] => {
+    const { id } = person.metadata;
+    const disabled = admins.length === 1 && admins[0] === person && "The last Admin stays";
+    return [
+      { label: "Change role", needs: "Admin", disabled, run: () => choose(person) },
+      { label: "Check rights", run: () => navigate(path`/access?tab=check&who=${id}`) },
+      {
+        label: "One-time link",
+        needs: "Admin",
+        disabled: identity === "anonymous" && "Nobody signs in without auth.enabled",
+        run: () =>
+          propose({
+            title: `One-time link for ${id}`,
+            plan: () => ({
+              steps: [linkStep(id)],
+              notes: [LINK_NOTE],
+              command: ctl("user", "link", id),
+            }),
+          }),
+      },
+      {
+        label: "Revoke keys",
+        needs: "Admin",
+        run: () =>
+          propose({
+            title: `Revoke the keys of ${id}`,
+            verb: "Revoke",
+            plan: (api) => revokeKeysPlan(api, id),
+          }),
+      },
+      {
+        label: "Remove",
+        kind: "danger",
+        needs: "Admin",
+        disabled,
+        run: () => propose({ title: `Remove ${id}`, verb: "Remove", plan: () => removalPlan(id) }),
+      },
+    ];
+  };
+  const columns: Column<Person>[] = [
+    {
+      title: "E-mail",
+      width: 220,
+      grow: 3,
+      cell: ({ metadata: { id } }) => id === identity ? `${id} (you)` : id,
+      sort: ({ metadata }) => metadata.id,
+    },
+    { title: "Role", cell: ({ spec }) => spec.role, sort: ({ spec }) => spec.role },
+    {
+      title: "Last active",
+      cell: ({ spec }) => spec.lastActive ? <Time ms={Date.parse(spec.lastActive)} /> : "never",
+      sort: ({ spec }) => spec.lastActive,
+    },
+    { title: "", grow: 0, cell: (person) => <Menu label="Actions" actions={actionsOf(person)} /> },
+  ];
+  const matches = matching(filter);
+  return (
+    <Load
+      of={of}
+      what="accounts"
+      needs="Admin"
+      empty={
+        <Empty title="Nobody has an account yet">
+          Invite a person by e-mail address, with a role.
+        </Empty>
+      }
+    >
+      {(rows) => (
+        <>
+          <div className="row">
+            <FilterField label="Filter people" value={filter} onChange={setFilter} />
+          </div>
+          <Table
+            main
+            label="People"
+            rows={rows.filter(({ metadata, spec }) => matches(`${metadata.id} ${spec.role}`))}
+            idOf={({ metadata }) => metadata.id}
+            columns={columns}
+          />
+          {chosen && (
+            <RoleDialog
+              identity={chosen.metadata.id}
+              held={chosen.spec.role}
+              onClose={() => choose(undefined)}
+            />
+          )}
+        </>
+      )}
+    </Load>
+  );
+}
+
+/** Makes an account, and the link with which its owner chooses a password or a passkey. */
+export function InviteDialog({ onClose }: { onClose(): void }) {
+  const propose = usePropose();
+  const hasAccounts = useRights().identity !== "anonymous";
+  const [typed, setTyped] = useState("");
+  const [role, setRole] = useState("Reader");
+  const [wantsLink, setWantsLink] = useState(hasAccounts);
+  // Mail programs copy an address as "Name <address>".
+  const email = foldCase((/<([^<>]*)>\s*$/.exec(typed)?.[1] ?? typed).trim());
+  const plan = async (api: Api): Promise<Plan> => ({
+    steps: [
+      call(
+        `Create the account of ${email} with the role ${role}`,
+        async (api) => void await api.client(ManagementService).createUser({ email, role }),
+      ),
+      ...wantsLink ? [linkStep(email)] : [],
+    ],
+    problems: !isEmail(email)
+      ? [`"${typed}" is no e-mail address in ASCII.`]
+      : await api.find(IdentityStatus, email)
+      ? [`${email} has an account already.`]
+      : [],
+    notes: [ROLE_WORDS[role] ?? "", ...wantsLink ? [LINK_NOTE] : []],
+    command: ctl("user", "create", email, "--role", role) +
+      (wantsLink ? `\n${ctl("user", "link", email)}` : ""),
+  });
+  return (
+    <Dialog title="Invite a person" onClose={onClose}>
+      <Form
+        needs="Admin"
+        onSubmit={() =>
+          propose({ title: `Invite ${email}`, verb: "Invite", plan, onDone: onClose })}
+      >
+        <TextField label="E-mail address" required value={typed} onChange={setTyped} />
+        <RoleField value={role} onChange={setRole} />
+        {hasAccounts && (
+          <Checkbox
+            label="Make a one-time link"
+            value={wantsLink}
+            onChange={setWantsLink}
+            hint="You must have signed in within the last 10 minutes. Who comes by your identity provider needs no link."
+          />
+        )}
+      </Form>
+    </Dialog>
+  );
+}

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Choosing the role of an account. @module */
+
+import { useState } from "react";
+import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
+import { kindOf, nameOf } from "../../../resources/auth/names.ts";
+import { useRights } from "../../core/hooks/rights.ts";
+import { Dialog } from "../../core/parts/dialog.tsx";
+import { Form, Select } from "../../core/parts/form.tsx";
+import { type Plan, usePropose } from "../../core/preview/proposal.ts";
+import { call } from "../../core/preview/steps.ts";
+import { ctl } from "../../core/text/safe.ts";
+
+/** What each role that can be given may. */
+export const ROLE_WORDS: Readonly<Record<string, string>> = {
+  None: "Sees only the clusters that the access policy gives.",
+  Reader: "Reads clusters, machines and logs, but no patches and no tokens.",
+  Auditor: "Reads what a Reader does, and the audit log.",
+  Operator: "Changes and removes clusters, machines and patches; is system:masters in Kubernetes.",
+  Admin: "May do everything, including accounts, keys and the access policy.",
+};
+
+/** The field. */
+export function RoleField(props: { value: string; onChange(role: string): void }) {
+  return (
+    <Select
+      label="Role"
+      {...props}
+      options={Object.keys(ROLE_WORDS)}
+      hint={ROLE_WORDS[props.value]}
+    />
+  );
+}
+
+/** Gives a person or a program another role. */
+export function RoleDialog(
+  { identity, held, onClose }: { identity: string; held: string; onClose(): void },
+) {
+  const propose = usePropose();
+  const isOwn = useRights().identity === identity;
+  const [role, setRole] = useState(held);
+  const name = nameOf(identity);
+  const plan = (): Plan => ({
+    steps: [
+      call(
+        `Make ${name} ${role} instead of ${held}`,
+        async (api) =>
+          void await api.client(ManagementService).updateUser({ email: identity, role }),
+      ),
+    ],
+    notes: [
+      ROLE_WORDS[role] ?? "",
+      isOwn
+        ? "This is your own account: you cannot take it back yourself."
+        : "It counts at once, for open streams too.",
+    ],
+    command: ctl(
+      kindOf(identity) === "user" ? "user" : "serviceaccount",
+      "set-role",
+      name,
+      "--role",
+      role,
+    ),
+  });
+  return (
+    <Dialog title={`Role of ${name}`} onClose={onClose}>
+      <Form
+        needs="Admin"
+        disabled={role === held && "Choose another role"}
+        onSubmit={() => propose({ title: "Change the role", plan, onDone: onClose })}
+      >
+        <RoleField value={role} onChange={setRole} />
+      </Form>
+    </Dialog>
+  );
+}

@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The accounts of programs, a row for each key. @module */
+
+import { type ReactNode, useState } from "react";
+import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
+import { foldCase, kindOf, nameOf } from "../../../resources/auth/names.ts";
+import { PublicKey } from "../../../resources/auth/public_key.ts";
+import { ServiceAccountStatus } from "../../../resources/auth/service_account_status.ts";
+import type { Api } from "../../core/connection/api.ts";
+import { mapRemote, type Remote } from "../../core/connection/remote.ts";
+import { Badge } from "../../core/parts/badge.tsx";
+import { type Action, Menu } from "../../core/parts/button.tsx";
+import { Dialog } from "../../core/parts/dialog.tsx";
+import { Form, Select, TextField } from "../../core/parts/form.tsx";
+import { Empty, Load } from "../../core/parts/load.tsx";
+import { type Column, Table } from "../../core/parts/table.tsx";
+import { Text, Time } from "../../core/parts/text.tsx";
+import { type Plan, usePropose } from "../../core/preview/proposal.ts";
+import { call, removal } from "../../core/preview/steps.ts";
+import { ctl } from "../../core/text/safe.ts";
+import { keyPlan, LIFETIMES } from "./key_step.tsx";
+import { RoleDialog, RoleField } from "./roles.tsx";
+
+type Account = Resource<typeof ServiceAccountStatus>;
+
+interface Row {
+  readonly identity: string;
+  readonly role: string;
+  readonly key: Account["spec"]["publicKeys"][number] | undefined;
+}
+
+const SOON_MS = 14 * 86_400_000;
+
+function stateOf({ key }: Row) {
+  const leftMs = instantMs(key?.expiration) - Date.now();
+  if (leftMs <= 0) return <Badge tone="offline">{key ? "expired" : "no key"}</Badge>;
+  return leftMs < SOON_MS
+    ? <Badge tone="changing">ends soon</Badge>
+    : <Badge tone="running">valid</Badge>;
+}
+
+const COLUMNS: readonly Column<Row>[] = [
+  {
+    title: "Name",
+    width: 160,
+    grow: 2,
+    cell: ({ identity }) => nameOf(identity),
+    sort: ({ identity }) => identity,
+  },
+  { title: "Role", cell: ({ role }) => role, sort: ({ role }) => role },
+  { title: "Key", width: 150, cell: ({ key }) => key && <Text mono value={key.id.slice(0, 16)} /> },
+  { title: "State", cell: stateOf },
+  {
+    title: "Expires",
+    cell: ({ key }) => <Time ms={instantMs(key?.expiration)} />,
+    sort: ({ key }) => instantMs(key?.expiration),
+  },
+  {
+    title: "Last used",
+    cell: ({ key }) => key?.lastUsed ? <Time ms={instantMs(key.lastUsed)} /> : "never",
+  },
+];
+
+/** The tab. */
+export function ServiceAccounts({ of }: { of: Remote<readonly Account[]> }) {
+  const propose = usePropose();
+  const [dialog, show] = useState<ReactNode>();
+  const close = (): void => show(undefined);
+  const actionsOf = ({ identity, role, key }: Row): Action[] => {
+    const name = nameOf(identity);
+    const revoke = async (api: Api): Promise<Plan> => {
+      const stored = await api.find(PublicKey, key?.id ?? "");
+      return {
+        steps: stored ? [removal(PublicKey, stored)] : [],
+        notes: ["Whatever signs with this key is refused from now on."],
+      };
+    };
+    const remove = (): Plan => ({
+      steps: [
+        call(
+          `Remove the service account ${name}`,
+          async (api) => void await api.client(ManagementService).destroyServiceAccount({ name }),
+        ),
+      ],
+      notes: ["Its keys, tokens and open streams end with it."],
+      command: ctl("serviceaccount", "delete", name),
+    });
+    return [
+      {
+        label: "Add a key",
+        needs: "Admin",
+        run: () => show(<KeyDialog account={name} onClose={close} />),
+      },
+      {
+        label: "Change role",
+        needs: "Admin",
+        disabled: kindOf(identity) === "provider" && "A provider keeps its role",
+        run: () => show(<RoleDialog identity={identity} held={role} onClose={close} />),
+      },
+      {
+        label: "Revoke this key",
+        needs: "Admin",
+        disabled: !key && "It has none",
+        run: () => propose({ title: `Revoke a key of ${name}`, verb: "Revoke", plan: revoke }),
+      },
+      {
+        label: "Remove",
+        kind: "danger",
+        needs: "Admin",
+        run: () => propose({ title: `Remove ${name}`, verb: "Remove", plan: remove }),
+      },
+    ];
+  };
+  const rows = mapRemote(
+    of,
+    (all) =>
+      all.flatMap(({ metadata, spec: { role, publicKeys } }) =>
+        (publicKeys.length > 0 ? publicKeys : [undefined]).map((key): Row => ({
+          identity: metadata.id,
+          role,
+          key,
+        }))
+      ),
+  );
+  return (
+    <>
+      <Load
+        of={rows}
+        what="service accounts"
+        needs="Admin"
+        empty={
+          <Empty title="No service account yet">
+            Create one for each program that calls the server, such as a pipeline.
+          </Empty>
+        }
+      >
+        {(all) => (
+          <Table
+            main
+            label="Service accounts"
+            rows={all}
+            idOf={({ identity, key }) => key?.id ?? identity}
+            columns={[...COLUMNS, {
+              title: "",
+              grow: 0,
+              cell: (row) => <Menu label="Actions" actions={actionsOf(row)} />,
+            }]}
+          />
+        )}
+      </Load>
+      {dialog}
+    </>
+  );
+}
+
+/** Makes a key: for an account, or with a new one. */
+export function KeyDialog({ account, onClose }: { account?: string; onClose(): void }) {
+  const propose = usePropose();
+  const [typed, setTyped] = useState("");
+  const [role, setRole] = useState("Reader");
+  const [ttl, setTtl] = useState("8760h");
+  const name = account ?? foldCase(typed.trim());
+  const title = account ? `Add a key to ${account}` : "Create service account";
+  const error = !account && name !== "" && !/^[a-z0-9][\w.-]*$/.test(name) &&
+    'A name has letters, digits, ".", "_" and "-"';
+  return (
+    <Dialog title={title} onClose={onClose}>
+      <Form
+        needs="Admin"
+        disabled={error}
+        onSubmit={() =>
+          propose({
+            title,
+            plan: () => keyPlan(name, ttl, account ? undefined : role),
+            onDone: onClose,
+          })}
+      >
+        {!account && (
+          <>
+            <TextField label="Name" required value={typed} onChange={setTyped} error={error} />
+            <RoleField value={role} onChange={setRole} />
+          </>
+        )}
+        <Select label="Valid for" value={ttl} onChange={setTtl} options={LIFETIMES} />
+      </Form>
+    </Dialog>
+  );
+}

@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Machines that a static provider has found, and leaves alone until somebody accepts them. @module */
+
+import { create } from "@bufbuild/protobuf";
+import { useState } from "react";
+import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import { InfraMachineConfigSpec_AcceptanceStatus as Acceptance } from "../../../proto/gen/omni/specs_pb.ts";
+import { LABEL_INFRA_PROVIDER_ID } from "../../../resources/labels.ts";
+import { InfraMachine } from "../../../resources/provider/infra_machine.ts";
+import { InfraMachineConfig } from "../../../resources/provider/infra_machine_config.ts";
+import type { Api } from "../../core/connection/api.ts";
+import { mapRemote } from "../../core/connection/remote.ts";
+import { useFleet } from "../../core/hooks/fleet.ts";
+import { path } from "../../core/hooks/host.ts";
+import { useResources } from "../../core/hooks/resources.ts";
+import { useRights } from "../../core/hooks/rights.ts";
+import { Badge } from "../../core/parts/badge.tsx";
+import type { Action } from "../../core/parts/button.tsx";
+import { Load } from "../../core/parts/load.tsx";
+import { Section } from "../../core/parts/page.tsx";
+import { type Column, Table } from "../../core/parts/table.tsx";
+import { Link, Time } from "../../core/parts/text.tsx";
+import { type Plan, usePropose } from "../../core/preview/proposal.ts";
+import { creation, update } from "../../core/preview/steps.ts";
+import { ctl } from "../../core/text/safe.ts";
+import { count } from "../../core/text/words.ts";
+
+async function decisionPlan(api: Api, ids: readonly string[], isAccepted: boolean): Promise<Plan> {
+  const acceptanceStatus = isAccepted ? Acceptance.ACCEPTED : Acceptance.REJECTED;
+  const steps = await Promise.all(ids.map(async (id) => {
+    const stored = await api.find(InfraMachineConfig, id);
+    const spec = { ...stored?.spec ?? create(InfraMachineConfig.schema), acceptanceStatus };
+    return stored
+      ? update(InfraMachineConfig, stored, { spec })
+      : creation(InfraMachineConfig, id, { spec });
+  }));
+  const all = { steps, count: ids.length, independent: true } as const;
+  return isAccepted
+    ? {
+      ...all,
+      weight: "dataLoss",
+      name: "wipe",
+      notes: ["The provider wipes all disks of each machine, and then offers it to clusters."],
+      command: ctl("provider", "accept", "--wipe", ...ids),
+    }
+    : {
+      ...all,
+      notes: ["The provider leaves each machine to boot from its disks."],
+      command: ctl("provider", "reject", ...ids),
+    };
+}
+
+/** The section; nothing where no machine waits. */
+export function AwaitedAcceptance() {
+  const propose = usePropose();
+  const [selected, select] = useState<ReadonlySet<string>>(new Set());
+  const fleet = useFleet().value;
+  const machines = useResources(useRights().may("Operator") ? InfraMachine : undefined);
+  const waiting = mapRemote(
+    machines,
+    (all) => all.filter(({ spec }) => spec.acceptanceStatus !== Acceptance.ACCEPTED),
+  );
+  if (!waiting.value?.length && waiting.status !== "failed") return null;
+  const ids = waiting.value?.map(({ metadata }) => metadata.id).filter((id) => selected.has(id)) ??
+    [];
+  const actions = ["Accept", "Reject"].map((verb): Action => ({
+    label: verb,
+    needs: "Operator",
+    disabled: ids.length === 0 && "Select machines first",
+    run: () =>
+      propose({
+        title: `${verb} ${count(ids.length, "machine")}`,
+        verb,
+        plan: (api) => decisionPlan(api, ids, verb === "Accept"),
+        onApplied: () => select(new Set()),
+      }),
+  }));
+  const columns: Column<Resource<typeof InfraMachine>>[] = [
+    {
+      title: "Machine",
+      width: 160,
+      cell: ({ metadata: { id } }) => (
+        <Link to={path`/machines/${id}`}>{fleet?.find((row) => row.id === id)?.name || id}</Link>
+      ),
+    },
+    {
+      title: "State",
+      sort: ({ spec }) => spec.acceptanceStatus,
+      cell: ({ spec }) =>
+        spec.acceptanceStatus === Acceptance.REJECTED
+          ? <Badge tone="offline">rejected</Badge>
+          : <Badge tone="changing">pending</Badge>,
+    },
+    { title: "Provider", cell: ({ metadata }) => metadata.labels[LABEL_INFRA_PROVIDER_ID] },
+    { title: "Found", cell: ({ metadata }) => <Time ms={instantMs(metadata.created)} /> },
+  ];
+  return (
+    <Section
+      title="Not accepted"
+      summary="Found by a provider, which waits for your word."
+      actions={actions}
+    >
+      <Load of={waiting} what="the machines of providers">
+        {(rows) => (
+          <Table
+            label="Machines to accept"
+            rows={rows}
+            idOf={({ metadata }) => metadata.id}
+            columns={columns}
+            selected={selected}
+            onSelect={select}
+          />
+        )}
+      </Load>
+    </Section>
+  );
+}

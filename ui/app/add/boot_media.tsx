@@ -1,0 +1,234 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Has the image factory make an image whose machines join. @module */
+
+import { useState } from "react";
+import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
+import {
+  PlatformConfigSpec_Arch as Arch,
+  PlatformConfigSpec_BootMethod as Boot,
+} from "../../../proto/gen/omni/specs_pb.ts";
+import { CloudPlatformConfig } from "../../../resources/media/cloud_platform_config.ts";
+import { type ImageWish, requestImage } from "../../../resources/media/image_request.ts";
+import { MetalPlatformConfig } from "../../../resources/media/metal_platform_config.ts";
+import { SBCConfig } from "../../../resources/media/sbc_config.ts";
+import { TalosExtensions } from "../../../resources/media/talos_extensions.ts";
+import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
+import { both, mapRemote, type Remote } from "../../core/connection/remote.ts";
+import { useCall } from "../../core/hooks/call.ts";
+import { useParam } from "../../core/hooks/host.ts";
+import { useResources } from "../../core/hooks/resources.ts";
+import { Checkbox, Form, Select, TextField } from "../../core/parts/form.tsx";
+import { Load } from "../../core/parts/load.tsx";
+import { Code, Text } from "../../core/parts/text.tsx";
+import { type Plan, usePropose } from "../../core/preview/proposal.ts";
+import { call } from "../../core/preview/steps.ts";
+import { itemsOf } from "../../core/text/matching.ts";
+import { compareNames } from "../../core/text/order.ts";
+import { ctl } from "../../core/text/safe.ts";
+import { some } from "../../core/text/words.ts";
+import { useJoinChoice } from "./join_text.tsx";
+import type { TokenStatus } from "./token_plans.ts";
+
+/** A platform or a board, with what can be made for it. */
+interface Target {
+  readonly value: string;
+  readonly label: string;
+  readonly minVersion: string;
+  readonly formats: readonly string[];
+  readonly arches: readonly string[];
+  readonly isBoard?: true;
+  readonly hasSecureBoot?: boolean;
+}
+
+function useTargets(): Remote<Target[]> {
+  const all = both(
+    both(useResources(MetalPlatformConfig), useResources(CloudPlatformConfig)),
+    useResources(SBCConfig),
+  );
+  return mapRemote(all, ([platforms, boards]) => [
+    ...platforms.flat().map(({ metadata: { id }, spec }) => ({
+      value: id,
+      label: id === "metal" ? "Bare metal or any VM" : spec.label,
+      minVersion: spec.minVersion,
+      formats:
+        ([[Boot.ISO, "iso"], [Boot.DISK_IMAGE, spec.diskImageSuffix], [Boot.PXE, "pxe"]] as const)
+          .filter(([way]) => spec.bootMethods.includes(way)).map(([, format]) => format),
+      arches: spec.architectures.map((arch) => Arch[arch].toLowerCase()),
+      hasSecureBoot: spec.secureBootSupported,
+    })),
+    ...boards.map(({ metadata: { id }, spec: { label, minVersion } }): Target => ({
+      value: id,
+      label: `Board: ${label}`,
+      minVersion,
+      formats: ["raw.xz"],
+      arches: ["arm64"],
+      isBoard: true,
+    })),
+  ]);
+}
+
+/** A choice in the address; the first of what is offered where it names none of that. */
+function useChoice(name: string, options: readonly string[]) {
+  const [wanted, onChange] = useParam(name);
+  return { value: options.includes(wanted) ? wanted : options[0] ?? "", onChange, options };
+}
+
+function imagePlan(version: string, wish: ImageWish, joinToken: string, fingerprint: string): Plan {
+  const each = (flag: string, values: readonly string[] = []) =>
+    values.map((value) => `${flag}=${value}`);
+  return {
+    steps: [
+      call(
+        `Have the image factory make Talos ${version} as ${wish.format} for ${
+          wish.board ?? wish.platform
+        }, ${wish.arch}`,
+        async (api) => {
+          const url = await requestImage(api.client(ManagementService), version, joinToken, wish);
+          return (
+            <>
+              <Code label="Address of the image" text={url} />
+              {wish.format !== "pxe" && /^https?:/.test(url) && (
+                <p>
+                  <a href={url} target="_blank" rel="noreferrer">Download the image</a>
+                </p>
+              )}
+            </>
+          );
+        },
+      ),
+    ],
+    notes: [
+      "The image factory learns the join token. The address of the image is as secret as the token.",
+    ],
+    command: ctl(
+      "media",
+      version,
+      ...wish.board
+        ? ["--board", wish.board]
+        : ["--platform", wish.platform, "--arch", wish.arch, "--format", wish.format],
+      "--token",
+      fingerprint,
+      ...wish.secureBoot ? ["--secure-boot"] : [],
+      ...wish.grpcTunnel ? ["--grpc-tunnel"] : [],
+      ...each("--extension", wish.extension),
+      ...each("--kernel-arg", wish.kernelArg),
+      ...each("--label", wish.label),
+    ),
+  };
+}
+
+/** The tab. */
+export function BootMedia({ tokens }: { tokens: readonly TokenStatus[] }) {
+  const propose = usePropose();
+  const { fields, joinToken, fingerprint, grpcTunnel } = useJoinChoice(tokens);
+  const offered = both(useResources(OfferedTalosVersion), useTargets());
+  const [versions = [], all = []] = offered.value ?? [];
+  const version = useChoice(
+    "talos",
+    versions.map(({ metadata }) => metadata.id).sort(compareNames).reverse(),
+  );
+  const targets = all.filter(({ minVersion }) => compareNames(minVersion, version.value) <= 0);
+  const platform = useChoice("platform", targets.map(({ value }) => value));
+  const target = targets.find(({ value }) => value === platform.value);
+  const [format, arch] = [
+    useChoice("format", target?.formats ?? []),
+    useChoice("arch", target?.arches ?? []),
+  ];
+  const [labels, setLabels] = useState("");
+  const [args, setArgs] = useState("");
+  const [extension, setExtensions] = useState<string[]>([]);
+  const [secureBoot, setSecureBoot] = useState(false);
+  const [isOpen, setOpen] = useState(false);
+  const wish: ImageWish = {
+    ...target?.isBoard
+      ? { board: platform.value, platform: "metal" }
+      : { platform: platform.value },
+    format: format.value,
+    arch: arch.value,
+    grpcTunnel,
+    extension,
+    secureBoot: secureBoot && target?.hasSecureBoot === true,
+    label: itemsOf(labels.replace(/\s*=\s*/g, "=")),
+    kernelArg: args.split(/\s+/).filter(Boolean),
+  };
+  return (
+    <Load of={offered} what="the kinds of media">
+      {() => (
+        <Form
+          needs="Operator"
+          submit="Get image"
+          onSubmit={() =>
+            propose({
+              title: "Get an image",
+              verb: "Make",
+              plan: () => imagePlan(version.value, wish, joinToken, fingerprint),
+            })}
+        >
+          <div className="fields">
+            <Select label="Talos" {...version} />
+            <Select label="Platform" {...platform} options={targets} />
+            <Select label="Format" {...format} />
+            <Select label="Processor" {...arch} />
+            {fields}
+            <TextField
+              label="Labels of its machines"
+              placeholder="site=berlin, rack=4"
+              value={labels}
+              onChange={setLabels}
+            />
+            <TextField
+              label="Further kernel arguments"
+              placeholder="console=ttyS0"
+              value={args}
+              onChange={setArgs}
+            />
+          </div>
+          {target?.hasSecureBoot && (
+            <Checkbox label="Secure Boot" value={secureBoot} onChange={setSecureBoot} />
+          )}
+          <details onToggle={(event) => setOpen(event.currentTarget.open)}>
+            <summary>
+              System extensions{extension.length > 0 && <Text value={`: ${some(extension)}`} />}
+            </summary>
+            {isOpen && (
+              <Extensions version={version.value} chosen={extension} onChange={setExtensions} />
+            )}
+          </details>
+        </Form>
+      )}
+    </Load>
+  );
+}
+
+/** Only asked for when it is opened: the server fetches the list from the image factory. */
+function Extensions(
+  { version, chosen, onChange }: {
+    version: string;
+    chosen: readonly string[];
+    onChange(names: string[]): void;
+  },
+) {
+  const names = useCall(
+    async (api) =>
+      (await api.find(TalosExtensions, version))?.spec.items.map(({ name }) => name) ?? [],
+    [version],
+  );
+  return (
+    <Load of={names} what="the list of extensions">
+      {(all) => (
+        <div className="fields">
+          {[...new Set([...all, ...chosen])].map((name) => (
+            <Checkbox
+              key={name}
+              label={name.replace(/^siderolabs\//, "")}
+              value={chosen.includes(name)}
+              onChange={(isOn) =>
+                onChange(isOn ? [...chosen, name] : chosen.filter((other) => other !== name))}
+            />
+          ))}
+        </div>
+      )}
+    </Load>
+  );
+}

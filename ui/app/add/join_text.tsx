@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What leads a machine here that boots an image of the site's own. @module */
+
+import { useMemo, useState } from "react";
+import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
+import { tokenFingerprint, tokenStateOf } from "../../../resources/link/join_token_terms.ts";
+import { mapRemote } from "../../core/connection/remote.ts";
+import { useCall } from "../../core/hooks/call.ts";
+import { useParam } from "../../core/hooks/host.ts";
+import { Button, CopyButton } from "../../core/parts/button.tsx";
+import { Checkbox, Select } from "../../core/parts/form.tsx";
+import { Load } from "../../core/parts/load.tsx";
+import { Code } from "../../core/parts/text.tsx";
+import { ctl } from "../../core/text/safe.ts";
+import { download } from "../../core/text/transfer.ts";
+import type { TokenStatus } from "./token_plans.ts";
+
+/** The token and the tunnel that a machine is to join by; the address has only the fingerprint. */
+export function useJoinChoice(tokens: readonly TokenStatus[]) {
+  const [[wanted, setToken], [tunnel, setTunnel]] = [useParam("token"), useParam("tunnel", "udp")];
+  const options = useMemo(() =>
+    tokens.map((token) => ({
+      token,
+      value: tokenFingerprint(token.metadata.id),
+      label: token.spec.name +
+        (tokenStateOf(token) === "active" ? "" : ` (${tokenStateOf(token)})`),
+    })), [tokens]);
+  const chosen = options.find(({ value }) => value === wanted) ??
+    options.find(({ token }) => token.spec.isDefault);
+  const fields = (
+    <>
+      <Select
+        label="Join token"
+        value={chosen?.value ?? ""}
+        onChange={setToken}
+        options={options}
+        error={chosen && tokenStateOf(chosen.token) !== "active" && "It lets no machine in"}
+      />
+      <Select
+        label="Tunnel"
+        value={tunnel}
+        onChange={setTunnel}
+        options={[{ value: "udp", label: "WireGuard over UDP" }, {
+          value: "grpc",
+          label: "Over gRPC, without UDP",
+        }]}
+      />
+    </>
+  );
+  return {
+    fields,
+    joinToken: chosen?.token.metadata.id ?? "",
+    fingerprint: chosen?.value ?? "",
+    grpcTunnel: tunnel === "grpc",
+  };
+}
+
+const FORMS = {
+  "kernel-args": [
+    "Kernel arguments",
+    "Add these to the kernel command line, in the boot menu or on your PXE server.",
+  ],
+  "machine-config": [
+    "Partial configuration",
+    "Give this as user data, or to a machine in maintenance by talosctl apply-config --insecure.",
+  ],
+} as const;
+
+/** A tab. */
+export function JoinText(
+  { form, tokens }: { form: keyof typeof FORMS; tokens: readonly TokenStatus[] },
+) {
+  const { fields, joinToken, fingerprint, grpcTunnel } = useJoinChoice(tokens);
+  const [isShown, setShown] = useState(false);
+  const [label, how] = FORMS[form];
+  const reply = useCall(
+    (api, signal) =>
+      api.client(ManagementService).getMachineJoinConfig({ joinToken, useGrpcTunnel: grpcTunnel }, {
+        signal,
+      }),
+    [joinToken, grpcTunnel],
+  );
+  return (
+    <>
+      <div className="fields">{fields}</div>
+      <p className="muted">{how}</p>
+      <Load
+        of={mapRemote(
+          reply,
+          ({ kernelArgs, config }) => form === "kernel-args" ? kernelArgs.join(" ") : config,
+        )}
+        what={`the ${label.toLowerCase()}`}
+        needs="Operator"
+      >
+        {(text) => (
+          <>
+            <Code
+              label={label}
+              copy={false}
+              text={isShown ? text : text.replace(/(?<=jointoken=)[^\s&"']+/g, "••••••••")}
+            />
+            <div className="row">
+              <CopyButton label="Copy with the token" text={text} />
+              {form === "machine-config" && (
+                <Button
+                  label="Download"
+                  run={() => download("join.yaml", text)}
+                />
+              )}
+              <CopyButton
+                label="Copy command"
+                text={ctl("jointoken", form, fingerprint, ...grpcTunnel ? ["--grpc-tunnel"] : [])}
+              />
+              <Checkbox label="Show the token" value={isShown} onChange={setShown} />
+            </div>
+          </>
+        )}
+      </Load>
+    </>
+  );
+}

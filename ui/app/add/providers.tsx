@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The infrastructure providers, which bring machines by themselves. @module */
+
+import { useState } from "react";
+import { refOf, type Resource } from "../../../cosi/resource.ts";
+import { isProviderId, PROVIDER_PREFIX } from "../../../resources/auth/names.ts";
+import { LABEL_STATIC_PROVIDER } from "../../../resources/labels.ts";
+import { InfraProvider } from "../../../resources/provider/infra_provider.ts";
+import { InfraProviderCombinedStatus } from "../../../resources/provider/infra_provider_combined_status.ts";
+import { ControllerWait, LABEL_ITEM_TYPE } from "../../../resources/system/controller_wait.ts";
+import { pathOf } from "../../core/hooks/host.ts";
+import { useResources } from "../../core/hooks/resources.ts";
+import { Badge } from "../../core/parts/badge.tsx";
+import { Dialog } from "../../core/parts/dialog.tsx";
+import { Form, Select, TextField } from "../../core/parts/form.tsx";
+import { Empty, Load } from "../../core/parts/load.tsx";
+import { Section } from "../../core/parts/page.tsx";
+import { type Column, Table } from "../../core/parts/table.tsx";
+import { Link } from "../../core/parts/text.tsx";
+import { type Plan, usePropose } from "../../core/preview/proposal.ts";
+import { creation } from "../../core/preview/steps.ts";
+import { ctl } from "../../core/text/safe.ts";
+import { keyPlan, LIFETIMES } from "../access/key_step.tsx";
+
+type Provider = Resource<typeof InfraProviderCombinedStatus>;
+
+function stateOf({ spec: { health } }: Provider) {
+  if (!health?.connected) return <Badge tone="offline">not connected</Badge>;
+  return health.error
+    ? <Badge tone="attention">failing</Badge>
+    : <Badge tone="running">connected</Badge>;
+}
+
+/** The tab. */
+export function Providers() {
+  const providers = useResources(InfraProviderCombinedStatus);
+  const waits =
+    useResources(ControllerWait, { labels: { [LABEL_ITEM_TYPE]: InfraProvider.type } }).value;
+  const [isAdding, setAdding] = useState(false);
+  const columns: Column<Provider>[] = [
+    {
+      title: "ID",
+      cell: ({ metadata: { id } }) => <Link to={pathOf(refOf(InfraProvider, id))}>{id}</Link>,
+    },
+    { title: "Name", cell: ({ spec }) => `${spec.name} ${spec.version}` },
+    {
+      title: "Kind",
+      width: 90,
+      cell: ({ metadata, spec }) =>
+        LABEL_STATIC_PROVIDER in metadata.labels ? "static" : spec.health?.initialized && "dynamic",
+    },
+    { title: "State", width: 140, cell: stateOf },
+    {
+      title: "Reason",
+      width: 240,
+      grow: 4,
+      cell: ({ metadata, spec }) =>
+        waits?.find((wait) => wait.spec.itemId === metadata.id)?.spec.reason ?? spec.health?.error,
+    },
+  ];
+  return (
+    <Section
+      title="Providers"
+      actions={[{
+        label: "Add provider",
+        kind: "primary",
+        needs: "Admin",
+        run: () => setAdding(true),
+      }]}
+    >
+      <Load
+        of={providers}
+        what="providers"
+        needs="Reader"
+        empty={
+          <Empty title="No provider yet">
+            A provider makes virtual machines on demand, or boots and wipes bare metal.
+          </Empty>
+        }
+      >
+        {(rows) => (
+          <Table
+            label="Providers"
+            rows={rows}
+            idOf={({ metadata }) => metadata.id}
+            columns={columns}
+          />
+        )}
+      </Load>
+      {isAdding && <ProviderDialog onClose={() => setAdding(false)} />}
+    </Section>
+  );
+}
+
+function ProviderDialog({ onClose }: { onClose(): void }) {
+  const propose = usePropose();
+  const [typed, setTyped] = useState("");
+  const [ttl, setTtl] = useState("8760h");
+  const id = typed.trim();
+  const error = id !== "" && !isProviderId(id) &&
+    'Up to 63 small letters and digits, with "-" between them';
+  const plan = (): Plan => {
+    const key = keyPlan(PROVIDER_PREFIX + id, ttl);
+    return {
+      ...key,
+      steps: [creation(InfraProvider, id, { spec: {} }), ...key.steps],
+      command: ctl("provider", "create", id, "--ttl", ttl),
+    };
+  };
+  return (
+    <Dialog title="Add provider" onClose={onClose}>
+      <Form
+        needs="Admin"
+        disabled={error}
+        onSubmit={() => propose({ title: `Add provider ${id}`, plan, onDone: onClose })}
+      >
+        <TextField
+          label="ID"
+          required
+          value={typed}
+          onChange={setTyped}
+          error={error}
+          hint="The one with which the provider is started."
+        />
+        <Select label="Its key lasts" value={ttl} onChange={setTtl} options={LIFETIMES} />
+      </Form>
+    </Dialog>
+  );
+}

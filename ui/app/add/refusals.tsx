@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Machines that knock and are not let in, with the server's reason and the way out that it names. @module */
+
+import { useState } from "react";
+import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
+import { Link as MachineLink } from "../../../resources/link/link.ts";
+import { MachineReadmission } from "../../../resources/link/machine_readmission.ts";
+import { MachineRevocation } from "../../../resources/link/machine_revocation.ts";
+import { SharedUUID } from "../../../resources/link/shared_uuid.ts";
+import type { Api } from "../../core/connection/api.ts";
+import { useHost, useParam } from "../../core/hooks/host.ts";
+import { useResources } from "../../core/hooks/resources.ts";
+import { Button } from "../../core/parts/button.tsx";
+import { FilterField } from "../../core/parts/form.tsx";
+import { Load } from "../../core/parts/load.tsx";
+import { Section } from "../../core/parts/page.tsx";
+import { Text, Time } from "../../core/parts/text.tsx";
+import { type Plan, usePropose } from "../../core/preview/proposal.ts";
+import { creation, put, removal } from "../../core/preview/steps.ts";
+import { matching } from "../../core/text/matching.ts";
+import { ctl } from "../../core/text/safe.ts";
+import { count } from "../../core/text/words.ts";
+
+type Refusal = Resource<typeof JoinRefusal>;
+
+const FIRST = 5;
+
+async function readmitPlan(api: Api, id: string): Promise<Plan> {
+  const [revocation, link, earlier] = await Promise.all([
+    api.find(MachineRevocation, id),
+    api.find(MachineLink, id),
+    api.find(MachineReadmission, id),
+  ]);
+  return {
+    steps: [
+      ...revocation ? [removal(MachineRevocation, revocation)] : [],
+      // One that stands already would end sooner.
+      ...earlier ? [removal(MachineReadmission, earlier)] : [],
+      ...link ? [creation(MachineReadmission, id, { spec: {} })] : [],
+    ],
+    notes: link
+      ? [
+        "Within an hour the next machine with this UUID takes the place, once: in a cluster, with that cluster's secrets.",
+        ...revocation ? ["A machine that was revoked has to be restarted first."] : [],
+      ]
+      : ["It joins as a new machine when it next asks."],
+    command: ctl("machine", "readmit", id),
+  };
+}
+
+async function splitPlan(api: Api, id: string): Promise<Plan> {
+  return {
+    steps: [await put(api, SharedUUID, id, { spec: {} })],
+    notes: ["Every further board with this UUID gets one of its own when it next asks to join."],
+    command: ctl("machine", "split", id),
+  };
+}
+
+function Refused(
+  { refusal: { metadata: { id }, spec: { reason, remoteAddress, lastSeen } } }: {
+    refusal: Refusal;
+  },
+) {
+  const propose = usePropose();
+  const { navigate } = useHost();
+  const [cause = "", advice] = reason.split(/: (.*)/s).map((part) =>
+    part.replace(/^./, (first) => first.toUpperCase())
+  );
+  const isOfToken = reason.startsWith("the join token");
+  const offer = (label: string, plan: typeof splitPlan) => (
+    <Button
+      label={label}
+      needs="Operator"
+      run={() => propose({ title: `${label}: ${id}`, plan: (api) => plan(api, id) })}
+    />
+  );
+  return (
+    <li className="notice attention">
+      <strong>
+        <Text value={cause} />
+      </strong>
+      <span className="muted">
+        <Text mono value={id} /> from <Text value={remoteAddress} />,{" "}
+        <Time ms={instantMs(lastSeen)} />
+      </span>
+      <Text
+        value={isOfToken
+          ? "Make the token valid again, or boot the machine with another one. It asks again by itself."
+          : advice ?? ""}
+      />
+      <div className="row">
+        {isOfToken && <Button label="Show tokens" run={() => navigate("/add?tab=tokens")} />}
+        {reason.includes("ctl machine readmit") && offer("Let it in", readmitPlan)}
+        {reason.includes("ctl machine split") && offer("Give it its own UUID", splitPlan)}
+      </div>
+    </li>
+  );
+}
+
+/** The section. */
+export function RefusedMachines() {
+  const refusals = useResources(JoinRefusal);
+  const [filter, setFilter] = useParam("q");
+  const [most, setMost] = useState(FIRST);
+  const matches = matching(filter);
+  const all = refusals.value ?? [];
+  const found = all.filter(({ metadata, spec }) =>
+    matches(`${metadata.id} ${spec.remoteAddress} ${spec.reason}`)
+  );
+  return (
+    <Section title="Refused" summary={all.length > 0 && count(all.length, "machine")}>
+      <Load
+        of={refusals}
+        what="refused machines"
+        needs="Reader"
+        empty={<p className="muted">No machine with a token of this server is being refused.</p>}
+      >
+        {() => (
+          <>
+            {(all.length > FIRST || filter) && (
+              <div className="row">
+                <FilterField
+                  label="Filter by UUID, address or reason"
+                  value={filter}
+                  onChange={setFilter}
+                />
+              </div>
+            )}
+            <ul className="stack tight">
+              {found.slice(0, most).map((refusal) => (
+                <Refused key={refusal.metadata.id} refusal={refusal} />
+              ))}
+            </ul>
+            {found.length > most && (
+              <div>
+                <Button label="Show more" run={() => setMost(most + 50)} />
+              </div>
+            )}
+          </>
+        )}
+      </Load>
+    </Section>
+  );
+}

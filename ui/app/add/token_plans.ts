@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What can be done to a join token. Its ID is the secret, so texts and commands name its fingerprint. @module */
+
+import type { Resource } from "../../../cosi/resource.ts";
+import { parseDuration } from "../../../lang/duration.ts";
+import { ANNOTATION_DEPENDENTS } from "../../../resources/labels.ts";
+import {
+  DEFAULT_JOIN_TOKEN_ID,
+  DefaultJoinToken,
+} from "../../../resources/link/default_join_token.ts";
+import { JoinToken } from "../../../resources/link/join_token.ts";
+import { JoinTokenStatus } from "../../../resources/link/join_token_status.ts";
+import { tokenFingerprint } from "../../../resources/link/join_token_terms.ts";
+import type { Api } from "../../core/connection/api.ts";
+import type { Plan } from "../../core/preview/proposal.ts";
+import { put, removal, update } from "../../core/preview/steps.ts";
+import { ctl } from "../../core/text/safe.ts";
+import { count } from "../../core/text/words.ts";
+
+/** A token as the server sums it up. */
+export type TokenStatus = Resource<typeof JoinTokenStatus>;
+
+/** When a token ends that lasts for `--ttl` from now. */
+export function expiryIn(ttl: string): { expirationTime?: { seconds: bigint } } {
+  const seconds = parseDuration(ttl);
+  return seconds
+    ? { expirationTime: { seconds: BigInt(Math.floor(Date.now() / 1000 + seconds)) } }
+    : {};
+}
+
+/** The plan of a verb of `ctl jointoken`. */
+export function tokenPlan(
+  id: string,
+  verb: "revoke" | "unrevoke" | "delete" | "make-default" | "renew",
+  ttl = "",
+): (api: Api) => Promise<Plan> {
+  const expiry = expiryIn(ttl);
+  const command = (...options: string[]) =>
+    ctl("jointoken", verb, tokenFingerprint(id), ...options);
+  return async (api) => {
+    const [token, status] = await Promise.all([
+      api.find(JoinToken, id),
+      api.find(JoinTokenStatus, id),
+    ]);
+    if (token === undefined) return { steps: [], problems: ["The token was deleted."] };
+    const { name, revoked } = token.spec;
+    const quiet = { secrets: await secretsOf(api, id), follow: [] };
+    if (verb === "renew") {
+      return {
+        ...quiet,
+        steps: [update(JoinToken, token, { spec: { name, revoked, ...expiry } })],
+        command: command("--ttl", ttl),
+        notes: revoked ? ["It stays revoked."] : [],
+      };
+    }
+    if (verb === "make-default") {
+      const step = await put(api, DefaultJoinToken, DEFAULT_JOIN_TOKEN_ID, {
+        spec: { tokenId: id },
+      });
+      return {
+        ...quiet,
+        steps: [step],
+        command: command(),
+        notes: ["It is given out wherever no token is named."],
+      };
+    }
+    const step = verb === "delete"
+      ? removal(JoinToken, token)
+      : update(JoinToken, token, { spec: { ...token.spec, revoked: verb === "revoke" } });
+    if (verb === "unrevoke") {
+      return {
+        ...quiet,
+        steps: [step],
+        command: command(),
+        notes: ["Whoever has the token can add machines again."],
+      };
+    }
+    const dependents = Number(status?.metadata.annotations[ANNOTATION_DEPENDENTS] ?? 0);
+    const notes = [
+      "No further machine is let in by it.",
+      ...status?.spec.isDefault ? ["It is the default: choose another one."] : [],
+    ];
+    if (dependents === 0) return { ...quiet, steps: [step], command: command(), notes };
+    return {
+      ...quiet,
+      steps: [step],
+      command: command("--force"),
+      notes: [
+        ...notes,
+        `${count(dependents, "machine")} could not come back after a reboot.`,
+        ...status?.spec.warnings.slice(0, 5).map(({ machine, message }) =>
+          `${machine}: ${message}`
+        ) ?? [],
+      ],
+    };
+  };
+}
+
+async function secretsOf(api: Api, id: string): Promise<Record<string, string>> {
+  const chosen = (await api.find(DefaultJoinToken, DEFAULT_JOIN_TOKEN_ID))?.spec.tokenId;
+  return Object.fromEntries([id, chosen || id].map((secret) => [secret, tokenFingerprint(secret)]));
+}

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The last events of the audit log. Reading it is an event too, so it is read only when asked for. @module */
+
+import { AuditLogOrderByDir, ManagementService } from "../../../proto/gen/omni/management_pb.ts";
+import { auditCells, type AuditLine } from "../../../resources/text/audit_line.ts";
+import { useCall } from "../../core/hooks/call.ts";
+import { useParam } from "../../core/hooks/host.ts";
+import { Button } from "../../core/parts/button.tsx";
+import { Dialog } from "../../core/parts/dialog.tsx";
+import { Empty, Load } from "../../core/parts/load.tsx";
+import { type Column, Table } from "../../core/parts/table.tsx";
+import { Code, Time } from "../../core/parts/text.tsx";
+import { csv } from "../../core/text/safe.ts";
+import { download } from "../../core/text/transfer.ts";
+import { count, figure } from "../../core/text/words.ts";
+import { useChangeFilter } from "./filter.ts";
+
+interface Row {
+  readonly id: string;
+  readonly line: AuditLine;
+  readonly cells: readonly string[];
+}
+
+const MOST = 1_000;
+
+const COLUMNS: readonly Column<Row>[] = [
+  { title: "When", width: 100, grow: 0, cell: ({ line }) => <Time ms={line.event_ts} /> },
+  ...([["Who", 180, 1], ["From", 110, 0], ["Event", 176, 0], ["Cluster", 90, 1], [
+    "What",
+    240,
+    4,
+  ]] as const)
+    .map(([title, width, grow], index) => ({
+      title,
+      width,
+      grow,
+      cell: ({ cells }: Row) => cells[index + 1],
+    })),
+];
+
+/** The tab. */
+export function AuditEvents() {
+  const { search, cluster, since, sinceMs } = useChangeFilter();
+  const [current, setCurrent] = useParam("event");
+  const events = useCall(async (api, signal) => {
+    const rows: Row[] = [];
+    const request = { search, clusterId: cluster, orderByDir: AuditLogOrderByDir.DESC };
+    for await (
+      const { id, auditLog } of api.client(ManagementService).readAuditLog(request, { signal })
+    ) {
+      const line = JSON.parse(new TextDecoder().decode(auditLog)) as AuditLine;
+      if (
+        line.event_ts < sinceMs() ||
+        rows.push({ id: String(id), line, cells: auditCells(line) }) >= MOST
+      ) break;
+    }
+    return rows;
+  }, [search, cluster, since]);
+  const open = events.value?.find(({ id }) => id === current);
+  return (
+    <Load
+      of={events}
+      what="the audit log"
+      needs="Auditor"
+      empty={
+        <Empty title="No event matches">
+          The filter is looked for as one text, anywhere in an event.
+        </Empty>
+      }
+    >
+      {(rows) => (
+        <>
+          <Table
+            main
+            label="Audit log"
+            rows={rows}
+            idOf={({ id }) => id}
+            columns={COLUMNS}
+            onOpen={({ id }) => setCurrent(id)}
+          />
+          <div className="row">
+            <span className="muted grow">
+              {rows.length < MOST
+                ? count(rows.length, "event")
+                : `The last ${figure(MOST)} events; "batuta ctl audit" prints all`}
+            </span>
+            <Button label="Read again" run={events.retry} />
+            <Button
+              label="Export CSV"
+              run={() =>
+                download(
+                  "audit.csv",
+                  csv([COLUMNS.map(({ title }) => title), ...rows.map(({ cells }) => cells)]),
+                )}
+            />
+          </div>
+          {open && (
+            <Dialog title={`Event ${open.id}`} onClose={() => setCurrent("")}>
+              <Code label="Event" text={JSON.stringify(open.line, undefined, 2)} />
+            </Dialog>
+          )}
+        </>
+      )}
+    </Load>
+  );
+}

@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** One change with its difference, and the write that takes it back. @module */
+
+import { equals, fromBinary } from "@bufbuild/protobuf";
+import { codeOf } from "../../../base/errors.ts";
+import { refOf, type Resource, type ResourceType } from "../../../cosi/resource.ts";
+import { sameRecord } from "../../../cosi/state/same_record.ts";
+import { HistoryService, type PastChange } from "../../../proto/gen/batuta/history_pb.ts";
+import { State } from "../../../proto/gen/cosi/resource_pb.ts";
+import { nameOf } from "../../../resources/auth/names.ts";
+import { specOf } from "../../../resources/text/print.ts";
+import { type Api, fromWire } from "../../core/connection/api.ts";
+import { useCall } from "../../core/hooks/call.ts";
+import { pathOf } from "../../core/hooks/host.ts";
+import { Notice } from "../../core/parts/badge.tsx";
+import { Button } from "../../core/parts/button.tsx";
+import { Difference } from "../../core/parts/difference.tsx";
+import { Load } from "../../core/parts/load.tsx";
+import { Facts, Panel } from "../../core/parts/page.tsx";
+import { Link } from "../../core/parts/text.tsx";
+import { type Plan, usePropose } from "../../core/preview/proposal.ts";
+import { creation, removal, update } from "../../core/preview/steps.ts";
+import { visible } from "../../core/text/safe.ts";
+import { findType, needToWrite } from "../resources/known_types.ts";
+
+function textOf(content: PastChange["before"]): string {
+  if (content === undefined) return "";
+  const pairs = (["labels", "annotations"] as const).flatMap((name) => {
+    const lines = Object.entries(content[name]).sort().map(([key, value]) =>
+      `    ${visible(key)}: ${JSON.stringify(value)}\n`
+    );
+    return lines.length === 0 ? [] : [`${name}:\n`, ...lines];
+  });
+  return pairs.join("") +
+    (content.yamlSpec.trim() === "{}"
+      ? "spec: {}\n"
+      : `spec:\n${content.yamlSpec.replace(/^(?=.)/gm, "    ")}`);
+}
+
+/** What a client has compressed stands in the server's text. Where that cannot read it, the bytes stay. */
+function plainSpec({ schema }: ResourceType, raw: { protoSpec: Uint8Array; yamlSpec: string }) {
+  const spec = fromBinary(schema, raw.protoSpec);
+  const { data } = "compressedData" in spec ? specOf(raw) as { data?: unknown } : {};
+  return data && typeof data === "string"
+    ? { ...spec, data, compressedData: new Uint8Array() }
+    : spec;
+}
+
+async function findPlain(
+  api: Api,
+  type: ResourceType,
+  id: string,
+): Promise<Resource<ResourceType> | undefined> {
+  try {
+    const { resource } = await api.client(State).get(refOf(type, id));
+    const raw = resource && fromWire(resource);
+    return raw && { metadata: raw.metadata, spec: plainSpec(type, raw) };
+  } catch (error) {
+    if (codeOf(error) !== "notFound") throw error;
+  }
+}
+
+async function revertPlan(
+  api: Api,
+  type: ResourceType,
+  { id, before, after }: PastChange,
+): Promise<Plan> {
+  const stored = await findPlain(api, type, id);
+  const isAs = (content: PastChange["before"]): boolean =>
+    stored === undefined || content === undefined
+      ? stored === content
+      : equals(type.schema, stored.spec, plainSpec(type, content)) &&
+        sameRecord(stored.metadata.labels, content.labels) &&
+        sameRecord(stored.metadata.annotations, content.annotations);
+  if (isAs(before)) return { steps: [], problems: ["It is already as it was before this change."] };
+  const notes = isAs(after)
+    ? []
+    : ["It was changed again since. Those later changes are taken back too."];
+  if (before === undefined) {
+    return { steps: stored ? [removal(type, stored)] : [], notes, name: id };
+  }
+  const content = {
+    labels: before.labels,
+    annotations: before.annotations,
+    spec: plainSpec(type, before),
+  };
+  if (stored !== undefined) return { steps: [update(type, stored, content)], notes };
+  return {
+    steps: [creation(type, id, content)],
+    notes: [...notes, "It is made anew. What was removed or wiped with it does not come back."],
+  };
+}
+
+/** The side panel. */
+export function ChangePanel({ number, onClose }: { number: string; onClose(): void }) {
+  const change = useCall(
+    (api, signal) =>
+      api.client(HistoryService).readChange({
+        number: BigInt(/^\d{1,18}$/.test(number) ? number : 0),
+      }, { signal }),
+    [number],
+  );
+  return (
+    <Panel title="Change" onClose={onClose}>
+      <Load of={change} what="this change">{(value) => <Details change={value} />}</Load>
+    </Panel>
+  );
+}
+
+function Details({ change }: { change: PastChange }) {
+  const propose = usePropose();
+  const { id, verb, before, after, cluster } = change;
+  const type = findType(change.type);
+  if (type === undefined) {
+    return <Notice title="The server is newer than this page">Load the page again.</Notice>;
+  }
+  const isKept = before !== undefined || after !== undefined;
+  return (
+    <>
+      <Facts
+        items={[
+          ["What", `${type.display.displayType} ${verb}`],
+          ["ID", verb === "deleted" ? id : <Link key="id" to={pathOf(refOf(type, id))}>{id}</Link>],
+          ["Who", nameOf(change.actor)],
+          [
+            "When",
+            new Date(change.timeMs).toLocaleString("en-GB", {
+              dateStyle: "medium",
+              timeStyle: "long",
+            }),
+          ],
+        ]}
+      />
+      {isKept
+        ? <Difference before={textOf(before)} after={textOf(after)} />
+        : <Notice>Its content was too large to keep.</Notice>}
+      <div className="row">
+        <Button
+          label="Revert"
+          needs={needToWrite(type, cluster)}
+          disabled={!isKept && "Its content was not kept"}
+          run={() =>
+            propose({
+              title: `Revert the change of ${id}`,
+              verb: "Revert",
+              plan: (api) => revertPlan(api, type, change),
+            })}
+        />
+      </div>
+    </>
+  );
+}

@@ -1,0 +1,219 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Who changed what and when, what is under way, and the audit log. @module */
+
+import { useState } from "react";
+import { HistoryService, type PastChange } from "../../../proto/gen/batuta/history_pb.ts";
+import { nameOf } from "../../../resources/auth/names.ts";
+import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
+import { mapRemote } from "../../core/connection/remote.ts";
+import { useCall } from "../../core/hooks/call.ts";
+import { useFleet } from "../../core/hooks/fleet.ts";
+import { path, useParam } from "../../core/hooks/host.ts";
+import { useResources } from "../../core/hooks/resources.ts";
+import { Button } from "../../core/parts/button.tsx";
+import { FilterField, Select } from "../../core/parts/form.tsx";
+import { Empty, Load, onDemand } from "../../core/parts/load.tsx";
+import { Page } from "../../core/parts/page.tsx";
+import { type Column, Table } from "../../core/parts/table.tsx";
+import { Tabs } from "../../core/parts/tabs.tsx";
+import { Labels, Link, Text, Time } from "../../core/parts/text.tsx";
+import { csv } from "../../core/text/safe.ts";
+import { download } from "../../core/text/transfer.ts";
+import { shortType } from "../../core/text/type_name.ts";
+import { count, figure } from "../../core/text/words.ts";
+import { AuditEvents } from "./audit_events.tsx";
+import { useChangeFilter } from "./filter.ts";
+import { RunningTasks } from "./tasks.tsx";
+
+const ChangePanel = onDemand(async () => (await import("./change_panel.tsx")).ChangePanel);
+
+const SPANS = [
+  { value: "", label: "Any time" },
+  { value: "1h", label: "Last hour" },
+  { value: "24h", label: "Last 24 hours" },
+  { value: "168h", label: "Last 7 days" },
+];
+
+const COLUMNS: readonly Column<PastChange>[] = [
+  {
+    title: "When",
+    width: 100,
+    grow: 0,
+    cell: (change) => <Time ms={change.timeMs} />,
+    sort: (change) => change.timeMs,
+  },
+  {
+    title: "Who",
+    grow: 2,
+    cell: (change) => nameOf(change.actor) || "–",
+    sort: (change) => change.actor,
+  },
+  { title: "Did", width: 84, grow: 0, cell: (change) => change.verb },
+  {
+    title: "Type",
+    width: 140,
+    grow: 2,
+    cell: (change) => shortType(change.type),
+    sort: (change) => change.type,
+  },
+  { title: "ID", grow: 3, cell: ({ id }) => <Named id={id} />, sort: (change) => change.id },
+  {
+    title: "Cluster",
+    width: 80,
+    cell: ({ cluster }) => cluster && <Link to={path`/clusters/${cluster}`}>{cluster}</Link>,
+  },
+];
+
+/** People know a machine by its name. */
+function Named({ id }: { id: string }) {
+  const fleet = useFleet().value;
+  const name = id.length === 36 && fleet?.find((row) => row.id === id)?.name;
+  return <Text value={name ? `${name} (${id})` : id} />;
+}
+
+const FIRST = 200;
+
+/** The screen. */
+export function ChangesScreen() {
+  const [[change, setChange], [tab]] = [useParam("change"), useParam("tab")];
+  const tasks = useResources(OngoingTask);
+  const panel = change && tab === "" && (
+    <ChangePanel
+      number={change}
+      onClose={() => setChange("")}
+    />
+  );
+  return (
+    <Page
+      title="Changes"
+      fill
+      summary="What people and their programs did, and the way back"
+      panel={panel}
+    >
+      <Tabs
+        tabs={[
+          {
+            id: "changes",
+            label: "Changes",
+            render: () => (
+              <>
+                <Filters />
+                <Changes />
+              </>
+            ),
+          },
+          {
+            id: "tasks",
+            label: "Under way",
+            count: tasks.value?.length,
+            render: () => <RunningTasks of={tasks} />,
+          },
+          {
+            id: "audit",
+            label: "Audit log",
+            render: () => (
+              <>
+                <Filters />
+                <AuditEvents />
+              </>
+            ),
+          },
+        ]}
+      />
+    </Page>
+  );
+}
+
+function Filters() {
+  const [[search, setSearch], [since, setSince], [cluster, setCluster]] = [
+    useParam("q"),
+    useParam("since"),
+    useParam("cluster"),
+  ];
+  return (
+    <div className="row">
+      <FilterField
+        label="Filter changes"
+        placeholder="Filter by person, type, ID or cluster"
+        value={search}
+        onChange={setSearch}
+      />
+      <Select inline label="Time" value={since} onChange={setSince} options={SPANS} />
+      {cluster && (
+        <>
+          <Labels labels={{ cluster }} />
+          <Button label="All clusters" run={() => setCluster("")} />
+        </>
+      )}
+    </div>
+  );
+}
+
+function Changes() {
+  const { search, cluster, since, sinceMs } = useChangeFilter();
+  const [current, setCurrent] = useParam("change");
+  const [limit, setLimit] = useState(FIRST);
+  const reply = useCall(
+    (api, signal) =>
+      api.client(HistoryService).listChanges({ search, cluster, limit, sinceMs: sinceMs() }, {
+        signal,
+      }),
+    [search, cluster, since, limit],
+    { everyMs: 3_000 },
+  );
+  const total = reply.value?.total ?? 0;
+  const open = ({ number }: PastChange): void => setCurrent(String(number));
+  const empty = search || cluster || since
+    ? <Empty title="No change matches">Try fewer words, or a longer time.</Empty>
+    : (
+      <Empty title="Nothing was changed yet">
+        What is written here, by batuta ctl or by omnictl appears in this list with its difference.
+      </Empty>
+    );
+  return (
+    <Load of={mapRemote(reply, ({ changes }) => changes)} what="changes" empty={empty}>
+      {(rows) => (
+        <>
+          <Table
+            main
+            label="Changes"
+            rows={rows}
+            idOf={({ number }) => String(number)}
+            columns={COLUMNS}
+            current={current}
+            onOpen={open}
+            onMove={(row) => current && open(row)}
+          />
+          <div className="row">
+            <span className="muted grow">
+              {total > rows.length && `The last ${figure(rows.length)} of `}
+              {count(total, "change")}
+            </span>
+            {total > rows.length && <Button label="Show all" run={() => setLimit(0)} />}
+            <Button
+              label="Export CSV"
+              run={() =>
+                download(
+                  "changes.csv",
+                  csv([
+                    COLUMNS.map(({ title }) => title),
+                    ...rows.map((
+                      row,
+                    ) => [
+                      new Date(row.timeMs).toISOString(),
+                      row.actor,
+                      row.verb,
+                      row.type,
+                      row.id,
+                      row.cluster,
+                    ]),
+                  ]),
+                )}
+            />
+          </div>
+        </>
+      )}
+    </Load>
+  );
+}

@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { parseDuration } from "../../../lang/duration.ts";
+import { useParam } from "../../core/hooks/host.ts";
+import { useSettled } from "../../core/hooks/settled.ts";
+
+/** What the address asks for, of changes and of the audit log alike. */
+export function useChangeFilter(): {
+  search: string;
+  cluster: string;
+  since: string;
+  sinceMs(): number;
+} {
+  const [[search], [since], [cluster]] = [useParam("q"), useParam("since"), useParam("cluster")];
+  const seconds = parseDuration(since);
+  return {
+    search: useSettled(search).trim(),
+    cluster,
+    since,
+    sinceMs: () => seconds ? Date.now() - seconds * 1000 : 0,
+  };
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Upgrades, rotations and removals that are not over. @module */
+
+import { type Resource, writtenMs } from "../../../cosi/resource.ts";
+import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
+import type { Remote } from "../../core/connection/remote.ts";
+import { path, useHost } from "../../core/hooks/host.ts";
+import { Badge } from "../../core/parts/badge.tsx";
+import { Empty, Load } from "../../core/parts/load.tsx";
+import { type Column, Table } from "../../core/parts/table.tsx";
+import { Link, Time } from "../../core/parts/text.tsx";
+
+type Task = Resource<typeof OngoingTask>;
+
+function progressOf({ spec: { details } }: Task): { text: string; error: string } {
+  if (details.case === undefined) return { text: "", error: "" };
+  if (details.case === "destroy") return { text: details.value.phase, error: "" };
+  const { status, error } = details.value;
+  return {
+    text: [status, "step" in details.value && details.value.step].filter(Boolean).join(": "),
+    error,
+  };
+}
+
+function pageOf({ spec: { details, resourceId } }: Task): string {
+  if (details.case === "machineUpgrade") return path`/machines/${resourceId}`;
+  return path`/clusters/${resourceId}` + (details.case?.endsWith("Upgrade") ? "/upgrade" : "");
+}
+
+const COLUMNS: readonly Column<Task>[] = [
+  {
+    title: "Task",
+    width: 240,
+    grow: 2,
+    cell: (task) => <Link to={pageOf(task)}>{task.spec.title}</Link>,
+  },
+  {
+    title: "State",
+    grow: 0,
+    cell: (task) =>
+      progressOf(task).error
+        ? <Badge tone="attention">failing</Badge>
+        : <Badge tone="changing">under way</Badge>,
+  },
+  {
+    title: "Now",
+    width: 240,
+    grow: 4,
+    cell: (task) => progressOf(task).error || progressOf(task).text,
+  },
+  { title: "Moved", grow: 0, cell: (task) => <Time ms={writtenMs(task.metadata)} /> },
+];
+
+/** The tab. */
+export function RunningTasks({ of }: { of: Remote<readonly Task[]> }) {
+  const { navigate } = useHost();
+  return (
+    <Load
+      of={of}
+      what="tasks"
+      needs="Reader"
+      empty={
+        <Empty title="Nothing is under way">
+          Upgrades, rotations and removals of clusters are listed here while they run.
+        </Empty>
+      }
+    >
+      {(rows) => (
+        <Table
+          main
+          label="Tasks"
+          rows={rows}
+          idOf={(task) => task.metadata.id}
+          columns={COLUMNS}
+          onOpen={(task) => navigate(pageOf(task))}
+        />
+      )}
+    </Load>
+  );
+}

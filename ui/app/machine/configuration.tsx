@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What a machine is still to take, what it took last, and all that it is given. @module */
+
+import { writtenMs } from "../../../cosi/resource.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { MachinePendingUpdate } from "../../../resources/config/machine_pending_update.ts";
+import { path, useHost } from "../../core/hooks/host.ts";
+import { useResource } from "../../core/hooks/resources.ts";
+import { useRights } from "../../core/hooks/rights.ts";
+import { Notice } from "../../core/parts/badge.tsx";
+import { Difference } from "../../core/parts/difference.tsx";
+import { Empty } from "../../core/parts/load.tsx";
+import { Section } from "../../core/parts/page.tsx";
+import { Time } from "../../core/parts/text.tsx";
+import { MachineResult } from "../configuration/result.tsx";
+import { type OfMachine, useTakenDiffs } from "./asking.ts";
+
+/** The tab. */
+export function MachineConfiguration({ machine }: OfMachine) {
+  const { metadata: { id }, spec: { cluster } } = machine;
+  const { navigate } = useHost();
+  const needs = { role: "Operator", cluster } as const;
+  const may = useRights().may(needs);
+  const error = useResource(ClusterMachineStatus, id).value?.spec.lastConfigError;
+  const pending = useResource(MachinePendingUpdate, may ? id : undefined).value?.spec;
+  const last = useTakenDiffs(machine).value?.at(-1);
+  if (cluster === "") {
+    return (
+      <Empty title="No configuration yet">
+        A machine gets its configuration from the cluster that it is added to.
+      </Empty>
+    );
+  }
+  return (
+    <>
+      {error && (
+        <Notice tone="attention" title="The last configuration was not taken">{error}</Notice>
+      )}
+      {pending?.upgrade && (
+        <Notice tone="changing" title="Another image is still to be installed">
+          {`From Talos ${pending.upgrade.fromVersion} to ${pending.upgrade.toVersion}`}
+        </Notice>
+      )}
+      {pending?.configDiff && (
+        <Section title="Still to be taken">
+          <Difference label="Pending difference" unified={pending.configDiff} />
+        </Section>
+      )}
+      {last && (
+        <Section title="Last change" summary={<Time ms={writtenMs(last.metadata)} />}>
+          <Difference label="Last difference" unified={last.spec.diff} />
+        </Section>
+      )}
+      <Section
+        title="Whole configuration"
+        summary="without its secrets"
+        actions={[{
+          label: "Edit patches",
+          needs,
+          run: () => navigate(path`/clusters/${cluster}/config?machine=${id}`),
+        }]}
+      >
+        <MachineResult machine={id} />
+      </Section>
+    </>
+  );
+}

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The disks of a machine, and on which of them Talos is to be installed. @module */
+
+import { useState } from "react";
+import { MachineInstallDiskConfig } from "../../../resources/machine/machine_install_disk_config.ts";
+import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
+import type { Api } from "../../core/connection/api.ts";
+import { useResource } from "../../core/hooks/resources.ts";
+import { Badge } from "../../core/parts/badge.tsx";
+import type { Action } from "../../core/parts/button.tsx";
+import { Dialog } from "../../core/parts/dialog.tsx";
+import { Form, Select, TextField } from "../../core/parts/form.tsx";
+import { Section } from "../../core/parts/page.tsx";
+import { type Column, Table } from "../../core/parts/table.tsx";
+import { Text } from "../../core/parts/text.tsx";
+import { type Plan, usePropose } from "../../core/preview/proposal.ts";
+import { put, removal } from "../../core/preview/steps.ts";
+import { bytes } from "../../core/text/words.ts";
+import type { OfMachine } from "./asking.ts";
+
+/** The table with its action. */
+export function MachineDisks({ machine: { metadata: { id }, spec } }: OfMachine) {
+  const install = useResource(MachineInstallDiskStatus, id).value?.spec;
+  const [isChoosing, setChoosing] = useState(false);
+  const disks = spec.hardware?.blockdevices ?? [];
+  const isInstalled = disks.some(({ systemDisk }) => systemDisk);
+  const columns: Column<typeof disks[number]>[] = [
+    { title: "Device", cell: (disk) => <Text mono value={disk.linuxName} /> },
+    {
+      title: "Use",
+      width: 150,
+      cell: ({ systemDisk, linuxName }) =>
+        systemDisk
+          ? <Badge tone="running">system disk</Badge>
+          : !isInstalled && linuxName === install?.disk
+          ? <Badge tone="free">install disk</Badge>
+          : install?.disks.find(({ devPath }) => devPath === linuxName)?.skipReason,
+    },
+    { title: "Size", width: 90, cell: (disk) => bytes(disk.size) },
+    { title: "Kind", cell: (disk) => [disk.type, disk.transport].filter(Boolean).join(", ") },
+    { title: "Model", cell: (disk) => disk.model },
+    { title: "Serial number", cell: (disk) => disk.serial || disk.wwid },
+  ];
+  const offered = disks.filter(({ linuxName }) =>
+    install?.disks.find(({ devPath }) => devPath === linuxName)?.selectable ?? true
+  )
+    .map(({ linuxName, size, model }) => ({
+      value: linuxName,
+      label: `${linuxName}, ${bytes(size)} ${model}`,
+    }));
+  const choose: Action = {
+    label: "Choose install disk",
+    needs: "Operator",
+    disabled: isInstalled && "Talos is installed already",
+    run: () => setChoosing(true),
+  };
+  return (
+    <Section
+      title="Disks"
+      summary={disks.length === 0 ? "none reported" : !install?.disk && install?.message}
+      actions={[choose]}
+    >
+      {disks.length > 0 && (
+        <Table
+          label="Disks"
+          rows={disks}
+          idOf={(disk) => disk.linuxName}
+          columns={columns}
+        />
+      )}
+      {isChoosing && (
+        <InstallDiskDialog
+          id={id}
+          offered={offered}
+          onClose={() => setChoosing(false)}
+        />
+      )}
+    </Section>
+  );
+}
+
+const BY_SELECTOR = "selector";
+
+function InstallDiskDialog(
+  { id, offered, onClose }: {
+    id: string;
+    offered: readonly { value: string; label: string }[];
+    onClose(): void;
+  },
+) {
+  const propose = usePropose();
+  const stored = useResource(MachineInstallDiskConfig, id).value?.spec;
+  const [disk = stored?.diskSelector ? BY_SELECTOR : stored?.disk ?? "", setDisk] = useState<
+    string
+  >();
+  const [diskSelector = stored?.diskSelector ?? "", setSelector] = useState<string>();
+  const plan = async (api: Api): Promise<Plan> => {
+    const notes = [
+      "Nothing happens to the disk now. It is wiped when a cluster takes the machine.",
+    ];
+    if (disk !== "") {
+      const spec = disk === BY_SELECTOR ? { diskSelector } : { disk };
+      return { steps: [await put(api, MachineInstallDiskConfig, id, { spec })], notes };
+    }
+    const chosen = await api.find(MachineInstallDiskConfig, id);
+    return chosen
+      ? { steps: [removal(MachineInstallDiskConfig, chosen)], notes }
+      : { steps: [], problems: ["The server chooses already."] };
+  };
+  return (
+    <Dialog title="Choose install disk" onClose={onClose}>
+      <Form
+        needs="Operator"
+        onSubmit={() => propose({ title: "Set the install disk", plan, onDone: onClose })}
+      >
+        <Select
+          label="Disk"
+          value={disk}
+          onChange={setDisk}
+          options={[{ value: "", label: "Let the server choose" }, ...offered, {
+            value: BY_SELECTOR,
+            label: "By a selector…",
+          }]}
+        />
+        {disk === BY_SELECTOR && (
+          <TextField
+            label="Selector"
+            required
+            value={diskSelector}
+            onChange={setSelector}
+            placeholder='disk.transport == "nvme"'
+          />
+        )}
+      </Form>
+    </Dialog>
+  );
+}

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The logs of a machine, live. The server keeps that of the kernel, so it is there when the machine is not. @module */
+
+import { type ReactNode, useEffect, useLayoutEffect, useMemo, useRef, useState } from "react";
+import { TalosService } from "../../../resources/mirror/service.ts";
+import { readableLine } from "../../../resources/text/log_line.ts";
+import { mapRemote, type Remote } from "../../core/connection/remote.ts";
+import { useParam } from "../../core/hooks/host.ts";
+import { useMachineLog } from "../../core/hooks/log.ts";
+import { Button, CopyButton } from "../../core/parts/button.tsx";
+import { FilterField, Select } from "../../core/parts/form.tsx";
+import { Empty, Load } from "../../core/parts/load.tsx";
+import { matching } from "../../core/text/matching.ts";
+import { visible } from "../../core/text/safe.ts";
+import { download } from "../../core/text/transfer.ts";
+import { type OfMachine, ownId, useCopies } from "./asking.ts";
+import { useServiceLog } from "./service_log.ts";
+
+const TAIL = 1_000;
+
+/** The tab. */
+export function MachineLogs({ machine: { metadata: { id }, spec } }: OfMachine) {
+  const [source, setSource] = useParam("log", "kernel");
+  const services = useCopies(TalosService, id).value?.map(ownId) ?? [];
+  const picker = (
+    <Select
+      inline
+      label="Log of"
+      value={source}
+      onChange={setSource}
+      options={[...new Set(["kernel", ...services, source])]}
+    />
+  );
+  const kernel = useMachineLog(id, TAIL);
+  const readable = useMemo(() => mapRemote(kernel, (lines) => lines.map(readableLine)), [kernel]);
+  const service = useServiceLog(id, source === "kernel" ? "" : source, TAIL);
+  return (
+    <LogView
+      of={source === "kernel" ? readable : service}
+      name={`${spec.network?.hostname || id}-${source}`}
+      picker={picker}
+    />
+  );
+}
+
+function levelOf(line: string): string | undefined {
+  if (/\b(emerg|alert|crit|err|error|fatal|panic)\b/i.test(line)) return "wrong";
+  return /\bwarn(ing)?\b/i.test(line) ? "warned" : undefined;
+}
+
+function LogView(
+  { of, name, picker }: { of: Remote<readonly string[]>; name: string; picker: ReactNode },
+) {
+  const [filter, setFilter] = useParam("q");
+  // While somebody reads, no line moves.
+  const [held, hold] = useState<readonly string[]>();
+  useEffect(() => hold(undefined), [name]);
+  const all = held ?? of.value;
+  const lines = useMemo(
+    () =>
+      (all ?? []).slice(-TAIL).map((line) => visible(line.replaceAll("\t", "  "))).filter(
+        matching(filter),
+      ),
+    [all, filter],
+  );
+  const box = useRef<HTMLDivElement>(null);
+  useLayoutEffect(() => {
+    if (held === undefined) box.current?.scrollTo(0, box.current.scrollHeight);
+  }, [lines, held]);
+  const text = `${lines.join("\n")}\n`;
+  return (
+    <>
+      <div className="row">
+        {picker}
+        <FilterField
+          label="Filter lines"
+          placeholder="Filter: words, !without"
+          value={filter}
+          onChange={setFilter}
+        />
+        <Button label={held ? "Follow" : "Pause"} run={() => hold(held ? undefined : all)} />
+        <CopyButton text={text} />
+        <Button label="Download" run={() => download(`${name}.log`, text)} />
+      </div>
+      <Load
+        of={of}
+        what="the log"
+        empty={<Empty title="No line yet">Lines appear here as the machine writes them.</Empty>}
+      >
+        {() => (
+          <div
+            className="machine-log mono"
+            role="log"
+            aria-live="off"
+            aria-label="Log"
+            tabIndex={0}
+            ref={box}
+            onScroll={({ currentTarget: at }) =>
+              at.scrollHeight - at.scrollTop - at.clientHeight > 40 && hold(all)}
+          >
+            {lines.map((line, index) => <div key={index} className={levelOf(line)}>{line}</div>)}
+            {lines.length === 0 && <span className="muted">No line matches the filter.</span>}
+          </div>
+        )}
+      </Load>
+    </>
+  );
+}

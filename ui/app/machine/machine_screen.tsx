@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** One machine: its state and why, what it is made of, and what it has to tell. @module */
+
+import { useMemo } from "react";
+import { refOf } from "../../../cosi/resource.ts";
+import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { StateBadge } from "../../core/fleet/state_badge.tsx";
+import { useFleet } from "../../core/hooks/fleet.ts";
+import { path, useHost } from "../../core/hooks/host.ts";
+import { useResource } from "../../core/hooks/resources.ts";
+import { useMachineActions } from "../../core/machines/actions.tsx";
+import { Empty, Load } from "../../core/parts/load.tsx";
+import { Page, Section } from "../../core/parts/page.tsx";
+import { Tabs } from "../../core/parts/tabs.tsx";
+import { Link } from "../../core/parts/text.tsx";
+import { Why } from "../../core/why/why.tsx";
+import { MachineConfiguration } from "./configuration.tsx";
+import { MachineLogs } from "./logs.tsx";
+import { MachineOverview } from "./overview.tsx";
+import { MachineServices } from "./services.tsx";
+import { MachineTimeLine } from "./time_line.tsx";
+
+import "./machine.css";
+
+const CRUMBS = [{ label: "Machines", to: "/machines" }];
+
+/** The screen; its parameter is the machine's UUID. */
+export function MachineScreen({ params }: { params: readonly string[] }) {
+  const id = params[0]?.toLowerCase() ?? "";
+  const { navigate } = useHost();
+  const status = useResource(MachineStatus, id);
+  const row = useFleet().value?.find((each) => each.id === id);
+  const { actions, dialog } = useMachineActions(row ? [row] : []);
+  const spec = status.value?.spec;
+  const why = useMemo(() => [refOf(MachineStatus, id)], [id]);
+  const absent = (
+    <Empty
+      title="No machine has this UUID"
+      action={{ label: "See who was refused", run: () => navigate("/add") }}
+    >
+      It was removed, or has not joined yet. It appears here as soon as it does.
+    </Empty>
+  );
+  const summary = spec && (spec.cluster
+    ? (
+      <>
+        {LABEL_CONTROL_PLANE_ROLE in (status.value?.metadata.labels ?? {})
+          ? "Control plane"
+          : "Worker"} of <Link to={path`/clusters/${spec.cluster}`}>{spec.cluster}</Link>
+      </>
+    )
+    : "In no cluster");
+  return (
+    <Page
+      title={row?.name || spec?.network?.hostname || id}
+      crumbs={CRUMBS}
+      badge={row && <StateBadge row={row} />}
+      summary={summary}
+      actions={row ? actions : []}
+      why={spec && why}
+    >
+      <Load of={status} what="this machine" needs="Reader" empty={absent}>
+        {(machine) => (
+          <Tabs
+            key={id}
+            tabs={[
+              {
+                id: "overview",
+                label: "Overview",
+                render: () => (
+                  <>
+                    {row?.reason && (
+                      <Section title="Why">
+                        <Why refs={why} />
+                      </Section>
+                    )}
+                    <MachineOverview machine={machine} />
+                  </>
+                ),
+              },
+              {
+                id: "services",
+                label: "Services",
+                render: () => <MachineServices machine={machine} />,
+              },
+              {
+                id: "logs",
+                label: "Logs",
+                key: "l",
+                render: () => <MachineLogs machine={machine} />,
+              },
+              {
+                id: "configuration",
+                label: "Configuration",
+                render: () => <MachineConfiguration machine={machine} />,
+              },
+              {
+                id: "timeline",
+                label: "Time line",
+                render: () => <MachineTimeLine machine={machine} />,
+              },
+            ]}
+          />
+        )}
+      </Load>
+      {dialog}
+    </Page>
+  );
+}

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Follows the log of a service, which only the machine itself has. @module */
+
+import { useState } from "react";
+import { CodedError } from "../../../base/errors.ts";
+import { MachineService } from "../../../proto/gen/talos/machine_pb.ts";
+import { toMachine } from "../../core/connection/api.ts";
+import type { Remote } from "../../core/connection/remote.ts";
+import { useCall } from "../../core/hooks/call.ts";
+import { answerOf } from "./asking.ts";
+
+/** A service that floods its log redraws the page no more often. */
+const DRAW_MS = 250;
+const MAX_LINE = 16_384;
+
+/** The last lines; with no service, nothing is asked. */
+export function useServiceLog(
+  machine: string,
+  service: string,
+  tailLines: number,
+): Remote<readonly string[]> {
+  const [last, setLast] = useState<
+    { service: string; lines: readonly string[]; isOpen: boolean }
+  >();
+  const stream = useCall(async (api, signal) => {
+    if (service === "") return;
+    let [lines, rest, isDrawn]: [string[], string, boolean] = [[], "", false];
+    const draw = (): void => {
+      if (!isDrawn && !signal.aborted) setLast({ service, lines, isOpen: true });
+      isDrawn = true;
+    };
+    const timer = setInterval(draw, DRAW_MS);
+    const decoder = new TextDecoder();
+    try {
+      const request = { namespace: "system", id: service, follow: true, tailLines };
+      for await (
+        const reply of api.client(MachineService).logs(request, { ...toMachine(machine), signal })
+      ) {
+        const parts =
+          (rest + decoder.decode(answerOf({ messages: [reply] }).bytes, { stream: true }))
+            .split(/\r?\n/).map((line) => line.slice(0, MAX_LINE));
+        rest = parts.pop() ?? "";
+        lines = lines.concat(parts).slice(-tailLines);
+        isDrawn = false;
+      }
+    } finally {
+      clearInterval(timer);
+      if (!signal.aborted) setLast({ service, lines, isOpen: false });
+    }
+    throw new CodedError("unavailable", "The machine has ended the log");
+  }, [machine, service]);
+  const value = last?.service === service ? last.lines : undefined;
+  return {
+    ...stream,
+    value,
+    status: last?.service === service && last.isOpen ? "ready" : stream.status,
+  };
+}

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The services of a machine: live from the server's copies, with the machine's own last words. @module */
+
+import { useEffect } from "react";
+import { instantMs, type Resource, writtenMs } from "../../../cosi/resource.ts";
+import { MachineService } from "../../../proto/gen/talos/machine_pb.ts";
+import { TalosService } from "../../../resources/mirror/service.ts";
+import { toMachine } from "../../core/connection/api.ts";
+import { useCall } from "../../core/hooks/call.ts";
+import { path } from "../../core/hooks/host.ts";
+import { Badge, Notice } from "../../core/parts/badge.tsx";
+import { Button } from "../../core/parts/button.tsx";
+import { Empty, Failure, Load } from "../../core/parts/load.tsx";
+import { type Column, Table } from "../../core/parts/table.tsx";
+import { Link, Time } from "../../core/parts/text.tsx";
+import { type Plan, usePropose } from "../../core/preview/proposal.ts";
+import { call } from "../../core/preview/steps.ts";
+import { shellWord } from "../../core/text/safe.ts";
+import { answerOf, type OfMachine, ownId, useCopies } from "./asking.ts";
+
+type Service = Resource<typeof TalosService>;
+
+/** Talos lets a client restart few of its services. */
+const RESTARTABLE = /^(kubelet|ext-.*)$/;
+
+function stateOf({ spec: { running, healthy, unknown } }: Service) {
+  if (!running) return <Badge tone="offline">not running</Badge>;
+  return healthy || unknown
+    ? <Badge tone="running">{healthy ? "healthy" : "running"}</Badge>
+    : <Badge tone="attention">unhealthy</Badge>;
+}
+
+function restartPlan(machine: string, id: string): Plan {
+  return {
+    steps: [call(`Restart ${id}`, async (api) => {
+      answerOf(await api.client(MachineService).serviceRestart({ id }, toMachine(machine)));
+    })],
+    weight: "restart",
+    notes: [
+      `${id} stops and starts again at once, also outside of maintenance windows. The machine does not reboot.`,
+    ],
+    command: ["talosctl", "-n", machine, "service", id, "restart"].map(shellWord).join(" "),
+  };
+}
+
+/** The tab. */
+export function MachineServices({ machine: { metadata: { id }, spec } }: OfMachine) {
+  const propose = usePropose();
+  const copies = useCopies(TalosService, id);
+  const away = !spec.connected
+    ? "The machine is not connected"
+    : spec.maintenance && "The machine is in maintenance";
+  const told = useCall(
+    async (api, signal) =>
+      away
+        ? []
+        : answerOf(await api.client(MachineService).serviceList({}, { ...toMachine(id), signal }))
+          .services,
+    [id, away],
+  );
+  // Each call is an event of the audit log, so the machine is asked again only when something has moved.
+  useEffect(() => told.retry(), [copies.value]);
+  const lastOf = (service: Service) =>
+    told.value?.find((each) => each.id === ownId(service))?.events?.events.at(-1);
+  const columns: Column<Service>[] = [
+    { title: "Service", cell: ownId, sort: ownId },
+    { title: "State", cell: stateOf },
+    { title: "Last event", width: 200, grow: 4, cell: (service) => lastOf(service)?.msg },
+    {
+      title: "When",
+      cell: (service) => (
+        <Time
+          ms={instantMs(lastOf(service)?.ts) || writtenMs(service.metadata)}
+        />
+      ),
+    },
+    {
+      title: "Log",
+      width: 64,
+      grow: 0,
+      cell: (service) => <Link to={path`/machines/${id}?tab=logs&log=${ownId(service)}`}>Log</Link>,
+    },
+    {
+      title: "",
+      width: 104,
+      grow: 0,
+      cell: (service) =>
+        RESTARTABLE.test(ownId(service)) && (
+          <Button
+            label="Restart"
+            needs={{ role: "Operator", cluster: spec.cluster }}
+            disabled={away}
+            run={() =>
+              propose({
+                title: `Restart ${ownId(service)}`,
+                verb: "Restart",
+                plan: () => restartPlan(id, ownId(service)),
+              })}
+          />
+        ),
+    },
+  ];
+  return (
+    <>
+      {!spec.connected && (
+        <Notice tone="offline" title="The machine is not connected">
+          This is what it reported last.
+        </Notice>
+      )}
+      <Load
+        of={copies}
+        what="services"
+        empty={
+          <Empty title="No service is reported">
+            Most services start once a cluster has given the machine its configuration.
+          </Empty>
+        }
+      >
+        {(rows) => <Table label="Services" rows={rows} idOf={ownId} columns={columns} />}
+      </Load>
+      {told.status === "failed" && (
+        <Failure what="ask the machine for its last events" error={told.error} retry={told.retry} />
+      )}
+    </>
+  );
+}

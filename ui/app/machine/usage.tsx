@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Load, memory and mounted disks, as the machine tells them while somebody looks. @module */
+
+import { MachineService } from "../../../proto/gen/talos/machine_pb.ts";
+import { toMachine } from "../../core/connection/api.ts";
+import { useCall } from "../../core/hooks/call.ts";
+import { Meter } from "../../core/parts/badge.tsx";
+import { Load } from "../../core/parts/load.tsx";
+import { Section } from "../../core/parts/page.tsx";
+import { Text } from "../../core/parts/text.tsx";
+import { bytes, count } from "../../core/text/words.ts";
+import { answerOf, type OfMachine } from "./asking.ts";
+
+/** Seldom: each call is an event of the audit log. */
+const EVERY_MS = 60_000;
+
+/** From this share on the kubelet is about to evict pods. */
+const NEARLY_FULL = 0.85;
+
+function share(label: string, total: bigint, free: bigint) {
+  return {
+    label,
+    value: Number(total - free),
+    max: Number(total),
+    text: `${bytes(total - free)} of ${bytes(total)}`,
+  };
+}
+
+/** The gauges. */
+export function MachineUsage({ machine: { metadata: { id }, spec } }: OfMachine) {
+  const threads = spec.hardware?.processors.reduce(
+    (sum, each) => sum + (each.threadCount || each.coreCount),
+    0,
+  ) ?? 0;
+  const usage = useCall(
+    async (api, signal) => {
+      const [talos, to] = [api.client(MachineService), { ...toMachine(id), signal }];
+      const [{ load1 }, { meminfo }, { stats }] = await Promise.all([
+        talos.loadAvg({}, to).then(answerOf),
+        talos.memory({}, to).then(answerOf),
+        talos.mounts({}, to).then(answerOf),
+      ]);
+      // A disk is mounted again for each pod that uses it.
+      const disks = stats.filter(({ filesystem, mountedOn }, index) =>
+        /^\/dev\/(?!loop)/.test(filesystem) && !mountedOn.startsWith("/var/lib/kubelet/") &&
+        stats.findIndex((other) => other.filesystem === filesystem) === index
+      );
+      return [
+        {
+          label: "Load",
+          value: threads && load1,
+          max: threads,
+          text: load1.toFixed(2) + (threads ? ` on ${count(threads, "thread")}` : ""),
+        },
+        ...meminfo ? [share("Memory", meminfo.memtotal * 1024n, meminfo.memavailable * 1024n)] : [],
+        ...disks.map(({ mountedOn, size, available }) => share(mountedOn, size, available)),
+      ];
+    },
+    [id, threads],
+    { everyMs: EVERY_MS },
+  );
+  return (
+    <Section
+      title="Usage"
+      summary="read once a minute"
+      actions={[{ label: "Read again", needs: "None", run: usage.retry }]}
+    >
+      <div className="gauges">
+        <Load of={usage} what="the usage">
+          {(gauges) =>
+            gauges.map(({ text, ...gauge }) => (
+              <div key={gauge.label}>
+                <div className="row">
+                  <span className="grow">
+                    <Text value={gauge.label} />
+                  </span>
+                  <span className="muted">{text}</span>
+                </div>
+                <Meter
+                  {...gauge}
+                  tone={gauge.value > gauge.max * NEARLY_FULL ? "attention" : undefined}
+                />
+              </div>
+            ))}
+        </Load>
+      </div>
+    </Section>
+  );
+}

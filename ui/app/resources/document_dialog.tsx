@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Resources written as YAML, read as `ctl apply` and `ctl edit` read them. @module */
+
+import { fromBinary } from "@bufbuild/protobuf";
+import { useState } from "react";
+import { CodedError } from "../../../base/errors.ts";
+import { findFixedChanges, readDocuments } from "../../../resources/text/document.ts";
+import { type Api, decode, type Undecoded } from "../../core/connection/api.ts";
+import { problemsOf } from "../../core/editor/assistance.ts";
+import { Editor } from "../../core/editor/editor.tsx";
+import { Dialog } from "../../core/parts/dialog.tsx";
+import { Form } from "../../core/parts/form.tsx";
+import { type Plan, usePropose } from "../../core/preview/proposal.ts";
+import { creation, put, update } from "../../core/preview/steps.ts";
+import { findType } from "./known_types.ts";
+
+interface Editing {
+  title: string;
+  start: string;
+  /** What is edited; without it, the text makes resources. */
+  stored?: Undecoded | undefined;
+  /** A document may name a resource that exists. */
+  mayReplace?: boolean;
+  /** Further faults of a document's spec. */
+  checkSpec?(protoSpec: Uint8Array): readonly string[];
+  onClose(): void;
+}
+
+function read(text: string, { start, stored }: Editing) {
+  const refusal = (why: string) => new CodedError("invalidArgument", why);
+  const drafts = readDocuments(text, "the text");
+  if (drafts.length === 0) throw refusal("Write or paste resources: each has metadata and spec");
+  if (stored !== undefined) {
+    const { metadata } = drafts[0] ?? {};
+    if (drafts.length > 1) throw refusal("The text must hold exactly one resource");
+    const fixed = [
+      ...(["namespace", "type", "id"] as const).filter((key) =>
+        metadata?.[key] !== stored.metadata[key]
+      ),
+      ...findFixedChanges(start, text),
+    ];
+    if (fixed.length > 0) {
+      throw refusal(`${fixed.map((key) => `metadata.${key}`).join(", ")} cannot be edited`);
+    }
+  }
+  return drafts.map(
+    ({ metadata: { type: name, namespace, id, labels, annotations }, protoSpec }) => {
+      const type = findType(name);
+      if (type === undefined) throw refusal(`Clients cannot write ${name}`);
+      return {
+        type: { ...type, namespace },
+        id,
+        protoSpec,
+        content: { labels, annotations, spec: fromBinary(type.schema, protoSpec) },
+      };
+    },
+  );
+}
+
+/** The editor in a dialog. It stays with the version that it was opened on, so that no other edit is lost. */
+export function DocumentDialog(props: Editing) {
+  const [editing] = useState(props);
+  const { title, stored, mayReplace, checkSpec, onClose } = editing;
+  const [text, setText] = useState(editing.start);
+  const propose = usePropose();
+  const check = (written: string) => {
+    try {
+      return written === editing.start
+        ? []
+        : read(written, editing).flatMap(({ protoSpec }) => checkSpec?.(protoSpec) ?? []).map((
+          message,
+        ) => ({ message }));
+    } catch (error) {
+      return problemsOf(error).map((one) => ({
+        ...one,
+        message: one.message.replace(/^Cannot read the text(, line \d+)?: /, ""),
+      }));
+    }
+  };
+  const plan = async (api: Api): Promise<Plan> => ({
+    steps: await Promise.all(
+      read(text, editing).map(({ type, id, content }) =>
+        stored
+          ? update(type, decode(type, stored), content)
+          : mayReplace
+          ? put(api, type, id, content)
+          : creation(type, id, content)
+      ),
+    ),
+  });
+  const submit = (): void => propose({ title, plan, onDone: onClose });
+  return (
+    <Dialog
+      wide
+      title={title}
+      onClose={() => (text === editing.start || confirm("Discard what you wrote?")) && onClose()}
+    >
+      <Form needs="None" onSubmit={submit}>
+        <Editor label="YAML" value={text} onChange={setText} onSubmit={submit} check={check} />
+      </Form>
+    </Dialog>
+  );
+}

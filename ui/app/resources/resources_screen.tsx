@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The resources of one type, live, with the columns of `ctl get`. @module */
+
+import { create } from "@bufbuild/protobuf";
+import { useMemo, useState } from "react";
+import { type ResourceType, writtenMs } from "../../../cosi/resource.ts";
+import { tokenFingerprint } from "../../../resources/link/join_token_terms.ts";
+import { rightsOf } from "../../../resources/rights.ts";
+import { columnsOf } from "../../../resources/text/columns.ts";
+import { specOf } from "../../../resources/text/print.ts";
+import { encodeYamlSpec } from "../../../resources/yaml_spec.ts";
+import type { Undecoded } from "../../core/connection/api.ts";
+import { mapRemote } from "../../core/connection/remote.ts";
+import { path, useHost, useParam } from "../../core/hooks/host.ts";
+import { useRawResources } from "../../core/hooks/resources.ts";
+import { useSettled } from "../../core/hooks/settled.ts";
+import { Badge } from "../../core/parts/badge.tsx";
+import { type Action, Button, CopyButton } from "../../core/parts/button.tsx";
+import { FilterField } from "../../core/parts/form.tsx";
+import { Empty, Load } from "../../core/parts/load.tsx";
+import { Page } from "../../core/parts/page.tsx";
+import { type Column, Table } from "../../core/parts/table.tsx";
+import { Time } from "../../core/parts/text.tsx";
+import { matching } from "../../core/text/matching.ts";
+import { ctl } from "../../core/text/safe.ts";
+import { shortType } from "../../core/text/type_name.ts";
+import { count, figure } from "../../core/text/words.ts";
+import { DocumentDialog } from "./document_dialog.tsx";
+import { findType, isWritable } from "./known_types.ts";
+
+/** More are reached by labels: whole resources are large. */
+const FIRST = 1_000;
+const MOST = 10_000;
+
+const specs = new WeakMap<Undecoded, unknown>();
+
+function tableOf(type: ResourceType, idOf: (row: Undecoded) => string): Column<Undecoded>[] {
+  const own = columnsOf({ type: type.type, ...type.display }).map(({ name, text }) => {
+    const cell = (row: Undecoded): string => {
+      if (!specs.has(row)) specs.set(row, specOf(row));
+      return text(specs.get(row), row.metadata);
+    };
+    return {
+      title: name.replace(/^./, (first) => first.toUpperCase()),
+      cell,
+      sort: cell,
+      width: 100,
+    };
+  });
+  return [
+    {
+      title: rightsOf(type).hasSecretId ? "Fingerprint" : "ID",
+      width: 320,
+      grow: 2,
+      cell: idOf,
+      sort: idOf,
+    },
+    ...own,
+    {
+      title: "Written",
+      width: 110,
+      grow: 0,
+      sort: ({ metadata }) => writtenMs(metadata),
+      cell: ({ metadata }) =>
+        metadata.phase === "running"
+          ? <Time ms={writtenMs(metadata)} />
+          : <Badge tone="changing">going</Badge>,
+    },
+  ];
+}
+
+function blankOf({ type, namespace, schema }: ResourceType): string {
+  const spec = encodeYamlSpec(schema, create(schema)).replace(/^(?=.)/gm, "    ");
+  return `metadata:\n    namespace: ${namespace}\n    type: ${type}\n    id: ""\n    labels: {}\nspec:\n${spec}`;
+}
+
+/** The screen; its parameter is the type. One that the server does not declare may be a provider's own. */
+export function ResourcesScreen({ params: [name = ""] }: { params: readonly string[] }) {
+  const { navigate } = useHost();
+  const type = findType(name);
+  const [namespace] = useParam("namespace", type?.namespace ?? "default");
+  const [filter, setFilter] = useParam("q");
+  const [limit, setLimit] = useState(FIRST);
+  const [isCreating, setCreating] = useState(false);
+  const words = useSettled(filter).split(/[\s,]+/);
+  const labels = words.filter((word) => word.includes("=")).join();
+  const full = type?.type ?? name;
+  const all = useRawResources({ type: full, namespace }, { labels, limit });
+  // A secret must not get into the browser's history.
+  const isSecret = type !== undefined && rightsOf(type).hasSecretId;
+  const idOf = ({ metadata: { id } }: Undecoded): string => isSecret ? tokenFingerprint(id) : id;
+  const columns = useMemo(() => type ? tableOf(type, idOf) : [{ title: "ID", cell: idOf }], [type]);
+  const text = words.filter((word) => !word.includes("=")).join(" ");
+  const found = useMemo(() => {
+    const matches = matching(text);
+    return text === ""
+      ? all
+      : mapRemote(all, (rows) => rows.filter((row) => matches(`${idOf(row)} ${row.yamlSpec}`)));
+  }, [all, text]);
+  const isCut = all.value?.length === limit;
+  const open = (row: Undecoded): void =>
+    navigate(
+      isSecret ? "/add?tab=tokens" : path`/resources/${full}/${idOf(row)}` +
+        (namespace === type?.namespace ? "" : path`?namespace=${namespace}`),
+    );
+  const actions: Action[] = type && isWritable(type)
+    ? [{
+      label: "Create",
+      kind: "primary",
+      needs: rightsOf(type).write,
+      run: () => setCreating(true),
+    }]
+    : [];
+  const empty = (
+    <Empty title={filter ? "Nothing matches" : "There are none"}>
+      {type
+        ? "They appear here as soon as they are written."
+        : "The server declares no type of this name."}
+    </Empty>
+  );
+  return (
+    <Page
+      title={shortType(full)}
+      fill
+      crumbs={[{ label: "Resources", to: "/resources" }]}
+      actions={actions}
+      summary={found.value &&
+        `${count(found.value.length, "resource")} in ${namespace}${
+          isCut ? `, of the first ${figure(limit)}` : ""
+        }`}
+    >
+      <div className="row">
+        <FilterField
+          label="Filter resources"
+          placeholder="Filter: words, label=value"
+          value={filter}
+          onChange={setFilter}
+        />
+        {isCut && limit < MOST && (
+          <Button
+            label={`Load up to ${figure(MOST)}`}
+            run={() => setLimit(MOST)}
+          />
+        )}
+        <CopyButton label="Copy command" text={ctl("get", full, "--namespace", namespace)} />
+      </div>
+      <Load of={found} what="these resources" empty={empty}>
+        {(rows) => (
+          <Table
+            main
+            label="Resources"
+            rows={rows}
+            idOf={({ metadata }) => metadata.id}
+            columns={columns}
+            onOpen={open}
+          />
+        )}
+      </Load>
+      {isCreating && type && (
+        <DocumentDialog
+          title={`Create ${type.display.displayType}`}
+          start={blankOf(type)}
+          onClose={() => setCreating(false)}
+        />
+      )}
+    </Page>
+  );
+}

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** All types that a person may read. @module */
+
+import { useState } from "react";
+import type { ResourceType } from "../../../cosi/resource.ts";
+import { TALOS_MIRROR_NAMESPACE } from "../../../resources/namespaces.ts";
+import { rightsOf } from "../../../resources/rights.ts";
+import { path, useHost, useParam } from "../../core/hooks/host.ts";
+import { useRights } from "../../core/hooks/rights.ts";
+import { FilterField } from "../../core/parts/form.tsx";
+import { Empty } from "../../core/parts/load.tsx";
+import { Page } from "../../core/parts/page.tsx";
+import { type Column, Table } from "../../core/parts/table.tsx";
+import { Link } from "../../core/parts/text.tsx";
+import { matching } from "../../core/text/matching.ts";
+import { shortType } from "../../core/text/type_name.ts";
+import { count } from "../../core/text/words.ts";
+import { DocumentDialog } from "./document_dialog.tsx";
+import { isWritable, SERVED_TYPES } from "./known_types.ts";
+
+const COLUMNS: readonly Column<ResourceType>[] = [
+  {
+    title: "Type",
+    width: 280,
+    grow: 2,
+    cell: ({ type }) => <Link to={path`/resources/${type}`}>{shortType(type)}</Link>,
+    sort: ({ type }) => type,
+  },
+  { title: "Group", width: 170, cell: ({ type }) => type.slice(type.indexOf(".") + 1) },
+  { title: "Namespace", cell: ({ namespace }) => namespace, sort: ({ namespace }) => namespace },
+  { title: "Written by", cell: writerOf, sort: writerOf },
+];
+
+function writerOf(type: ResourceType): string {
+  return isWritable(type)
+    ? "clients"
+    : type.namespace === TALOS_MIRROR_NAMESPACE
+    ? "machines"
+    : "the server";
+}
+
+/** The screen. */
+export function TypesScreen() {
+  const { navigate } = useHost();
+  const { may } = useRights();
+  const [filter, setFilter] = useParam("q");
+  const [isCreating, setCreating] = useState(false);
+  const matches = matching(filter);
+  const rows = SERVED_TYPES.filter((type) =>
+    type.writer !== "nobody" &&
+    (rightsOf(type).cluster !== undefined || may(rightsOf(type).read)) &&
+    matches([type.type, type.namespace, writerOf(type), ...type.display.aliases].join(" "))
+  );
+  return (
+    <Page
+      title="Resources"
+      fill
+      summary={`${count(rows.length, "type")}, as batuta ctl get shows them`}
+      actions={[{
+        label: "Apply YAML",
+        kind: "primary",
+        needs: "None",
+        run: () => setCreating(true),
+      }]}
+    >
+      <div className="row">
+        <FilterField label="Filter types" value={filter} onChange={setFilter} />
+      </div>
+      {rows.length === 0 ? <Empty title="No type matches">Try a part of its name.</Empty> : (
+        <Table
+          main
+          label="Types"
+          rows={rows}
+          idOf={({ type }) => type}
+          columns={COLUMNS}
+          onOpen={({ type }) => navigate(path`/resources/${type}`)}
+        />
+      )}
+      {isCreating && (
+        <DocumentDialog
+          title="Apply YAML"
+          start=""
+          mayReplace
+          onClose={() => setCreating(false)}
+        />
+      )}
+    </Page>
+  );
+}

@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** How the server itself is doing. @module */
+
+import { useState } from "react";
+import { EtcdBackupOverallStatus } from "../../../resources/backup/etcd_backup_overall_status.ts";
+import { KubernetesVersion } from "../../../resources/kubernetes/kubernetes_version.ts";
+import { SiderolinkAPIConfig } from "../../../resources/link/siderolink_api_config.ts";
+import { BackendStatus } from "../../../resources/system/backend_status.ts";
+import { FeaturesConfig } from "../../../resources/system/features_config.ts";
+import { SysVersion } from "../../../resources/system/sys_version.ts";
+import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
+import { both, mapRemote } from "../../core/connection/remote.ts";
+import { useCall } from "../../core/hooks/call.ts";
+import { useHost } from "../../core/hooks/host.ts";
+import { useResources } from "../../core/hooks/resources.ts";
+import { useRights } from "../../core/hooks/rights.ts";
+import { Badge, Notice } from "../../core/parts/badge.tsx";
+import { Load } from "../../core/parts/load.tsx";
+import { Facts, Page, Section } from "../../core/parts/page.tsx";
+import { compareNames } from "../../core/text/order.ts";
+import { some } from "../../core/text/words.ts";
+import { BundleDialog } from "./bundle.tsx";
+import { WaitingControllers } from "./waiting.tsx";
+
+/** The screen. */
+export function ServerScreen() {
+  const version = useResources(SysVersion).value?.[0]?.spec;
+  const [isBundling, setBundling] = useState(false);
+  return (
+    <Page
+      title="Server"
+      summary={version && `Batuta ${version.backendVersion.replace(/^.*\+batuta\./, "")}`}
+      actions={[{
+        label: "Support bundle",
+        needs: "None",
+        run: () => setBundling(true),
+      }]}
+    >
+      <div className="cards three">
+        <Health />
+        <Addresses />
+        <Versions />
+      </div>
+      <WaitingControllers />
+      {isBundling && <BundleDialog onClose={() => setBundling(false)} />}
+    </Page>
+  );
+}
+
+function verdict(isWell: boolean, text: string) {
+  return <Badge tone={isWell ? "running" : "attention"}>{text}</Badge>;
+}
+
+function Health() {
+  const { baseUrl } = useHost();
+  const { identity } = useRights();
+  const store = useResources(BackendStatus);
+  const backups = useResources(EtcdBackupOverallStatus).value?.[0]?.spec;
+  const features = useResources(FeaturesConfig).value?.[0]?.spec;
+  const probe = useCall(
+    async (_api, signal) => {
+      const reply = await fetch(`${baseUrl}/readyz`, { signal });
+      return {
+        isReady: reply.ok,
+        notes: (await reply.text()).split("\n").filter((line) => line !== "ok" && line !== ""),
+      };
+    },
+    [],
+    { everyMs: 10_000 },
+  );
+  const isReady = probe.status === "ready" && probe.value?.isReady === true;
+  return (
+    <Section title="Health">
+      <Load of={mapRemote(store, (all) => all[0]?.spec)} what="the server's health" needs="Reader">
+        {({ kind, healthy, error }) => (
+          <Facts
+            items={[
+              [
+                "API",
+                probe.status === "loading"
+                  ? "…"
+                  : verdict(isReady, isReady ? "ready" : "not ready"),
+              ],
+              ["Store", verdict(healthy, `${kind}, ${healthy ? "healthy" : "failing"}`)],
+              ["Its error", error],
+              ["Backups of etcd", backups?.configurationError || backups?.configurationName],
+              ["Accounts", identity === "anonymous" ? "off" : "on"],
+              ["Audit log", features && (features.auditLogEnabled ? "on" : "off")],
+            ]}
+          />
+        )}
+      </Load>
+      {probe.value?.notes.map((note) => <Notice key={note} tone="changing">{note}</Notice>)}
+    </Section>
+  );
+}
+
+function Addresses() {
+  const features = useResources(FeaturesConfig).value?.[0]?.spec;
+  return (
+    <Section title="Addresses">
+      <Load of={useResources(SiderolinkAPIConfig)} what="addresses" needs="Reader">
+        {([link]) => (
+          <Facts
+            items={[
+              ["API", location.origin],
+              ["Machines join at", link?.spec.machineApiAdvertisedUrl],
+              [
+                "WireGuard",
+                link?.spec.enforceGrpcTunnel
+                  ? "only over gRPC"
+                  : link?.spec.wireguardAdvertisedEndpoint,
+              ],
+              ["Image factory", features?.imageFactoryBaseUrl],
+              [
+                "Headlamp",
+                <a key="plugin" href="/ui/files/headlamp-plugin.tar.gz" download>
+                  Download the plug-in
+                </a>,
+              ],
+            ]}
+          />
+        )}
+      </Load>
+    </Section>
+  );
+}
+
+function Versions() {
+  const newest = (all: readonly { spec: { version: string } }[]): string =>
+    some(all.map(({ spec }) => spec.version).sort(compareNames).reverse(), 8);
+  return (
+    <Section title="Versions on offer">
+      <Load
+        of={both(useResources(OfferedTalosVersion), useResources(KubernetesVersion))}
+        what="versions"
+      >
+        {([talos, kubernetes]) => (
+          <Facts items={[["Talos", newest(talos)], ["Kubernetes", newest(kubernetes)]]} />
+        )}
+      </Load>
+    </Section>
+  );
+}
