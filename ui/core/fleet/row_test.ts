@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual } from "node:assert/strict";
+import { create } from "@bufbuild/protobuf";
+import { FleetBatchSchema } from "../../../proto/gen/batuta/view_pb.ts";
+import { beginFleet } from "./row.ts";
+import { listTroubles } from "./summary.ts";
+import { forSeeds, rowOf } from "./testing.ts";
+
+Deno.test("beginFleet() stays in the order of names while machines come, are renamed and go", () =>
+  forSeeds(20, (roll) => {
+    const round = beginFleet();
+    const model = new Map<string, number>();
+    for (let turn = 0; turn < 60; turn++) {
+      const [gone, id, number] = [String(roll(30)), String(roll(10)), roll(12)];
+      model.delete(gone);
+      model.set(id, number);
+      round.take({
+        case: "fleet",
+        value: create(FleetBatchSchema, { removed: [gone], ids: [id], names: [`node-${number}`] }),
+      });
+      if (roll(2) === 0) continue;
+      deepStrictEqual(
+        round.value().map(({ id, name }) => [id, name]),
+        [...model].sort().sort(([, a], [, b]) => a - b).map((
+          [id, number],
+        ) => [id, `node-${number}`]),
+      );
+    }
+  }));
+
+Deno.test("beginFleet() gives each row its labels, whatever they are called", () => {
+  const round = beginFleet();
+  const columns = {
+    ids: ["a", "b", "c"],
+    strings: ["", "__proto__=x=y", "gpu="],
+    labels: [1, 2, 2],
+    labelCounts: [2, 0, 1],
+  };
+  round.take({ case: "fleet", value: create(FleetBatchSchema, columns) });
+  deepStrictEqual(round.value().map(({ labels }) => Object.entries(labels)), [
+    [["__proto__", "x=y"], ["gpu", ""]],
+    [],
+    [["gpu", ""]],
+  ]);
+});
+
+Deno.test("listTroubles() adds equal reasons up, and is quiet about spare machines that are off", () => {
+  const troubles = listTroubles([
+    rowOf("a", { state: "offline", reason: "away" }),
+    rowOf("b", { state: "offline", reason: "away", cluster: "" }),
+    rowOf("c", { state: "attention", reason: "image", sinceMs: 1 }),
+    ...[9, 0, 5].map((sinceMs) => rowOf("d", { state: "attention", reason: "disk", sinceMs })),
+    rowOf("e", { state: "changing", reason: "reboots" }),
+  ]);
+  deepStrictEqual(troubles.map(({ reason, rows, sinceMs }) => [reason, rows.length, sinceMs]), [
+    ["disk", 3, 5],
+    ["image", 1, 1],
+    ["away", 1, 0],
+  ]);
+});

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match } from "node:assert/strict";
+import { createApi } from "../connection/api.ts";
+import { rowOf } from "../fleet/testing.ts";
+import { titleOf } from "../preview/steps.ts";
+import { planCalls } from "./call_plan.ts";
+import { parseLabels } from "./write_plans.ts";
+
+Deno.test("parseLabels() reads labels as people write them", () => {
+  for (
+    const text of [
+      "a=1,b,c=x:y",
+      " a = 1 ; b= c=x:y,",
+      "\ufeffa: 1\r\nb\r\nc: x:y\r\n",
+      'a="1" b="" c=x:y a=1',
+    ]
+  ) {
+    deepStrictEqual(parseLabels(text), { a: "1", b: "", c: "x:y" }, text);
+  }
+  deepStrictEqual(parseLabels('room="hall 2, left"'), { room: "hall 2, left" });
+  for (
+    const [text, words] of [["=x", /needs a name/], ["a=1 a=2", /two values/], [
+      'a="x y',
+      /closing quote/,
+    ]] as const
+  ) {
+    match(String(parseLabels(text)), words);
+  }
+});
+
+Deno.test("planCalls() takes down one control plane of a cluster, although each alone is allowed", async () => {
+  const agreeing = createApi(async function* () {
+    yield new Uint8Array();
+  });
+  const role = "control plane";
+  const rows = [
+    rowOf("a", { role }),
+    rowOf("b", { role }),
+    rowOf("c"),
+    rowOf("d", { role, cluster: "other" }),
+  ];
+  for (const verb of ["Reboot", "Shut down", "Wipe", "Release"] as const) {
+    const { steps, skipped } = await planCalls(agreeing, verb, rows, {});
+    deepStrictEqual(steps.map(titleOf), [`${verb} a`, `${verb} c`, `${verb} d`]);
+    match(String(skipped), /^b: .*quorum$/);
+  }
+});
