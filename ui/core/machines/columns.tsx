@@ -23,7 +23,7 @@ function plain(
 export function columnsOf(labels: readonly string[]): Column<MachineRow>[] {
   return [
     {
-      ...plain("Name", 190, 2, (row) => row.name),
+      ...plain("Name", 170, 2, (row) => row.name),
       cell: (row) => (
         <strong>
           <Text value={row.name} />
@@ -37,16 +37,20 @@ export function columnsOf(labels: readonly string[]): Column<MachineRow>[] {
       cell: (row) => <StateBadge row={row} />,
       sort: weightOf,
     },
-    plain("Cluster", 130, 1, (row) => row.cluster),
-    plain("Role", 124, 0, (row) => row.isLocked ? `${row.role}, locked` : row.role),
+    { ...plain("Cluster", 130, 1, (row) => row.cluster), isSpare: true },
+    {
+      ...plain("Role", 116, 0, (row) => row.isLocked ? `${row.role}, locked` : row.role),
+      isSpare: true,
+    },
     ...labels.map((name) =>
       plain(name, 100, 1, (row) => labelOf(row, name)?.replace(/^$/, "✓") ?? "")
     ),
-    plain("Reason", 160, 3, (row) => row.reason),
-    plain("Talos", 80, 0, (row) => row.talos),
+    { ...plain("Reason", 100, 3, (row) => row.reason), isSpare: true },
+    { ...plain("Talos", 80, 0, (row) => row.talos), isSpare: true },
     {
       title: "Last seen",
       width: 108,
+      isSpare: true,
       grow: 0,
       cell: (row) =>
         row.isConnected ? <span className="muted">now</span> : <Time ms={row.sinceMs} />,

@@ -110,7 +110,9 @@ export function layOut(
   const groups = [...Map.groupBy(rows.keys(), (at) => names[at] ?? "")]
     .sort(([a], [b]) => Number(a === "") - Number(b === "") || compareNames(a, b));
   const sizes = groups.map(([, members]) => members.length).sort((a, b) => b - a);
-  const small = groups.length > MAX_TILES ? sizes[MAX_LARGE_TILES] ?? 0 : 0;
+  const small = groups.length > MAX_TILES
+    ? Math.max(sizes[MAX_LARGE_TILES] ?? 0, rows.length / 100)
+    : 0;
   const { own = [], shared } = Object.groupBy(
     groups,
     ([name, { length }]) => length > small || name === "" ? "own" : "shared",
@@ -120,7 +122,7 @@ export function layOut(
     8,
     Math.min(20, Math.floor(Math.sqrt(screen.width * screen.height * 0.45 / rows.length))),
   );
-  const lines = Math.max(2, Math.min(8, Math.ceil(rows.length / 150)));
+  const lines = Math.max(2, Math.min(14, Math.ceil(rows.length / 150)));
   const wish = (size: number): number =>
     Math.max(
       MIN_TILE_WIDTH,

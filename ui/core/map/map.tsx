@@ -58,7 +58,10 @@ export function FleetMap(props: MapProps) {
   const { cells, hasCards } = layout;
   const placed = useMemo(() => cells.map(({ index }) => rows[index] as MachineRow), [cells, rows]);
   const cursor = useCursor({ ...props, rows: placed }, box, (key, at) => stepFrom(cells, key, at));
-  useLayoutEffect(() => void mark.current?.scrollIntoView({ block: "nearest" }), [cursor.id]);
+  useLayoutEffect(() => void mark.current?.scrollIntoView({ block: "nearest" }), [
+    cursor.id,
+    width,
+  ]);
   const [hovered, setHovered] = useState(-1);
   const [region, setRegion] = useState<Box>();
   const start = useRef<Box | undefined>(undefined);

@@ -20,6 +20,8 @@ export interface Column<R> {
   /** Its share of the room that is left. */
   readonly grow?: number;
   readonly align?: "end";
+  /** Left out, the last first, where the table would have to scroll sideways. */
+  readonly isSpare?: boolean;
 }
 
 interface TableProps<R> extends Choosing<R> {
@@ -30,6 +32,7 @@ interface TableProps<R> extends Choosing<R> {
 /** Rows beyond each edge, so that a fast scroll shows no gap. */
 const SPARE_ROWS = 8;
 const TICK_PX = 36;
+const COLUMN_PX = 120;
 
 /** Rows in the order that a title names, backwards after a minus. */
 export function inOrder<R>(
@@ -43,13 +46,20 @@ export function inOrder<R>(
 
 /** A table of any length. */
 export function Table<R>(props: TableProps<R>) {
-  const { label, columns, idOf, selected, main } = props;
+  const { label, idOf, selected, main } = props;
   const [inAddress, local] = [useParam("sort"), useState("")];
   const [order, setOrder] = main ? inAddress : local;
-  const rows = useMemo(() => inOrder(props.rows, columns, order), [props.rows, columns, order]);
+  const rows = useMemo(() => inOrder(props.rows, props.columns, order), [
+    props.rows,
+    props.columns,
+    order,
+  ]);
   const [box, head] = [useRef<HTMLDivElement>(null), useRef<HTMLDivElement>(null)];
   const rowPx = useSize(head).height || 36;
-  const inSight = Math.ceil(useSize(box).height / rowPx);
+  const { width, height } = useSize(box);
+  const inSight = Math.ceil(height / rowPx);
+  const room = width - (selected ? TICK_PX : 0);
+  const columns = useMemo(() => fitting(props.columns, room), [props.columns, room]);
   const [top, setTop] = useState(0);
   const prefix = useId();
   const cursor = useCursor(
@@ -137,11 +147,23 @@ export function Table<R>(props: TableProps<R>) {
   );
 }
 
+function leastWidth(columns: readonly { width?: number }[]): number {
+  return columns.reduce((sum, { width = COLUMN_PX }) => sum + width, 0);
+}
+
+function fitting<R>(columns: readonly Column<R>[], room: number): readonly Column<R>[] {
+  const spare = columns.findLastIndex(({ isSpare }) => isSpare);
+  return spare < 0 || leastWidth(columns) <= room
+    ? columns
+    : fitting(columns.toSpliced(spare, 1), room);
+}
+
 function tracksOf<R>(columns: readonly Column<R>[], hasTicks: boolean): Record<string, string> {
   const tracks = [...hasTicks ? [{ width: TICK_PX, grow: 0 }] : [], ...columns];
   return {
-    "--tracks": tracks.map(({ width = 120, grow = 1 }) => `minmax(${width}px,${grow}fr)`).join(" "),
-    "--least": `${tracks.reduce((sum, { width = 120 }) => sum + width, 0)}px`,
+    "--tracks": tracks.map(({ width = COLUMN_PX, grow = 1 }) => `minmax(${width}px,${grow}fr)`)
+      .join(" "),
+    "--least": `${leastWidth(tracks)}px`,
   };
 }
 
