@@ -14,8 +14,10 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { gzipSync } from "node:zlib";
+import { packTar } from "modern-tar";
 import { formatError } from "../base/errors.ts";
-import { START_PAGE, type UiFiles } from "../server/ui/files.ts";
+import { VERSION } from "../base/version.ts";
+import { PLUGIN_ARCHIVE, START_PAGE, type UiFiles } from "../server/ui/files.ts";
 import { ROOT } from "./tree.ts";
 
 /** Files by name, as a browser gets them. */
@@ -39,6 +41,7 @@ export async function bundleForBrowser(
         "--minify",
         `--outdir=${folder}`,
         ...flags,
+        "--config=deno.json",
         entry,
       ],
       cwd: ROOT,
@@ -92,9 +95,38 @@ export async function buildPage(): Promise<Built> {
   return files.set(START_PAGE, read("start.html").replace("</head>", `${links.join("\n")}</head>`));
 }
 
+/** Builds the plug-in: one script that takes React from Headlamp, and what Headlamp reads about it. */
+async function buildPlugin(): Promise<Uint8Array> {
+  const external = ["--external=react", "--external=preact/jsx-runtime"];
+  const bundled = await bundleForBrowser("ui/headlamp/main.tsx", [...external, "--format=cjs"]);
+  const script = [
+    "// SPDX-License-Identifier: AGPL-3.0-or-later",
+    `{const sheet=new CSSStyleSheet;sheet.replaceSync(${JSON.stringify(bundled.get("main.css"))});`,
+    "document.adoptedStyleSheets.push(sheet)}",
+    `((require)=>{"use strict";${bundled.get("main.js")}`,
+    '})((name)=>name==="react"?pluginLib.React:pluginLib.ReactJSX);',
+  ].join("\n");
+  const manifest = JSON.stringify({
+    name: "batuta",
+    version: VERSION,
+    description: "The machines of a Batuta server",
+    license: "AGPL-3.0-or-later",
+    // Headlamp runs no plug-in that does not say what it was written for.
+    devDependencies: { "@kinvolk/headlamp-plugin": "^0.14.0" },
+  });
+  const entries = Object.entries({ "main.js": script, "package.json": manifest }).map(
+    ([name, text]) => {
+      const body = new TextEncoder().encode(text);
+      // A fixed time: equal sources give equal bytes.
+      return { header: { name: `batuta/${name}`, size: body.length, mtime: new Date(1e12) }, body };
+    },
+  );
+  return gzipSync(await packTar(entries), { level: 9 });
+}
+
 /** Builds all that a server serves. */
 export async function buildUi(): Promise<Built> {
-  return await buildPage();
+  return (await buildPage()).set(PLUGIN_ARCHIVE, await buildPlugin());
 }
 
 /** The files as a server keeps them. */

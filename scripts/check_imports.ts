@@ -160,6 +160,9 @@ const TEST_PACKAGES = [
   "npm:axe-core",
   "npm:oidc-provider",
   "npm:playwright-core",
+  "npm:react",
+  "npm:react-dom",
+  "npm:react-router-dom",
 ];
 
 /** What reads sources, expressions and templates. */

@@ -28,8 +28,8 @@ const LONG_FILES: ReadonlyMap<string, string> = new Map<string, string>([]);
 /** Modules whose exports are the words of a contract, declared in full whether used or not. */
 const VOCABULARIES: readonly string[] = ["resources/labels.ts"];
 
-/** Where the program, the page and the plug-in begin, and what the plug-in's build puts in. */
-const ENTRIES = /^(?:main\.ts|ui\/\w+\/main\.tsx|ui\/headlamp\/host\/.*)$/;
+/** Where the program, the page and the plug-in begin. */
+const ENTRIES = /^(?:main\.ts|ui\/\w+\/main\.tsx)$/;
 
 const AGPL = "SPDX-License-Identifier: AGPL-3.0-or-later";
 const MPL = "SPDX-License-Identifier: MPL-2.0";
@@ -187,7 +187,7 @@ export function findDeadExports(
   for (const [file, text] of sources) {
     if (!isModule(file) || isGenerated(file) || isTestSupport(file)) continue;
     // The linter loads its plugin itself.
-    if (file === "scripts/lint_plugin.ts" || ENTRIES.test(file) || VOCABULARIES.includes(file)) {
+    if (file === "scripts/lint_plugin.ts" || VOCABULARIES.includes(file)) {
       continue;
     }
     const declarations =

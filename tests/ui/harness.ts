@@ -193,14 +193,13 @@ export async function startUi(options: UiOptions = {}): Promise<Ui> {
     },
     async open(path, visit = {}) {
       const { role = "Admin", width = 1280, height = 800, theme = "light", origins = [] } = visit;
-      const opened = await (await (browser ??= launchBrowser())).newPage({
+      const context = await (await (browser ??= launchBrowser())).newContext({
         baseURL: url,
         viewport: { width, height },
         colorScheme: theme,
         ignoreHTTPSErrors: true,
         permissions: ["clipboard-read", "clipboard-write"],
       });
-      const context = opened.context();
       context.setDefaultTimeout(Number(Deno.env.get("BATUTA_UI_WAIT_MS") ?? 60_000));
       context.setDefaultNavigationTimeout(DEADLINE_MS);
       await watchForFaults(context, [url, ...origins], faults);
@@ -209,6 +208,7 @@ export async function startUi(options: UiOptions = {}): Promise<Ui> {
         const [name = "", value = ""] = (await cookieOf(server, identity, role)).split("=");
         await context.addCookies([{ name, value, url, httpOnly: true, sameSite: "Lax" }]);
       }
+      const opened = await context.newPage();
       await opened.goto(path);
       return opened;
     },

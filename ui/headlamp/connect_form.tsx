@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { useEffect, useRef, useState } from "react";
+import { formatError } from "../../base/errors.ts";
+import { TextField } from "../core/parts/form.tsx";
+import { Text } from "../core/parts/text.tsx";
+import { keep, type Kept } from "./kept.ts";
+import { type Confirmation, logIn, originOf } from "./login.ts";
+
+/** Asks where the server is, and leads to its sign-in page. */
+export function ConnectForm({ last }: { last: Kept }) {
+  const [url, setUrl] = useState(last.url ?? "");
+  const [problem, setProblem] = useState(last.problem);
+  const [asked, setAsked] = useState<Confirmation>();
+  const attempt = useRef(new AbortController());
+  useEffect(() => () => attempt.current.abort(), []);
+  const connect = async (): Promise<void> => {
+    attempt.current.abort();
+    const { signal } = attempt.current = new AbortController();
+    setProblem(undefined);
+    setAsked(undefined);
+    try {
+      await keep({ login: await logIn(originOf(url), setAsked, signal) });
+    } catch (error) {
+      if (signal.aborted) return;
+      setAsked(undefined);
+      setProblem(formatError(error));
+    }
+  };
+  return (
+    <form
+      className="stack plugin-form"
+      onSubmit={(event) => {
+        event.preventDefault();
+        void connect();
+      }}
+    >
+      <h2>Connect to Batuta</h2>
+      <TextField
+        required
+        label="Address of the server"
+        placeholder="https://batuta.example.org"
+        value={url}
+        onChange={setUrl}
+      />
+      <button type="submit" className={asked ? "button" : "button primary"}>Connect</button>
+      {problem && (
+        <div className="notice attention" role="alert">
+          <Text value={problem} />
+        </div>
+      )}
+      {asked && (
+        <div className="notice" role="status">
+          <a href={asked.loginUrl} target="_blank" rel="noreferrer">Confirm on the sign-in page</a>
+          <p>
+            It must show the key <Text mono value={asked.publicKeyId} />
+          </p>
+        </div>
+      )}
+    </form>
+  );
+}

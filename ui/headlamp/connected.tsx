@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Puts components of `ui/core` on a page of Headlamp: with its theme, its router and a login. @module */
+
+import { type ReactNode, useEffect, useLayoutEffect, useMemo } from "react";
+import { codeOf, formatError } from "../../base/errors.ts";
+import { createCell } from "../core/connection/store.ts";
+import { createHost, useStore } from "../core/hooks/host.ts";
+import { Button } from "../core/parts/button.tsx";
+import { Text } from "../core/parts/text.tsx";
+import { Root } from "../core/root/root.tsx";
+import { ConnectForm } from "./connect_form.tsx";
+import { keep, kept } from "./kept.ts";
+import { type Login, logOut, transportOf } from "./login.ts";
+import { pluginLib } from "./plugin_lib.ts";
+
+/** Where Headlamp shows our views. */
+export const PREFIX = "/batuta";
+
+/** The views that it has; all others open on the server's own page. */
+const SHOWN_HERE = /^\/(?:machines)?(?:\?|$)/;
+
+interface Props {
+  /** The view that fills the page; none for a section on a page of Headlamp's. */
+  path?: string;
+  children?: ReactNode;
+}
+
+/** Its children once there is a login, and until then the way to one. */
+export function Connected(props: Props) {
+  const last = useStore(kept);
+  const className = `plugin ${pluginLib.MuiMaterial.useTheme().palette.mode} ${
+    props.path ? "plugin-page" : ""
+  }`;
+  if (last === undefined) return null;
+  if (last.login !== undefined) {
+    return <LoggedIn {...props} login={last.login} className={className} />;
+  }
+  return (
+    <div className={`batuta ${className}`}>
+      <ConnectForm last={last} />
+    </div>
+  );
+}
+
+function LoggedIn(
+  { path, children, login, className }: Props & { login: Login; className: string },
+) {
+  const { url, key } = login;
+  const history = pluginLib.ReactRouter.useHistory();
+  const { search } = pluginLib.ReactRouter.useLocation();
+  const here = path === undefined ? "" : path + search;
+  const address = useMemo(() => createCell(here), []);
+  useLayoutEffect(() => address.set(here), [here]);
+  const host = useMemo(() =>
+    createHost({
+      baseUrl: url,
+      transport: transportOf(login),
+      address,
+      href: (to) =>
+        SHOWN_HERE.test(to) ? history.createHref({ pathname: PREFIX }) + to : `${url}/ui${to}`,
+      navigate(to, { replace = false } = {}) {
+        if (replace) address.set(to);
+        if (SHOWN_HERE.test(to)) history[replace ? "replace" : "push"](PREFIX + to);
+        else if (!replace) open(`${url}/ui${to}`, "_blank", "noreferrer");
+      },
+    }), [login]);
+  const { error } = useStore(host.live.link);
+  useEffect(() => {
+    if (codeOf(error) === "unauthenticated") void keep({ url, problem: formatError(error) });
+  }, [error]);
+  // Nobody has a copy of the key, so it is gone also where the server does not hear of it.
+  const leave = () => keep({ url }).then(() => logOut(login)).catch(() => {});
+  return (
+    <Root host={host} className={className}>
+      {children}
+      {path && (
+        <div className="row end muted plugin-foot">
+          {key && <Text value={key.identity} />}
+          <a href={`${url}/ui${here}`} target="_blank" rel="noreferrer">{new URL(url).host}</a>
+          <Button kind="quiet" label="Disconnect" run={leave} />
+        </div>
+      )}
+    </Root>
+  );
+}

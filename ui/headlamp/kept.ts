@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What outlasts a reload. Only IndexedDB keeps a key without reading it. @module */
+
+import { createCell } from "../core/connection/store.ts";
+import type { Login } from "./login.ts";
+
+/** The login, or the last address and why its login has ended. */
+export interface Kept {
+  readonly login?: Login;
+  readonly url?: string;
+  readonly problem?: string;
+}
+
+/** `undefined` until it has been read. */
+export const kept = createCell<Kept | undefined>(undefined);
+
+const NAME = "batuta";
+
+function resultOf<T>(request: IDBRequest<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    request.onsuccess = () => resolve(request.result);
+    request.onerror = () => reject(request.error);
+  });
+}
+
+/** Where the browser stores nothing, a login lasts as long as the page. */
+async function inStore<T>(work: (store: IDBObjectStore) => IDBRequest<T>): Promise<T | undefined> {
+  let database: IDBDatabase | undefined;
+  try {
+    const opening = indexedDB.open(NAME);
+    opening.onupgradeneeded = () => opening.result.createObjectStore(NAME);
+    database = await resultOf(opening);
+    return await resultOf(work(database.transaction(NAME, "readwrite").objectStore(NAME)));
+  } catch {
+    return undefined;
+  } finally {
+    database?.close();
+  }
+}
+
+/** Reads what an earlier page has kept. */
+export async function recall(): Promise<void> {
+  kept.set(await inStore<Kept>((store) => store.get("kept")) ?? {});
+}
+
+/** Keeps it for this page and the next. */
+export async function keep(next: Kept): Promise<void> {
+  await inStore((store) => store.put(next, "kept"));
+  kept.set(next);
+}

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * How a page of another origin proves who calls: with a key that a person has confirmed on the
+ * server's sign-in page, and that the browser lets no script read.
+ *
+ * @module
+ */
+
+import { CodedError, codeOf } from "../../base/errors.ts";
+import { SignInService } from "../../proto/gen/batuta/sign_in_pb.ts";
+import { AuthService } from "../../proto/gen/omni/auth_pb.ts";
+import { createApi } from "../core/connection/api.ts";
+import { createTransport, type Transport } from "../core/connection/transport.ts";
+
+/** The way to one server. One without accounts needs no key. */
+export interface Login {
+  readonly url: string;
+  readonly key?: { readonly id: string; readonly identity: string; readonly secret: CryptoKey };
+}
+
+/** Where a person confirms which key. */
+export interface Confirmation {
+  readonly loginUrl: string;
+  readonly publicKeyId: string;
+}
+
+/** The most that the server allows. */
+const LIFETIME_S = 8 * 3600;
+
+function base64(bytes: ArrayBuffer): string {
+  return btoa(String.fromCharCode(...new Uint8Array(bytes)));
+}
+
+/** The origin of what somebody has typed or pasted. Throws `invalidArgument`. */
+export function originOf(text: string): string {
+  const url = URL.parse(text.includes("://") ? text.trim() : `https://${text.trim()}`);
+  if (url !== null && /^https?:$/.test(url.protocol)) return url.origin;
+  throw new CodedError(
+    "invalidArgument",
+    `"${text}" is no address such as https://batuta.example.org`,
+  );
+}
+
+/** Signs each call as `siderov1` says. */
+export function transportOf({ url, key }: Login): Transport {
+  return createTransport({
+    baseUrl: url,
+    async headers(method, metadata): Promise<Record<string, string>> {
+      if (key === undefined) return {};
+      const time = { "x-sidero-timestamp": String(Math.floor(Date.now() / 1000)) };
+      const entries = Object.entries({ ...metadata, ...time }).map((
+        [name, value],
+      ) => [name, [value]]);
+      const payload = JSON.stringify({ headers: Object.fromEntries(entries), method });
+      // A header has one byte for each character.
+      const bytes = Uint8Array.from(payload, (sign) => sign.charCodeAt(0));
+      const signature = await crypto.subtle.sign(
+        { name: "ECDSA", hash: "SHA-256" },
+        key.secret,
+        bytes,
+      );
+      return {
+        ...time,
+        "x-sidero-payload": payload,
+        "x-sidero-signature": `siderov1 ${key.identity} ${key.id} ${base64(signature)}`,
+      };
+    },
+  });
+}
+
+/** Makes a key and waits until a person has confirmed it. */
+export async function logIn(
+  url: string,
+  ask: (confirmation: Confirmation) => void,
+  signal: AbortSignal,
+): Promise<Login> {
+  if (!isSecureContext) {
+    throw new CodedError(
+      "unsupported",
+      "Browsers make keys only on HTTPS and on localhost: open Headlamp there",
+    );
+  }
+  const api = createApi(transportOf({ url }));
+  const pair = await crypto.subtle.generateKey({ name: "ECDSA", namedCurve: "P-256" }, false, [
+    "sign",
+  ]);
+  const encoded = base64(await crypto.subtle.exportKey("spki", pair.publicKey));
+  const now = Math.floor(Date.now() / 1000);
+  const plainKey = {
+    keyPem: `-----BEGIN PUBLIC KEY-----\n${encoded}\n-----END PUBLIC KEY-----\n`,
+    notBefore: { seconds: BigInt(now) },
+    notAfter: { seconds: BigInt(now + LIFETIME_S) },
+  };
+  let confirmation: Confirmation;
+  try {
+    confirmation = await api.client(AuthService).registerPublicKey({ publicKey: { plainKey } }, {
+      signal,
+      timeoutMs: 30_000,
+    });
+  } catch (error) {
+    if (codeOf(error) === "failedPrecondition") return { url };
+    if (codeOf(error) !== "unavailable") throw error;
+    // A browser does not tell a page which of these it is.
+    throw new CodedError(
+      "unavailable",
+      `Cannot reach ${url}. Check that it runs, that this browser trusts its certificate, and that ` +
+        `its api.browserOrigins has "${location.origin}"`,
+    );
+  }
+  const { loginUrl, publicKeyId: id } = confirmation;
+  // It becomes a link on a page that can act on clusters.
+  if (!/^https?:\/\//.test(loginUrl)) {
+    throw new CodedError("internal", `${url} names no sign-in page`);
+  }
+  ask(confirmation);
+  const { identity } = await api.client(SignInService).awaitKey({ publicKeyId: id }, { signal });
+  return { url, key: { id, identity, secret: pair.privateKey } };
+}
+
+/** Ends the key on the server. */
+export async function logOut(login: Login): Promise<void> {
+  if (login.key === undefined) return;
+  await createApi(transportOf(login)).client(AuthService).revokePublicKey({
+    publicKeyId: login.key.id,
+  });
+}

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What Headlamp gives its plug-ins, as far as this one uses it. @module */
+
+import type { ReactNode } from "react";
+
+/** An object of Kubernetes whose page is shown; `null` while it loads. */
+export type ShownObject = {
+  readonly kind: string;
+  readonly jsonData?: {
+    readonly status?: { readonly nodeInfo?: { readonly systemUUID?: string } };
+  };
+} | null;
+
+interface PluginLib {
+  readonly ReactRouter: {
+    useHistory(): {
+      push(to: string): void;
+      replace(to: string): void;
+      createHref(to: { pathname: string }): string;
+    };
+    useLocation(): { readonly search: string };
+  };
+  readonly MuiMaterial: { useTheme(): { readonly palette: { readonly mode: "light" | "dark" } } };
+  registerRoute(route: {
+    path: string;
+    name: string;
+    exact: boolean;
+    useClusterURL: boolean;
+    noAuthRequired: boolean;
+    sidebar: { item: string; sidebar: "HOME" };
+    component(): ReactNode;
+  }): void;
+  registerSidebarEntry(
+    entry: {
+      name: string;
+      label: string;
+      url: string;
+      icon: string;
+      useClusterURL: boolean;
+      sidebar: "HOME";
+    },
+  ): void;
+  registerDetailsViewSection(section: (props: { resource: ShownObject }) => ReactNode): void;
+}
+
+/** Headlamp sets it before it runs a plug-in. */
+export const pluginLib: PluginLib = Reflect.get(globalThis, "pluginLib");
