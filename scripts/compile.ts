@@ -16,6 +16,8 @@ import { dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { formatError } from "../base/errors.ts";
 import { PACKED_WORKERS } from "../base/worker.ts";
+import { COMPILED_UI, PACKED_UI } from "../server/ui/files.ts";
+import { buildUi, compress } from "./build_ui.ts";
 import { PERMISSIONS, UNSTABLE } from "./npm/flags.js";
 import { packExecutable } from "./pack.ts";
 import { ROOT } from "./tree.ts";
@@ -59,9 +61,22 @@ async function runDeno(
   return { ok: success, output: `${decoder.decode(stderr)}${decoder.decode(stdout)}`.trim() };
 }
 
-function runCompiler({ main, out, permissions = PERMISSIONS }: CompileOptions): Promise<Outcome> {
-  const args = ["compile", "--no-check", ...permissions, ...UNSTABLE, "--output", out, main];
-  return runDeno(args, { signal: AbortSignal.timeout(COMPILE_TIMEOUT_MS) });
+function isBatuta(main: string): boolean {
+  return resolve(ROOT, main) === join(ROOT, "main.ts");
+}
+
+async function runCompiler(
+  { main, out, permissions = PERMISSIONS }: CompileOptions,
+  ui: string,
+): Promise<Outcome> {
+  const args = ["compile", "--no-check", ...permissions, ...UNSTABLE, "--output", out];
+  if (ui !== "") {
+    const file = join(ROOT, COMPILED_UI);
+    await Deno.mkdir(dirname(file), { recursive: true });
+    await Deno.writeTextFile(file, ui);
+    args.push("--include", file);
+  }
+  return await runDeno([...args, main], { signal: AbortSignal.timeout(COMPILE_TIMEOUT_MS) });
 }
 
 /** The workers that every server has, which would else each read the whole program. */
@@ -85,12 +100,16 @@ async function bundle(module: string): Promise<string> {
   }
 }
 
-async function runPacker({ main, out, permissions = PERMISSIONS }: CompileOptions): Promise<void> {
+async function runPacker(
+  { main, out, permissions = PERMISSIONS }: CompileOptions,
+  ui: string,
+): Promise<void> {
   const workers: Record<string, string> = {};
-  if (resolve(ROOT, main) === join(ROOT, "main.ts")) {
+  if (isBatuta(main)) {
     for (const [name, module] of Object.entries(WORKERS)) workers[name] = await bundle(module);
   }
-  const program = `globalThis.${PACKED_WORKERS}=${JSON.stringify(workers)};${await bundle(main)}`;
+  const program = `globalThis.${PACKED_UI}=${ui.length};` +
+    `globalThis.${PACKED_WORKERS}=${JSON.stringify(workers)};${await bundle(main)}`;
   const file = packExecutable({
     runtime: await Deno.readFile(Deno.execPath()),
     program: new TextEncoder().encode(program),
@@ -98,6 +117,8 @@ async function runPacker({ main, out, permissions = PERMISSIONS }: CompileOption
   });
   // A running program cannot be overwritten, but its name can be taken over.
   await Deno.writeFile(`${out}.part`, file, { mode: 0o755 });
+  // Outside of the program, so that it takes no memory until a browser asks.
+  await Deno.writeTextFile(`${out}.part`, ui, { append: true });
   await Deno.rename(`${out}.part`, out);
 }
 
@@ -114,13 +135,14 @@ function reasonOf(output: string): string {
 export async function compile(options: CompileOptions): Promise<Way> {
   const { out, way, report = () => {} } = options;
   await Deno.mkdir(dirname(out), { recursive: true });
+  const ui = isBatuta(options.main) ? JSON.stringify(compress(await buildUi())) : "";
   if (way !== "pack") {
-    const { ok, output } = await runCompiler(options);
+    const { ok, output } = await runCompiler(options, ui);
     if (ok) return Deno.env.has("DENORT_BIN") ? "DENORT_BIN" : "deno compile";
     if (way === "compile") throw new Error(`Cannot compile:\n${output}`);
     report(`deno compile is not possible here (${reasonOf(output)})`);
   }
-  await runPacker(options);
+  await runPacker(options, ui);
   return "packer";
 }
 

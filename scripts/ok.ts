@@ -51,6 +51,7 @@ const CHECKS: readonly Step[] = [
     args: script("keeper_docs.ts", "--check"),
     hint: "deno task generate:keeper-docs",
   },
+  { name: "budgets", args: script("check_ui_budgets.ts") },
   { name: "tidy", args: script("tidy.ts") },
 ];
 

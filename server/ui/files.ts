@@ -18,7 +18,7 @@ export const START_PAGE = "index.html";
 /** The plug-in for Headlamp, as it is installed. */
 export const PLUGIN_ARCHIVE = "headlamp-plugin.tar.gz";
 
-/** Where a packed program has a function that gives its files: a property of the global object. */
+/** A packed program ends with its files as JSON; this property of the global object is their size. */
 export const PACKED_UI = "batutaUi";
 
 /** Where a compiled program has them, as JSON, from the root of the sources. */
@@ -38,8 +38,17 @@ export function sourceOf(load: () => UiFiles | Promise<UiFiles>): UiSource {
 
 /** The files inside the executable; `undefined` for a program that runs from its sources. */
 export function findOwnFiles(): UiSource | undefined {
-  const packed: (() => UiFiles) | undefined = Reflect.get(globalThis, PACKED_UI);
-  if (packed !== undefined) return sourceOf(packed);
+  const size: number | undefined = Reflect.get(globalThis, PACKED_UI);
+  if (size !== undefined) {
+    // Opened now: an upgrade gives the name to another file.
+    const opening = Promise.try(() => Deno.open(Deno.execPath()));
+    opening.catch(() => {});
+    return sourceOf(async () => {
+      const program = await opening;
+      await program.seek(-size, Deno.SeekMode.End);
+      return await new Response(program.readable).json();
+    });
+  }
   if (!Deno.build.standalone) return undefined;
   const file = new URL(`../../${COMPILED_UI}`, import.meta.url);
   return sourceOf(async () => JSON.parse(await Deno.readTextFile(file)));

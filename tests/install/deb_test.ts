@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { match, ok, rejects, strictEqual } from "node:assert/strict";
+import { fail, ok, rejects, strictEqual } from "node:assert/strict";
 import { listMissingPrograms } from "../../lab/services/services.ts";
 import { packageDeb } from "../../scripts/package_deb.ts";
 import { endChild } from "../child_process.ts";
 import { visitKeeperLab } from "./keeper_lab.ts";
 import { hasProgram, runProgram } from "./run_program.ts";
+import { fetchInterface } from "./web_interface.ts";
 
 const DEBIAN = { env: { DEBIAN_FRONTEND: "noninteractive" } };
 
@@ -68,12 +69,13 @@ async function serveOnce(): Promise<void> {
   try {
     for await (const text of child.stderr.pipeThrough(new TextDecoderStream())) {
       log += text;
-      if (log.includes('"msg":"server started"')) break;
+      const address = /"msg":"server started".*"address":"(.*?)"/.exec(log)?.[1];
+      if (address !== undefined) return await fetchInterface(`http://${address}`);
     }
   } finally {
     await endChild(child);
   }
-  match(log, /"msg":"server started"/);
+  fail(log);
 }
 
 /** The unit's command, as the unit's user, misses only what the operator has to fill in. */

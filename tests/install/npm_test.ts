@@ -4,6 +4,7 @@ import { match } from "node:assert/strict";
 import { VERSION } from "../../base/version.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { hasProgram, runProgram } from "./run_program.ts";
+import { visitLab } from "./web_interface.ts";
 
 /** One machine that becomes a cluster; nothing is downloaded, no port is taken. */
 const LAB = [
@@ -41,6 +42,8 @@ Deno.test({
         await runProgram(`${prefix}/bin/batuta`, ["version"]),
         new RegExp(`^batuta ${VERSION} `),
       );
+      // Nothing that the build needs is in a cache.
+      await visitLab([`${prefix}/bin/batuta`], { DENO_DIR: `${elsewhere}/cache` });
       const example = `${prefix}/lib/node_modules/batuta/docs/examples/hello`;
       await runProgram(`${prefix}/bin/soul-lint`, ["--strict", example]);
       const applying = ["apply", example, "--input", `root=${elsewhere}/site`];
@@ -63,6 +66,7 @@ Deno.test({
         new RegExp(`^batuta ${VERSION} `),
       );
       match(await runProgram(`${prefix}/bin/batuta`, [...LAB, "--auth"]), /^ +batuta ctl login /m);
+      await visitLab([`${prefix}/bin/batuta`]);
       const started = ["--yes", `git+file://${clone}`, "version"];
       match(
         await runProgram("npx", started, { cwd: elsewhere }),

@@ -4,6 +4,7 @@ import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict
 import { fileURLToPath } from "node:url";
 import { compile, probe } from "../../scripts/compile.ts";
 import { PERMISSIONS } from "../../scripts/npm/flags.js";
+import { visitLab } from "./web_interface.ts";
 
 const PROGRAM = fileURLToPath(new URL("packaging_program.ts", import.meta.url));
 
@@ -89,6 +90,7 @@ Deno.test({
       const text = new TextDecoder().decode(stdout);
       strictEqual(code, 0, `${text}\n${new TextDecoder().decode(stderr)}`);
       match(text, /^cluster "lab" is running$/m);
+      await visitLab([out]);
     } finally {
       await Deno.remove(folder, { recursive: true });
     }

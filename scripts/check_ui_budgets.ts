@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Builds the web interface and compares its bytes, in gzip, with what they may be. @module */
+
+import { START_PAGE } from "../server/ui/files.ts";
+import { buildUi, type Built, compress, neededBy } from "./build_ui.ts";
+import { reportFindings } from "./tree.ts";
+
+const KIB = 1024;
+
+/** What is loaded together, with its size and its limit in bytes. */
+export function measureBudgets(files: Built): { what: string; bytes: number; most: number }[] {
+  const packed = compress(files);
+  const sizeOf = (names: Iterable<string>): number =>
+    [...names].reduce((sum, name) => sum + Uint8Array.fromBase64(packed[name] ?? "").length, 0);
+  const first = new Set(String(files.get(START_PAGE)).match(/[\w-]+\.(?:js|css)(?=")/g));
+  const later = (names: readonly string[]): number =>
+    sizeOf(new Set(names.flatMap((name) => [...neededBy(files, name)])).difference(first));
+  const scripts = [...files.keys()].filter((name) => name.endsWith(".js"));
+  return [
+    { what: "the first load", bytes: sizeOf(first), most: 60 * KIB },
+    {
+      what: "the largest part on demand",
+      bytes: Math.max(...scripts.map((name) => later([name]))),
+      most: 220 * KIB,
+    },
+    { what: "the whole interface", bytes: sizeOf(files.keys()), most: 1024 * KIB },
+  ];
+}
+
+if (import.meta.main) {
+  const findings = measureBudgets(await buildUi()).flatMap(({ what, bytes, most }) => {
+    const message = `${what} has ${(bytes / KIB).toFixed(1)} KiB, the most is ${most / KIB}`;
+    console.log(message);
+    return bytes > most ? [{ file: "ui/", message }] : [];
+  });
+  Deno.exit(reportFindings("check_ui_budgets", findings));
+}
