@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Every screen, for the test of their states and for pictures. A route without a line fails that test. @module */
+
+import type { Page } from "playwright-core";
+
+/** One screen. In its path, `MACHINE` and `CLUSTER` stand for the first of each. */
+export interface Screen {
+  readonly name: string;
+  readonly path: string;
+  /** A word in the call or the subscription behind one of its parts. */
+  readonly source: string;
+  /** What it shows of the running cluster "one". */
+  readonly full: RegExp;
+  /** What it says on a server without machines. */
+  readonly empty: RegExp;
+  /** What it says to somebody without a role, where that is not that they are not allowed. */
+  readonly forbidden?: RegExp;
+}
+
+/** In the order of the navigation. */
+// deno-fmt-ignore
+export const SCREENS: readonly Screen[] = [
+  { name: "fleet", path: "/", source: "fleet", full: /2 machines/, empty: /No machine has connected/ },
+  { name: "machines", path: "/machines", source: "fleet", full: /control plane/, empty: /No machine has connected/ },
+  { name: "machine", path: "/machines/MACHINE", source: '"MachineStatuses', full: /1\.12\.11/, empty: /No machine has this UUID/ },
+  { name: "clusters", path: "/clusters", source: '"Clusters.', full: /1\.34\.1/, empty: /No cluster yet/ },
+  { name: "new-cluster", path: "/new-cluster", source: "TalosVersions", full: /Kubernetes/, empty: /No .*machine/i },
+  { name: "cluster", path: "/clusters/CLUSTER", source: '"Clusters.', full: /1\.34\.1/, empty: /No such cluster/ },
+  { name: "upgrade", path: "/clusters/CLUSTER/upgrade", source: '"Clusters.', full: /1\.12\.11/, empty: /No such cluster/ },
+  { name: "configuration", path: "/clusters/CLUSTER/config", source: "ConfigPatches", full: /first-patch/, empty: /No such cluster/ },
+  { name: "changes", path: "/changes", source: "ListChanges", full: /first-patch/, empty: /Nothing was changed/ },
+  { name: "add", path: "/add", source: "JoinTokenStatuses", full: /token/i, empty: /No machine|None/ },
+  { name: "access", path: "/access", source: "IdentityStatuses", full: /admin@example/, empty: /admin@example/ },
+  { name: "server", path: "/server", source: "BackendStatuses", full: /sqlite/i, empty: /sqlite/i },
+  { name: "types", path: "/resources", source: "ResourceDefinitions", full: /Clusters|AccessPolicies/, empty: /Clusters|AccessPolicies/ },
+  { name: "resources", path: "/resources/Clusters.omni.sidero.dev", source: '"Clusters.', full: /^one$/, empty: /There are none/ },
+  { name: "resource", path: "/resources/Clusters.omni.sidero.dev/CLUSTER", source: '"Clusters.', full: /1\.34\.1/, empty: /no such resource/ },
+];
+
+/** The address of a screen. */
+export function addressOf(
+  { path }: Pick<Screen, "path">,
+  machine = "00000000-0000-4000-8000-000000000000",
+  cluster = "one",
+): string {
+  return `/ui${path.replace("MACHINE", machine).replace("CLUSTER", cluster)}`;
+}
+
+/** The signs of parts that still load. */
+export function loadingParts(page: Page) {
+  return page.getByRole("progressbar", { name: /^Loading (?!the page)/, includeHidden: true });
+}
+
+/** Waits until no part of a screen loads any more, and the browser has drawn it. */
+export async function untilLoaded(page: Page): Promise<void> {
+  await page.getByRole("heading", { level: 1 }).waitFor();
+  await page.getByRole("progressbar", { name: /^Loading/, includeHidden: true }).first().waitFor({
+    state: "detached",
+  });
+  await page.evaluate(
+    "new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))",
+  );
+}

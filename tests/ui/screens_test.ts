@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// The states that every screen has. BATUTA_SCREENS=fleet,add takes only those.
+
+import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { fromBinary, toJsonString } from "@bufbuild/protobuf";
+import type { Page, Request } from "playwright-core";
+import { SubscribeRequestSchema } from "../../proto/gen/batuta/view_pb.ts";
+import { framed, WEB } from "../../rpc/grpc/testing_web.ts";
+import { ROOT } from "../../scripts/tree.ts";
+import { untilInventoried } from "../integration/emulated_cluster.ts";
+import { assertAccessible } from "./browser.ts";
+import { runCluster, uiTest } from "./harness.ts";
+import { addressOf, loadingParts, type Screen, SCREENS, untilLoaded } from "./screens.ts";
+
+const CHOSEN = SCREENS.filter(({ name }) =>
+  Deno.env.get("BATUTA_SCREENS")?.split(",").includes(name) ?? true
+);
+const REASON = "<b>the disk</b> is full";
+const PATCH = JSON.stringify({
+  metadata: {
+    namespace: "default",
+    type: "ConfigPatches.omni.sidero.dev",
+    id: "first-patch",
+    labels: { "omni.sidero.dev/cluster": "one" },
+  },
+  spec: { data: "machine: {nodeLabels: {a: b}}" },
+});
+
+async function see(page: Page, text: RegExp | string): Promise<void> {
+  const main = page.getByRole("main");
+  await main.getByText(text).filter({ visible: true }).first().waitFor().catch(async () => {
+    throw new Error(`${text} is not in ${JSON.stringify((await main.innerText()).slice(0, 500))}`);
+  });
+}
+
+function wordsOf(request: Request): string {
+  const message = request.postDataBuffer()?.subarray(5);
+  if (message === undefined || !request.url().endsWith("/Subscribe")) {
+    return request.url() + message;
+  }
+  return toJsonString(SubscribeRequestSchema, fromBinary(SubscribeRequestSchema, message));
+}
+
+/** One source is slow, then fails, then answers; all others are the server's throughout. */
+async function loadWithFailure(page: Page, screen: Screen, address: string): Promise<void> {
+  const slow = Promise.withResolvers<void>();
+  const asked = page.waitForRequest((request) =>
+    request.method() === "POST" && wordsOf(request).includes(screen.source)
+  );
+  let isMended = false;
+  await page.route(/\.\w+\/[A-Z]\w+$/, async (route) => {
+    if (isMended || !wordsOf(route.request()).includes(screen.source)) {
+      return await route.continue();
+    }
+    await slow.promise;
+    const body = framed(`grpc-status: 13\r\ngrpc-message: ${REASON}\r\n`).fill(0x80, 0, 1);
+    await route.fulfill({ headers: WEB, body });
+  });
+  await Promise.all([asked, page.goto(address)]);
+  await loadingParts(page).first().waitFor({ state: "attached" });
+  slow.resolve();
+  await see(page, REASON);
+  await untilLoaded(page);
+  isMended = true;
+  const again = page.getByRole("button", { name: "Try again" });
+  while (await again.count() > 0) {
+    const button = await again.first().elementHandle();
+    await button?.click();
+    await button?.waitForElementState("hidden");
+  }
+  await see(page, screen.full);
+}
+
+async function assertLooks(page: Page): Promise<void> {
+  await untilLoaded(page);
+  await assertAccessible(page);
+  await page.emulateMedia({ colorScheme: "dark" });
+  await page.setViewportSize({ width: 360, height: 740 });
+  await untilLoaded(page);
+  await assertAccessible(page);
+  // A table or a block of code may scroll by itself; nothing that holds the heading may.
+  const wider = await page.evaluate(`[...document.querySelectorAll(":has(h1)")]
+    .filter((part) => part.scrollWidth > part.clientWidth + 1)
+    .map((part) => part.tagName + "." + part.className + " is " + part.scrollWidth + " px wide")`);
+  deepStrictEqual(wider, []);
+  await page.setViewportSize({ width: 1280, height: 800 });
+}
+
+Deno.test("every route has a line in the table of screens", () => {
+  const routes = Deno.readTextFileSync(`${ROOT}/ui/app/routes.ts`).match(/(?<=path: ")[^"]+/g) ??
+    ["none"];
+  const isListed = (route: string) =>
+    SCREENS.some(({ path }) =>
+      new RegExp(`^${route.replaceAll("*", "[^/]+")}(?:\\?|$)`).test(path)
+    );
+  deepStrictEqual(routes.filter((route) => !isListed(route)), []);
+});
+
+uiTest("the states of every screen", { secured: true }, async (ui, t) => {
+  const each = async (state: string, check: (screen: Screen) => Promise<void>) => {
+    for (const screen of CHOSEN) await t.step(`${screen.name}: ${state}`, () => check(screen));
+  };
+  const admin = await ui.open("/ui/");
+  await each("empty", async (screen) => {
+    await admin.goto(addressOf(screen));
+    await see(admin, screen.empty);
+    await untilLoaded(admin);
+    deepStrictEqual(await admin.getByText(/^Cannot load/).allInnerTexts(), []);
+  });
+
+  const [id = ""] = ui.boot({ count: 2 }).machines.map(({ uuid }) => uuid);
+  await untilInventoried(ui.state, id);
+  await runCluster(ui.state, [id]);
+  const [code, printed] = await ui.shell(`echo '${PATCH}' | batuta ctl apply -f -`);
+  strictEqual(code, 0, printed);
+
+  const nobody = await ui.open("/ui/", { role: "None" });
+  await each("forbidden", async (screen) => {
+    await nobody.goto(addressOf(screen, id));
+    await see(nobody, screen.forbidden ?? /You are not allowed/);
+  });
+  await nobody.close();
+
+  const tabs = new Map<Screen, Page>();
+  await each(
+    "loading, partly failed, whole; accessible in both themes, and narrow",
+    async (screen) => {
+      const page = await admin.context().newPage();
+      await loadWithFailure(page, screen, addressOf(screen, id));
+      tabs.set(screen, page);
+      await assertLooks(page);
+    },
+  );
+
+  await ui.restart(async () => {
+    for (const [{ name, full }, page] of tabs) {
+      await t.step(`${name}: offline`, async () => {
+        await page.getByText("Not connected since").waitFor();
+        await see(page, full);
+      });
+    }
+  });
+  for (const [{ name, full }, page] of tabs) {
+    await t.step(`${name}: connected again`, async () => {
+      // As when a laptop wakes: it cuts the pause between two attempts short.
+      await page.evaluate('dispatchEvent(new Event("online"))');
+      await page.getByText("Not connected since").waitFor({ state: "detached" });
+      await see(page, full);
+    });
+  }
+});
