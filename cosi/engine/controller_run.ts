@@ -73,6 +73,7 @@ export class ControllerRun {
   readonly #attempts = new Map<string, number>();
   readonly #stopped = new Set<string>();
   readonly #wakes: Wakes;
+  #lastResynced = "";
   #background: Promise<void> = Promise.resolve();
 
   constructor(controller: Controller, shared: RunShared) {
@@ -132,14 +133,15 @@ export class ControllerRun {
       this.#background;
   }
 
-  /** Looks at every item again when there is nothing else to do; returns how many there are. */
-  async resync(): Promise<number> {
-    let count = 0;
-    for (const id of await this.#work.allIds()) {
-      count++;
-      if (!this.#stopped.has(id)) this.#queue.add(id, true);
+  /** Looks at items again when there is nothing else to do; the next call goes on behind them. */
+  async resync(most = Infinity): Promise<void> {
+    let ids = [...await this.#work.allIds()];
+    if (ids.length > most) {
+      const first = Math.max(0, ids.sort().findIndex((id) => id > this.#lastResynced));
+      ids = [...ids.slice(first), ...ids.slice(0, first)].slice(0, most);
+      this.#lastResynced = ids.at(-1) ?? "";
     }
-    return count;
+    for (const id of ids) if (!this.#stopped.has(id)) this.#queue.add(id, true);
   }
 
   /** Waits for the items in work; the shared signal must have aborted. */

@@ -42,7 +42,7 @@ export interface RuntimeOptions {
   readonly destroys?: readonly ResourceType[];
   /** The types by which clients see what controllers do and wait for; not shown when absent. */
   readonly shows?: StatusTypes;
-  /** Between two looks at each of up to 2,000 items, in milliseconds; ten minutes by default. */
+  /** Between two looks at each of up to 500 items, in milliseconds; ten minutes by default. */
   readonly resyncMs?: number;
   /** Bounds of the wait after a failed attempt; 100 ms to one minute by default. */
   readonly backoff?: BackoffBounds;
@@ -80,14 +80,14 @@ interface Run {
   readonly queueDepth: number;
   readonly isIdle: boolean;
   start(): void;
-  resync(): Promise<number | void>;
+  resync(most?: number): Promise<void>;
   stop(): Promise<void>;
 }
 
 const STOP_MS = 3_000;
 const RESYNC_MS = 600_000;
-/** A controller with more items looks at them more seldom, so that a large state can rest. */
-const RESYNC_ITEMS = 2_000;
+/** A controller with more items takes them in turns, so that a large state can rest. */
+const RESYNC_ITEMS = 500;
 const BACKOFF: BackoffBounds = { initialMs: 100, maximumMs: 60_000 };
 
 /** Starts controllers; throws `invalidArgument` when they cannot run together. */
@@ -212,13 +212,13 @@ async function patiently(
   else logger.warn("controllers did not stop in time", { durationMs: ms });
 }
 
-function scheduleResync(run: Run, ms: number, shared: RunShared, items = 0): void {
+function scheduleResync(run: Run, ms: number, shared: RunShared): void {
   const { timers, random, logger, signal } = shared;
   // A tenth of jitter, so that the controllers do not look at the same moment.
-  timers.after(ms * Math.max(1, items / RESYNC_ITEMS) * (0.95 + random() / 10), async () => {
+  timers.after(ms * (0.95 + random() / 10), async () => {
     if (signal.aborted) return;
-    const count = await run.resync().catch((error) => logger.warn("resync failed", { error }));
-    scheduleResync(run, ms, shared, count ?? 0);
+    await run.resync(RESYNC_ITEMS).catch((error) => logger.warn("resync failed", { error }));
+    scheduleResync(run, ms, shared);
   });
 }
 
