@@ -17,6 +17,10 @@ const LEAST_PLACES = 8;
 /** Differs from process to process, so that nobody prepares keys that all meet in one place. */
 const SEED = crypto.getRandomValues(new Int32Array(1))[0] ?? 0;
 
+/** A reconcile looks for one ID in dozens of tables. */
+let lastKey = "";
+let lastHash = hashOf(lastKey);
+
 /** Values by string. */
 export class StringTable<V> {
   #keys: (string | undefined)[] = emptyPlaces(LEAST_PLACES);
@@ -33,7 +37,9 @@ export class StringTable<V> {
 
   /** The value of a key. */
   get(key: string): V | undefined {
-    return this.#values[this.#placeOf(key, hashOf(key))];
+    if (this.#size === 0) return undefined;
+    if (key !== lastKey) lastHash = hashOf(lastKey = key);
+    return this.#values[this.#placeOf(key, lastHash)];
   }
 
   /** Sets the value of a key. */

@@ -80,9 +80,11 @@ export function selectionOf(
   labels: Readonly<Record<string, string>>,
   further: readonly LabelTerm[] = [],
 ): Selection {
-  const terms = Object.entries(labels)
-    .map(([key, value]): LabelTerm => ({ key, op: "equal", values: [value], invert: false }))
-    .concat(further);
+  const terms: LabelTerm[] = [];
+  for (const key in labels) {
+    terms.push({ key, op: "equal", values: [labels[key] ?? ""], invert: false });
+  }
+  for (const term of further) terms.push(term);
   return terms.length === 0 ? {} : { labelQueries: [{ terms }] };
 }
 

@@ -9,7 +9,7 @@
 import type { Reader } from "../reader.ts";
 import { refOf, type ResourceType } from "../resource.ts";
 import type { State } from "../state/state.ts";
-import { decoded, findResource, findResources, selectionOf } from "../typed.ts";
+import { decoded, findResource, selectionOf, type StateView } from "../typed.ts";
 import { BrokenInvariant } from "./failures.ts";
 
 /** What {@linkcode createReader} needs. */
@@ -24,9 +24,11 @@ export interface ReaderOptions {
 export function createReader(options: ReaderOptions): Reader<ResourceType> {
   const { state, controller, types, onRead } = options;
   const declared = new Set(types.map((type) => `${type.namespace}/${type.type}`));
+  const known = new Set(types);
+  const view: State & Partial<StateView> = state;
   const check = (type: ResourceType): void => {
     onRead();
-    if (declared.has(`${type.namespace}/${type.type}`)) return;
+    if (known.has(type) || declared.has(`${type.namespace}/${type.type}`)) return;
     throw new BrokenInvariant(
       `Cannot read "${type.type}": controller "${controller}" does not declare it as an input`,
     );
@@ -34,7 +36,9 @@ export function createReader(options: ReaderOptions): Reader<ResourceType> {
   return {
     find: async (type, id) => {
       check(type);
-      return await findResource(state, type, id);
+      if (view.peek === undefined) return await findResource(state, type, id);
+      const raw = view.peek(refOf(type, id));
+      return raw && decoded(type, raw);
     },
     get: async (type, id) => {
       check(type);
@@ -42,7 +46,8 @@ export function createReader(options: ReaderOptions): Reader<ResourceType> {
     },
     list: async (type, { labels = {}, terms } = {}) => {
       check(type);
-      return await findResources(state, type, selectionOf(labels, terms));
+      const found = await state.list(type, selectionOf(labels, terms));
+      return found.map((raw) => decoded(type, raw));
     },
   };
 }

@@ -22,6 +22,7 @@ import type { KindTable } from "./kind_table.ts";
 import { RawResource } from "./raw_resource.ts";
 import { decideCreate, decideDestroy, decideTeardown, decideUpdate, notFound } from "./rules.ts";
 import { compileSelection } from "./selection.ts";
+import { sharingMetadata } from "./shared_metadata.ts";
 import { inSlices } from "./slices.ts";
 import { createStamp } from "./stamp.ts";
 import type {
@@ -97,7 +98,7 @@ export async function openState(options: StateOptions): Promise<StateCore> {
     const epochs = [...image.epochs.slice(1 - EPOCHS_KEPT), epoch];
     const core = new Core(options, image, epochs);
     let count = 0;
-    for await (const resources of image.resources) {
+    for await (const resources of sharingMetadata(image.resources)) {
       for (const resource of resources) core.restore(resource);
       count += resources.length;
     }
@@ -204,9 +205,7 @@ class Core implements StateCore {
   }
 
   watchCount(): number {
-    let count = 0;
-    for (const table of this.#tables.all()) count += table.listenerCount;
-    return count;
+    return [...this.#tables.all()].reduce((count, table) => count + table.listenerCount, 0);
   }
 
   get(ref: Ref): Promise<RawResource> {

@@ -102,7 +102,9 @@ export class KindTable implements DropListener {
   candidates(queries: readonly LabelQuery[]): RawResource[] {
     const slots = this.#labels.candidates(queries);
     if (slots === undefined) return this.all();
-    const resources = Array.from(slots, (slot) => slot.resource);
+    const resources: RawResource[] = [];
+    for (const { resource } of slots) resources.push(resource);
+    if (resources.length < 2) return resources;
     return resources.sort((a, b) => compareCodePoints(a.metadata.id, b.metadata.id));
   }
 

@@ -15,6 +15,13 @@ import { tombstoneMetadata } from "./tombstone.ts";
 
 const NOTHING = new Uint8Array(0);
 
+/** Up to this size, to decode a spec again costs less than to make and follow weak references. */
+const SMALL_SPEC_BYTES = 256;
+
+/** The resources that hold a small decoded spec, the oldest at `nextHeld`. */
+const held = new Array<RawResource | undefined>(16_384).fill(undefined);
+let nextHeld = 0;
+
 /** One version of one resource. Immutable; shared by all readers and watchers. */
 export class RawResource {
   readonly metadata: Metadata;
@@ -26,7 +33,7 @@ export class RawResource {
   readonly #start: number;
   readonly #specStart: number;
   readonly #specEnd: number;
-  #decoded: WeakRef<object> | undefined;
+  #decoded: WeakRef<object> | object | undefined;
 
   /** The bytes of the spec are copied, unless they come encoded with all the rest. */
   constructor(metadata: Metadata, protoSpec: Uint8Array, yamlSpec = "", encoded?: ResourceWire) {
@@ -98,13 +105,21 @@ export class RawResource {
 
   /**
    * The spec as a message. A kind has one schema, so one slot serves. The message takes several times
-   * the memory of its bytes, so it is kept only until the next full collection.
+   * the memory of its bytes, so a large one is kept until the next full collection, and a small one
+   * until others have taken its place.
    */
   decode<S extends DescMessage>(schema: S): MessageShape<S> {
-    const known = this.#decoded?.deref();
+    const known = this.#decoded instanceof WeakRef ? this.#decoded.deref() : this.#decoded;
     if (known !== undefined) return known as MessageShape<S>;
     const spec = fromBinary(schema, this.protoSpec);
-    this.#decoded = new WeakRef(spec);
+    const isSmall = this.#specEnd - this.#specStart <= SMALL_SPEC_BYTES &&
+      this.messageSize <= 8 * SMALL_SPEC_BYTES;
+    this.#decoded = isSmall ? spec : new WeakRef(spec);
+    if (!isSmall) return spec;
+    const oldest = held[nextHeld];
+    if (oldest !== undefined) oldest.#decoded = undefined;
+    held[nextHeld] = this;
+    nextHeld = (nextHeld + 1) % held.length;
     return spec;
   }
 }

@@ -14,8 +14,15 @@ export const longLoops = new Slicer({ sliceMs: 4, renewal: "turn" });
 /** Apart from the loops, so that no writer waits for its answer behind long lists. */
 const answers = new Slicer({ sliceMs: 4 });
 
+/** So many items are not worth a look at the clock. */
+const FEW = 64;
+
 /** The items that pass a test, which may take long for many of them. */
-export async function inSlices<T>(
+export function inSlices<T>(items: readonly T[], test: (item: T) => boolean): T[] | Promise<T[]> {
+  return items.length <= FEW ? items.filter(test) : filterMany(items, test);
+}
+
+async function filterMany<T>(
   items: readonly T[],
   test: (item: T) => boolean,
 ): Promise<T[]> {

@@ -7,7 +7,7 @@ import { busy, countTurns } from "../../base/testing_turns.ts";
 import { inSlices, settingOff } from "./slices.ts";
 
 /** Looks at 640 items, which takes 10 ms at least. */
-function look(): Promise<number[]> {
+function look(): number[] | Promise<number[]> {
   const items = Array.from({ length: 640 }, (_, at) => at);
   return inSlices(items, (item) => {
     if (item % 64 === 0) busy(1);
