@@ -8,6 +8,7 @@ import { serveKubernetes } from "../lab/kubernetes/server.ts";
 import { NodeTable } from "../lab/kubernetes/node_table.ts";
 import { PodTable } from "../lab/kubernetes/pod_table.ts";
 import type { ByteStream, StreamListener } from "../rpc/stream/stream.ts";
+import { readText } from "../rpc/http1/client.ts";
 import { dialTcp, listenTcp } from "../rpc/stream/tcp.ts";
 import {
   issueApiServerCertificate,
@@ -236,5 +237,32 @@ Deno.test("KubernetesApi follows nodes", async () => {
     }
     deepStrictEqual(news, ["all 2", "changed one true", "removed one"]);
   });
+  server.close();
+});
+
+Deno.test("a stream that ran out leaves its connection to the next, a broken one does not", async () => {
+  const authority = await createAuthority();
+  const server = await startServer(authority);
+  const dialled: ByteStream[] = [];
+  const dial = async (hostname: string, port: number) => {
+    const stream = await dialTcp({ hostname, port });
+    dialled.push(stream);
+    return stream;
+  };
+  const options = { clock: systemClock, issueClientCertificate, answerMs: 30_000 };
+  const caller = createKubernetesCaller({ net: { dial }, ...options });
+  const request = { method: "GET", target: "/api/v1/nodes" } as const;
+  const stream = () =>
+    caller.stream(targetOf(authority, server.endpoint), request, new AbortController());
+  const connectionsAfterOneMore = async (): Promise<number> => {
+    match(await readText(await stream(), 1e6), /NodeList/);
+    return dialled.length;
+  };
+  deepStrictEqual([await connectionsAfterOneMore(), await connectionsAfterOneMore()], [1, 1]);
+  for await (const _ of (await stream()).body) break;
+  strictEqual(await connectionsAfterOneMore(), 2);
+  dialled[1]?.close();
+  strictEqual(await connectionsAfterOneMore(), 3);
+  caller.close();
   server.close();
 });

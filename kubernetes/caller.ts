@@ -102,26 +102,28 @@ export function createKubernetesCaller(options: KubernetesCallerOptions): Kubern
         target,
         signal,
         (endpoint) =>
-          pool.use(target, endpoint, deadline(signal, patienceMs), async (connection) => {
-            const response = await connection.send(request);
-            return { status: response.status, text: await readText(response, MAX_REPLY_BYTES) };
-          }),
+          pool.use(
+            target,
+            endpoint,
+            "",
+            deadline(signal, patienceMs),
+            async (connection, release) => {
+              const response = await connection.send(request);
+              const text = await readText(response, MAX_REPLY_BYTES);
+              release();
+              return { status: response.status, text };
+            },
+          ),
       ),
     stream: (target, request, { signal }) =>
-      eachEndpoint(target, signal, async (endpoint) => {
+      eachEndpoint(target, signal, (endpoint) => {
         const answered = deadline(signal, answerMs);
-        const connection = openHttpConnection(
-          await pool.dial(target, endpoint, answered),
-          endpoint,
-        );
-        const close = (): void => connection.close();
-        try {
-          const response = await until(answered, close, () => connection.send(request));
-          return { ...response, body: closing(response.body, close, signal) };
-        } catch (error) {
-          close();
-          throw error;
-        }
+        // A watch that has run out is followed by the next: thousands would each cost a handshake.
+        const purpose = request.target.split("?", 1)[0] ?? "";
+        return pool.use(target, endpoint, purpose, answered, async (connection, release) => {
+          const response = await connection.send(request);
+          return { ...response, body: releasing(response.body, connection, release, signal) };
+        });
       }),
     connect: (target, { signal }) =>
       eachEndpoint(target, signal, async (endpoint) => ({
@@ -138,17 +140,20 @@ function deadline(signal: AbortSignal | undefined, ms: number): AbortSignal {
 }
 
 /** Passes a body on; whoever stops reading it ends the connection, as the signal does. */
-async function* closing(
+async function* releasing(
   body: AsyncIterable<Uint8Array>,
-  close: () => void,
+  connection: HttpConnection,
+  release: () => void,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, void, undefined> {
+  const close = (): void => connection.close();
   signal.addEventListener("abort", close, { once: true });
   try {
     if (!signal.aborted) yield* body;
   } finally {
     signal.removeEventListener("abort", close);
-    close();
+    if (signal.aborted) close();
+    else release();
   }
 }
 
@@ -177,12 +182,13 @@ async function eachEndpoint<T>(
 }
 
 interface Pool {
-  /** Runs one exchange on a connection that is free, or on a new one. */
+  /** Runs one exchange on a connection that is free, or on a new one; it releases it, or fails. */
   use<T>(
     target: KubernetesTarget,
     endpoint: string,
+    purpose: string,
     signal: AbortSignal,
-    exchange: (connection: HttpConnection) => Promise<T>,
+    exchange: (connection: HttpConnection, release: () => void) => Promise<T>,
   ): Promise<T>;
   dial(target: KubernetesTarget, endpoint: string, signal: AbortSignal): Promise<ByteStream>;
   close(): void;
@@ -192,12 +198,19 @@ function createPool({ net, clock, issueClientCertificate }: KubernetesCallerOpti
   const certificateOf = createClientCertificates(issueClientCertificate, clock);
   // The one that has been free for longest comes first.
   const idle = new Map<string, Idle>();
+  let isClosed = false;
   const closeOld = (): void => {
     for (const [key, { connection, sinceMs }] of idle) {
       if (clock.nowMs() - sinceMs < IDLE_MS) return;
       idle.delete(key);
       connection.close();
     }
+  };
+  const keep = (key: string, connection: HttpConnection): void => {
+    if (isClosed || !connection.isReusable) return connection.close();
+    idle.get(key)?.connection.close();
+    idle.delete(key);
+    idle.set(key, { connection, sinceMs: clock.nowMs() });
   };
   const dial: Pool["dial"] = async ({ authority, accepted = "" }, endpoint, signal) => {
     const client = await certificateOf(authority);
@@ -218,18 +231,20 @@ function createPool({ net, clock, issueClientCertificate }: KubernetesCallerOpti
   };
   return {
     dial,
-    use: async (target, endpoint, signal, exchange) => {
+    use: async (target, endpoint, purpose, signal, exchange) => {
       closeOld();
-      const key = `${endpoint} ${target.authority.crt}${target.accepted ?? ""}`;
+      const key = `${endpoint} ${purpose} ${target.authority.crt}${target.accepted ?? ""}`;
       const run = async (connection: HttpConnection) => {
+        const close = (): void => connection.close();
         try {
-          return await until(signal, () => connection.close(), () => exchange(connection));
-        } finally {
-          if (connection.isReusable && !signal.aborted) {
-            idle.get(key)?.connection.close();
-            idle.delete(key);
-            idle.set(key, { connection, sinceMs: clock.nowMs() });
-          } else connection.close();
+          return await until(
+            signal,
+            close,
+            () => exchange(connection, () => keep(key, connection)),
+          );
+        } catch (error) {
+          close();
+          throw error;
         }
       };
       const free = idle.get(key);
@@ -245,6 +260,7 @@ function createPool({ net, clock, issueClientCertificate }: KubernetesCallerOpti
       return await run(openHttpConnection(await dial(target, endpoint, signal), endpoint));
     },
     close: () => {
+      isClosed = true;
       for (const { connection } of idle.values()) connection.close();
       idle.clear();
     },
