@@ -16,6 +16,9 @@ import { bundleOfSecrets } from "../../talos/config/bundle.ts";
 /** The inputs of a controller whose `gather` calls {@linkcode findKubernetesTarget}. */
 export const KUBERNETES_TARGET_INPUTS = { kubernetes: lookup(ClusterSecret, LoadBalancerConfig) };
 
+/** By the version of the secrets: every probe of a balancer asks. */
+const TRUST = new WeakMap<object, Pick<KubernetesTarget, "authority" | "accepted">>();
+
 /** Reads the target of a cluster; `undefined` before it has secrets and control planes. */
 export async function findKubernetesTarget(
   cluster: string,
@@ -24,6 +27,11 @@ export async function findKubernetesTarget(
   const secret = await reader.find(ClusterSecret, cluster);
   const endpoints = (await reader.find(LoadBalancerConfig, cluster))?.spec.endpoints ?? [];
   if (secret === undefined || endpoints.length === 0) return undefined;
-  const { certs: { k8s: { crt, key } }, accepted } = bundleOfSecrets(secret.spec);
-  return { cluster, endpoints, authority: { crt, key: new Secret(key) }, accepted: accepted?.k8s };
+  let trust = TRUST.get(secret.metadata);
+  if (trust === undefined) {
+    const { certs: { k8s: { crt, key } }, accepted } = bundleOfSecrets(secret.spec);
+    trust = { authority: { crt, key: new Secret(key) }, accepted: accepted?.k8s };
+    TRUST.set(secret.metadata, trust);
+  }
+  return { cluster, endpoints, ...trust };
 }

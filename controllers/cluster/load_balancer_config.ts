@@ -9,7 +9,7 @@
  */
 
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { every, type FactsOf, many, one, quiet } from "../../cosi/inputs.ts";
+import { every, type FactsOf, type Input, many, one, quiet } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -27,10 +27,21 @@ export interface BalancerAddresses {
   readonly lastPort: number;
 }
 
+const ALL = quiet(every(LoadBalancerConfig));
+
+/** The cluster's own balancer; all of them only while it has none. */
+const BALANCERS: Input<typeof LoadBalancerConfig, readonly Resource<typeof LoadBalancerConfig>[]> =
+  {
+    mapped: ALL.mapped,
+    read: async (cluster, reader) => {
+      const own = await reader.find(LoadBalancerConfig, cluster.metadata.id);
+      return own === undefined ? await ALL.read(cluster, reader) : [own];
+    },
+  };
+
 const INPUTS = {
   endpoint: one(ClusterEndpoint),
-  /** All balancers, the cluster's own among them. */
-  balancers: quiet(every(LoadBalancerConfig)),
+  balancers: BALANCERS,
   machines: many(ClusterMachine, LABEL_CLUSTER),
 };
 

@@ -6,6 +6,7 @@
  * @module
  */
 
+import { X509Certificate } from "node:crypto";
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { derived, type FactsOf, one, outside } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
@@ -20,7 +21,6 @@ import {
   issueTalosClientCertificate,
 } from "../../talos/config/certificates.ts";
 import { pemFromBase64, pemToBase64 } from "../../talos/config/pem.ts";
-import { parseCertificate } from "../../talos/config/pki.ts";
 import { MACHINES_LEFT, planRelease } from "./release.ts";
 import { CLOCK_LEEWAY_MS } from "../rotation/steps.ts";
 
@@ -32,7 +32,7 @@ function inputsOf(clock: Clock) {
     validForMs: derived(
       { current: one(TalosConfig), nowMs: outside(() => clock.nowMs()) },
       ({ current, nowMs }) =>
-        current && parseCertificate(pemFromBase64(current.spec.crt)).notAfter.getTime() - nowMs,
+        current && Date.parse(new X509Certificate(pemFromBase64(current.spec.crt)).validTo) - nowMs,
     ),
     machinesLeft: MACHINES_LEFT,
   };

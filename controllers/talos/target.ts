@@ -78,11 +78,15 @@ export function targetOf(
     : { ...target, credentials: credentialsOf(talosConfig) };
 }
 
+/** A dozen controllers ask for each machine, and its session keeps what it gets. */
+const CREDENTIALS = new WeakMap<object, TalosCredentials>();
+
 /** The credentials of a cluster, as calls take them. */
-export function credentialsOf(
-  { spec: { ca, crt, key } }: Resource<typeof TalosConfig>,
-): TalosCredentials {
-  return { ca: fromBase64(ca), crt: fromBase64(crt), key: new Secret(fromBase64(key)) };
+export function credentialsOf({ spec }: Resource<typeof TalosConfig>): TalosCredentials {
+  const credentials = CREDENTIALS.get(spec) ??
+    { ca: fromBase64(spec.ca), crt: fromBase64(spec.crt), key: new Secret(fromBase64(spec.key)) };
+  CREDENTIALS.set(spec, credentials);
+  return credentials;
 }
 
 function fromBase64(text: string): string {

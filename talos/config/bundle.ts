@@ -58,8 +58,17 @@ export const AUTHORITY_KINDS = {
   k8s: { kind: "ecdsa-p256", organization: "kubernetes" },
 } as const;
 
+const BUNDLES = new WeakMap<ClusterSecretsSpec, Bundle>();
+
 /** The bundle in the spec of a ClusterSecrets resource, with the authorities that it accepts. */
-export function bundleOfSecrets({ data, extraCerts }: ClusterSecretsSpec): Bundle {
+export function bundleOfSecrets(spec: ClusterSecretsSpec): Bundle {
+  // Each machine of the cluster asks, and reading checks every key.
+  const bundle = BUNDLES.get(spec) ?? readSecrets(spec);
+  BUNDLES.set(spec, bundle);
+  return bundle;
+}
+
+function readSecrets({ data, extraCerts }: ClusterSecretsSpec): Bundle {
   const text = (bytes?: Uint8Array) => bytes && new TextDecoder().decode(bytes);
   const accepted = { os: text(extraCerts?.os?.crt), k8s: text(extraCerts?.k8s?.crt) };
   return { ...bundleFromJson(text(data) ?? ""), accepted };

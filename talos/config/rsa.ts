@@ -59,7 +59,9 @@ function randomPrime(divisors: readonly number[]): bigint {
     const start = random | 3n << BigInt(PRIME_BITS - 2) | 1n;
     for (const candidate of sieve(start, divisors)) {
       if (candidate >> BigInt(PRIME_BITS) !== 0n) break;
-      if (passesFermat(candidate) && checkPrimeSync(candidate, { checks: CHECKS })) return candidate;
+      if (passesFermat(candidate) && checkPrimeSync(candidate, { checks: CHECKS })) {
+        return candidate;
+      }
     }
   }
 }
