@@ -86,7 +86,9 @@ function expectAnswer(stream: ByteStream, refusal: unknown): ByteStream {
       { cause },
     );
   return {
-    ...stream,
+    write: stream.write,
+    closeWrite: stream.closeWrite,
+    close: stream.close,
     read: async (buffer) => {
       if (hasAnswered) return await stream.read(buffer);
       let count: number | null;

@@ -9,18 +9,12 @@
  * @module
  */
 
-import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { create, toBinary } from "@bufbuild/protobuf";
 import { CodedError } from "../base/errors.ts";
-import {
-  type Event as WireEvent,
-  EventType,
-  type Resource as WireResource,
-  State,
-  WatchRequestSchema,
-  WatchResponseSchema,
-} from "../proto/gen/cosi/resource_pb.ts";
+import { EventType, State, WatchRequestSchema } from "../proto/gen/cosi/resource_pb.ts";
 import type { Channel, Subscription } from "../rpc/channel.ts";
 import type { CallEvents } from "../rpc/grpc/client_call.ts";
+import { readWatchEvents, type WatchEvent } from "./watch_events.ts";
 
 /** A kind of resource on a machine. */
 export interface MirroredKind {
@@ -33,7 +27,6 @@ export interface MirroredResource {
   readonly namespace: string;
   readonly type: string;
   readonly id: string;
-  readonly labels: Readonly<Record<string, string>>;
   readonly protoSpec: Uint8Array;
   readonly yamlSpec: string;
 }
@@ -159,7 +152,7 @@ class KindWatch implements CallEvents {
   onMessage(message: Uint8Array): void {
     if (message.length === 0) return;
     try {
-      for (const event of fromBinary(WatchResponseSchema, message).event) this.#onEvent(event);
+      for (const event of readWatchEvents(message)) this.#onEvent(event);
     } catch (error) {
       this.#news.end.reject(error);
       this.call.cancel("cancelled", "The watch is broken");
@@ -174,11 +167,11 @@ class KindWatch implements CallEvents {
     this.#news.end.reject(error ?? new CodedError("unavailable", `Watch of ${of.type} ended`));
   }
 
-  #onEvent(event: WireEvent): void {
+  #onEvent(event: WatchEvent): void {
     const of = this.#kind;
     const resources = this.#bootstrap;
-    if (event.eventType === EventType.ERRORED) throw brokenWatch(of, event);
-    if (event.eventType === EventType.BOOTSTRAPPED && resources !== undefined) {
+    if (event.type === EventType.ERRORED) throw brokenWatch(of, event);
+    if (event.type === EventType.BOOTSTRAPPED && resources !== undefined) {
       this.#bootstrap = undefined;
       return this.#news.add({ kind: "snapshot", of, resources }, this.call);
     }
@@ -214,35 +207,19 @@ function endless(what: string): CodedError {
   return new CodedError("resourceExhausted", `Cannot follow the machine: ${what} has ${rule}`);
 }
 
-function brokenWatch(kind: MirroredKind, event: WireEvent): CodedError {
+function brokenWatch(kind: MirroredKind, event: WatchEvent): CodedError {
   return new CodedError(
     "unavailable",
     `Watch of ${kind.type} broke: ${event.error ?? "no reason"}`,
   );
 }
 
-function mirrorEvent(of: MirroredKind, event: WireEvent): MirrorEvent | undefined {
-  const { resource } = event;
-  if (resource?.metadata === undefined) return undefined;
-  switch (event.eventType) {
-    case EventType.CREATED:
-    case EventType.UPDATED:
-      return { kind: "put", resource: mirroredResource(of, resource) };
-    case EventType.DESTROYED:
-      return { kind: "gone", of, id: resource.metadata.id };
-    default:
-      return undefined;
-  }
-}
-
-/** Its kind is the one that was asked for, whatever the machine calls it. */
-function mirroredResource(of: MirroredKind, { metadata, spec }: WireResource): MirroredResource {
-  return {
-    namespace: of.namespace,
-    type: of.type,
-    id: metadata?.id ?? "",
-    labels: metadata?.labels ?? {},
-    protoSpec: spec?.protoSpec ?? new Uint8Array(),
-    yamlSpec: spec?.yamlSpec ?? "",
-  };
+function mirrorEvent(of: MirroredKind, event: WatchEvent): MirrorEvent | undefined {
+  const { type, id, protoSpec, yamlSpec } = event;
+  if (id === undefined) return undefined;
+  if (type === EventType.DESTROYED) return { kind: "gone", of, id };
+  if (type !== EventType.CREATED && type !== EventType.UPDATED) return undefined;
+  // Its kind is the one that was asked for, whatever the machine calls it.
+  const resource = { namespace: of.namespace, type: of.type, id, protoSpec, yamlSpec };
+  return { kind: "put", resource };
 }

@@ -19,7 +19,7 @@ import type { ByteStream } from "./stream.ts";
 
 /** A byte stream that is encrypted. */
 export interface TlsStream extends ByteStream {
-  /** What the peer showed, verified or not; `undefined` when it showed none. */
+  /** What the peer showed, verified or not; `undefined` when it showed none. Ask while it is open. */
   readonly peerCertificate: X509Certificate | undefined;
   /** The protocol that both sides chose, for example `h2`. */
   readonly alpn: string | undefined;
@@ -197,7 +197,8 @@ async function handshake(
       resolve();
     });
   });
-  const shown = socket.getPeerCertificate();
+  // A client seldom asks, and thousands of sessions would each parse and keep one.
+  let shown = event === "secure" ? certificateOf(socket) : undefined;
   const plain = byteStreamOf(socket);
   return {
     ...plain,
@@ -206,7 +207,14 @@ async function handshake(
       // The encrypted socket leaves its carrier open when it is destroyed.
       carrier.destroy();
     },
-    peerCertificate: shown?.raw === undefined ? undefined : new X509Certificate(shown.raw),
+    get peerCertificate() {
+      return event === "secure" ? shown : shown ??= certificateOf(socket);
+    },
     alpn: socket.alpnProtocol || undefined,
   };
+}
+
+function certificateOf(socket: tls.TLSSocket): X509Certificate | undefined {
+  const raw = socket.getPeerCertificate()?.raw;
+  return raw === undefined ? undefined : new X509Certificate(raw);
 }

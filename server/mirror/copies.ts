@@ -153,7 +153,6 @@ function versionResource({ tag }: TalosVersionAnswer): MirroredResource {
     namespace: "runtime",
     type: TalosVersion.type,
     id: "version",
-    labels: {},
     protoSpec: toBinary(VersionSpecSchema, create(VersionSpecSchema, { version: tag })),
     yamlSpec: "",
   };

@@ -28,7 +28,6 @@ function hostname(id: string, name: string): MirroredResource {
   return {
     ...NETWORK,
     id,
-    labels: {},
     protoSpec: toBinary(schema, create(schema, { hostname: name })),
     yamlSpec: `hostname: ${name}\n`,
   };
@@ -93,7 +92,7 @@ Deno.test("keys of tunnels are not copied, in neither form", async () => {
     const { type } = TalosLinkStatus;
     await createMirrorCopies(state).apply("m1", [{
       kind: "put",
-      resource: { namespace: "network", type, id: "wg0", labels: {}, protoSpec, yamlSpec },
+      resource: { namespace: "network", type, id: "wg0", protoSpec, yamlSpec },
     }], askNobody);
     const raw = state.snapshot({ namespace: "talos-mirror", type })[0];
     const bytes = new TextDecoder().decode(raw?.protoSpec) + raw?.yamlSpec;

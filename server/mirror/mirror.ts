@@ -87,7 +87,8 @@ export function createTalosMirror(options: TalosMirrorOptions): TalosMirror {
         if (isSettled) return;
       }
       const before = end(target.machineId);
-      health.put(target.machineId, unknownOf(target));
+      // No health says the same, and wakes nobody when thousands return after a restart.
+      if (health.has(target.machineId)) health.put(target.machineId, unknownOf(target));
       const stop = new AbortController();
       const entry: Following = { target, stop, ended: Promise.resolve() };
       // One session after the other, so that an old one cannot write after the new one began.
@@ -188,6 +189,7 @@ function createHealthBoard() {
   const observers = new Set<(id: string) => void>();
   const changed = (id: string): void => observers.forEach((observer) => observer(id));
   return {
+    has: (id: string): boolean => board.has(id),
     isConnected: (id: string): boolean => board.get(id)?.connected ?? false,
     put: (id: string, value: SessionHealth): void => {
       const before = board.get(id);
