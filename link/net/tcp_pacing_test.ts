@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { Pacing } from "./tcp_pacing.ts";
+import { RingPool } from "./ring.ts";
+import { BURST_SEGMENTS, Pacing } from "./tcp_pacing.ts";
+import { TcpSender } from "./tcp_sender.ts";
 
 /** How many segments of 1,000 bytes go out in a time, looked at every ms. */
 function count(windowBytes: number, isSlowStart: boolean, rttMs: number, forMs: number): number {
@@ -32,4 +34,18 @@ Deno.test("Pacing leaves short paths alone, and holds nothing back for longer th
   assert.ok(pacing.isHeld(1102));
   pacing.reset();
   assert.ok(!pacing.isHeld(1102));
+});
+
+Deno.test("TcpSender sends a short answer at once and paces a longer one", () => {
+  const sentAtOnce = (segments: number): number => {
+    const sender = new TcpSender(1, 1000, new RingPool());
+    sender.window = 1e6;
+    sender.rtt.add(200);
+    sender.push(new Uint8Array(segments * 1000));
+    let sent = 0;
+    while (sender.nextPiece(1000) !== undefined) sent++;
+    return sent;
+  };
+  assert.equal(sentAtOnce(BURST_SEGMENTS), BURST_SEGMENTS);
+  assert.ok(sentAtOnce(BURST_SEGMENTS + 1) < BURST_SEGMENTS / 2);
 });
