@@ -16,7 +16,13 @@ import type { Logger } from "../../base/log.ts";
 import { refOf, type Resource } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { longLoops } from "../../cosi/state/slices.ts";
-import { listResources, peekResource, removeResource, replaceResource } from "../../cosi/typed.ts";
+import {
+  decoded,
+  listResources,
+  peekResource,
+  removeResource,
+  replaceResource,
+} from "../../cosi/typed.ts";
 import {
   ANNOTATION_FORGOTTEN_AT,
   LABEL_MACHINE_REQUEST,
@@ -106,9 +112,10 @@ export async function removeOnce(options: LeftoversOptions): Promise<void> {
   }
   let steps = 0;
   const idle: { readonly id: string; readonly use: LinkUse }[] = [];
-  for (const link of listResources(state, Link)) {
+  for (const raw of state.snapshot(Link)) {
     const pause = longLoops.step(steps++);
     if (pause !== undefined) await pause;
+    const link = decoded(Link, raw);
     if (link.metadata.phase === "tearingDown") continue;
     if (link.spec.connected) {
       if (ANNOTATION_FORGOTTEN_AT in link.metadata.annotations) await writeNotice(state, link);
@@ -137,7 +144,7 @@ export async function removeOnce(options: LeftoversOptions): Promise<void> {
     await removeResource(state, JoinTokenUsage, id);
   }
   // What a machine last said would be taken for the word of the next one with its UUID.
-  for (const { metadata: { id } } of listResources(state, MachineStatusSnapshot)) {
+  for (const { metadata: { id } } of state.snapshot(MachineStatusSnapshot)) {
     if (peekResource(state, Link, id) !== undefined) continue;
     await removeResource(state, MachineStatusSnapshot, id);
   }

@@ -6,11 +6,12 @@
  * @module
  */
 
-import { Counter, Gauge, Histogram, Registry } from "prom-client";
+import { Counter, Gauge, Registry } from "prom-client";
 import type { NodeTokenPort } from "../../controllers/link/node_token.ts";
 import type { EngineMetrics } from "../../cosi/engine/metrics.ts";
 import type { RemovalCause } from "../../link/machine_store.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
+import { createHistogram } from "./histogram.ts";
 import type { AdmissionMetrics } from "../join/join.ts";
 
 /** Creates the registry behind `/metrics`. */
@@ -41,18 +42,16 @@ export function engineMetrics(registry: Registry): EngineMetrics {
   const wakeups = counter("wakeups", "Reconciles begun");
   const reads = counter("reads", "Reads of the state");
   const writes = counter("writes", "Writes to the state");
-  const depth = new Histogram({
+  const depth = createHistogram(registry, {
     name: "batuta_controller_queue_depth",
     help: "Items waiting when a reconcile began",
-    labelNames,
-    registers,
+    labelNames: ["controller"],
     buckets: [0, 1, 10, 100, 1_000, 10_000],
   });
-  const duration = new Histogram({
+  const duration = createHistogram(registry, {
     name: "batuta_controller_reconcile_duration_seconds",
     help: "Time of a reconcile, by how it ended",
     labelNames: ["controller", "outcome"],
-    registers,
     buckets: [0.0005, 0.002, 0.01, 0.05, 0.25, 1, 5, 30, 300],
   });
   return {
@@ -60,9 +59,8 @@ export function engineMetrics(registry: Registry): EngineMetrics {
     countWakeup: wakeups,
     countRead: reads,
     countWrite: writes,
-    observeQueueDepth: (controller, count) => depth.observe({ controller }, count),
-    observeReconcile: (controller, outcome, seconds) =>
-      duration.observe({ controller, outcome }, seconds),
+    observeQueueDepth: (controller, count) => depth(count, controller),
+    observeReconcile: (controller, outcome, seconds) => duration(seconds, controller, outcome),
   };
 }
 
