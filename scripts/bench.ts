@@ -25,7 +25,7 @@ import { listFiles, ROOT } from "./tree.ts";
 const PAGE = join(ROOT, "docs/performance.md");
 
 /** Ends a part that hangs: none takes as long. */
-const PART_MS = 480_000;
+const PART_MS = 570_000;
 
 /** The same for sizes that were asked for. */
 const SIZED_PART_MS = 3_600_000;

@@ -80,7 +80,11 @@ async function runCompiler(
 }
 
 /** The workers that every server has, which would else each read the whole program. */
-const WORKERS = { tunnel: "link/tunnel_worker.ts", sqlite: "cosi/store/sqlite/worker.ts", rsa: "talos/config/rsa_worker.ts" };
+const WORKERS = {
+  tunnel: "link/tunnel_worker.ts",
+  sqlite: "cosi/store/sqlite/worker.ts",
+  rsa: "talos/config/rsa_worker.ts",
+};
 
 async function bundle(module: string): Promise<string> {
   const file = await Deno.makeTempFile({ suffix: ".js" });

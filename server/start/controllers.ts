@@ -45,9 +45,9 @@ export function startControllers(
   { state, backend }: WatchedState,
   { tunnel, talos, mirror, logs, sessions }: MachineChannel,
   kubernetes: KubernetesAccess,
+  clock = systemClock,
 ): Pick<Runtime, "isIdle" | "stop"> {
   const { config, log, telemetry, cleanup, registry, fail } = context;
-  const clock = systemClock;
   const balancers = createBalancers({ net: tunnel.net, clock, log, check: kubernetes.check });
   cleanup.defer(() => balancers.close());
   const controllers = controllerCatalogue({
@@ -85,6 +85,7 @@ export function startControllers(
   const runtime = startRuntime({
     state,
     controllers,
+    clock,
     shows: {
       controllers: Controller,
       waits: ControllerWait,

@@ -23,7 +23,7 @@ import {
 } from "../integration/cluster_life.ts";
 import { type ServerProcess, startServerProcess } from "../integration/server_process.ts";
 import { cpuMs, report, residentKib, sized } from "./figures.ts";
-import { untilAll } from "./fleet_client.ts";
+import { tellOfFailure, untilAll } from "./fleet_client.ts";
 import { startProgram } from "./line_process.ts";
 
 /** Emulated members of a cluster share their etcd in the memory of one process. */
@@ -57,6 +57,7 @@ async function measure(clusters: number): Promise<void> {
   const count = clusters * MACHINES_OF_A_CLUSTER;
   const name = `${clusters} clusters, ${count} machines`;
   await using server = await startServerProcess();
+  tellOfFailure(server);
   const { state, kernelArgs, pid, apiPort } = server;
   await using cleanup = new AsyncDisposableStack();
   const start = (module: string) => cleanup.adopt(startProgram(module), (one) => one.stop("kill"));
@@ -67,6 +68,8 @@ async function measure(clusters: number): Promise<void> {
   const ids = (await state.list(Machine)).map(({ metadata }) => metadata.id);
   const lives = Array.from({ length: clusters }, (_, number) => ({
     name: `c${number}`,
+    // All machines share one thread, and answer later the more of them there are.
+    trial: `${Math.max(18, Math.ceil(clusters * 0.3))}s`,
     machines: ids.splice(0, MACHINES_OF_A_CLUSTER),
   }));
   const url = `http://127.0.0.1:${apiPort}/healthz`;

@@ -44,7 +44,7 @@ export async function cpuMs(pid: number): Promise<number> {
 /** Resident memory of a process in KiB. */
 export async function residentKib(
   pid: number,
-  part: "VmRSS" | "RssAnon" = "VmRSS",
+  part: "VmRSS" | "VmHWM" | "RssAnon" = "VmRSS",
 ): Promise<number> {
   const status = await Deno.readTextFile(`/proc/${pid}/status`);
   const text = new RegExp(`^${part}:\\s*(\\d+) kB$`, "m").exec(status)?.[1];

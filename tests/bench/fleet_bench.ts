@@ -4,15 +4,18 @@
  * What a fleet costs the server: when it is powered on, at rest, and after a restart.
  *
  * Usage: `fleet_bench.ts [SIZE…]`, each with a packed server of its own on SQLite. A size is a number of
- * machines; `1000+4000` adds them in steps, with the restart before the last; `100:15` makes clusters.
- * The lab's machines run in further processes, with real tunnels and sessions.
+ * machines; `1000+4000` adds them in steps; `100:15` makes clusters. The lab's machines run in further
+ * processes, with real tunnels and sessions. `20:3x500` takes such a fleet 500 times, over simulated ones.
  *
  * @module
  */
 
+import { once } from "node:events";
 import { systemClock } from "../../base/clock.ts";
 import { formatError } from "../../base/errors.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
+import { KubernetesStatus } from "../../resources/kubernetes/kubernetes_status.ts";
 import { LABEL_READY_TO_USE } from "../../resources/labels.ts";
 import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
 import { Machine } from "../../resources/machine/machine.ts";
@@ -21,13 +24,20 @@ import { TalosSessionStatus } from "../../resources/talos/talos_session_status.t
 import { compile } from "../../scripts/compile.ts";
 import { type ServerProcess, startServerProcess } from "../integration/server_process.ts";
 import { cpuMs, report, residentKib, sized } from "./figures.ts";
-import { countCopyWrites, createCluster, type Goal, untilAll } from "./fleet_client.ts";
+import {
+  countCopyWrites,
+  createCluster,
+  type Goal,
+  tellOfFailure,
+  untilAll,
+} from "./fleet_client.ts";
+import type { SimulationFigures } from "./fleet_simulation.ts";
 import { type LineProcess, startProgram } from "./line_process.ts";
 
-const SIZES = sized(["100", "1000+4000+5000"], ["20"]);
+const SIZES = sized(["100", "1000+4000", "20:3x500"], ["20", "7:1x5"]);
 
 /** The usual sizes end after this time, in ms; what was measured until then counts. */
-const USUAL_MS = 450_000;
+const USUAL_MS = 520_000;
 
 /** Machines of one process, whose heap has to hold them. */
 const MACHINES_OF_A_PROCESS = 2_500;
@@ -37,6 +47,12 @@ const REST_MS = sized(25_000, 2_000);
 
 /** After a rush, connections for events are closed and memory is collected within this time. */
 const SETTLE_MS = sized(25_000, 1_000);
+
+/** Nodes and members of a cluster that runs are all written down within this time. */
+const LAST_WRITES_MS = 5_000;
+
+/** What fewer machines take at rest is lost in what the server takes. */
+const RESTING_MACHINES = sized(200, 0);
 
 const READY: Goal = {
   type: MachineStatus,
@@ -51,6 +67,9 @@ const IS_MEMBER: Goal = {
   type: ClusterMachineStatus,
   holds: (raw) => raw.decode(ClusterMachineStatus.schema).ready,
 };
+
+const RUNS: Goal = { type: ClusterStatus, holds: (raw) => raw.decode(ClusterStatus.schema).ready };
+const IS_WATCHED: Goal = { type: KubernetesStatus, holds: () => true };
 
 /** A server with its machines. */
 interface Site {
@@ -68,92 +87,152 @@ async function cpuOf(processes: readonly { readonly pid: number }[]): Promise<nu
   return (await Promise.all(processes.map(({ pid }) => cpuMs(pid)))).reduce((a, b) => a + b, 0);
 }
 
-async function measureJoin(site: Site, added: number): Promise<void> {
-  const { server, server: { kernelArgs } } = site;
+/** Starts processes for further machines; the result powers them on and waits until they are in. */
+async function prepareJoin(site: Site, added: number): Promise<() => Promise<unknown>> {
+  const { kernelArgs } = site.server;
   const labs = Array.from(
     { length: Math.ceil(added / MACHINES_OF_A_PROCESS) },
     () => startProgram("./fleet_machines.ts"),
   );
   site.labs.push(...labs);
   await Promise.all(labs.map((lab) => lab.ask({ kernelArgs, count: 0 })));
-  const name = `${site.machines + added} machines`;
-  const who = site.machines === 0 ? "" : `the last ${added} `;
   site.machines += added;
-  const [serverMs, labMs, startMs] = [
-    await cpuMs(server.pid),
-    await cpuOf(labs),
-    performance.now(),
-  ];
   const powerOn = async (): Promise<void> => {
     for (const [index, lab] of labs.entries()) {
       const count = Math.min(MACHINES_OF_A_PROCESS, added - index * MACHINES_OF_A_PROCESS);
       await lab.ask({ kernelArgs, count, seed: `${site.machines}/${index}` });
     }
   };
-  await Promise.all([powerOn(), until(site, READY), until(site, HAS_TOKEN)]);
-  report(
-    `${name}: ${who}joined, with inventory and token`,
-    (performance.now() - startMs) / 1000,
-    "s",
-  );
-  report(`${name}: CPU of a join`, (await cpuMs(server.pid) - serverMs) / added, "ms", {
+  return () => Promise.all([powerOn(), until(site, READY), until(site, HAS_TOKEN)]);
+}
+
+async function measureJoin(site: Site, added: number): Promise<void> {
+  const { server: { pid }, labs } = site;
+  const who = site.machines === 0 ? "" : `the last ${added} `;
+  const join = await prepareJoin(site, added);
+  const name = `${site.machines} machines`;
+  const [serverMs, labMs, startMs] = [await cpuMs(pid), await cpuOf(labs), performance.now()];
+  await join();
+  report(`${name}: ${who}joined, with inventory and token`, secondsSince(startMs), "s");
+  report(`${name}: CPU of a join`, (await cpuMs(pid) - serverMs) / added, "ms", {
     peer: "the machine's side",
     peerValue: (await cpuOf(labs) - labMs) / added,
   });
-  report(`${name}: resident server`, await residentKib(server.pid) / 1024, "MiB");
+  report(`${name}: resident server`, await residentKib(pid) / 1024, "MiB");
+}
+
+function secondsSince(startMs: number): number {
+  return (performance.now() - startMs) / 1000;
 }
 
 async function measureRestart(site: Site): Promise<void> {
-  const { server } = site;
+  const { server, labs } = site;
   const name = `${site.machines} machines`;
   await server.end("SIGKILL");
-  const startMs = performance.now();
+  const [labMs, startMs] = [await cpuOf(labs), performance.now()];
   await server.start();
+  tellOfFailure(server);
+  report(`${name}: API ready after SIGKILL`, secondsSince(startMs), "s");
   await until(site, HAS_SESSION);
   await until(site, READY);
-  report(`${name}: back after SIGKILL`, (performance.now() - startMs) / 1000, "s");
+  report(`${name}: back after SIGKILL`, secondsSince(startMs), "s");
+  report(`${name}: CPU of that`, await cpuMs(server.pid) / 1000, "s", {
+    peer: "the machines' side",
+    peerValue: (await cpuOf(labs) - labMs) / 1000,
+  });
   report(`${name}: copies written again then`, await countCopyWrites(server.state), "");
   report(`${name}: resident server then`, await residentKib(server.pid) / 1024, "MiB");
 }
 
-async function measureRest(
-  { server: { pid, apiPort }, signal }: Site,
-  name: string,
-): Promise<void> {
+/** Ends server and machines, and runs their state so many times over. */
+async function endForSimulation({ server, labs, signal }: Site, times: number) {
+  await server.end("SIGKILL");
+  await Promise.all(labs.splice(0).map((lab) => lab.stop("kill")));
+  const simulation = startProgram("./fleet_simulation.ts");
+  labs.push(simulation);
+  const { configPath, stateKey } = server;
+  signal.throwIfAborted();
+  const late = once(signal, "abort").then(() => signal.throwIfAborted());
+  const figures = simulation.ask({ configPath, stateKey, times });
+  return await Promise.race([figures, late]) as SimulationFigures;
+}
+
+/** The rest in real time; the result compares it with the same state in the simulation. */
+async function measureRest(site: Site, name: string): Promise<() => Promise<void>> {
+  const { server: { pid }, signal } = site;
   await systemClock.sleep(SETTLE_MS, signal);
   const beforeMs = await cpuMs(pid);
   await systemClock.sleep(REST_MS, signal);
   signal.throwIfAborted();
   report(`${name}: at rest`, (await cpuMs(pid) - beforeMs) / REST_MS * 100, "% of a core");
-  report(`${name}: resident server at rest`, await residentKib(pid) / 1024, "MiB");
-  const metrics = await (await fetch(`http://127.0.0.1:${apiPort}/metrics`)).text();
-  const counts = [...metrics.matchAll(/^batuta_resources\S* (\d+)$/gm)];
-  report(`${name}: resources`, counts.reduce((sum, [, count]) => sum + Number(count), 0), "");
+  const kib = await residentKib(pid);
+  report(`${name}: resident server at rest`, kib / 1024, "MiB");
+  return async () => {
+    const simulated = await endForSimulation(site, 1);
+    report(`${name}: resources`, simulated.resources, "");
+    report(`${name}: resident when simulated`, simulated.residentKib / 1024, "MiB");
+  };
 }
 
-async function measureClusters(site: Site, clusters: number): Promise<void> {
+async function makeClusters(site: Site, clusters: number): Promise<void> {
   const { state } = site.server;
-  const name = `${site.machines} machines in ${clusters} clusters`;
   const ids = (await state.list(Machine)).map(({ metadata }) => metadata.id);
-  const startMs = performance.now();
   for (let number = 0; number < clusters; number++) {
-    await createCluster(state, `c${number}`, ids.filter((_, at) => at % clusters === number));
+    await createCluster(state, `c${number}-fleet`, ids.filter((_, at) => at % clusters === number));
   }
   await until(site, IS_MEMBER);
-  report(`${name}: ready`, (performance.now() - startMs) / 1000, "s");
-  await measureRest(site, name);
+  for (const goal of [RUNS, IS_WATCHED]) await untilAll(state, goal, clusters, site.signal);
 }
 
-function parseSize(size: string): { readonly steps: number[]; readonly clusters: number } {
-  if (!/^[1-9]\d*(?:(?:\+[1-9]\d*)*|:\d+)$/.test(size)) {
-    throw new Error(`"${size}" is no size: write 1000, 1000+4000, or 100:15 for clusters`);
+async function measureSimulated(site: Site, { steps, clusters, times }: Size): Promise<void> {
+  for (const added of steps) await (await prepareJoin(site, added))();
+  if (clusters > 0) await makeClusters(site, clusters);
+  await systemClock.sleep(LAST_WRITES_MS);
+  const figures = await endForSimulation(site, times);
+  const name = `${site.machines * times} machines in ${clusters * times} clusters, simulated`;
+  report(`${name}: resources`, figures.resources, "");
+  report(`${name}: CPU of first reconciles`, figures.startMs / 1000, "s");
+  report(`${name}: resident at most`, figures.mostKib / 1024, "MiB");
+  report(`${name}: resident at rest`, figures.residentKib / 1024, "MiB");
+  report(`${name}: at rest`, figures.share * 100, "% of a core");
+}
+
+/** Returns what is left to do and measures no time. */
+async function measureReal(site: Site, { steps, clusters }: Size): Promise<() => Promise<void>> {
+  for (const added of steps) await measureJoin(site, added);
+  await measureRestart(site);
+  if (clusters > 0) {
+    const name = `${site.machines} machines in ${clusters} clusters`;
+    const startMs = performance.now();
+    await makeClusters(site, clusters);
+    report(`${name}: ready`, secondsSince(startMs), "s");
+    return await measureRest(site, name);
   }
-  const [machines = "", clusters = "0"] = size.split(":");
+  if (site.machines < RESTING_MACHINES) return () => Promise.resolve();
+  return await measureRest(site, `${site.machines} machines`);
+}
+
+interface Size {
+  readonly steps: readonly number[];
+  readonly clusters: number;
+  /** 0 for a fleet that is not simulated. */
+  readonly times: number;
+}
+
+function parseSize(size: string): Size {
+  if (!/^[1-9]\d*(?:(?:\+[1-9]\d*)*|:\d+)(?:x[1-9]\d{0,3})?$/.test(size)) {
+    throw new Error(
+      `"${size}" is no size: write 1000, 1000+4000, 100:15 for clusters, or 20:3x500`,
+    );
+  }
+  const [fleet = "", times = "0"] = size.split("x");
+  const [machines = "", clusters = "0"] = fleet.split(":");
   // Emulated members of a cluster share their etcd in the memory of one process.
   if (clusters !== "0" && Number(machines) > MACHINES_OF_A_PROCESS) {
     throw new Error(`"${size}": clusters are made of at most ${MACHINES_OF_A_PROCESS} machines`);
   }
-  return { steps: machines.split("+").map(Number), clusters: Number(clusters) };
+  const steps = machines.split("+").map(Number);
+  return { steps, clusters: Number(clusters), times: Number(times) };
 }
 
 async function measureEmpty(server: ServerProcess): Promise<void> {
@@ -169,37 +248,40 @@ async function measureEmpty(server: ServerProcess): Promise<void> {
 }
 
 async function measure(
-  sizes: readonly string[],
+  sizes: readonly Size[],
   program: string,
   signal: AbortSignal,
 ): Promise<void> {
-  for (const [index, size] of sizes.entries()) {
-    const { steps, clusters } = parseSize(size);
-    await using server = await startServerProcess({ program });
+  let before: Promise<unknown> = Promise.resolve();
+  for (const size of sizes) {
+    // Simulations measure no time, so two of them share the cores.
+    if (size.times === 0) await before;
+    await using cleanup = new AsyncDisposableStack();
+    const server = cleanup.use(await startServerProcess({ program }));
+    tellOfFailure(server);
     const site: Site = { server, labs: [], signal, machines: 0 };
-    try {
-      for (const [step, added] of steps.entries()) {
-        await measureJoin(site, added);
-        if (step === Math.max(0, steps.length - 2)) await measureRestart(site);
-      }
-      if (index === sizes.length - 1) await measureRest(site, `${site.machines} machines`);
-      if (clusters > 0) await measureClusters(site, clusters);
-    } finally {
-      await Promise.all(site.labs.map((lab) => lab.stop("kill")));
-    }
+    cleanup.defer(async () => void await Promise.all(site.labs.map((lab) => lab.stop("kill"))));
+    const rest = size.times === 0
+      ? (await measureReal(site, size))()
+      : measureSimulated(site, size);
+    const held = cleanup.move();
+    before = Promise.all([before, rest.finally(() => held.disposeAsync())]);
+    before.catch(() => {});
   }
+  await before;
 }
 
 if (import.meta.main) {
+  const isUsual = Deno.args.length === 0;
+  const sizes = (isUsual ? SIZES : Deno.args).map(parseSize);
   await using cleanup = new AsyncDisposableStack();
   const program = await Deno.makeTempFile();
   cleanup.defer(() => Deno.remove(program));
   await compile({ main: "main.ts", out: program, way: "pack" });
-  const isUsual = Deno.args.length === 0;
   const signal = isUsual ? AbortSignal.timeout(USUAL_MS) : new AbortController().signal;
   // It rests beside the first sizes and takes nothing from them.
   const resting = measureEmpty(await startServerProcess({ program }));
-  await measure(isUsual ? SIZES : Deno.args, program, signal).catch((error) => {
+  await measure(sizes, program, signal).catch((error) => {
     if (!signal.aborted) throw error;
     console.error(`The time is over, name sizes to go on for longer: ${formatError(error)}`);
   }).finally(() => resting);

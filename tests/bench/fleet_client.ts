@@ -20,12 +20,27 @@ import {
   LABEL_WORKER_ROLE,
 } from "../../resources/labels.ts";
 import { MIRRORED } from "../../resources/mirror/mirrored.ts";
-import { createResource, TALOS_VERSION } from "../integration/server_process.ts";
+import {
+  createResource,
+  type ServerProcess,
+  TALOS_VERSION,
+} from "../integration/server_process.ts";
 
 /** What to wait for. */
 export interface Goal {
   readonly type: ResourceType;
   readonly holds: (resource: RawResource) => boolean;
+}
+
+/** The exit code after SIGKILL, by which benchmarks end their servers. */
+const KILLED = 137;
+
+/** Prints the last words of a server that ends by itself: watches would only wait for its return. */
+export function tellOfFailure({ ended, logLines }: ServerProcess): void {
+  void ended.then((code) => {
+    if (code === KILLED) return;
+    console.error(`The server ended with code ${code}:\n${logLines.slice(-20).join("\n")}`);
+  });
 }
 
 /** Watches until so many resources meet the goal, reading 1,000 events a second at most. */

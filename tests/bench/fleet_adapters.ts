@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Simulated links and sessions: machines and clusters that are well, and are what the state says.
+ *
+ * They only answer questions. Any other call fails, and the benchmark with it.
+ *
+ * @module
+ */
+
+import { once } from "node:events";
+import { PassThrough } from "node:stream";
+import type { Clock } from "../../base/clock.ts";
+import { findKubernetesTarget } from "../../controllers/cluster/kubernetes_target.ts";
+import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
+import { ClusterWatches } from "../../kubernetes/cluster_watches.ts";
+import type { Tree } from "../../kubernetes/objects.ts";
+import { NODES } from "../../kubernetes/sightings.ts";
+import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
+import { KubernetesStatus } from "../../resources/kubernetes/kubernetes_status.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import type { KubernetesAccess } from "../../server/start/kubernetes_access.ts";
+import type { MachineChannel } from "../../server/start/machine_channel.ts";
+import type { TalosApi } from "../../talos/api.ts";
+import type { TalosTarget } from "../../talos/target.ts";
+
+type Some<T> = { [K in keyof T]?: T[K] extends CallableFunction ? T[K] : Some<T[K]> };
+
+/** The machines of a state. */
+export function simulateMachines(state: StateView): MachineChannel {
+  const followed = new Map<string, TalosTarget>();
+  const health = new PassThrough({ objectMode: true });
+  const follow = (target: TalosTarget): void => {
+    const { machineId: id, boot, credentials } = target;
+    if (followed.has(id)) return;
+    followed.set(id, target);
+    const isAuthenticated = credentials !== undefined;
+    const value = { boot, connected: true, isAuthenticated, architecture: "amd64" };
+    health.write({ kind: "observed", id, value });
+  };
+  const nobody = { [Symbol.asyncIterator]: () => ({ next: () => new Promise(() => {}) }) };
+  const channel: Some<MachineChannel> = {
+    tunnel: {
+      peers: { put: () => Promise.resolve() },
+      net: { listen: () => Promise.resolve(nobody as never) },
+    },
+    talos: simulateEtcd(state),
+    mirror: { follow, observe: () => health },
+  };
+  return channel as MachineChannel;
+}
+
+function simulateEtcd(state: StateView): Partial<TalosApi> {
+  const identityOf = (id: string) => peekResource(state, ClusterMachineIdentity, id);
+  return {
+    etcdStatus: ({ machineId }) => {
+      const memberId = identityOf(machineId)?.spec.etcdMemberId ?? 0n;
+      return Promise.resolve({ memberId, leader: 1n, isLearner: false, errors: [] });
+    },
+    etcdMembers: ({ machineId }) => {
+      const cluster = identityOf(machineId)?.metadata.labels[LABEL_CLUSTER] ?? "";
+      const members = listResources(state, ClusterMachineIdentity, { [LABEL_CLUSTER]: cluster })
+        .map(({ spec }) => ({ id: spec.etcdMemberId, hostname: spec.nodename }))
+        .filter(({ id }) => id !== 0n);
+      return Promise.resolve(members.map((one) => ({ ...one, isLearner: false, peerUrls: [] })));
+    },
+  };
+}
+
+/** The Kubernetes APIs of a state. */
+export function simulateKubernetes(state: StateView, clock: Clock): KubernetesAccess {
+  const findTarget = (cluster: string) =>
+    findKubernetesTarget(cluster, {
+      find: (type, id) => Promise.resolve(peekResource(state, type, id)),
+    });
+  const api: Pick<KubernetesAccess["api"], "watch"> = {
+    async *watch({ cluster }, path, { signal }) {
+      yield { kind: "all", objects: objectsOf(state, cluster, path) };
+      await once(signal, "abort");
+    },
+  };
+  const access: Some<KubernetesAccess> = {
+    api,
+    watches: new ClusterWatches({ api, clock, findTarget }),
+    check: async (cluster) => await findTarget(cluster) ? "" : "no control plane",
+  };
+  return access as KubernetesAccess;
+}
+
+function objectsOf(state: StateView, cluster: string, path: string): Tree[] {
+  const { nodes = [], staticPods = [] } = peekResource(state, KubernetesStatus, cluster)?.spec ??
+    {};
+  const conditions = [{ type: "Ready", status: "True" }];
+  if (path === NODES.path) {
+    return nodes.map(({ nodename, kubeletVersion }) => ({
+      metadata: { name: nodename },
+      status: { conditions, nodeInfo: { kubeletVersion: `v${kubeletVersion}` } },
+    }));
+  }
+  return staticPods.flatMap(({ nodename, staticPods }) =>
+    staticPods.map(({ app, version }) => ({
+      metadata: { name: `${app}-${nodename}`, labels: { "k8s-app": app } },
+      spec: { nodeName: nodename, containers: [{ image: `${app}:v${version}` }] },
+      status: { conditions },
+    }))
+  );
+}

@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The state and all controllers of a server over simulated links and sessions, in a process of its
+ * own. Its clock skips the time in which nothing happens.
+ *
+ * @module
+ */
+
+import { systemClock } from "../../base/clock.ts";
+import { silentLogger as log } from "../../base/log.ts";
+import { type VirtualClock, virtualClock } from "../../base/testing_clock.ts";
+import { keepFreeingMemory } from "../../cli/free_memory.ts";
+import { openState, type StateCore } from "../../cosi/state/core.ts";
+import { extendStore } from "../../cosi/state/store.ts";
+import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { listResources } from "../../cosi/typed.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
+import { ControllerWait } from "../../resources/system/controller_wait.ts";
+import { openDecompressor } from "../../server/compression/open_decompressor.ts";
+import { createCallObserver } from "../../server/api/shell.ts";
+import { type Config, parseConfig } from "../../server/config/parse_config.ts";
+import type { Context } from "../../server/start/context.ts";
+import { startControllers } from "../../server/start/controllers.ts";
+import { createRegistry } from "../../server/start/metrics.ts";
+import { openStore } from "../../server/start/store.ts";
+import { watchStore } from "../../server/start/store_health.ts";
+import { cpuMs, residentKib, sized } from "./figures.ts";
+import { simulateKubernetes, simulateMachines } from "./fleet_adapters.ts";
+import { multiply } from "./fleet_copies.ts";
+import { serveLines } from "./line_process.ts";
+
+/** The state of a server that has ended, and how many times to take its machines and clusters. */
+export interface SimulationRequest {
+  readonly configPath: string;
+  readonly stateKey: string;
+  readonly times: number;
+}
+
+/** What it cost. */
+export interface SimulationFigures {
+  readonly resources: number;
+  /** CPU until every item is reconciled. */
+  readonly startMs: number;
+  /** The part of a core at rest. */
+  readonly share: number;
+  readonly residentKib: number;
+  readonly mostKib: number;
+}
+
+/** The period of resyncs and of the audits of etcd, in seconds. */
+const ROUND_S = 600;
+
+/** Waits that a start brings about are over, and no resync has begun. */
+const SETTLE_S = 60;
+
+/** Freed memory has been given back after this real time. */
+const TRIM_MS = sized(21_000, 0);
+
+async function createContext(config: Config): Promise<Context> {
+  const { signal } = new AbortController();
+  const registry = createRegistry();
+  return {
+    config,
+    log,
+    signal,
+    registry,
+    telemetry: undefined,
+    observer: createCallObserver(registry, log, undefined),
+    decompressor: await openDecompressor(config, { log, signal, mayDownload: false }),
+    fail: reportError,
+    cleanup: new AsyncDisposableStack(),
+  };
+}
+
+async function loadState(context: Context, clock: VirtualClock, times: number) {
+  const stored = await openStore(context.config, context);
+  const sample = (await Array.fromAsync((await stored.load()).resources)).flat();
+  await stored.close();
+  const resources = ReadableStream.from(times === 1 ? [sample] : multiply(sample, times));
+  const load = () => Promise.resolve({ revision: 0, epochs: [], kinds: [], resources });
+  const { store, backend } = watchStore(extendStore(openMemoryStore(), { load }), "memory");
+  return { state: await openState({ store, clock }), backend };
+}
+
+function requireWell(state: StateCore): void {
+  const { spec } = listResources(state, ControllerWait)
+    .find(({ spec }) => spec.state !== "declined") ?? {};
+  if (spec) throw new Error(`The fleet does not rest: ${spec.controller}: ${spec.reason}`);
+  const ill = listResources(state, ClusterStatus).find(({ spec }) => !spec.ready);
+  if (ill) throw new Error(`Cluster "${ill.metadata.id}" is not ready`);
+}
+
+async function simulate(request: SimulationRequest): Promise<SimulationFigures> {
+  Deno.env.set("BATUTA_STATE_KEY", request.stateKey);
+  const context = await createContext(parseConfig(await Deno.readTextFile(request.configPath)));
+  const clock = virtualClock(Date.now());
+  const { state, backend } = await loadState(context, clock, request.times);
+  const adapters = [simulateMachines(state), simulateKubernetes(state, clock)] as const;
+  const runtime = startControllers(context, { state, backend }, ...adapters, clock);
+  const cpuOf = async (seconds: number): Promise<number> => {
+    const beforeMs = await cpuMs(Deno.pid);
+    for (let second = 0; second < seconds; second++) {
+      await clock.pass(1_000);
+      // What gathers in a rush waits for the clock: it goes on at the real pace while there is work.
+      const untilMs = performance.now() + 1_000;
+      while (!runtime.isIdle && performance.now() < untilMs) await systemClock.sleep(20);
+    }
+    return await cpuMs(Deno.pid) - beforeMs;
+  };
+  let startMs = await cpuOf(SETTLE_S);
+  while (!runtime.isIdle) startMs += await cpuOf(SETTLE_S);
+  let restMs = await cpuOf(ROUND_S);
+  while (!runtime.isIdle) restMs += await cpuOf(SETTLE_S);
+  await systemClock.sleep(TRIM_MS);
+  const figures = {
+    resources: state.resourceCounts().values().reduce((sum, count) => sum + count),
+    startMs,
+    share: restMs / 1000 / ROUND_S,
+    residentKib: await residentKib(Deno.pid),
+    mostKib: await residentKib(Deno.pid, "VmHWM"),
+  };
+  requireWell(state);
+  return figures;
+}
+
+if (import.meta.main) {
+  keepFreeingMemory();
+  await serveLines((request) => simulate(request as SimulationRequest));
+  Deno.exit();
+}
