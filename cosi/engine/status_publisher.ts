@@ -34,6 +34,8 @@ export interface StatusTypes {
   readonly waits: ResourceType<typeof ControllerWaitSpecSchema>;
   readonly itemTypeLabel: string;
   readonly itemIdLabel: string;
+  /** Marks the waits that are not declined. */
+  readonly openLabel: string;
 }
 
 /** Waits that end within this time are not shown. */
@@ -175,7 +177,11 @@ export class StatusPublisher {
 
 function waitResource(wait: ItemWait, types: StatusTypes): Desired<StatusTypes["waits"]> {
   return {
-    labels: { [types.itemTypeLabel]: wait.type, [types.itemIdLabel]: wait.id },
+    labels: {
+      [types.itemTypeLabel]: wait.type,
+      [types.itemIdLabel]: wait.id,
+      ...wait.state !== "declined" && { [types.openLabel]: "" },
+    },
     spec: {
       controller: wait.controller,
       itemType: wait.type,

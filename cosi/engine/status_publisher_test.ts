@@ -30,6 +30,7 @@ const TYPES: StatusTypes = {
   }),
   itemTypeLabel: "test/type",
   itemIdLabel: "test/id",
+  openLabel: "test/open",
 };
 
 const CONTROLLER = defineController({
@@ -49,7 +50,11 @@ Deno.test("the engine shows what its items wait for until they are done", async 
   await harness.create(Source, "a", {});
   const key = "test.CopyController/a";
   const { metadata, spec } = await harness.eventually(TYPES.waits, key);
-  deepStrictEqual(metadata.labels, { "test/type": "Sources.test", "test/id": "a" });
+  deepStrictEqual(metadata.labels, {
+    "test/type": "Sources.test",
+    "test/open": "",
+    "test/id": "a",
+  });
   strictEqual(spec.reason, "extra is missing");
   strictEqual(spec.state, "waiting");
   ok(spec.since !== undefined);

@@ -10,6 +10,8 @@ import { OF_SERVER } from "../rights.ts";
 export const LABEL_ITEM_TYPE = "batuta.altlinux.org/item-type";
 /** Carries the ID of the item that waits. */
 export const LABEL_ITEM_ID = "batuta.altlinux.org/item-id";
+/** On a wait that is not declined: at rest, nearly all are. */
+export const LABEL_OPEN_WAIT = "batuta.altlinux.org/open";
 
 /**
  * Why an item of a controller is not where it should be; the ID is `<controller>/<ID of the item>`.

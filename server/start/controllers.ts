@@ -22,6 +22,7 @@ import {
   ControllerWait,
   LABEL_ITEM_ID,
   LABEL_ITEM_TYPE,
+  LABEL_OPEN_WAIT,
 } from "../../resources/system/controller_wait.ts";
 import { connectImageFactory } from "../api/schematics.ts";
 import { knownTokens } from "../join/known_tokens.ts";
@@ -91,6 +92,7 @@ export function startControllers(
       waits: ControllerWait,
       itemTypeLabel: LABEL_ITEM_TYPE,
       itemIdLabel: LABEL_ITEM_ID,
+      openLabel: LABEL_OPEN_WAIT,
     },
     // A client that gives a machine up need not stay until it is gone. The engine logs the IDs of what
     // it removes, and that of a join token is the secret.

@@ -36,6 +36,7 @@ import {
   ControllerWait,
   LABEL_ITEM_ID,
   LABEL_ITEM_TYPE,
+  LABEL_OPEN_WAIT,
 } from "../../resources/system/controller_wait.ts";
 import type { Server } from "../../server/serve.ts";
 
@@ -288,7 +289,11 @@ function writeMember(state: StateCore, machine: Staged): Promise<void>[] {
     status,
     putResource(state, ControllerWait, {
       id: wait.id,
-      labels: { [LABEL_ITEM_TYPE]: ClusterMachine.type, [LABEL_ITEM_ID]: id },
+      labels: {
+        [LABEL_ITEM_TYPE]: ClusterMachine.type,
+        [LABEL_ITEM_ID]: id,
+        [LABEL_OPEN_WAIT]: "",
+      },
       spec: {
         controller,
         itemType: ClusterMachine.type,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { doesNotMatch, match, strictEqual } from "node:assert/strict";
+import { doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { enrol } from "../../../access/accounts/testing.ts";
 import { findAccount } from "../../../access/accounts/users.ts";
 import { listResources } from "../../../cosi/typed.ts";
@@ -65,6 +65,8 @@ export const ACCESS_STEPS: Steps = {
 
     await enrol(ui.state, PERSON, "None");
     await openTab(page, "People");
+    await actOn(page, PERSON, "One-time link");
+    ok((await agree(page, "Apply", "One-time link")).startsWith(`${ui.url}/auth/`));
     await actOn(page, PERSON, "Revoke keys");
     await agree(page, "Revoke");
     await ui.until(

@@ -5,6 +5,7 @@ import { listResources, peekResource, putResource } from "../../../cosi/typed.ts
 import { InfraMachineConfigSpec_AcceptanceStatus as Acceptance } from "../../../proto/gen/omni/specs_pb.ts";
 import { LABEL_STATIC_PROVIDER } from "../../../resources/labels.ts";
 import { JoinToken } from "../../../resources/link/join_token.ts";
+import { MachineReadmission } from "../../../resources/link/machine_readmission.ts";
 import { MachineRevocation } from "../../../resources/link/machine_revocation.ts";
 import { ProviderJoinConfig } from "../../../resources/link/provider_join_config.ts";
 import { SharedUUID } from "../../../resources/link/shared_uuid.ts";
@@ -85,6 +86,7 @@ export const JOIN_STEPS: Steps = {
     const id = machine?.uuid ?? "";
     await see(rowWith(page, id), /v?1\.\d+\.\d+/);
     await putResource(ui.state, MachineRevocation, { id, spec: {} });
+    await putResource(ui.state, MachineReadmission, { id, spec: {} });
     machine?.reboot();
     await see(page, "The machine is revoked");
     await press(page, "Let it in");
@@ -132,6 +134,9 @@ export const JOIN_STEPS: Steps = {
     );
     const [machine] =
       ui.boot({ kernelArgs: ui.kernelArgs.replace(/(?<=jointoken=)[^\s&]+/, token) }).machines;
+    await page.getByRole("link", { name: "Server", exact: true }).click();
+    await see(page.getByRole("grid", { name: "Waits" }), machine?.uuid ?? "?");
+    await page.goBack();
     await rowWith(page, "pending").getByRole("checkbox").check();
     await press(page, "Reject");
     await agree(page, "Reject");

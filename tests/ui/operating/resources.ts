@@ -40,12 +40,30 @@ export const RESOURCE_STEPS: Steps = {
     await page.goto("/ui/resources");
     await press(page, "Apply YAML");
     await writeYaml(page, patchWith("red").replace("data", "date"));
-    await see(page, /date.*known|known.*date/);
+    await see(page, '"metadate" is neither metadata nor spec');
     await writeYaml(page, patchWith("red"));
     await press(page, "Preview");
     await agree(page);
     await runsWith("red");
 
+    // As a client leaves it that compresses: one frame of Zstandard with one plain block.
+    const plain = new TextEncoder().encode("machine: {nodeLabels: {tint: red}}");
+    const head = [
+      0x28,
+      0xb5,
+      0x2f,
+      0xfd,
+      0x20,
+      plain.length,
+      plain.length << 3 | 1,
+      plain.length >> 5,
+      0,
+    ];
+    await putResource(ui.state, ConfigPatch, {
+      id: "tint",
+      labels: { [LABEL_CLUSTER]: "one" },
+      spec: { compressedData: Uint8Array.of(...head, ...plain) },
+    });
     await page.getByLabel("Filter types").fill("configpatches !machine");
     await rowWith(page, "ConfigPatches").click();
     await page.getByLabel("Filter resources").fill(`${LABEL_CLUSTER}=one red`);
@@ -64,6 +82,7 @@ export const RESOURCE_STEPS: Steps = {
     match(await block(page, "Difference"), /-.*red.*\n\+.*blue/);
     await assertAccessible(page);
     await press(page, "Revert");
+    match(await block(page, "Command"), /tint: red/);
     await agree(page, "Revert");
     await runsWith("red");
     await press(page, "Revert");
@@ -76,8 +95,18 @@ export const RESOURCE_STEPS: Steps = {
   async "a deleted resource with an odd name comes back, and is exported as text"(ui, page) {
     const id = `=1+1/?#${ODD}`;
     const labels = { [ODD]: ODD };
-    await putResource(ui.state, MachineClass, { id, labels, spec: { matchLabels: ["big"] } });
+
     await page.goto("/ui/resources/machineclasses");
+    await press(page, "Create");
+    await writeYaml(
+      page,
+      JSON.stringify({
+        metadata: { type: MachineClass.type, id, labels },
+        spec: { matchlabels: ["big"] },
+      }),
+    );
+    await press(page, "Preview");
+    await agree(page);
     await rowWith(page, ODD_SHOWN).click();
     await block(page, "Document");
     const text = await copied(page, "Copy");

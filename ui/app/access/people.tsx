@@ -125,6 +125,7 @@ export function People({ of }: { of: Remote<readonly Person[]> }) {
     { title: "Role", cell: ({ spec }) => spec.role, sort: ({ spec }) => spec.role },
     {
       title: "Last active",
+      isSpare: true,
       cell: ({ spec }) => spec.lastActive ? <Time ms={Date.parse(spec.lastActive)} /> : "never",
       sort: ({ spec }) => spec.lastActive,
     },

@@ -50,7 +50,12 @@ const COLUMNS: readonly Column<Row>[] = [
     sort: ({ identity }) => identity,
   },
   { title: "Role", cell: ({ role }) => role, sort: ({ role }) => role },
-  { title: "Key", width: 150, cell: ({ key }) => key && <Text mono value={key.id.slice(0, 16)} /> },
+  {
+    title: "Key",
+    isSpare: true,
+    width: 150,
+    cell: ({ key }) => key && <Text mono value={key.id.slice(0, 16)} />,
+  },
   { title: "State", cell: stateOf },
   {
     title: "Expires",
@@ -59,6 +64,7 @@ const COLUMNS: readonly Column<Row>[] = [
   },
   {
     title: "Last used",
+    isSpare: true,
     cell: ({ key }) => key?.lastUsed ? <Time ms={instantMs(key.lastUsed)} /> : "never",
   },
 ];

@@ -78,9 +78,9 @@ const COLUMNS: readonly Column<MachineRow>[] = [
     cell: ({ id, name }) => <Link to={path`/machines/${id}`}>{name || id}</Link>,
   },
   { title: "State", cell: (row) => <StateBadge row={row} /> },
-  { title: "UUID", width: 310, grow: 2, cell: ({ id }) => <Text mono value={id} /> },
-  { title: "Talos", width: 90, cell: ({ talos }) => talos },
-  { title: "Since", width: 100, cell: ({ sinceMs }) => <Time ms={sinceMs} /> },
+  { title: "UUID", isSpare: true, width: 310, grow: 2, cell: ({ id }) => <Text mono value={id} /> },
+  { title: "Talos", isSpare: true, width: 90, cell: ({ talos }) => talos },
+  { title: "Since", isSpare: true, width: 100, cell: ({ sinceMs }) => <Time ms={sinceMs} /> },
 ];
 
 const NEWEST = 8;

@@ -63,6 +63,7 @@ const COLUMNS: readonly Column<TokenStatus>[] = [
   },
   {
     title: "Fingerprint",
+    isSpare: true,
     width: 150,
     cell: ({ metadata }) => <Text mono value={tokenFingerprint(metadata.id)} />,
   },
@@ -71,8 +72,13 @@ const COLUMNS: readonly Column<TokenStatus>[] = [
     width: 100,
     cell: ({ spec }) => spec.expirationTime ? <Time ms={expiryMs(spec)} /> : "never",
   },
-  { title: "Limit", cell: limitWords },
-  { title: "Machines", width: 90, cell: ({ spec }) => figure(Number(spec.useCount)) },
+  { title: "Limit", isSpare: true, cell: limitWords },
+  {
+    title: "Machines",
+    isSpare: true,
+    width: 90,
+    cell: ({ spec }) => figure(Number(spec.useCount)),
+  },
 ];
 
 /** The tab. */

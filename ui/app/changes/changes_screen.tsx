@@ -45,6 +45,7 @@ const COLUMNS: readonly Column<PastChange>[] = [
   },
   {
     title: "Who",
+    isSpare: true,
     grow: 2,
     cell: (change) => nameOf(change.actor) || "–",
     sort: (change) => change.actor,
@@ -52,6 +53,7 @@ const COLUMNS: readonly Column<PastChange>[] = [
   { title: "Did", width: 84, grow: 0, cell: (change) => change.verb },
   {
     title: "Type",
+    isSpare: true,
     width: 140,
     grow: 2,
     cell: (change) => shortType(change.type),
@@ -60,6 +62,7 @@ const COLUMNS: readonly Column<PastChange>[] = [
   { title: "ID", grow: 3, cell: ({ id }) => <Named id={id} />, sort: (change) => change.id },
   {
     title: "Cluster",
+    isSpare: true,
     width: 80,
     cell: ({ cluster }) => cluster && <Link to={path`/clusters/${cluster}`}>{cluster}</Link>,
   },

@@ -38,9 +38,13 @@ export function MachineDisks({ machine: { metadata: { id }, spec } }: OfMachine)
           : install?.disks.find(({ devPath }) => devPath === linuxName)?.skipReason,
     },
     { title: "Size", width: 90, cell: (disk) => bytes(disk.size) },
-    { title: "Kind", cell: (disk) => [disk.type, disk.transport].filter(Boolean).join(", ") },
-    { title: "Model", cell: (disk) => disk.model },
-    { title: "Serial number", cell: (disk) => disk.serial || disk.wwid },
+    {
+      title: "Kind",
+      isSpare: true,
+      cell: (disk) => [disk.type, disk.transport].filter(Boolean).join(", "),
+    },
+    { title: "Model", isSpare: true, cell: (disk) => disk.model },
+    { title: "Serial number", isSpare: true, cell: (disk) => disk.serial || disk.wwid },
   ];
   const offered = disks.filter(({ linuxName }) =>
     install?.disks.find(({ devPath }) => devPath === linuxName)?.selectable ?? true

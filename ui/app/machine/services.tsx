@@ -66,9 +66,16 @@ export function MachineServices({ machine: { metadata: { id }, spec } }: OfMachi
   const columns: Column<Service>[] = [
     { title: "Service", cell: ownId, sort: ownId },
     { title: "State", cell: stateOf },
-    { title: "Last event", width: 200, grow: 4, cell: (service) => lastOf(service)?.msg },
+    {
+      title: "Last event",
+      isSpare: true,
+      width: 200,
+      grow: 4,
+      cell: (service) => lastOf(service)?.msg,
+    },
     {
       title: "When",
+      isSpare: true,
       cell: (service) => (
         <Time
           ms={instantMs(lastOf(service)?.ts) || writtenMs(service.metadata)}

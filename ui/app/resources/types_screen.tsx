@@ -27,9 +27,19 @@ const COLUMNS: readonly Column<ResourceType>[] = [
     cell: ({ type }) => <Link to={path`/resources/${type}`}>{shortType(type)}</Link>,
     sort: ({ type }) => type,
   },
-  { title: "Group", width: 170, cell: ({ type }) => type.slice(type.indexOf(".") + 1) },
-  { title: "Namespace", cell: ({ namespace }) => namespace, sort: ({ namespace }) => namespace },
-  { title: "Written by", cell: writerOf, sort: writerOf },
+  {
+    title: "Group",
+    isSpare: true,
+    width: 170,
+    cell: ({ type }) => type.slice(type.indexOf(".") + 1),
+  },
+  {
+    title: "Namespace",
+    isSpare: true,
+    cell: ({ namespace }) => namespace,
+    sort: ({ namespace }) => namespace,
+  },
+  { title: "Written by", isSpare: true, cell: writerOf, sort: writerOf },
 ];
 
 function writerOf(type: ResourceType): string {

@@ -4,7 +4,7 @@
 
 import { instantMs, type Resource } from "../../../cosi/resource.ts";
 import { Controller } from "../../../resources/system/controller.ts";
-import { ControllerWait } from "../../../resources/system/controller_wait.ts";
+import { ControllerWait, LABEL_OPEN_WAIT } from "../../../resources/system/controller_wait.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
 import { pathOf, useHost, useParam } from "../../core/hooks/host.ts";
 import { useResources } from "../../core/hooks/resources.ts";
@@ -69,13 +69,10 @@ export function WaitingControllers() {
   const { navigate } = useHost();
   const [filter, setFilter] = useParam("q");
   const controllers = useResources(Controller).value;
-  const all = useResources(ControllerWait, { limit: MOST });
+  const all = useResources(ControllerWait, { labels: LABEL_OPEN_WAIT, limit: MOST });
   const waits = mapRemote(
     all,
-    (rows) =>
-      rows.filter(({ spec }) => spec.state !== "declined").sort((a, b) =>
-        Number(isFailing(b)) - Number(isFailing(a))
-      ),
+    (rows) => rows.toSorted((a, b) => Number(isFailing(b)) - Number(isFailing(a))),
   );
   const busy = new Set(waits.value?.map(({ spec }) => spec.controller)).size;
   const matches = matching(filter);

@@ -121,6 +121,21 @@ function keys(settings: () => EditorSettings): Extension {
     return true;
   };
   return [
+    // Chromium would carry the colour of a replaced text over in a style attribute, which is forbidden.
+    EditorView.domEventHandlers({
+      beforeinput: ({ inputType, data }, view) => {
+        const { state } = view;
+        if (
+          inputType !== "insertText" || data === null || state.readOnly ||
+          state.selection.main.empty
+        ) return false;
+        view.dispatch(state.replaceSelection(data), {
+          userEvent: "input.type",
+          scrollIntoView: true,
+        });
+        return true;
+      },
+    }),
     EditorView.domEventObservers({
       blur: leave,
       mousedown: () => isEditing = true,
