@@ -21,4 +21,16 @@ host.live.link.subscribe(() => {
   location.assign(`/auth/?next=${encodeURIComponent(location.pathname + location.search)}`);
 });
 
+/** By then the first screen has what it needs. */
+const PREFETCH_MS = 5_000;
+
+// What shows the last state of machines has to be here before the connection breaks.
+setTimeout(() => {
+  if (host.live.link.get().status !== "online") return;
+  void Promise.allSettled([
+    import("../core/machines/machines_page.tsx"),
+    import("../core/machines/machine_panel.tsx"),
+  ]);
+}, PREFETCH_MS);
+
 render(<Frame host={host} />, document.getElementById("app") ?? document.body);

@@ -2,7 +2,7 @@
 
 /** One change with its difference, and the write that takes it back. @module */
 
-import { equals, fromBinary } from "@bufbuild/protobuf";
+import { fromBinary } from "@bufbuild/protobuf";
 import { codeOf } from "../../../base/errors.ts";
 import { refOf, type Resource, type ResourceType } from "../../../cosi/resource.ts";
 import { sameRecord } from "../../../cosi/state/same_record.ts";
@@ -10,6 +10,7 @@ import { HistoryService, type PastChange } from "../../../proto/gen/batuta/histo
 import { State } from "../../../proto/gen/cosi/resource_pb.ts";
 import { nameOf } from "../../../resources/auth/names.ts";
 import { specOf } from "../../../resources/text/print.ts";
+import { fingerprint } from "../../core/preview/documents.ts";
 import { type Api, fromWire } from "../../core/connection/api.ts";
 import { useCall } from "../../core/hooks/call.ts";
 import { pathOf } from "../../core/hooks/host.ts";
@@ -70,7 +71,7 @@ async function revertPlan(
   const isAs = (content: PastChange["before"]): boolean =>
     stored === undefined || content === undefined
       ? stored === content
-      : equals(type.schema, stored.spec, plainSpec(type, content)) &&
+      : fingerprint(stored.spec) === fingerprint(plainSpec(type, content)) &&
         sameRecord(stored.metadata.labels, content.labels) &&
         sameRecord(stored.metadata.annotations, content.annotations);
   if (isAs(before)) return { steps: [], problems: ["It is already as it was before this change."] };

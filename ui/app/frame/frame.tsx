@@ -12,6 +12,7 @@ import {
 } from "react";
 import { useNeedy } from "../../core/hooks/fleet.ts";
 import { type Host, useHost, useParam, useStore } from "../../core/hooks/host.ts";
+import { keyOf } from "../../core/hooks/keyboard.ts";
 import { useKeys } from "../../core/hooks/keys.ts";
 import { useRights } from "../../core/hooks/rights.ts";
 import { Badge } from "../../core/parts/badge.tsx";
@@ -82,7 +83,7 @@ function Layout(
   }, true);
   useLayoutEffect(() => {
     const onKey = (event: KeyboardEvent): void => {
-      if (event.key !== "k" || !event.ctrlKey && !event.metaKey) return;
+      if (keyOf(event) !== "k" || !event.ctrlKey && !event.metaKey) return;
       event.preventDefault();
       if (document.querySelector("dialog[open]") === null) setOpen("search");
     };

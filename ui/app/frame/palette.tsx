@@ -45,7 +45,7 @@ export function Palette(
       .sort((a, b) => rank(a) - rank(b)),
     ...(hits.value ?? []).map(({ ref, name, state, cluster, match }) => ({
       label: name,
-      group: ref?.type.replace(/(Statuses|(?<=ss)es|s)\..*/, "") ?? "",
+      group: ref?.type.replace(/(Statuses|(?<=ss|ch)es|s)\..*/, "") ?? "",
       note: [state, cluster !== name && cluster, match].filter(Boolean).join(" · "),
       run: () => ref && navigate(pathOf(ref)),
     })),
@@ -83,7 +83,7 @@ export function Palette(
         autoComplete="off"
         maxLength={256}
         value={text}
-        placeholder={entries ? "Name, address, serial number, label, page or action" : "Action"}
+        placeholder={entries ? "Name, address, page or action" : "Action"}
         onInput={(event) => {
           setText(event.currentTarget.value);
           setAt(0);

@@ -54,3 +54,10 @@ export function createKeyboard(): Keyboard {
     },
   };
 }
+
+/** The name of a key. A letter of another alphabet counts as the Latin one in its place. */
+export function keyOf({ key, code }: { readonly key: string; readonly code: string }): string {
+  return /^(?!\p{sc=Latin})\p{L}$/u.test(key) && code.startsWith("Key")
+    ? code.slice(3).toLowerCase()
+    : key;
+}

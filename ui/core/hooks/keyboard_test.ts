@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { strictEqual } from "node:assert/strict";
-import { createKeyboard, type KeyChoices } from "./keyboard.ts";
+import { createKeyboard, type KeyChoices, keyOf } from "./keyboard.ts";
 
 const CASES: readonly (readonly [string, string, Partial<KeyChoices>?])[] = [
   ["g m x", "machines,select"],
@@ -30,4 +30,9 @@ Deno.test("createKeyboard() follows sequences, layers and the choices of a perso
     }
     strictEqual(done.join(), wanted, keys);
   }
+});
+
+Deno.test("keyOf() works with a Cyrillic layout, and leaves Latin layouts as they are", () => {
+  strictEqual(keyOf({ key: "ц", code: "KeyW" }), "w");
+  strictEqual(keyOf({ key: "z", code: "KeyW" }), "z");
 });

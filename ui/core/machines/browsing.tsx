@@ -183,7 +183,7 @@ function Filters({ browsing: { all, query, setQuery, problem } }: { browsing: Br
     <>
       <FilterField
         label="Filter machines"
-        placeholder="Filter: name, cluster:prod, talos<1.13"
+        placeholder="Name, cluster:prod, talos<1.13"
         value={query}
         onChange={setQuery}
         error={problem}

@@ -6,10 +6,15 @@ import { useMemo, useState } from "react";
 import { labelOf, literal, termsOf } from "../fleet/filter.ts";
 import { listLabelNames } from "../fleet/summary.ts";
 import { useHost, useParam } from "../hooks/host.ts";
+import { useRights } from "../hooks/rights.ts";
 import { FleetMap, type Grouping } from "../map/map.tsx";
 import { Select } from "../parts/form.tsx";
+import { onDemand } from "../parts/load.tsx";
 import { BrowsingPage, useBrowsing } from "./browsing.tsx";
 import { NeedsYou } from "./needs_you.tsx";
+
+const SmallFleet = onDemand(async () => (await import("./small_fleet.tsx")).SmallFleet);
+const MAX_SMALL = 12;
 
 const FIELDS = ["cluster", "talos", "provider", "role"] as const;
 
@@ -39,6 +44,7 @@ function groupingOf(by: string): Grouping & { termOf(name: string): string } {
 /** The screen "Fleet". */
 export function FleetPage() {
   const { navigate, address } = useHost();
+  const { identity, may } = useRights();
   const browsing = useBrowsing();
   const { all, fleet, query, setQuery, choosing } = browsing;
   const isWhole = fleet.status !== "loading";
@@ -74,6 +80,9 @@ export function FleetPage() {
           onGroup={(name) =>
             setQuery([...new Set([...termsOf(query), grouping.termOf(name)])].join(" "))}
         />
+      )}
+      {isWhole && all.length <= MAX_SMALL && identity && may("Operator") && (
+        <SmallFleet rows={all} />
       )}
     </BrowsingPage>
   );

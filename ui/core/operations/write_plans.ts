@@ -42,7 +42,7 @@ function forEach(rows: readonly MachineRow[], decide: (row: MachineRow) => Write
   for (const row of rows) {
     const decision = decide(row);
     if (typeof decision === "string") skipped.push(`${row.name}: ${decision}`);
-    else steps.push(decision);
+    else steps.push({ ...decision, name: row.name });
   }
   return { steps, skipped, independent: true };
 }
@@ -75,6 +75,9 @@ export async function planLabels(
   const all = await readFor(api, MachineLabel, rows);
   return {
     follow: [],
+    notes: [
+      "Machine classes go by labels: a set that lacks machines takes the free ones that match.",
+    ],
     ...forEach(rows, (row) => {
       const stored = all.get(row.id);
       const before = stored?.metadata.labels ?? {};

@@ -2,7 +2,7 @@
 
 /** Fields with their names, hints and errors. @module */
 
-import { type ReactNode, useId, useRef, useState } from "react";
+import { type ReactNode, useId, useLayoutEffect, useRef, useState } from "react";
 import { useKeys } from "../hooks/keys.ts";
 import { visible } from "../text/safe.ts";
 import { type Action, Button } from "./button.tsx";
@@ -24,8 +24,15 @@ interface FormProps extends Pick<Action, "needs" | "disabled" | "kind"> {
 
 /** Fields with one button, which Enter presses too. */
 export function Form({ onSubmit, submit = "Preview", children, ...action }: FormProps) {
+  const ref = useRef<HTMLFormElement>(null);
+  // A dialog that opened before its form had loaded could only focus its cross.
+  useLayoutEffect(() => {
+    if (!ref.current?.closest("dialog")?.querySelector(".close:focus")) return;
+    ref.current.querySelector<HTMLElement>("input,select,textarea,button")?.focus();
+  }, []);
   return (
     <form
+      ref={ref}
       className="stack"
       onSubmit={(event) => {
         event.preventDefault();

@@ -98,15 +98,23 @@ export function onDemand<P extends object>(
   let Loaded: ((props: P) => ReactNode) | undefined;
   return function OnDemand(props) {
     const [outcome, setOutcome] = useState<{ error?: unknown }>();
+    const isOffline = useStore(useHost().live.link).status === "offline";
     const isMissing = Loaded === undefined;
     useLayoutEffect(() => {
-      if (!isMissing) return;
+      if (!isMissing || isOffline) return;
       load().then((component) => {
         Loaded = component;
         setOutcome({});
       }, (error) => setOutcome({ error }));
-    }, []);
+    }, [isOffline]);
     if (Loaded !== undefined) return <Loaded {...props} />;
+    if (isOffline) {
+      return (
+        <div className="message">
+          <p>This opens once the server answers again.</p>
+        </div>
+      );
+    }
     if (outcome === undefined) return <Loading what="the page" />;
     // Browsers remember a failed import, and a newer server has other files.
     return (

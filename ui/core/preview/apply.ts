@@ -6,7 +6,7 @@ import type { ReactNode } from "react";
 import { CodedError, codeOf } from "../../../base/errors.ts";
 import { State } from "../../../proto/gen/cosi/resource_pb.ts";
 import type { Api } from "../connection/api.ts";
-import { documentOf, toWire } from "./documents.ts";
+import { contentOf, toWire } from "./documents.ts";
 import type { Forecast } from "./forecast.ts";
 import { isWrite, type Step, update, type Write } from "./steps.ts";
 
@@ -58,7 +58,7 @@ export async function write(api: Api, step: Write, attempt = 1): Promise<void> {
     if (stored?.metadata.version === before.metadata.version || attempt === MAX_ATTEMPTS) {
       throw error;
     }
-    if (stored === undefined || documentOf(type, stored) !== documentOf(type, before)) {
+    if (stored === undefined || contentOf(stored) !== contentOf(before)) {
       throw new CodedError("conflict", "Somebody else has changed it since the preview");
     }
     await write(api, rebased(step, stored), attempt + 1);

@@ -11,7 +11,7 @@ import {
 } from "../../../proto/gen/cosi/resource_pb.ts";
 import { yamlDocument } from "../../../resources/text/print.ts";
 import { encodeYamlSpec } from "../../../resources/yaml_spec.ts";
-import { ctl } from "../text/safe.ts";
+import { ctl, shellWord, visible } from "../text/safe.ts";
 import type { Plan } from "./proposal.ts";
 import { isWrite, type Step } from "./steps.ts";
 
@@ -24,6 +24,22 @@ export function documentOf(
   const metadata = { ...resource.metadata, created: undefined, updated: undefined, finalizers: [] };
   return yamlDocument({ metadata, yamlSpec: encodeYamlSpec(type.schema, resource.spec) })
     .replace(/^ {4}version: .*\n {4}owner: .*\n {4}phase: .*\n/m, "");
+}
+
+/** Equal for equal values. The library's `equals` would bring its reflection into the first load. */
+export function fingerprint(value: object): string {
+  return JSON.stringify(value, (_, part) => {
+    if (typeof part === "bigint" || part instanceof Uint8Array) return String(part);
+    if (typeof part !== "object" || part === null || Array.isArray(part)) return part;
+    return Object.entries(part).filter(([, field]) => field !== undefined).sort(([a], [b]) =>
+      a < b ? -1 : 1
+    );
+  });
+}
+
+/** What a user decides of a resource, to compare; unlike its document, with compressed fields. */
+export function contentOf({ metadata, spec }: Resource<ResourceType>): string {
+  return fingerprint([metadata.labels, metadata.annotations, spec]);
 }
 
 /** A resource for a write. */
@@ -45,12 +61,25 @@ export function toWire(
 
 const APPLY = `${ctl("apply", "-f", "-")} <<'EOF'\n`;
 
+/** What cannot be seen is spelled for the shell, so that the command writes exactly the same. */
+function applying(document: string): string {
+  if (visible(document, { lines: true }) === document) return `${APPLY}${document}EOF`;
+  return `printf %s ${shellWord(document)} | ${ctl("apply", "-f", "-")}`;
+}
+
+/** A document lacks compressed fields, and gains indentation after Unicode's line separators. */
+function fitsDocument(spec: object): boolean {
+  return !/[\u2028\u2029]|\["compressed\w*",\[?"\d/.test(fingerprint(spec));
+}
+
 /** The commands that make the same writes. Users' lines are indented, so none ends the input. */
 export function commandOf(steps: readonly Step[]): string {
-  return steps.filter(isWrite).map(({ type, id, after }) =>
+  const writes = steps.filter(isWrite);
+  if (writes.some(({ after }) => after && !fitsDocument(after.spec))) return "";
+  return writes.map(({ type, id, after }) =>
     after === undefined
       ? ctl("delete", type.type, ...id.startsWith("-") ? ["--", id] : [id])
-      : `${APPLY}${documentOf(type, after)}EOF`
+      : applying(documentOf(type, after))
   ).join("\n").replaceAll(`\nEOF\n${APPLY}`, "\n---\n");
 }
 

@@ -13,7 +13,7 @@ import {
 } from "../../../proto/gen/batuta/preview_pb.ts";
 import { ResourceSchema } from "../../../proto/gen/cosi/resource_pb.ts";
 import type { Api } from "../connection/api.ts";
-import { documentOf, toWire } from "./documents.ts";
+import { contentOf, toWire } from "./documents.ts";
 import type { Plan } from "./proposal.ts";
 import { isWrite, titleOf, type Write } from "./steps.ts";
 
@@ -71,7 +71,7 @@ export async function makeForecast(api: Api, plan: Plan): Promise<Forecast> {
     if (theirs === undefined) {
       problems.push(`${type.display.displayType} ${id} was deleted meanwhile`);
     } // Finalizers count as versions too.
-    else if (documentOf(type, theirs) !== documentOf(type, before)) clashes.push({ write, theirs });
+    else if (contentOf(theirs) !== contentOf(before)) clashes.push({ write, theirs });
   }
   const { effects, actions, complete: isComplete } = reply;
   return { plan, problems, clashes, effects, actions, isComplete };
@@ -108,8 +108,8 @@ export function isSameForecast(shown: Forecast, fresh: Forecast): boolean {
     JSON.stringify([
       one.plan.steps.map((
         step,
-      ) => [titleOf(step), isWrite(step) && step.after && documentOf(step.type, step.before)]),
-      one.clashes.map(({ write, theirs }) => documentOf(write.type, theirs)),
+      ) => [titleOf(step), isWrite(step) && step.after && step.before && contentOf(step.before)]),
+      one.clashes.map(({ theirs }) => contentOf(theirs)),
       one.problems,
       weightOf(one),
       isComplete && one.effects.map(({ count, diff }) => [count, diff]),

@@ -4,7 +4,9 @@
 
 import { useMemo, useState } from "react";
 import { writtenMs } from "../../../cosi/resource.ts";
+import { HistoryService } from "../../../proto/gen/batuta/history_pb.ts";
 import { type Effect, Reboot } from "../../../proto/gen/batuta/preview_pb.ts";
+import { useCall } from "../hooks/call.ts";
 import { Badge, Notice } from "../parts/badge.tsx";
 import { Button } from "../parts/button.tsx";
 import { Conflict, Difference } from "../parts/difference.tsx";
@@ -112,6 +114,14 @@ export function ForecastView({ forecast }: { forecast: Forecast }) {
   }, [forecast]);
 }
 
+/** The title of a step has said which resource it is. */
+function withoutName(document: string): string {
+  return document.replace(/^metadata:\n(.*\n){3}/, "metadata:\n").replace(
+    /^metadata:\n(?=spec)|^spec: \{\}\n/m,
+    "",
+  );
+}
+
 function Request({ plan }: { plan: Plan }) {
   const { steps } = plan;
   const [first, more] = useFirst(steps);
@@ -127,8 +137,8 @@ function Request({ plan }: { plan: Plan }) {
                   <Text value={masked(plan, titleOf(step))} />
                 </summary>
                 <Difference
-                  before={masked(plan, documentOf(step.type, step.before))}
-                  after={masked(plan, documentOf(step.type, step.after))}
+                  before={masked(plan, withoutName(documentOf(step.type, step.before)))}
+                  after={masked(plan, withoutName(documentOf(step.type, step.after)))}
                 />
               </details>
             )
@@ -160,10 +170,16 @@ function Configured({ effect, isOpen }: { effect: Effect; isOpen: boolean }) {
 }
 
 function Clashing({ write: { type, id, before, after }, theirs }: Clash) {
+  const actor = useCall(
+    (api) => api.client(HistoryService).listChanges({ type: type.type, id, limit: 1 }),
+    [theirs],
+  ).value?.changes[0]?.actor;
   return (
     <div className="notice changing" role="alert">
       <strong>
-        <Text value={`${id} was changed by somebody else`} />{" "}
+        <Text
+          value={`${id} was changed by ${actor && actor !== "anonymous" ? actor : "somebody else"}`}
+        />{" "}
         <Time ms={writtenMs(theirs.metadata)} />
       </strong>
       <Conflict

@@ -13,6 +13,8 @@ import type { Api } from "../connection/api.ts";
 export interface Write {
   readonly type: ResourceType;
   readonly id: string;
+  /** What people call the machine of that ID. */
+  readonly name?: string;
   readonly before?: Resource<ResourceType>;
   readonly after?: Resource<ResourceType>;
 }
@@ -92,5 +94,5 @@ export function isWrite(step: Step): step is Write {
 export function titleOf(step: Step): string {
   if (!isWrite(step)) return step.text;
   const verb = !step.before ? "Create" : step.after ? "Update" : "Delete";
-  return `${verb} ${step.type.display.displayType} ${step.id}`;
+  return `${verb} ${step.type.display.displayType} ${step.name ? `of ${step.name}` : step.id}`;
 }

@@ -3,6 +3,7 @@
 /** Ties a host to the document: its keys, and its stream to whether the tab is looked at. @module */
 
 import type { Host } from "../hooks/host.ts";
+import { keyOf } from "../hooks/keyboard.ts";
 
 const DOZE_AFTER_MS = 300_000;
 /** Without TLS all tabs share six connections, so a hidden one soon gives up its own. */
@@ -39,7 +40,7 @@ export function attend({ live, keyboard, baseUrl }: Host): () => void {
       !event.getModifierState("AltGraph");
     if (event.defaultPrevented || isChord || document.querySelector("dialog[open]")) return;
     if (target instanceof Element && target.closest(TAKES_KEYS)) return;
-    if (keyboard.press(event.key, event.timeStamp)) event.preventDefault();
+    if (keyboard.press(keyOf(event), event.timeStamp)) event.preventDefault();
   }, { signal });
   return () => {
     end.abort();

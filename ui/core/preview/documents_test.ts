@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, notStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { readDocuments } from "../../../resources/text/document.ts";
+import { awkwardText, forSeeds } from "../fleet/testing.ts";
+import { visible } from "../text/safe.ts";
+import { commandOf, contentOf, toWire } from "./documents.ts";
+import { creation, type Write } from "./steps.ts";
+
+Deno.test("commandOf() hands ctl exactly what the page would write, also after it was copied", async () => {
+  const writes: Write[] = [];
+  await forSeeds(60, (roll) =>
+    writes.push(creation(ConfigPatch, `p${writes.length}`, {
+      labels: { note: awkwardText(roll) },
+      spec: { data: `# ${awkwardText(roll).replaceAll("\u2028", "")}\nEOF\n---\n` },
+    })));
+  const script = `batuta() { echo ---; cat; }\n${visible(commandOf(writes), { lines: true })}`;
+  const { stdout } = await new Deno.Command("bash", { args: ["--restricted", "-c", script] })
+    .output();
+  deepStrictEqual(
+    readDocuments(new TextDecoder().decode(stdout), "the command").map((
+      { metadata, protoSpec },
+    ) => [metadata.labels, protoSpec]),
+    writes.map(({ after }) =>
+      after && [after.metadata.labels, toWire(ConfigPatch, after).spec?.protoSpec]
+    ),
+  );
+});
+
+Deno.test("compressed content counts as a change, and gets no command that would empty it", () => {
+  const [one, other] = [1, 2].map((byte) =>
+    creation(ConfigPatch, "p", { spec: { compressedData: Uint8Array.of(byte) } })
+  );
+  ok(one?.after && other?.after);
+  notStrictEqual(contentOf(one.after), contentOf(other.after));
+  strictEqual(commandOf([one]), "");
+});
+
+Deno.test("commandOf() gives no command for a text that ctl would read differently", () => {
+  strictEqual(commandOf([creation(ConfigPatch, "p", { spec: { data: "a\u2028b\n" } })]), "");
+});
