@@ -30,6 +30,7 @@ const BUNDLE_TIMEOUT_MS = 180_000;
 export async function bundleForBrowser(
   entry: string,
   flags: readonly string[],
+  cwd = ROOT,
 ): Promise<Map<string, string>> {
   const folder = await Deno.makeTempDir({ prefix: "batuta-ui-" });
   try {
@@ -41,10 +42,10 @@ export async function bundleForBrowser(
         "--minify",
         `--outdir=${folder}`,
         ...flags,
-        "--config=deno.json",
+        `--config=${join(ROOT, "deno.json")}`,
         entry,
       ],
-      cwd: ROOT,
+      cwd,
       env: { NO_COLOR: "1", DENO_NO_UPDATE_CHECK: "1" },
       stdin: "null",
       signal: AbortSignal.timeout(BUNDLE_TIMEOUT_MS),
@@ -70,12 +71,34 @@ export function neededBy(files: Built, script: string): Set<string> {
   return needed;
 }
 
+/**
+ * The bundler cuts the first load into a piece for each set of screens that share code, which
+ * compresses badly. Once every later script imports all of it, it makes one piece.
+ */
+async function joinFirstLoad(split: Map<string, string>): Promise<Map<string, string>> {
+  const first = neededBy(split, "main.js");
+  const imports = 'import"./first.js";';
+  const folder = await Deno.makeTempDir({ prefix: "batuta-ui-" });
+  try {
+    for (const [name, text] of [...split, ["main.js", imports] as const]) {
+      if (name.endsWith(".js")) {
+        await writeFile(join(folder, name), first.has(name) ? text : imports + text);
+      }
+    }
+    await writeFile(join(folder, "first.js"), split.get("main.js") ?? "");
+    // Paths go into the hashes, so they must not hold the name of the folder.
+    const joined = await bundleForBrowser("main.js", ["--code-splitting"], folder);
+    return joined.set("main.css", split.get("main.css") ?? "");
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+}
+
 /** Builds the page. Every file but the start page has a hash of its content in its name. */
 export async function buildPage(): Promise<Built> {
-  const bundled = await bundleForBrowser("ui/app/main.tsx", [
-    "--config=deno.json",
-    "--code-splitting",
-  ]);
+  const bundled = await joinFirstLoad(
+    await bundleForBrowser("ui/app/main.tsx", ["--code-splitting"]),
+  );
   // `main.css` has the styles of all other scripts too.
   const files: Built = new Map([...bundled].filter(([name]) => /-\w{8}\.js$/.test(name)));
   const add = (name: string, text = bundled.get(name) ?? ""): string => {
