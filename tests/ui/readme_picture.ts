@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// Takes the picture of the README: the start page of a real server whose state holds a staged fleet.
+
+import { ROOT } from "../../scripts/tree.ts";
+import { startUi } from "./harness.ts";
+import { fillFleet } from "./large_fleet.ts";
+
+await using ui = await startUi();
+await fillFleet(ui.server);
+const page = await ui.open("/ui/", { width: 1200, height: 760 });
+await page.getByRole("application", { name: "Map of 10,000 machines" }).waitFor();
+await page.screenshot({ path: `${ROOT}/docs/fleet.png`, caret: "initial" });
