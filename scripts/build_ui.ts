@@ -24,7 +24,7 @@ import { ROOT } from "./tree.ts";
 export type Built = Map<string, string | Uint8Array>;
 
 /** The first build on a host fetches the bundler and the libraries. */
-const BUNDLE_TIMEOUT_MS = 180_000;
+const BUNDLE_TIMEOUT_MS = 600_000;
 
 /** Bundles a module for browsers and gives the text of each file. */
 export async function bundleForBrowser(

@@ -14,6 +14,7 @@ import { createLogger, type Logger } from "../../base/log.ts";
 import { createRemoteState } from "../../cosi/remote/client.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { ConnectionParam } from "../../resources/link/connection_param.ts";
+import type { UiSource } from "../../server/ui/files.ts";
 import { applyDraft } from "../ctl/apply.ts";
 import { connectTo } from "../ctl/connect.ts";
 import { isPacked } from "../packed.ts";
@@ -70,6 +71,8 @@ export async function runLab(options: LabOptions): Promise<number> {
   const screen = createScreen(standardOutput());
   const log = createLogger({ level: options.logLevel, write: logWriter(screen) });
   const stop = stopSignal();
+  // First: a lab without Kubernetes gives up running programs.
+  const ui = (await import("../../server/ui/builder.ts")).openUiSource();
   const programs = await chooseKubernetes(options);
   const place = await prepareLab(options);
   await using cleanup = new AsyncDisposableStack();
@@ -77,7 +80,7 @@ export async function runLab(options: LabOptions): Promise<number> {
     if (place.isThrowAway) removeDirectory(place.directory);
   };
   cleanup.defer(forget);
-  const lab = await startLab(options, place, programs, log, cleanup);
+  const lab = await startLab(options, place, programs, ui, log, cleanup);
   screen.print(`server of the lab: ${lab.endpoint}, ${options.machines} emulated machines`);
   screen.print(describeUi(lab));
   if (programs !== undefined) screen.print(`control planes run ${programs["kube-apiserver"]}`);
@@ -106,6 +109,7 @@ async function startLab(
   options: LabOptions,
   place: LabPlace,
   programs: KubernetesPrograms | undefined,
+  ui: UiSource,
   log: Logger,
   cleanup: AsyncDisposableStack,
 ): Promise<Lab> {
@@ -121,7 +125,6 @@ async function startLab(
   });
   cleanup.defer(() => factory.close());
   const config = parseConfig(place.document);
-  const ui = (await import("../../server/ui/builder.ts")).openUiSource();
   const server = await startServer(config, { log, mayDownload: true, ui }).catch((cause) => {
     throw new CodedError(
       codeOf(cause) ?? "internal",

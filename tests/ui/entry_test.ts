@@ -4,8 +4,10 @@
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { PASSWORD } from "../../access/sign_in/testing.ts";
+import { PERMISSIONS } from "../../scripts/npm/flags.js";
+import { ROOT } from "../../scripts/tree.ts";
 import { startServerProcess } from "../integration/server_process.ts";
-import { fetchInterface } from "../install/web_interface.ts";
+import { fetchInterface, visitLab } from "../install/web_interface.ts";
 import { startUi, uiTest } from "./harness.ts";
 
 const ANN = "ann@example.org";
@@ -108,3 +110,6 @@ Deno.test("a server from the sources has its page built after it has given up ru
   await using server = await startServerProcess();
   await fetchInterface(`http://127.0.0.1:${server.apiPort}`);
 });
+
+Deno.test("a lab from the sources shows its page at the address that it prints", () =>
+  visitLab([Deno.execPath(), "run", ...PERMISSIONS, `${ROOT}/main.ts`]));
