@@ -104,6 +104,13 @@ Deno.test({
     await see("#link=", "account");
     const link = await page.getByText("#link=").innerText();
 
+    await click("Sign out");
+    await see("New here");
+    await page.goto(`${server.url}/auth/?next=${encodeURIComponent("/ui/machines?q=a")}`);
+    await click("Continue with Example");
+    await page.waitForURL(`${server.url}/ui/machines?q=a`);
+    await page.goto(`${server.url}/auth/`);
+
     const channel = cleanup.adopt(await connectTo(server.url, server.caPem), (it) => it.close());
     const auth = createClient(AuthService, channel);
     for (const way of ["Sign in with a passkey", "Continue with Example"]) {

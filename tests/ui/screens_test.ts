@@ -34,6 +34,15 @@ async function see(page: Page, text: RegExp | string): Promise<void> {
   });
 }
 
+/** Far cheaper than a load. It passes a page without data, so that nothing of the last one is seen. */
+async function go(page: Page, address: string): Promise<void> {
+  const push = (to: string) =>
+    page.evaluate(`history.pushState(null, "", "${to}"); dispatchEvent(new Event("popstate"))`);
+  await push("/ui/nowhere");
+  await see(page, "leads nowhere");
+  await push(address);
+}
+
 function wordsOf(request: Request): string {
   const message = request.postDataBuffer()?.subarray(5);
   if (message === undefined || !request.url().endsWith("/Subscribe")) {
@@ -44,13 +53,15 @@ function wordsOf(request: Request): string {
 
 /** One source is slow, then fails, then answers; all others are the server's throughout. */
 async function loadWithFailure(page: Page, screen: Screen, address: string): Promise<void> {
+  const { source } = screen;
+  if (source === undefined) return await page.goto(address).then(() => see(page, screen.full));
   const slow = Promise.withResolvers<void>();
   const asked = page.waitForRequest((request) =>
-    request.method() === "POST" && wordsOf(request).includes(screen.source)
+    request.method() === "POST" && wordsOf(request).includes(source)
   );
   let isMended = false;
   await page.route(/\.\w+\/[A-Z]\w+$/, async (route) => {
-    if (isMended || !wordsOf(route.request()).includes(screen.source)) {
+    if (isMended || !wordsOf(route.request()).includes(source)) {
       return await route.continue();
     }
     await slow.promise;
@@ -103,7 +114,7 @@ uiTest("the states of every screen", { secured: true }, async (ui, t) => {
   };
   const admin = await ui.open("/ui/");
   await each("empty", async (screen) => {
-    await admin.goto(addressOf(screen));
+    await go(admin, addressOf(screen));
     await see(admin, screen.empty);
     await untilLoaded(admin);
     deepStrictEqual(await admin.getByText(/^Cannot load/).allInnerTexts(), []);
@@ -117,7 +128,7 @@ uiTest("the states of every screen", { secured: true }, async (ui, t) => {
 
   const nobody = await ui.open("/ui/", { role: "None" });
   await each("forbidden", async (screen) => {
-    await nobody.goto(addressOf(screen, id));
+    await go(nobody, addressOf(screen, id));
     await see(nobody, screen.forbidden ?? /You are not allowed/);
   });
   await nobody.close();

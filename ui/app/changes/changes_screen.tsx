@@ -11,6 +11,7 @@ import { useCall } from "../../core/hooks/call.ts";
 import { useFleet } from "../../core/hooks/fleet.ts";
 import { path, useParam } from "../../core/hooks/host.ts";
 import { useResources } from "../../core/hooks/resources.ts";
+import { useRights } from "../../core/hooks/rights.ts";
 import { Button } from "../../core/parts/button.tsx";
 import { FilterField, Select } from "../../core/parts/form.tsx";
 import { Empty, Load, onDemand } from "../../core/parts/load.tsx";
@@ -156,6 +157,7 @@ function Filters() {
 function Changes() {
   const { search, cluster, since, sinceMs } = useChangeFilter();
   const [current, setCurrent] = useParam("change");
+  const { may } = useRights();
   const [limit, setLimit] = useState(FIRST);
   const reply = useCall(
     (api, signal) =>
@@ -170,7 +172,7 @@ function Changes() {
   const empty = search || cluster || since
     ? <Empty title="No change matches">Try fewer words, or a longer time.</Empty>
     : (
-      <Empty title="Nothing was changed yet">
+      <Empty title={may("Reader") ? "Nothing was changed yet" : "No change that you may see"}>
         What is written here, by batuta ctl or by omnictl appears in this list with its difference.
       </Empty>
     );
