@@ -104,6 +104,16 @@ function oneOf(
     text !== undefined && patterns.some((parts) => hasParts(text.toLowerCase(), parts));
 }
 
+/** Thousands of rows share a few versions. */
+function remembered<K, V>(find: (key: K) => V): (key: K) => V {
+  const known = new Map<K, V>();
+  return (key) => {
+    let value = known.get(key);
+    if (value === undefined) known.set(key, value = find(key));
+    return value;
+  };
+}
+
 function holds(order: number, sign: string): boolean {
   return sign.includes(order < 0 ? "<" : order > 0 ? ">" : "=");
 }
@@ -114,11 +124,13 @@ function ofVersion(sign: string, value: string): Test | string {
     return `talos needs a version such as 1.13, not "${value}"`;
   }
   // 1.13 stands for all its patches.
-  return ({ talos }) =>
+  const matches = remembered((talos: string) =>
     talos !== "" &&
     wanted.some((one) =>
       holds(compareNames(talos.split(".", one.split(".").length).join("."), one), sign)
-    );
+    )
+  );
+  return (row) => matches(row.talos);
 }
 
 function ofField(key: string, value: string): Test | string {
@@ -137,27 +149,30 @@ function ofField(key: string, value: string): Test | string {
   return (row) => matches(row[field]);
 }
 
+const TEXTS = new WeakMap<object, string>();
+
+/** Where words are looked for, a value a line. It is kept from one key to the next. */
+function textOf(row: MachineRow): string {
+  let text = TEXTS.get(row);
+  if (text !== undefined) return text;
+  const { name, cluster, role, stage, reason, addresses, serial, labels } = row;
+  const values = [name, cluster, role, stage, reason, addresses, serial];
+  for (const key in labels) {
+    values.push(key.startsWith(OWN_LABELS) ? labels[key] ?? "" : `${key}=${labels[key]}`);
+  }
+  TEXTS.set(row, text = values.join("\n").toLowerCase());
+  return text;
+}
+
 function ofWord(word: string): Test {
   const matches = oneOf(word, { isPart: true, takesQuotedPart: true });
   const flags = alternatives(word).map((one) => FLAGS.get(squeeze(one)));
   if (flags.every(Boolean)) return (row) => flags.some((flag) => flag?.(row));
-  const ofLabels = new WeakMap<object, boolean>();
-  return ({ name, id, cluster, role, stage, reason, addresses, serial, labels }) => {
-    if (!ofLabels.has(labels)) {
-      ofLabels.set(
-        labels,
-        Object.entries(labels).some(([key, value]) =>
-          matches(key.startsWith(OWN_LABELS) ? value : `${key}=${value}`)
-        ),
-      );
-    }
-    // A few digits occur in many UUIDs by chance.
-    return ofLabels.get(labels) ||
-      matches(
-        [name, cluster, role, stage, reason, addresses, serial, word.length < 6 ? "" : id].join(
-          "\n",
-        ),
-      );
+  return (row) => {
+    const text = textOf(row);
+    // A star stays within one value. A few digits occur in many UUIDs by chance.
+    return matches(text) && (!word.includes("*") || text.split("\n").some(matches)) ||
+      word.length >= 6 && matches(row.id);
   };
 }
 

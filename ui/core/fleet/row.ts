@@ -47,7 +47,7 @@ export interface MachineRow {
   readonly isConnected: boolean;
   readonly isLocked: boolean;
   readonly isAvailable: boolean;
-  /** Without a prototype: a label may have any name. */
+  /** Inherits nothing: a label may have any name. */
   readonly labels: Readonly<Record<string, string>>;
 }
 
@@ -55,6 +55,9 @@ export interface MachineRow {
 export function machineRef({ id }: { readonly id: string }): Ref {
   return { namespace: "default", type: "MachineStatuses.omni.sidero.dev", id };
 }
+
+/** An object with no prototype at all is a hash table, several times as slow to go through. */
+const NOTHING: object = Object.create(null);
 
 function readRows(batch: FleetBatch): MachineRow[] {
   const shared = new Map<string, MachineRow["labels"]>();
@@ -65,7 +68,7 @@ function readRows(batch: FleetBatch): MachineRow[] {
     const name = indexes.join();
     const known = shared.get(name);
     if (known !== undefined) return known;
-    const labels: Record<string, string> = Object.create(null);
+    const labels: Record<string, string> = Object.create(NOTHING);
     for (const index of indexes) labels[pairs[index]?.[0] ?? ""] = pairs[index]?.[1] ?? "";
     shared.set(name, labels);
     return labels;

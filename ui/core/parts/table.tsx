@@ -82,6 +82,7 @@ export function Table<R>(props: TableProps<R>) {
     );
   }, [cursor.id]);
   const first = Math.max(0, Math.min(top, rows.length - inSight) - SPARE_ROWS);
+  const firstKey = useFirstKey(first);
   const drawn = rows.slice(first, first + inSight + 2 * SPARE_ROWS);
   return (
     <div
@@ -117,7 +118,7 @@ export function Table<R>(props: TableProps<R>) {
           const [id, at] = [idOf(row), first + offset];
           return (
             <div
-              key={id}
+              key={main && selected ? firstKey + offset : id}
               role="row"
               id={prefix + at}
               aria-rowindex={at + 2}
@@ -156,6 +157,17 @@ function fitting<R>(columns: readonly Column<R>[], room: number): readonly Colum
   return spare < 0 || leastWidth(columns) <= room
     ? columns
     : fitting(columns.toSpliced(spare, 1), room);
+}
+
+/**
+ * Numbers rows so that after a jump, a sort or a filter their elements are filled anew, which costs
+ * far less than making them. Only for rows that are selected and have no buttons to keep a focus.
+ */
+function useFirstKey(first: number): number {
+  const last = useRef({ first, key: 0 }).current;
+  if (Math.abs(first - last.first) <= SPARE_ROWS) last.key += first - last.first;
+  last.first = first;
+  return last.key;
 }
 
 function tracksOf<R>(columns: readonly Column<R>[], hasTicks: boolean): Record<string, string> {
