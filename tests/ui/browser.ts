@@ -13,23 +13,26 @@ const PROGRAM = (Deno.env.get("PATH") ?? "").split(":").map((folder) => `${folde
 /** Whether there is a browser to test with. */
 export const HAS_BROWSER = PROGRAM !== undefined;
 
-/** Starts it, without anything that calls other hosts by itself. */
+/** Without anything that calls other hosts by itself. */
+export const BROWSER_FLAGS: string[] = [
+  ...[
+    "--disable-gpu",
+    "--disable-quic",
+    "--no-first-run",
+    "--disable-sync",
+    "--no-proxy-server",
+  ],
+  ...["--disable-background-networking", "--disable-component-update"],
+  // Names under `.test` stand for other sites; no other host is found.
+  "--host-resolver-rules=MAP localhost 127.0.0.1, MAP *.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+];
+
+/** Starts it. */
 export function launchBrowser(): Promise<Browser> {
   if (PROGRAM === undefined) throw new Error('Cannot find "chromium" on the path: install it');
   return chromium.launch({
     executablePath: PROGRAM,
-    args: [
-      ...[
-        "--disable-gpu",
-        "--disable-quic",
-        "--no-first-run",
-        "--disable-sync",
-        "--no-proxy-server",
-      ],
-      ...["--disable-background-networking", "--disable-component-update"],
-      // Names under `.test` stand for other sites; no other host is found.
-      "--host-resolver-rules=MAP localhost 127.0.0.1, MAP *.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
-    ],
+    args: BROWSER_FLAGS,
   });
 }
 
