@@ -43,7 +43,7 @@ const HOLDS: typeof REMEDIES = [
   [/cluster is locked/, "Unlock the cluster when it may change."],
   [/\bpaused\b/, "Resume the cluster when it may be disrupted."],
   [
-    /is not connected|no control plane is connected/,
+    /machine is not connected/,
     "Check the machine's power and network; it goes on once the machine is back.",
     "logs",
   ],

@@ -111,7 +111,11 @@ export class Walk {
           ...this.#explainWait(wait),
           text: `${wait.itemType} "${wait.itemId}": ${this.#describe(wait)}`,
         }));
-        reasons.push({ text: `${name} writes it for a ${primary.type}`, because });
+        reasons.push({
+          text: `${name} writes it for a ${primary.type}`,
+          because,
+          isVague: because.length === 0,
+        });
       }
     }
     return reasons;
@@ -141,7 +145,7 @@ export class Walk {
         : this.#controllers.has(finalizer)
         ? `${finalizer} holds it and is about to let go`
         : `${finalizer} holds it, which is no controller of this server`;
-      reasons.push({ text, because: [] });
+      reasons.push({ text, because: [], isVague: this.#controllers.has(finalizer) });
     }
     return reasons;
   }

@@ -39,14 +39,25 @@ export function usableAddresses({ network, managementAddress }: MachineStatusSpe
 export function findMainAddress(spec: MachineStatusSpec): string | undefined {
   const { network } = spec;
   const usable = usableAddresses(spec);
-  const routed = usable.find(([address = "", length = ""]) => {
-    const [family, most] = isIP(address) === 4 ? ["ipv4", 32] as const : ["ipv6", 128] as const;
-    if (isIP(address) === 0 || !/^\d+$/.test(length) || Number(length) > most) return false;
-    const subnet = new BlockList();
-    subnet.addSubnet(address, Number(length), family);
-    return network?.defaultGateways.some((gateway) =>
-      isIP(gateway) === isIP(address) && subnet.check(gateway, family)
-    );
-  });
+  const routed = usable.find(([address = "", length = ""]) =>
+    /^\d+$/.test(length) &&
+    network?.defaultGateways.some((gateway) => isInSubnet(gateway, address, Number(length)))
+  );
   return (routed ?? usable[0])?.[0];
+}
+
+function isInSubnet(other: string, address: string, length: number): boolean {
+  const family = isIP(address);
+  if (family === 0 || family !== isIP(other) || length > (family === 4 ? 32 : 128)) return false;
+  if (family === 4) {
+    // A BlockList takes as long as all the rest of a machine's row.
+    const networkOf = (text: string): number =>
+      Math.floor(
+        text.split(".").reduce((sum, part) => sum * 256 + Number(part), 0) / 2 ** (32 - length),
+      );
+    return networkOf(other) === networkOf(address);
+  }
+  const subnet = new BlockList();
+  subnet.addSubnet(address, length, "ipv6");
+  return subnet.check(other, "ipv6");
 }

@@ -34,8 +34,9 @@ import { type WatchedGround, watchGround } from "./watched_ground.ts";
 const MAX_REFS = 10_000;
 const MAX_DEPENDENTS = 500;
 const MAX_TEXT = 32_768;
-/** An explanation takes a tenth of the thread at most. */
+/** An explanation takes a tenth of the thread, unless it would grow old by that. */
 const REST_FACTOR = 9;
+const LONGEST_REST_MS = 5_000;
 
 /** Checks a query. */
 export function explanationFeed(
@@ -68,7 +69,7 @@ export function explanationFeed(
       const { trees, omitted } = await explainAll(refs, await begin(sight), rowOf, nowMs);
       const value = { obstacles: await obstaclesOf(trees, rowOf), text: textOf(trees), omitted };
       const update = encodeMessage(UpdateSchema, { content: { case: "explanation", value } });
-      const restMs = REST_FACTOR * (clock.nowMs() - nowMs);
+      const restMs = Math.min(LONGEST_REST_MS, REST_FACTOR * (clock.nowMs() - nowMs));
       if (!isSameBytes(update, sent)) await outlet.send(sent = update);
       return restMs;
     });

@@ -9,6 +9,7 @@ import { MachineState, type ObstacleSchema } from "../../proto/gen/batuta/view_p
 import { type Cause, causesOf, type Explanation } from "../../resources/explain/explanation.ts";
 import { type NextStep, nextStepOf } from "../../resources/explain/next_step.ts";
 import { generalReason, type Row } from "./fleet/row.ts";
+import { NOT_CONNECTED, REBOOTS } from "./fleet/standing.ts";
 
 const MAX_OBSTACLES = 50;
 const MAX_REFS = 20;
@@ -23,13 +24,22 @@ interface Group {
   attempts: number;
 }
 
+/** What the engine says of its own work counts only where nothing else is said, and once. */
+function tellingCausesOf(tree: Explanation): Cause[] {
+  const all = causesOf(tree);
+  const telling = all.filter(({ end }) =>
+    !end.isVague && end.wait?.state !== "acting" && end.wait?.state !== "declined"
+  );
+  return telling.length > 0 ? telling : all.slice(0, 1);
+}
+
 /** What needs a person first, then the most frequent. */
 export async function obstaclesOf(
   trees: readonly Explanation[],
   rowOf: (id: string) => Row | undefined,
 ): Promise<MessageInitShape<typeof ObstacleSchema>[]> {
   const groups = new Map<string, Group>();
-  for (const cause of trees.values().flatMap(causesOf)) {
+  for (const cause of trees.values().flatMap(tellingCausesOf)) {
     await longLoops.pause();
     const { end, path } = cause;
     const ref = path.findLast((step) => step.ref !== undefined)?.ref;
@@ -39,7 +49,14 @@ export async function obstaclesOf(
     const reason = row ? generalReason(words, ref.id, row.name) : words;
     // The row knows when a harmless reason has lasted too long.
     const isOverdue = row?.state === MachineState.NEEDS_YOU && row.reason === reason;
-    const step = nextStepOf(isOverdue ? { ...end, isFault: true } : end);
+    const isExpectedBack = row?.state === MachineState.CHANGING && reason === NOT_CONNECTED;
+    const step = nextStepOf(
+      isExpectedBack
+        ? { text: REBOOTS, because: [], ref }
+        : isOverdue
+        ? { ...end, isFault: true }
+        : end,
+    );
     const key = `${Number(step.needsPerson)}${reason}`;
     const group = groups.get(key) ??
       { first: cause, step, machine: row ? ref.id : "", refs: new Map(), since: 0, attempts: 0 };

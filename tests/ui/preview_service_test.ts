@@ -36,6 +36,7 @@ import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import * as label from "../../resources/labels.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
 import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { MachineLabel } from "../../resources/machine/machine_label.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { KernelArgs } from "../../resources/talos/kernel_args.ts";
@@ -233,6 +234,24 @@ const STEPS: Record<
         code: "permissionDenied",
       });
     }
+  },
+
+  async "a label by which a class takes a machine says so"({ state, ids }, { preview }) {
+    const [id = ""] = ids.slice(-1);
+    for (
+      const { resource } of [
+        put(MachineClass, "gpu", { matchLabels: ["gpu"] }),
+        put(MachineSet, "one-gpu", { machineAllocation: { name: "gpu", machineCount: 1 } }, {
+          ...OF_ONE,
+          [label.LABEL_WORKER_ROLE]: "",
+        }),
+      ]
+    ) await state.create(RawResource.fromWire(resource));
+    strictEqual(wordsOf(await preview(put(MachineLabel, id, {}, { site: "a" }))), "");
+    match(
+      wordsOf(await preview(put(MachineLabel, id, {}, { gpu: "" }))),
+      /^REBOOTS Takes 1 machine into one-gpu: installs/,
+    );
   },
 
   async "a new cluster gets the machines that were named, and a smaller set gives them up"(

@@ -441,6 +441,7 @@ export type FleetBatch = Message<"batuta.view.v1.FleetBatch"> & {
 
   /**
    * Texts "key=value" ("key=" without a value) of all rows in a row: label_counts[i] are of row i.
+   * The label with the tunnel's address is left out.
    *
    * @generated from field: repeated uint32 labels = 12;
    */

@@ -10,7 +10,7 @@ import {
   writeVarint,
 } from "../../../cosi/state/proto_bytes.ts";
 import { FleetBatchSchema, UpdateSchema } from "../../../proto/gen/batuta/view_pb.ts";
-import { LABEL_INFRA_PROVIDER_ID } from "../../../resources/labels.ts";
+import { LABEL_INFRA_PROVIDER_ID, LABEL_MACHINE_ADDRESS } from "../../../resources/labels.ts";
 import type { Row } from "./row.ts";
 
 type Columns<T> = { readonly [Name in keyof typeof FleetBatchSchema.field]?: readonly T[] };
@@ -32,6 +32,8 @@ export function encodeBatch(rows: readonly Row[], removed: readonly string[]): U
   const labelCounts = rows.map(({ metadata }) => {
     const before = labels.length;
     for (const key in metadata.labels) {
+      // The only one that no two machines share.
+      if (key === LABEL_MACHINE_ADDRESS) continue;
       let values = byKey.get(key);
       if (values === undefined) byKey.set(key, values = new Map());
       labels.push(indexIn(values, metadata.labels[key] ?? "", key));

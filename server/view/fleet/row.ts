@@ -128,8 +128,10 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
   const waits = listResources(state, ControllerWait, { [LABEL_ITEM_ID]: id }).map(({ spec }) =>
     spec
   )
-    .filter(({ state: how, itemType }) =>
-      how !== "declined" && (MACHINE_TYPES.has(itemType) ||
+    .filter(({ state: how, itemType, blockers }) =>
+      // What the engine says of its calls and finalizers tells nothing of the machine.
+      how !== "declined" && how !== "acting" && (how !== "waiting" || blockers.length === 0) &&
+      (MACHINE_TYPES.has(itemType) ||
         itemType === MachineSetNode.type && (spec.cluster === "" || here(node)) ||
         itemType === ClusterMachine.type && here(state.peek(refOf(ClusterMachine, id))))
     );
@@ -138,7 +140,7 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
     member,
     upgrade: member && here(readUpgrade(state, id)),
     waits,
-    isWanted: node !== undefined,
+    isWanted: node?.metadata.phase === "running",
     isRefused: state.peek(refOf(JoinRefusal, id)) !== undefined,
     linkMs: writtenMs((state.peek(refOf(Machine, id)) ?? status).metadata),
     nowMs,
@@ -177,6 +179,7 @@ export function generalReason(reason: string, id: string, name: string): string 
   const isOwn = (word: string): boolean => word === id || word === name && /[\d-]/.test(name);
   const text = oneLine(reason.slice(0, 4 * MAX_REASON))
     .replace(/\[[\da-f]*:[\da-f:]+\](?::\d+)?|\b\d{1,3}(?:\.\d{1,3}){3}:\d+/g, "<address>")
+    .replace(/\d{4}-\d\d-\d\dT[\d:]{8}\.\d+Z/g, "<time>")
     .replace(/[\w-]+/g, (word) => isOwn(word) ? "<machine>" : word)
     .replaceAll(`"${name || id}"`, '"<machine>"');
   return text.length > MAX_REASON ? `${text.slice(0, MAX_REASON).toWellFormed()}…` : text;

@@ -47,11 +47,21 @@ export interface Standing {
   readonly untilMs?: number;
 }
 
+/** The reason of a machine that is away, in the words of the controllers. */
+export const NOT_CONNECTED = "the machine is not connected";
+/** The same where it is expected back. */
+export const REBOOTS = "the machine reboots";
+
 /** Servers with much memory take ten minutes to boot. */
 const PATIENCE_MS = 15 * 60_000;
 /** A machine that ran is not ready for a moment whenever a service restarts. */
 const RELAPSE_MS = 2 * 60_000;
-const ENDS_IN_BOOT = new Set([Stage.INSTALLING, Stage.UPGRADING, Stage.REBOOTING]);
+const ENDS_IN_BOOT = new Set([
+  Stage.INSTALLING,
+  Stage.UPGRADING,
+  Stage.REBOOTING,
+  Stage.DESTROYING,
+]);
 /** Says what the status of the member says. */
 const HEALTH_CONTROLLER = "cluster.ClusterMachineStatusController";
 const APPLYING_CONTROLLER = "config.ClusterMachineConfigStatusController";
@@ -65,23 +75,25 @@ export function standingOf(facts: StandingFacts): Standing {
   if (!spec.connected) {
     const untilMs = linkMs + PATIENCE_MS;
     if (member !== undefined && ENDS_IN_BOOT.has(member.spec.stage) && facts.nowMs < untilMs) {
+      const isLeaving = member.spec.stage === Stage.DESTROYING;
       return {
         state: MachineState.CHANGING,
-        stage: wordsOf(Stage[member.spec.stage]),
-        reason: "the machine reboots",
+        stage: isLeaving ? "leaving" : wordsOf(Stage[member.spec.stage]),
+        reason: isLeaving ? "the machine is away while it leaves its cluster" : REBOOTS,
         sinceMs: linkMs,
         untilMs,
       };
     }
     const isOff = spec.powerState === Power.OFF || member?.spec.stage === Stage.SHUTTING_DOWN;
-    const reason = isOff ? "the machine is switched off" : "the machine is not connected";
+    const reason = isOff ? "the machine is switched off" : NOT_CONNECTED;
     return { state: MachineState.OFFLINE, stage, reason, sinceMs: linkMs };
   }
   if (member !== undefined) return { stage, ...memberStanding(member, facts) };
   if (!facts.isWanted && spec.cluster === "") {
     return { state: MachineState.FREE, stage, reason: spec.lastError, sinceMs: linkMs };
   }
-  const reason = waits[0]?.reason ?? "the machine joins its cluster";
+  const reason = waits[0]?.reason ??
+    `the machine ${facts.isWanted ? "joins" : "leaves"} its cluster`;
   return { state: MachineState.CHANGING, stage, reason, sinceMs: writtenMs(facts.status.metadata) };
 }
 

@@ -41,6 +41,7 @@ import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import type { Configs } from "./configs.ts";
+import { relabel } from "./relabelling.ts";
 import {
   counted,
   type Deed,
@@ -58,8 +59,9 @@ type Words = Omit<Deed, "ref">;
 /** Finds who comes and goes; what classes pick and give up is left in the overlay. */
 export async function membershipDeeds(scene: Scene, configs: Configs): Promise<Deed[]> {
   const { before, after } = scene;
-  const deeds = forgettingDeeds(scene);
-  for (const set of changedSets(scene)) {
+  const relabelled = await relabel(scene);
+  const deeds = [...relabelled.deeds, ...forgettingDeeds(scene)];
+  for (const set of changedSets(scene, relabelled.sets)) {
     await scene.pause();
     const ref = refOf(Cluster, set.metadata.labels[LABEL_CLUSTER] ?? "");
     const isGone = after.peek(set.metadata) === undefined || after.peek(ref) === undefined;
@@ -83,11 +85,12 @@ export async function membershipDeeds(scene: Scene, configs: Configs): Promise<D
 }
 
 /** In the order in which sets are served. */
-function changedSets(scene: Scene): SetResource[] {
+function changedSets(scene: Scene, also: readonly string[]): SetResource[] {
   const { before, after, sight } = scene;
   const idOf = ({ metadata }: SetResource): string => metadata.id;
   const classes = new Set(madeOf(scene, MachineClass).map(({ ref }) => ref.id));
   const ids = new Set([
+    ...also,
     ...madeOf(scene, MachineSet).map(({ ref }) => ref.id),
     ...madeOf(scene, MachineSetNode).flatMap(({ ref }) => sidesOf(scene, ref)).flatMap((
       { labels },

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What other labels on machines mean to the sets that pick by classes. @module */
+
+import { findDemand, listMisfits } from "../../../controllers/allocation/candidates.ts";
+import { refOf } from "../../../cosi/resource.ts";
+import { labelsMatch } from "../../../cosi/state/label_query.ts";
+import { listResources, peekResource } from "../../../cosi/typed.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { MachineLabel } from "../../../resources/machine/machine_label.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { counted, type Deed, derive, madeOf, readerOf, type Scene } from "./scene.ts";
+
+/** Puts the labels on the statuses of the overlay; gives the sets that a free machine comes to fit. */
+export async function relabel(scene: Scene): Promise<{ sets: string[]; deeds: Deed[] }> {
+  const { before, after } = scene;
+  const free: Record<"from" | "to", Readonly<Record<string, string>>>[] = [];
+  const homes = new Set<string>();
+  for (const { ref } of madeOf(scene, MachineLabel)) {
+    await scene.pause();
+    const status = peekResource(before, MachineStatus, ref.id);
+    if (status === undefined) continue;
+    const [from, given] = [status.metadata.labels, before.peek(ref)?.metadata.labels ?? {}];
+    const kept = Object.fromEntries(
+      Object.entries(from).filter(([key]) => !Object.hasOwn(given, key)),
+    );
+    const to = { ...status.spec.imageLabels, ...kept, ...after.peek(ref)?.metadata.labels };
+    derive(after, MachineStatus, ref.id, { spec: status.spec, labels: to });
+    const home = from[LABEL_MACHINE_SET];
+    if (home === undefined) free.push({ from, to });
+    else homes.add(home);
+  }
+  const [sets, deeds]: [string[], Deed[]] = [[], []];
+  for (const set of free.length + homes.size === 0 ? [] : listResources(after, MachineSet)) {
+    await scene.pause();
+    const { id, labels } = set.metadata;
+    const demand = await findDemand(set, readerOf(after));
+    if (demand === undefined) continue;
+    if (
+      free.some(({ from, to }) =>
+        labelsMatch(demand.queries, to) && !labelsMatch(demand.queries, from)
+      )
+    ) sets.push(id);
+    if (!homes.has(id)) continue;
+    const known = new Set(await listMisfits(demand, readerOf(before)));
+    const machines = (await listMisfits(demand, readerOf(after))).filter((each) =>
+      !known.has(each)
+    );
+    const text = `${
+      counted(machines)
+    } will no longer fit the class of ${id}, and will stay until that set shrinks.`;
+    if (machines.length > 0) {
+      deeds.push({ ref: refOf(Cluster, labels[LABEL_CLUSTER] ?? ""), machines, text });
+    }
+  }
+  return { sets, deeds };
+}
