@@ -27,11 +27,19 @@ const COMPARISONS: Readonly<Record<string, { readonly op: LabelOp; readonly inve
 const KEY = "[^\\s!=<>(),]+";
 const EXISTENCE = new RegExp(`^(!?)\\s*(${KEY})$`);
 const MEMBERSHIP = new RegExp(`^(${KEY})\\s+(in|notin)\\s*\\(([^()]*)\\)$`);
-const COMPARISON = new RegExp(`^(${KEY})\\s*(==|!=|<=|>=|=|<|>)\\s*([^!=<>(),]*)$`);
+const COMPARISON = new RegExp(`^(${KEY})\\s*(==|!=|<=|>=|=|<|>)([^!=<>(),]*)$`);
 
 function splitTerms(selector: string): string[] {
-  // A comma inside of parentheses belongs to its list.
-  return selector.split(/,(?![^(]*\))/).map((term) => term.trim());
+  const terms: string[] = [];
+  let [start, isInList] = [0, false];
+  for (let at = 0; at < selector.length; at++) {
+    const sign = selector[at];
+    if (sign === "(" || sign === ")") isInList = sign === "(";
+    if (sign !== "," || isInList) continue;
+    terms.push(selector.slice(start, at).trim());
+    start = at + 1;
+  }
+  return [...terms, selector.slice(start).trim()];
 }
 
 function parseTerm(text: string): LabelTerm | undefined {
