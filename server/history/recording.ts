@@ -14,11 +14,11 @@ import { rightsOf } from "../../resources/rights.ts";
 import type { Gate } from "../api/gate.ts";
 import type { ChangeBook } from "./change_book.ts";
 
-/** Join tokens and the credentials of other systems are gone when somebody removes them. */
+/** What lets machines join, and the credentials of other systems, are gone once they are removed. */
 function isKept(type: ResourceType): boolean {
   if (type === Policy) return true;
-  const { read, notForStrangers, provider } = rightsOf(type);
-  const isCredential = read === "Admin" || (read === "Operator" && notForStrangers);
+  const { read, notForStrangers, cluster, provider } = rightsOf(type);
+  const isCredential = read === "Admin" || (read === "Operator" && (notForStrangers || !cluster));
   return type.writer.startsWith("clients") && !type.ephemeral && !isCredential &&
     provider?.may !== "write";
 }

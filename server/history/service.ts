@@ -5,11 +5,13 @@
 import { fromBinary } from "@bufbuild/protobuf";
 import { CodedError } from "../../base/errors.ts";
 import { parseMachineId } from "../../base/ids.ts";
-import { refOf } from "../../cosi/resource.ts";
+import { instantMs, refOf } from "../../cosi/resource.ts";
+import type { StateView } from "../../cosi/typed.ts";
 import { redactLogLine } from "../../link/log_secrets.ts";
 import type { MachineStore } from "../../link/machine_store.ts";
 import { HistoryService, type PastChange } from "../../proto/gen/batuta/history_pb.ts";
 import { type Role, satisfies } from "../../resources/auth/roles.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { rightsOf } from "../../resources/rights.ts";
 import { type Decompress, encodeYamlSpec } from "../../resources/yaml_spec.ts";
@@ -23,9 +25,21 @@ import { KEPT_TYPES } from "./recording.ts";
 const EVENTS = 1_000;
 const EVENT_LENGTH = 1_000;
 
+/** Empty for a change of a cluster that is gone: a role on its name may be somebody else's by now. */
+function presentClusterOf(state: StateView, { cluster, timeMs }: PastChange): string {
+  const present = state.peek(refOf(Cluster, cluster));
+  return present !== undefined && instantMs(present.metadata.created) <= timeMs ? cluster : "";
+}
+
+function hasWords({ actor, verb, type, id, cluster }: PastChange, words: string[]): boolean {
+  const text = `${actor} ${verb} ${type} ${id} ${cluster}`.toLowerCase();
+  return words.every((word) => text.includes(word));
+}
+
 /** Creates the service; without a book it has only the events. */
-export function createHistoryService({ gate, book, logs, secretsOf, decompress }: {
+export function createHistoryService({ gate, state, book, logs, secretsOf, decompress }: {
   readonly gate: Gate;
+  readonly state: StateView;
   readonly book: ChangeBook | undefined;
   readonly logs: Pick<MachineStore, "readEvents">;
   readonly secretsOf: (machine: string) => readonly string[];
@@ -37,9 +51,9 @@ export function createHistoryService({ gate, book, logs, secretsOf, decompress }
     }
     const roles = new Map<string, Role>();
     return book.list().filter(isWanted).flatMap((change) => {
-      const role = roles.get(change.cluster) ??
-        gate.rightsOn(gate.principalOf(call), change.cluster).role;
-      roles.set(change.cluster, role);
+      const cluster = presentClusterOf(state, change);
+      const role = roles.get(cluster) ?? gate.rightsOn(gate.principalOf(call), cluster).role;
+      roles.set(cluster, role);
       const type = KEPT_TYPES.get(change.type);
       if (type === undefined || !satisfies(role, rightsOf(type).read)) return [];
       return role === "Reader" || role === "None" ? { ...change, actor: "" } : change;
@@ -52,11 +66,7 @@ export function createHistoryService({ gate, book, logs, secretsOf, decompress }
         change.timeMs >= request.sinceMs &&
         (["type", "id", "cluster"] as const).every((key) =>
           request[key] === "" || request[key] === change[key]
-        )).filter(({ actor, verb, type, id, cluster }) =>
-          words.every((word) =>
-            `${actor} ${verb} ${type} ${id} ${cluster}`.toLowerCase().includes(word)
-          )
-        );
+        )).filter((change) => hasWords(change, words));
       const changes = found.slice(0, request.limit || undefined)
         .map((change) => ({ ...change, before: undefined, after: undefined }));
       return { changes, total: found.length };

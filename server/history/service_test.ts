@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
 import { refOf } from "../../cosi/resource.ts";
+import { poll } from "../../cosi/testing_until.ts";
 import { putResource } from "../../cosi/typed.ts";
 import { HistoryService, PastChangeSchema } from "../../proto/gen/batuta/history_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -14,7 +15,7 @@ import { createClient } from "../../rpc/client.ts";
 import { grant, startGated, type Visitor } from "../api/testing_gate.ts";
 import { systemClock } from "../../base/clock.ts";
 import { ChangeBook } from "./change_book.ts";
-import { withRecording } from "./recording.ts";
+import { KEPT_TYPES, withRecording } from "./recording.ts";
 import { createHistoryService } from "./service.ts";
 
 Deno.test("createHistoryService() shows each caller the changes of what it may read", async () => {
@@ -27,6 +28,7 @@ Deno.test("createHistoryService() shows each caller the changes of what it may r
         services: [
           createHistoryService({
             gate,
+            state,
             book,
             logs,
             secretsOf: () => [],
@@ -78,6 +80,24 @@ Deno.test("createHistoryService() shows each caller the changes of what it may r
     await rejects(history(who).readChange({ number: foreign?.number ?? 0n }), { code: "notFound" });
   }
   await rejects(history(tenant).machineEvents({ machine: crypto.randomUUID() }));
+
+  // The name of a removed cluster goes to somebody else.
+  await server.state.destroy(refOf(ConfigPatch, "b"));
+  await server.state.destroy(refOf(Cluster, "b"));
+  await grant(server.state, ["tenant@example.org", "Operator", "b"]);
+  deepStrictEqual(await seen(tenant), []);
+  await poll(() => ok(systemClock.nowMs() > (foreign?.timeMs ?? 0) + 1));
+  await putResource(server.state, Cluster, { id: "b", spec: { talosVersion: "1.13.0" } });
+  await patch("b", "third");
+  deepStrictEqual(await seen(tenant), ["created b"]);
+  const old = { number: foreign?.number ?? 0n };
+  await rejects(history(tenant).readChange(old), { code: "notFound" });
+  match((await history(admin).readChange(old)).after?.yamlSpec ?? "", /first/);
+});
+
+Deno.test("KEPT_TYPES has no type with a field for a credential", () => {
+  const fields = [...KEPT_TYPES.values()].flatMap(({ schema }) => schema.fields);
+  deepStrictEqual(fields.filter(({ name }) => /token|password|secret/.test(name)).map(String), []);
 });
 
 Deno.test("ChangeBook keeps changes over a restart, within its size and its time", async () => {
