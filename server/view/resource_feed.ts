@@ -2,7 +2,7 @@
 
 /** Follows resources of one kind, by the policy of the state service. @module */
 
-import { codeOf } from "../../base/errors.ts";
+import { CodedError, codeOf } from "../../base/errors.ts";
 import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { parseSelector } from "../../cosi/state/label_selector.ts";
@@ -26,6 +26,7 @@ export interface ResourceSource {
 }
 
 const MAX_RESOURCES = 10_000;
+const MAX_SELECTOR = 4_096;
 const BATCH_BYTES = 64 << 10;
 
 /** Checks a query. */
@@ -34,6 +35,12 @@ export function resourceFeed(source: ResourceSource, query: ResourceQuery, outle
   const { caller, signal } = outlet;
   const ref = readRef(query);
   const target = { ...ref, id: ref.id || undefined };
+  if (query.labels.length > MAX_SELECTOR) {
+    throw new CodedError(
+      "invalidArgument",
+      `Cannot subscribe: the selector has ${query.labels.length} characters, the limit is ${MAX_SELECTOR}`,
+    );
+  }
   const selection = query.labels.trim() === ""
     ? {}
     : { labelQueries: [parseSelector(query.labels)] };

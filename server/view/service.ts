@@ -26,6 +26,8 @@ import { createSight } from "./sight.ts";
 export interface ViewOptions extends SessionOptions, ResourceSource, LogSource {}
 
 const MAX_SESSIONS = 16;
+/** About what a reference takes without its texts. */
+const REF_BYTES = 32;
 
 /** Creates the service. */
 export function createViewService(options: ViewOptions): Service {
@@ -60,7 +62,11 @@ export function createViewService(options: ViewOptions): Service {
   };
   const { name, methods } = implementService(ViewService, {
     subscribe: ({ session, key, what }, call) => {
-      getSession(session, call).subscribe(key, (outlet) => feedOf(options, fleet, what, outlet));
+      getSession(session, call).subscribe(
+        key,
+        (outlet) => feedOf(options, fleet, what, outlet),
+        weightOf(what),
+      );
       return {};
     },
     unsubscribe: ({ session, key }, call) => {
@@ -74,6 +80,16 @@ export function createViewService(options: ViewOptions): Service {
     name,
     methods: [...methods.filter((each) => each.name !== "Follow"), ...stream.methods],
   };
+}
+
+/** What is to be explained stays in memory: each 64 KiB of it count as a subscription. */
+function weightOf(what: SubscribeRequest["what"]): number {
+  if (what.case !== "explain") return 1;
+  const bytes = what.value.refs.reduce(
+    (sum, { namespace, type, id }) => sum + REF_BYTES + namespace.length + type.length + id.length,
+    0,
+  );
+  return 1 + (bytes >> 16);
 }
 
 function feedOf(

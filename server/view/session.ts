@@ -31,7 +31,7 @@ export class Session {
   readonly call: CallContext;
   readonly #options: SessionOptions;
   readonly #sink: MessageSink;
-  readonly #subscriptions = new Map<number, AbortController>();
+  readonly #subscriptions = new Map<number, { held: AbortController; weight: number }>();
   /** Those who wait for the browser to read; absent while there is room. */
   #line: Set<() => void> | undefined;
 
@@ -54,13 +54,15 @@ export class Session {
     if (!this.call.ended) throw new CodedError("unavailable", "Cannot go on: the server stops");
   }
 
-  /** Starts a subscription; throws what `open` refuses it with. */
-  subscribe(key: number, open: (outlet: Outlet) => Feed): void {
+  /** Starts a subscription that counts as `weight` of them; throws what `open` refuses it with. */
+  subscribe(key: number, open: (outlet: Outlet) => Feed, weight = 1): void {
     this.unsubscribe(key);
-    if (this.#subscriptions.size >= MAX_SUBSCRIPTIONS) {
+    const taken = this.#subscriptions.values().reduce((sum, each) => sum + each.weight, 0);
+    if (taken + weight > MAX_SUBSCRIPTIONS) {
       throw new CodedError(
         "resourceExhausted",
-        `Cannot subscribe: the session has ${MAX_SUBSCRIPTIONS} subscriptions, the limit; end some`,
+        `Cannot subscribe: the limit is ${MAX_SUBSCRIPTIONS} subscriptions, the session has ` +
+          `${taken}, and this counts as ${weight}; end some`,
       );
     }
     const { gate, clock } = this.#options;
@@ -80,7 +82,7 @@ export class Session {
       },
       fail,
     });
-    this.#subscriptions.set(key, held);
+    this.#subscriptions.set(key, { held, weight });
     try {
       const feed = open({
         caller,
@@ -97,7 +99,7 @@ export class Session {
 
   /** Ends a subscription, if there is one. */
   unsubscribe(key: number): void {
-    this.#subscriptions.get(key)?.abort();
+    this.#subscriptions.get(key)?.held.abort();
     this.#subscriptions.delete(key);
   }
 

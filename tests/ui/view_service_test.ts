@@ -170,6 +170,18 @@ const STEPS: Record<string, (server: Secured, fleet: LargeFleet) => Promise<void
     strictEqual(codeOf(await tab.ended), "aborted");
   },
 
+  async "large queries are refused, or count as several"(server, fleet) {
+    await using tab = await openTab(await server.as("large", "Reader"));
+    const value = { type: Cluster.type, labels: `${"a,".repeat(2_048)}a` };
+    await rejects(tab.subscribe({ case: "resources", value }), /the limit is 4096/);
+    const refs = fleet.ids.map((id) => refOf(Cluster, id.repeat(28)));
+    const what = { case: "explain", value: { refs } } as const;
+    const subscribe = (key: number) => tab.client.subscribe({ session: tab.session, key, what });
+    for (let key = 101; key <= 106; key++) await subscribe(key);
+    await rejects(subscribe(107), /64 subscriptions/);
+    await subscribe(106);
+  },
+
   async "sessions are their owner's, are limited, and leave no watch"(server) {
     const visitor = await server.as("many", "Reader");
     const watches = server.state.watchCount();
