@@ -13,6 +13,7 @@ import type { Configs } from "./configs.ts";
 import { type Difference, findDifferences } from "./differences.ts";
 import { type Answer, dryRun } from "./dry_run.ts";
 import { membershipDeeds } from "./membership.ts";
+import { orderDeeds } from "./orders.ts";
 import { counted, type Deed, type Member, type Scene } from "./scene.ts";
 import { inTurns } from "./turns.ts";
 import { upkeepDeeds } from "./upkeep.ts";
@@ -33,7 +34,11 @@ export async function forecast(
   configs: Configs,
   talos: Pick<TalosApi, "tryConfiguration">,
 ) {
-  const moves = [...await membershipDeeds(scene, configs), ...await upkeepDeeds(scene)];
+  const moves = [
+    ...await membershipDeeds(scene, configs),
+    ...await upkeepDeeds(scene),
+    ...await orderDeeds(scene),
+  ];
   const { differences, unseen } = await findDifferences(scene, configs);
   const answered: Answered[] = await Promise.all(
     differences.filter(({ error }) => !error).map(async (each, at) => ({
