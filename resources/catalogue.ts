@@ -104,6 +104,7 @@ import { DefaultJoinToken } from "./link/default_join_token.ts";
 import { GRPCTunnelConfig } from "./link/grpc_tunnel_config.ts";
 import { IssuedJoinToken } from "./link/issued_join_token.ts";
 import { JoinRefusal } from "./link/join_refusal.ts";
+import { StrangerRefusal } from "./link/stranger_refusal.ts";
 import { JoinToken } from "./link/join_token.ts";
 import { JoinTokenStatus } from "./link/join_token_status.ts";
 import { JoinTokenUsage } from "./link/join_token_usage.ts";
@@ -231,6 +232,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   DefaultJoinToken,
   GRPCTunnelConfig,
   JoinRefusal,
+  StrangerRefusal,
   JoinToken,
   JoinTokenStatus,
   JoinTokenUsage,

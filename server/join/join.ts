@@ -258,7 +258,8 @@ async function refusal(
 ): Promise<CodedError> {
   metrics.countRefusal(reason);
   log.info("machine refused", { machine: machineId, reason });
-  if (!isStranger) await refusals.record(machineId, message, remoteAddress);
+  if (isStranger) await refusals.recordStranger(message, remoteAddress);
+  else await refusals.record(machineId, message, remoteAddress);
   return new CodedError("permissionDenied", `Cannot join: ${message}`);
 }
 

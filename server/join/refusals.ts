@@ -3,7 +3,8 @@
 /**
  * Shows users which machines knock and are not let in.
  *
- * Only holders of a join token are shown, and only so many: everybody else could fill the state.
+ * Holders of a join token are shown by their UUID. Everybody else could fill the state and push them
+ * out, so of those only a few addresses are kept, apart.
  *
  * @module
  */
@@ -12,11 +13,14 @@ import type { Clock } from "../../base/clock.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { JoinRefusal } from "../../resources/link/join_refusal.ts";
+import { StrangerRefusal } from "../../resources/link/stranger_refusal.ts";
 import { listResources, peekResource, putResource, removeResource } from "../../cosi/typed.ts";
 
 /** Records refusals. */
 export interface JoinRefusals {
   record(machineId: string, reason: string, remoteAddress: string): Promise<void>;
+  /** The caller has no token that the server ever gave out. */
+  recordStranger(reason: string, remoteAddress: string): Promise<void>;
   /** The machine was let in. */
   clear(machineId: string): Promise<void>;
   /** Forgets machines that have given up. */
@@ -25,6 +29,7 @@ export interface JoinRefusals {
 
 /** Refusals that are shown at the most. */
 const SHOWN = 1_000;
+const STRANGERS_SHOWN = 20;
 
 /** A machine that has not knocked for so long is not shown any more, in ms; it tries every minute. */
 const GIVEN_UP_MS = 3_600_000;
@@ -34,7 +39,29 @@ const WRITE_EVERY_MS = 10_000;
 
 /** Creates the record. */
 export function createJoinRefusals(state: StateCore, clock: Clock): JoinRefusals {
+  let isWritingStranger = false;
   return {
+    // One at a time, and each place once in a while: a flood causes few writes. Who is left out asks again.
+    recordStranger: async (reason, remoteAddress) => {
+      if (isWritingStranger) return;
+      const shown = listResources(state, StrangerRefusal).toSorted((a, b) =>
+        lastSeenMs(a) - lastSeenMs(b)
+      );
+      const own = shown.find(({ metadata }) => metadata.id === remoteAddress);
+      const place = own ?? (shown.length < STRANGERS_SHOWN ? undefined : shown[0]);
+      if (place !== undefined && clock.nowMs() - lastSeenMs(place) < WRITE_EVERY_MS) return;
+      isWritingStranger = true;
+      try {
+        if (place && place !== own) await removeResource(state, StrangerRefusal, place.metadata.id);
+        const lastSeen = { seconds: BigInt(Math.floor(clock.nowMs() / 1000)) };
+        await putResource(state, StrangerRefusal, {
+          id: remoteAddress,
+          spec: { reason, remoteAddress, lastSeen },
+        });
+      } finally {
+        isWritingStranger = false;
+      }
+    },
     record: async (machineId, reason, remoteAddress) => {
       const known = peekResource(state, JoinRefusal, machineId);
       if (known === undefined) await makeRoom(state);
@@ -54,15 +81,17 @@ export function createJoinRefusals(state: StateCore, clock: Clock): JoinRefusals
     },
     expire: async () => {
       const nowMs = clock.nowMs();
-      for (const refusal of listResources(state, JoinRefusal)) {
-        if (nowMs - lastSeenMs(refusal) < GIVEN_UP_MS) continue;
-        await removeResource(state, JoinRefusal, refusal.metadata.id);
+      for (const type of [JoinRefusal, StrangerRefusal]) {
+        for (const refusal of listResources(state, type)) {
+          if (nowMs - lastSeenMs(refusal) < GIVEN_UP_MS) continue;
+          await removeResource(state, type, refusal.metadata.id);
+        }
       }
     },
   };
 }
 
-function lastSeenMs({ spec }: Resource<typeof JoinRefusal>): number {
+function lastSeenMs({ spec }: Pick<Resource<typeof JoinRefusal>, "spec">): number {
   return Number(spec.lastSeen?.seconds ?? 0n) * 1000;
 }
 

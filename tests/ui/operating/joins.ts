@@ -101,6 +101,13 @@ export const JOIN_STEPS: Steps = {
     ok(peekResource(ui.state, SharedUUID, ui.ids[0] ?? ""));
   },
 
+  async "a mistyped token shows by its address"(ui, page) {
+    await page.goto("/ui/add");
+    const lost = ui.boot({ kernelArgs: ui.kernelArgs.replace("jointoken=", "jointoken=x") });
+    await see(page, "127.0.0.1: the join token is not known");
+    await lost.close();
+  },
+
   async "the image is the one that its command gives"(ui, page) {
     await page.goto("/ui/add");
     await page.getByLabel("Platform").selectOption("nocloud");

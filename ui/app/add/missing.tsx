@@ -45,8 +45,8 @@ export function MissingMachine(
                 some(ended.map((token) => `${token.spec.name} (${tokenStateOf(token)})`))
               }.`}
             >
-              A mistyped or foreign token leaves no trace here. The machine's console says “Cannot
-              join”, and the server's log “machine refused”.
+              With a mistyped or foreign token, only its address stands under Refused. The machine's
+              console says “Cannot join”, and the server's log “machine refused”.
             </Question>
             <Question
               title="3. Does it reach the server?"

@@ -5,6 +5,7 @@
 import { useState } from "react";
 import { instantMs, type Resource } from "../../../cosi/resource.ts";
 import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
+import { StrangerRefusal } from "../../../resources/link/stranger_refusal.ts";
 import { Link as MachineLink } from "../../../resources/link/link.ts";
 import { MachineReadmission } from "../../../resources/link/machine_readmission.ts";
 import { MachineRevocation } from "../../../resources/link/machine_revocation.ts";
@@ -99,6 +100,27 @@ function Refused(
   );
 }
 
+function Strangers() {
+  const all = useResources(StrangerRefusal).value ?? [];
+  if (all.length === 0) return null;
+  return (
+    <div className="notice changing">
+      <strong>
+        {`A wrong or missing token came from ${count(all.length, "address", "addresses")}`}
+      </strong>
+      {all.map(({ spec: { remoteAddress, reason, lastSeen } }) => (
+        <span key={remoteAddress} className="muted">
+          <Text value={`${remoteAddress}: ${reason}`} />, <Time ms={instantMs(lastSeen)} />
+        </span>
+      ))}
+      <span>
+        If one is yours, boot it with an image or kernel arguments from this page. The last 20
+        addresses stay here for an hour.
+      </span>
+    </div>
+  );
+}
+
 /** The section. */
 export function RefusedMachines() {
   const refusals = useResources(JoinRefusal);
@@ -141,6 +163,7 @@ export function RefusedMachines() {
           </>
         )}
       </Load>
+      <Strangers />
     </Section>
   );
 }
