@@ -11,7 +11,7 @@ import { median, report, sized } from "./figures.ts";
 import { type LineProcess, startProgram } from "./line_process.ts";
 import { measureTabs } from "./ui_tabs.ts";
 
-const FRAMES_MS = sized(5_000, 2_000);
+const FRAMES_MS = sized(3_000, 2_000);
 const MIB = 2 ** 20;
 const GRID = `document.querySelector("[role=grid]")`;
 

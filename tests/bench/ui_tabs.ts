@@ -14,8 +14,8 @@ import { decodeMessage, encodeMessage } from "../../rpc/grpc/service.ts";
 import { cpuMs, report, sized } from "./figures.ts";
 import type { LineProcess } from "./line_process.ts";
 
-const TABS = sized(40, 10);
-const WATCH_MS = sized(4_000, 2_000);
+const TABS = sized(20, 10);
+const WATCH_MS = sized(3_000, 2_000);
 const SUBSCRIPTIONS = [
   { case: "fleet", value: {} },
   { case: "fleet", value: { onlyNeedsYou: true } },

@@ -3,7 +3,6 @@
 /** One machine as the map and the table show it. @module */
 
 import { fromBinary } from "@bufbuild/protobuf";
-import { Buffer } from "node:buffer";
 import { oneLine } from "../../../base/words.ts";
 import {
   type Metadata,
@@ -73,18 +72,22 @@ const MAX_REASON = 400;
 /** Reads some fields of a type: to decode the hardware of 10,000 machines takes seconds. */
 function partOf<T extends ResourceType>(type: T, ...names: (keyof SpecOf<T> & string)[]) {
   const numbers = new Set(names.map((name) => type.schema.field[name]?.number));
+  // Used again for each: no field that is read is of bytes, which would point into it.
+  let kept = new Uint8Array();
   return (state: StateView, id: string): Resource<T> | undefined => {
     const raw = state.peek(refOf(type, id));
     if (raw === undefined) return undefined;
     const { metadata, protoSpec } = raw;
     const reader = new ProtoReader(protoSpec, 0, protoSpec.length);
-    const parts: Uint8Array[] = [];
+    if (kept.length < protoSpec.length) kept = new Uint8Array(protoSpec.length);
+    let size = 0;
     for (let start = 0; start < protoSpec.length; start = reader.at) {
       const tag = reader.tag();
       reader.skip(tag);
-      if (numbers.has(tag >>> 3)) parts.push(protoSpec.subarray(start, reader.at));
+      if (!numbers.has(tag >>> 3)) continue;
+      for (let at = start; at < reader.at; at++) kept[size++] = protoSpec[at] ?? 0;
     }
-    return { metadata, spec: fromBinary<T["schema"]>(type.schema, Buffer.concat(parts)) };
+    return { metadata, spec: fromBinary<T["schema"]>(type.schema, kept.subarray(0, size)) };
   };
 }
 

@@ -104,7 +104,7 @@ function oneOf(
     text !== undefined && patterns.some((parts) => hasParts(text.toLowerCase(), parts));
 }
 
-/** Thousands of rows share a few versions. */
+/** Thousands of rows share a few versions and labels. */
 function remembered<K, V>(find: (key: K) => V): (key: K) => V {
   const known = new Map<K, V>();
   return (key) => {
@@ -168,10 +168,13 @@ function ofWord(word: string): Test {
   const matches = oneOf(word, { isPart: true, takesQuotedPart: true });
   const flags = alternatives(word).map((one) => FLAGS.get(squeeze(one)));
   if (flags.every(Boolean)) return (row) => flags.some((flag) => flag?.(row));
+  const plain = /[*",]/.test(word) ? undefined : word.toLowerCase();
   return (row) => {
     const text = textOf(row);
     // A star stays within one value. A few digits occur in many UUIDs by chance.
-    return matches(text) && (!word.includes("*") || text.split("\n").some(matches)) ||
+    return (plain === undefined
+      ? matches(text) && text.split("\n").some(matches)
+      : text.includes(plain)) ||
       word.length >= 6 && matches(row.id);
   };
 }
@@ -186,7 +189,7 @@ function ofTerm(key: string | undefined, sign: string, value: string): Test | st
   if (sign === ":") return ofField(key, value);
   const name = unquote(key);
   if (!/[<>]/.test(sign)) {
-    const matches = oneOf(value);
+    const matches = remembered(oneOf(value));
     return (row) => matches(labelOf(row, name));
   }
   if (!/^\d+(\.\d+)?$/.test(value)) return `${name}${sign} needs a number, not "${value}"`;
