@@ -13,20 +13,16 @@ import type { EmulatedMachine } from "../../lab/machine.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
-import {
-  hasPassed,
-  MACHINES_OF_A_CLUSTER,
-  type Phase,
-  PHASES,
-} from "../integration/cluster_life.ts";
+import { hasPassed, MACHINES_OF_A_CLUSTER, PHASES } from "../integration/cluster_life.ts";
 import { untilInventoried } from "../integration/emulated_cluster.ts";
 import { type ServerProcess, startServerProcess } from "../integration/server_process.ts";
 import { Chance } from "../simulation/chance.ts";
+import { classPhases, type WatchedPhase } from "./class_phases.ts";
 
 const KILLS = Number(Deno.env.get("BATUTA_KILLS") ?? 3);
 const SEED = Number(Deno.env.get("BATUTA_SEED") ?? Date.now() % 1e9);
 /** A server lives for a random number of these calls, so that a slow host gets as far as a fast one. */
-const DEEDS = ["ApplyConfiguration", "Bootstrap", "EtcdLeaveCluster", "Reset"];
+const DEEDS = ["ApplyConfiguration", "Bootstrap", "EtcdLeaveCluster", "Reboot", "Reset"];
 /** A few kills are spread over a whole life. */
 const MOST_DEEDS = Math.max(5, 60 / KILLS);
 /** A trial that never outlasts a restart would begin anew for as long as the kills go on. */
@@ -73,7 +69,7 @@ async function pass(
   site: Site,
   name: string,
   machines: readonly EmulatedMachine[],
-  phase: Phase,
+  phase: WatchedPhase,
 ): Promise<void> {
   const what = `${name} is ${phase.name}`;
   const life = { name, machines: machines.map(({ uuid }) => uuid), trial: TRIAL };
@@ -89,6 +85,7 @@ async function pass(
   }
   site.phases.set(name, phase.name);
   await until(site, what, () => phase.begin(site.state, life).then(() => true));
+  await until(site, what, async () => await phase.isOver?.(site.state) ?? true);
   await until(site, what, () => hasPassed(site.state, life, phase));
 
   assert.ok(hadQuorum, `${what}: etcd lost its quorum`);
@@ -116,7 +113,8 @@ async function pass(
 async function live(site: Site, name: string, machines: readonly EmulatedMachine[]): Promise<void> {
   const bootstraps = () => machines.slice(1).map(({ calls }) => calls.get("Bootstrap"));
   const before = bootstraps();
-  for (const phase of PHASES) await pass(site, name, machines, phase);
+  const phases = PHASES.toSpliced(-1, 0, ...machines.slice(3, 4).flatMap(classPhases));
+  for (const phase of phases) await pass(site, name, machines, phase);
   assert.deepEqual(bootstraps(), before, `${name}: etcd was started on a second machine`);
   site.phases.delete(name);
 }
