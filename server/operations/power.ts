@@ -9,6 +9,7 @@ import { peekResource } from "../../cosi/typed.ts";
 import type { PowerRequest } from "../../proto/gen/batuta/operations_pb.ts";
 import { ShutdownRequestSchema } from "../../proto/gen/talos/machine_pb.ts";
 import { Machine } from "../../resources/machine/machine.ts";
+import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findMachineHold } from "../../resources/maintenance/hold.ts";
 import { InfraMachineConfig } from "../../resources/provider/infra_machine_config.ts";
@@ -88,6 +89,7 @@ async function takeDown(
   if (hold !== undefined && !now && !force) {
     throw refusal(operation, `${hold.reason}; ${anyway("--now")}`);
   }
+  if (dryRun && hasSmallApi(operation)) throw unsupported(operation);
   const send = () => tell(operation, method, request);
   if (!hasMember(operation)) return dryRun ? [] : await send().then(() => []);
   // Force does not stand in line: it may be what ends the wait of those that do.
@@ -117,9 +119,17 @@ async function tell(operation: Operation, method: string, request: Uint8Array): 
     await proxy.tell(call, id, `/machine.MachineService/${method}`, request);
   } catch (error) {
     if (codeOf(error) !== "unimplemented") throw error;
-    throw new CodedError(
-      "unimplemented",
-      refusal(operation, "in maintenance that needs Talos 1.13; use its power switch").message,
-    );
+    throw unsupported(operation);
   }
+}
+
+/** What a dry run goes by; a real call leaves it to the machine. */
+function hasSmallApi({ state, id }: Operation): boolean {
+  const status = peekResource(state, MachineStatus, id)?.spec;
+  return status?.maintenance === true && Number(/^v?1\.(\d+)/.exec(status.talosVersion)?.[1]) < 13;
+}
+
+function unsupported(operation: Operation): CodedError {
+  const why = "in maintenance that needs Talos 1.13; use its power switch";
+  return new CodedError("unimplemented", refusal(operation, why).message);
 }

@@ -65,8 +65,11 @@ async function startSite(cleanup: AsyncDisposableStack) {
 
 type Site = Awaited<ReturnType<typeof startSite>>;
 
-async function keepQuorum({ state, planes, operations, management }: Site): Promise<void> {
+async function keepQuorum({ state, planes, spare, operations, management }: Site): Promise<void> {
   const [{ uuid: machine }] = planes;
+  for (const dryRun of [true, false]) {
+    await assert.rejects(operations.reboot({ machine: spare.uuid, dryRun }), /needs Talos 1.13/);
+  }
   assert.match(
     (await operations.reboot({ machine, dryRun: true })).effects.join(),
     /2 of 3 members/,
