@@ -17,12 +17,17 @@ import {
 } from "../integration/emulated_cluster.ts";
 import {
   createResource,
+  freeTcpPort,
   listResources,
   startServerProcess,
   TALOS_VERSION,
   within,
 } from "../integration/server_process.ts";
 import { buildGo, hasProgram } from "./lab_server.ts";
+import { refOf } from "../../cosi/resource.ts";
+import { EtcdBackup } from "../../resources/backup/etcd_backup.ts";
+import { ClusterUUID } from "../../resources/cluster/cluster_uuid.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
 
 const NAME = "everyday";
 
@@ -50,6 +55,11 @@ const EXTRAS = `  manifests:
 systemExtensions: [siderolabs/iscsi-tools]
 `;
 
+const FEATURES = `features:
+  enableWorkloadProxy: true
+  backupConfiguration: {interval: 1h}
+`;
+
 const named = (ids: readonly string[]): string => `machines: [${ids.join(", ")}]`;
 const ofClass = (size: number | string): string => `machineClass: {name: any, size: ${size}}`;
 
@@ -60,7 +70,16 @@ async function startSite() {
     (path) => Deno.remove(path, { recursive: true }),
   );
   await buildGo("omnictl", `${home}/omnictl`);
-  const server = cleanup.use(await startServerProcess());
+  const settings = `etcdBackup: {folder: ${home}/backups}
+workloadProxy: {domain: apps.localhost, bindAddress: "127.0.0.1:${freeTcpPort()}"}\n`;
+  const server = cleanup.use(
+    await startServerProcess({
+      prepare: (directory) =>
+        Deno.writeTextFile(`${directory}/batuta.yaml`, settings, {
+          append: true,
+        }),
+    }),
+  );
   const world = createWorld(() => Date.now());
   const machines = Array.from({ length: 5 }, () => cleanup.use(startTestMachine(server, world)));
   for (const { uuid } of machines) await untilInventoried(server.state, uuid);
@@ -87,7 +106,7 @@ async function startSite() {
       expected,
       [args, errors, out.slice(-2000), ...new Set(waits.map(({ spec }) => spec.reason))].join("\n"),
     );
-    return out;
+    return expected === 0 ? out : errors;
   };
   const running = cleanup.move();
   return {
@@ -117,7 +136,10 @@ async function sync(
   await Deno.writeTextFile(`${home}/cluster.yaml`, documents.join("\n---\n"));
   ok(await run("template diff -f cluster.yaml") !== "");
   await run("template sync -f cluster.yaml");
-  await Deno.writeTextFile(`${home}/export.yaml`, await run(`template export -c ${NAME}`));
+  await Deno.writeTextFile(
+    `${home}/export.yaml`,
+    await run(`template export --include-kernel-args=${workers.includes("kernelArgs")} -c ${NAME}`),
+  );
   for (const file of ["cluster", "export"]) {
     strictEqual(await run(`template diff -f ${file}.yaml`), "");
   }
@@ -170,6 +192,45 @@ const STEPS: Readonly<Record<string, (site: Site) => Promise<void>>> = {
     await sync(site, ofClass(1), named(before.workers));
     notDeepStrictEqual((await untilReady(site)).planes, before.planes);
     strictEqual(callsOf(site, "Bootstrap"), 1);
+  },
+  "features take effect, and one that the server lacks is refused": async (site) => {
+    const { workers } = await untilReady(site);
+    await sync(site, ofClass(1), named(workers), CLUSTER + FEATURES);
+    const [cluster] = site.world.clusters().values();
+    await within(
+      DEADLINE_MS,
+      "the exposer runs and a backup is made",
+      async () =>
+        cluster?.objects.all.has("DaemonSet/kube-system/batuta-service-exposer") === true &&
+        (await listResources(site.state, EtcdBackup)).length > 0,
+    );
+    const text = await Deno.readTextFile(`${site.home}/cluster.yaml`);
+    await Deno.writeTextFile(
+      `${site.home}/lacking.yaml`,
+      text.replace("enableWorkloadProxy", "diskEncryption"),
+    );
+    match(await site.run("template sync -f lacking.yaml", 1), /not supported yet/);
+  },
+  "a control plane with a bootstrapSpec starts from the backup": async (site) => {
+    const { workers } = await untilReady(site);
+    const [backup] = await listResources(site.state, EtcdBackup);
+    const [identity] = await listResources(site.state, ClusterUUID);
+    await site.state.teardownAndDestroy(refOf(MachineSet, `${NAME}-control-planes`));
+    const spec =
+      `bootstrapSpec: {clusterUUID: ${identity?.spec.uuid}, snapshot: ${backup?.spec.snapshot}}`;
+    await sync(site, `${ofClass(1)}\n${spec}`, named(workers), CLUSTER + FEATURES);
+    await untilReady(site);
+    strictEqual(callsOf(site, "EtcdRecover"), 1);
+  },
+  "kernel arguments reach the system of their machine": async (site) => {
+    const { workers } = await untilReady(site);
+    await sync(site, ofClass(1), `${named(workers)}\nkernelArgs: [mitigations=auto]`);
+    const having = () =>
+      site.machines.filter(({ installation }) =>
+        installation?.kernelArgs?.includes("mitigations=auto")
+      ).map(({ uuid }) => uuid);
+    await within(DEADLINE_MS, "the worker has them", () => having().length > 0);
+    deepStrictEqual(having(), workers);
   },
   "manifests, health checks and extensions are taken and exported": async (site) => {
     const { workers } = await untilReady(site);
