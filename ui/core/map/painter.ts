@@ -21,7 +21,7 @@ const MAX_PIXELS = 16_000_000;
 function drawShape(pen: Pen, state: MachineState, x: number, y: number, size: number): void {
   if (state === "running") return pen.fillRect(x, y, size, size);
   const half = size / 2;
-  const line = pen.lineWidth = Math.max(1, Math.round(size / (state === "changing" ? 5 : 9)));
+  const line = pen.lineWidth = Math.max(1, Math.round(size / (state === "changing" ? 5 : 6)));
   pen.beginPath();
   if (state === "attention") {
     for (const [dx, dy] of [[0, 0], [0.55, 0], [1, 0.45], [1, 1], [0, 1]] as const) {

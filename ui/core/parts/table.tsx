@@ -89,7 +89,9 @@ export function Table<R>(props: TableProps<R>) {
       ref={box}
       role="grid"
       tabIndex={0}
-      className={`table ${main ? "main" : ""} ${props.onOpen ? "opens" : ""}`}
+      className={`table ${leastWidth(columns) > room ? "wide" : ""} ${main ? "main" : ""} ${
+        props.onOpen ? "opens" : ""
+      }`}
       aria-label={visible(label)}
       aria-rowcount={rows.length + 1}
       aria-multiselectable={selected && true}

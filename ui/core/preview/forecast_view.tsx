@@ -75,12 +75,12 @@ export function ForecastView({ forecast }: { forecast: Forecast }) {
             <Sentences of={skipped} />
           </Notice>
         )}
-        <div className="split">
-          <section className="stack tight" aria-label="The request">
-            <h3>The request</h3>
+        <div className="split forecast">
+          <section className="stack tight" aria-label="The request" tabIndex={0}>
+            <h3>The request{steps.length > 1 && `: ${count(steps.length, "step")}`}</h3>
             <Request plan={plan} />
           </section>
-          <section className="stack tight" aria-label="What follows">
+          <section className="stack tight" aria-label="What follows" tabIndex={0}>
             <div className="row">
               <h3>What follows</h3>
               {weight && (
