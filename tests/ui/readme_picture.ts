@@ -8,6 +8,6 @@ import { fillFleet } from "./large_fleet.ts";
 
 await using ui = await startUi();
 await fillFleet(ui.server);
-const page = await ui.open("/ui/", { width: 1200, height: 760 });
+const page = await ui.open("/ui/", { width: 1280, height: 800 });
 await page.getByRole("application", { name: "Map of 10,000 machines" }).waitFor();
 await page.screenshot({ path: `${ROOT}/docs/fleet.png`, caret: "initial" });
