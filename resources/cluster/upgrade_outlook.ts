@@ -29,6 +29,11 @@ export function nameOf(view: LiveView, id: string): string {
   return view(ClusterMachineStatus).get(id)?.metadata.labels[LABEL_NODE_NAME] ?? id;
 }
 
+/** A text with names in the place of the UUIDs of members. */
+export function withNames(view: LiveView, text: string): string {
+  return text.replace(/[0-9a-f]{8}-[0-9a-f-]{27}/g, (machine) => nameOf(view, machine));
+}
+
 function change(from: string | undefined, to: string): string {
   return !from || from === to ? to : `${from} → ${to}`;
 }
@@ -111,10 +116,7 @@ export function progressOf(
 ): { readonly text: string; readonly error: string; readonly isDone: boolean } {
   const { metadata: { id }, spec: { talosVersion, kubernetesVersion } } = cluster;
   const line = (...parts: (string | undefined)[]): string =>
-    oneLine(
-      parts.filter(Boolean).join("; ").replace(/[0-9a-f]{8}-[0-9a-f-]{27}/g, (machine) =>
-        nameOf(view, machine)),
-    );
+    oneLine(withNames(view, parts.filter(Boolean).join("; ")));
   const talos = view(TalosUpgradeStatus).get(id);
   if (talos !== undefined && isTalosUpgrading(cluster, talos)) {
     const { status, step, error, phase } = talos.spec;

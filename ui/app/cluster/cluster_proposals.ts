@@ -2,7 +2,7 @@
 
 /** Changes of a cluster as a whole. @module */
 
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError, formatError } from "../../../base/errors.ts";
 import { refOf, type Resource } from "../../../cosi/resource.ts";
 import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -88,18 +88,26 @@ export function authorityRotation(id: string, which: keyof typeof AUTHORITIES): 
 
 /** Hands out a file for `kubectl` or `talosctl` that leads through the server. */
 export function clientFile(id: string, file: "kubeconfig" | "talosconfig"): Proposal {
-  const fetchFile = async (api: Api): Promise<void> => {
+  const fetchFile = async (api: Api): Promise<Uint8Array> => {
     const [management, options] = [api.client(ManagementService), { metadata: { context: id } }];
-    const content = file === "kubeconfig"
+    return file === "kubeconfig"
       ? (await management.kubeconfig({}, options)).kubeconfig
       : (await management.talosconfig({}, options)).talosconfig;
-    download(`${id}-${file}.yaml`, content);
   };
   return {
     title: `Download the ${file} of ${id}`,
     verb: "Download",
-    plan: () => ({
-      steps: [call(`Save ${id}-${file}.yaml`, fetchFile)],
+    plan: async (api) => ({
+      // Asking for a talosconfig issues nothing, and a server without TLS has none.
+      problems: file === "talosconfig"
+        ? await fetchFile(api).then(() => [], (error) => [formatError(error)])
+        : [],
+      steps: [
+        call(
+          `Save ${id}-${file}.yaml`,
+          async () => download(`${id}-${file}.yaml`, await fetchFile(api)),
+        ),
+      ],
       command: ctl(file, id),
       notes: [
         "The file leads through this server, with your own rights.",

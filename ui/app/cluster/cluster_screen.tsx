@@ -5,6 +5,7 @@
 import { refOf } from "../../../cosi/resource.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
 import { LABEL_TAINTED } from "../../../resources/labels.ts";
 import { path, useHost, useParam } from "../../core/hooks/host.ts";
@@ -30,7 +31,7 @@ import { SetsTab } from "./sets_tab.tsx";
 import { WorkloadsTab } from "./workloads_tab.tsx";
 import "./cluster.css";
 
-const TYPES = { named: [ClusterStatus], labelled: [OngoingTask] };
+const TYPES = { named: [ClusterStatus], labelled: [OngoingTask, MachineSet] };
 
 /** The screen. */
 export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly string[] }) {
@@ -87,63 +88,70 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
       summary={summary.join(" · ")}
       badge={cluster && view && <HealthBadge {...healthOf(status?.spec, activities)} />}
       actions={cluster?.metadata.phase === "running" ? actions : []}
+      inner={[...view?.(MachineSet).keys() ?? []].map((set) => ({
+        label: `Scale ${set}`,
+        needs,
+        run: () => scale(set),
+      }))}
       why={[refOf(Cluster, id)]}
     >
       <Load of={remote} what="the cluster" empty={<NoCluster id={id} />}>
         {() =>
-          cluster && (
-            <div className="stack">
-              <Holds cluster={cluster} />
-              {LABEL_TAINTED in (status?.metadata.labels ?? {}) && (
-                <Notice tone="changing" title="Tainted">
-                  Break-glass credentials have been issued. They work until the authorities are
-                  rotated.
-                </Notice>
-              )}
-              {activities.map(({ tone, word, text, isUpgrade }) => (
-                <Notice
-                  key={word}
-                  tone={tone}
-                  title={word.replace(/^./, (first) => first.toUpperCase())}
-                >
-                  <Text value={text} />{" "}
-                  {isUpgrade && <Link to={path`/clusters/${id}/upgrade`}>Follow it</Link>}
-                </Notice>
-              ))}
-              <RecoveryNotice id={id} />
-              <Tabs
-                tabs={[
-                  { id: "machines", label: "Machines", render: () => <SetsTab id={id} /> },
-                  {
-                    id: "control-plane",
-                    label: "Control plane",
-                    render: () => <ControlPlaneTab id={id} />,
-                  },
-                  { id: "workloads", label: "Workloads", render: () => <WorkloadsTab id={id} /> },
-                  { id: "backups", label: "Backups", render: () => <BackupsTab id={id} /> },
-                  {
-                    id: "maintenance",
-                    label: "Maintenance",
-                    render: () => <MaintenanceTab id={id} />,
-                  },
-                ]}
-              />
-              {status?.spec.ready === false && (
-                <Section title="Why it is not ready">
-                  <Why refs={[refOf(Cluster, id)]} />
-                </Section>
-              )}
-              {scaled !== "" && (
-                <ScaleDialog
-                  key={scaled}
-                  cluster={id}
-                  set={scaled}
-                  onClose={() => scale("")}
+          cluster === undefined
+            ? <Link to={path`/changes?cluster=${id}`}>See its last changes</Link>
+            : (
+              <div className="stack">
+                <Holds cluster={cluster} />
+                {LABEL_TAINTED in (status?.metadata.labels ?? {}) && (
+                  <Notice tone="changing" title="Tainted">
+                    Break-glass credentials have been issued. They work until the authorities are
+                    rotated.
+                  </Notice>
+                )}
+                {activities.map(({ tone, word, text, isUpgrade }) => (
+                  <Notice
+                    key={word}
+                    tone={tone}
+                    title={word.replace(/^./, (first) => first.toUpperCase())}
+                  >
+                    <Text value={text} />{" "}
+                    {isUpgrade && <Link to={path`/clusters/${id}/upgrade`}>Follow it</Link>}
+                  </Notice>
+                ))}
+                <RecoveryNotice id={id} />
+                <Tabs
+                  tabs={[
+                    { id: "machines", label: "Machines", render: () => <SetsTab id={id} /> },
+                    {
+                      id: "control-plane",
+                      label: "Control plane",
+                      render: () => <ControlPlaneTab id={id} />,
+                    },
+                    { id: "workloads", label: "Workloads", render: () => <WorkloadsTab id={id} /> },
+                    { id: "backups", label: "Backups", render: () => <BackupsTab id={id} /> },
+                    {
+                      id: "maintenance",
+                      label: "Maintenance",
+                      render: () => <MaintenanceTab id={id} />,
+                    },
+                  ]}
                 />
-              )}
-              {pause.dialog}
-            </div>
-          )}
+                {status?.spec.ready === false && (
+                  <Section title="Why it is not ready">
+                    <Why refs={[refOf(Cluster, id)]} />
+                  </Section>
+                )}
+                {scaled !== "" && (
+                  <ScaleDialog
+                    key={scaled}
+                    cluster={id}
+                    set={scaled}
+                    onClose={() => scale("")}
+                  />
+                )}
+                {pause.dialog}
+              </div>
+            )}
       </Load>
     </Page>
   );

@@ -68,8 +68,9 @@ export function healthOf(
   if (status.phase !== Phase.RUNNING) {
     return { tone: "changing", word: wordsOf(Phase[status.phase]), text };
   }
-  if (text === "" && status.controlplaneReady) return { tone: "changing", word: "changing", text };
-  return { tone: "attention", word: "not ready", text: text || "the control plane is not ready" };
+  if (text !== "") return { tone: "attention", word: "not ready", text };
+  const part = status.controlplaneReady ? "a set of workers" : "the control plane";
+  return { tone: "changing", word: "not ready", text: `${part} is not at rest` };
 }
 
 /** Healthy machines of all that are there or asked for. */

@@ -33,20 +33,29 @@ const COLUMNS: readonly Column<MachineRow>[] = [
   { title: "State", cell: (row) => <StateBadge row={row} />, width: 110 },
   {
     title: "Cores",
+    isSpare: true,
     cell: (row) => row.labels[LABEL_CORES] ?? "",
     width: 70,
     grow: 0,
     align: "end",
   },
-  { title: "Memory", cell: (row) => row.labels[LABEL_MEM] ?? "", width: 80, grow: 0, align: "end" },
+  {
+    title: "Memory",
+    isSpare: true,
+    cell: (row) => row.labels[LABEL_MEM] ?? "",
+    width: 80,
+    grow: 0,
+    align: "end",
+  },
   {
     title: "Storage",
+    isSpare: true,
     cell: (row) => row.labels[LABEL_STORAGE] ?? "",
     width: 80,
     grow: 0,
     align: "end",
   },
-  { title: "Talos", cell: (row) => row.talos, width: 80, grow: 0 },
+  { title: "Talos", isSpare: true, cell: (row) => row.talos, width: 80, grow: 0 },
 ];
 
 /** The fields of one set. */
@@ -61,7 +70,7 @@ export function SetFields(props: SetFieldsProps) {
   const { matches, problem } = parseFilter(filter);
   return (
     <div className="stack">
-      <div className="field-grid">
+      <div className="fields">
         {before === undefined && !draft.isControlPlane && (
           <TextField
             label="Name of the set"

@@ -11,9 +11,12 @@ import { LABEL_TAINTED } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { both, type Remote } from "../../core/connection/remote.ts";
+import { STATES_BY_WEIGHT } from "../../core/fleet/row.ts";
 import { path, useHost, useParam } from "../../core/hooks/host.ts";
 import { useResources } from "../../core/hooks/resources.ts";
-import { type Action, Button } from "../../core/parts/button.tsx";
+import { StateButtons, stateTerm } from "../../core/machines/state_buttons.tsx";
+import type { Tone } from "../../core/parts/badge.tsx";
+import type { Action } from "../../core/parts/button.tsx";
 import { FilterField } from "../../core/parts/form.tsx";
 import { Empty, Load } from "../../core/parts/load.tsx";
 import { Page } from "../../core/parts/page.tsx";
@@ -21,19 +24,11 @@ import { type Column, Table } from "../../core/parts/table.tsx";
 import { usePropose } from "../../core/preview/proposal.ts";
 import { hasWords } from "../../core/text/has_words.ts";
 import { compareNames } from "../../core/text/order.ts";
-import { count } from "../../core/text/words.ts";
+import { count, figure } from "../../core/text/words.ts";
 import { HealthBadge } from "../cluster/cluster_parts.tsx";
 import { clusterDeletion, isLockedCluster } from "../cluster/cluster_proposals.ts";
 import { operatorOf } from "../cluster/cluster_view.ts";
 import { activitiesOf, type Activity, healthOf, shareOf } from "../cluster/health.ts";
-
-const GROUPS = {
-  attention: "needs-you",
-  offline: "offline",
-  changing: "changing",
-  running: "running",
-  free: "",
-};
 
 type ClusterRow = ReturnType<typeof rowOf>;
 
@@ -55,7 +50,7 @@ function rowOf(
     id,
     health.word,
     remarks,
-    `state:${GROUPS[health.tone]}`,
+    stateTerm(health.tone),
     `talos:${spec.talosVersion}`,
     `kubernetes:${spec.kubernetesVersion}`,
     ...Object.entries(labels).map((pair) => pair.join("=")),
@@ -67,7 +62,7 @@ function rowOf(
     remarks,
     words,
     machines: status?.spec.machines,
-    rank: Object.keys(GROUPS).indexOf(health.tone),
+    rank: STATES_BY_WEIGHT.indexOf(health.tone),
   };
 }
 
@@ -82,6 +77,7 @@ const COLUMNS: readonly Column<ClusterRow>[] = [
   },
   {
     title: "Healthy",
+    isSpare: true,
     cell: (row) => shareOf(row.machines),
     sort: (row) => row.machines?.total ?? 0,
     width: 110,
@@ -89,6 +85,7 @@ const COLUMNS: readonly Column<ClusterRow>[] = [
   },
   {
     title: "Talos",
+    isSpare: true,
     cell: (row) => row.spec.talosVersion,
     sort: (row) => row.spec.talosVersion,
     width: 90,
@@ -96,12 +93,13 @@ const COLUMNS: readonly Column<ClusterRow>[] = [
   },
   {
     title: "Kubernetes",
+    isSpare: true,
     cell: (row) => row.spec.kubernetesVersion,
     sort: (row) => row.spec.kubernetesVersion,
     width: 110,
     grow: 0,
   },
-  { title: "What is going on", cell: (row) => row.remarks, width: 200, grow: 3 },
+  { title: "What is going on", isSpare: true, cell: (row) => row.remarks, width: 200, grow: 3 },
 ];
 
 function useClusterRows(): Remote<readonly ClusterRow[]> {
@@ -137,6 +135,13 @@ export function ClustersScreen() {
   const selected = new Set(selection.split(",").filter(Boolean));
   const all = remote.value ?? [];
   const rows = useMemo(() => all.filter(({ words }) => hasWords(words, filter)), [all, filter]);
+  const counts: Partial<Record<Tone, number>> = {
+    attention: 0,
+    offline: 0,
+    changing: 0,
+    running: 0,
+  };
+  for (const { health: { tone } } of all) counts[tone] = (counts[tone] ?? 0) + 1;
   const chosen = rows.map(({ id }) => id).filter((id) => selected.has(id));
   const create: Action = {
     label: "Create cluster",
@@ -157,7 +162,9 @@ export function ClustersScreen() {
       fill
       actions={chosen.length > 0 ? [create, remove] : [create]}
       summary={remote.value &&
-        `${rows.length < all.length ? `${rows.length} of ` : ""}${count(all.length, "cluster")}`}
+        `${rows.length < all.length ? `${figure(rows.length)} of ` : ""}${
+          count(all.length, "cluster")
+        }`}
       why={(chosen.length > 0
         ? chosen
         : rows.filter(({ health }) => health.tone !== "running").map(({ id }) => id)).map((id) =>
@@ -180,17 +187,9 @@ export function ClustersScreen() {
                 label="Filter clusters"
                 value={filter}
                 onChange={setFilter}
-                placeholder="name, talos:1.12, label=value, !paused"
+                placeholder="Filter: name, talos:1.12, !paused"
               />
-              {[...Map.groupBy(all, ({ health }) => GROUPS[health.tone])].map((
-                [group, { length }],
-              ) => (
-                <Button
-                  key={group}
-                  label={`${length} ${group}`}
-                  run={() => setFilter(filter === `state:${group}` ? "" : `state:${group}`)}
-                />
-              ))}
+              <StateButtons counts={counts} query={filter} setQuery={setFilter} />
             </div>
             {rows.length === 0
               ? (

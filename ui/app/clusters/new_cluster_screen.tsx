@@ -86,7 +86,7 @@ function ClusterForm(
   };
   return (
     <Form onSubmit={preview} submit="Preview" needs={operatorOf(name.trim())}>
-      <div className="field-grid">
+      <div className="fields">
         <TextField
           label="Name"
           required

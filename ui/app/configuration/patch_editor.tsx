@@ -39,7 +39,7 @@ interface PatchEditorProps {
   readonly isGone: boolean;
 }
 
-const EXAMPLE = "machine:\n  nodeLabels:\n    rack: r1";
+const EXAMPLE = "# For example:\nmachine:\n  nodeLabels:\n    rack: r1";
 
 function check(text: string): Problem[] {
   const lost = lostSecrets(text);
@@ -72,14 +72,14 @@ export function PatchEditor({ outline, stored, isGone }: PatchEditorProps) {
   const step = stored && !isGone
     ? update(ConfigPatch, stored, content)
     : creation(ConfigPatch, id, content);
-  const owner = stored?.metadata.owner;
-  const terms = { needs: operatorOf(cluster), disabled: owner && `It is written by ${owner}` };
+  const fixed = stored && whyFixed(stored);
+  const terms = { needs: operatorOf(cluster), disabled: stored?.metadata.owner && fixed };
   const leave = (patch: string): void =>
     navigate(path`/clusters/${cluster}/config?patch=${patch}`, { replace: true });
   const preview: Action = {
     label: "Preview",
     needs: terms.needs,
-    disabled: terms.disabled || hasConflict && "Settle the conflict first" ||
+    disabled: fixed || hasConflict && "Settle the conflict first" ||
       !draft && !isGone && "Nothing is changed yet" ||
       !stored && name.trim() === "" && "Give the patch a name" ||
       !scope && "Choose whom it applies to",
@@ -107,6 +107,7 @@ export function PatchEditor({ outline, stored, isGone }: PatchEditorProps) {
   return (
     <div className="patch-pair">
       <Section title={stored ? id : "New patch"} actions={actions}>
+        {fixed && <Notice tone="offline" title="Read only">{fixed}</Notice>}
         {hasConflict && (
           <Overtaken
             id={id}
@@ -118,7 +119,7 @@ export function PatchEditor({ outline, stored, isGone }: PatchEditorProps) {
         )}
         <Form onSubmit={preview.run} needs={preview.needs} disabled={preview.disabled}>
           {stored === undefined && (
-            <div className="field-grid">
+            <div className="fields">
               <TextField
                 label="Name"
                 value={name}
@@ -142,7 +143,7 @@ export function PatchEditor({ outline, stored, isGone }: PatchEditorProps) {
             label="Patch"
             value={text}
             onChange={(text) => edit({ text })}
-            readOnly={Boolean(owner)}
+            readOnly={Boolean(fixed)}
             check={check}
             assistance={assistance}
             placeholder={EXAMPLE}
@@ -164,6 +165,11 @@ export function PatchEditor({ outline, stored, isGone }: PatchEditorProps) {
       />
     </div>
   );
+}
+
+function whyFixed({ metadata: { owner }, spec }: Resource<typeof ConfigPatch>): string {
+  if (spec.compressedData.length > 0) return "It is compressed, and the server cannot unpack it";
+  return owner && `It is written by ${owner}`;
 }
 
 /** IDs give the order and are shared by all clusters; templates number theirs from 200 and 400. */

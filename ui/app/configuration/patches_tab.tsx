@@ -35,7 +35,10 @@ export function PatchesTab(
     useParam("machine", members[0]?.id),
   ];
   const ofCluster = useResources(ConfigPatch, { labels: { [LABEL_CLUSTER]: id } });
-  const opened = useResource(ConfigPatch, current || undefined);
+  const opened = mapRemote(
+    useResource(ConfigPatch, current || undefined),
+    (patch) => (patch.metadata.labels[LABEL_CLUSTER] ?? id) === id ? patch : undefined,
+  );
   const ofMachine =
     useResources(machine ? ConfigPatch : undefined, { labels: { [LABEL_MACHINE]: machine } }).value
       ?.filter(({ metadata }) => metadata.labels[LABEL_CLUSTER] !== id) ?? [];
@@ -62,7 +65,11 @@ export function PatchesTab(
                 <Load
                   of={opened}
                   what="the patch"
-                  empty={<Empty title="No such patch">{`None has the ID ${current}.`}</Empty>}
+                  empty={
+                    <Empty title="No such patch">
+                      {`None of this cluster has the ID ${current}.`}
+                    </Empty>
+                  }
                 >
                   {(stored) => (
                     <PatchEditor
@@ -110,7 +117,7 @@ function PatchList(
     const next = found[found.findIndex(({ id }) => id === current) + by];
     if (next !== undefined) navigate(addressOf(next.id), { replace: true });
   };
-  useKeys({ "[": move(-1), "]": move(1), k: move(-1), j: move(1) });
+  useKeys({ k: move(-1), j: move(1) });
   return (
     <nav className="stack" aria-label="Patches">
       <FilterField

@@ -5,10 +5,12 @@
 import type { LiveView, Resource } from "../../../cosi/resource.ts";
 import {
   type ClusterSpec,
+  ControlPlaneStatusSpec_Condition_Status as Condition,
   KubernetesHealthCheckStatusSpec_State as State,
 } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { ControlPlaneStatus } from "../../../resources/cluster/control_plane_status.ts";
+import { withNames } from "../../../resources/cluster/upgrade_outlook.ts";
 import { weightOfPreChecks } from "../../../resources/cluster/upgrade_wish.ts";
 import { KubernetesHealthCheck } from "../../../resources/kubernetes/kubernetes_health_check.ts";
 import { KubernetesHealthCheckStatus } from "../../../resources/kubernetes/kubernetes_health_check_status.ts";
@@ -24,8 +26,8 @@ import type { Health } from "../cluster/health.ts";
 import { preChecks } from "./upgrade_proposals.ts";
 
 const TYPES = {
-  named: [ClusterStatus, UpgradeRollout],
-  labelled: [KubernetesHealthCheck, KubernetesHealthCheckStatus],
+  named: [UpgradeRollout],
+  labelled: [ControlPlaneStatus, KubernetesHealthCheck, KubernetesHealthCheckStatus],
 };
 
 const CHECKS: Readonly<Record<State, Health>> = {
@@ -61,13 +63,17 @@ export function Gates({ cluster, view, wanted }: GatesProps) {
               </div>
             );
           });
-          const controlPlane = (
-            <Readiness isReady={gates(ClusterStatus).get(id)?.spec.controlplaneReady} />
+          const [status] = gates(ControlPlaneStatus).values();
+          const fault = status?.spec.conditions.find((one) => one.status !== Condition.Ready);
+          const controlPlane = status && (
+            <>
+              <Readiness isReady={!fault} /> <Text value={fault?.reason ?? ""} />
+            </>
           );
           return (
             <Facts
               items={[
-                ["Control plane", controlPlane],
+                ["etcd", controlPlane],
                 ["Health checks", checks.length > 0 ? checks : "none is defined"],
                 [
                   "Pre-checks",
@@ -81,7 +87,10 @@ export function Gates({ cluster, view, wanted }: GatesProps) {
                 ],
                 [
                   "In the way",
-                  gates(UpgradeRollout).get(id)?.metadata.annotations[ANNOTATION_HELD_BY],
+                  withNames(
+                    view,
+                    gates(UpgradeRollout).get(id)?.metadata.annotations[ANNOTATION_HELD_BY] ?? "",
+                  ),
                 ],
               ]}
             />

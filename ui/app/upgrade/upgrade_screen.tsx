@@ -138,7 +138,7 @@ function Upgrade({ cluster, view }: UpgradeProps) {
   const optionsOf = (present: string, ...others: string[]) =>
     [...new Set([present, ...others])].sort((a, b) => compareNames(b, a)).map((value) => ({
       value,
-      label: value === present ? `${value} (present)` : value,
+      label: value === present ? `${value} (${progress.isDone ? "present" : "wanted"})` : value,
     }));
   const kubernetesVersions =
     offered.find(({ metadata }) => metadata.id === talos)?.spec.compatibleKubernetesVersions
@@ -156,7 +156,7 @@ function Upgrade({ cluster, view }: UpgradeProps) {
             onSubmit={() =>
               propose({ ...upgradeProposal(`Upgrade ${id}`, id, view, wish), verb: "Start" })}
           >
-            <div className="field-grid">
+            <div className="fields">
               <Select
                 label="Talos"
                 value={talos}
@@ -228,25 +228,27 @@ function Turns({ id, rows }: { readonly id: string; readonly rows: readonly Upgr
       idOf={({ machine }) => machine.metadata.id}
       onOpen={({ machine }) => navigate(path`/machines/${machine.metadata.id}`)}
       columns={[
-        { title: "Machine", cell: (row) => `${row.turn}. ${row.name}`, width: 140 },
+        { title: "Machine", cell: (row) => `${row.turn}. ${row.name}`, width: 126 },
         { title: "State", cell: (row) => <HealthBadge {...row} />, width: 110, grow: 0 },
         {
           title: "Set",
+          isSpare: true,
           cell: (row) => row.set.replace(`${id}-`, ""),
           width: 124,
           grow: 0,
         },
-        { title: "Talos", cell: (row) => row.talos, width: 140, grow: 0 },
-        { title: "Kubernetes", cell: (row) => row.kubernetes, width: 130, grow: 0 },
+        { title: "Talos", isSpare: true, cell: (row) => row.talos, width: 140, grow: 0 },
+        { title: "Kubernetes", isSpare: true, cell: (row) => row.kubernetes, width: 130, grow: 0 },
         {
           title: "What happens",
+          isSpare: true,
           cell: ({ text }) => (
             <span className="two-lines" title={visible(text)}>
               <Text value={text} />
             </span>
           ),
           width: 220,
-          grow: 5,
+          grow: 2,
         },
         { title: "Action", cell: skip, width: 90, grow: 0 },
       ]}

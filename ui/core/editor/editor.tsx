@@ -3,6 +3,7 @@
 /** The editor of YAML; its library is loaded when the first one is shown. @module */
 
 import { useEffect, useLayoutEffect, useRef, useState } from "react";
+import { Loading } from "../parts/load.tsx";
 import { visible } from "../text/safe.ts";
 import { type Problem, problemsOf } from "./assistance.ts";
 import type { EditorSettings, MountedEditor } from "./mount.ts";
@@ -62,6 +63,7 @@ export function Editor(props: EditorProps) {
   ];
   return (
     <div className="editor">
+      {editor === undefined && !isPlain && <Loading what="the editor" />}
       {isPlain
         ? (
           <textarea

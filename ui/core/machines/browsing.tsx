@@ -4,13 +4,12 @@
 
 import { type ReactNode, useMemo, useState } from "react";
 import { createCell } from "../connection/store.ts";
-import { parseFilter, termsOf } from "../fleet/filter.ts";
-import { machineRef, type MachineRow, STATES_BY_WEIGHT, stateWord } from "../fleet/row.ts";
+import { parseFilter } from "../fleet/filter.ts";
+import { machineRef, type MachineRow } from "../fleet/row.ts";
 import { countStates, restlessRefs } from "../fleet/summary.ts";
 import { useFleet } from "../hooks/fleet.ts";
 import { path, useHost, useParam, useStore } from "../hooks/host.ts";
 import { useKeys } from "../hooks/keys.ts";
-import { Badge } from "../parts/badge.tsx";
 import { type Action, Button } from "../parts/button.tsx";
 import { FilterField } from "../parts/form.tsx";
 import { Empty, Load, onDemand } from "../parts/load.tsx";
@@ -18,6 +17,7 @@ import { Actions, Page } from "../parts/page.tsx";
 import { count, figure } from "../text/words.ts";
 import { useMachineActions } from "./actions.tsx";
 import { NoMachines } from "./no_machines.tsx";
+import { StateButtons, withoutStates } from "./state_buttons.tsx";
 
 const MachinePanel = onDemand(async () => (await import("./machine_panel.tsx")).MachinePanel);
 
@@ -169,14 +169,9 @@ export function BrowsingPage({ browsing, above, tools, children, ...page }: Brow
   );
 }
 
-const STATE_TERMS = new Map(
-  STATES_BY_WEIGHT.map((state) => [stateWord(state).replace(" ", "-"), state]),
-);
-
 /** The field, and buttons that write into it; they are the legend too. */
 function Filters({ browsing: { all, query, setQuery, problem } }: { browsing: Browsing }) {
-  const terms = termsOf(query);
-  const others = terms.filter((term) => !STATE_TERMS.has(term)).join(" ");
+  const others = withoutStates(query);
   const { matches } = useMemo(() => parseFilter(others), [others]);
   const counts = useMemo(() => countStates(others ? all.filter(matches) : all), [all, matches]);
   return (
@@ -188,20 +183,7 @@ function Filters({ browsing: { all, query, setQuery, problem } }: { browsing: Br
         onChange={setQuery}
         error={problem}
       />
-      <div className="row states" role="group" aria-label="States">
-        {[...STATE_TERMS].map(([term, state]) => (
-          <button
-            key={term}
-            type="button"
-            className={`button ${counts[state] === 0 ? "none" : ""}`}
-            aria-pressed={terms.includes(term)}
-            onClick={() => setQuery(terms.includes(term) ? others : `${term} ${others}`.trim())}
-          >
-            <Badge tone={state}>{stateWord(state)}</Badge>{" "}
-            <span className="muted">{figure(counts[state])}</span>
-          </button>
-        ))}
-      </div>
+      <StateButtons counts={counts} query={query} setQuery={setQuery} />
     </>
   );
 }

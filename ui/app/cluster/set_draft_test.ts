@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, strictEqual } from "node:assert";
+import type { Lookup } from "../../../cosi/lookup.ts";
+import type { ResourceType } from "../../../cosi/resource.ts";
+import { isWrite, type Step, titleOf } from "../../core/preview/steps.ts";
+import { newSetDraft, problemsOfSet, setCreation, setScaling } from "./set_draft.ts";
+
+/** A state in which these creations were made. */
+function after(steps: readonly Step[]): Lookup {
+  const of = (wanted: ResourceType) =>
+    steps.filter(isWrite).flatMap(({ type, after }) => type === wanted && after || []);
+  return {
+    list: (type) => Promise.resolve(of(type)),
+    find: (type, id) => Promise.resolve(of(type).find(({ metadata }) => metadata.id === id)),
+  } as Lookup;
+}
+
+const picked = (...machines: string[]) => ({ ...newSetDraft(true), machines: new Set(machines) });
+
+Deno.test("setScaling() adds before it removes, and keeps what a colleague has added", async () => {
+  const state = after(setCreation("one", picked("old", "theirs")));
+  const steps = await setScaling(state, "one-control-planes", picked("old"), picked("young"));
+  deepStrictEqual(steps.map(titleOf), ["Create MachineSetNode young", "Delete MachineSetNode old"]);
+});
+
+Deno.test("problemsOfSet() refuses a control plane without machines, which would delete etcd", () => {
+  strictEqual(problemsOfSet(picked()).length, 1);
+  strictEqual(problemsOfSet({ ...picked("old"), machineClass: "any", size: 0 }).length, 1);
+  deepStrictEqual([picked("old"), newSetDraft(false)].flatMap(problemsOfSet), []);
+});

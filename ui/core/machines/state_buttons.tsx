@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Buttons that write a state into a filter. @module */
+
+import { termsOf } from "../fleet/filter.ts";
+import { type MachineState, STATES_BY_WEIGHT, stateWord } from "../fleet/row.ts";
+import { Badge } from "../parts/badge.tsx";
+import { figure } from "../text/words.ts";
+
+/** A state as a word of a filter. */
+export function stateTerm(state: MachineState): string {
+  return stateWord(state).replace(" ", "-");
+}
+
+const STATE_TERMS = new Map(STATES_BY_WEIGHT.map((state) => [stateTerm(state), state]));
+
+/** A filter without what the buttons write. */
+export function withoutStates(query: string): string {
+  return termsOf(query).filter((term) => !STATE_TERMS.has(term)).join(" ");
+}
+
+/** One for each state that is counted. */
+export function StateButtons(
+  { counts, query, setQuery }: {
+    counts: Partial<Record<MachineState, number>>;
+    query: string;
+    setQuery(query: string): void;
+  },
+) {
+  const [terms, others] = [termsOf(query), withoutStates(query)];
+  return (
+    <div className="row states" role="group" aria-label="States">
+      {[...STATE_TERMS].filter(([, state]) => state in counts).map(([term, state]) => (
+        <button
+          key={term}
+          type="button"
+          className={`button ${counts[state] === 0 ? "none" : ""}`}
+          aria-pressed={terms.includes(term)}
+          onClick={() => setQuery(terms.includes(term) ? others : `${term} ${others}`.trim())}
+        >
+          <Badge tone={state}>{stateWord(state)}</Badge>{" "}
+          <span className="muted">{figure(counts[state] ?? 0)}</span>
+        </button>
+      ))}
+    </div>
+  );
+}
