@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { doesNotMatch, match, ok, strictEqual } from "node:assert";
+import { peekResource, replaceResource } from "../../../cosi/typed.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
+import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
+import { assertAccessible } from "../browser.ts";
+import { uiTest } from "../harness.ts";
+import { agree, button, ODD_TEXT, preview, region, tabTo } from "./gestures.ts";
+
+const ID = "500-one-rack-labels";
+
+uiTest("patches are written, previewed and applied in the browser", {
+  machines: 2,
+  cluster: true,
+  secured: true,
+}, async (ui, t) => {
+  const page = await ui.open("/ui/clusters/one/config", { role: "Operator" });
+  const { keyboard } = page;
+  const editor = page.getByRole("textbox", { name: "Patch", exact: true });
+  const problems = page.getByRole("status", { name: "Problems of Patch" });
+  const [controlPlane, worker] = ui.fleet.machines;
+  const stored = () => peekResource(ui.state, ConfigPatch, ID);
+  const write = async (text: string) => {
+    await editor.press("Control+a");
+    await keyboard.insertText(text);
+  };
+
+  await t.step(
+    "the editor finds mistakes, suggests, describes, and lets the keyboard go",
+    async () => {
+      await button(page, "New patch").first().click();
+      await page.getByLabel("Name").fill(" rack labels");
+      await page.getByLabel("Applies to").selectOption({ label: "Set one-workers" });
+      await page.getByLabel("Description").fill(ODD_TEXT);
+      await editor.waitFor();
+      await tabTo(button(page, "Preview"));
+      await write("machine:\n  sysctl: {}");
+      await problems.getByText(/Line 2: .*there is "sysctls"/).waitFor();
+      await assertAccessible(page);
+      await write("machine:\n  ");
+      await keyboard.type("nodeL");
+      await page.getByRole("option", { name: /nodeLabels/ }).click();
+      await keyboard.type("rack: west");
+      await page.getByRole("group", { name: `From ${ID}` }).getByText("rack: west").waitFor();
+      await editor.getByText("nodeLabels").hover();
+      await page.getByText("merged key by key").waitFor();
+      await keyboard.press("Escape");
+      await tabTo(button(page, "Preview"));
+    },
+  );
+
+  await t.step(
+    "the preview changes nothing, and the patch arrives in its scope alone",
+    async () => {
+      await editor.press("Control+Enter");
+      await region(preview(page), "What follows").getByText("rack: west").first().waitFor();
+      strictEqual(stored(), undefined);
+      doesNotMatch(worker?.config ?? "", /rack/);
+      await agree(page);
+      strictEqual(stored()?.spec.data, "machine:\n  nodeLabels:\n    rack: west");
+      await ui.until("the worker has it", () => /rack: west/.test(worker?.config ?? ""));
+      doesNotMatch(controlPlane?.config ?? "", /rack: west/);
+      const list = page.getByRole("navigation", { name: "Patches" });
+      await list.getByText("<b>it's</b>").waitFor();
+      await page.getByLabel("Search patches").fill("WEST");
+      await list.getByText("rack: west").waitFor();
+      await page.getByLabel("Search patches").fill("");
+    },
+  );
+
+  await t.step("a draft outlives the page, and its secrets do not", async () => {
+    await write(
+      "apiVersion: v1alpha1\nkind: RegistryAuthConfig\nname: a.example\npassword: s3cr3t\n",
+    );
+    await button(page, "Discard draft").waitFor();
+    doesNotMatch(
+      await page.evaluate<string>("JSON.stringify([sessionStorage, localStorage])"),
+      /s3cr3t/,
+    );
+    await page.reload();
+    await problems.getByText(/Line 4: Drafts keep nothing/).waitFor();
+    match(await editor.innerText(), /a\.example/);
+    await button(page, "Discard draft").click();
+    await editor.getByText("west").waitFor();
+  });
+
+  await t.step("a colleague's edit is shown at once, and both can be kept", async () => {
+    const before = stored();
+    ok(before);
+    await write(before.spec.data.replace("west", "east"));
+    await replaceResource(ui.state, ConfigPatch, before, {
+      spec: { data: `# theirs\n${before.spec.data}` },
+    });
+    await page.getByText("Changed while you were editing").waitFor();
+    ok(await button(page, "Preview").isDisabled());
+    await button(page, "Keep both").click();
+    await button(page, "Preview").click();
+    await agree(page);
+    match(stored()?.spec.data ?? "", /^# theirs.*east/s);
+    await ui.until("the worker has it", () => /rack: east/.test(worker?.config ?? ""));
+  });
+
+  await t.step("a reader sees no patch, and can change nothing", async () => {
+    const reader = await ui.open("/ui/clusters/one/config", { role: "Reader" });
+    await reader.getByText("You are not allowed to see patches").waitFor();
+    await reader.getByRole("link", { name: "one", exact: true }).click();
+    match(
+      await button(region(reader, "one-workers"), "Scale").getAttribute("title") ?? "",
+      /Needs the role Operator/,
+    );
+    await reader.close();
+  });
+
+  await t.step("it is disabled and deleted", async () => {
+    await button(page, "Disable").click();
+    await agree(page);
+    await ui.until("the worker has lost it", () => !/rack: /.test(worker?.config ?? ""));
+    await button(page, "Delete").click();
+    await agree(page, "Delete");
+    await page.getByText("No patch yet").waitFor();
+  });
+
+  await t.step("extensions and kernel arguments are wished", async () => {
+    await page.getByRole("tab", { name: "Image" }).click();
+    for (
+      const [name, text] of [["Extensions", "ISCSI-tools, ,"], [
+        "Kernel arguments",
+        "quiet\n",
+      ]] as const
+    ) {
+      await page.getByRole("textbox", { name }).fill(text);
+      await button(region(page, name), "Preview").click();
+      await agree(page);
+    }
+    strictEqual(
+      peekResource(ui.state, ExtensionsConfiguration, "schematic-one")?.spec.extensions.join(),
+      "iscsi-tools",
+    );
+    strictEqual(peekResource(ui.state, KernelArgs, ui.ids[0] ?? "")?.spec.args.join(), "quiet");
+  });
+});

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What people do again and again on the screens of a cluster. @module */
+
+import type { Locator, Page } from "playwright-core";
+import { peekResource } from "../../../cosi/typed.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import type { Ui } from "../harness.ts";
+
+/** A text that would be markup, a command and right to left, were it anything but text. */
+export const ODD_TEXT = `<b>it's</b> "$(false)" \u202eend`;
+
+/** A button by its whole name. */
+export function button(within: Page | Locator, name: string): Locator {
+  return within.getByRole("button", { name, exact: true });
+}
+
+/** A section by its whole name. */
+export function region(within: Page | Locator, name: string): Locator {
+  return within.getByRole("region", { name, exact: true });
+}
+
+/** The open preview. */
+export function preview(page: Page): Locator {
+  return page.getByRole("dialog").filter({ has: region(page, "The request") });
+}
+
+/** Chooses from the page's menu. */
+export async function choose(page: Page, name: string): Promise<void> {
+  await button(page, "More").click();
+  await page.getByRole("menuitem", { name, exact: true }).click();
+}
+
+/** Agrees to the open preview, again where it has changed meanwhile, and closes it. */
+export async function agree(page: Page, verb = "Apply", typed?: string): Promise<void> {
+  const [consent, done] = [button(preview(page), verb), button(page, "Done")];
+  do {
+    if (typed !== undefined) await page.getByLabel(`Type ${typed} to confirm`).fill(typed);
+    await consent.click();
+    await consent.or(done).waitFor();
+  } while (!await done.isVisible());
+  await done.click();
+}
+
+/** Runs the command of the open preview instead of agreeing to it. */
+export async function runInstead(ui: Ui, page: Page, more = ""): Promise<string> {
+  await button(preview(page), "Copy").click();
+  const [code, output] = await ui.shell(
+    await page.evaluate("navigator.clipboard.readText()") + more,
+  );
+  if (code !== 0) throw new Error(output);
+  return output;
+}
+
+/** Presses Tab until something has the focus. */
+export async function tabTo(target: Locator): Promise<void> {
+  await target.waitFor();
+  for (
+    let presses = 0;
+    await target.and(target.page().locator(":focus")).count() === 0;
+    presses++
+  ) {
+    if (presses === 60) throw new Error(`Tab does not reach ${target}`);
+    await target.page().keyboard.press("Tab");
+  }
+}
+
+/** Waits until the cluster "one" is ready with so many machines. */
+export function untilReady(ui: Ui, machines: number): Promise<void> {
+  return ui.until(`the cluster runs on ${machines} machines`, () => {
+    const status = peekResource(ui.state, ClusterStatus, "one")?.spec;
+    return status?.ready === true && status.machines?.total === machines;
+  });
+}

@@ -1,0 +1,210 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match, notStrictEqual, ok, strictEqual } from "node:assert";
+import { createResource, listResources, peekResource } from "../../../cosi/typed.ts";
+import { EtcdBackup } from "../../../resources/backup/etcd_backup.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
+import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { LABEL_ARCH, LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { MachineClass } from "../../../resources/machine/machine_class.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { assertAccessible } from "../browser.ts";
+import { uiTest } from "../harness.ts";
+import {
+  agree,
+  button,
+  choose,
+  ODD_TEXT,
+  preview,
+  region,
+  runInstead,
+  tabTo,
+  untilReady,
+} from "./gestures.ts";
+
+uiTest(
+  "a cluster lives from its creation to its deletion in the browser",
+  { machines: 3, secured: true },
+  async (ui, t) => {
+    const page = await ui.open("/ui/clusters");
+    const { keyboard } = page;
+    const tab = (name: string) => page.getByRole("tab", { name }).click();
+    const members = () => ui.fleet.machines.filter((one) => one.view().clusterName === "one");
+    const maintenance = () => peekResource(ui.state, ClusterMaintenance, "one")?.spec;
+
+    await t.step("it is made by keyboard alone, and runs", async () => {
+      await page.getByText("No cluster yet").waitFor();
+      await tabTo(button(page, "Create cluster").first());
+      await keyboard.press("Enter");
+      const name = page.getByLabel("Name", { exact: true });
+      await tabTo(name);
+      await keyboard.type("one!\n");
+      await preview(page).getByText("must hold only letters").waitFor();
+      await preview(page).getByText("at least one control plane").waitFor();
+      await keyboard.press("Escape");
+      await tabTo(name);
+      await keyboard.press("Backspace");
+      for (const set of ["control-planes", "workers"]) {
+        await tabTo(page.getByRole("grid", { name: `Machines for ${set}` }));
+        await keyboard.press("ArrowDown");
+        await keyboard.press("Space");
+      }
+      await tabTo(button(page, "Preview"));
+      await keyboard.press("Enter");
+      await tabTo(button(page, "Create"));
+      deepStrictEqual(listResources(ui.state, Cluster), []);
+      await keyboard.press("Enter");
+      await tabTo(button(page, "Done"));
+      await keyboard.press("Enter");
+      await untilReady(ui, 2);
+      await page.getByText("2 of 2 machines healthy").waitFor();
+      deepStrictEqual(members().map((one) => one.view().isControlPlane).sort(), [false, true]);
+      await createResource(ui.state, ClusterMaintenance, "one", {
+        spec: { controlPlaneWatch: "0s" },
+      });
+    });
+
+    await t.step(
+      "a set of a class is added and shrunk, and a picked machine is taken out",
+      async () => {
+        await createResource(ui.state, MachineClass, "any", {
+          spec: { matchLabels: [LABEL_ARCH] },
+        });
+        await button(page, "Add a machine set").click();
+        await page.getByRole("combobox", { name: "Machines" }).selectOption("any");
+        await button(page, "Preview").click();
+        await agree(page);
+        await untilReady(ui, 3);
+        await button(region(page, "one-workers-2"), "Scale").click();
+        await page.getByLabel("Size").fill("0");
+        await button(page, "Preview").click();
+        await agree(page, "Apply", "one");
+        await button(region(page, "one-workers"), "Scale").click();
+        await page.getByRole("dialog").getByRole("row", { selected: true }).click();
+        await assertAccessible(page);
+        await button(page, "Preview").click();
+        await agree(page, "Apply", "one");
+        await untilReady(ui, 1);
+        strictEqual(members().length, 1);
+        await button(region(page, "one-workers-2"), "Delete set").click();
+        await agree(page, "Delete");
+        await region(page, "one-workers-2").waitFor({ state: "detached" });
+      },
+    );
+
+    await t.step("its parts are shown, and its files are handed out", async () => {
+      await tab("Control plane");
+      await page.getByRole("grid", { name: "Members of etcd" }).getByText("healthy").waitFor();
+      await page.getByRole("row", { name: /kube-apiserver.*ready/ }).waitFor();
+      await tab("Workloads");
+      await createResource(ui.state, KubernetesManifestGroup, "one-shop", {
+        labels: { [LABEL_CLUSTER]: "one" },
+        spec: { mode: 1, data: "{apiVersion: v1, kind: Namespace, metadata: {name: shop}}" },
+      });
+      await page.getByRole("row", { name: "shop Namespace one-shop applied" }).waitFor();
+      for (
+        const [file, content] of [["kubeconfig", /current-context: .*one/], [
+          "talosconfig",
+          /cluster: one/,
+        ]] as const
+      ) {
+        await choose(page, `Download ${file}`);
+        const [download] = await Promise.all([
+          page.waitForEvent("download"),
+          agree(page, "Download"),
+        ]);
+        match(await Deno.readTextFile(await download.path()), content);
+      }
+    });
+
+    await t.step("it is locked and paused, and gets a window", async () => {
+      await choose(page, "Lock");
+      await agree(page, "Lock");
+      await page.getByText("until the cluster is unlocked").waitFor();
+      await choose(page, "Unlock");
+      await agree(page, "Unlock");
+      deepStrictEqual({ ...peekResource(ui.state, Cluster, "one")?.metadata.annotations }, {});
+      await button(page, "Pause").click();
+      await page.getByLabel("Reason").fill(ODD_TEXT);
+      await page.getByLabel("Length").fill("2 H");
+      await keyboard.press("Enter");
+      await runInstead(ui, page);
+      strictEqual(maintenance()?.pause?.reason, ODD_TEXT);
+      await agree(page);
+      ok(!(await page.getByText(/paused until 2.*<b>it's<\/b>/).innerText()).includes("\u202e"));
+      await button(page, "Resume").click();
+      await agree(page);
+      await tab("Maintenance");
+      await button(page, "Add a window").click();
+      await page.getByLabel("Opens").fill(`0 2 1 ${(new Date().getMonth() + 6) % 12 + 1} *`);
+      await keyboard.press("Enter");
+      await agree(page);
+      await button(page, "Open for an hour").click();
+      await agree(page);
+      await page.getByText("Outside its maintenance windows").waitFor({ state: "detached" });
+      await button(page, "Remove").click();
+      await agree(page);
+      deepStrictEqual([
+        maintenance()?.pause,
+        maintenance()?.windows,
+        maintenance()?.controlPlaneWatch,
+      ], [undefined, [], "0s"]);
+    });
+
+    await t.step("its authority is rotated", async () => {
+      const authority = () => /crt: (\S+)/.exec(members()[0]?.config ?? "")?.[1];
+      const before = authority();
+      await button(page, "Rotate Talos CA").click();
+      await agree(page, "Rotate");
+      await ui.until(
+        "the rotation ends",
+        () => authority() !== before && listResources(ui.state, OngoingTask).length === 0,
+      );
+    });
+
+    await t.step("etcd is backed up and restored", async () => {
+      await choose(page, "Back up etcd");
+      await agree(page, "Back up");
+      await page.getByRole("row", { name: /\.snapshot/ }).click();
+      const [snapshot, boot] = [
+        listResources(ui.state, EtcdBackup)[0]?.spec.snapshot,
+        members()[0]?.bootId,
+      ];
+      await button(page, "Preview").click();
+      match(await runInstead(ui, page, " --dry-run"), /Plan:/);
+      strictEqual(members()[0]?.bootId, boot);
+      await agree(page, "Restore", "one");
+      await page.getByText(`etcd runs from ${snapshot}`).waitFor();
+      notStrictEqual(members()[0]?.bootId, boot);
+      await button(page, "Recover").click();
+      await button(page, "Preview").click();
+      await preview(page).getByRole("alert").getByText(/quorum/).waitFor();
+      await keyboard.press("Escape");
+      await button(page, "Close").click();
+      await button(page, "Schedule").click();
+      await page.getByLabel("Interval").fill("6h");
+      await keyboard.press("Enter");
+      await agree(page);
+      strictEqual(
+        peekResource(ui.state, Cluster, "one")?.spec.backupConfiguration?.interval?.seconds,
+        21_600n,
+      );
+    });
+
+    await t.step(
+      "it is found in the list and deleted, and its machines are free again",
+      async () => {
+        await page.getByRole("link", { name: "Clusters" }).first().click();
+        await page.getByLabel("Filter clusters").fill("!ONE");
+        await button(page, "Clear the filter").click();
+        await page.getByRole("row", { name: /one.*running/ }).getByRole("checkbox").click();
+        await button(page, "Delete 1 cluster").click();
+        ok(await button(preview(page), "Delete").isDisabled());
+        await agree(page, "Delete", "one");
+        await page.getByText("No cluster yet").waitFor();
+        deepStrictEqual(members(), []);
+      },
+    );
+  },
+);

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match, ok } from "node:assert";
+import { createResource, peekResource } from "../../../cosi/typed.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ANNOTATION_REBOOT_ANYWAY } from "../../../resources/labels.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { assertAccessible } from "../browser.ts";
+import { uiTest } from "../harness.ts";
+import { agree, button, choose, region, runInstead } from "./gestures.ts";
+
+uiTest("a cluster is upgraded in the browser", { machines: 2, cluster: true }, async (ui, t) => {
+  await createResource(ui.state, ClusterMaintenance, "one", { spec: { controlPlaneWatch: "0s" } });
+  const page = await ui.open("/ui/clusters/one/upgrade");
+  const [, worker] = ui.fleet.machines;
+  ok(worker);
+  const row = (name: RegExp) => page.getByRole("row", { name });
+  const versions = () => ui.fleet.machines.map((one) => one.view().version);
+  const wish = (name: string, version: string) =>
+    page.getByRole("combobox", { name }).selectOption(version);
+  const act = async (name: string, verb?: string) => {
+    await button(page, name).click();
+    await agree(page, verb);
+  };
+
+  await t.step("the plan is shown in its order, held, and taken back", async () => {
+    await button(page, "Hold").click();
+    await page.getByLabel("Reason").press("Enter");
+    await agree(page);
+    await wish("Talos", "1.13.9");
+    await row(/^1\. .*planned control-planes 1.12.11 → 1.13.9 .*drain and reboot/).waitFor();
+    await button(page, "Preview").click();
+    match(await runInstead(ui, page, " --dry-run"), /1.12.11 → 1.13.9/);
+    await agree(page, "Start");
+    await region(page, "Gates").getByText("the cluster is paused").waitFor();
+    await act("Go back");
+    await page.getByText("is at Talos 1.12.11").waitFor();
+    await act("Resume");
+    deepStrictEqual(versions(), ["v1.12.11", "v1.12.11"]);
+  });
+
+  await t.step("a worker that fails stops it, is skipped, and is tried again", async () => {
+    worker.quirks.badImages = { "v1.13.9": "boot" };
+    await wish("Talos", "1.13.9");
+    await act("Preview", "Start");
+    await row(/^2\. .*stopped/).waitFor();
+    await page.getByRole("region", { name: /^Last lines of/ }).waitFor();
+    await assertAccessible(page);
+    await act("Skip");
+    await page.getByText("is at Talos 1.13.9").waitFor();
+    deepStrictEqual(versions(), ["v1.13.9", "v1.12.11"]);
+    await act("Include");
+    await row(/^2\. .*stopped/).waitFor();
+    await choose(page, "Reboot anyway");
+    await agree(page);
+    deepStrictEqual(
+      peekResource(ui.state, Cluster, "one")?.metadata.annotations[ANNOTATION_REBOOT_ANYWAY],
+      "1.13.9",
+    );
+    worker.quirks.badImages = {};
+    await act("Retry");
+    await page.getByText("2 of 2 machines up to date").waitFor();
+    deepStrictEqual(versions(), ["v1.13.9", "v1.13.9"]);
+  });
+
+  await t.step("Kubernetes follows after its pre-checks, and then its manifests", async () => {
+    await wish("Kubernetes", "1.35.0");
+    await region(page, "Gates").getByText("passed").waitFor();
+    await act("Preview", "Start");
+    await page.getByText("and Kubernetes 1.35.0").waitFor();
+    match(worker.config ?? "", /kubelet:v1.35.0/);
+    await page.getByText("out of date").waitFor();
+    await act("Compare");
+    await page.getByText("has them as they should be").waitFor();
+  });
+});
