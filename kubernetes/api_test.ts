@@ -266,3 +266,33 @@ Deno.test("a stream that ran out leaves its connection to the next, a broken one
   caller.close();
   server.close();
 });
+
+Deno.test("a connection in steady use does not outlive its certificate", async () => {
+  const authority = await createAuthority();
+  const server = await startServer(authority);
+  let [nowMs, validUntilMs] = [0, 0];
+  const caller = createKubernetesCaller({
+    net: { dial: (hostname, port) => dialTcp({ hostname, port }) },
+    clock: { ...systemClock, nowMs: () => nowMs },
+    issueClientCertificate: (issuer, { lifetimeMs }) => {
+      validUntilMs = nowMs + lifetimeMs;
+      return issueClientCertificate(issuer, { nowMs: Date.now(), lifetimeMs });
+    },
+    answerMs: 30_000,
+  });
+  using cleanup = new DisposableStack();
+  cleanup.defer(server.close);
+  cleanup.defer(caller.close);
+  const target = targetOf(authority, server.endpoint);
+  for (let hour = 0; hour <= 30; hour++) {
+    const response = await caller.stream(
+      target,
+      { method: "GET", target: "/api/v1/nodes" },
+      new AbortController(),
+    );
+    ok(nowMs < validUntilMs, `the certificate has expired in hour ${hour}`);
+    // The time passes while it is in use, so it is never idle.
+    nowMs += 3_600_000;
+    await readText(response, 1e6);
+  }
+});

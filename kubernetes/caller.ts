@@ -84,11 +84,15 @@ const MAX_REPLY_BYTES = 32 * 1024 * 1024;
 /** A connection that nobody used for this long is closed; probes come more often. */
 const IDLE_MS = 60_000;
 
+/** The API server checks the certificate of the handshake at each request; that had 12 hours left. */
+const REUSED_FOR_MS = 6 * 3_600_000;
+
 /** Every certificate of a Kubernetes API has this name; its addresses change with the machine. */
 const SERVER_NAME = "kubernetes";
 
 interface Idle {
   readonly connection: HttpConnection;
+  readonly openedMs: number;
   readonly sinceMs: number;
 }
 
@@ -206,11 +210,12 @@ function createPool({ net, clock, issueClientCertificate }: KubernetesCallerOpti
       connection.close();
     }
   };
-  const keep = (key: string, connection: HttpConnection): void => {
-    if (isClosed || !connection.isReusable) return connection.close();
+  const keep = (key: string, connection: HttpConnection, openedMs: number): void => {
+    const isOld = Math.abs(clock.nowMs() - openedMs) > REUSED_FOR_MS;
+    if (isClosed || isOld || !connection.isReusable) return connection.close();
     idle.get(key)?.connection.close();
     idle.delete(key);
-    idle.set(key, { connection, sinceMs: clock.nowMs() });
+    idle.set(key, { connection, openedMs, sinceMs: clock.nowMs() });
   };
   const dial: Pool["dial"] = async ({ authority, accepted = "" }, endpoint, signal) => {
     const client = await certificateOf(authority);
@@ -234,13 +239,13 @@ function createPool({ net, clock, issueClientCertificate }: KubernetesCallerOpti
     use: async (target, endpoint, purpose, signal, exchange) => {
       closeOld();
       const key = `${endpoint} ${purpose} ${target.authority.crt}${target.accepted ?? ""}`;
-      const run = async (connection: HttpConnection) => {
+      const run = async (connection: HttpConnection, openedMs = clock.nowMs()) => {
         const close = (): void => connection.close();
         try {
           return await until(
             signal,
             close,
-            () => exchange(connection, () => keep(key, connection)),
+            () => exchange(connection, () => keep(key, connection, openedMs)),
           );
         } catch (error) {
           close();
@@ -251,7 +256,7 @@ function createPool({ net, clock, issueClientCertificate }: KubernetesCallerOpti
       idle.delete(key);
       if (free !== undefined) {
         try {
-          return await run(free.connection);
+          return await run(free.connection, free.openedMs);
         } catch (error) {
           // The server may have ended it while nobody looked; only a new one proves something.
           if (signal.aborted) throw error;
