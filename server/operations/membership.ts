@@ -11,9 +11,13 @@ import {
   ANNOTATION_REPLACES,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_FROM_CLASS,
+  LABEL_MACHINE_REQUEST_SET,
   LABEL_MACHINE_SET,
+  LABEL_STATIC_MACHINE,
 } from "../../resources/labels.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { findHold } from "../../resources/maintenance/hold.ts";
 import { type Operation, refusal, writeFor } from "./operation.ts";
 
 type Node = Resource<typeof MachineSetNode>;
@@ -68,7 +72,7 @@ export async function setLocked(operation: Operation, isLocked: boolean): Promis
 
 /** Has another machine take its place: the one that is named, or else one of its class. */
 export async function replace(operation: Operation, successor: string): Promise<string[]> {
-  const { state, policy, call, cluster } = operation;
+  const { state, policy, call } = operation;
   const node = getUnlocked(operation);
   if (successor !== "") {
     policy.check("get", refOf(MachineStatus, successor), call);
@@ -81,7 +85,8 @@ export async function replace(operation: Operation, successor: string): Promise<
   await annotate(operation, node, ANNOTATION_REPLACE, successor);
   return [
     `${successor || "a free machine of its class"} is installed and takes its place`,
-    `then ${leavingWords(cluster)}`,
+    `then ${leavingWords(operation, node)}`,
+    ...holdWords(operation),
   ];
 }
 
@@ -109,11 +114,26 @@ export async function wipeMember(operation: Operation): Promise<string[]> {
   }
   await writeFor(operation, "teardown", draftOf(MachineSetNode, node.metadata, node));
   return [
-    leavingWords(operation.cluster),
+    leavingWords(operation, node),
+    ...holdWords(operation),
     ...(LABEL_FROM_CLASS in labels ? ["its set fills the place from its class"] : []),
   ];
 }
 
-function leavingWords(cluster = ""): string {
-  return `it is drained, leaves cluster "${cluster}", and loses its configuration and /var`;
+function leavingWords({ state, id, cluster }: Operation, node: Node): string {
+  const labels = peekResource(state, MachineStatus, id)?.metadata.labels ?? {};
+  const leaves = `it is drained, leaves cluster "${cluster}", and`;
+  if (LABEL_STATIC_MACHINE in labels) {
+    return `${leaves} its provider wipes all its disks (only its configuration and /var go ` +
+      `after "batuta ctl provider cordon ${id}")`;
+  }
+  // The machine of a pool stays in it.
+  return labels[LABEL_MACHINE_REQUEST_SET] === node.metadata.labels[LABEL_MACHINE_SET]
+    ? `${leaves} its provider destroys it with its disks`
+    : `${leaves} loses its configuration and /var`;
+}
+
+function holdWords({ state, clock, cluster = "" }: Operation): string[] {
+  const hold = findHold(peekResource(state, ClusterMaintenance, cluster)?.spec, clock.nowMs());
+  return hold === undefined ? [] : [`it may have to wait before it leaves: ${hold.reason}`];
 }

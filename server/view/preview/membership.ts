@@ -32,6 +32,7 @@ import {
   LABEL_INSTALLED,
   LABEL_MACHINE_REQUEST_SET,
   LABEL_MACHINE_SET,
+  LABEL_STATIC_MACHINE,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
@@ -228,10 +229,10 @@ function departures(
   );
   const machines = ordered.map(({ id }) => id);
   const away = ordered.filter(({ isConnected }) => !isConnected).map(({ id }) => id);
-  const provided = machines.filter((machine) =>
-    scene.before.peek(refOf(MachineStatus, machine))?.metadata.labels[LABEL_MACHINE_REQUEST_SET] ===
-      id
-  );
+  const labelsOf = (machine: string) =>
+    scene.before.peek(refOf(MachineStatus, machine))?.metadata.labels ?? {};
+  const provided = machines.filter((each) => labelsOf(each)[LABEL_MACHINE_REQUEST_SET] === id);
+  const lent = machines.filter((each) => LABEL_STATIC_MACHINE in labelsOf(each));
   const obstacle = isGone ? "" : whyNoDeparture(scene, set, ordered);
   const weight = Weight.DATA_LOSS;
   return [
@@ -243,6 +244,7 @@ function departures(
         : `Drains and wipes ${counted(machines)} of ${id}${paceOf(leaveLimit(set), machines)}.`,
     },
     { machines: provided, weight, text: `Has the provider destroy ${counted(provided)}.` },
+    { machines: lent, weight, text: `Has the provider wipe all disks of ${counted(lent)}.` },
     { machines: away, text: `${counted(away)} of ${id} cannot be wiped while not connected.` },
     ...obstacle === "" ? [] : [{ text: `The removal from ${id} will wait: ${obstacle}.` }],
   ];
