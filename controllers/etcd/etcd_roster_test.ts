@@ -19,6 +19,7 @@ import {
   LABEL_MIRROR_MACHINE,
 } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { TalosNodeAddress } from "../../resources/mirror/node_address.ts";
 import { etcdAuditResultController } from "./etcd_audit_result.ts";
 import { etcdRosterController } from "./etcd_roster.ts";
@@ -110,6 +111,12 @@ Deno.test("a member stays that the quorum may rest on; a learner is none of thos
 Deno.test("the audit of a locked cluster removes nothing", async () => {
   await using audit = await startAudit("ab", "a b z!");
   await audit.create(Cluster, "c", {}, { annotations: { [ANNOTATION_CLUSTER_LOCKED]: "" } });
+  strictEqual(await audit.after(9999), "a b z!");
+});
+
+Deno.test("the audit of a paused cluster removes nothing", async () => {
+  await using audit = await startAudit("ab", "a b z!");
+  await audit.create(ClusterMaintenance, "c", { pause: {} });
   strictEqual(await audit.after(9999), "a b z!");
 });
 
