@@ -22,7 +22,8 @@ import { type ApiPort, openApiPort } from "./start/api_port.ts";
 import { formatHostPort } from "../lang/host_port.ts";
 import type { Config } from "./config/parse_config.ts";
 import { openAuditLog } from "./start/audit_log.ts";
-import type { Context } from "./start/context.ts";
+import { type Context, inBackground } from "./start/context.ts";
+import { keepAgeingHistories } from "./start/histories.ts";
 import { openKubernetesAccess } from "./start/kubernetes_access.ts";
 import { startMachineChannel } from "./start/machine_channel.ts";
 import { startMachineTokens } from "./start/machine_tokens.ts";
@@ -172,6 +173,7 @@ async function startState(context: Context, apiPort: ApiPort): Promise<WatchedSt
   });
   cleanup.defer(() => state.close());
   stateMetrics(registry, state);
+  inBackground(context, keepAgeingHistories(state, context.signal));
   await publishDefinitions(state, CATALOGUE, NAMESPACES);
   return { state, backend };
 }

@@ -72,6 +72,8 @@ export interface StateCore extends State {
   resourceCounts(): ReadonlyMap<string, number>;
   /** The number of open watches. */
   watchCount(): number;
+  /** See {@linkcode Tables.ageHistories}. */
+  ageHistories(most: number): void;
   /** Like `create`, but without a promise where the write is made at once. Errors may be thrown. */
   createNow(draft: ResourceDraft, options: WriteOptions): RawResource | Promise<RawResource>;
   /** Like `update`, but without a promise where the write is made at once. Errors may be thrown. */
@@ -204,6 +206,10 @@ class Core implements StateCore {
     return this.#tables.counts();
   }
 
+  ageHistories(most: number): void {
+    this.#tables.ageHistories(most);
+  }
+
   watchCount(): number {
     return [...this.#tables.all()].reduce((count, table) => count + table.listenerCount, 0);
   }
@@ -293,17 +299,12 @@ class Core implements StateCore {
       await this.destroy(ref, options);
     } catch (error) {
       // Somebody else has finished the work.
-      if (codeOf(error) === "notFound") return;
-      throw error;
+      if (codeOf(error) !== "notFound") throw error;
     }
   }
 
   watch(ref: Ref, options: WatchOptions): Promise<AsyncIterable<readonly StateEvent[]>> {
-    try {
-      return Promise.resolve(this.openWatch(ref, options));
-    } catch (error) {
-      return Promise.reject(error);
-    }
+    return Promise.try(() => this.openWatch(ref, options));
   }
 
   openWatch(ref: Ref, options: OwnedWatch<WatchOptions>): Watcher {

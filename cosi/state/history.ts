@@ -65,7 +65,7 @@ export interface DropListener {
   onDropped(event: KindEvent, position: number): void;
 }
 
-/** Fewer events than this are never dropped for their bytes, so that tails and bookmarks work. */
+/** Fewer events than this are never dropped for their bytes or age, so that tails and bookmarks work. */
 const EVENTS_KEPT_ALWAYS = 128;
 
 /** What an event alone holds: the resource after it is the one that the next event finds. */
@@ -82,6 +82,7 @@ export class EventHistory {
   #first = 0;
   /** Position after the newest event. */
   #head = 0;
+  #agedHead = 0;
   /** Revision of the newest event that is not kept any more, or was before this process. */
   #floorRevision: number;
   #lastRevision: number;
@@ -124,6 +125,13 @@ export class EventHistory {
       this.#head - this.#first > this.#limits.events ||
       (this.#bytes > this.#limits.bytes && this.#head - this.#first > EVENTS_KEPT_ALWAYS)
     ) this.#dropOldest(listener);
+  }
+
+  /** Drops what was there at the call before, unless that is only to be noted. */
+  age(listener: DropListener, drops: boolean): void {
+    const end = Math.min(this.#agedHead, this.#head - EVENTS_KEPT_ALWAYS);
+    while (drops && this.#first < end) this.#dropOldest(listener);
+    this.#agedHead = this.#head;
   }
 
   #dropOldest(listener: DropListener): void {

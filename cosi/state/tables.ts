@@ -58,6 +58,13 @@ export class Tables {
     for (const byType of this.#byNamespace.values()) yield* byType.values();
   }
 
+  /** Where all histories together have more than `most` events, drops those from before the last call. */
+  ageHistories(most: number): void {
+    const tables = [...this.all()];
+    const count = tables.reduce((sum, { history }) => sum + history.head - history.first, 0);
+    for (const table of tables) table.history.age(table, count > most);
+  }
+
   /** The number of resources by namespace. */
   counts(): ReadonlyMap<string, number> {
     const counts = new Map<string, number>();

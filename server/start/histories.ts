@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Frees the former versions that a busy time has left in the histories of a hundred types. @module */
+
+import { systemClock } from "../../base/clock.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+
+const AGE_MS = 5 * 60_000;
+
+/** Up to so many events, of about a kilobyte each, none is dropped for its age. */
+const EVENTS_OF_ANY_AGE = 30_000;
+
+/** Does so until the signal aborts. */
+export async function keepAgeingHistories(state: StateCore, signal: AbortSignal): Promise<void> {
+  while (!signal.aborted) {
+    state.ageHistories(EVENTS_OF_ANY_AGE);
+    await systemClock.sleep(AGE_MS, signal);
+  }
+}
