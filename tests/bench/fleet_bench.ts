@@ -157,8 +157,8 @@ async function endForSimulation({ server, labs, signal }: Site, times: number) {
   return await Promise.race([figures, late]) as SimulationFigures;
 }
 
-/** The rest in real time; the result compares it with the same state in the simulation. */
-async function measureRest(site: Site, name: string): Promise<() => Promise<void>> {
+/** The rest in real time; then the same state in the simulation. */
+async function measureRest(site: Site, name: string): Promise<void> {
   const { server: { pid }, signal } = site;
   await systemClock.sleep(SETTLE_MS, signal);
   const beforeMs = await cpuMs(pid);
@@ -167,11 +167,9 @@ async function measureRest(site: Site, name: string): Promise<() => Promise<void
   report(`${name}: at rest`, (await cpuMs(pid) - beforeMs) / REST_MS * 100, "% of a core");
   const kib = await residentKib(pid);
   report(`${name}: resident server at rest`, kib / 1024, "MiB");
-  return async () => {
-    const simulated = await endForSimulation(site, 1);
-    report(`${name}: resources`, simulated.resources, "");
-    report(`${name}: resident when simulated`, simulated.residentKib / 1024, "MiB");
-  };
+  const simulated = await endForSimulation(site, 1);
+  report(`${name}: resources`, simulated.resources, "");
+  report(`${name}: resident when simulated`, simulated.residentKib / 1024, "MiB");
 }
 
 async function makeClusters(site: Site, clusters: number): Promise<void> {
@@ -206,10 +204,10 @@ async function measureReal(site: Site, { steps, clusters }: Size): Promise<() =>
     const startMs = performance.now();
     await makeClusters(site, clusters);
     report(`${name}: ready`, secondsSince(startMs), "s");
-    return await measureRest(site, name);
+    return () => measureRest(site, name);
   }
   if (site.machines < RESTING_MACHINES) return () => Promise.resolve();
-  return await measureRest(site, `${site.machines} machines`);
+  return () => measureRest(site, `${site.machines} machines`);
 }
 
 interface Size {
@@ -254,7 +252,7 @@ async function measure(
 ): Promise<void> {
   let before: Promise<unknown> = Promise.resolve();
   for (const size of sizes) {
-    // Simulations measure no time, so two of them share the cores.
+    // Rests and simulations count CPU and bytes, not time, so they share the cores.
     if (size.times === 0) await before;
     await using cleanup = new AsyncDisposableStack();
     const server = cleanup.use(await startServerProcess({ program }));
