@@ -117,19 +117,24 @@ export function People({ of }: { of: Remote<readonly Person[]> }) {
   const columns: Column<Person>[] = [
     {
       title: "E-mail",
-      width: 220,
-      grow: 3,
+      width: 130,
+      grow: 2,
       cell: ({ metadata: { id } }) => id === identity ? `${id} (you)` : id,
       sort: ({ metadata }) => metadata.id,
     },
-    { title: "Role", cell: ({ spec }) => spec.role, sort: ({ spec }) => spec.role },
+    { title: "Role", width: 72, cell: ({ spec }) => spec.role, sort: ({ spec }) => spec.role },
     {
       title: "Last active",
       isSpare: true,
       cell: ({ spec }) => spec.lastActive ? <Time ms={Date.parse(spec.lastActive)} /> : "never",
       sort: ({ spec }) => spec.lastActive,
     },
-    { title: "", grow: 0, cell: (person) => <Menu label="Actions" actions={actionsOf(person)} /> },
+    {
+      title: "",
+      width: 112,
+      grow: 0,
+      cell: (person) => <Menu label="Actions" actions={actionsOf(person)} />,
+    },
   ];
   const matches = matching(filter);
   return (

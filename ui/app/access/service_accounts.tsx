@@ -44,21 +44,22 @@ function stateOf({ key }: Row) {
 const COLUMNS: readonly Column<Row>[] = [
   {
     title: "Name",
-    width: 160,
+    width: 120,
     grow: 2,
     cell: ({ identity }) => nameOf(identity),
     sort: ({ identity }) => identity,
   },
-  { title: "Role", cell: ({ role }) => role, sort: ({ role }) => role },
+  { title: "Role", isSpare: true, cell: ({ role }) => role, sort: ({ role }) => role },
   {
     title: "Key",
     isSpare: true,
     width: 150,
     cell: ({ key }) => key && <Text mono value={key.id.slice(0, 16)} />,
   },
-  { title: "State", cell: stateOf },
+  { title: "State", isSpare: true, cell: stateOf },
   {
     title: "Expires",
+    width: 90,
     cell: ({ key }) => <Time ms={instantMs(key?.expiration)} />,
     sort: ({ key }) => instantMs(key?.expiration),
   },

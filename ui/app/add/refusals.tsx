@@ -22,7 +22,7 @@ import { type Plan, usePropose } from "../../core/preview/proposal.ts";
 import { creation, put, removal } from "../../core/preview/steps.ts";
 import { matching } from "../../core/text/matching.ts";
 import { ctl } from "../../core/text/safe.ts";
-import { count } from "../../core/text/words.ts";
+import { capital, count } from "../../core/text/words.ts";
 
 type Refusal = Resource<typeof JoinRefusal>;
 
@@ -66,9 +66,7 @@ function Refused(
 ) {
   const propose = usePropose();
   const { navigate } = useHost();
-  const [cause = "", advice] = reason.split(/: (.*)/s).map((part) =>
-    part.replace(/^./, (first) => first.toUpperCase())
-  );
+  const [cause = "", advice] = reason.split(/: (.*)/s).map((part) => capital(part));
   const isOfToken = reason.startsWith("the join token");
   const offer = (label: string, plan: typeof splitPlan) => (
     <Button

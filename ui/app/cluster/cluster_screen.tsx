@@ -17,6 +17,7 @@ import { Page, Section } from "../../core/parts/page.tsx";
 import { Tabs } from "../../core/parts/tabs.tsx";
 import { Link, Text } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/proposal.ts";
+import { capital } from "../../core/text/words.ts";
 import { Why } from "../../core/why/why.tsx";
 import { backupRequest, BackupsTab } from "./backups_tab.tsx";
 import { HealthBadge, Holds, NoCluster } from "./cluster_parts.tsx";
@@ -112,7 +113,7 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
                   <Notice
                     key={word}
                     tone={tone}
-                    title={word.replace(/^./, (first) => first.toUpperCase())}
+                    title={capital(word)}
                   >
                     <Text value={text} />{" "}
                     {isUpgrade && <Link to={path`/clusters/${id}/upgrade`}>Follow it</Link>}

@@ -28,6 +28,11 @@ interface SetFieldsProps {
   readonly taken?: ReadonlySet<string>;
 }
 
+/** A label has no space before its unit. */
+function spaced(size = ""): string {
+  return size.replace(/\d(?=[A-Z])/, "$& ");
+}
+
 const COLUMNS: readonly Column<MachineRow>[] = [
   { title: "Machine", cell: (row) => row.name, sort: (row) => row.name, width: 140, grow: 2 },
   { title: "State", cell: (row) => <StateBadge row={row} />, width: 110 },
@@ -42,16 +47,16 @@ const COLUMNS: readonly Column<MachineRow>[] = [
   {
     title: "Memory",
     isSpare: true,
-    cell: (row) => row.labels[LABEL_MEM] ?? "",
-    width: 80,
+    cell: (row) => spaced(row.labels[LABEL_MEM]),
+    width: 96,
     grow: 0,
     align: "end",
   },
   {
     title: "Storage",
     isSpare: true,
-    cell: (row) => row.labels[LABEL_STORAGE] ?? "",
-    width: 80,
+    cell: (row) => spaced(row.labels[LABEL_STORAGE]),
+    width: 96,
     grow: 0,
     align: "end",
   },

@@ -21,6 +21,7 @@ import { FilterField } from "../../core/parts/form.tsx";
 import { Empty, Load } from "../../core/parts/load.tsx";
 import { Page } from "../../core/parts/page.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";
+import { Text } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/proposal.ts";
 import { hasWords } from "../../core/text/has_words.ts";
 import { compareNames } from "../../core/text/order.ts";
@@ -67,13 +68,22 @@ function rowOf(
 }
 
 const COLUMNS: readonly Column<ClusterRow>[] = [
-  { title: "Name", cell: (row) => row.id, sort: (row) => row.id, width: 140 },
+  {
+    title: "Name",
+    cell: (row) => (
+      <strong>
+        <Text value={row.id} />
+      </strong>
+    ),
+    sort: (row) => row.id,
+    width: 140,
+  },
   {
     title: "State",
     cell: (row) => <HealthBadge {...row.health} />,
     sort: (row) => row.rank,
-    width: 180,
-    grow: 0,
+    width: 140,
+    grow: 1.1,
   },
   {
     title: "Healthy",
@@ -99,7 +109,7 @@ const COLUMNS: readonly Column<ClusterRow>[] = [
     width: 110,
     grow: 0,
   },
-  { title: "What is going on", isSpare: true, cell: (row) => row.remarks, width: 200, grow: 3 },
+  { title: "What is going on", isSpare: true, cell: (row) => row.remarks, width: 200, grow: 2 },
 ];
 
 function useClusterRows(): Remote<readonly ClusterRow[]> {

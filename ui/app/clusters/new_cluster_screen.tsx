@@ -28,7 +28,11 @@ export function NewClusterScreen() {
     </Empty>
   );
   return (
-    <Page title="Create cluster" crumbs={[{ label: "Clusters", to: "/clusters" }]}>
+    <Page
+      title="Create cluster"
+      summary="Nothing is written until you confirm"
+      crumbs={[{ label: "Clusters", to: "/clusters" }]}
+    >
       <Load of={useResources(OfferedTalosVersion)} what="versions" empty={none}>
         {(versions) => (
           <div className="new-cluster">

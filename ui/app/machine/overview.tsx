@@ -97,7 +97,10 @@ function System({ machine: { metadata, spec } }: OfMachine) {
       <Facts
         items={[
           ["UUID", <Text key="id" mono value={metadata.id} />],
-          ["Talos", spec.talosVersion + (spec.maintenance ? ", in maintenance" : "")],
+          [
+            "Talos",
+            spec.talosVersion.replace(/^v/, "") + (spec.maintenance ? ", in maintenance" : ""),
+          ],
           ["Machine set", metadata.labels[LABEL_MACHINE_SET]],
           ["Platform", [platform, region, zone, instanceType].filter(Boolean).join(", ")],
           ["Provider", metadata.labels[LABEL_INFRA_PROVIDER_ID]],

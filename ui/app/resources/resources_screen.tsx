@@ -25,7 +25,7 @@ import { Time } from "../../core/parts/text.tsx";
 import { matching } from "../../core/text/matching.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { shortType } from "../../core/text/type_name.ts";
-import { count, figure } from "../../core/text/words.ts";
+import { capital, count, figure } from "../../core/text/words.ts";
 import { DocumentDialog } from "./document_dialog.tsx";
 import { findType, isWritable } from "./known_types.ts";
 
@@ -42,7 +42,8 @@ function tableOf(type: ResourceType, idOf: (row: Undecoded) => string): Column<U
       return text(specs.get(row), row.metadata);
     };
     return {
-      title: name.replace(/^./, (first) => first.toUpperCase()),
+      title: capital(name),
+      isSpare: true,
       cell,
       sort: cell,
       width: 100,
@@ -59,6 +60,7 @@ function tableOf(type: ResourceType, idOf: (row: Undecoded) => string): Column<U
     ...own,
     {
       title: "Written",
+      isSpare: true,
       width: 110,
       grow: 0,
       sort: ({ metadata }) => writtenMs(metadata),

@@ -19,7 +19,7 @@ import { Badge, Notice } from "../../core/parts/badge.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { Facts, Page, Section } from "../../core/parts/page.tsx";
 import { compareNames } from "../../core/text/order.ts";
-import { some } from "../../core/text/words.ts";
+import { capital, some } from "../../core/text/words.ts";
 import { BundleDialog } from "./bundle.tsx";
 import { WaitingControllers } from "./waiting.tsx";
 
@@ -91,7 +91,8 @@ function Health() {
           />
         )}
       </Load>
-      {probe.value?.notes.map((note) => <Notice key={note} tone="changing">{note}</Notice>)}
+      {probe.value?.notes.map((note) => <Notice key={note} tone="changing">{capital(note)}
+      </Notice>)}
     </Section>
   );
 }

@@ -33,7 +33,7 @@ import { Code, Text } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/proposal.ts";
 import { compareNames } from "../../core/text/order.ts";
 import { visible } from "../../core/text/safe.ts";
-import { count } from "../../core/text/words.ts";
+import { capital, count } from "../../core/text/words.ts";
 import { HealthBadge, Holds, NoCluster } from "../cluster/cluster_parts.tsx";
 import { crumbsOf, operatorOf, useClusterView } from "../cluster/cluster_view.ts";
 import { usePause } from "../cluster/maintenance.tsx";
@@ -96,7 +96,7 @@ export function UpgradeScreen({ params: [id = ""] }: { readonly params: readonly
       crumbs={crumbsOf(id)}
       actions={cluster ? [pause.action, ...actions] : []}
       why={[refOf(Cluster, id)]}
-      summary={progress?.isDone ? progress.text : ""}
+      summary={progress?.isDone ? capital(progress.text) : ""}
       badge={progress?.isDone === false && (
         <Badge tone={progress.error ? "attention" : "changing"}>
           {progress.error ? "stopped" : "under way"}
@@ -250,7 +250,7 @@ function Turns({ id, rows }: { readonly id: string; readonly rows: readonly Upgr
           width: 220,
           grow: 2,
         },
-        { title: "Action", cell: skip, width: 90, grow: 0 },
+        { title: "", cell: skip, width: 90, grow: 0 },
       ]}
     />
   );

@@ -106,7 +106,7 @@ export function BrowsingPage({ browsing, above, tools, children, ...page }: Brow
   return (
     <Page
       {...page}
-      summary={all.length > 0 &&
+      summary={(all.length > 0 || fleet.status === "ready") &&
         `${query && `${figure(rows.length)} of `}${count(all.length, "machine")} · ${
           count(clusters, "cluster")
         }`}

@@ -114,7 +114,11 @@ export function Section({ title, summary, actions = [], children }: {
       <div className="row section-head">
         <h2>{shown(title)}</h2>
         <span className="muted grow">{shown(summary)}</span>
-        <Actions actions={actions} />
+        {actions.length > 0 && (
+          <div className="row">
+            <Actions actions={actions} />
+          </div>
+        )}
       </div>
       {children}
     </section>

@@ -12,6 +12,11 @@ export function count(value: number, one: string, many = `${one}s`): string {
   return `${figure(value)} ${value === 1 ? one : many}`;
 }
 
+/** A text as the start of a sentence. */
+export function capital(text: string): string {
+  return text.replace(/^./, (first) => first.toUpperCase());
+}
+
 /** A size in binary units. */
 export function bytes(size: number | bigint): string {
   const power = Math.min(5, Math.floor(Math.log2(Math.max(1, Number(size))) / 10));
