@@ -14,6 +14,8 @@ import { MachineSetStatus } from "../../resources/cluster/machine_set_status.ts"
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { ClusterRepairStatus } from "../../resources/maintenance/cluster_repair_status.ts";
 import { explain, type ExplainedState } from "./explain_reasons.ts";
 import { renderExplanation } from "../../resources/explain/explanation.ts";
 
@@ -232,4 +234,18 @@ Deno.test("explain() names the error of a status before a peer that is not there
   putWait(state, "set.Status", MachineSet, "s", error);
   const lines = await textOf(state, MachineSet, "s");
   strictEqual(lines[lines.indexOf("In the way:") + 1], `  set.Status has waited for 3m: ${error}`);
+});
+
+Deno.test("explain() does not ask for maintenance settings that a cluster need not have", async () => {
+  const state = openWorld();
+  const { namespace, type } = ClusterRepairStatus;
+  declare(state, "repairs", ClusterMaintenance, ClusterRepairStatus);
+  put(state, Controller, "slots", { inputs: [{ kind: { namespace, type }, rule: "sameId" }] });
+  put(state, MachineSet, "s", {});
+  putWait(state, "slots", MachineSet, "s", "another machine has its turn");
+  deepStrictEqual((await textOf(state, MachineSet, "s")).slice(-3), [
+    "In the way:",
+    "  slots has waited for 3m: another machine has its turn",
+    "",
+  ]);
 });

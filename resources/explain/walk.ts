@@ -15,6 +15,8 @@ import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Kind, Metadata, Ref } from "../../cosi/resource.ts";
 import type { ControllerSpec, ControllerWaitSpec } from "../../proto/gen/batuta/engine_pb.ts";
 import { CATALOGUE } from "../catalogue.ts";
+import { ClusterMaintenance } from "../maintenance/cluster_maintenance.ts";
+import { KernelArgs } from "../talos/kernel_args.ts";
 import { type Explanation, isFaultyWait } from "./explanation.ts";
 
 interface Stored {
@@ -36,6 +38,8 @@ export interface Ground {
 const MAX_DEPTH = 12;
 /** Dependents shown of each kind. */
 const MAX_DEPENDENTS = 20;
+/** Most clusters and machines lack these, and so what is made of them. */
+const OPTIONAL = [ClusterMaintenance, KernelArgs];
 
 /** Explains resources one after the other; what was said of one is not repeated for the next. */
 export class Walk {
@@ -186,7 +190,9 @@ export class Walk {
   }
 
   #isMade(kind: Kind): boolean {
-    return [...this.#controllers.values()].some(({ output }) => isKind(output, kind));
+    return [...this.#controllers.values()].some(({ primary, output }) =>
+      isKind(output, kind) && !OPTIONAL.some((type) => isKind(primary, type))
+    );
   }
 
   /** What is made of a resource, or counts for it, as far as something there waits. */
