@@ -74,6 +74,8 @@ async function planRecovery(api: Api, id: string, wish: Wish): Promise<Plan> {
   return {
     steps: [call(`Replace etcd by ${wish.snapshot || "the data of a member"}`, begin)],
     notes: steps.map((step, at) => `${at + 1}. ${step}`),
+    // In an etcd that runs, another member is the furthest each time.
+    basis: wish.snapshot ? steps.map((step) => step.replace(/data of \S+/, "")) : steps,
     detail: (
       <ul className="list" aria-label="Control planes">
         {findings.map((text) => (

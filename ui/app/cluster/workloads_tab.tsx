@@ -154,6 +154,7 @@ export function BootstrapManifests({ id }: { readonly id: string }) {
           async () => void await sync(api, false),
         ),
       ],
+      basis: changed.map(({ path }) => path),
       detail: <Difference unified={changed.map(({ diff }) => diff).join("\n")} />,
       command: ctl("cluster", "manifests", id, "--apply"),
       weight: "restart",

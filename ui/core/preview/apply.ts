@@ -78,8 +78,9 @@ export async function applyForecast(
     if (hasFailed || signal.aborted) return;
     try {
       const theirs = clashes.find(({ write }) => write === step)?.theirs;
-      const result =
-        await (isWrite(step) ? write(api, theirs ? rebased(step, theirs) : step) : step.run(api));
+      const result = await (isWrite(step)
+        ? write(api, theirs && step.after ? rebased(step, theirs) : step)
+        : step.run(api));
       outcomes[at] = { step, status: "made", result: result ?? undefined };
     } catch (error) {
       const isUnknown = codeOf(error) === "unavailable" || codeOf(error) === "deadlineExceeded";

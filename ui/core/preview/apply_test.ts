@@ -2,10 +2,12 @@
 
 import { deepStrictEqual } from "node:assert/strict";
 import { CodedError, type ErrorCode } from "../../../base/errors.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { createApi } from "../connection/api.ts";
 import { applyForecast } from "./apply.ts";
-import { makeForecast, wordsToType } from "./forecast.ts";
-import { call } from "./steps.ts";
+import { isSameForecast, makeForecast, wordsToType } from "./forecast.ts";
+import type { Plan } from "./proposal.ts";
+import { call, creation } from "./steps.ts";
 
 const api = createApi(() => {
   throw new Error("These steps need no server");
@@ -54,4 +56,24 @@ Deno.test("wordsToType() asks for the name where data is lost, and for the numbe
       words,
     );
   }
+});
+
+Deno.test("isSameForecast() holds nobody to what the preview has not said", async () => {
+  const blank = await makeForecast(api, { steps: [] });
+  const steps = [call("Wipe a", () => Promise.resolve())];
+  const deleting = (data: string): Plan => {
+    const { after: before, ...step } = creation(ConfigPatch, "a", { spec: { data } });
+    return { steps: before ? [{ ...step, before }] : [] };
+  };
+  const cases: [Plan, Plan, boolean][] = [
+    [{ steps, notes: ['it leaves "test"'] }, { steps, notes: ['it leaves "prod"'] }, false],
+    [{ steps, command: "wipe 1" }, { steps, command: "wipe 2" }, false],
+    [deleting("seen"), deleting("edited since"), false],
+    [deleting("seen"), deleting("seen"), true],
+    [{ steps, notes: ["a"], basis: [] }, { steps, notes: ["b"], basis: [] }, true],
+  ];
+  deepStrictEqual(
+    cases.map(([shown, plan]) => isSameForecast({ ...blank, plan: shown }, { ...blank, plan })),
+    cases.map(([, , isSame]) => isSame),
+  );
 });

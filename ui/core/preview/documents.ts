@@ -13,10 +13,10 @@ import { yamlDocument } from "../../../resources/text/print.ts";
 import { encodeYamlSpec } from "../../../resources/yaml_spec.ts";
 import { ctl, shellWord, visible } from "../text/safe.ts";
 import type { Plan } from "./proposal.ts";
-import { isWrite, type Step } from "./steps.ts";
+import { isWrite, type Step, type Write } from "./steps.ts";
 
 /** What a user decides of a resource, as YAML; empty for none. */
-export function documentOf(
+function documentOf(
   type: ResourceType,
   resource: Resource<ResourceType> | undefined,
 ): string {
@@ -24,6 +24,38 @@ export function documentOf(
   const metadata = { ...resource.metadata, created: undefined, updated: undefined, finalizers: [] };
   return yamlDocument({ metadata, yamlSpec: encodeYamlSpec(type.schema, resource.spec) })
     .replace(/^ {4}version: .*\n {4}owner: .*\n {4}phase: .*\n/m, "");
+}
+
+/** The text of a patch or of manifests. */
+function dataOf(resource: Resource<ResourceType> | undefined): string {
+  const spec = resource?.spec;
+  return spec && "data" in spec && typeof spec.data === "string" ? spec.data : "";
+}
+
+/** The document to look at: for one space at the end of a line, YAML quotes a whole text as one line. */
+export function readableOf(
+  type: ResourceType,
+  resource: Resource<ResourceType> | undefined,
+): string {
+  const lines = dataOf(resource).replace(/\n$/, "").split("\n");
+  return documentOf(type, resource).replace(
+    /^ {4}data: ".*"$/m,
+    (quoted) => lines.length > 1 ? ["    data: |", ...lines].join("\n        ") : quoted,
+  );
+}
+
+/** New lines with the stars that hide a secret. No difference shows them: the real value looks the same. */
+export function starsIn({ id, before, after }: Write): string[] {
+  const known = new Set(dataOf(before).split("\n"));
+  return dataOf(after).split("\n").flatMap((line, at) =>
+    !known.has(line) && /^[^#]*(?:["']\*{6}["']|jointoken=(?:\*|%2A){6})/.test(line)
+      ? [
+        `${id}, line ${
+          at + 1
+        }: ****** stands for a hidden secret; write the real value, or leave the field out`,
+      ]
+      : []
+  );
 }
 
 /** Equal for equal values. The library's `equals` would bring its reflection into the first load. */

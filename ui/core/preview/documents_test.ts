@@ -5,7 +5,7 @@ import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { readDocuments } from "../../../resources/text/document.ts";
 import { awkwardText, forSeeds } from "../fleet/testing.ts";
 import { visible } from "../text/safe.ts";
-import { commandOf, contentOf, toWire } from "./documents.ts";
+import { commandOf, contentOf, readableOf, starsIn, toWire } from "./documents.ts";
 import { creation, type Write } from "./steps.ts";
 
 Deno.test("commandOf() hands ctl exactly what the page would write, also after it was copied", async () => {
@@ -39,4 +39,24 @@ Deno.test("compressed content counts as a change, and gets no command that would
 
 Deno.test("commandOf() gives no command for a text that ctl would read differently", () => {
   strictEqual(commandOf([creation(ConfigPatch, "p", { spec: { data: "a\u2028b\n" } })]), "");
+});
+
+Deno.test("readableOf() keeps the lines of a patch that YAML would quote as one", () => {
+  for (const first of ["\ufeffmachine:", "machine: ", "machine:\r", "machine: # $&\t🙂"]) {
+    const { after } = creation(ConfigPatch, "p", { spec: { data: `${first}\n  a: b\n` } });
+    ok(readableOf(ConfigPatch, after).includes(`|\n        ${first}\n          a: b\n`), first);
+  }
+});
+
+Deno.test("starsIn() finds what was copied from a configuration without its secrets", () => {
+  const patch = (data: string) => creation(ConfigPatch, "p", { spec: { data } });
+  for (
+    const data of ["password: '******'", '{"key":"******"}', "url: a?jointoken=%2A%2A%2A%2A%2A%2A"]
+  ) {
+    const write = patch(data);
+    strictEqual(starsIn(write).length, 1, data);
+    ok(write.after);
+    deepStrictEqual(starsIn({ ...write, before: write.after }), []);
+  }
+  deepStrictEqual(starsIn(patch("# ******\n# key: '******'\nbanner: '*********'")), []);
 });

@@ -13,11 +13,11 @@ import {
 } from "../../../proto/gen/batuta/preview_pb.ts";
 import { ResourceSchema } from "../../../proto/gen/cosi/resource_pb.ts";
 import type { Api } from "../connection/api.ts";
-import { contentOf, toWire } from "./documents.ts";
+import { contentOf, starsIn, toWire } from "./documents.ts";
 import type { Plan } from "./proposal.ts";
 import { isWrite, titleOf, type Write } from "./steps.ts";
 
-/** An update of something that somebody else has changed since it was read. */
+/** An update or removal of something that somebody else has changed since it was read. */
 export interface Clash {
   readonly write: Write;
   readonly theirs: Resource<ResourceType>;
@@ -52,10 +52,15 @@ export function changesOf(writes: readonly Write[]) {
   );
 }
 
+/** Things that are removed in bulk, such as the links of machines, change by themselves. */
+function isGuarded({ independent }: Plan, { after }: Write): boolean {
+  return after !== undefined || !independent;
+}
+
 /** Has the server judge the writes of a plan. */
 export async function makeForecast(api: Api, plan: Plan): Promise<Forecast> {
   const writes = plan.steps.filter(isWrite);
-  const problems = [...plan.problems ?? []];
+  const problems = [...plan.problems ?? [], ...writes.flatMap(starsIn)];
   const clashes: Clash[] = [];
   if (writes.length === 0) {
     return { plan, problems, clashes, effects: [], actions: [], isComplete: true };
@@ -66,10 +71,12 @@ export async function makeForecast(api: Api, plan: Plan): Promise<Forecast> {
   problems.push(...reply.problems.map(({ text }) => text));
   for (const [at, write] of problems.length > 0 ? [] : writes.entries()) {
     const { type, id, before, after } = write;
-    if (!before || !after || reply.versions[at]?.version === before.metadata.version) continue;
+    if (
+      !before || !isGuarded(plan, write) || reply.versions[at]?.version === before.metadata.version
+    ) continue;
     const theirs = await api.find(type, id);
     if (theirs === undefined) {
-      problems.push(`${type.display.displayType} ${id} was deleted meanwhile`);
+      if (after) problems.push(`${type.display.displayType} ${id} was deleted meanwhile`);
     } // Finalizers count as versions too.
     else if (contentOf(theirs) !== contentOf(before)) clashes.push({ write, theirs });
   }
@@ -108,8 +115,13 @@ export function isSameForecast(shown: Forecast, fresh: Forecast): boolean {
     JSON.stringify([
       one.plan.steps.map((
         step,
-      ) => [titleOf(step), isWrite(step) && step.after && step.before && contentOf(step.before)]),
+      ) => [
+        titleOf(step),
+        isWrite(step) && isGuarded(one.plan, step) && step.before && contentOf(step.before),
+      ]),
       one.clashes.map(({ theirs }) => contentOf(theirs)),
+      one.plan.basis ?? one.plan.notes,
+      one.plan.command,
       one.problems,
       weightOf(one),
       isComplete && one.effects.map(({ count, diff }) => [count, diff]),

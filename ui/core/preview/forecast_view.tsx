@@ -6,16 +6,18 @@ import { useMemo, useState } from "react";
 import { writtenMs } from "../../../cosi/resource.ts";
 import { HistoryService } from "../../../proto/gen/batuta/history_pb.ts";
 import { type Effect, Reboot } from "../../../proto/gen/batuta/preview_pb.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { useCall } from "../hooks/call.ts";
+import { useFleet } from "../hooks/fleet.ts";
 import { Badge, Notice } from "../parts/badge.tsx";
 import { Button } from "../parts/button.tsx";
 import { Conflict, Difference } from "../parts/difference.tsx";
 import { Code, Text, Time } from "../parts/text.tsx";
 import { count, figure } from "../text/words.ts";
-import { commandOf, documentOf, masked } from "./documents.ts";
+import { commandOf, masked, readableOf } from "./documents.ts";
 import { type Clash, type Forecast, weightOf } from "./forecast.ts";
 import type { Plan } from "./proposal.ts";
-import { isWrite, titleOf } from "./steps.ts";
+import { isWrite, titleOf, type Write } from "./steps.ts";
 
 const FIRST_ITEMS = 8;
 const MORE_ITEMS = 100;
@@ -134,11 +136,13 @@ function Request({ plan }: { plan: Plan }) {
             ? (
               <details open={step.after !== undefined && (at === 0 || steps.length <= 3)}>
                 <summary>
-                  <Text value={masked(plan, titleOf(step))} />
+                  {step.type === MachineSetNode
+                    ? <NodeTitle step={step} />
+                    : <Text value={masked(plan, titleOf(step))} />}
                 </summary>
                 <Difference
-                  before={masked(plan, withoutName(documentOf(step.type, step.before)))}
-                  after={masked(plan, withoutName(documentOf(step.type, step.after)))}
+                  before={masked(plan, withoutName(readableOf(step.type, step.before)))}
+                  after={masked(plan, withoutName(readableOf(step.type, step.after)))}
                 />
               </details>
             )
@@ -148,6 +152,12 @@ function Request({ plan }: { plan: Plan }) {
       {more}
     </ul>
   );
+}
+
+/** Nobody knows by its UUID which machine is installed or wiped. */
+function NodeTitle({ step }: { step: Write }) {
+  const name = useFleet().value?.find(({ id }) => id === step.id)?.name;
+  return <Text value={titleOf(name ? { ...step, name } : step)} />;
 }
 
 function Configured({ effect, isOpen }: { effect: Effect; isOpen: boolean }) {
@@ -183,9 +193,9 @@ function Clashing({ write: { type, id, before, after }, theirs }: Clash) {
         <Time ms={writtenMs(theirs.metadata)} />
       </strong>
       <Conflict
-        base={documentOf(type, before)}
-        theirs={documentOf(type, theirs)}
-        mine={documentOf(type, after)}
+        base={readableOf(type, before)}
+        theirs={readableOf(type, theirs)}
+        mine={readableOf(type, after)}
       />
     </div>
   );

@@ -30,6 +30,7 @@ export function OutcomeView(
   const groups = Object.groupBy(outcomes, ({ status }) => status);
   const { made = [] } = groups;
   const isWhole = made.length === outcomes.length;
+  const removes = made.some(({ step }) => isWrite(step) && !step.after);
   const follow = plan.follow ?? [
     ...actions.flatMap(({ ref }) => ref ?? []),
     ...made.flatMap(({ step }) => isWrite(step) && step.after ? [step.after.metadata] : []),
@@ -62,7 +63,7 @@ export function OutcomeView(
         <section className="stack tight" aria-label="Progress">
           <h3>Progress</h3>
           {plan.progress}
-          {refs.length > 0 && <Why brief refs={refs} />}
+          {refs.length > 0 && <Why brief refs={refs} mayGo={removes} />}
           <p className="muted">The server goes on when you close this.</p>
         </section>
       )}

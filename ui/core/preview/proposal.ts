@@ -13,6 +13,8 @@ export interface Plan {
   /** The same by `ctl`; `apply` and `delete` of the writes when left out. */
   readonly command?: string | undefined;
   readonly notes?: readonly string[] | undefined;
+  /** What must still be the same when the change is made; the notes when left out. */
+  readonly basis?: readonly string[] | undefined;
   /** With any of them nothing is done. */
   readonly problems?: readonly string[] | undefined;
   /** What was asked for and is left out, each with its reason. */

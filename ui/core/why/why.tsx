@@ -22,17 +22,27 @@ const MAX_UNFOLDED_STEPS = 5;
 const LOG_LINES = 12;
 
 /** Explains resources; equal reasons are added up. `brief` folds all chains. */
-export function Why({ refs, brief = false }: { refs: readonly Ref[]; brief?: boolean }) {
+export function Why({ refs, brief = false, mayGo = false }: {
+  refs: readonly Ref[];
+  brief?: boolean;
+  /** They are being removed: one that is missing has arrived. */
+  mayGo?: boolean;
+}) {
   const asked = refs.slice(0, MAX_REFS).map(({ namespace, type, id }) => ({ namespace, type, id }));
   const explanation = useTopic(
     asked.length === 0 ? undefined : {
-      name: `why ${JSON.stringify(asked)}`,
+      name: `why ${mayGo} ${JSON.stringify(asked)}`,
       what: { case: "explain", value: { refs: asked } },
       begin() {
         let last: Explanation | undefined;
         return {
           take: (content) => void (content.case === "explanation" && (last = content.value)),
-          value: () => last?.obstacles.length ? last : undefined,
+          value() {
+            const obstacles = last?.obstacles.filter(({ chain }) =>
+              !(mayGo && chain[0]?.text.includes('" does not exist'))
+            );
+            return last && obstacles?.length ? { ...last, obstacles } : undefined;
+          },
         };
       },
     },
