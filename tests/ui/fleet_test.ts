@@ -34,6 +34,14 @@ uiTest("1,000 machines on the map and in the table", {}, async (ui, t) => {
     "a conflict shows both edits, and overwrites only when told",
     () => editInConflict(ui, page),
   );
+  await t.step("a pasted column finds each of its machines", async () => {
+    await page.goto("/ui/machines");
+    const column = JSON.stringify(`${fleet.ids[1]} \r\n\r\n${fleet.ids[2]}\r\n`);
+    await page.evaluate(`navigator.clipboard.writeText(${column})`);
+    await page.getByLabel("Filter machines").press("Control+v");
+    await untilText(page, /^2 of 1,00\d machines/);
+    await press(page, "Enter");
+  });
   await t.step("keys can be changed and switched off", () => changeKeys(page));
   await t.step("the palette finds a machine, also before the search has answered", async () => {
     await press(page, "Control+k");

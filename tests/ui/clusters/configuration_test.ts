@@ -82,6 +82,10 @@ uiTest("patches are written, previewed and applied in the browser", {
     await page.reload();
     await problems.getByText(/Line 4: Drafts keep nothing/).waitFor();
     match(await editor.innerText(), /a\.example/);
+    await write("machine: {registries: {config: {a.example: {auth: {password: '******'}}}}}");
+    await button(page, "Preview").click();
+    await preview(page).getByText("stands for a hidden secret").waitFor();
+    await button(page, "Cancel").click();
     await button(page, "Discard draft").click();
     await editor.getByText("west").waitFor();
   });
@@ -139,5 +143,36 @@ uiTest("patches are written, previewed and applied in the browser", {
       "iscsi-tools",
     );
     strictEqual(peekResource(ui.state, KernelArgs, ui.ids[0] ?? "")?.spec.args.join(), "quiet");
+  });
+
+  await t.step("a list that a colleague changes meanwhile is not overwritten unasked", async () => {
+    const args = () => peekResource(ui.state, KernelArgs, ui.ids[0] ?? "");
+    for (const [mine, theirs] of [["mine", "first"], ["", "second"]] as const) {
+      const before = args();
+      ok(before);
+      await page.getByRole("textbox", { name: "Kernel arguments" }).fill(mine);
+      await replaceResource(ui.state, KernelArgs, before, { spec: { args: [theirs] } });
+      await page.getByText("Changed while you were editing").waitFor();
+      await button(region(page, "Kernel arguments"), "Preview").click();
+      ok(await button(preview(page), "Apply").isDisabled());
+      const [overwrite, done] = [page.getByLabel("Overwrite their change"), button(page, "Done")];
+      do {
+        await overwrite.check();
+        await button(preview(page), "Apply").click();
+        await overwrite.or(done).waitFor();
+      } while (!await done.isVisible());
+      await done.click();
+      await ui.until("it is as agreed", () => args()?.spec.args.join() === (mine || undefined));
+    }
+  });
+
+  await t.step("drafts are not left to whoever signs in next", async () => {
+    await page.goto("/ui/clusters/one/config?new=1");
+    await write("machine: {}");
+    await button(page, "Discard draft").waitFor();
+    await page.getByRole("button", { name: /operator@/ }).click();
+    await page.getByRole("menuitem", { name: "Sign out" }).click();
+    await button(page, "Sign in").waitFor();
+    doesNotMatch(await page.evaluate<string>("JSON.stringify(sessionStorage)"), /draft/);
   });
 });

@@ -32,13 +32,19 @@ export async function choose(page: Page, name: string): Promise<void> {
 }
 
 /** Agrees to the open preview, again where it has changed meanwhile, and closes it. */
-export async function agree(page: Page, verb = "Apply", typed?: string): Promise<void> {
+export async function agree(
+  page: Page,
+  verb = "Apply",
+  typed?: string,
+  watch?: () => Promise<void>,
+): Promise<void> {
   const [consent, done] = [button(preview(page), verb), button(page, "Done")];
   do {
     if (typed !== undefined) await page.getByLabel(`Type ${typed} to confirm`).fill(typed);
     await consent.click();
     await consent.or(done).waitFor();
   } while (!await done.isVisible());
+  await watch?.();
   await done.click();
 }
 

@@ -201,8 +201,10 @@ uiTest(
         await page.getByRole("row", { name: /one.*running/ }).getByRole("checkbox").click();
         await button(page, "Delete 1 cluster").click();
         ok(await button(preview(page), "Delete").isDisabled());
-        await agree(page, "Delete", "one");
-        await page.getByText("No cluster yet").waitFor();
+        await agree(page, "Delete", "one", async () => {
+          await page.getByText("No cluster yet").waitFor();
+          await region(page, "Progress").getByText("Nothing waits for anything").waitFor();
+        });
         deepStrictEqual(members(), []);
       },
     );

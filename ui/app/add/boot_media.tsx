@@ -23,7 +23,7 @@ import { Load } from "../../core/parts/load.tsx";
 import { Code, Text } from "../../core/parts/text.tsx";
 import { type Plan, usePropose } from "../../core/preview/proposal.ts";
 import { call } from "../../core/preview/steps.ts";
-import { itemsOf } from "../../core/text/matching.ts";
+import { parseLabels } from "../../core/operations/write_plans.ts";
 import { compareNames } from "../../core/text/order.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { some } from "../../core/text/words.ts";
@@ -118,6 +118,17 @@ function imagePlan(version: string, wish: ImageWish, joinToken: string, fingerpr
   };
 }
 
+/** As `--label` takes them, where a comma begins the next. */
+function readLabels(text: string): { label: string[]; error: string | false } {
+  const read = parseLabels(text);
+  if (typeof read === "string") return { label: [], error: read };
+  const label = Object.entries(read).map((pair) => pair.join("="));
+  return {
+    label,
+    error: label.join("").includes(",") && "The label of an image cannot hold a comma",
+  };
+}
+
 /** The tab. */
 export function BootMedia({ tokens }: { tokens: readonly TokenStatus[] }) {
   const propose = usePropose();
@@ -140,6 +151,7 @@ export function BootMedia({ tokens }: { tokens: readonly TokenStatus[] }) {
   const [extension, setExtensions] = useState<string[]>([]);
   const [secureBoot, setSecureBoot] = useState(false);
   const [isOpen, setOpen] = useState(false);
+  const { label, error } = readLabels(labels);
   const wish: ImageWish = {
     ...target?.isBoard
       ? { board: platform.value, platform: "metal" }
@@ -149,7 +161,7 @@ export function BootMedia({ tokens }: { tokens: readonly TokenStatus[] }) {
     grpcTunnel,
     extension,
     secureBoot: secureBoot && target?.hasSecureBoot === true,
-    label: itemsOf(labels.replace(/\s*=\s*/g, "=")),
+    label,
     kernelArg: args.split(/\s+/).filter(Boolean),
   };
   return (
@@ -158,6 +170,7 @@ export function BootMedia({ tokens }: { tokens: readonly TokenStatus[] }) {
         <Form
           needs="Operator"
           submit="Get image"
+          disabled={error}
           onSubmit={() =>
             propose({
               title: "Get an image",
@@ -176,6 +189,7 @@ export function BootMedia({ tokens }: { tokens: readonly TokenStatus[] }) {
               placeholder="site=berlin, rack=4"
               value={labels}
               onChange={setLabels}
+              error={error}
             />
             <TextField
               label="Further kernel arguments"

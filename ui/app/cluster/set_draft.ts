@@ -118,6 +118,13 @@ export async function setScaling(
   if (set === undefined) {
     throw new CodedError("notFound", `Cannot scale set "${id}": it was deleted`);
   }
+  const wishOf = (one: SetDraft) => one.machineClass && JSON.stringify(allocationOf(one));
+  if (wishOf(draftOfSet(set, [])) !== wishOf(before)) {
+    throw new CodedError(
+      "conflict",
+      `Cannot scale set "${id}": somebody else has changed its class or size; close the form and open it again`,
+    );
+  }
   if (draft.machineClass !== "") {
     const { $typeName: _type, machineClass: _class, ...others } = set.spec;
     return [

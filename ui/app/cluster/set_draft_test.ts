@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, strictEqual } from "node:assert";
+import { deepStrictEqual, rejects, strictEqual } from "node:assert";
 import type { Lookup } from "../../../cosi/lookup.ts";
 import type { ResourceType } from "../../../cosi/resource.ts";
 import { isWrite, type Step, titleOf } from "../../core/preview/steps.ts";
@@ -28,4 +28,19 @@ Deno.test("problemsOfSet() refuses a control plane without machines, which would
   strictEqual(problemsOfSet(picked()).length, 1);
   strictEqual(problemsOfSet({ ...picked("old"), machineClass: "any", size: 0 }).length, 1);
   deepStrictEqual([picked("old"), newSetDraft(false)].flatMap(problemsOfSet), []);
+});
+
+Deno.test("setScaling() does not take back a colleague's class or size", async () => {
+  const before = { ...newSetDraft(false), machineClass: "small", size: 3 };
+  const scale = (theirs: object) =>
+    setScaling(after(setCreation("one", { ...before, ...theirs })), "one-workers", before, {
+      ...before,
+      size: 4,
+    });
+  strictEqual((await scale({})).length, 1);
+  for (
+    const theirs of [{ size: 9 }, { machineClass: "big" }, { machineClass: "" }, { takesAll: true }]
+  ) {
+    await rejects(scale(theirs), /somebody else/);
+  }
 });

@@ -23,7 +23,7 @@ import { Page } from "../../core/parts/page.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";
 import { Text } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/proposal.ts";
-import { hasWords } from "../../core/text/has_words.ts";
+import { matching } from "../../core/text/matching.ts";
 import { compareNames } from "../../core/text/order.ts";
 import { count, figure } from "../../core/text/words.ts";
 import { HealthBadge } from "../cluster/cluster_parts.tsx";
@@ -144,7 +144,7 @@ export function ClustersScreen() {
   const [selection, setSelection] = useParam("selected");
   const selected = new Set(selection.split(",").filter(Boolean));
   const all = remote.value ?? [];
-  const rows = useMemo(() => all.filter(({ words }) => hasWords(words, filter)), [all, filter]);
+  const rows = useMemo(() => all.filter(({ words }) => matching(filter)(words)), [all, filter]);
   const counts: Partial<Record<Tone, number>> = {
     attention: 0,
     offline: 0,

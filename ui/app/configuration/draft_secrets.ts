@@ -18,7 +18,7 @@ const BEFORE_SECRET = new RegExp(
     String.raw`(?:pass|secret|token|key|auth|credential)[\w.-]{0,64}["']? ?[:=]`,
     // Files, manifests and variables hold anything.
     String
-      .raw`\b(?:contents?|env|environment|variables|value|extraKernelArgs|\w{0,32}headers)["']?:`,
+      .raw`\b(?:contents?|manifest|(?:string)?data|env|environment|variables|value|extraKernelArgs|\w{0,32}headers)["']?:`,
     String.raw`://(?=[^\s/]{0,512}@)`,
     // An alias may carry the value to a secret field.
     String.raw`\s&[\w-]+`,

@@ -13,6 +13,8 @@ Deno.test("withoutSecrets() leaves no secret in a text, whether it parses or not
       "passphrase:\n  s3cr3t",
       "key: |\n-----BEGIN X-----\ns3cr3t\n-----END X-----",
       "files:\n  - content: |\n      a: b\n\n      c: s3cr3t\n    path: /var/a",
+      "manifest: |\n  kind: Secret\n  data:\n    db: s3cr3t",
+      "stringData:\n  db: s3cr3t",
       "environment:\n- A=s3cr3t\n- b: s3cr3t",
       "apiUrl: https://a.example?jointoken=s3cr3t",
       "endpoints:\n  - https://me:s3cr3t@a.example",

@@ -12,9 +12,12 @@ import type { MachineRow } from "../../core/fleet/row.ts";
 import { useParam } from "../../core/hooks/host.ts";
 import { useResource, useResources } from "../../core/hooks/resources.ts";
 import type { Need } from "../../core/hooks/rights.ts";
+import { Notice } from "../../core/parts/badge.tsx";
+import { Button } from "../../core/parts/button.tsx";
 import { Form, Select, TextArea } from "../../core/parts/form.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { Section } from "../../core/parts/page.tsx";
+import { Text } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/proposal.ts";
 import { creation, removal, type Step, update } from "../../core/preview/steps.ts";
 import { operatorOf } from "../cluster/cluster_view.ts";
@@ -84,7 +87,9 @@ function Extensions({ outline }: { readonly outline: ClusterOutline }) {
 }
 
 function Arguments({ members }: { readonly members: readonly MachineRow[] }) {
-  const [machine, choose] = useParam("machine", members[0]?.id);
+  const [wished, choose] = useParam("machine");
+  // An old link may name a machine that is in another cluster by now.
+  const machine = (members.find(({ id }) => id === wished) ?? members[0])?.id ?? "";
   const remote = useResource(KernelArgs, machine || undefined);
   const isKnown = remote.status === "ready" || remote.status === "gone";
   const stored = remote.status === "gone" ? undefined : remote.value;
@@ -143,14 +148,16 @@ interface WishProps<R> {
 
 function WishForm<R>({ label, hint, needs, stored, itemsOf, stepOf }: WishProps<R>) {
   const propose = usePropose();
-  const [typed, setTyped] = useState<string>();
-  const present = stored === undefined ? "" : itemsOf(stored).join("\n");
-  const text = typed ?? present;
+  const [typed, setTyped] = useState<{ text: string; from: R | undefined }>();
+  const textOf = (one: R | undefined) => one === undefined ? "" : itemsOf(one).join("\n");
+  const present = textOf(stored);
+  // An edit stays with the version that it began on, so that the preview finds a colleague's.
+  const { text, from } = typed ?? { text: present, from: stored };
   const preview = () =>
     propose({
       title: `Change the ${label.toLowerCase()}`,
-      plan: () => ({ steps: [stepOf(text.trim(), stored)] }),
-      onDone: () => setTyped(undefined),
+      plan: () => ({ steps: [stepOf(text.trim(), stored && from)] }),
+      onApplied: () => setTyped(undefined),
     });
   return (
     <Form
@@ -158,11 +165,23 @@ function WishForm<R>({ label, hint, needs, stored, itemsOf, stepOf }: WishProps<
       needs={needs}
       disabled={text.trim() === present && "Nothing is changed yet"}
     >
+      {textOf(from) !== present && text.trim() !== present && (
+        <Notice tone="attention" title="Changed while you were editing">
+          <Text lines value={present || "The list is empty now."} />
+          <div className="row">
+            <Button
+              label="Take theirs"
+              run={() =>
+                setTyped(undefined)}
+            />
+          </div>
+        </Notice>
+      )}
       <TextArea
         label={label}
         rows={8}
         value={text}
-        onChange={setTyped}
+        onChange={(text) => setTyped({ text, from })}
         hint={`${hint} An empty list takes the wish back.`}
       />
     </Form>

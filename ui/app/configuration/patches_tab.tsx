@@ -14,7 +14,7 @@ import type { Action } from "../../core/parts/button.tsx";
 import { FilterField } from "../../core/parts/form.tsx";
 import { Empty, Load } from "../../core/parts/load.tsx";
 import { Link, Text } from "../../core/parts/text.tsx";
-import { hasWords } from "../../core/text/has_words.ts";
+import { matching } from "../../core/text/matching.ts";
 import { compareNames } from "../../core/text/order.ts";
 import { PatchEditor } from "./patch_editor.tsx";
 import { ResultSection } from "./result.tsx";
@@ -107,7 +107,7 @@ function PatchList(
     { metadata: { id, labels, annotations: { name = "", description = "" } }, spec: { data } },
   ) => ({ id, labels, name, description, data, scope: scopeOf(labels, outline.members) }))
     .filter(({ id, name, description, scope, data }) =>
-      hasWords([id, name, description, scope.label, data].join("\n"), filter)
+      matching(filter)([id, name, description, scope.label, data].join("\n"))
     )
     .sort((a, b) => compareNames(a.scope.value, b.scope.value));
   const addressOf = (patch: string): string =>
@@ -134,7 +134,7 @@ function PatchList(
           </h2>
           <ul>
             {ofScope.map(({ id, labels, name, description, data }) => {
-              const line = filter && data.split("\n").find((one) => hasWords(one, filter));
+              const line = filter && data.split("\n").find((one) => matching(filter)(one));
               return (
                 <li key={id} aria-current={id === current}>
                   <Link to={addressOf(id)}>{id}</Link>{" "}

@@ -171,6 +171,8 @@ function Person({ look }: { look: Action }) {
   const { identity, role } = useRights();
   const { message } = useHost();
   const signOut = async (): Promise<void> => {
+    // The drafts of patches go first: the end of the stream may lead away before the answer.
+    sessionStorage.clear();
     const request = { method: "POST", headers: { "content-type": "application/json" }, body: "{}" };
     const answer = await fetch("/auth/api/sign-out", request).catch(() => undefined);
     if (answer?.ok) location.assign("/auth/");

@@ -178,6 +178,7 @@ function Filters({ browsing: { all, query, setQuery, problem } }: { browsing: Br
     <>
       <FilterField
         label="Filter machines"
+        takesLists
         placeholder="Name, cluster:prod, talos<1.13"
         value={query}
         onChange={setQuery}

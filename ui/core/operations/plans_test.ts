@@ -13,6 +13,7 @@ Deno.test("parseLabels() reads labels as people write them", () => {
       "a=1,b,c=x:y",
       " a = 1 ; b= c=x:y,",
       "\ufeffa: 1\r\nb\r\nc: x:y\r\n",
+      "a='1' b=‘’ c=“x:y”",
       'a="1" b="" c=x:y a=1',
     ]
   ) {

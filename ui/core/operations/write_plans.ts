@@ -51,7 +51,12 @@ function forEach(rows: readonly MachineRow[], decide: (row: MachineRow) => Write
 export function parseLabels(text: string): Record<string, string> | string {
   const labels = new Map<string, string>();
   const item = /([^\s,;=:]*)(?:\s*[=:](?: +(?![^\s,;="]+=))?(?:"([^"]*)"|([^\s,;]*)))?/g;
-  for (const [whole, name = "", quoted, value = quoted ?? ""] of text.matchAll(item)) {
+  // Quotes of a shell or a word processor; what stands in plain ones stays.
+  const plain = text.replace(
+    /"[^"]*"|(?<=[=:] *)['‘“„«]([^"]*?)['’”“»](?![^\s,;])/g,
+    (whole, value) => value === undefined ? whole : `"${value}"`,
+  );
+  for (const [whole, name = "", quoted, value = quoted ?? ""] of plain.matchAll(item)) {
     if (whole === "") continue;
     if (!/^[\p{L}\p{N}_./-]+$/u.test(name)) {
       return `"${whole.trim()}" needs a name of letters, digits and _ . / -`;

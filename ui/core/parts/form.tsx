@@ -190,7 +190,13 @@ export function Checkbox(props: FieldProps<boolean>) {
 }
 
 /** The filter of a page: `/` leads into it, Enter and Escape on to what it filters. */
-export function FilterField(props: FieldProps<string> & { placeholder?: string }) {
+export function FilterField(
+  props: FieldProps<string> & {
+    placeholder?: string;
+    /** Pasted lines become alternatives. */
+    takesLists?: boolean;
+  },
+) {
   const ref = useRef<HTMLInputElement>(null);
   useKeys({ "/": () => ref.current?.focus() });
   return (
@@ -204,6 +210,12 @@ export function FilterField(props: FieldProps<string> & { placeholder?: string }
           value={props.value}
           placeholder={props.placeholder ?? props.label}
           onInput={(event) => props.onChange(event.currentTarget.value)}
+          onPaste={(event) => {
+            const lines = event.clipboardData?.getData("text").trim() ?? "";
+            if (!props.takesLists || !lines.includes("\n")) return;
+            event.preventDefault();
+            document.execCommand("insertText", false, lines.replace(/[\s,;]+/g, ","));
+          }}
           onKeyDown={(event) => {
             if (
               !["Enter", "Escape", "ArrowDown"].includes(event.key) ||

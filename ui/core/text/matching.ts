@@ -4,7 +4,7 @@
 
 /** The test for texts that hold every word of a filter, in any case, and none of those after a `!`. */
 export function matching(filter: string): (text: string) => boolean {
-  const words = filter.toLowerCase().split(/\s+/).filter((word) => word !== "" && word !== "!");
+  const words = filter.toLowerCase().split(/[\s,]+/).filter((word) => word !== "" && word !== "!");
   return (text) => {
     const folded = text.toLowerCase();
     return words.every((word) =>
