@@ -4,7 +4,8 @@
  * The format of a state: which programs may work on it.
  *
  * It grows when the layout of a store changes, and also when resources come to mean something that an
- * older server would undo or never finish. `server/config/state_formats.ts` says what each one brings.
+ * older server would undo, never finish or show to the wrong people. `server/config/state_formats.ts`
+ * says what each one brings.
  *
  * @module
  */
@@ -12,7 +13,7 @@
 import { CodedError } from "../../base/errors.ts";
 
 /** What this program leaves, from the first commit of a run on. */
-export const FORMAT = 2;
+export const FORMAT = 3;
 
 /**
  * Reads the entry of a store; the first format had none in some of them.

@@ -26,6 +26,13 @@ const CHANGES: Readonly<Record<number, readonly string[]>> = {
     "Members of etcd and silent nodes of Kubernetes that no machine of their cluster stands " +
     "behind are removed, unless the cluster is locked.",
   ],
+  3: [
+    "The API port serves the web interface, unless ui.enabled is false.",
+    "What clients change is kept in the state with its earlier content, passwords in patches " +
+    "included, for at most audit.retention.",
+    "An installed machine in no cluster that has been away for siderolink.forgetInstalledAfter " +
+    "(a year) gets 30 days' notice and is then forgotten.",
+  ],
 };
 
 /** The changes to a state of a format; none where it is this program's own. */
