@@ -91,8 +91,24 @@ Deno.test("the server looks after the inside of a cluster", async (t) => {
   const [[clusterId, cluster] = []] = world.clusters();
   ok(cluster);
 
-  await t.step("a person reaches a service, until the feature is switched off", async () => {
+  await t.step("manifests wait for the end of a pause", async () => {
+    const names = () => [...cluster.objects.all.keys()].filter((key) => key.startsWith("Service/"));
+    const before = names();
+    await putResource(state, ClusterMaintenance, { id: CLUSTER, spec: { pause: {} } });
     await createResource(state, KubernetesManifestGroup, "web", { mode: 1, data: SERVICE }, labels);
+    await until(
+      "they wait",
+      () =>
+        listResources(state, ControllerWait).some(({ spec }) =>
+          spec.controller.includes("Manifest") && spec.reason.includes("paused")
+        ),
+    );
+    strictEqual(names().length, before.length);
+    await putResource(state, ClusterMaintenance, { id: CLUSTER, spec: {} });
+    await until("they are applied", () => names().length > before.length);
+  });
+
+  await t.step("a person reaches a service, until the feature is switched off", async () => {
     const hasExposer = () =>
       cluster.objects.all.has("DaemonSet/kube-system/batuta-service-exposer");
     const switchInPause = async (enableWorkloadProxy: boolean) => {

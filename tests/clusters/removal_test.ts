@@ -109,7 +109,7 @@ Deno.test("a dead control plane of three leaves etcd and Kubernetes, and is let 
   const [, told] = await ctl(server, "cluster", "release", CLUSTER, "--dry-run");
   match(told, new RegExp(`machine ${dead.uuid} is released:\\s+its configuration, with the keys`));
   deepStrictEqual(await listResources(state, NodeForceDestroyRequest), []);
-  strictEqual((await release(dead))[0], 0);
+  strictEqual((await ctl(server, "cluster", "release", CLUSTER))[0], 0);
   await untilGone(state, dead);
   deepStrictEqual(nodesOf(cluster), idsOf(others));
   await within(DEADLINE_MS, "the cluster is ready", () => isReady(state));
