@@ -170,10 +170,14 @@ export function BrowsingPage({ browsing, above, tools, children, ...page }: Brow
 }
 
 /** The field, and buttons that write into it; they are the legend too. */
-function Filters({ browsing: { all, query, setQuery, problem } }: { browsing: Browsing }) {
+function Filters({ browsing }: { browsing: Browsing }) {
+  const { all, query, setQuery, problem, choosing: { rows } } = browsing;
   const others = withoutStates(query);
   const { matches } = useMemo(() => parseFilter(others), [others]);
-  const counts = useMemo(() => countStates(others ? all.filter(matches) : all), [all, matches]);
+  const counts = useMemo(
+    () => countStates(others === query ? rows : others ? all.filter(matches) : all),
+    [all, matches],
+  );
   return (
     <>
       <FilterField
