@@ -10,7 +10,6 @@
 const WORKERS: Readonly<Record<string, () => Promise<unknown>>> = {
   tunnel: () => import("./link/tunnel_worker.ts"),
   sqlite: () => import("./cosi/store/sqlite/worker.ts"),
-  rsa: () => import("./talos/config/rsa_worker.ts"),
   programs: () => import("./soulstack/keeper/programs/worker.ts"),
   lab: () => import("./lab/fleet_worker.ts"),
 };

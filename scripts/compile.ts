@@ -83,7 +83,6 @@ async function runCompiler(
 const WORKERS = {
   tunnel: "link/tunnel_worker.ts",
   sqlite: "cosi/store/sqlite/worker.ts",
-  rsa: "talos/config/rsa_worker.ts",
 };
 
 async function bundle(module: string): Promise<string> {

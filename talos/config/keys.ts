@@ -3,15 +3,14 @@
 /**
  * Private keys: generation, and the PEM forms that Talos uses for each kind.
  *
- * Generation happens off the main thread: an RSA key of 4096 bit
- * takes about a second of another core and does not delay this one.
+ * Generation goes through WebCrypto, whose work happens off the main thread: an RSA key of 4096 bit
+ * takes seconds of another core and does not delay this one.
  *
  * @module
  */
 
 import { createPrivateKey } from "node:crypto";
 import { CodedError } from "../../base/errors.ts";
-import { startWorker } from "../../base/worker.ts";
 import { decodeFirstPem, encodePem, KEY_LABELS, toTlsKeyPem } from "./pem.ts";
 
 /** The kinds of keys in a cluster. */
@@ -46,25 +45,9 @@ export function signingAlgorithm(kind: KeyKind): SigningAlgorithm {
 
 /** Makes a key. */
 export async function generateKey(kind: KeyKind): Promise<PrivateKey> {
-  if (kind === "rsa-4096") return await generateRsaKey();
   const pair = await crypto.subtle.generateKey(ALGORITHMS[kind], true, ["sign", "verify"]);
   if (!("privateKey" in pair)) throw new CodedError("internal", `Cannot make a "${kind}" key pair`);
   return { kind, privateKey: pair.privateKey, publicKey: pair.publicKey };
-}
-
-async function generateRsaKey(): Promise<PrivateKey> {
-  const kind = "rsa-4096";
-  const worker = await startWorker("rsa", new URL("./rsa_worker.ts", import.meta.url));
-  const jwk = await new Promise<JsonWebKey>((resolve, reject) => {
-    worker.onmessage = ({ data }) => resolve(data);
-    worker.onerror = (event) => {
-      event.preventDefault();
-      reject(new CodedError("internal", `Cannot make a "${kind}" key: ${event.message}`));
-    };
-    worker.postMessage(undefined);
-  }).finally(() => worker.terminate());
-  const privateKey = await crypto.subtle.importKey("jwk", jwk, ALGORITHMS[kind], true, ["sign"]);
-  return { kind, privateKey, publicKey: await publicKeyOf(privateKey, kind) };
 }
 
 /** Writes a key under the header that Talos expects for its kind. */
