@@ -2,8 +2,9 @@
 
 /** Builds the web interface and compares its bytes, in gzip, with what they may be. @module */
 
+import { gzipSync } from "node:zlib";
 import { START_PAGE } from "../server/ui/files.ts";
-import { buildUi, type Built, compress, neededBy } from "./build_ui.ts";
+import { buildUi, type Built, bundleForBrowser, compress, neededBy } from "./build_ui.ts";
 import { reportFindings } from "./tree.ts";
 
 const KIB = 1024;
@@ -28,8 +29,17 @@ export function measureBudgets(files: Built): { what: string; bytes: number; mos
   ];
 }
 
+/** The editor with the checks and fields of patches, without the screen around it. */
+async function measureEditor(): Promise<{ what: string; bytes: number; most: number }> {
+  const checks = ["ui/core/editor/patch_problems.ts", "ui/core/editor/patch_fields.ts"];
+  const files = await bundleForBrowser("ui/core/editor/mount.ts", ["--code-splitting", ...checks]);
+  const bytes = files.values().reduce((sum, text) => sum + gzipSync(text).length, 0);
+  return { what: "the editor with its checks", bytes, most: 220 * KIB };
+}
+
 if (import.meta.main) {
-  const findings = measureBudgets(await buildUi()).flatMap(({ what, bytes, most }) => {
+  const sizes = [...measureBudgets(await buildUi()), await measureEditor()];
+  const findings = sizes.flatMap(({ what, bytes, most }) => {
     const message = `${what} has ${(bytes / KIB).toFixed(1)} KiB, the most is ${most / KIB}`;
     console.log(message);
     return bytes > most ? [{ file: "ui/", message }] : [];
