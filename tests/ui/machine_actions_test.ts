@@ -209,7 +209,7 @@ async function labelAwkwardly(ui: Ui, page: Page, machine: EmulatedMachine): Pro
   ]);
   const [head = "", line, ...rest] = (await Deno.readTextFile(await file.path())).split("\r\n");
   match(head, /,"note"$/);
-  ok(line?.endsWith(`,"'${shown.replace('"', '""')}"`), line);
+  ok(line?.endsWith(`,"'${shown.replace('"', '""')}"`), line ?? "");
   deepStrictEqual(rest, [""]);
 }
 

@@ -110,7 +110,9 @@ const STEPS: Record<
       case: "explain",
       value: { refs: [refOf(MachineStatus, machine)] },
     });
-    await poll(() => strictEqual(why.explanation?.obstacles.length, 0, why.explanation?.text));
+    await poll(() =>
+      strictEqual(why.explanation?.obstacles.length, 0, why.explanation?.text ?? "")
+    );
     const { lines } = await tab.subscribe({ case: "machineLog", value: { machine } });
     ok(lines.length > 2);
     for (const { metadata } of state.snapshot(JoinToken)) ok(!lines.join().includes(metadata.id));

@@ -87,7 +87,7 @@ export async function openTab({ channel }: { readonly channel: Channel }) {
     async subscribe(what: What): Promise<Received> {
       const received = new Received();
       await client.subscribe({ session, key: all.push(received) - 1, what });
-      await poll(() => ok(received.isSynced, received.failure?.message));
+      await poll(() => ok(received.isSynced, received.failure?.message ?? ""));
       return received;
     },
     async [Symbol.asyncDispose]() {

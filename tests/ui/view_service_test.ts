@@ -119,7 +119,11 @@ const STEPS: Record<string, (server: Secured, fleet: LargeFleet) => Promise<void
     match(find("no disk")?.nextStep ?? "", /another install disk/);
     const ref = refOf(Cluster, diskless[0]?.cluster ?? "");
     const cluster = await tab.subscribe({ case: "explain", value: { refs: [ref] } });
-    strictEqual(find("no disk", cluster)?.chain[0]?.ref?.id, ref.id, cluster.explanation?.text);
+    strictEqual(
+      find("no disk", cluster)?.chain[0]?.ref?.id,
+      ref.id,
+      cluster.explanation?.text ?? "",
+    );
     const timeless = (text = "") => text.replace(/for \d+\w/g, "").split("Next:")[0];
     strictEqual(
       timeless(cluster.explanation?.text),
