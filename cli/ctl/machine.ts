@@ -73,6 +73,15 @@ function shutdownCommand(): Command {
     });
 }
 
+function restartServiceCommand(): Command {
+  return onMachine("restart-service", "restart a service of a machine at once")
+    .argument("<service>", "such as kubelet")
+    .action(async (machine: string, service: string, options: object) => {
+      const { runServiceRestart } = await import("./machine_service.ts");
+      await runServiceRestart(machine, service, options);
+    });
+}
+
 function powerOnCommand(): Command {
   return onMachine("power-on", "have a static provider switch a machine on, and wait until it has")
     .option("--no-wait", "only set it off")
@@ -184,7 +193,7 @@ export function machineCommand(): Command {
   return new Command("machine").description("work on a machine")
     .addCommand(listCommand()).addCommand(logsCommand()).addCommand(rebootCommand()).addCommand(
       shutdownCommand(),
-    )
+    ).addCommand(restartServiceCommand())
     .addCommand(removeCommand())
     .addCommand(powerOnCommand())
     .addCommand(replaceCommand())

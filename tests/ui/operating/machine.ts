@@ -29,6 +29,8 @@ export const MACHINE_STEPS: Steps = {
     await see(page, "system disk");
     await openTab(page, "Services");
     await press(rowWith(page, "kubelet"), "Restart");
+    const command = ["machine", "restart-service", ui.ids[0] ?? ""];
+    await see(page, `batuta ctl ${command.join(" ")} kubelet`);
     await agree(page, "Restart");
     await assertAccessible(page);
     await rowWith(page, "kubelet").getByRole("link", { name: "Log" }).click();
@@ -37,6 +39,10 @@ export const MACHINE_STEPS: Steps = {
     await openTab(page, "Time line");
     await see(page, "running, ready");
     await assertAccessible(page);
+    match((await ui.ctl(...command, "kubelet"))[1], /kubelet .* is restarted/);
+    const [code, told] = await ui.ctl(...command, "absent");
+    strictEqual(code, 1, told);
+    match(told, /absent/);
   },
 
   async "what a machine tells stays text: shown, copied and saved"(ui, page) {

@@ -16,7 +16,7 @@ import { type Column, Table } from "../../core/parts/table.tsx";
 import { Link, Time } from "../../core/parts/text.tsx";
 import { type Plan, usePropose } from "../../core/preview/proposal.ts";
 import { call } from "../../core/preview/steps.ts";
-import { shellWord } from "../../core/text/safe.ts";
+import { ctl } from "../../core/text/safe.ts";
 import { answerOf, type OfMachine, ownId, useCopies } from "./asking.ts";
 
 type Service = Resource<typeof TalosService>;
@@ -40,7 +40,7 @@ function restartPlan(machine: string, id: string): Plan {
     notes: [
       `${id} stops and starts again at once, also outside of maintenance windows. The machine does not reboot.`,
     ],
-    command: ["talosctl", "-n", machine, "service", id, "restart"].map(shellWord).join(" "),
+    command: ctl("machine", "restart-service", machine, id),
   };
 }
 
