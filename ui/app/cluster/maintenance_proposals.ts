@@ -12,10 +12,17 @@ import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maint
 import { withoutWindows, withWindow } from "../../../resources/maintenance/windows.ts";
 import type { Proposal } from "../../core/preview/proposal.ts";
 import { creation, update } from "../../core/preview/steps.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { readLength } from "./length.ts";
 
 type Edit = (fields: Omit<Spec, "$typeName" | "$unknown">) => MessageInitShape<typeof Schema>;
+
+function effectOf(spec: Spec): string {
+  return findHold(spec, Date.now()) === undefined
+    ? "Upgrades, changes and removals that wait can then begin at once."
+    : "Upgrades and changes of configuration then wait. A machine that has begun finishes.";
+}
 
 function proposalOf(title: string, id: string, words: readonly string[], edit: Edit): Proposal {
   return {
@@ -31,6 +38,7 @@ function proposalOf(title: string, id: string, words: readonly string[], edit: E
             : creation(ClusterMaintenance, id, content),
         ],
         command: ctl("cluster", ...words),
+        notes: [effectOf(create(Schema, content.spec))],
       };
     },
   };

@@ -194,7 +194,11 @@ function Upgrade({ cluster, view }: UpgradeProps) {
           </>
         )}
         {rows.length === 0
-          ? <p className="muted">The cluster has no machines: those that join get its versions.</p>
+          ? (
+            <p className="muted">
+              No machine is installed yet: those that join get these versions.
+            </p>
+          )
           : <Turns id={id} rows={rows} />}
       </Section>
       {rows.filter(({ machine }) => machine.spec.log.length > 0).slice(0, 3).map((
