@@ -151,6 +151,8 @@ export async function startUi(options: UiOptions = {}): Promise<Ui> {
   });
   cleanup.adopt(await startImageFactory({ port: place.factoryPort }), (factory) => factory.close());
   const document = JSON.parse(place.document);
+  // Beside a chosen API port its default is 8095, which only one server of the host can have.
+  document.kubernetesProxy = { bindAddress: "127.0.0.1:0" };
   // Tests that run side by side share one environment.
   const env = document.state.key.env = `BATUTA_UI_KEY_${place.factoryPort}`;
   Deno.env.set(env, Deno.readTextFileSync(`${home}/state.key`).trim());
