@@ -23,7 +23,7 @@ const NOTE_COMPLETE = `globalThis.complete = new Promise((resolve) => {
   look();
 })`;
 
-/** As a child in this session, which Playwright's is not: Linux shares the cores out by sessions. */
+/** As a plain child: Playwright detaches its own, which then loses the priority of this process. */
 async function startBrowser(cleanup: AsyncDisposableStack): Promise<Browser> {
   const home = cleanup.adopt(
     await Deno.makeTempDir(),
