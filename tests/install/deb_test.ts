@@ -69,7 +69,7 @@ async function serveOnce(): Promise<void> {
   try {
     for await (const text of child.stderr.pipeThrough(new TextDecoderStream())) {
       log += text;
-      const address = /"msg":"server started".*"address":"(.*?)"/.exec(log)?.[1];
+      const address = /^(?=.*"msg":"server started").*"address":"(.*?)"/m.exec(log)?.[1];
       if (address !== undefined) return await fetchInterface(`http://${address}`);
     }
   } finally {
