@@ -61,7 +61,9 @@ async function serve({ config: path, checkConfig, uiDir }: ServeOptions): Promis
   try {
     const server = await startServer(config, { log, signal: stop.signal, mayDownload: true, ui });
     keepPermissions(permissionsWhileServing(config));
-    if (config.ui.enabled) console.log(describeUi(server));
+    // Programs that read a server without accounts get its log and nothing else.
+    const isForPeople = config.auth.enabled || Deno.stdout.isTerminal();
+    if (config.ui.enabled && isForPeople) console.log(describeUi(server));
     if (config.auth.enabled) console.log(describeWayIn(server));
     await Promise.race([stopping, server.failed]);
     log.info("server stopping");
