@@ -62,7 +62,10 @@ async function goForthAndBack(source: string, folder: string, stateKey: string):
   });
   await server.end("SIGTERM");
   const lab = ["lab", "--once", "--no-cluster", "--state", folder, "--api-bind", "127.0.0.1:0"];
-  await rejects(run(source, Deno.execPath(), ...MAIN, ...lab), /newer|format|version/);
+  await rejects(
+    run(source, Deno.execPath(), ...MAIN, ...lab),
+    /its format is \d+, this program's 1/,
+  );
   const backup = readdirSync(folder).find((name) => name.includes(".format-1-revision-"));
   ok(backup !== undefined);
   await Deno.copyFile(`${folder}/${backup}/state.sqlite`, path);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+import { ok } from "node:assert/strict";
 import { checkOpensWhole, checkTakenUp } from "../integration/stored_state.ts";
 import { recordingTest } from "./recording.ts";
 
@@ -7,6 +8,7 @@ import { recordingTest } from "./recording.ts";
 const KEY = new TextEncoder().encode("batuta-state-of-a-released-main!");
 
 recordingTest("what earlier releases stored is kept", "data/states", async (states, t) => {
+  ok(states.has("6ce3ff6/sqlite") && states.has("6ce3ff6/kv"), "the first release is among them");
   for (const release of states.list("")) {
     for (const kind of ["sqlite", "kv"] as const) {
       if (!states.has(`${release}/${kind}`)) continue;

@@ -59,9 +59,9 @@ require (
 	gopkg.in/yaml.v2 v2.4.0 // indirect
 )
 
-// Older than the library asks for, because not every module proxy has those. Configurations use neither.
 replace github.com/mdlayher/ethtool => github.com/siderolabs/ethtool v0.4.0-sidero
 
+// These two are older than the library asks for: not every module proxy has the newer ones.
 replace github.com/cosi-project/runtime => github.com/cosi-project/runtime v1.16.2
 
 replace github.com/jsimonetti/rtnetlink/v2 => github.com/jsimonetti/rtnetlink/v2 v2.2.1-0.20260317095713-310581b9c6ac
