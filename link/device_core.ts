@@ -17,6 +17,7 @@ import { createPeerTable } from "./peer_table.ts";
 import type { PeerTable } from "./peers.ts";
 import { steadyClock, TimerQueue } from "../base/timers.ts";
 import { bindUdp } from "./udp.ts";
+import { loadCipher } from "./wireguard/cipher.ts";
 import { WireguardCore } from "./wireguard/core.ts";
 import { localIdentity } from "./wireguard/handshake.ts";
 
@@ -126,7 +127,9 @@ export function startDeviceCore<I extends InnerNet>(
     receiveBufferBytes: bind.receiveBufferBytes,
     failed,
     packets,
-    peers: createPeerTable(core, (key) => inner.dropPeer(key), () => wallMs() - nowMs()),
+    peers: withCipher(
+      createPeerTable(core, (key) => inner.dropPeer(key), () => wallMs() - nowMs()),
+    ),
     async close() {
       packets.close();
       bind.close();
@@ -134,6 +137,16 @@ export function startDeviceCore<I extends InnerNet>(
       turns.close();
       await running.catch(() => {});
     },
+  };
+}
+
+/** Loads the cipher before the first peer is added; changes keep their order. */
+function withCipher({ put, remove, stats }: PeerTable): PeerTable {
+  let loaded = Promise.resolve();
+  return {
+    put: (...args) => (loaded = loadCipher()).then(() => put(...args)),
+    remove: (...args) => loaded.then(() => remove(...args)),
+    stats: (...args) => loaded.then(() => stats(...args)),
   };
 }
 

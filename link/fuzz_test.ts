@@ -16,9 +16,12 @@ import { virtualClock } from "../base/testing_clock.ts";
 import { feed, INPUTS, mutate, randomOf, SEED } from "./testing_fuzz.ts";
 import { TimerQueue } from "../base/timers.ts";
 import { parseEndpoint } from "./udp.ts";
+import { loadCipher } from "./wireguard/cipher.ts";
 import { WireguardCore } from "./wireguard/core.ts";
 import { localIdentity } from "./wireguard/handshake.ts";
 import { messageType } from "./wireguard/messages.ts";
+
+await loadCipher();
 
 const ADDRESS = ipv6Bytes("fdae:41e4:649b:9303::1");
 const PEER = ipv6Bytes("fdae:41e4:649b:9303::5");

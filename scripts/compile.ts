@@ -109,7 +109,10 @@ async function runPacker(
 ): Promise<void> {
   const workers: Record<string, string> = {};
   if (isBatuta(main)) {
-    for (const [name, module] of Object.entries(WORKERS)) workers[name] = await bundle(module);
+    for (const [name, module] of Object.entries(WORKERS)) {
+      // The bundler makes a `require` of the module's address, which has to be a file's.
+      workers[name] = (await bundle(module)).replaceAll("import.meta.url", '"file:///worker.js"');
+    }
   }
   const program = `globalThis.${PACKED_UI}=${ui.length};` +
     `globalThis.${PACKED_WORKERS}=${JSON.stringify(workers)};${await bundle(main)}`;

@@ -23,6 +23,7 @@ import {
   remoteIdentity,
 } from "./handshake.ts";
 import { HandshakeQueue } from "./handshake_queue.ts";
+import { KnownHosts } from "./known_hosts.ts";
 import {
   COOKIE_REPLY,
   INITIATION,
@@ -50,8 +51,6 @@ const STORM_DATA_SHARE = 19;
 const MESSAGE_MS = 0.1;
 /** Without data for so long nobody waits for the next packet of an exchange. */
 const QUIET_MS = 200;
-/** Forgotten when it grows beyond this; it fills again with the next handshakes. */
-const KNOWN_HOSTS_LIMIT = 50_000;
 
 interface Indexed {
   readonly peer: Peer;
@@ -81,8 +80,7 @@ export class WireguardCore implements PeerHost {
   readonly #wake: WakeQueue;
   readonly #byKey = new Map<string, Peer>();
   readonly #byAddress = new Map<string, Peer>();
-  /** Where peers were seen; under a storm they are answered before strangers. */
-  readonly #knownHosts = new Set<string>();
+  readonly #knownHosts = new KnownHosts();
   #isWorking = false;
   /** Messages with content, both ways, since the last slice of initiations. */
   #dataMessages = 0;
@@ -98,7 +96,10 @@ export class WireguardCore implements PeerHost {
     this.#checker = new MacChecker(options.identity.publicKey, options.random);
   }
 
-  /** Adds a peer; `undefined` when its key is a weak point. A peer of the same key or address goes. */
+  /**
+   * Adds a peer, after `loadCipher()`; `undefined` when its key is a weak point. A peer of the same key
+   * or address goes.
+   */
   addPeer(publicKey: Uint8Array, address: Uint8Array): Peer | undefined {
     const identity = remoteIdentity(this.#identity, publicKey);
     if (identity === undefined) return undefined;
@@ -128,7 +129,7 @@ export class WireguardCore implements PeerHost {
    * keys that nobody has any more, for up to two minutes.
    */
   wakePeer(peer: Peer): void {
-    if (peer.endpoint !== undefined) this.#noteHost(peer.endpoint.hostname);
+    if (peer.endpoint !== undefined) this.#knownHosts.add(peer.endpoint.hostname);
     this.#wake.add(peer);
   }
 
@@ -286,6 +287,8 @@ export class WireguardCore implements PeerHost {
   }
 
   #receiveInitiation(message: Uint8Array, source: Source): boolean {
+    // Nobody could be let in, and the cipher comes with the first peer.
+    if (this.#byKey.size === 0) return false;
     const consumed = consumeInitiation(
       this.#identity,
       message,
@@ -301,10 +304,10 @@ export class WireguardCore implements PeerHost {
     const localIndex = this.#newIndex();
     const created = createResponse(peer.identity, received, localIndex, this.#options.random);
     if (created === undefined) return false;
-    peer.lastTimestamp = Uint8Array.from(received.timestamp);
+    peer.lastTimestamp = received.timestamp;
     peer.lastInitiationReceivedMs = nowMs;
     this.#noteReceived(peer, message, source, nowMs);
-    this.#noteHost(source.hostname);
+    this.#knownHosts.add(source.hostname);
     const session = new Session(localIndex, false, nowMs, created.keys);
     this.#indices.set(localIndex, { peer, session });
     peer.adoptAsResponder(session, nowMs);
@@ -324,7 +327,7 @@ export class WireguardCore implements PeerHost {
     }
     const nowMs = this.nowMs();
     this.#noteReceived(peer, message, source, nowMs);
-    this.#noteHost(source.hostname);
+    this.#knownHosts.add(source.hostname);
     const session = new Session(localIndex, true, nowMs, keys);
     this.#indices.set(localIndex, { peer, session });
     peer.adoptAsInitiator(session, nowMs);
@@ -368,16 +371,10 @@ export class WireguardCore implements PeerHost {
     const known = peer.endpoint;
     if (known?.port !== source.port || known.hostname !== source.hostname) {
       peer.endpoint = { hostname: source.hostname, port: source.port };
-      this.#noteHost(source.hostname);
+      this.#knownHosts.add(source.hostname);
     }
     peer.authenticatedReceived(nowMs);
     this.#wake.heard(peer);
-  }
-
-  #noteHost(hostname: string): void {
-    if (this.#knownHosts.has(hostname)) return;
-    if (this.#knownHosts.size >= KNOWN_HOSTS_LIMIT) this.#knownHosts.clear();
-    this.#knownHosts.add(hostname);
   }
 
   #deliver(peer: Peer, packet: Uint8Array): void {

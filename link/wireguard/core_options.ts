@@ -38,7 +38,7 @@ export interface CoreOptions {
   readonly random: RandomBytes;
   /** Sends a datagram; the core uses its memory again when this returns. */
   send(datagram: Uint8Array, endpoint: Source): void;
-  /** Takes an inner packet, checked as the invariant says. */
+  /** Takes an inner packet, checked as the invariant says; its memory is used again afterwards. */
   deliver(packet: Uint8Array): void;
   /** Runs something after the packets that have already come in. */
   defer(run: () => void): void;

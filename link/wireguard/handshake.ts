@@ -10,6 +10,7 @@
 
 import type { KeyObject } from "node:crypto";
 import type { RandomBytes } from "../addresses.ts";
+import { open, sealInto } from "./cipher.ts";
 import {
   dh,
   hash,
@@ -17,10 +18,8 @@ import {
   kdf2,
   kdf3,
   KEY_SIZE,
-  open,
   privateKeyFrom,
   publicKeyOfPrivate,
-  sealInto,
 } from "./primitives.ts";
 import {
   INITIATION,
@@ -143,7 +142,7 @@ export function consumeInitiation<P extends { readonly identity: RemoteIdentity 
   if (peer === undefined) return undefined;
   state = hash(state, message.subarray(40, 88));
   const [chainingKey, timestampKey] = kdf2(first, peer.identity.staticStatic);
-  const timestamp = open(timestampKey, 0, message.subarray(88, 116), state);
+  const timestamp = open(timestampKey, 0, message.subarray(88, 116), state)?.slice();
   if (timestamp === undefined) return undefined;
   state = hash(state, message.subarray(88, 116));
   const remoteIndex = readUint32(message, 4);

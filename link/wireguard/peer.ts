@@ -55,7 +55,7 @@ export class Peer {
   next: Session | undefined;
   handshake: InitiatorState | undefined;
   /** The latest timestamp of an initiation by this peer; older ones are replays. */
-  lastTimestamp = new Uint8Array(12);
+  lastTimestamp: Uint8Array = new Uint8Array(12);
   lastInitiationReceivedMs = -Infinity;
   lastInitiationSentMs = -Infinity;
   lastHandshakeMs = 0;

@@ -3,21 +3,14 @@
 /**
  * The cryptographic functions of the WireGuard protocol.
  *
- * X25519 and ChaCha20-Poly1305 are the runtime's own; XChaCha20, which only cookies need, comes from
- * a package.
+ * X25519 is the runtime's own; XChaCha20, which only cookies need, comes from a package. Messages are
+ * sealed by `cipher.ts`.
  *
  * @module
  */
 
 import { Buffer } from "node:buffer";
-import {
-  createCipheriv,
-  createDecipheriv,
-  createPrivateKey,
-  createPublicKey,
-  diffieHellman,
-  type KeyObject,
-} from "node:crypto";
+import { createPrivateKey, createPublicKey, diffieHellman, type KeyObject } from "node:crypto";
 import { xchacha20poly1305 } from "@noble/ciphers/chacha.js";
 import { blake2s, hkdf, isKeyedBlake2s, keyedBlake2s } from "./blake2s.ts";
 
@@ -25,9 +18,6 @@ import { blake2s, hkdf, isKeyedBlake2s, keyedBlake2s } from "./blake2s.ts";
 export const KEY_SIZE = 32;
 /** Size of an authentication tag and of a MAC. */
 export const TAG_SIZE = 16;
-
-const ALGORITHM = "chacha20-poly1305";
-const TAG_OPTIONS = { authTagLength: TAG_SIZE } as const;
 
 // DER of a PKCS #8 private key and of an SPKI public key of X25519, up to the key itself: the
 // runtime takes raw keys in no other way.
@@ -97,15 +87,6 @@ export function kdf3(key: Uint8Array, input: Uint8Array): [Uint8Array, Uint8Arra
   return [outputs.subarray(0, 32), outputs.subarray(32, 64), outputs.subarray(64)];
 }
 
-// The runtime copies the nonce at once, so one buffer serves all messages.
-const NONCE = new Uint8Array(12);
-
-/** The nonce of a message number: four zero bytes, then the number, little-endian. */
-function nonceOf(counter: number): Uint8Array {
-  writeCounter(NONCE, 4, counter);
-  return NONCE;
-}
-
 /** Writes a message number of up to 2^53 - 1 as 64 bits, little-endian. */
 export function writeCounter(bytes: Uint8Array, offset: number, counter: number): void {
   let low = counter % 0x1_0000_0000;
@@ -116,45 +97,6 @@ export function writeCounter(bytes: Uint8Array, offset: number, counter: number)
     low >>>= 8;
     high >>>= 8;
   }
-}
-
-const EMPTY = new Uint8Array(0);
-
-/** Encrypts into `out` at `offset`: the ciphertext, then the tag. */
-export function sealInto(
-  out: Uint8Array,
-  offset: number,
-  key: Uint8Array,
-  counter: number,
-  plaintext: Uint8Array,
-  additional: Uint8Array = EMPTY,
-): void {
-  const cipher = createCipheriv(ALGORITHM, key, nonceOf(counter), TAG_OPTIONS);
-  if (additional.length > 0) cipher.setAAD(additional, { plaintextLength: plaintext.length });
-  if (plaintext.length > 0) out.set(cipher.update(plaintext), offset);
-  cipher.final();
-  out.set(cipher.getAuthTag(), offset + plaintext.length);
-}
-
-/** Decrypts ciphertext and tag; `undefined` when the tag is wrong. The result owns its memory. */
-export function open(
-  key: Uint8Array,
-  counter: number,
-  sealed: Uint8Array,
-  additional: Uint8Array = EMPTY,
-): Uint8Array | undefined {
-  const length = sealed.length - TAG_SIZE;
-  if (length < 0) return undefined;
-  const decipher = createDecipheriv(ALGORITHM, key, nonceOf(counter), TAG_OPTIONS);
-  if (additional.length > 0) decipher.setAAD(additional, { plaintextLength: length });
-  decipher.setAuthTag(sealed.subarray(length));
-  const plaintext = length > 0 ? decipher.update(sealed.subarray(0, length)) : EMPTY;
-  try {
-    decipher.final();
-  } catch {
-    return undefined;
-  }
-  return new Uint8Array(plaintext.buffer, plaintext.byteOffset, plaintext.byteLength);
 }
 
 /** Encrypts a cookie: XChaCha20-Poly1305 with a random nonce of 24 bytes. */

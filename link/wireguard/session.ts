@@ -17,7 +17,8 @@ import {
   TRANSPORT_HEADER_SIZE,
   writeUint32,
 } from "./messages.ts";
-import { open, sealInto, TAG_SIZE, writeCounter } from "./primitives.ts";
+import { open, sealInto } from "./cipher.ts";
+import { TAG_SIZE, writeCounter } from "./primitives.ts";
 
 const WORD_BITS = 32;
 const WORDS = 64;
@@ -111,7 +112,10 @@ export class Session {
     return message;
   }
 
-  /** Opens a transport message; `undefined` when it is forged, repeated or too old. */
+  /**
+   * Opens a transport message; `undefined` when it is forged, repeated or too old. The packet is in
+   * memory that the next one of any session overwrites.
+   */
   open(message: Uint8Array): Uint8Array | undefined {
     const counter = readCounter(message, 8);
     if (counter >= REJECT_AFTER_MESSAGES) return undefined;

@@ -2,9 +2,12 @@
 
 import assert from "node:assert/strict";
 import { seededRandom } from "../../base/testing_random.ts";
+import { loadCipher } from "./cipher.ts";
 import { isLater, readCounter, REJECT_AFTER_MESSAGES, tai64n } from "./messages.ts";
 import { writeCounter } from "./primitives.ts";
 import { ReplayWindow, Session } from "./session.ts";
+
+await loadCipher();
 
 function pair(): { readonly sender: Session; readonly receiver: Session } {
   const [a, b] = [new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)];

@@ -13,10 +13,13 @@ import { IPV6_HEADER_SIZE, writeIpv6Header } from "../net/ipv6.ts";
 import { type VirtualClock, virtualClock } from "../../base/testing_clock.ts";
 import { virtualNetwork } from "../testing_network.ts";
 import { TimerQueue } from "../../base/timers.ts";
+import { loadCipher } from "./cipher.ts";
 import { WireguardCore } from "./core.ts";
 import { localIdentity } from "./handshake.ts";
 import { COOKIE_REPLY, INITIATION, messageType, RESPONSE, TRANSPORT } from "./messages.ts";
 import type { Peer } from "./peer.ts";
+
+await loadCipher();
 
 /** One of two cores. */
 export interface End {

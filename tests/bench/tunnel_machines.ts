@@ -23,11 +23,14 @@ import {
 } from "../../link/net/ipv6.ts";
 import { steadyClock, TimerQueue } from "../../base/timers.ts";
 import { bindUdp, parseEndpoint } from "../../link/udp.ts";
+import { loadCipher } from "../../link/wireguard/cipher.ts";
 import { WireguardCore } from "../../link/wireguard/core.ts";
 import { localIdentity } from "../../link/wireguard/handshake.ts";
 import type { Peer } from "../../link/wireguard/peer.ts";
 import { serveLines } from "./line_process.ts";
 import type { KnownPeer } from "./tunnel_server.ts";
+
+await loadCipher();
 
 /** The interval that siderolink sets on machines, in ms. */
 const KEEPALIVE_MS = 25_000;

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * ChaCha20-Poly1305 for every message of WireGuard: libsodium, as WebAssembly.
+ *
+ * The runtime's own makes a stream object for each message, which costs six times what sealing a short
+ * one does. The library takes some 10 MB, so it is loaded with a device's first peer.
+ *
+ * @module
+ */
+
+import { CodedError } from "../../base/errors.ts";
+import { KEY_SIZE, TAG_SIZE, writeCounter } from "./primitives.ts";
+
+/** Arguments are addresses in the library's memory; a length is two of them, low and high half. */
+interface Sodium {
+  readonly HEAPU8: Uint8Array;
+  _sodium_init(): number;
+  _malloc(bytes: number): number;
+  _crypto_aead_chacha20poly1305_ietf_encrypt(...args: number[]): number;
+  _crypto_aead_chacha20poly1305_ietf_decrypt(...args: number[]): number;
+}
+
+/** Where the parts of the one message at work lie. The additional data are a hash. */
+const KEY_AT = 0;
+const NONCE_AT = KEY_AT + KEY_SIZE;
+const ADDITIONAL_AT = NONCE_AT + 16;
+const TEXT_AT = ADDITIONAL_AT + KEY_SIZE;
+
+/** No datagram is longer. */
+const MOST_BYTES = 65_536;
+
+const EMPTY = new Uint8Array(0);
+
+let loading: Promise<void> | undefined;
+let sodium: Sodium | undefined;
+/** The place of the message in the library's memory, which never grows: nothing else is allocated. */
+let base = 0;
+let work: Uint8Array = EMPTY;
+
+/** Loads the library, once for each thread; nothing can be sealed or opened before. */
+export function loadCipher(): Promise<void> {
+  return loading ??= load();
+}
+
+async function load(): Promise<void> {
+  const { default: instantiate } = await import("libsodium");
+  const library: Sodium = await instantiate({
+    getRandomValue: () => crypto.getRandomValues(new Uint32Array(1))[0],
+  });
+  const size = TEXT_AT + MOST_BYTES + TAG_SIZE;
+  if (library._sodium_init() < 0 || (base = library._malloc(size)) === 0) {
+    throw new CodedError("internal", "Cannot start the cipher of the tunnel");
+  }
+  work = library.HEAPU8.subarray(base, base + size).fill(0);
+  sodium = library;
+}
+
+/** Hands a message over. The nonce is four zero bytes, then the message's number. */
+function prepare(key: Uint8Array, counter: number, text: Uint8Array, more: Uint8Array): Sodium {
+  if (sodium === undefined) throw new CodedError("internal", "The cipher is not loaded");
+  if (key.length !== KEY_SIZE || more.length > KEY_SIZE || text.length > MOST_BYTES) {
+    throw new RangeError("A key, a hash or a message of the tunnel is too long or too short");
+  }
+  work.set(key, KEY_AT);
+  writeCounter(work, NONCE_AT + 4, counter);
+  if (more.length > 0) work.set(more, ADDITIONAL_AT);
+  work.set(text, TEXT_AT);
+  return sodium;
+}
+
+/** Encrypts into `out` at `offset`: the ciphertext, then the tag. */
+export function sealInto(
+  out: Uint8Array,
+  offset: number,
+  key: Uint8Array,
+  counter: number,
+  plaintext: Uint8Array,
+  additional: Uint8Array = EMPTY,
+): void {
+  const text = base + TEXT_AT;
+  // deno-fmt-ignore
+  prepare(key, counter, plaintext, additional)._crypto_aead_chacha20poly1305_ietf_encrypt(
+    text, 0, text, plaintext.length, 0, base + ADDITIONAL_AT, additional.length, 0,
+    0, base + NONCE_AT, base + KEY_AT,
+  );
+  work.fill(0, KEY_AT, KEY_AT + KEY_SIZE);
+  out.set(work.subarray(TEXT_AT, TEXT_AT + plaintext.length + TAG_SIZE), offset);
+}
+
+/** Where opened messages are: an answer may be sealed while one is still being read. */
+const opened = new Uint8Array(MOST_BYTES);
+
+/**
+ * Decrypts ciphertext and tag; `undefined` when the tag is wrong. The result is in memory that the
+ * next call overwrites.
+ */
+export function open(
+  key: Uint8Array,
+  counter: number,
+  sealed: Uint8Array,
+  additional: Uint8Array = EMPTY,
+): Uint8Array | undefined {
+  const length = sealed.length - TAG_SIZE;
+  if (length < 0 || sealed.length > MOST_BYTES) return undefined;
+  const text = base + TEXT_AT;
+  // deno-fmt-ignore
+  const code = prepare(key, counter, sealed, additional)._crypto_aead_chacha20poly1305_ietf_decrypt(
+    text, 0, 0, text, sealed.length, 0, base + ADDITIONAL_AT, additional.length, 0,
+    base + NONCE_AT, base + KEY_AT,
+  );
+  work.fill(0, KEY_AT, KEY_AT + KEY_SIZE);
+  if (code !== 0) return undefined;
+  opened.set(work.subarray(TEXT_AT, TEXT_AT + length));
+  return opened.subarray(0, length);
+}

@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Where peers were seen; under a storm they are answered before strangers. @module */
+
+/** Forgotten when it grows beyond this; it fills again with the next handshakes. */
+const LIMIT = 50_000;
+
+/** A bounded set of hosts. */
+export class KnownHosts {
+  readonly #hosts = new Set<string>();
+
+  has(hostname: string): boolean {
+    return this.#hosts.has(hostname);
+  }
+
+  add(hostname: string): void {
+    if (this.#hosts.has(hostname)) return;
+    if (this.#hosts.size >= LIMIT) this.#hosts.clear();
+    this.#hosts.add(hostname);
+  }
+}
