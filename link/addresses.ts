@@ -26,37 +26,50 @@ export type RandomBytes = (size: number) => Uint8Array;
 /** The random bytes of the runtime, fit for keys. */
 export const secureRandom: RandomBytes = (size) => crypto.getRandomValues(new Uint8Array(size));
 
-const GROUP = /^[0-9a-f]{1,4}$/i;
 const DECIMAL_BYTE = /^(?:0|[1-9][0-9]{0,2})$/;
 
 /** Reads an IPv6 address in any form of RFC 4291; returns `undefined` when it is none. */
 export function parseIpv6(text: string): Uint8Array | undefined {
-  const halves = text.split("::");
-  if (halves.length > 2 || text.length > 45) return undefined;
-  const head = parseGroups(halves[0] ?? "", halves.length === 1);
-  const tail = parseGroups(halves[1] ?? "", true);
-  if (head === undefined || tail === undefined) return undefined;
-  const missing = 16 - head.length - tail.length;
+  const bytes = new Uint8Array(16);
+  let length = 0;
+  let gap = text.startsWith("::") ? 0 : -1;
+  let at = gap === 0 ? 2 : 0;
+  while (at < text.length) {
+    const colon = text.indexOf(":", at);
+    const end = colon < 0 ? text.length : colon;
+    const group = parseGroup(text, at, end);
+    const dotted = group < 0 && colon < 0 ? parseIpv4(text.slice(at)) : undefined;
+    if (dotted !== undefined && length <= 12) {
+      bytes.set(dotted, length);
+      length += 4;
+      break;
+    }
+    if (group < 0 || length === 16 || colon === text.length - 1) return undefined;
+    bytes[length++] = group >> 8;
+    bytes[length++] = group;
+    at = end + 1;
+    if (text[at] !== ":") continue;
+    if (gap >= 0) return undefined;
+    gap = length;
+    at++;
+  }
+  if (gap < 0) return length === 16 ? bytes : undefined;
   // "::" stands for at least one group.
-  if (halves.length === 2 ? missing < 2 : missing !== 0) return undefined;
-  return Uint8Array.from([...head, ...new Array<number>(missing).fill(0), ...tail]);
+  if (length === 16) return undefined;
+  const tail = 16 - (length - gap);
+  return bytes.copyWithin(tail, gap, length).fill(0, gap, tail);
 }
 
-function parseGroups(text: string, isEnd: boolean): number[] | undefined {
-  if (text === "") return [];
-  const bytes: number[] = [];
-  const groups = text.split(":");
-  for (const [index, group] of groups.entries()) {
-    if (GROUP.test(group)) {
-      const value = parseInt(group, 16);
-      bytes.push(value >> 8, value & 0xff);
-      continue;
-    }
-    const dotted = isEnd && index === groups.length - 1 ? parseIpv4(group) : undefined;
-    if (dotted === undefined) return undefined;
-    bytes.push(...dotted);
+/** One to four hexadecimal digits as a number; -1 for anything else. */
+function parseGroup(text: string, start: number, end: number): number {
+  if (end === start || end - start > 4) return -1;
+  let value = 0;
+  for (let at = start; at < end; at++) {
+    const digit = "0123456789abcdefABCDEF".indexOf(text.charAt(at));
+    if (digit < 0) return -1;
+    value = 16 * value + (digit < 16 ? digit : digit - 6);
   }
-  return bytes;
+  return value;
 }
 
 /** Reads a dotted IPv4 address; returns `undefined` when it is none. */
@@ -69,7 +82,7 @@ export function parseIpv4(text: string): Uint8Array | undefined {
 
 /** Writes an address in the canonical form of RFC 5952. */
 export function formatIpv6(bytes: Uint8Array): string {
-  const groups = Array.from({ length: 8 }, (_, i) => groupAt(bytes, i));
+  const groups = Array.from({ length: 8 }, (_, i) => pairAt(bytes, 2 * i));
   let bestStart = -1;
   let bestLength = 1;
   for (let start = 0; start < 8; start++) {
@@ -83,8 +96,8 @@ export function formatIpv6(bytes: Uint8Array): string {
   return `${hex(0, bestStart)}::${hex(bestStart + bestLength, 8)}`;
 }
 
-function groupAt(bytes: Uint8Array, index: number): number {
-  return ((bytes[2 * index] ?? 0) << 8) | (bytes[2 * index + 1] ?? 0);
+function pairAt(bytes: Uint8Array, at: number): number {
+  return ((bytes[at] ?? 0) << 8) | (bytes[at + 1] ?? 0);
 }
 
 /**
@@ -144,6 +157,14 @@ function randomIn(prefix: string, random: RandomBytes): string {
 
 /** A short string that is equal exactly for equal addresses; faster than text as a map key. */
 export function addressKey(bytes: Uint8Array, offset = 0): string {
-  const at = (i: number): number => ((bytes[offset + i] ?? 0) << 8) | (bytes[offset + i + 1] ?? 0);
-  return String.fromCharCode(at(0), at(2), at(4), at(6), at(8), at(10), at(12), at(14));
+  return String.fromCharCode(
+    pairAt(bytes, offset),
+    pairAt(bytes, offset + 2),
+    pairAt(bytes, offset + 4),
+    pairAt(bytes, offset + 6),
+    pairAt(bytes, offset + 8),
+    pairAt(bytes, offset + 10),
+    pairAt(bytes, offset + 12),
+    pairAt(bytes, offset + 14),
+  );
 }

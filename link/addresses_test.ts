@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
+import { seededRandom } from "../base/testing_random.ts";
+import { SEED } from "./testing_fuzz.ts";
 import {
   addressKey,
   canonicalIpv6,
@@ -61,4 +63,19 @@ Deno.test("addressKey() is the same exactly for the same address", () => {
   bytes[15] = 2;
   assert.notEqual(addressKey(bytes), addressKey(shifted, 3));
   assert.equal(formatIpv6(bytes), "fdae:41e4:649b:9303::2");
+});
+
+Deno.test(`parseIpv6() reads and refuses what a URL does (seed ${SEED})`, () => {
+  const random = seededRandom(SEED);
+  const words = ["0", "a", "Fd", "00e1", "ffff", "7", "12345", "g", "", "1.2.3.4", "1.2.3"];
+  const word = () => words[Math.floor(random() ** 2 * words.length)];
+  let addresses = 0;
+  for (let round = 0; round < 20_000; round++) {
+    const text = Array.from({ length: 1 + 9 * random() }, word)
+      .reduce((all, next) => `${all}${random() < 0.15 ? "::" : ":"}${next}`) ?? "";
+    const bytes = parseIpv6(text);
+    assert.equal(bytes && `[${formatIpv6(bytes)}]`, URL.parse(`http://[${text}]`)?.hostname, text);
+    if (bytes !== undefined) addresses++;
+  }
+  assert.ok(addresses > 1_000);
 });
