@@ -39,6 +39,10 @@ export interface PeerSet<P extends TablePeer> {
   refresh?(): void;
 }
 
+/** The kernel tells of all its peers or of none: beyond a few, it is not asked again for each part. */
+const FEW_PEERS = 250;
+const FRESH_MS_PER_PEER = 0.25;
+
 interface KnownPeer<P> {
   readonly config: PeerConfig;
   readonly peer: P;
@@ -57,6 +61,7 @@ export function createPeerTable<P extends TablePeer>(
 ): PeerTable {
   const known = new Map<string, KnownPeer<P>>();
   const owners = new WeakMap<P, string>();
+  let refreshedMs = -Infinity;
 
   const drop = (id: string, { peer }: KnownPeer<P>): void => {
     set.removePeer(peer);
@@ -106,11 +111,21 @@ export function createPeerTable<P extends TablePeer>(
         const entry = known.get(id);
         if (entry !== undefined) drop(id, entry);
       }),
-    stats: () =>
+    stats: (ids) =>
       Promise.try(() => {
-        set.refresh?.();
+        const isFresh =
+          performance.now() - refreshedMs < (known.size - FEW_PEERS) * FRESH_MS_PER_PEER;
+        if (ids === undefined || !isFresh) {
+          set.refresh?.();
+          refreshedMs = performance.now();
+        }
         const offsetMs = wallOffsetMs();
-        return new Map([...known].map(([id, entry]) => [id, statsOf(entry, offsetMs)]));
+        const stats = new Map<string, PeerStats>();
+        for (const id of ids ?? known.keys()) {
+          const entry = known.get(id);
+          if (entry !== undefined) stats.set(id, statsOf(entry, offsetMs));
+        }
+        return stats;
       }),
   };
 }

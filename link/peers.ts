@@ -49,6 +49,9 @@ export interface PeerTable {
   put(id: string, peer: PeerConfig, options?: PeerOptions): Promise<void>;
   /** Removes a peer with its sessions; nothing happens when there is none. */
   remove(id: string, options?: PeerOptions): Promise<void>;
-  /** A snapshot of all peers. */
-  stats(): Promise<Map<string, PeerStats>>;
+  /**
+   * A snapshot of all peers, or of those among `ids` that there are. Where the kernel has thousands of
+   * them, that of some may be a few seconds old.
+   */
+  stats(ids?: readonly string[]): Promise<Map<string, PeerStats>>;
 }

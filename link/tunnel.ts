@@ -26,7 +26,7 @@ import {
 import { kernelNet } from "./kernel_net.ts";
 import type { TunnelNet } from "./tunnel_net.ts";
 import { formatEndpoint, parseEndpoint } from "./udp.ts";
-import { createThreadStream, type ThreadStream } from "./tunnel_stream.ts";
+import { type ThreadLink, ThreadStream } from "./tunnel_stream.ts";
 
 /** How the tunnel's inner side is carried. */
 export type TunnelMode = "auto" | "tun" | "user" | "kernel";
@@ -188,8 +188,9 @@ function createClient(worker: Worker): Client {
     post({ kind: "request", id, request }, []);
     return promise.finally(() => signal?.removeEventListener("abort", onAbort));
   };
+  const link: ThreadLink = { post, onClosed: (handle) => streams.delete(handle) };
   const addStream = (handle: number): ByteStream => {
-    const stream = createThreadStream(handle, post, () => streams.delete(handle));
+    const stream = new ThreadStream(handle, link);
     streams.set(handle, stream);
     return stream;
   };
@@ -295,7 +296,8 @@ function threadPeers(ask: Ask): PeerTable {
   return {
     put: (peer, config, { signal } = {}) => ask({ kind: "putPeer", peer, config }, ignore, signal),
     remove: (peer, { signal } = {}) => ask({ kind: "removePeer", peer }, ignore, signal),
-    stats: () => ask({ kind: "stats" }, ({ stats }) => stats ?? new Map<string, PeerStats>()),
+    stats: (ids) =>
+      ask({ kind: "stats", ids }, ({ stats }) => stats ?? new Map<string, PeerStats>()),
   };
 }
 

@@ -8,9 +8,8 @@
 
 import { CodedError } from "../base/errors.ts";
 import { silentLogger } from "../base/log.ts";
-import { loopTurn } from "../base/turn.ts";
-import { writeAll } from "../rpc/stream/write_all.ts";
 import { type DeviceNet, startDevice } from "./device.ts";
+import { HostedStream } from "./hosted_stream.ts";
 import { clearKernelDevice, startKernelDevice, withAbandonedHint } from "./kernel_device.ts";
 import type { QueueListener } from "./net/accept_queue.ts";
 import type { IncomingTcp, TcpStream } from "./net/tcp_stream.ts";
@@ -18,20 +17,14 @@ import type { AttachedStream } from "./packet_streams.ts";
 import { startTunDevice, type TunDevice } from "./tun_device.ts";
 import { bindServerUdp } from "./udp_library.ts";
 import {
-  CHUNK_SIZE,
-  CREDIT_STEP,
   errorMessage,
-  type FromThread,
   type InnerKind,
+  type Post,
   type Reply,
   type Request,
   type StartMessage,
-  STREAM_CREDIT,
   type ToThread,
 } from "./tunnel_messages.ts";
-
-/** Posts a message, with the memory that moves along. */
-export type Post = (message: FromThread, transfer: ArrayBuffer[]) => void;
 
 /** Takes the messages of the program. */
 export interface TunnelHost {
@@ -51,7 +44,7 @@ export function createTunnelHost(post: Post): TunnelHost {
 
   const addStream = (stream: TcpStream): number => {
     const handle = nextHandle++;
-    streams.set(handle, hostStream(handle, stream, post, () => streams.delete(handle)));
+    streams.set(handle, new HostedStream(handle, stream, post));
     return handle;
   };
   const accept = async (handle: number, listener: QueueListener<IncomingTcp>): Promise<void> => {
@@ -117,7 +110,7 @@ export function createTunnelHost(post: Post): TunnelHost {
         await started().peers.remove(request.peer, { signal });
         return {};
       case "stats":
-        return { stats: await started().peers.stats() };
+        return { stats: await started().peers.stats(request.ids) };
       case "close":
         await device?.close();
         device = net = undefined;
@@ -154,7 +147,8 @@ export function createTunnelHost(post: Post): TunnelHost {
         case "closeWrite":
           return streams.get(message.stream)?.closeWrite();
         case "closeStream":
-          return streams.get(message.stream)?.close();
+          streams.get(message.stream)?.close();
+          return void streams.delete(message.stream);
         case "attach":
           return attach(message.way, message.endpoint);
         case "packet":
@@ -164,107 +158,6 @@ export function createTunnelHost(post: Post): TunnelHost {
           ways.delete(message.way);
           return;
       }
-    },
-  };
-}
-
-interface HostedStream {
-  /** Begins to read. */
-  start(): void;
-  write(bytes: Uint8Array): void;
-  addCredit(bytes: number): void;
-  closeWrite(): void;
-  close(): void;
-}
-
-/** Moves the bytes of a stream both ways until the program closes it. */
-function hostStream(
-  handle: number,
-  stream: TcpStream,
-  post: Post,
-  onDone: () => void,
-): HostedStream {
-  const outgoing: Uint8Array[] = [];
-  let credit = STREAM_CREDIT;
-  let unreported = 0;
-  let onCredit = (): void => {};
-  let isWriteClosing = false;
-  let isWriting = false;
-  let isWriteBroken = false;
-  let isClosed = false;
-
-  const broken = (error: unknown): void => {
-    if (!isClosed) post({ kind: "broken", stream: handle, error: errorMessage(error) }, []);
-  };
-  const pumpIn = async (): Promise<void> => {
-    while (!isClosed) {
-      if (credit <= 0) await new Promise<void>((resolve) => onCredit = resolve);
-      await stream.readable();
-      // What comes in during one turn goes over in one message, not in one for each packet.
-      await loopTurn();
-      if (isClosed) return;
-      if (stream.available === 0 && credit > 0) return post({ kind: "end", stream: handle }, []);
-      await passOn();
-    }
-  };
-  // Apart from the loop, which would hold the last bytes for as long as it waits.
-  const passOn = async (): Promise<void> => {
-    const bytes = new Uint8Array(Math.min(stream.available, credit, CHUNK_SIZE));
-    // Credit may come in while this waits.
-    const count = await stream.read(bytes) ?? 0;
-    credit -= count;
-    if (bytes.length > 0) post({ kind: "data", stream: handle, bytes }, [bytes.buffer]);
-  };
-  const pumpOut = async (): Promise<void> => {
-    isWriting = true;
-    while (true) {
-      const bytes = outgoing.shift();
-      if (bytes !== undefined) {
-        await writeAll(stream, bytes);
-        unreported += bytes.length;
-        if (isClosed || unreported < CREDIT_STEP) continue;
-        post({ kind: "credit", stream: handle, bytes: unreported }, []);
-        unreported = 0;
-      } else if (isWriteClosing) {
-        isWriteClosing = false;
-        await stream.closeWrite();
-      } else {
-        // In one step with the look at the queue: a message may come between any two others.
-        isWriting = false;
-        // What was written before the close has gone out.
-        if (isClosed) stream.close();
-        return;
-      }
-    }
-  };
-  const startWriting = (): void => {
-    if (isWriting || isWriteBroken) return;
-    pumpOut().catch((error) => {
-      isWriteBroken = true;
-      outgoing.length = 0;
-      if (isClosed) stream.close();
-      broken(error);
-    });
-  };
-  return {
-    start: () => void pumpIn().catch(broken),
-    write(bytes) {
-      outgoing.push(bytes);
-      startWriting();
-    },
-    addCredit(bytes) {
-      credit += bytes;
-      onCredit();
-    },
-    closeWrite() {
-      isWriteClosing = true;
-      startWriting();
-    },
-    close() {
-      isClosed = true;
-      onCredit();
-      if (!isWriting || isWriteBroken) stream.close();
-      onDone();
     },
   };
 }

@@ -54,7 +54,7 @@ export type Request =
   | { readonly kind: "dial"; readonly address: string; readonly port: number }
   | { readonly kind: "putPeer"; readonly peer: string; readonly config: PeerConfig }
   | { readonly kind: "removePeer"; readonly peer: string }
-  | { readonly kind: "stats" }
+  | { readonly kind: "stats"; readonly ids: readonly string[] | undefined }
   | { readonly kind: "close" };
 
 /** From the program to the thread. */
@@ -98,6 +98,9 @@ export type FromThread =
   | { readonly kind: "packet"; readonly way: number; readonly bytes: Uint8Array }
   | { readonly kind: "detached"; readonly way: number; readonly error: ErrorMessage }
   | { readonly kind: "failed"; readonly error: ErrorMessage };
+
+/** Posts a message of the thread, with the memory that moves along. */
+export type Post = (message: FromThread, transfer: ArrayBuffer[]) => void;
 
 /** Gathers the messages of one turn: to cross costs more than most of them do. */
 export function inBatches<M>(

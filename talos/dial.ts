@@ -56,7 +56,7 @@ export async function dialMachine(
     }
   }
   const stream = await wrapTlsClient(await dial(), { insecure: true, alpn: ["h2"] });
-  return { stream: expectAnswer(stream, refusal), isAuthenticated: false };
+  return { stream: new AnswerExpected(stream, refusal), isAuthenticated: false };
 }
 
 function authenticate(
@@ -77,29 +77,45 @@ function isForeign(error: unknown): boolean {
  * A machine that wants a certificate says so, or just hangs up, only after the handshake: whoever
  * ends a connection before its first word is in no maintenance.
  */
-function expectAnswer(stream: ByteStream, refusal: unknown): ByteStream {
-  let hasAnswered = false;
-  const refused = (cause: unknown): CodedError =>
-    new CodedError(
-      "unauthenticated",
-      "The machine runs in a cluster whose credentials this server does not have",
-      { cause },
-    );
-  return {
-    write: stream.write,
-    closeWrite: stream.closeWrite,
-    close: stream.close,
-    read: async (buffer) => {
-      if (hasAnswered) return await stream.read(buffer);
-      let count: number | null;
-      try {
-        count = await stream.read(buffer);
-      } catch (error) {
-        throw refused(refusal ?? error);
-      }
-      if (count === null) throw refused(refusal);
-      hasAnswered = true;
-      return count;
-    },
-  };
+class AnswerExpected implements ByteStream {
+  readonly #stream: ByteStream;
+  #refusal: unknown;
+  #hasAnswered = false;
+
+  constructor(stream: ByteStream, refusal: unknown) {
+    this.#stream = stream;
+    this.#refusal = refusal;
+  }
+
+  read(buffer: Uint8Array): Promise<number | null> {
+    return this.#hasAnswered ? this.#stream.read(buffer) : this.#readFirst(buffer);
+  }
+
+  async #readFirst(buffer: Uint8Array): Promise<number> {
+    const count = await this.#stream.read(buffer).catch((error) => {
+      throw refused(this.#refusal ?? error);
+    });
+    if (count === null) throw refused(this.#refusal);
+    this.#hasAnswered = true;
+    // Its stack holds the connection that was refused.
+    this.#refusal = undefined;
+    return count;
+  }
+
+  write(data: Uint8Array): Promise<number> {
+    return this.#stream.write(data);
+  }
+
+  closeWrite(): Promise<void> {
+    return this.#stream.closeWrite();
+  }
+
+  close(): void {
+    this.#stream.close();
+  }
+}
+
+function refused(cause: unknown): CodedError {
+  const text = "The machine runs in a cluster whose credentials this server does not have";
+  return new CodedError("unauthenticated", text, { cause });
 }

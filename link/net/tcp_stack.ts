@@ -41,7 +41,7 @@ import {
   type TcpSegment,
   writeTcpHeader,
 } from "./tcp_segment.ts";
-import { createTcpStream, failureError, type IncomingTcp, type TcpStream } from "./tcp_stream.ts";
+import { failureError, type IncomingTcp, TcpStream } from "./tcp_stream.ts";
 
 /** What a stack is made of. */
 export interface TcpStackOptions {
@@ -285,7 +285,7 @@ export class TcpStack implements TcpHost {
         state.entry?.stream.ended(failure);
       },
     }, syn);
-    const entry: Entry = { connection, stream: createTcpStream(connection) };
+    const entry: Entry = { connection, stream: new TcpStream(connection) };
     state.entry = entry;
     this.#entries.set(key, entry);
     this.#perPeer.set(path.remoteKey, this.#ofPeer(path.remoteKey).concat(connection));

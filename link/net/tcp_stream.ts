@@ -23,21 +23,6 @@ export function failureError(action: string, failure: TcpFailure): CodedError {
   return new CodedError("unavailable", `Cannot ${action}: ${FAILURES[failure]}`);
 }
 
-/** A stream and the two callbacks that drive it. */
-export interface TcpStream extends ByteStream {
-  /** Bytes that a read returns at once. */
-  readonly available: number;
-  /**
-   * Settles when a read would: bytes are there, or the end; it rejects when the connection failed.
-   * One wait at a time, and not during a read.
-   */
-  readable(): Promise<void>;
-  /** Something came in, or room to write appeared. */
-  progress(): void;
-  /** The connection is gone. */
-  ended(failure: TcpFailure | undefined): void;
-}
-
 interface Waiting<T> {
   readonly data: Uint8Array;
   readonly resolve: (value: T) => void;
@@ -51,84 +36,96 @@ export interface IncomingTcp extends IncomingStream {
   readonly stream: TcpStream;
 }
 
-/** Wraps a connection. */
-export function createTcpStream(connection: TcpConnection): TcpStream {
-  let reader: Waiting<number | null> | undefined;
-  let writer: Waiting<number> | undefined;
-  let failure: TcpFailure | undefined;
-  let isWriteClosed = false;
-  let isClosed = false;
+/** A stream and the two callbacks that drive it. */
+export class TcpStream implements ByteStream {
+  readonly #connection: TcpConnection;
+  #reader: Waiting<number | null> | undefined;
+  #writer: Waiting<number> | undefined;
+  #failure: TcpFailure | undefined;
+  #isWriteClosed = false;
+  #isClosed = false;
 
-  const tryRead = (buffer: Uint8Array): number | null | undefined => {
-    if (connection.available > 0) return connection.read(buffer);
-    return connection.isAtEnd || isClosed ? null : undefined;
-  };
-  const progressReading = (): void => {
-    if (reader === undefined) return;
-    const { data, resolve } = reader;
-    const result = tryRead(data);
-    if (result === undefined) return;
-    reader = undefined;
-    resolve(result);
-  };
-  const progress = (): void => {
-    progressReading();
-    if (writer !== undefined && connection.writable > 0) {
-      const { data, resolve } = writer;
-      writer = undefined;
-      resolve(connection.write(data));
+  constructor(connection: TcpConnection) {
+    this.#connection = connection;
+  }
+
+  /** Bytes that a read returns at once. */
+  get available(): number {
+    return this.#connection.available;
+  }
+
+  /** Rejects when the connection has failed. */
+  whenReadable(): Promise<void> {
+    if (this.available > 0 || this.#connection.isAtEnd || this.#isClosed) return Promise.resolve();
+    if (this.#failure !== undefined) return Promise.reject(failureError("read", this.#failure));
+    return new Promise((resolve, reject) => {
+      this.#reader = { data: NOTHING, resolve: () => resolve(), reject };
+    });
+  }
+
+  /** Something came in, or room to write appeared. */
+  progress(): void {
+    this.#progressReading();
+    if (this.#writer === undefined || this.#connection.writable <= 0) return;
+    const { data, resolve } = this.#writer;
+    this.#writer = undefined;
+    resolve(this.#connection.write(data));
+  }
+
+  /** The connection is gone. */
+  ended(reason: TcpFailure | undefined): void {
+    this.#progressReading();
+    const failure = this.#failure = reason ?? "aborted";
+    const [reader, writer] = [this.#reader, this.#writer];
+    this.#reader = this.#writer = undefined;
+    if (this.#isClosed) reader?.resolve(null);
+    else reader?.reject(failureError("read", failure));
+    writer?.reject(failureError("write", failure));
+  }
+
+  read(buffer: Uint8Array): Promise<number | null> {
+    if (buffer.length === 0) return Promise.resolve(0);
+    const result = this.#tryRead(buffer);
+    if (result !== undefined) return Promise.resolve(result);
+    if (this.#failure !== undefined) return Promise.reject(failureError("read", this.#failure));
+    return new Promise((resolve, reject) => this.#reader = { data: buffer, resolve, reject });
+  }
+
+  write(data: Uint8Array): Promise<number> {
+    if (data.length === 0) return Promise.resolve(0);
+    if (this.#failure !== undefined || this.#isWriteClosed || this.#isClosed) {
+      return Promise.reject(failureError("write", this.#failure ?? "aborted"));
     }
-  };
-  const ended = (reason: TcpFailure | undefined): void => {
-    progressReading();
-    failure = reason ?? "aborted";
-    const read = reader;
-    const write = writer;
-    reader = writer = undefined;
-    if (isClosed) read?.resolve(null);
-    else read?.reject(failureError("read", failure));
-    write?.reject(failureError("write", failure));
-  };
-  return {
-    get available() {
-      return connection.available;
-    },
-    readable() {
-      if (connection.available > 0 || connection.isAtEnd || isClosed) return Promise.resolve();
-      if (failure !== undefined) return Promise.reject(failureError("read", failure));
-      return new Promise((resolve, reject) => {
-        reader = { data: NOTHING, resolve: () => resolve(), reject };
-      });
-    },
-    progress,
-    ended,
-    read(buffer) {
-      if (buffer.length === 0) return Promise.resolve(0);
-      const result = tryRead(buffer);
-      if (result !== undefined) return Promise.resolve(result);
-      if (failure !== undefined) return Promise.reject(failureError("read", failure));
-      return new Promise((resolve, reject) => reader = { data: buffer, resolve, reject });
-    },
-    write(data) {
-      if (data.length === 0) return Promise.resolve(0);
-      if (failure !== undefined || isWriteClosed || isClosed) {
-        return Promise.reject(failureError("write", failure ?? "aborted"));
-      }
-      if (connection.writable > 0) return Promise.resolve(connection.write(data));
-      return new Promise((resolve, reject) => writer = { data, resolve, reject });
-    },
-    closeWrite() {
-      isWriteClosed = true;
-      if (failure === undefined) connection.closeWrite();
-      return Promise.resolve();
-    },
-    close() {
-      if (isClosed) return;
-      isClosed = true;
-      connection.close();
-      reader?.resolve(null);
-      writer?.reject(failureError("write", "aborted"));
-      reader = writer = undefined;
-    },
-  };
+    if (this.#connection.writable > 0) return Promise.resolve(this.#connection.write(data));
+    return new Promise((resolve, reject) => this.#writer = { data, resolve, reject });
+  }
+
+  closeWrite(): Promise<void> {
+    this.#isWriteClosed = true;
+    if (this.#failure === undefined) this.#connection.closeWrite();
+    return Promise.resolve();
+  }
+
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#connection.close();
+    this.#reader?.resolve(null);
+    this.#writer?.reject(failureError("write", "aborted"));
+    this.#reader = this.#writer = undefined;
+  }
+
+  #tryRead(buffer: Uint8Array): number | null | undefined {
+    if (this.available > 0) return this.#connection.read(buffer);
+    return this.#connection.isAtEnd || this.#isClosed ? null : undefined;
+  }
+
+  #progressReading(): void {
+    if (this.#reader === undefined) return;
+    const { data, resolve } = this.#reader;
+    const result = this.#tryRead(data);
+    if (result === undefined) return;
+    this.#reader = undefined;
+    resolve(result);
+  }
 }

@@ -21,8 +21,10 @@ const BULK_BYTES = 32 * 1024;
 export function duplexOf(stream: ByteStream): Duplex {
   let bulkBytes = 0;
   const pull = async (): Promise<void> => {
-    const buffer = takeBuffer(bulkBytes < BULK_BYTES ? READ_BYTES : LARGE_READ_BYTES);
+    let buffer: Uint8Array | undefined;
     try {
+      if (stream.whenReadable !== undefined) await stream.whenReadable();
+      buffer = takeBuffer(bulkBytes < BULK_BYTES ? READ_BYTES : LARGE_READ_BYTES);
       const count = await stream.read(buffer);
       if (count === null) {
         duplex.push(null);
@@ -34,7 +36,7 @@ export function duplexOf(stream: ByteStream): Duplex {
     } catch (error) {
       duplex.destroy(error as Error);
     } finally {
-      giveBuffer(buffer);
+      if (buffer !== undefined) giveBuffer(buffer);
     }
   };
   const duplex = new Duplex({
@@ -57,48 +59,59 @@ export function duplexOf(stream: ByteStream): Duplex {
 }
 
 /** A byte stream over a `node:stream`. */
-export function byteStreamOf(socket: Duplex): ByteStream {
-  let rest: Uint8Array | undefined;
-  let ended = false;
-  let failure: Error | undefined;
-  let wake: (() => void) | undefined;
-  const notify = (): void => {
-    wake?.();
-    wake = undefined;
-  };
-  const finish = (): void => {
-    ended = true;
-    notify();
-  };
-  socket.on("readable", notify);
-  socket.on("end", finish);
-  socket.on("close", finish);
-  socket.on("error", (error) => {
-    failure = error;
-    finish();
-  });
-  return {
-    read: async (buffer) => {
-      for (;;) {
-        const chunk: Uint8Array | undefined = rest ?? socket.read() ?? undefined;
-        if (chunk !== undefined) {
-          const count = Math.min(chunk.length, buffer.length);
-          buffer.set(count === chunk.length ? chunk : chunk.subarray(0, count));
-          rest = count === chunk.length ? undefined : chunk.subarray(count);
-          return count;
-        }
-        if (failure !== undefined) throw failure;
-        if (ended) return null;
-        await new Promise<void>((resolve) => wake = resolve);
+export class SocketStream implements ByteStream {
+  readonly #socket: Duplex;
+  #rest: Uint8Array | undefined;
+  #isEnded = false;
+  #failure: Error | undefined;
+  #wake: (() => void) | undefined;
+
+  constructor(socket: Duplex) {
+    this.#socket = socket;
+    const finish = (): void => {
+      this.#isEnded = true;
+      this.#notify();
+    };
+    socket.on("readable", () => this.#notify());
+    socket.on("end", finish);
+    socket.on("close", finish);
+    socket.on("error", (error) => {
+      this.#failure = error;
+      finish();
+    });
+  }
+
+  #notify(): void {
+    this.#wake?.();
+    this.#wake = undefined;
+  }
+
+  async read(buffer: Uint8Array): Promise<number | null> {
+    for (;;) {
+      const chunk: Uint8Array | undefined = this.#rest ?? this.#socket.read() ?? undefined;
+      if (chunk !== undefined) {
+        const count = Math.min(chunk.length, buffer.length);
+        buffer.set(count === chunk.length ? chunk : chunk.subarray(0, count));
+        this.#rest = count === chunk.length ? undefined : chunk.subarray(count);
+        return count;
       }
-    },
-    write: (data) =>
-      new Promise((resolve, reject) => {
-        socket.write(data, (error) => error ? reject(error) : resolve(data.length));
-      }),
-    closeWrite: () => new Promise((resolve) => socket.end(() => resolve())),
-    close: () => {
-      socket.destroy();
-    },
-  };
+      if (this.#failure !== undefined) throw this.#failure;
+      if (this.#isEnded) return null;
+      await new Promise<void>((resolve) => this.#wake = resolve);
+    }
+  }
+
+  write(data: Uint8Array): Promise<number> {
+    return new Promise((resolve, reject) => {
+      this.#socket.write(data, (error) => error ? reject(error) : resolve(data.length));
+    });
+  }
+
+  closeWrite(): Promise<void> {
+    return new Promise((resolve) => this.#socket.end(() => resolve()));
+  }
+
+  close(): void {
+    this.#socket.destroy();
+  }
 }

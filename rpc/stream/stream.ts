@@ -16,6 +16,11 @@ export interface ByteStream {
    */
   read(buffer: Uint8Array): Promise<number | null>;
   /**
+   * Settles when a read would, so that a silent stream needs no buffer; not every stream has it. One
+   * wait at a time, and not during a read.
+   */
+  whenReadable?(): Promise<void>;
+  /**
    * Writes at least one byte of `data` and returns how many; it settles when the peer's side can
    * take more. One write at a time; the data belongs to the stream until the promise settles.
    */

@@ -14,7 +14,7 @@ import type { Duplex } from "node:stream";
 import tls from "node:tls";
 import { CodedError } from "../../base/errors.ts";
 import { isIssuedBy, parseAuthorities } from "./client_certificate.ts";
-import { byteStreamOf, duplexOf } from "./duplex.ts";
+import { duplexOf, SocketStream } from "./duplex.ts";
 import type { ByteStream } from "./stream.ts";
 
 /** A byte stream that is encrypted. */
@@ -65,6 +65,13 @@ const HANDSHAKE_TIMEOUT_MS = 10_000;
 // whole store in its handshake, which makes the message too large for some clients.
 const EMPTY_CA: string[] = [];
 
+let anonymous: tls.SecureContext | undefined;
+
+/** The one context of all clients that show nothing and trust anything. */
+function anonymousContext(): tls.SecureContext {
+  return anonymous ??= tls.createSecureContext();
+}
+
 /**
  * Begins TLS as a client and resolves when the handshake is done. Throws a `CodedError`
  * (`unavailable`) when it fails; then the stream is closed.
@@ -86,6 +93,7 @@ export async function wrapTlsClient(
     rejectUnauthorized: !insecure,
     // Without a name the adapter would be asked for one that it does not have.
     servername: serverName ?? "",
+    ...(insecure && (ca ?? cert ?? key) === undefined ? { secureContext: anonymousContext() } : {}),
     ...(ca === undefined ? {} : { ca }),
     ...(cert === undefined ? {} : { cert }),
     ...(key === undefined ? {} : { key: normalizeKey(key) }),
@@ -197,21 +205,46 @@ async function handshake(
       resolve();
     });
   });
-  // A client seldom asks, and thousands of sessions would each parse and keep one.
-  let shown = event === "secure" ? certificateOf(socket) : undefined;
-  const plain = byteStreamOf(socket);
-  return {
-    ...plain,
-    close: () => {
-      plain.close();
-      // The encrypted socket leaves its carrier open when it is destroyed.
-      carrier.destroy();
-    },
-    get peerCertificate() {
-      return event === "secure" ? shown : shown ??= certificateOf(socket);
-    },
-    alpn: socket.alpnProtocol || undefined,
-  };
+  return new SecuredStream(socket, carrier, event === "secure");
+}
+
+class SecuredStream implements TlsStream {
+  readonly alpn: string | undefined;
+  readonly #plain: SocketStream;
+  readonly #carrier: Duplex;
+  /** Who is yet to be asked: a client seldom asks, and thousands would each parse and keep one. */
+  #showing: tls.TLSSocket | undefined;
+  #shown: X509Certificate | undefined;
+
+  constructor(socket: tls.TLSSocket, carrier: Duplex, isServer: boolean) {
+    this.alpn = socket.alpnProtocol || undefined;
+    if (isServer) this.#shown = certificateOf(socket);
+    else this.#showing = socket;
+    this.#plain = new SocketStream(socket);
+    this.#carrier = carrier;
+  }
+
+  get peerCertificate(): X509Certificate | undefined {
+    return this.#shown ??= this.#showing && certificateOf(this.#showing);
+  }
+
+  read(buffer: Uint8Array): Promise<number | null> {
+    return this.#plain.read(buffer);
+  }
+
+  write(data: Uint8Array): Promise<number> {
+    return this.#plain.write(data);
+  }
+
+  closeWrite(): Promise<void> {
+    return this.#plain.closeWrite();
+  }
+
+  close(): void {
+    this.#plain.close();
+    // The encrypted socket leaves its carrier open when it is destroyed.
+    this.#carrier.destroy();
+  }
 }
 
 function certificateOf(socket: tls.TLSSocket): X509Certificate | undefined {
