@@ -8,7 +8,7 @@
 
 import type { Clock } from "../../base/clock.ts";
 import { codeOf } from "../../base/errors.ts";
-import { refOf } from "../../cosi/resource.ts";
+import { type Metadata, refOf } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import type { PeerStats, PeerTable } from "../../link/peers.ts";
 import { PEER_DOWN_MS } from "../../link/wireguard/messages.ts";
@@ -21,14 +21,17 @@ import { peekResource, replaceResource } from "../../cosi/typed.ts";
  */
 export const PEER_SILENT_MS = 49_000;
 
-/** Between two looks at all peers, in ms. */
-const LOOK_EVERY_MS = 10_000;
+/** Between two looks at all peers, in ms: longer above 5,000, so that they take a percent of a core. */
+const LOOK_EVERY = { leastMs: 10_000, perPeerMs: 2 };
 
-/** Between two looks while a machine that was just admitted has not shaken hands, in ms. */
+/** Between two looks at machines that were just admitted and have not shaken hands, in ms. */
 const LOOK_SOON_MS = 200;
 
-/** A look costs some 10 µs a peer: in a large fleet they are rarer, and take a few percent. */
+/** A look costs some 10 µs a peer: at many machines they are rarer, and take a few percent. */
 const PAUSE_PER_PEER_MS = 0.25;
+
+/** The figures of so many are asked for together: those of all would outlive the young generation. */
+const PEERS_AT_ONCE = 250;
 
 /** After a start a fleet gets this time for each further peer to shake hands before any counts as gone. */
 const RETURN_PER_PEER_MS = 6;
@@ -60,36 +63,53 @@ export function createLinkMonitor({ state, peers, clock }: LinkMonitorOptions): 
   // The key that each machine was admitted with, and since when it may speak.
   const admitted = new Map<string, { readonly publicKey: string; readonly sinceMs: number }>();
   const heard = new Map<string, Heard>();
-  // What each version of a Link was compared with: a look at 10,000 of them decodes none again.
-  const checked = new WeakMap<object, string>();
-  let stats: ReadonlyMap<string, PeerStats> = new Map();
+  let peerCount = 0;
   let isFirst = true;
   let nap = new AbortController();
-  const look = async (): Promise<void> => {
-    stats = await peers.stats();
-    isFirst = false;
-    const nowMs = clock.nowMs();
-    for (const id of heard.keys()) if (!stats.has(id)) heard.delete(id);
+  const everyMs = (): number => Math.max(LOOK_EVERY.leastMs, peerCount * LOOK_EVERY.perPeerMs);
+  const note = (id: string, peer: PeerStats, nowMs: number): Promise<void> | undefined => {
+    const last = listen(heard, id, peer, nowMs);
+    const connected = isUp(peer, nowMs) && nowMs - last.atMs < PEER_SILENT_MS;
+    if (connected && expected.get(id)?.publicKey === peer.publicKey) expected.delete(id);
     const isStarting =
-      nowMs - startMs < Math.min(PEER_SILENT_MS, (stats.size - 1) * RETURN_PER_PEER_MS);
-    const changes = [...stats].map(([id, peer]) => {
-      const last = listen(heard.get(id), peer, nowMs);
-      heard.set(id, last);
-      const connected = isUp(peer, nowMs) && nowMs - last.atMs < PEER_SILENT_MS;
-      if (connected && expected.get(id)?.publicKey === peer.publicKey) expected.delete(id);
-      if (isStarting && peer.lastHandshakeMs === 0 && !admitted.has(id)) return undefined;
-      const link = state.peek(refOf(Link, id));
-      if (link === undefined) return undefined;
-      const news = `${connected} ${peer.publicKey} ${peer.endpoint}`;
-      if (checked.get(link) === news) return undefined;
-      checked.set(link, news);
-      return writeChange(state, id, peer, connected);
-    });
-    for (const [id, { untilMs }] of expected) if (untilMs <= nowMs) expected.delete(id);
-    for (const id of admitted.keys()) {
-      if (state.peek(refOf(Link, id)) === undefined) admitted.delete(id);
+      nowMs - startMs < Math.min(PEER_SILENT_MS, (peerCount - 1) * RETURN_PER_PEER_MS);
+    if (isStarting && peer.lastHandshakeMs === 0 && !admitted.has(id)) return undefined;
+    const link = state.peek(refOf(Link, id));
+    if (link === undefined) return undefined;
+    const isChecked = last.link === link.metadata && last.connected === connected &&
+      last.endpoint === peer.endpoint;
+    if (isChecked) return undefined;
+    Object.assign(last, { link: link.metadata, connected, endpoint: peer.endpoint });
+    return writeChange(state, id, peer, connected);
+  };
+  const lookAt = async (ids: readonly string[]): Promise<void> => {
+    const changes = [];
+    for (let first = 0; first < ids.length; first += PEERS_AT_ONCE) {
+      const some = ids.slice(first, first + PEERS_AT_ONCE);
+      const stats = await peers.stats(some);
+      const nowMs = clock.nowMs();
+      for (const id of some) {
+        const peer = stats.get(id);
+        if (peer === undefined) heard.delete(id);
+        const change = peer && note(id, peer, nowMs);
+        // Whatever it throws is thrown below.
+        change?.catch(() => {});
+        if (change !== undefined) changes.push(change);
+      }
     }
+    for (const [id, { untilMs }] of expected) if (untilMs <= clock.nowMs()) expected.delete(id);
     await Promise.all(changes);
+  };
+  const lookAtAll = async (): Promise<void> => {
+    const ids = state.snapshot(Link).map(({ metadata }) => metadata.id);
+    peerCount = ids.length;
+    await lookAt(ids);
+    isFirst = false;
+    for (const known of [heard, admitted]) {
+      for (const id of known.keys()) {
+        if (state.peek(refOf(Link, id)) === undefined) known.delete(id);
+      }
+    }
   };
   return {
     expect: (machineId, publicKey) => {
@@ -103,33 +123,50 @@ export function createLinkMonitor({ state, peers, clock }: LinkMonitorOptions): 
       if (isFirst) return undefined;
       // A key that the device never heard is silent since it could be heard at all.
       const sinceMs = admitted.get(machineId)?.sinceMs ?? startMs;
-      return clock.nowMs() - Math.max(stats.get(machineId)?.lastHandshakeMs ?? 0, sinceMs);
+      return clock.nowMs() - Math.max(heard.get(machineId)?.lastHandshakeMs ?? 0, sinceMs);
     },
     run: async (signal) => {
+      let allAtMs = -Infinity;
       while (!signal.aborted) {
-        await look();
+        const isAllDue = expected.size === 0 || Math.abs(clock.nowMs() - allAtMs) >= everyMs();
+        if (isAllDue) allAtMs = clock.nowMs();
+        await (isAllDue ? lookAtAll() : lookAt([...expected.keys()]));
         if (expected.size > 0) {
-          await clock.sleep(Math.max(LOOK_SOON_MS, stats.size * PAUSE_PER_PEER_MS), signal);
+          await clock.sleep(Math.max(LOOK_SOON_MS, expected.size * PAUSE_PER_PEER_MS), signal);
           continue;
         }
         nap = new AbortController();
-        await clock.sleep(LOOK_EVERY_MS, AbortSignal.any([signal, nap.signal]));
+        const leftMs = everyMs() - Math.abs(clock.nowMs() - allAtMs);
+        await clock.sleep(Math.max(0, leftMs), AbortSignal.any([signal, nap.signal]));
       }
     },
   };
 }
 
-/** When the figures of a peer last grew. */
+/** What the looks at a peer with one key have shown. */
 interface Heard {
   readonly publicKey: string;
-  readonly receivedBytes: number;
-  readonly atMs: number;
+  receivedBytes: number;
+  /** When its figures last grew. */
+  atMs: number;
+  lastHandshakeMs: number;
+  /** What a version of its Link was compared with: a look at 10,000 of them decodes none again. */
+  link: Metadata | undefined;
+  connected: boolean;
+  endpoint: string;
 }
 
-function listen(last: Heard | undefined, peer: PeerStats, nowMs: number): Heard {
-  const { publicKey, receivedBytes } = peer;
-  const isSame = last?.publicKey === publicKey && last.receivedBytes === receivedBytes;
-  return isSame ? last : { publicKey, receivedBytes, atMs: nowMs };
+function listen(heard: Map<string, Heard>, id: string, peer: PeerStats, nowMs: number): Heard {
+  const { publicKey, receivedBytes, lastHandshakeMs } = peer;
+  let last = heard.get(id);
+  if (last?.publicKey !== publicKey) {
+    const unchecked = { link: undefined, connected: false, endpoint: "" };
+    heard.set(id, last = { publicKey, receivedBytes, atMs: nowMs, lastHandshakeMs, ...unchecked });
+  }
+  if (last.receivedBytes !== receivedBytes) last.atMs = nowMs;
+  last.receivedBytes = receivedBytes;
+  last.lastHandshakeMs = lastHandshakeMs;
+  return last;
 }
 
 function isUp({ lastHandshakeMs }: PeerStats, nowMs: number): boolean {

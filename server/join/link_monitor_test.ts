@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { strictEqual } from "node:assert/strict";
+import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { openState } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import type { PeerStats } from "../../link/peers.ts";
@@ -16,6 +16,7 @@ async function startFixture() {
   const state = await openState({ store: openMemoryStore() });
   await putResource(state, Link, { id: ID, spec: { nodePublicKey: "key-1" } });
   const stats = new Map<string, PeerStats>();
+  const looks: (readonly string[])[] = [];
   const time = { nowMs: START_MS };
   const stop = new AbortController();
   let wake = (): void => {};
@@ -25,7 +26,12 @@ async function startFixture() {
     peers: {
       put: () => Promise.resolve(),
       remove: () => Promise.resolve(),
-      stats: () => Promise.resolve(new Map(stats)),
+      stats: (ids) => {
+        looks.push(ids ?? []);
+        return Promise.resolve(
+          new Map(stats.entries().filter(([id]) => ids?.includes(id) ?? true)),
+        );
+      },
     },
     clock: {
       nowMs: () => time.nowMs,
@@ -44,6 +50,7 @@ async function startFixture() {
     state,
     monitor,
     stats,
+    looks,
     time,
     look: async () => {
       slept = Promise.withResolvers();
@@ -120,4 +127,20 @@ Deno.test("a peer is down within a minute of its last sign of life, and up with 
   strictEqual(isConnected(), false);
   await pass(10, 5);
   strictEqual(isConnected(), true);
+});
+
+Deno.test("between two looks at all, only the machines that are expected are looked at", async () => {
+  await using fixture = await startFixture();
+  const { monitor, stats, time, looks, state } = fixture;
+  await putResource(state, Link, { id: "other", spec: { nodePublicKey: "key-9" } });
+  stats.set("other", peer("key-9", START_MS)).set(ID, peer("key-1", 0));
+  looks.length = 0;
+  monitor.expect(ID, "key-1");
+  await fixture.look();
+  time.nowMs += 10_000;
+  await fixture.look();
+  stats.set(ID, peer("key-1", time.nowMs, 148));
+  await fixture.look();
+  deepStrictEqual(looks.slice(-3), [[ID], [ID, "other"], [ID]]);
+  strictEqual(peekResource(state, Link, ID)?.spec.connected, true);
 });
