@@ -216,8 +216,8 @@ async function startSinks(
       log: silentLogger,
       port: {
         machineOf: (remote) => [...addresses].find(([, address]) => address === remote)?.[0],
-        append: (_, line) => {
-          kernelLines.push(line);
+        append: (_, lines) => {
+          kernelLines.push(...lines);
           arrived.fire();
           return Promise.resolve();
         },

@@ -115,10 +115,12 @@ Deno.test(`readLines() splits any stream into lines below the limit (seed ${SEED
   let broken = 0;
   await feed(INPUTS / pieces, async () => {
     try {
-      for await (const line of readLines(logStream(random, pieces), limit)) {
-        assert.ok(line !== "" && line.length <= limit && !line.includes("\n"));
-        assert.ok(!redactParameters(line).includes("?jointoken=secret"));
-        lines++;
+      for await (const read of readLines(logStream(random, pieces), limit)) {
+        for (const line of read) {
+          assert.ok(line !== "" && line.length <= limit && !line.includes("\n"));
+          assert.ok(!redactParameters(line).includes("?jointoken=secret"));
+          lines++;
+        }
       }
     } catch (error) {
       assert.match(String(error), /longer than the limit/);

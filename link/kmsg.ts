@@ -22,8 +22,8 @@ export interface KernelLogPort {
   machineOf(remoteAddress: string): string | undefined;
   /** What must not be stored of a machine's lines, beside what they name themselves. */
   secretsOf?(machine: string): readonly string[];
-  /** Settles when the line is stored; it is given again after an error. */
-  append(machine: string, line: string): Promise<void>;
+  /** Stores all lines or none; they are given again after an error. */
+  append(machine: string, lines: readonly string[]): Promise<void>;
 }
 
 /** Limits of the receiver. */
@@ -80,9 +80,9 @@ async function receive(
   signal: AbortSignal,
 ): Promise<void> {
   try {
-    for await (const line of readLines(stream, KERNEL_LOG_LIMITS.lineBytes)) {
-      const text = redactLogLine(line, options.port.secretsOf?.(machine));
-      await store(machine, text, options, signal);
+    for await (const lines of readLines(stream, KERNEL_LOG_LIMITS.lineBytes)) {
+      const secrets = options.port.secretsOf?.(machine);
+      await store(machine, lines.map((line) => redactLogLine(line, secrets)), options, signal);
       if (signal.aborted) return;
     }
   } catch (error) {
@@ -92,16 +92,16 @@ async function receive(
   }
 }
 
-/** Stores one line, again and again until it is stored: the next line is not read before. */
+/** Stores lines, again and again until they are stored: further ones are not read before. */
 async function store(
   machine: string,
-  line: string,
+  lines: readonly string[],
   { port, clock, log }: KernelLogOptions,
   signal: AbortSignal,
 ): Promise<void> {
   for (let attempt = 1; !signal.aborted; attempt++) {
     try {
-      return await port.append(machine, line);
+      return await port.append(machine, lines);
     } catch (error) {
       log.warn("kernel log line not stored", { machine, attempt, error: formatError(error) });
       await clock.sleep(backoffMs(attempt, { initialMs: 100, maximumMs: 10_000 }), signal);
@@ -113,28 +113,39 @@ const decoder = new TextDecoder();
 
 const FIRST_BUFFER_BYTES = 1024;
 
-/** Splits a stream into its non-empty lines; throws when one exceeds `maximumBytes`. */
-export async function* readLines(stream: ByteStream, maximumBytes: number): AsyncGenerator<string> {
+/** A machine that boots sends its first thousand lines at once: some hundred are stored together. */
+const BURST_BUFFER_BYTES = 16 * 1024;
+
+/**
+ * Splits a stream into its non-empty lines, those of one read together; throws when one exceeds
+ * `maximumBytes`.
+ */
+export async function* readLines(
+  stream: ByteStream,
+  maximumBytes: number,
+): AsyncGenerator<readonly string[]> {
   // Most machines log short lines and rarely, so an idle connection holds a small buffer.
-  let buffer = new Uint8Array(Math.min(FIRST_BUFFER_BYTES, maximumBytes + 1));
+  const leastBytes = Math.min(FIRST_BUFFER_BYTES, maximumBytes + 1);
+  let buffer = new Uint8Array(leastBytes);
   let filled = 0;
   while (true) {
     const count = await stream.read(buffer.subarray(filled));
     if (count === null) return;
     const end = filled + count;
-    let start = 0;
-    let at = buffer.indexOf(0x0a, filled);
-    while (at !== -1 && at < end) {
-      const line = decoder.decode(buffer.subarray(start, at)).trim();
-      if (line !== "") yield line;
-      start = at + 1;
-      at = buffer.indexOf(0x0a, start);
-    }
+    const lastEnd = buffer.subarray(filled, end).lastIndexOf(0x0a);
+    const start = lastEnd < 0 ? 0 : filled + lastEnd + 1;
+    if (start > 0) yield linesOf(buffer.subarray(0, start));
     buffer.copyWithin(0, start, end);
     filled = end - start;
     if (filled > maximumBytes) throw new Error("Kernel log line is longer than the limit");
-    if (filled === buffer.length) buffer = grown(buffer, maximumBytes + 1);
+    if (end === buffer.length && (filled === end || end < BURST_BUFFER_BYTES)) {
+      buffer = grown(buffer, maximumBytes + 1);
+    } else if (filled === 0 && buffer.length > leastBytes) buffer = new Uint8Array(leastBytes);
   }
+}
+
+function linesOf(bytes: Uint8Array): string[] {
+  return decoder.decode(bytes).split("\n").map((line) => line.trim()).filter((line) => line !== "");
 }
 
 function grown(buffer: Uint8Array, maximumBytes: number): Uint8Array<ArrayBuffer> {

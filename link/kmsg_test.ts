@@ -28,7 +28,7 @@ function streamOf(pieces: readonly Uint8Array[]): ByteStream {
 }
 
 async function linesOf(pieces: readonly Uint8Array[], maximumBytes = 64): Promise<string[]> {
-  return await Array.fromAsync(readLines(streamOf(pieces), maximumBytes));
+  return (await Array.fromAsync(readLines(streamOf(pieces), maximumBytes))).flat();
 }
 
 Deno.test("readLines() splits at newlines wherever the pieces are cut", async () => {
@@ -61,9 +61,9 @@ function startReceiver(failures = 0): Received {
   const serving = serveKernelLog(listener, {
     port: {
       machineOf: (address) => address === "127.0.0.1" ? "machine-1" : undefined,
-      append: (machine, line) => {
+      append: (machine, more) => {
         if (failures-- > 0) return Promise.reject(new Error("disk full"));
-        lines.push(`${machine} ${line}`);
+        lines.push(...more.map((line) => `${machine} ${line}`));
         return Promise.resolve();
       },
     },
@@ -137,4 +137,12 @@ Deno.test("serveKernelLog() ends a connection with a line that is too long, not 
   await send(receiver.port, "fine\n");
   await receiver.close();
   deepStrictEqual(receiver.lines, ["machine-1 fine"]);
+});
+
+Deno.test("readLines() hands a burst over in few parts, whole and in order", async () => {
+  const lines = Array.from({ length: 1_000 }, (_, number) => `${number}`.padEnd(150, "x"));
+  const stream = streamOf([encoder.encode(`${lines.join("\n")}\n`)]);
+  const parts = await Array.fromAsync(readLines(stream, KERNEL_LOG_LIMITS.lineBytes));
+  deepStrictEqual(parts.flat(), lines);
+  strictEqual(parts.length < 20, true, `${parts.length} parts`);
 });

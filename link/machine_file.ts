@@ -23,7 +23,7 @@ interface StoredEvent extends StoredLine {
 
 /** The file. All calls are synchronous; each takes well under a millisecond. */
 export interface MachineFile {
-  /** Runs changes that become durable together or not at all. */
+  /** Runs changes that become durable together or not at all; none is made outside of it. */
   atomically<T>(work: () => T): T;
   hasEvent(machine: string, id: string): boolean;
   /** False for an event that is there already. */
@@ -115,6 +115,8 @@ class SqliteMachineFile implements MachineFile {
   readonly #database: DatabaseSync;
   readonly #statements = new Map<string, StatementSync>();
   #totalBytes: number;
+  /** The sizes of the machines that the open transaction has touched; written with its end. */
+  readonly #sizes = new Map<string, number>();
 
   constructor(database: DatabaseSync) {
     this.#database = database;
@@ -133,12 +135,18 @@ class SqliteMachineFile implements MachineFile {
     this.#database.exec("BEGIN");
     try {
       const result = work();
+      const put = this.#prepare(
+        "INSERT INTO sizes VALUES (?, ?) ON CONFLICT (machine) DO UPDATE SET bytes = excluded.bytes",
+      );
+      for (const [machine, bytes] of this.#sizes) put.run(machine, bytes);
       this.#database.exec("COMMIT");
       return result;
     } catch (error) {
       this.#totalBytes = before;
       this.#database.exec("ROLLBACK");
       throw error;
+    } finally {
+      this.#sizes.clear();
     }
   }
 
@@ -180,9 +188,7 @@ class SqliteMachineFile implements MachineFile {
   }
 
   #resize(machine: string, bytes: number): void {
-    this.#prepare(
-      "INSERT INTO sizes VALUES (?, ?) ON CONFLICT (machine) DO UPDATE SET bytes = bytes + excluded.bytes",
-    ).run(machine, bytes);
+    this.#sizes.set(machine, this.#sizeOf(machine) + bytes);
     this.#totalBytes += bytes;
   }
 
@@ -203,6 +209,8 @@ class SqliteMachineFile implements MachineFile {
   }
 
   #sizeOf(machine: string): number {
+    const known = this.#sizes.get(machine);
+    if (known !== undefined) return known;
     const row = this.#prepare("SELECT bytes FROM sizes WHERE machine = ?").get(machine);
     return Number(row?.bytes ?? 0);
   }

@@ -9,7 +9,7 @@
  */
 
 import { loopTurn } from "../base/turn.ts";
-import type { Clock } from "../base/clock.ts";
+import { type Clock, systemClock } from "../base/clock.ts";
 import { CodedError } from "../base/errors.ts";
 import type { Secret } from "../base/redact.ts";
 import { createLineFeeds, type LogLine } from "./line_feeds.ts";
@@ -52,8 +52,8 @@ export interface MachineStore {
   hasEvent(machine: string, id: string): Promise<boolean>;
   /** Stores an event; one with an ID that the machine sent before is not stored again. */
   putEvent(machine: string, id: string, typeUrl: string, value: Uint8Array): Promise<void>;
-  /** Stores a line; one with the `seq` and `clock` of a line before it is not stored again. */
-  putLogLine(machine: string, line: string): Promise<void>;
+  /** Stores lines, all or none; one with the `seq` and `clock` of a line before it is left out. */
+  putLogLines(machine: string, lines: readonly string[]): Promise<void>;
   /**
    * The lines of a machine's kernel log, oldest first.
    *
@@ -100,14 +100,15 @@ export function openMachineStore(options: MachineStoreOptions): MachineStore {
         const record = cipher.seal(value);
         if (file.insertEvent(machine, clock.nowMs(), id, typeUrl, record)) trim(machine);
       }),
-    putLogLine: (machine, line) =>
+    putLogLines: (machine, lines) =>
       write(() => {
         const receivedMs = clock.nowMs();
-        const record = cipher.seal(encoder.encode(line));
-        if (!file.insertLine(machine, receivedMs, lineKey(line), record)) return;
-        trim(machine);
-        return () => feeds.offer(machine, { text: line, receivedMs });
-      }),
+        const fresh = lines.filter((line) =>
+          file.insertLine(machine, receivedMs, lineKey(line), cipher.seal(encoder.encode(line)))
+        );
+        if (fresh.length > 0) trim(machine);
+        return () => fresh.forEach((text) => feeds.offer(machine, { text, receivedMs }));
+      }, lines.length),
     readLog: async function* (machine, { tailLines, follow, signal }) {
       // The feed opens first: a line that comes while the file is read is in the one or the other.
       using feed = follow ? feeds.open(machine) : undefined;
@@ -147,22 +148,36 @@ export function openMachineStore(options: MachineStoreOptions): MachineStore {
 /** Changes the file; what it returns is run in one step with the commit. */
 type Change = () => (() => void) | void;
 
-/** Changes of one transaction: a few milliseconds of the thread. */
-const CHANGES_AT_ONCE = 200;
+/** Records of one transaction: a few milliseconds of the thread. */
+const RECORDS_AT_ONCE = 200;
 
-/** Lets the changes of one turn share a transaction, whose commit costs more than a change does. */
-function sharedTransactions(file: MachineFile): (change: Change) => Promise<void> {
+/** Once so many changes have met in a transaction, the next one gathers for some time, in ms. */
+const RUSH = { changes: 4, gatherMs: 10 };
+
+/** Lets the changes of one moment share a transaction, whose commit costs more than a change does. */
+function sharedTransactions(
+  file: MachineFile,
+): (change: Change, records?: number) => Promise<void> {
   let open: Change[] | undefined;
+  let room = 0;
   let last = Promise.resolve();
-  return (change) => {
-    if (open === undefined || open.length >= CHANGES_AT_ONCE) {
+  let notBeforeMs = 0;
+  return (change, records = 1) => {
+    if (open === undefined || room <= 0) {
+      room = RECORDS_AT_ONCE;
       const changes: Change[] = open = [];
-      last = last.then(loopTurn, loopTurn).then(() => {
+      const gather = (): Promise<void> => {
+        const ms = open === changes && room > 0 ? notBeforeMs - performance.now() : 0;
+        return ms > 0 ? systemClock.sleep(ms) : loopTurn();
+      };
+      last = last.then(gather, gather).then(() => {
         if (open === changes) open = undefined;
         for (const after of file.atomically(() => changes.map((each) => each()))) after?.();
+        notBeforeMs = changes.length < RUSH.changes ? 0 : performance.now() + RUSH.gatherMs;
       });
     }
     open.push(change);
+    room -= records;
     return last;
   };
 }

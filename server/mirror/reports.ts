@@ -27,8 +27,8 @@ export interface ReportStore {
   hasEvent(machine: string, id: string): Promise<boolean>;
   /** Stores an event; one that is stored already is not stored again. */
   putEvent(machine: string, id: string, typeUrl: string, value: Uint8Array): Promise<void>;
-  /** Stores a line of a kernel log. */
-  putLogLine(machine: string, line: string): Promise<void>;
+  /** Stores lines of a kernel log. */
+  putLogLines(machine: string, lines: readonly string[]): Promise<void>;
 }
 
 /** The ports of the sinks inside the tunnel. */
@@ -41,7 +41,7 @@ export function createMachineReports(state: StateCore, store: ReportStore): Mach
   return {
     machineOf,
     secretsOf: (machine) => knownTokens(state, machine),
-    append: (machine, line) => store.putLogLine(machine, line),
+    append: (machine, lines) => store.putLogLines(machine, lines),
     publish: async (remoteAddress, event) => {
       const machine = machineOf(remoteAddress);
       if (machine === undefined) {

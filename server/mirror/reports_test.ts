@@ -36,7 +36,7 @@ async function startFixture() {
       stored.add(id);
       return Promise.resolve();
     },
-    putLogLine: () => Promise.resolve(),
+    putLogLines: () => Promise.resolve(),
   });
   return {
     reports,
