@@ -34,6 +34,11 @@ export class Slab {
     return this.#slab.subarray(start, this.#at);
   }
 
+  /** The memory that the last piece is a part of: the slab, or the piece itself. */
+  wholeOf(piece: Uint8Array): Uint8Array {
+    return piece.buffer === this.#slab.buffer ? this.#slab : piece;
+  }
+
   /** A copy of a part of `source`. */
   copy(source: Uint8Array, start: number, end: number): Uint8Array {
     if (end - start > SLAB_BYTES / PIECES) return source.slice(start, end);

@@ -14,6 +14,10 @@
 
 const LEAST_PLACES = 8;
 
+/** What all tables have until their first key: many never get one. */
+const NO_PLACES = emptyPlaces<never>(1);
+const NO_HASHES = new Int32Array(1);
+
 /** Differs from process to process, so that nobody prepares keys that all meet in one place. */
 const SEED = crypto.getRandomValues(new Int32Array(1))[0] ?? 0;
 
@@ -23,11 +27,11 @@ let lastHash = hashOf(lastKey);
 
 /** Values by string. */
 export class StringTable<V> {
-  #keys: (string | undefined)[] = emptyPlaces(LEAST_PLACES);
-  #values: (V | undefined)[] = emptyPlaces(LEAST_PLACES);
+  #keys: (string | undefined)[] = NO_PLACES;
+  #values: (V | undefined)[] = NO_PLACES;
   /** Hashes of the keys: a table that grows does not have to read them all again. */
-  #hashes = new Int32Array(LEAST_PLACES);
-  #mask = LEAST_PLACES - 1;
+  #hashes = NO_HASHES;
+  #mask = 0;
   #size = 0;
 
   /** How many keys there are. */
@@ -44,7 +48,9 @@ export class StringTable<V> {
 
   /** Sets the value of a key. */
   set(key: string, value: V): void {
-    const hash = hashOf(key);
+    if (this.#mask === 0) this.#resize(LEAST_PLACES);
+    if (key !== lastKey) lastHash = hashOf(lastKey = key);
+    const hash = lastHash;
     const place = this.#placeOf(key, hash);
     this.#values[place] = value;
     if (this.#keys[place] !== undefined) return;

@@ -21,7 +21,7 @@ import { type HistoryLimits, KindEvent } from "./history.ts";
 import type { KindTable } from "./kind_table.ts";
 import { RawResource } from "./raw_resource.ts";
 import { decideCreate, decideDestroy, decideTeardown, decideUpdate, notFound } from "./rules.ts";
-import { compileSelection } from "./selection.ts";
+import { compileSelection, select } from "./selection.ts";
 import { sharingMetadata } from "./shared_metadata.ts";
 import { inSlices } from "./slices.ts";
 import { createStamp } from "./stamp.ts";
@@ -193,9 +193,7 @@ class Core implements StateCore {
   }
 
   snapshot(kind: Kind, selection: Selection = {}): readonly RawResource[] {
-    const matcher = compileSelection(selection);
-    const found = this.#tables.find(kind)?.candidates(selection.labelQueries ?? []) ?? [];
-    return matcher === undefined ? found : found.filter(matcher);
+    return select(this.#tables.find(kind), selection, (found, matcher) => found.filter(matcher));
   }
 
   kinds(): readonly Kind[] {
@@ -220,9 +218,7 @@ class Core implements StateCore {
   }
 
   async list(kind: Kind, selection: Selection = {}): Promise<readonly RawResource[]> {
-    const matcher = compileSelection(selection);
-    const found = this.#tables.find(kind)?.candidates(selection.labelQueries ?? []) ?? [];
-    return matcher === undefined ? found : await inSlices(found, matcher);
+    return await select(this.#tables.find(kind), selection, inSlices);
   }
 
   async create(draft: ResourceDraft, options: WriteOptions = {}): Promise<RawResource> {

@@ -22,6 +22,13 @@ export interface EventListener extends DropListener {
   close(): void;
 }
 
+function sortedResources(slots: Iterable<Slot>): RawResource[] {
+  const resources: RawResource[] = [];
+  for (const { resource } of slots) resources.push(resource);
+  if (resources.length < 2) return resources;
+  return resources.sort((a, b) => compareCodePoints(a.metadata.id, b.metadata.id));
+}
+
 /** The resources, their indexes, events and watchers of one kind. */
 export class KindTable implements DropListener {
   readonly namespace: string;
@@ -101,11 +108,14 @@ export class KindTable implements DropListener {
    */
   candidates(queries: readonly LabelQuery[]): RawResource[] {
     const slots = this.#labels.candidates(queries);
-    if (slots === undefined) return this.all();
-    const resources: RawResource[] = [];
-    for (const { resource } of slots) resources.push(resource);
-    if (resources.length < 2) return resources;
-    return resources.sort((a, b) => compareCodePoints(a.metadata.id, b.metadata.id));
+    return slots === undefined ? this.all() : sortedResources(slots);
+  }
+
+  /** The resources that have a label with a value, sorted by ID. */
+  labelled(key: string, value: string): RawResource[] {
+    const holders = this.#labels.holdersOf(key, value);
+    if (holders instanceof Set) return sortedResources(holders);
+    return holders === undefined ? [] : [holders.resource];
   }
 
   /** Adds a listener for all events, or for those of one ID. */

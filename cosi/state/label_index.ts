@@ -46,17 +46,16 @@ export class LabelIndex {
     }
   }
 
+  /** The slots that have a label with a value. */
+  holdersOf(key: string, value: string): Holders | undefined {
+    return this.#byKey.get(key)?.get(value);
+  }
+
   /**
    * The slots that may match the queries, or `undefined` when only a look at all of them can tell.
    * Every match is among them; not each of them matches.
    */
   candidates(queries: readonly LabelQuery[]): Iterable<Slot> | undefined {
-    // One label with one value is what controllers ask for, a dozen times in each reconcile.
-    const term = queries.length === 1 && queries[0]?.terms.length === 1 && queries[0].terms[0];
-    if (term && term.op === "equal" && !term.invert) {
-      const holders = this.#byKey.get(term.key)?.get(term.values[0] ?? "");
-      return holders instanceof Set ? holders : holders === undefined ? [] : [holders];
-    }
     const found: Set<Slot>[] = [];
     for (const { terms } of queries) {
       const slots = this.#fewest(terms);

@@ -97,6 +97,16 @@ export class RawResource {
     return this.#memory.subarray(this.#specStart, this.#specEnd);
   }
 
+  /** Whether another resource has the same spec, in bytes and in text. */
+  hasSpecOf(other: RawResource): boolean {
+    const size = this.#specEnd - this.#specStart;
+    if (size !== other.#specEnd - other.#specStart) return false;
+    for (let at = 0; at < size; at++) {
+      if (this.#memory[this.#specStart + at] !== other.#memory[other.#specStart + at]) return false;
+    }
+    return this.yamlSpec === other.yamlSpec;
+  }
+
   /** Text that came with an undeclared type or a copy, read anew at each call; empty otherwise. */
   get yamlSpec(): string {
     if (!this.#hasText) return "";

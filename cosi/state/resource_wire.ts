@@ -9,6 +9,7 @@
  * @module
  */
 
+import type { Slab } from "../../base/slab.ts";
 import type { Instant, Metadata } from "../resource.ts";
 import {
   BYTES,
@@ -166,11 +167,12 @@ function writeShortMetadata(metadata: Metadata): number {
   return writeShortRecord(at, 11, metadata.annotations);
 }
 
-/** Encodes a resource. */
+/** Encodes a resource, into memory of its own unless a slab is given. */
 export function encodeResource(
   metadata: Metadata,
   protoSpec: Uint8Array,
   yamlSpec: string,
+  slab?: Slab,
 ): ResourceWire {
   const shortSize = writeShortMetadata(metadata);
   const isShort = shortSize <= scratch.length;
@@ -178,7 +180,7 @@ export function encodeResource(
   const protoSize = protoSpec.length === 0 ? 0 : fieldSize(protoSpec.length);
   const specSize = protoSize + stringFieldSize(yamlSpec);
   const size = fieldSize(metaSize) + fieldSize(specSize);
-  const message = new Uint8Array(fieldSize(size));
+  const message = slab?.take(fieldSize(size)) ?? new Uint8Array(fieldSize(size));
   const start = writeFieldHead(message, 0, 1, size);
   let at = writeFieldHead(message, start, 1, metaSize);
   if (isShort) {
@@ -190,13 +192,16 @@ export function encodeResource(
   const specEnd = at;
   writeStringField(message, at, 2, yamlSpec);
   const specStart = specEnd - protoSpec.length;
+  // A view of its own would take a third as much as a usual resource does.
+  const memory = slab?.wholeOf(message) ?? message;
+  const offset = memory === message ? 0 : message.byteOffset;
   return {
-    memory: message,
-    messageStart: 0,
-    messageEnd: message.length,
-    start,
-    specStart,
-    specEnd,
+    memory,
+    messageStart: offset,
+    messageEnd: offset + message.length,
+    start: offset + start,
+    specStart: offset + specStart,
+    specEnd: offset + specEnd,
   };
 }
 

@@ -11,7 +11,9 @@
 import { CodedError } from "../../base/errors.ts";
 import type { Instant, Metadata, Ref } from "../resource.ts";
 import { RawResource } from "./raw_resource.ts";
+import { encodeResource } from "./resource_wire.ts";
 import type { ResourceDraft, UpdateOptions, WriteOptions } from "./state.ts";
+import { EMPTY_RECORD } from "./tombstone.ts";
 
 /** How messages name a resource. */
 export function describeRef({ namespace, type, id }: Ref): string {
@@ -38,9 +40,15 @@ function stamped(
     created: stamps.created,
     updated: stamps.updated,
     finalizers: metadata.finalizers,
-    labels: metadata.labels,
-    annotations: metadata.annotations,
+    labels: unlessEmpty(metadata.labels),
+    annotations: unlessEmpty(metadata.annotations),
   };
+}
+
+/** Most resources have none, and an empty record of its own would take half as much as the metadata. */
+function unlessEmpty(record: Metadata["labels"]): Metadata["labels"] {
+  for (const _ in record) return record;
+  return EMPTY_RECORD;
 }
 
 /** The error for an update of another version than the stored one. */
@@ -83,7 +91,9 @@ export function decideCreate(
   }
   const { updated } = metadata;
   const stamps = { owner, version: 1, created: now, updated };
-  return new RawResource(stamped(metadata, stamps), protoSpec, yamlSpec);
+  const made = stamped(metadata, stamps);
+  const wire = encodeResource(made, protoSpec, yamlSpec, options.slab);
+  return new RawResource(made, protoSpec, yamlSpec, wire);
 }
 
 /** Decides on updating a resource. */

@@ -8,7 +8,7 @@
 
 import { RE2JS } from "re2js";
 import { CodedError } from "../../base/errors.ts";
-import { labelsMatch } from "./label_query.ts";
+import { type LabelQuery, labelsMatch, type LabelTerm } from "./label_query.ts";
 import type { RawResource } from "./raw_resource.ts";
 import type { Selection } from "./state.ts";
 
@@ -26,6 +26,35 @@ function compileRegexp(source: string): RE2JS {
       { cause },
     );
   }
+}
+
+/**
+ * The term of a selection that asks for one label with one value and nothing else, as controllers do a
+ * dozen times in each reconcile: the index alone answers it.
+ */
+export function onlyEquality({ labelQueries, idRegexp }: Selection): LabelTerm | undefined {
+  const terms = labelQueries?.length === 1 && !idRegexp ? labelQueries[0]?.terms : undefined;
+  const term = terms?.length === 1 ? terms[0] : undefined;
+  return term?.op === "equal" && !term.invert && term.values.length === 1 ? term : undefined;
+}
+
+/** What a table has for a selection. */
+interface Selectable {
+  labelled(key: string, value: string): RawResource[];
+  candidates(queries: readonly LabelQuery[]): RawResource[];
+}
+
+/** The selected resources of a table, sorted by ID; `filter` gets what no index decides. */
+export function select<R>(
+  table: Selectable | undefined,
+  selection: Selection,
+  filter: (candidates: readonly RawResource[], matcher: Matcher) => R,
+): readonly RawResource[] | R {
+  const term = onlyEquality(selection);
+  if (term !== undefined) return table?.labelled(term.key, term.values[0] ?? "") ?? [];
+  const matcher = compileSelection(selection);
+  const found = table?.candidates(selection.labelQueries ?? []) ?? [];
+  return matcher === undefined ? found : filter(found, matcher);
 }
 
 /** Compiles a selection; `undefined` when it selects everything. */

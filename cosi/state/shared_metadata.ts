@@ -4,6 +4,8 @@
 
 import { StringTable } from "../../base/string_table.ts";
 import type { RawResource } from "./raw_resource.ts";
+import { sameRecord } from "./same_record.ts";
+import { EMPTY_RECORD } from "./tombstone.ts";
 
 /** Passes resources on that nobody else has seen yet. */
 export async function* sharingMetadata(
@@ -16,13 +18,17 @@ export async function* sharingMetadata(
     if (first === undefined) known.set(text, value);
     return first ?? value;
   };
+  let last = EMPTY_RECORD;
   for await (const resources of pieces) {
     for (const resource of resources) {
+      const { labels, finalizers } = resource.metadata;
       const metadata: { labels: object; finalizers: object } = resource.metadata;
-      metadata.labels = shared(metadata.labels);
-      if (resource.metadata.finalizers.length > 0) {
-        metadata.finalizers = shared(metadata.finalizers);
+      // What was written together is mostly read together.
+      if (labels !== EMPTY_RECORD) {
+        metadata.labels = sameRecord(labels, last) ? last : shared(labels);
+        last = resource.metadata.labels;
       }
+      if (finalizers.length > 0) metadata.finalizers = shared(finalizers);
     }
     yield resources;
   }

@@ -10,6 +10,7 @@
  * @module
  */
 
+import type { Slab } from "../../base/slab.ts";
 import type { Kind, Metadata, Phase, Ref } from "../resource.ts";
 import type { LabelQuery } from "./label_query.ts";
 import type { RawResource } from "./raw_resource.ts";
@@ -65,6 +66,8 @@ export interface ResourceDraft {
 
 /** Who writes: the owner that a resource has or must have; empty for a user. */
 export interface WriteOptions {
+  /** Where a resource that is created is kept, for many that will stay about equally long. */
+  readonly slab?: Slab;
   readonly owner?: string;
 }
 

@@ -139,7 +139,7 @@ export class SqliteFile {
 
   /** The wire forms of the next resources, about `bytes` of them; empty at the end. */
   nextResources(bytes: number): Uint8Array[] {
-    this.#rows ??= this.#database.prepare("SELECT kind, id, value FROM resources").iterate();
+    this.#rows ??= this.#database.prepare("SELECT rowid, value FROM resources").iterate();
     const found: Uint8Array[] = [];
     for (let size = 0; size < bytes;) {
       const { done, value: row } = this.#rows.next();
@@ -155,8 +155,11 @@ export class SqliteFile {
     try {
       return this.#codec.open(row.value as Uint8Array);
     } catch (cause) {
-      const [kind] = [...this.#kinds].find(([, number]) => number === row.kind) ?? ["unknown"];
-      const id = (row.id as Uint8Array).slice(0, 8);
+      // Asked for only here: each further column of every row costs a tenth of a start.
+      const names = this.#database.prepare("SELECT kind, id FROM resources WHERE rowid = ?")
+        .get(Number(row.rowid));
+      const [kind] = [...this.#kinds].find(([, number]) => number === names?.kind) ?? ["unknown"];
+      const id = (names?.id as Uint8Array).slice(0, 8);
       throw new CodedError(
         "dataLoss",
         `Cannot read state file "${this.path}": a record of ${
