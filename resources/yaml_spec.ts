@@ -121,9 +121,11 @@ function withoutCompression(
 }
 
 /** What a mapping shows for each message type, computed once: fields and oneofs in order. */
-const layouts = new WeakMap<DescMessage, readonly (DescField | DescOneof)[]>();
+const layouts = new WeakMap<DescMessage, Layout>();
 
-function layoutOf(desc: DescMessage): readonly (DescField | DescOneof)[] {
+type Layout = readonly { readonly key: string; readonly member: DescField | DescOneof }[];
+
+function layoutOf(desc: DescMessage): Layout {
   const known = layouts.get(desc);
   if (known !== undefined) return known;
   const order = FIELD_ORDER[desc.typeName];
@@ -132,7 +134,7 @@ function layoutOf(desc: DescMessage): readonly (DescField | DescOneof)[] {
   for (const field of desc.fields.toSorted((left, right) => rank(left) - rank(right))) {
     members.add(field.oneof ?? field);
   }
-  const layout = [...members];
+  const layout = Array.from(members, (member) => ({ key: keyOf(member.name), member }));
   layouts.set(desc, layout);
   return layout;
 }
@@ -142,15 +144,17 @@ function messageValue(desc: DescMessage, message: Message, decompress: Decompres
   const exception = EXCEPTIONS[desc.typeName];
   if (exception !== undefined) return exception(own, decompress);
   const fields = withoutCompression(desc, own, decompress);
-  return new Map(
-    layoutOf(desc).map((member) => {
-      const value = fields[member.localName];
-      const shown = member.kind === "oneof"
+  const shown = new Map<string, YamlValue>();
+  for (const { key, member } of layoutOf(desc)) {
+    const value = fields[member.localName];
+    shown.set(
+      key,
+      member.kind === "oneof"
         ? oneofValue(member, value as { case?: string; value?: unknown }, decompress)
-        : fieldValue(member, value, decompress);
-      return [keyOf(member.name), shown] as const;
-    }),
-  );
+        : fieldValue(member, value, decompress),
+    );
+  }
+  return shown;
 }
 
 function oneofValue(

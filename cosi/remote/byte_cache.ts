@@ -4,17 +4,22 @@
  * A cache of bytes derived from objects, bounded by their size.
  *
  * Two generations: when the young one is full it becomes the old one, and what nobody asked for since
- * then goes. That costs no bookkeeping for each access.
+ * then goes. That costs no bookkeeping for each access. Both go with the next full collection, so that
+ * a process at rest holds nothing of what a busy time has left.
  *
  * @module
  */
 
+interface Generations<K> {
+  young: Map<K, Uint8Array>;
+  old: Map<K, Uint8Array> | undefined;
+  bytes: number;
+}
+
 /** Bytes by the object that they were made from. */
 export class ByteCache<K> {
   readonly #limit: number;
-  #young = new Map<K, Uint8Array>();
-  #old = new Map<K, Uint8Array>();
-  #bytes = 0;
+  #held: WeakRef<Generations<K>> | undefined;
 
   /** @param limit Bytes of one generation; the cache holds up to twice as many. */
   constructor(limit: number) {
@@ -23,15 +28,19 @@ export class ByteCache<K> {
 
   /** The bytes of an object, made by `make` when they are not here. */
   get(key: K, make: (key: K) => Uint8Array): Uint8Array {
-    const known = this.#young.get(key);
+    let held = this.#held?.deref();
+    if (held === undefined) {
+      this.#held = new WeakRef(held = { young: new Map(), old: undefined, bytes: 0 });
+    }
+    const known = held.young.get(key);
     if (known !== undefined) return known;
-    const bytes = this.#old.get(key) ?? make(key);
-    this.#young.set(key, bytes);
-    this.#bytes += bytes.length;
-    if (this.#bytes > this.#limit) {
-      this.#old = this.#young;
-      this.#young = new Map();
-      this.#bytes = 0;
+    const bytes = held.old?.get(key) ?? make(key);
+    held.young.set(key, bytes);
+    held.bytes += bytes.length;
+    if (held.bytes > this.#limit) {
+      held.old = held.young;
+      held.young = new Map();
+      held.bytes = 0;
     }
     return bytes;
   }

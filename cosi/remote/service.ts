@@ -16,10 +16,9 @@ import {
 } from "../../rpc/grpc/service.ts";
 import type { Ref } from "../resource.ts";
 import type { AccessPolicy, AccessTarget } from "./access_policy.ts";
-import { ByteCache } from "./byte_cache.ts";
 import type { StateCore } from "../state/core.ts";
-import { createdHead, encodeEvent } from "./event_wire.ts";
-import { RawResource } from "../state/raw_resource.ts";
+import { Replies, type YamlSpecOf } from "./replies.ts";
+import type { RawResource } from "../state/raw_resource.ts";
 import {
   readListRequest,
   readRefRequest,
@@ -56,21 +55,15 @@ export interface StateServiceOptions {
   readonly policy?: AccessPolicy;
   /**
    * The YAML text of the spec of a resource of a declared type, `undefined` for other types: those
-   * come back with the text that they were written with. Called once for each version that is read.
+   * come back with the text that they were written with. The text must follow from type and spec alone.
    */
-  readonly yamlSpecOf?: (resource: RawResource) => string | undefined;
+  readonly yamlSpecOf?: YamlSpecOf;
   /** Whether `yamlSpecOf` knows a type: text that comes with it is dropped. */
   readonly isDeclared?: (type: string) => boolean;
   readonly limits?: Partial<StateLimits>;
   /** Takes removals over that the policy allows; those it does not know are ordinary ones. */
   readonly removalOf?: (ref: Ref) => Removal | undefined;
 }
-
-/** Bytes of replies with YAML that are kept, twice: enough for what is read again and again. */
-const YAML_CACHE_BYTES = 32 << 20;
-
-/** Bytes of events that are kept in wire form, twice: watches of one kind send the same bytes. */
-const EVENT_CACHE_BYTES = 4 << 20;
 
 const EMPTY = new Uint8Array(0);
 const READY_REPLY = Uint8Array.of(8, 1); // destroy_ready = true
@@ -96,64 +89,22 @@ export function createStateService(state: StateCore, options: StateServiceOption
 class Handlers {
   readonly #state: StateCore;
   readonly #policy: AccessPolicy | undefined;
-  readonly #yamlSpecOf: ((resource: RawResource) => string | undefined) | undefined;
+  readonly #replies: Replies;
   readonly #isDeclared: (type: string) => boolean;
   readonly #removalOf: ((ref: Ref) => Removal | undefined) | undefined;
   readonly #nameLimits: NameLimits;
   readonly #watchesPerConnection: number;
   readonly #watches = new Map<string, number>();
-  readonly #yaml = new ByteCache<RawResource>(YAML_CACHE_BYTES);
-  /** Versions that events carry are needed once more at most, as the `old` of the next. */
-  readonly #passing = new ByteCache<RawResource>(EVENT_CACHE_BYTES);
-  readonly #events = new ByteCache<StateEvent>(EVENT_CACHE_BYTES);
 
   constructor(state: StateCore, options: StateServiceOptions) {
     this.#state = state;
     this.#policy = options.policy;
-    this.#yamlSpecOf = options.yamlSpecOf;
+    this.#replies = new Replies(options.yamlSpecOf);
     this.#isDeclared = options.isDeclared ?? (() => false);
     this.#removalOf = options.removalOf;
     this.#nameLimits = withNameLimits(options.limits);
     this.#watchesPerConnection = options.limits?.watchesPerConnection ?? WATCHES_PER_CONNECTION;
   }
-
-  /** The reply that carries a resource, with YAML where that is ours to fill in. */
-  #message(resource: RawResource, cache = this.#yaml): Uint8Array {
-    return this.#yamlSpecOf === undefined ? resource.message : cache.get(resource, this.#withYaml);
-  }
-
-  readonly #withYaml = (resource: RawResource): Uint8Array => {
-    const text = this.#yamlSpecOf?.(resource);
-    if (text === undefined) return resource.message;
-    return new RawResource(resource.metadata, resource.protoSpec, text).message;
-  };
-
-  readonly #event = (event: StateEvent): Uint8Array => {
-    const { type, resource, old, bookmark, error } = event;
-    return encodeEvent({
-      type,
-      resource: this.#message(resource, this.#passing),
-      old: old && this.#message(old, this.#passing),
-      bookmark,
-      error,
-    });
-  };
-
-  /** An event without a bookmark belongs to one bootstrap: its bytes are not needed again. */
-  readonly #encode = (event: StateEvent): Uint8Array =>
-    event.bookmark === undefined ? this.#event(event) : this.#events.get(event, this.#event);
-
-  readonly #encodeParts = (event: StateEvent, parts: Uint8Array[]): number => {
-    if (event.type !== "created" || event.bookmark !== undefined) {
-      const whole = this.#encode(event);
-      parts.push(whole);
-      return whole.length;
-    }
-    const message = this.#message(event.resource);
-    const head = createdHead(message);
-    parts.push(head, message);
-    return head.length + message.length;
-  };
 
   #readRef(request: Uint8Array): RefRequest {
     const ref = readRefRequest(request);
@@ -180,7 +131,7 @@ class Handlers {
   #get(ref: Ref, context: CallContext): Uint8Array {
     const resource = this.#stateOf(ref, context).peek(ref);
     if (resource === undefined) throw notFound(ref);
-    return this.#message(resource);
+    return this.#replies.message(resource);
   }
 
   async list(request: Uint8Array, context: CallContext, sink: MessageSink): Promise<void> {
@@ -197,7 +148,7 @@ class Handlers {
     let steps = 0;
     for (const resource of resources) {
       const isHidden = isVisible?.(resource.metadata) === false;
-      const full = isHidden ? undefined : sink.send(this.#message(resource));
+      const full = isHidden ? undefined : sink.send(this.#replies.message(resource));
       if (full !== undefined) await full;
       const pause = longLoops.step(steps++);
       if (pause !== undefined) await pause;
@@ -326,8 +277,8 @@ class Handlers {
         watcher,
         sink,
         aggregated: query.aggregated,
-        encode: this.#encode,
-        encodeParts: this.#encodeParts,
+        encode: this.#replies.encode,
+        encodeParts: this.#replies.encodeParts,
         filter: isVisible && filterEvents(isVisible),
         accepts: query.apiVersion > 0 ? () => true : isKnownToOldClients,
       });

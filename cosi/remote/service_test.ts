@@ -240,6 +240,37 @@ Deno.test("createStateService() fills in the YAML of declared types once for a v
   strictEqual(other.yamlSpec, "from: client\n");
 });
 
+Deno.test("createStateService() gives events the YAML of their own spec, made once for equal ones", async () => {
+  let made = 0;
+  await using served = await serve({
+    yamlSpecOf: ({ metadata, protoSpec }) =>
+      metadata.version === 0 ? undefined : `${new TextDecoder().decode(protoSpec)}: ${++made}\n`,
+  });
+  const { core } = served;
+  const stop = new AbortController();
+  const watch = await createRemoteState(served.channel).watchKind(KIND, { signal: stop.signal });
+  const { metadata, protoSpec, yamlSpec } = await core.create(draft("a", "one"));
+  const held = await core.update({
+    metadata: { ...metadata, finalizers: ["x"] },
+    protoSpec,
+    yamlSpec,
+  });
+  await core.update({
+    metadata: held.metadata,
+    protoSpec: new TextEncoder().encode("two"),
+    yamlSpec,
+  });
+  const seen = [];
+  for await (const events of watch) {
+    seen.push(
+      ...events.map(({ resource: { metadata, yamlSpec } }) => [metadata.version, yamlSpec]),
+    );
+    if (seen.length === 3) break;
+  }
+  stop.abort();
+  deepStrictEqual(seen, [[1, "one: 1\n"], [2, "one: 1\n"], [3, "two: 2\n"]]);
+});
+
 Deno.test("createStateService() drops what clients without an API version do not know", async () => {
   await using served = await serve();
   const request = writeWatchRequest(KIND, { bootstrapContents: true });

@@ -218,7 +218,8 @@ export function writeScalar(text: string, wanted: ScalarStyle, bodyIndent: numbe
 
 /** Whether a mapping key needs a line of its own: several lines, or more than 128 bytes. */
 export function needsExplicitKey(key: string): boolean {
-  return LINE_BREAK.test(key) || new TextEncoder().encode(key).length > 128;
+  // No unit of a text takes more than three bytes.
+  return LINE_BREAK.test(key) || 3 * key.length > 128 && new TextEncoder().encode(key).length > 128;
 }
 
 /**

@@ -21,12 +21,13 @@ export function createYamlSpecOf(
   decompress?: Decompress,
 ): (resource: RawResource) => string | undefined {
   const schemas = new Map(types.map(({ type, schema }) => [type, schema]));
-  return ({ metadata, protoSpec, yamlSpec }) => {
+  return (resource) => {
+    const { metadata } = resource;
     const schema = schemas.get(metadata.type);
-    const isCopy = metadata.namespace === TALOS_MIRROR_NAMESPACE && yamlSpec !== "";
+    const isCopy = metadata.namespace === TALOS_MIRROR_NAMESPACE && resource.yamlSpec !== "";
     // A tombstone has no spec; its version says so.
     if (schema === undefined || isCopy || metadata.version === 0) return undefined;
     // Decoded for this one time: the message is not kept, the text is.
-    return encodeYamlSpec(schema, fromBinary(schema, protoSpec), decompress);
+    return encodeYamlSpec(schema, fromBinary(schema, resource.protoSpec), decompress);
   };
 }

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The bytes in which resources and events leave: with YAML where that is ours to fill in, and made
+ * once for all who read the same.
+ *
+ * @module
+ */
+
+import { RawResource } from "../state/raw_resource.ts";
+import type { StateEvent } from "../state/state.ts";
+import { ByteCache } from "./byte_cache.ts";
+import { createdHead, encodeEvent } from "./event_wire.ts";
+
+/** The text of a resource's spec; `undefined` where it keeps the text that it was written with. */
+export type YamlSpecOf = (resource: RawResource) => string | undefined;
+
+/** Bytes of replies with YAML that are kept, twice: enough for what is read again and again. */
+const YAML_CACHE_BYTES = 32 << 20;
+
+/** Bytes of events that are kept in wire form, twice: watches of one kind send the same bytes. */
+const EVENT_CACHE_BYTES = 4 << 20;
+
+/** The replies of one service. */
+export class Replies {
+  readonly #yamlSpecOf: YamlSpecOf | undefined;
+  readonly #yaml = new ByteCache<RawResource>(YAML_CACHE_BYTES);
+  /** Versions that events carry are needed once more at most, as the `old` of the next. */
+  readonly #passing = new ByteCache<RawResource>(EVENT_CACHE_BYTES);
+  readonly #events = new ByteCache<StateEvent>(EVENT_CACHE_BYTES);
+
+  constructor(yamlSpecOf: YamlSpecOf | undefined) {
+    this.#yamlSpecOf = yamlSpecOf;
+  }
+
+  /** The reply that carries a resource. */
+  message(resource: RawResource, cache = this.#yaml): Uint8Array {
+    return this.#yamlSpecOf === undefined ? resource.message : cache.get(resource, this.#withYaml);
+  }
+
+  /** An event without a bookmark belongs to one bootstrap: its bytes are not needed again. */
+  readonly encode = (event: StateEvent): Uint8Array =>
+    event.bookmark === undefined ? this.#event(event) : this.#events.get(event, this.#event);
+
+  /** Adds the same to `parts`, perhaps in pieces; returns how many bytes that is. */
+  readonly encodeParts = (event: StateEvent, parts: Uint8Array[]): number => {
+    if (event.type !== "created" || event.bookmark !== undefined) {
+      const whole = this.encode(event);
+      parts.push(whole);
+      return whole.length;
+    }
+    const message = this.message(event.resource);
+    const head = createdHead(message);
+    parts.push(head, message);
+    return head.length + message.length;
+  };
+
+  readonly #withYaml = (resource: RawResource): Uint8Array =>
+    withText(resource, this.#yamlSpecOf?.(resource));
+
+  readonly #event = ({ type, resource, old, bookmark, error }: StateEvent): Uint8Array => {
+    const before = old && this.message(old, this.#passing);
+    // Finalizers and labels change more often than a spec does, and its text costs the most.
+    const message = this.#yamlSpecOf !== undefined && before && old?.hasSpecOf(resource)
+      ? this.#passing.get(
+        resource,
+        () => withText(resource, RawResource.fromMessage(before).yamlSpec),
+      )
+      : this.message(resource, this.#passing);
+    return encodeEvent({ type, resource: message, old: before, bookmark, error });
+  };
+}
+
+function withText(resource: RawResource, text: string | undefined): Uint8Array {
+  if (text === undefined) return resource.message;
+  return new RawResource(resource.metadata, resource.protoSpec, text).message;
+}
