@@ -14,6 +14,7 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
+import { andThen, type Awaitable } from "../base/awaitable.ts";
 import type { CallOptions } from "./plan.ts";
 import type { Reader } from "./reader.ts";
 import type { Metadata, Resource, ResourceType } from "./resource.ts";
@@ -52,7 +53,7 @@ export interface Input<
   in P = Labelled,
 > {
   readonly mapped: readonly Mapped<T>[];
-  readonly read: (primary: P, reader: Reader<ResourceType>) => Promise<V>;
+  readonly read: (primary: P, reader: Reader<ResourceType>) => Awaitable<V>;
 }
 
 /** Inputs by the names of their facts. */
@@ -127,9 +128,9 @@ export function siblings<T extends ResourceType>(
 ): Input<T, readonly Resource<T>[]> {
   return {
     mapped: waking(type, { kind: "bySharedLabel", label }),
-    read: async ({ metadata: { labels } }, reader) => {
+    read: ({ metadata: { labels } }, reader) => {
       const value = labels[label];
-      return value === undefined ? [] : await reader.list(type, { labels: { [label]: value } });
+      return value === undefined ? [] : reader.list(type, { labels: { [label]: value } });
     },
   };
 }
@@ -148,7 +149,7 @@ export function named<T extends ResourceType, P>(
     mapped: waking(type, { kind: "none" }),
     read: (primary, reader) => {
       const id = idOf(primary);
-      return id ? reader.find(type, id) : Promise.resolve(undefined);
+      return id ? reader.find(type, id) : undefined;
     },
   };
 }
@@ -162,20 +163,21 @@ export function follow<S extends ResourceType, T extends ResourceType, V, P>(
   const next = named(type, idOf);
   return {
     mapped: [...from.mapped, ...next.mapped],
-    read: async (primary, reader) => await next.read(await from.read(primary, reader), reader),
+    read: (primary, reader) =>
+      andThen(from.read(primary, reader), (fact) => next.read(fact, reader)),
   };
 }
 
 /** What is not in the state and is known at once, such as the time. It wakes nobody. */
 export function outside<V>(ask: (id: string) => V): Input<never, V, Identified> {
-  return { mapped: [], read: ({ metadata }) => Promise.resolve(ask(metadata.id)) };
+  return { mapped: [], read: ({ metadata }) => ask(metadata.id) };
 }
 
 /** The first of a list, for what there is only one of. */
 export function first<T extends ResourceType, V, P>(
   { mapped, read }: Input<T, readonly V[], P>,
 ): Input<T, V | undefined, P> {
-  return { mapped, read: async (primary, reader) => (await read(primary, reader))[0] };
+  return { mapped, read: (primary, reader) => andThen(read(primary, reader), (all) => all[0]) };
 }
 
 /** One fact that a pure function makes of several inputs. */
@@ -185,7 +187,8 @@ export function derived<I extends Inputs<Labelled>, V>(
 ): Input<TypesOf<I>, V> {
   return {
     mapped: mappedOf(inputs),
-    read: async (primary, reader) => derive(await readInputs(inputs, primary, reader), primary),
+    read: (primary, reader) =>
+      andThen(readInputs(inputs, primary, reader), (facts) => derive(facts, primary)),
   };
 }
 
@@ -205,7 +208,7 @@ export function quiet<T extends ResourceType, V, P>(
 export function unread<T extends ResourceType>(
   { mapped }: Pick<Input<T>, "mapped">,
 ): Input<T, undefined, unknown> {
-  return { mapped, read: () => Promise.resolve(undefined) };
+  return { mapped, read: () => undefined };
 }
 
 /** Types in which `gather` may search; they wake nobody and give no fact. */
@@ -230,17 +233,20 @@ export function mappedOf<I extends Inputs>(inputs: I): readonly Mapped<TypesOf<I
  * Reads all inputs of a primary. The reads begin in one turn, however deep inputs are nested, so that
  * two inputs that share a resource see the same version; only {@linkcode follow} takes a second step.
  */
-export async function readInputs<P, I extends Inputs<P>>(
+export function readInputs<P, I extends Inputs<P>>(
   inputs: I,
   primary: P,
   reader: NoInfer<ReaderOf<I>>,
-): Promise<FactsOf<I>> {
+): Awaitable<FactsOf<I>> {
   // Each input reads only the types that it declares.
   const wide = reader as Reader<ResourceType>;
-  const values = await Promise.all(Object.values(inputs).map(({ read }) => read(primary, wide)));
   const facts: Record<string, unknown> = {};
-  Object.keys(inputs).forEach((name, index) => facts[name] = values[index]);
-  return facts as FactsOf<I>;
+  let later: Promise<unknown>[] | undefined;
+  for (const name in inputs) {
+    const fact = facts[name] = inputs[name]?.read(primary, wide);
+    if (fact instanceof Promise) (later ??= []).push(fact.then((value) => facts[name] = value));
+  }
+  return andThen(later && Promise.all(later), () => facts as FactsOf<I>);
 }
 
 /** What `gather` gets besides the primary. */

@@ -6,6 +6,7 @@
  * @module
  */
 
+import type { Awaitable } from "../base/awaitable.ts";
 import type { Resource, ResourceType } from "./resource.ts";
 import type { LabelTerm } from "./state/label_query.ts";
 
@@ -19,14 +20,17 @@ export interface ListOptions {
 
 declare const readable: unique symbol;
 
-/** Reads the declared inputs of a controller, and nothing else: an undeclared type does not compile. */
+/**
+ * Reads the declared inputs of a controller, and nothing else: an undeclared type does not compile.
+ * The state of this process answers at once, any other by a promise.
+ */
 export interface Reader<in T extends ResourceType> {
   /** Makes the interface contravariant: who may read more can stand in for who needs less. */
   readonly [readable]?: (type: T) => void;
   /** The resource, or `undefined` when there is none. */
-  find<U extends T>(type: U, id: string): Promise<Resource<U> | undefined>;
+  find<U extends T>(type: U, id: string): Awaitable<Resource<U> | undefined>;
   /** The resource; throws `notFound` when there is none. */
   get<U extends T>(type: U, id: string): Promise<Resource<U>>;
   /** All resources of the type that match, sorted by ID. */
-  list<U extends T>(type: U, options?: ListOptions): Promise<readonly Resource<U>[]>;
+  list<U extends T>(type: U, options?: ListOptions): Awaitable<readonly Resource<U>[]>;
 }

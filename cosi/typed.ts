@@ -10,6 +10,7 @@
  */
 
 import { create, equals, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
+import type { Awaitable } from "../base/awaitable.ts";
 import { isSameBytes } from "../base/bytes.ts";
 import { systemClock } from "../base/clock.ts";
 import { codeOf } from "../base/errors.ts";
@@ -69,9 +70,10 @@ export function hasContent(
 ): boolean {
   if (!sameRecord(stored.metadata.labels, labels)) return false;
   if (!sameRecord(stored.metadata.annotations, annotations)) return false;
-  if (stored.protoSpec.length !== protoSpec.length) return false;
+  const before = stored.protoSpec;
+  if (before.length !== protoSpec.length) return false;
   // The entries of a map may stand in any order.
-  return isSameBytes(stored.protoSpec, protoSpec) ||
+  return isSameBytes(before, protoSpec) ||
     equals(schema, stored.decode(schema), fromBinary(schema, protoSpec));
 }
 
@@ -89,17 +91,15 @@ export function selectionOf(
 }
 
 /** Reads a resource of any type; the state of this process tells absence without an error. */
-export async function findRaw(
+export function findRaw(
   state: State & Partial<StateView>,
   ref: Ref,
-): Promise<RawResource | undefined> {
+): Awaitable<RawResource | undefined> {
   if (state.peek !== undefined) return state.peek(ref);
-  try {
-    return await state.get(ref);
-  } catch (error) {
+  return state.get(ref).catch((error) => {
     if (codeOf(error) === "notFound") return undefined;
     throw error;
-  }
+  });
 }
 
 /** The resource, `undefined` when it is not there. */

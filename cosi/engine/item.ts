@@ -9,6 +9,7 @@
  * @module
  */
 
+import type { Awaitable } from "../../base/awaitable.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { Desired, Plan, PlanMany, Wait, Write, WriteMany } from "../plan.ts";
 import type { Reader } from "../reader.ts";
@@ -54,6 +55,7 @@ type AnyPlan = Plan<ResourceType, unknown> | PlanMany<ResourceType, unknown>;
 type AnyWrite = Write<ResourceType, unknown> | WriteMany<ResourceType, unknown>;
 
 const DONE: ItemResult = {};
+const NONE: ReadonlySet<string> = new Set();
 
 /** The protocol of one controller's items. */
 export class Item {
@@ -93,7 +95,7 @@ class Run {
     if (raw === undefined) return await this.#sweep();
     const primary = decoded(controller.primary, raw);
     const isHeld = raw.metadata.finalizers.includes(controller.name);
-    const inputs = await this.#heldInputs();
+    const inputs = controller.mapped.some(({ held }) => held) ? await this.#heldInputs() : [];
     if ([raw, ...inputs].some(({ metadata }) => metadata.phase === "tearingDown")) {
       // Without the finalizer the primary may vanish at any moment: nothing is begun any more.
       const mayPlan = controller.plansTeardown && (isHeld || !controller.keepsPrimary);
@@ -153,8 +155,10 @@ class Run {
     const { controller, outputs } = this.#options;
     const desired = this.#desired(primary, plan);
     const stored = await outputs.of(this.#id);
-    const remaining = await outputs.clear(stored, new Set(desired.keys()));
-    const blocked = new Set(remaining.map(({ metadata }) => metadata.id));
+    const remaining = await outputs.clear(stored, desired);
+    const blocked = remaining.length === 0
+      ? NONE
+      : new Set(remaining.map(({ metadata }) => metadata.id));
     let observed: Record<string, unknown> | undefined;
     if (plan.action !== undefined) {
       if (controller.act === undefined) {
@@ -216,6 +220,7 @@ class Run {
     const { controller, reader } = this.#options;
     const deadline = this.#deadline;
     const inputs = await readInputs(controller.inputs, primary, reader);
+    if (controller.gather === undefined) return inputs;
     // The signal costs something only when somebody asks for it.
     const options = {
       inputs,
@@ -223,7 +228,7 @@ class Run {
         return deadline.signal;
       },
     };
-    const gathered = await controller.gather?.(primary, reader, options);
+    const gathered = await controller.gather(primary, reader, options);
     return gathered === undefined ? inputs : { ...inputs, ...gathered };
   }
 
@@ -262,7 +267,7 @@ class Run {
     return inputs;
   }
 
-  #find(type: ResourceType): Promise<RawResource | undefined> {
+  #find(type: ResourceType): Awaitable<RawResource | undefined> {
     const { state, onRead } = this.#options;
     onRead();
     return findRaw(state, { namespace: type.namespace, type: type.type, id: this.#id });

@@ -6,6 +6,7 @@
  * @module
  */
 
+import { andThen, type Awaitable } from "../../base/awaitable.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { Desired } from "../plan.ts";
 import { refOf, type ResourceType } from "../resource.ts";
@@ -28,7 +29,7 @@ export interface OutputsOptions {
 /** The stored outputs of one item by ID. */
 export type StoredOutputs = ReadonlyMap<string, RawResource>;
 
-const NONE: ReadonlySet<string> = new Set();
+const NO_OUTPUTS: StoredOutputs = new Map();
 
 /** Outputs of one controller. */
 export class Outputs {
@@ -39,16 +40,19 @@ export class Outputs {
   }
 
   /** Reads the outputs that the item owns. */
-  async of(itemId: string): Promise<StoredOutputs> {
+  of(itemId: string): Awaitable<StoredOutputs> {
     const { state, name, declaration: { type, primaryLabel }, onRead } = this.#options;
     onRead();
     if (primaryLabel === undefined) {
-      const stored = await findRaw(state, refOf(type, itemId));
-      return stored?.metadata.owner === name ? new Map([[itemId, stored]]) : new Map();
+      return andThen(
+        findRaw(state, refOf(type, itemId)),
+        (stored) => stored?.metadata.owner === name ? new Map().set(itemId, stored) : NO_OUTPUTS,
+      );
     }
-    const all = await state.list(type, selectionOf({ [primaryLabel]: itemId }));
-    return new Map(
-      all.filter(({ metadata }) => metadata.owner === name).map((raw) => [raw.metadata.id, raw]),
+    return state.list(type, selectionOf({ [primaryLabel]: itemId })).then((all) =>
+      new Map(
+        all.filter(({ metadata }) => metadata.owner === name).map((raw) => [raw.metadata.id, raw]),
+      )
     );
   }
 
@@ -56,13 +60,20 @@ export class Outputs {
    * Removes those that are not desired, and those that are torn down so that they can be rebuilt.
    * Returns the ones that are still held by finalizers.
    */
-  async clear(
+  clear(
     stored: StoredOutputs,
-    desired: ReadonlySet<string>,
-  ): Promise<readonly RawResource[]> {
+    desired: Pick<ReadonlySet<string>, "has">,
+  ): Awaitable<readonly RawResource[]> {
+    const surplus: RawResource[] = [];
+    stored.forEach((output, id) => {
+      if (!desired.has(id) || output.metadata.phase !== "running") surplus.push(output);
+    });
+    return surplus.length === 0 ? surplus : this.#remove(surplus);
+  }
+
+  async #remove(outputs: readonly RawResource[]): Promise<readonly RawResource[]> {
     const remaining: RawResource[] = [];
-    for (const [id, output] of stored) {
-      if (desired.has(id) && output.metadata.phase === "running") continue;
+    for (const output of outputs) {
       if (!await this.#options.writer.remove(output)) remaining.push(output);
     }
     return remaining;
@@ -70,7 +81,7 @@ export class Outputs {
 
   /** Removes all outputs of the item; returns the ones that are still held by finalizers. */
   async removeAll(itemId: string): Promise<readonly RawResource[]> {
-    return await this.clear(await this.of(itemId), NONE);
+    return await this.clear(await this.of(itemId), NO_OUTPUTS);
   }
 
   /** Writes a desired output, `stored` being what was there; only what is running is updated. */

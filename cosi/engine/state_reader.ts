@@ -6,8 +6,10 @@
  * @module
  */
 
+import { andThen } from "../../base/awaitable.ts";
 import type { Reader } from "../reader.ts";
 import { refOf, type ResourceType } from "../resource.ts";
+import { onlyEquality } from "../state/selection.ts";
 import type { State } from "../state/state.ts";
 import { decoded, findResource, selectionOf, type StateView } from "../typed.ts";
 import { BrokenInvariant } from "./failures.ts";
@@ -34,9 +36,9 @@ export function createReader(options: ReaderOptions): Reader<ResourceType> {
     );
   };
   return {
-    find: async (type, id) => {
+    find: (type, id) => {
       check(type);
-      if (view.peek === undefined) return await findResource(state, type, id);
+      if (view.peek === undefined) return findResource(state, type, id);
       const raw = view.peek(refOf(type, id));
       return raw && decoded(type, raw);
     },
@@ -44,10 +46,13 @@ export function createReader(options: ReaderOptions): Reader<ResourceType> {
       check(type);
       return decoded(type, await state.get(refOf(type, id)));
     },
-    list: async (type, { labels = {}, terms } = {}) => {
+    list: (type, { labels = {}, terms } = {}) => {
       check(type);
-      const found = await state.list(type, selectionOf(labels, terms));
-      return found.map((raw) => decoded(type, raw));
+      const selection = selectionOf(labels, terms);
+      // What no index answers is searched for in slices.
+      const found = onlyEquality(selection) && view.snapshot?.(type, selection) ||
+        state.list(type, selection);
+      return andThen(found, (all) => all.map((raw) => decoded(type, raw)));
     },
   };
 }

@@ -87,7 +87,8 @@ export class StateWriter {
         throw new StaleRead(`Cannot hold "${stored.metadata.id}": it is being torn down`);
       }
       const { finalizers } = current.metadata;
-      return finalizers.includes(this.#name) ? undefined : [...finalizers, this.#name];
+      // A list that is spread is kept with room for sixteen more.
+      return finalizers.includes(this.#name) ? undefined : finalizers.concat(this.#name);
     });
   }
 

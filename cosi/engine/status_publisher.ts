@@ -59,6 +59,8 @@ export class StatusPublisher {
   readonly #writer: StateWriter;
   readonly #attempts = new Map<string, number>();
   #dirty = new Set<string>();
+  /** The keys of waits that may have been written. */
+  readonly #shown = new Set<string>();
 
   constructor(types: StatusTypes, controllers: readonly Controller[], shared: RunShared) {
     this.#types = types;
@@ -120,7 +122,9 @@ export class StatusPublisher {
     const { waits, clock } = this.#shared;
     const isRush = keys.size > RUSH.waits;
     for (const key of keys) {
-      const ageMs = clock.nowMs() - (waits.get(key)?.sinceMs ?? -Infinity);
+      const wait = waits.get(key);
+      if (wait === undefined && !this.#shown.has(key)) continue;
+      const ageMs = clock.nowMs() - (wait?.sinceMs ?? -Infinity);
       if (isRush && ageMs < RUSH.settleMs) this.onWaitChanged(key);
       else this.#queue.add(key);
     }
@@ -153,10 +157,12 @@ export class StatusPublisher {
 
   async #publishWait(key: string): Promise<void> {
     const wait = this.#shared.waits.get(key);
+    if (wait !== undefined) this.#shown.add(key);
     const stored = await this.#waits.of(key);
     const desired = new Set(wait === undefined ? [] : [key]);
     const remaining = await this.#waits.clear(stored, desired);
-    if (wait === undefined || remaining.length > 0) return;
+    if (remaining.length > 0) return;
+    if (wait === undefined) return void this.#shown.delete(key);
     await this.#waits.write(
       key,
       key,

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { isSameBytes } from "../../base/bytes.ts";
+import type { Metadata } from "../resource.ts";
 import type { RawResource } from "../state/raw_resource.ts";
 import { sameRecord } from "../state/same_record.ts";
 import type { StateEvent } from "../state/state.ts";
@@ -33,40 +33,38 @@ export function isMaterial({ type, resource, old }: StateEvent): boolean {
   const { metadata: after } = resource;
   const { metadata: before } = old;
   if (after.phase !== "running" || before.phase !== "running") return true;
-  return !isSameBytes(resource.protoSpec, old.protoSpec) || resource.yamlSpec !== old.yamlSpec ||
+  return !resource.hasSpecOf(old) ||
     after.owner !== before.owner || !sameRecord(after.labels, before.labels) ||
     !sameRecord(after.annotations, before.annotations);
 }
 
 /** Wakes the items that a changed input concerns, by its present and its former content. */
-export function wakeByInput({ rule, held }: Mapped, event: StateEvent, wakes: Wakes): void {
-  const versions = event.old === undefined ? [event.resource] : [event.resource, event.old];
-  for (const { metadata } of versions) {
-    switch (rule.kind) {
-      case "sameId":
-        // A finalizer may be left on the input of a primary that is gone.
-        if (held) wakes.item(metadata.id);
-        else wakes.concerned(metadata.id);
-        break;
-      case "byLabel": {
-        const id = metadata.labels[rule.label];
-        if (id !== undefined) wakes.concerned(id);
-        break;
-      }
-      case "bySharedLabel": {
-        const value = metadata.labels[rule.label];
-        if (value !== undefined) wakes.labelled(rule.label, value);
-        break;
-      }
-      case "byPrimaryLabel":
-        wakes.labelled(rule.label, metadata.id);
-        break;
-      case "all":
-        wakes.everything();
-        break;
-      case "none":
-        break;
+export function wakeByInput(input: Mapped, { resource, old }: StateEvent, wakes: Wakes): void {
+  wakeByVersion(input, resource.metadata, wakes);
+  const { rule } = input;
+  // Only a label that has changed leads to other items.
+  if (old === undefined || rule.kind !== "byLabel" && rule.kind !== "bySharedLabel") return;
+  if (old.metadata.labels[rule.label] === resource.metadata.labels[rule.label]) return;
+  wakeByVersion(input, old.metadata, wakes);
+}
+
+function wakeByVersion({ rule, held }: Mapped, { id, labels }: Metadata, wakes: Wakes): void {
+  switch (rule.kind) {
+    case "sameId":
+      // A finalizer may be left on the input of a primary that is gone.
+      return held ? wakes.item(id) : wakes.concerned(id);
+    case "byLabel":
+    case "bySharedLabel": {
+      const value = labels[rule.label];
+      if (value === undefined) return;
+      return rule.kind === "byLabel" ? wakes.concerned(value) : wakes.labelled(rule.label, value);
     }
+    case "byPrimaryLabel":
+      return wakes.labelled(rule.label, id);
+    case "all":
+      return wakes.everything();
+    case "none":
+      return;
   }
 }
 

@@ -72,7 +72,9 @@ async function upgradeDeeds(scene: Scene, cluster: string): Promise<Deed[]> {
     await scene.pause();
     const { id } = member.metadata;
     const [wished, wishes] = await Promise.all(
-      [before, after].map((state) => IMAGE_WISHES.read(member, readerOf(state)).then(wishKey)),
+      [before, after].map(async (state) =>
+        wishKey(await IMAGE_WISHES.read(member, readerOf(state)))
+      ),
     );
     // On the way back, those that were not reached yet stay as they are.
     if (
