@@ -8,7 +8,6 @@
 
 import { CodedError } from "../base/errors.ts";
 import { parseCertificate } from "../talos/config/pki.ts";
-import type { CallContext, RawMethod, Service, ServiceMethod } from "../rpc/grpc/service.ts";
 import type { Caller } from "../rpc/grpc/caller.ts";
 
 const EXTENDED_KEY_USAGE = "2.5.29.37";
@@ -126,64 +125,4 @@ export function rolesOfCertificate(pem: string): Set<string> {
     );
   }
   return new Set(certificate.subjectName.getField("O"));
-}
-
-/** Runs before each call; throws to refuse it. */
-export type Guard = (
-  call: { readonly service: string; readonly method: string },
-  context: CallContext,
-) => Promise<void>;
-
-/** The same service with a guard before each of its methods, implemented or not. */
-export function guardService(service: Service, guard: Guard): Service {
-  return { name: service.name, methods: service.methods.map((method) => guarded(method, guard)) };
-}
-
-function guarded(method: ServiceMethod, guard: Guard): ServiceMethod {
-  const call = { service: method.service, method: method.name };
-  return { ...method, handler: guardedHandler(method.handler, (context) => guard(call, context)) };
-}
-
-function guardedHandler(
-  handler: RawMethod,
-  check: (context: CallContext) => Promise<void>,
-): RawMethod {
-  if ("unary" in handler) {
-    return {
-      unary: async (request, context) => {
-        await check(context);
-        return await handler.unary(request, context);
-      },
-    };
-  }
-  if ("serverStream" in handler) {
-    return {
-      serverStream: async function* (request, context) {
-        await check(context);
-        yield* handler.serverStream(request, context);
-      },
-    };
-  }
-  if ("serverSink" in handler) {
-    return {
-      serverSink: async (request, context, sink) => {
-        await check(context);
-        await handler.serverSink(request, context, sink);
-      },
-    };
-  }
-  if ("clientStream" in handler) {
-    return {
-      clientStream: async (requests, context) => {
-        await check(context);
-        return await handler.clientStream(requests, context);
-      },
-    };
-  }
-  return {
-    bidi: async function* (requests, context) {
-      await check(context);
-      yield* handler.bidi(requests, context);
-    },
-  };
 }

@@ -9,17 +9,12 @@
 import { CodedError } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
 import { ipv6Bytes, isTunnelAddress } from "../link/addresses.ts";
+import type { Interceptor } from "../rpc/grpc/call_observer.ts";
 import { createRpcServer, type RpcServer } from "../rpc/server.ts";
 import type { IncomingStream } from "../rpc/stream/stream.ts";
 import { type TlsStream, wrapTlsServer } from "../rpc/stream/tls.ts";
 import type { CertificateAndKey } from "../talos/config/pki.ts";
-import {
-  guardService,
-  isMaintenanceMethod,
-  mayCall,
-  rolesOfCall,
-  rolesOfCertificate,
-} from "./access.ts";
+import { isMaintenanceMethod, mayCall, rolesOfCall, rolesOfCertificate } from "./access.ts";
 import type { ApidMode, Boot } from "./boot.ts";
 import { isIssuedBy } from "../rpc/stream/client_certificate.ts";
 import { imageService, lifecycleService } from "./lifecycle_service.ts";
@@ -165,25 +160,27 @@ function createMachineServer(
   if (hasFullMaintenanceApi(boot.version)) {
     services.push(lifecycleService(boot), imageService(boot));
   }
+  const admit: Interceptor = (call, { service, name }) => {
+    if (isSmall && !isMaintenanceMethod(service, name)) {
+      throw new CodedError("unimplemented", "API is not implemented in maintenance mode");
+    }
+    // A real machine would pass such a call on; these have no network between them.
+    if (call.metadata.has("node") || call.metadata.has("nodes")) {
+      throw new CodedError("permissionDenied", "no request forwarding");
+    }
+    if (!mayCall(rolesOfCall(roles, call), service, name)) {
+      throw new CodedError("permissionDenied", "not authorized");
+    }
+  };
+  const arrive: Interceptor = (_call, { service, name }) => {
+    const isMachine = service === "machine.MachineService";
+    countCall(core, isMachine ? name : `${service.slice(service.lastIndexOf(".") + 1)}/${name}`);
+    return core.latencyMs > 0 ? core.clock.sleep(core.latencyMs, boot.signal) : undefined;
+  };
   return createRpcServer({
     log: core.log,
     limits: { minPingIntervalMs: PING_INTERVAL_MS },
-    services: services.map((service) =>
-      guardService(service, async ({ service: name, method }, call) => {
-        const isMachine = name === "machine.MachineService";
-        countCall(core, isMachine ? method : `${name.split(".").at(-1)}/${method}`);
-        if (core.latencyMs > 0) await core.clock.sleep(core.latencyMs, boot.signal);
-        if (isSmall && !isMaintenanceMethod(name, method)) {
-          throw new CodedError("unimplemented", "API is not implemented in maintenance mode");
-        }
-        // A real machine would pass such a call on; these have no network between them.
-        if (call.metadata.has("node") || call.metadata.has("nodes")) {
-          throw new CodedError("permissionDenied", "no request forwarding");
-        }
-        if (!mayCall(rolesOfCall(roles, call), name, method)) {
-          throw new CodedError("permissionDenied", "not authorized");
-        }
-      })
-    ),
+    services,
+    interceptors: [arrive, admit],
   });
 }

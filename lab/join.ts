@@ -103,7 +103,8 @@ function identityOf(boot: Boot): Identity | undefined {
 }
 
 function sameIdentity(a: Identity, b: Identity | undefined): boolean {
-  return JSON.stringify(a) === JSON.stringify(b);
+  return a.uuid === b?.uuid && a.uniqueToken === b.uniqueToken &&
+    (a.endpoint === b.endpoint || JSON.stringify(a.endpoint) === JSON.stringify(b.endpoint));
 }
 
 async function provision(boot: Boot, identity: Identity, key: KeyPair): Promise<Provisioned> {

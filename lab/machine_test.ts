@@ -8,7 +8,7 @@ import {
 } from "../proto/gen/talos/machine_pb.ts";
 import { createClient } from "../rpc/client.ts";
 import { createTalosApi } from "../talos/api.ts";
-import { machineClients } from "../talos/session.ts";
+import { MachineClients } from "../talos/session.ts";
 import { createTestCluster } from "./testing_cluster.ts";
 import {
   configure,
@@ -118,7 +118,7 @@ for (
     withMachine({ talosVersion: version }, async (server, machine) => {
       const address = await reach(machine, ({ stage }) => stage === "maintenance");
       const channel = await server.connect(address);
-      const session = { ...machineClients(channel), isAuthenticated: () => false };
+      const session = new MachineClients(channel, () => false);
       const data = encode("machine: [");
       await assert.rejects(() => session.machine.applyConfiguration({ data }), failsWith(code));
       const api = createTalosApi({ open: () => session, close: () => {}, closeAll: () => {} });

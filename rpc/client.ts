@@ -64,12 +64,15 @@ export function createClient<S extends DescService>(
   options: { readonly name?: string } = {},
 ): Client<S> {
   const name = options.name ?? desc.typeName;
-  const methods: Record<string, unknown> = {};
-  for (const method of desc.methods) {
-    methods[method.localName] = clientMethod(channel, `/${name}/${method.name}`, method);
-  }
-  // The loop builds exactly the methods that the type lists.
-  return methods as Client<S>;
+  // A service has up to a hundred methods, and most clients are made for one call.
+  const client = new Proxy(desc.method, {
+    get: (methods, key) => {
+      const method = typeof key === "string" && Object.hasOwn(methods, key) && methods[key];
+      return method ? clientMethod(channel, `/${name}/${method.name}`, method) : undefined;
+    },
+  });
+  // It has exactly the methods that the type lists.
+  return client as unknown as Client<S>;
 }
 
 function clientMethod(channel: Channel, path: string, method: DescMethod): unknown {

@@ -58,7 +58,7 @@ export const VERSION_CALL = {
  * Probes of all machines together. They only find a connection that broke without a word while its
  * machine lives on: one that is gone falls silent in the tunnel, which ends its session anyway.
  */
-const PROBES_PER_SECOND = 20;
+const PROBES_PER_SECOND = 10;
 
 interface Entry {
   /** The last one that was asked for: it has the newest credentials. */
@@ -93,22 +93,24 @@ export function createTalosSessions(options: TalosSessionsOptions): TalosSession
 }
 
 /** The clients of a machine's services over one connection; made for each use, as they are seldom used. */
-export function machineClients(channel: Channel): Omit<TalosSession, "isAuthenticated"> {
-  return {
-    channel,
-    get machine() {
-      return createClient(MachineService, channel);
-    },
-    get state() {
-      return createClient(State, channel);
-    },
-    get images() {
-      return createClient(ImageService, channel);
-    },
-    get lifecycle() {
-      return createClient(LifecycleService, channel);
-    },
-  };
+export class MachineClients implements TalosSession {
+  constructor(readonly channel: Channel, readonly isAuthenticated: () => boolean) {}
+
+  get machine(): TalosSession["machine"] {
+    return createClient(MachineService, this.channel);
+  }
+
+  get state(): TalosSession["state"] {
+    return createClient(State, this.channel);
+  }
+
+  get images(): TalosSession["images"] {
+    return createClient(ImageService, this.channel);
+  }
+
+  get lifecycle(): TalosSession["lifecycle"] {
+    return createClient(LifecycleService, this.channel);
+  }
 }
 
 function openEntry(
@@ -131,9 +133,6 @@ function openEntry(
     log: options.log,
     beginSpan: clientSpans(options.telemetry, { address: target.address, port: TALOS_API_PORT }),
   });
-  const session = Object.assign(machineClients(channel), {
-    isAuthenticated: () => isAuthenticated,
-  });
-  const entry: Entry = { target, session };
+  const entry: Entry = { target, session: new MachineClients(channel, () => isAuthenticated) };
   return entry;
 }

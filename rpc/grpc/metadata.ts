@@ -82,7 +82,9 @@ export class Metadata implements Iterable<[string, MetadataValue]> {
 
   /** Whether a key has a value. */
   has(key: string): boolean {
-    return this.#decoded().has(key.toLowerCase());
+    const name = key.toLowerCase();
+    // To find that a key is absent, nothing has to be decoded and kept.
+    return this.#fields.includes(name) && this.#decoded().has(name);
   }
 
   /** How many keys there are. */

@@ -127,14 +127,12 @@ export type Handlers<S extends DescService> = { [K in keyof S["method"]]: Handle
 export function rawService(name: string, methods: Readonly<Record<string, RawMethod>>): Service {
   return {
     name,
-    methods: Object.entries(methods).map(([method, handler]) => ({
-      service: name,
-      name: method,
-      path: `/${name}/${method}`,
-      type: typeOf(handler),
-      handler,
-    })),
+    methods: Object.entries(methods).map(([method, handler]) => methodOf(name, method, handler)),
   };
+}
+
+function methodOf(service: string, name: string, handler: RawMethod): ServiceMethod {
+  return { service, name, path: `/${service}/${name}`, type: typeOf(handler), handler };
 }
 
 /**
@@ -149,11 +147,26 @@ export function implementService<S extends DescService>(
 ): Service {
   const name = options.name ?? desc.typeName;
   const byName = handlers as Readonly<Record<string, LooseHandler | undefined>>;
-  const methods = desc.methods.map((method): [string, RawMethod] => {
+  const methods = unimplemented(desc, name).map(([method, absent]): ServiceMethod => {
     const handler = byName[method.localName];
-    return [method.name, rawMethod(method, handler ?? missing(name, method))];
+    return handler === undefined ? absent : { ...absent, handler: rawMethod(method, handler) };
   });
-  return rawService(name, Object.fromEntries(methods));
+  return { name, methods };
+}
+
+type Unimplemented = readonly (readonly [DescMethod, ServiceMethod])[];
+
+/** By the name of the service: each of thousands of emulated machines has the same hundred methods. */
+const refusals = new WeakMap<DescService, Map<string, Unimplemented>>();
+
+function unimplemented(desc: DescService, service: string): Unimplemented {
+  const byName = refusals.get(desc) ?? new Map<string, Unimplemented>();
+  const methods = byName.get(service) ??
+    desc.methods.map((method) =>
+      [method, methodOf(service, method.name, rawMethod(method, missing(service, method)))] as const
+    );
+  refusals.set(desc, byName.set(service, methods));
+  return methods;
 }
 
 // Handlers of all kinds at once; which one it is the descriptor knows.
