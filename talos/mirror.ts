@@ -44,8 +44,15 @@ export type MirrorEvent =
   /** The machine does not know this kind. */
   | { readonly kind: "absent"; readonly of: MirroredKind };
 
-/** Takes news; no more come before it has settled. */
-export type TakeNews = (events: readonly MirrorEvent[]) => Promise<void>;
+/**
+ * Takes news; no more come before it has settled.
+ *
+ * @param follow Adds kinds, at any time; the next news tell of all of them.
+ */
+export type TakeNews = (
+  events: readonly MirrorEvent[],
+  follow: (kinds: readonly MirroredKind[]) => void,
+) => Promise<void>;
 
 const WATCH_PATH = `/${State.typeName}/${State.method.watch.name}`;
 
@@ -66,43 +73,53 @@ const RESOURCES_OF_A_KIND = 10_000;
  *   copies may be behind; `resourceExhausted` for a machine that lists without end.
  */
 export async function mirrorMachine(
-  channel: Pick<Channel, "subscribe">,
+  channel: Pick<Channel, "connect" | "subscribe">,
   kinds: readonly MirroredKind[],
   take: TakeNews,
   signal: AbortSignal,
 ): Promise<void> {
   if (signal.aborted) return;
-  const news = new News(kinds.length, take);
-  const watches = kinds.map((kind) => new KindWatch(channel, kind, news));
+  const news = new News(channel, take);
   const onAbort = (): void => news.end.resolve();
   signal.addEventListener("abort", onAbort);
   try {
+    // Calls that wait for the connection would each hold promises, and each fail by themselves.
+    channel.connect().then(() => news.follow(kinds)).catch(news.end.reject);
     await news.end.promise;
   } finally {
     signal.removeEventListener("abort", onAbort);
-    for (const { call } of watches) call.cancel("cancelled", "The machine is no longer followed");
     await news.close();
   }
 }
 
-/** What the watches of one machine have told and nobody has taken yet. */
+/** The watches of one machine, with what they have told and nobody has taken yet. */
 class News {
   readonly end = Promise.withResolvers<void>();
+  readonly #channel: Pick<Channel, "subscribe">;
   readonly #take: TakeNews;
+  /** Absent once it is closed. */
+  #watches: readonly KindWatch[] | undefined = [];
   #events: MirrorEvent[] = [];
   #paused: Set<Subscription> | undefined;
-  #missingKinds: number;
+  #missingKinds = 0;
   #deadline: ReturnType<typeof setTimeout> | undefined;
   #taking: Promise<void> | undefined;
 
-  constructor(kinds: number, take: TakeNews) {
+  constructor(channel: Pick<Channel, "subscribe">, take: TakeNews) {
+    this.#channel = channel;
     this.#take = take;
-    this.#missingKinds = kinds;
-    this.#deadline = setTimeout(() => {
+  }
+
+  readonly follow = (kinds: readonly MirroredKind[]): void => {
+    if (this.#watches === undefined || kinds.length === 0) return;
+    this.#missingKinds += kinds.length;
+    this.#deadline ??= setTimeout(() => {
       const text = `The machine has not told of ${this.#missingKinds} kinds in ${FIRST_NEWS_MS} ms`;
       this.end.reject(new CodedError("deadlineExceeded", text));
     }, FIRST_NEWS_MS);
-  }
+    const added = kinds.map((kind) => new KindWatch(this.#channel, kind, this));
+    this.#watches = this.#watches.concat(added);
+  };
 
   add(event: MirrorEvent, call: Subscription): void {
     this.#events.push(event);
@@ -111,25 +128,29 @@ class News {
       call.pause();
       (this.#paused ??= new Set()).add(call);
     }
-    if (this.#missingKinds === 0) this.#taking ??= this.#handOver().catch(this.end.reject);
+    if (this.#missingKinds > 0) return;
+    clearTimeout(this.#deadline);
+    this.#deadline = undefined;
+    this.#taking ??= this.#handOver().catch(this.end.reject);
   }
 
   async close(): Promise<void> {
+    const watches = this.#watches ?? [];
+    this.#watches = undefined;
+    for (const { call } of watches) call.cancel("cancelled", "The machine is no longer followed");
     clearTimeout(this.#deadline);
     await this.#taking;
   }
 
   async #handOver(): Promise<void> {
-    clearTimeout(this.#deadline);
-    this.#deadline = undefined;
     // What came in one read is taken together.
     await undefined;
-    while (this.#events.length > 0) {
+    while (this.#events.length > 0 && this.#missingKinds === 0) {
       const events = this.#events;
       this.#events = [];
       for (const call of this.#paused ?? []) call.resume();
       this.#paused = undefined;
-      await this.#take(events);
+      await this.#take(events, this.follow);
     }
     this.#taking = undefined;
   }

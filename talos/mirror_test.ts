@@ -9,7 +9,7 @@ import type { CallEvents } from "../rpc/grpc/client_call.ts";
 import { type MirrorEvent, mirrorMachine } from "./mirror.ts";
 
 /** Follows a machine whose watches tell what the test gives them. */
-function follow(...types: string[]) {
+async function follow(...types: string[]) {
   const watches: { events: CallEvents; state: string }[] = [];
   const subscribe = (_path: string, _request: Uint8Array, events: CallEvents) => {
     const watch = { events, state: "open" };
@@ -21,7 +21,7 @@ function follow(...types: string[]) {
   const taken: (readonly MirrorEvent[])[] = [];
   const writing = Promise.withResolvers<void>();
   const kinds = types.map((type) => ({ namespace: "runtime", type }));
-  const ended = mirrorMachine({ subscribe }, kinds, (events) => {
+  const ended = mirrorMachine({ connect: () => Promise.resolve(), subscribe }, kinds, (events) => {
     taken.push(events);
     return writing.promise;
   }, stop.signal);
@@ -36,11 +36,12 @@ function follow(...types: string[]) {
   };
   const refuse = (index: number, text: string) =>
     watches[index]?.events.onEnd(new CodedError("permissionDenied", text));
+  await loopTurn();
   return { watches, taken, writing, stop, ended, tell, refuse };
 }
 
 Deno.test("mirrorMachine() hands a machine over whole, under the kinds that it asked for", async () => {
-  const { taken, writing, stop, ended, tell, refuse } = follow("Known", "Unknown");
+  const { taken, writing, stop, ended, tell, refuse } = await follow("Known", "Unknown");
   writing.resolve();
   tell(0, EventType.CREATED);
   tell(0, EventType.BOOTSTRAPPED);
@@ -57,14 +58,14 @@ Deno.test("mirrorMachine() hands a machine over whole, under the kinds that it a
 });
 
 Deno.test("mirrorMachine() does not take a kind that it may not read for an absent one", async () => {
-  const { watches, ended, refuse } = follow("Open", "Secret");
+  const { watches, ended, refuse } = await follow("Open", "Secret");
   refuse(1, "not authorized");
   await rejects(ended, { code: "permissionDenied" });
   strictEqual(watches[0]?.state, "cancelled");
 });
 
 Deno.test("mirrorMachine() does not read on while nobody takes what was read", async () => {
-  const { watches, taken, writing, stop, ended, tell } = follow("Things");
+  const { watches, taken, writing, stop, ended, tell } = await follow("Things");
   tell(0, EventType.BOOTSTRAPPED);
   await loopTurn();
   tell(0, EventType.UPDATED, 2_000);
@@ -78,15 +79,34 @@ Deno.test("mirrorMachine() does not read on while nobody takes what was read", a
 });
 
 Deno.test("mirrorMachine() gives up a machine that lists without end", async () => {
-  const { ended, tell } = follow("Things");
+  const { ended, tell } = await follow("Things");
   tell(0, EventType.CREATED, 10_001);
   await rejects(ended, { code: "resourceExhausted" });
 });
 
 Deno.test("mirrorMachine() ends when the machine says that a watch was overrun", async () => {
-  const { ended, tell, writing } = follow("Things");
+  const { ended, tell, writing } = await follow("Things");
   writing.resolve();
   tell(0, EventType.BOOTSTRAPPED);
   tell(0, EventType.ERRORED);
   await rejects(ended, { code: "unavailable" });
+});
+
+Deno.test("mirrorMachine() opens no watch without a connection, or after it was stopped", async () => {
+  const kinds = [{ namespace: "runtime", type: "Things" }];
+  let watches = 0;
+  const subscribe = (): never => {
+    throw new Error(`Watch ${++watches} was opened`);
+  };
+  const take = () => Promise.resolve();
+  const stop = new AbortController();
+  const refuse = () => Promise.reject(new CodedError("unavailable", "Cannot reach it"));
+  await rejects(mirrorMachine({ connect: refuse, subscribe }, kinds, take, stop.signal), /reach/);
+  const dial = Promise.withResolvers<void>();
+  const ended = mirrorMachine({ connect: () => dial.promise, subscribe }, kinds, take, stop.signal);
+  stop.abort();
+  await ended;
+  dial.resolve();
+  await loopTurn();
+  strictEqual(watches, 0);
 });

@@ -59,6 +59,7 @@ export function readWatchEvents(message: Uint8Array): WatchEvent[] {
 
 function readInto(event: WatchEvent, reader: BinaryReader, outer: number): void {
   const end = reader.uint32() + reader.pos;
+  if (end > reader.len) throw new RangeError("A watch's event is cut off");
   if (outer === FIELD.metadata) event.id ??= "";
   while (reader.pos < end) {
     const [number, wire] = reader.tag();
@@ -71,7 +72,7 @@ function readInto(event: WatchEvent, reader: BinaryReader, outer: number): void 
     else if (field === FIELD.error) event.error = reader.string();
     else if (field === FIELD.resource || field === FIELD.metadata || field === FIELD.spec) {
       readInto(event, reader, field);
-    } else reader.skip(wire, number);
+    } else reader.pos = reader.uint32() + reader.pos;
   }
   if (reader.pos !== end) throw new RangeError("A field of a watch's event runs over its message");
 }

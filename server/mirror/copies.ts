@@ -12,8 +12,11 @@
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { isSameBytes } from "../../base/bytes.ts";
 import { codeOf } from "../../base/errors.ts";
+import { Slab } from "../../base/slab.ts";
 import type { Ref } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
+import type { RawResource } from "../../cosi/state/raw_resource.ts";
+import type { Selection, WriteOptions } from "../../cosi/state/state.ts";
 import { LinkStatusSpecSchema } from "../../proto/gen/talos/resource/network_pb.ts";
 import { VersionSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
 import { LABEL_MIRROR_MACHINE } from "../../resources/labels.ts";
@@ -36,40 +39,52 @@ export interface MirrorCopies {
     events: readonly MirrorEvent[],
     askVersion: () => Promise<TalosVersionAnswer>,
   ): Promise<void>;
+  /** Whether a machine has copies of a type. */
+  has(machine: string, type: string): boolean;
   removeMachine(machine: string): Promise<void>;
 }
 
 /** Creates a writer; events of one machine are applied one batch after the other. */
 export function createMirrorCopies(state: StateCore): MirrorCopies {
   const remove = (ref: Ref): Promise<void> => removeCopy(state, ref);
-  const idsOf = (machine: string, type: string): readonly string[] =>
-    state.snapshot(
-      { namespace: TALOS_MIRROR_NAMESPACE, type },
-      selectionOf({ [LABEL_MIRROR_MACHINE]: machine }),
-    ).map(({ metadata }) => metadata.id);
+  const copiesOf = (type: string, ofMachine: Selection): readonly RawResource[] =>
+    state.snapshot({ namespace: TALOS_MIRROR_NAMESPACE, type }, ofMachine);
+  // The first copies of a boot mostly stay to its end; those that come later may go at any time.
+  const slab = new Slab();
   return {
     apply: async (machine, events, askVersion) => {
-      const wanted = newestOf(machine, events, (type) => idsOf(machine, type));
-      if (events.some(lacksVersion)) {
-        const version = versionResource(await askVersion());
-        wanted.get(version.type)?.set(copyId(machine, version.id), version);
-      }
+      const version = events.some(lacksVersion) ? versionResource(await askVersion()) : undefined;
       const labels = { [LABEL_MIRROR_MACHINE]: machine };
-      const writes = [...wanted].flatMap(([type, copies]) =>
-        Array.from(copies, ([id, resource]) => {
-          const ref = { namespace: TALOS_MIRROR_NAMESPACE, type, id };
-          return resource === undefined ? remove(ref) : putCopy(state, ref, labels, resource);
-        })
-      );
+      const ofMachine = selectionOf(labels);
+      const wanted = newestOf(events, (type) => copiesOf(type, ofMachine));
+      if (version !== undefined) wanted.get(version.type)?.set(version.id, version);
+      // Before the first write: a message that cannot be read must leave none on its way.
+      const links = wanted.get(TalosLinkStatus.type);
+      links?.forEach((link, id) => link && links.set(id, withoutKeys(link)));
+      const isFirst = events.some(({ kind }) => kind === "snapshot");
+      const options = isFirst ? { owner: OWNER, slab } : { owner: OWNER };
+      const writes: Promise<unknown>[] = [];
+      for (const [type, copies] of wanted) {
+        for (const [id, resource] of copies) {
+          const ref = { namespace: TALOS_MIRROR_NAMESPACE, type, id: copyId(machine, id) };
+          const write = resource === undefined
+            ? remove(ref)
+            : putCopy(state, ref, labels, resource, options);
+          if (write !== undefined) writes.push(write);
+        }
+      }
+      if (writes.length === 0) return;
       // After a failure too, nothing may be on its way when the next session begins.
       await Promise.allSettled(writes);
       await Promise.all(writes);
     },
+    has: (machine, type) =>
+      copiesOf(type, selectionOf({ [LABEL_MIRROR_MACHINE]: machine })).length > 0,
     removeMachine: async (machine) => {
+      const ofMachine = selectionOf({ [LABEL_MIRROR_MACHINE]: machine });
       await Promise.all(
-        MIRRORED.flatMap(({ type }) =>
-          idsOf(machine, type).map((id) => remove({ namespace: TALOS_MIRROR_NAMESPACE, type, id }))
-        ),
+        MIRRORED.flatMap(({ type }) => copiesOf(type, ofMachine))
+          .map(({ metadata }) => remove(metadata)),
       );
     },
   };
@@ -80,27 +95,28 @@ function copyId(machine: string, id: string): string {
   return [machine, id].join("/");
 }
 
-/** Copies by their ID; `undefined` for one that has to go. */
+/** Copies by their ID on the machine; `undefined` for one that has to go. */
 type Wanted = Map<string, MirroredResource | undefined>;
 
 /** What events come to, by type: each copy is written once, and all of them in one commit. */
 function newestOf(
-  machine: string,
   events: readonly MirrorEvent[],
-  storedIds: (type: string) => readonly string[],
+  stored: (type: string) => readonly RawResource[],
 ): Map<string, Wanted> {
   const byType = new Map<string, Wanted>();
   for (const event of events) {
     const { type } = event.kind === "put" ? event.resource : event.of;
     const wanted: Wanted = byType.get(type) ?? new Map();
     byType.set(type, wanted);
-    if (event.kind === "put") wanted.set(copyId(machine, event.resource.id), event.resource);
-    else if (event.kind === "gone") wanted.set(copyId(machine, event.id), undefined);
+    if (event.kind === "put") wanted.set(event.resource.id, event.resource);
+    else if (event.kind === "gone") wanted.set(event.id, undefined);
     else {
-      wanted.clear();
-      for (const id of storedIds(type)) wanted.set(id, undefined);
+      if (wanted.size > 0) wanted.clear();
+      for (const { metadata: { id, labels } } of stored(type)) {
+        wanted.set(id.slice(`${labels[LABEL_MIRROR_MACHINE]}/`.length), undefined);
+      }
       if (event.kind === "absent") continue;
-      for (const resource of event.resources) wanted.set(copyId(machine, resource.id), resource);
+      for (const resource of event.resources) wanted.set(resource.id, resource);
     }
   }
   return byType;
@@ -112,21 +128,21 @@ function lacksVersion(event: MirrorEvent): boolean {
   return isEmpty && event.of.type === TalosVersion.type;
 }
 
-async function putCopy(
+/** Writes a copy; `undefined` where it is as it should be. */
+function putCopy(
   state: StateCore,
   ref: Ref,
   labels: Readonly<Record<string, string>>,
-  source: MirroredResource,
-): Promise<void> {
+  { protoSpec, yamlSpec }: MirroredResource,
+  options: WriteOptions,
+): Promise<unknown> | undefined {
   const stored = state.peek(ref);
-  const { protoSpec, yamlSpec } = withoutKeys(source);
   if (stored === undefined) {
     const metadata = { ...newMetadata(ref, ref.id), labels };
-    await state.create({ metadata, protoSpec, yamlSpec }, { owner: OWNER });
-    return;
+    return state.create({ metadata, protoSpec, yamlSpec }, options);
   }
-  if (isSameBytes(stored.protoSpec, protoSpec) && stored.yamlSpec === yamlSpec) return;
-  await state.update({ metadata: stored.metadata, protoSpec, yamlSpec }, { owner: OWNER });
+  if (isSameBytes(stored.protoSpec, protoSpec) && stored.yamlSpec === yamlSpec) return undefined;
+  return state.update({ metadata: stored.metadata, protoSpec, yamlSpec }, { owner: OWNER });
 }
 
 async function removeCopy(state: StateCore, ref: Ref): Promise<void> {
@@ -139,7 +155,6 @@ async function removeCopy(state: StateCore, ref: Ref): Promise<void> {
 
 /** A link of a machine carries the keys of its tunnels, which have no place outside the machine. */
 function withoutKeys(resource: MirroredResource): MirroredResource {
-  if (resource.type !== TalosLinkStatus.type) return resource;
   const spec = fromBinary(LinkStatusSpecSchema, resource.protoSpec);
   if (spec.wireguard === undefined) return resource;
   spec.wireguard.privateKey = "";

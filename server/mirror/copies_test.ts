@@ -3,6 +3,7 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { openState, type StateCore } from "../../cosi/state/core.ts";
+import { RawResource } from "../../cosi/state/raw_resource.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { LABEL_MIRROR_MACHINE } from "../../resources/labels.ts";
 import { TalosHostnameStatus } from "../../resources/mirror/hostname_status.ts";
@@ -61,6 +62,38 @@ Deno.test("copies follow a machine: new, changed, gone, and gone while nobody lo
     deepStrictEqual(names(), [["m1/c", "new"], ["m2/a", "other"]]);
     await copies.removeMachine("m1");
     deepStrictEqual(names(), [["m2/a", "other"]]);
+  });
+});
+
+Deno.test("first copies of any size share memory and are each read back whole", async () => {
+  await withState(async (state) => {
+    const resources = Array.from(
+      { length: 120 },
+      (_, at) => hostname(`${1000 + at}`, "x".repeat(at * 12)),
+    );
+    await createMirrorCopies(state).apply(
+      "m",
+      [{ kind: "snapshot", of: NETWORK, resources }],
+      askNobody,
+    );
+    const stored = state.snapshot(TalosHostnameStatus);
+    strictEqual(stored[0]?.message.buffer, stored[1]?.message.buffer);
+    for (const [at, { protoSpec, yamlSpec, id }] of resources.entries()) {
+      const copy = stored[at];
+      for (
+        const read of [
+          copy,
+          copy && RawResource.fromMessage(copy.message),
+          copy && RawResource.fromWire(copy.wire),
+        ]
+      ) {
+        deepStrictEqual([read?.metadata.id, read?.protoSpec, read?.yamlSpec], [
+          `m/${id}`,
+          protoSpec,
+          yamlSpec,
+        ]);
+      }
+    }
   });
 });
 

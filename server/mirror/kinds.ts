@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Where the copied types live on a machine. @module */
+/** Where the copied types live on a machine, and which of them can wait. @module */
 
 import { MIRRORED } from "../../resources/mirror/mirrored.ts";
 import type { MirroredKind } from "../../talos/mirror.ts";
@@ -21,3 +21,22 @@ export const MIRRORED_KINDS: readonly MirroredKind[] = MIRRORED.map(({ type }) =
   type,
   namespace: NAMESPACE_OF_GROUP[type.slice(type.indexOf(".") + 1)] ?? "runtime",
 }));
+
+/** What a machine is built of changes only while it is off, and is most of what a real one tells. */
+const BUILT_IN = "hardware";
+
+/** What a machine has only as a member of a cluster. */
+const OF_MEMBERS: ReadonlySet<string> = new Set(["cluster", "k8s", "etcd"]);
+
+/**
+ * Whether the stored copies of a kind may stand for the machine a little longer, while other machines
+ * wait for their sessions. No stage, address, disk or version is among them.
+ */
+export function canWait(
+  { namespace }: MirroredKind,
+  { hasCopies, isMember }: { readonly hasCopies: () => boolean; readonly isMember: boolean },
+): boolean {
+  if (namespace === BUILT_IN) return true;
+  // What is left of a cluster that the machine was in has to go at once.
+  return OF_MEMBERS.has(namespace) && !isMember && !hasCopies();
+}

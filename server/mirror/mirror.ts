@@ -18,12 +18,13 @@ import type { MirrorPort } from "../../controllers/talos/session.ts";
 import type { SessionHealth, SessionHealthPort } from "../../controllers/talos/session_status.ts";
 import type { Observation } from "../../cosi/observation.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
-import { type MirroredKind, mirrorMachine } from "../../talos/mirror.ts";
+import type { MirroredKind } from "../../talos/mirror.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import type { TalosSessions } from "../../talos/session.ts";
 import { hasSameCredentials, servesTarget, type TalosTarget } from "../../talos/target.ts";
 import { createMirrorCopies } from "./copies.ts";
-import { type BeginStart, createStarts } from "./starts.ts";
+import { followSession } from "./session.ts";
+import { createStarts, type Starts } from "./starts.ts";
 
 /** Options of {@linkcode createTalosMirror}. */
 export interface TalosMirrorOptions {
@@ -59,7 +60,7 @@ export function createTalosMirror(options: TalosMirrorOptions): TalosMirror {
   const ending = new Map<string, Promise<void>>();
   const copies = createMirrorCopies(options.state);
   const health = createHealthBoard();
-  const beginStart = createStarts({ ...STARTS, clock: options.clock });
+  const starts = createStarts({ ...STARTS, clock: options.clock });
   const end = (machineId: string): Promise<void> => {
     const entry = following.get(machineId);
     if (entry === undefined) return ending.get(machineId) ?? Promise.resolve();
@@ -92,7 +93,7 @@ export function createTalosMirror(options: TalosMirrorOptions): TalosMirror {
       const stop = new AbortController();
       const entry: Following = { target, stop, ended: Promise.resolve() };
       // One session after the other, so that an old one cannot write after the new one began.
-      entry.ended = before.then(() => followMachine(entry, options, copies, health, beginStart));
+      entry.ended = before.then(() => followMachine(entry, options, copies, health, starts));
       following.set(target.machineId, entry);
     },
     pause: (machineId) => {
@@ -118,39 +119,25 @@ type HealthBoard = ReturnType<typeof createHealthBoard>;
 
 async function followMachine(
   following: Following,
-  { sessions, talos, kinds, clock, log }: TalosMirrorOptions,
+  options: TalosMirrorOptions,
   copies: Copies,
   health: HealthBoard,
-  beginStart: BeginStart,
+  starts: Starts,
 ): Promise<void> {
+  const { clock, log } = options;
   const { signal } = following.stop;
   for (let attempt = 1; !signal.aborted; attempt++) {
-    const endStart = await beginStart(signal);
+    const endStart = await starts.begin(signal);
     const { target } = following;
     const { machineId } = target;
     try {
       signal.throwIfAborted();
-      const { channel, isAuthenticated } = sessions.open(target);
-      let asked: ReturnType<typeof talos.version> | undefined;
-      await mirrorMachine(channel, kinds, async (events) => {
-        if (signal.aborted) return;
-        // After the first news: TLS keeps room for its last record, 28 KB, until a short one follows.
-        const version = asked ??= talos.version(target, { signal });
-        // No resource tells it; a machine that answers no such call may do without.
-        const told = version.then(({ arch }) => arch, () => "");
-        await copies.apply(machineId, events, () => version);
-        const architecture = await told;
-        if (signal.aborted || attempt === 0) return;
+      await followSession(target, { options, copies, starts, signal }, (told) => {
         attempt = 0;
         endStart();
         // From here on the copies are as the machine is, not as it was before.
-        health.put(machineId, {
-          ...unknownOf(target),
-          connected: true,
-          isAuthenticated: isAuthenticated(),
-          architecture,
-        });
-      }, signal);
+        health.put(machineId, { ...unknownOf(target), connected: true, ...told });
+      });
     } catch (error) {
       if (signal.aborted) return;
       const credentialsRefused = isRefusal(error);

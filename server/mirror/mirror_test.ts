@@ -26,7 +26,8 @@ async function startFixture() {
     news.arrived = Promise.withResolvers();
   };
   const refusal = new CodedError("permissionDenied", "resource type is not supported");
-  const channel: Pick<TalosSession["channel"], "subscribe"> = {
+  const channel: Pick<TalosSession["channel"], "connect" | "subscribe"> = {
+    connect: () => Promise.resolve(),
     subscribe: (_path, _request, events) => {
       events.onEnd(refusal);
       return { pause: () => {}, resume: () => {}, cancel: () => {} };

@@ -19,41 +19,53 @@ export interface StartsOptions {
   readonly clock: Clock;
 }
 
-/**
- * Waits for a turn, in the order of asking, or until the signal aborts. The result ends the turn and
- * may be called again.
- */
-export type BeginStart = (signal: AbortSignal) => Promise<() => void>;
+/** The line. */
+export interface Starts {
+  /**
+   * Waits for a turn, in the order of asking, or until the signal aborts. The result ends the turn and
+   * may be called again.
+   *
+   * @param isLater Lets all go first who do not say so.
+   */
+  begin(signal: AbortSignal, isLater?: boolean): Promise<() => void>;
+  /** Whether somebody waits who is not content with later. */
+  isCrowded(): boolean;
+}
 
 /** Creates an empty line. */
-export function createStarts({ atOnce, patienceMs, clock }: StartsOptions): BeginStart {
-  const waiting = new Set<() => void>();
+export function createStarts({ atOnce, patienceMs, clock }: StartsOptions): Starts {
+  const [first, later] = [new Set<() => void>(), new Set<() => void>()];
   let running = 0;
-  const serve = (): void => {
+  const serve = (waiting: ReadonlySet<() => void>): void => {
     for (const wake of waiting) {
       if (running >= atOnce) return;
       wake();
     }
   };
-  const begin = (): () => void => {
+  const take = (): () => void => {
     running++;
     let turn: AbortController | undefined = new AbortController();
     void clock.sleep(patienceMs, turn.signal).then(() => {
       turn = undefined;
       running--;
-      serve();
+      serve(first);
+      serve(later);
     });
     return () => turn?.abort("the turn is over");
   };
-  return (signal) =>
-    new Promise((resolve) => {
-      const wake = (): void => {
-        waiting.delete(wake);
-        signal.removeEventListener("abort", wake);
-        resolve(signal.aborted ? () => {} : begin());
-      };
-      if (signal.aborted || running < atOnce) return wake();
-      waiting.add(wake);
-      signal.addEventListener("abort", wake);
-    });
+  return {
+    isCrowded: () => first.size > 0,
+    begin: (signal, isLater = false) =>
+      new Promise((resolve) => {
+        const waiting = isLater ? later : first;
+        const wake = (): void => {
+          waiting.delete(wake);
+          signal.removeEventListener("abort", wake);
+          resolve(signal.aborted ? () => {} : take());
+        };
+        if (signal.aborted || running < atOnce) return wake();
+        waiting.add(wake);
+        signal.addEventListener("abort", wake);
+      }),
+  };
 }

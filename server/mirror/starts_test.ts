@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual } from "node:assert/strict";
+import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { virtualClock } from "../../base/testing_clock.ts";
 import { createStarts } from "./starts.ts";
 
 Deno.test("a start waits until another has ended or has taken too long", async () => {
   const clock = virtualClock(0);
-  const begin = createStarts({ atOnce: 1, patienceMs: 1_000, clock });
+  const { begin } = createStarts({ atOnce: 1, patienceMs: 1_000, clock });
   const { signal } = new AbortController();
   const leave = new AbortController();
   const endFirst = await begin(signal);
@@ -16,4 +16,16 @@ Deno.test("a start waits until another has ended or has taken too long", async (
   clock.at(100, endFirst);
   clock.at(200, endFirst);
   deepStrictEqual(await clock.until(Promise.all(times)), [100, 50, 1_100, 2_100]);
+});
+
+Deno.test("who is content with later goes after all others, and crowds nobody", async () => {
+  const clock = virtualClock(0);
+  const starts = createStarts({ atOnce: 1, patienceMs: 1_000, clock });
+  const { signal } = new AbortController();
+  await starts.begin(signal);
+  const later = starts.begin(signal, true).then(() => clock.nowMs());
+  strictEqual(starts.isCrowded(), false);
+  const first = starts.begin(signal).then(() => clock.nowMs());
+  strictEqual(starts.isCrowded(), true);
+  deepStrictEqual(await clock.until(Promise.all([first, later])), [1_000, 2_000]);
 });

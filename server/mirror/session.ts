@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Copies one machine for as long as one session with it lasts.
+ *
+ * @module
+ */
+
+import { TalosVersion } from "../../resources/mirror/version.ts";
+import type { TalosApi } from "../../talos/api.ts";
+import { type MirroredKind, mirrorMachine } from "../../talos/mirror.ts";
+import type { TalosSessions } from "../../talos/session.ts";
+import type { TalosTarget } from "../../talos/target.ts";
+import type { MirrorCopies } from "./copies.ts";
+import { canWait } from "./kinds.ts";
+import type { Starts } from "./starts.ts";
+
+/** What {@linkcode followSession} works with. */
+export interface SessionParts {
+  readonly options: {
+    readonly sessions: Pick<TalosSessions, "open">;
+    readonly talos: Pick<TalosApi, "version">;
+    readonly kinds: readonly MirroredKind[];
+  };
+  readonly copies: MirrorCopies;
+  readonly starts: Starts;
+  readonly signal: AbortSignal;
+}
+
+const NONE: readonly MirroredKind[] = [];
+
+/** The kinds that are read when no other machine waits for its session any more. */
+function kindsForLater(
+  { machineId, credentials }: TalosTarget,
+  { options, copies, starts }: SessionParts,
+): readonly MirroredKind[] {
+  if (!starts.isCrowded() || !copies.has(machineId, TalosVersion.type)) return NONE;
+  const isMember = credentials !== undefined;
+  return options.kinds.filter((kind) =>
+    canWait(kind, { isMember, hasCopies: () => copies.has(machineId, kind.type) })
+  );
+}
+
+/**
+ * Follows a machine until the signal aborts; throws what ends the session before.
+ *
+ * @param onCopied Is called once, when the first copies are written.
+ */
+export async function followSession(
+  target: TalosTarget,
+  parts: SessionParts,
+  onCopied: (told: { readonly isAuthenticated: boolean; readonly architecture: string }) => void,
+): Promise<void> {
+  const { options: { sessions, talos, kinds }, copies, starts, signal } = parts;
+  const session = sessions.open(target);
+  let later = kindsForLater(target, parts);
+  const first = later.length === 0 ? kinds : kinds.filter((kind) => !later.includes(kind));
+  let isFirst = true;
+  let isOver = false;
+  let endTurn: (() => void) | undefined;
+  try {
+    await mirrorMachine(session.channel, first, async (events, follow) => {
+      if (signal.aborted) return;
+      const askVersion = () => talos.version(target, { signal });
+      if (!events.some(({ kind }) => kind === "snapshot" || kind === "absent")) {
+        return await copies.apply(target.machineId, events, askVersion);
+      }
+      // After long news: TLS keeps room for its last record, 28 KB, until a short one follows.
+      const version = askVersion();
+      // No resource tells it; a machine that answers no such call may do without.
+      const told = version.then(({ arch }) => arch, () => "");
+      await copies.apply(target.machineId, events, () => version);
+      const architecture = await told;
+      endTurn?.();
+      endTurn = undefined;
+      if (signal.aborted || !isFirst) return;
+      isFirst = false;
+      onCopied({ isAuthenticated: session.isAuthenticated(), architecture });
+      if (later.length === 0) return;
+      void starts.begin(signal, true).then((end) => {
+        if (isOver) return end();
+        endTurn = end;
+        follow(later);
+        later = NONE;
+      });
+    }, signal);
+  } finally {
+    isOver = true;
+    endTurn?.();
+  }
+}

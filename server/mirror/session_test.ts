@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { Secret } from "../../base/redact.ts";
+import { loopTurn } from "../../base/turn.ts";
+import { openState } from "../../cosi/state/core.ts";
+import { openMemoryStore } from "../../cosi/store/memory.ts";
+import {
+  EventType,
+  WatchRequestSchema,
+  WatchResponseSchema,
+} from "../../proto/gen/cosi/resource_pb.ts";
+import { TalosEtcdMember } from "../../resources/mirror/etcd_member.ts";
+import { TalosProcessor } from "../../resources/mirror/processor.ts";
+import { TalosVersion } from "../../resources/mirror/version.ts";
+import { TALOS_MIRROR_NAMESPACE } from "../../resources/namespaces.ts";
+import type { Channel } from "../../rpc/channel.ts";
+import { MachineClients } from "../../talos/session.ts";
+import type { TalosTarget } from "../../talos/target.ts";
+import { createMirrorCopies } from "./copies.ts";
+import { MIRRORED_KINDS } from "./kinds.ts";
+import { followSession } from "./session.ts";
+
+const FREE: TalosTarget = { machineId: "m", address: "fdae::2", boot: "boot" };
+const MEMBER = { ...FREE, credentials: { ca: "", crt: "", key: new Secret("") } };
+
+/** IDs by type. */
+type Holdings = Readonly<Record<string, string>>;
+
+const BEFORE = { [TalosVersion.type]: "version", [TalosProcessor.type]: "old" };
+const NOW = { [TalosVersion.type]: "version", [TalosProcessor.type]: "new" };
+
+/** Follows a machine that has `NOW`, of which the state has `stored`, until it counts as copied. */
+async function follow(target: TalosTarget, stored: Holdings, isCrowded: boolean) {
+  const state = await openState({ store: openMemoryStore() });
+  const copies = createMirrorCopies(state);
+  const version = () => Promise.resolve({ tag: "v1.12.10", arch: "amd64", platform: "metal" });
+  const puts = Object.entries(stored).map(([type, id]) => ({
+    kind: "put" as const,
+    resource: { namespace: "", type, id, protoSpec: new Uint8Array(), yamlSpec: "" },
+  }));
+  await copies.apply("m", puts, version);
+  const asked: string[] = [];
+  const channel: Pick<Channel, "connect" | "subscribe"> = {
+    connect: () => Promise.resolve(),
+    subscribe: (_path, request, events) => {
+      const { type } = fromBinary(WatchRequestSchema, request);
+      asked.push(type);
+      const id = NOW[type as keyof typeof NOW];
+      const event = [
+        ...id === undefined ? [] : [{ resource: { metadata: { id } } }],
+        { eventType: EventType.BOOTSTRAPPED },
+      ];
+      const message = toBinary(WatchResponseSchema, create(WatchResponseSchema, { event }));
+      queueMicrotask(() => events.onMessage(message));
+      return { pause: () => {}, resume: () => {}, cancel: () => {} };
+    },
+  };
+  const sessions = { open: () => new MachineClients(channel as Channel, () => false) };
+  const turn = Promise.withResolvers<() => void>();
+  const turnEnded = Promise.withResolvers<void>();
+  const stop = new AbortController();
+  const copied = Promise.withResolvers<void>();
+  const ended = followSession(target, {
+    options: { sessions, talos: { version }, kinds: MIRRORED_KINDS },
+    copies,
+    starts: { isCrowded: () => isCrowded, begin: () => turn.promise },
+    signal: stop.signal,
+  }, () => copied.resolve());
+  await Promise.race([copied.promise, ended]);
+  await loopTurn();
+  return {
+    asked,
+    waiting: () => MIRRORED_KINDS.map(({ type }) => type).filter((type) => !asked.includes(type)),
+    idsOf: (type: string) =>
+      state.snapshot({ namespace: TALOS_MIRROR_NAMESPACE, type }).map(({ metadata }) =>
+        metadata.id
+      ),
+    /** Gives it its turn; settles when it has given that back. */
+    giveTurn: () => {
+      turn.resolve(turnEnded.resolve);
+      return turnEnded.promise;
+    },
+    end: () => {
+      stop.abort();
+      return ended;
+    },
+    [Symbol.asyncDispose]: async () => {
+      stop.abort();
+      await ended;
+      await state.close();
+    },
+  };
+}
+
+Deno.test("in a crowd a known machine's hardware is read after all others, and then is true", async () => {
+  await using machine = await follow(MEMBER, BEFORE, true);
+  deepStrictEqual(machine.waiting().map((type) => type.split(".")[0]), [
+    "MemoryModules",
+    "PCIDevices",
+    "Processors",
+    "SystemInformations",
+  ]);
+  deepStrictEqual(machine.idsOf(TalosProcessor.type), ["m/old"]);
+  await machine.giveTurn();
+  deepStrictEqual(machine.idsOf(TalosProcessor.type), ["m/new"]);
+  deepStrictEqual([machine.waiting(), machine.asked.length], [[], MIRRORED_KINDS.length]);
+});
+
+Deno.test("a machine is read whole where nobody waits, and where nothing is known of it", async () => {
+  await using alone = await follow(FREE, BEFORE, false);
+  deepStrictEqual(alone.waiting(), []);
+  await using unknown = await follow(FREE, {}, true);
+  deepStrictEqual(unknown.waiting(), []);
+});
+
+Deno.test("what only members have waits on a free machine, unless some of it is left", async () => {
+  await using free = await follow(FREE, BEFORE, true);
+  strictEqual(free.waiting().includes(TalosEtcdMember.type), true);
+  await using former = await follow(FREE, { ...BEFORE, [TalosEtcdMember.type]: "local" }, true);
+  deepStrictEqual(former.idsOf(TalosEtcdMember.type), []);
+});
+
+Deno.test("a session that has ended gives its later turn back unused", async () => {
+  await using machine = await follow(MEMBER, BEFORE, true);
+  await machine.end();
+  await machine.giveTurn();
+  strictEqual(machine.waiting().length, 4);
+});
