@@ -21,6 +21,8 @@ export function linkPeerController({ peers }: { readonly peers: PeerTable }): Co
     name: "link.PeerController",
     primary: Link,
     output: LinkStatus,
+    // Each waits for the thread of the tunnel, and after a start all sessions wait for them.
+    concurrency: 256,
     plan: planLinkPeer,
     act: (link, peer, { signal }) => peers.put(link.metadata.id, peer, { signal }),
     finalize: (link, { signal }) => peers.remove(link.metadata.id, { signal }),

@@ -8,15 +8,16 @@
 
 import { createHash } from "node:crypto";
 import { type Controller, defineController } from "../../cosi/controller.ts";
-import { one, unread } from "../../cosi/inputs.ts";
+import { type FactsOf, one, unread } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { LinkStatus } from "../../resources/link/link_status.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { TalosSession } from "../../resources/talos/talos_session.ts";
 import type { TalosTarget } from "../../talos/target.ts";
-import { TARGET_INPUTS, type TargetFacts, targetOf } from "./target.ts";
+import { TARGET_INPUTS, targetOf } from "./target.ts";
 
 /** Follows machines and copies what it sees. */
 export interface MirrorPort {
@@ -33,13 +34,22 @@ export type SessionAction =
   | { readonly kind: "follow"; readonly target: TalosTarget }
   | { readonly kind: "pause" };
 
+const INPUTS = {
+  ...TARGET_INPUTS,
+  /** Tells which key the tunnel has. It has none after a start, and a dial before that fails. */
+  peer: one(LinkStatus),
+};
+
+/** What a session follows from besides the Machine. */
+export type SessionFacts = FactsOf<typeof INPUTS>;
+
 /** Creates the controller; copies are removed before their Machine may be destroyed. */
 export function talosSessionController({ mirror }: { readonly mirror: MirrorPort }): Controller {
   return defineController({
     name: "talos.SessionController",
     primary: Machine,
     // A machine has a configuration only where its cluster has credentials.
-    inputs: { ...TARGET_INPUTS, config: unread(one(ClusterMachineConfig)) },
+    inputs: { ...INPUTS, config: unread(one(ClusterMachineConfig)) },
     output: TalosSession,
     plan: planTalosSession,
     act: (machine, action) => {
@@ -54,14 +64,15 @@ export function talosSessionController({ mirror }: { readonly mirror: MirrorPort
 /** Decides as whom the machine is followed, or that it is not. */
 export function planTalosSession(
   machine: Resource<typeof Machine>,
-  facts: TargetFacts,
+  facts: SessionFacts,
 ): Plan<typeof TalosSession, SessionAction> {
   if (machine.spec.managementAddress === "") return wait("the machine has no address yet");
   const target = targetOf(machine, facts);
   const hasCredentials = target.credentials !== undefined;
+  const isReachable = machine.spec.connected && facts.peer?.spec.nodePublicKey === target.boot;
   return {
     kind: "write",
-    action: machine.spec.connected ? { kind: "follow", target } : { kind: "pause" },
+    action: isReachable ? { kind: "follow", target } : { kind: "pause" },
     spec: {
       address: target.address,
       cluster: hasCredentials ? facts.clusterMachine?.metadata.labels[LABEL_CLUSTER] ?? "" : "",
