@@ -12,17 +12,14 @@
 import { Buffer } from "node:buffer";
 import { openCLibrary } from "../base/c_library.ts";
 import { codeOf } from "../base/errors.ts";
+import { readOwnProcess } from "./own_process.ts";
 
 const SYMBOLS = {
-  open: { parameters: ["buffer", "i32"], result: "i32" },
-  read: { parameters: ["i32", "buffer", "usize"], result: "isize" },
-  close: { parameters: ["i32"], result: "i32" },
   execve: { parameters: ["buffer", "buffer", "buffer"], result: "i32" },
 } as const satisfies Deno.ForeignLibraryInterface;
 
 type Library = Deno.DynamicLibrary<typeof SYMBOLS>["symbols"];
 
-const PIECE_BYTES = 64 * 1024;
 const ADDRESS_BYTES = 8;
 
 function openLibrary(): Library | undefined {
@@ -32,24 +29,6 @@ function openLibrary(): Library | undefined {
     if (codeOf(error) === "unsupported") return undefined;
     throw error;
   }
-}
-
-/**
- * Reads what the kernel shows of the process: texts that each end with a zero byte; `undefined` when
- * that is impossible. The runtime itself reads it only for who may do everything.
- */
-function readProcess(library: Library, what: "cmdline" | "environ"): Uint8Array | undefined {
-  const file = library.open(new TextEncoder().encode(`/proc/self/${what}\0`), 0);
-  if (file < 0) return undefined;
-  const pieces: Uint8Array[] = [];
-  let count: number;
-  do {
-    const piece = new Uint8Array(PIECE_BYTES);
-    count = Number(library.read(file, piece, BigInt(PIECE_BYTES)));
-    if (count > 0) pieces.push(piece.subarray(0, count));
-  } while (count > 0);
-  library.close(file);
-  return count < 0 ? undefined : Buffer.concat(pieces);
 }
 
 /**
@@ -81,9 +60,9 @@ export function restartWith(variables: Readonly<Record<string, string>>): void {
   if (missing.length === 0) return;
   const library = openLibrary();
   if (library === undefined) return;
-  const args = readProcess(library, "cmdline");
+  const args = readOwnProcess("cmdline");
   // As it was at the start; the runtime changes its own copy.
-  const environment = readProcess(library, "environ");
+  const environment = readOwnProcess("environ");
   if (args === undefined || environment === undefined) return;
   const encoder = new TextEncoder();
   const added = encoder.encode(missing.map((pair) => `${pair.join("=")}\0`).join(""));
