@@ -42,11 +42,22 @@ const USUAL_MS = 520_000;
 /** Machines of one process, whose heap has to hold them. */
 const MACHINES_OF_A_PROCESS = 2_500;
 
-/** One round of the machines' keepalives, in ms. */
-const REST_MS = sized(25_000, 2_000);
+/** The machines share the cores with the server, but not its memory: they collect less often. */
+const LAB_ENVIRONMENT = {
+  DENO_V8_FLAGS: [
+    "--min-semi-space-size=64",
+    "--max-semi-space-size=64",
+    "--no-parallel-scavenge",
+    "--initial-old-space-size=1500",
+    "--fast-properties-soft-limit=64",
+  ].join(),
+};
+
+/** One round of the handshakes by which WireGuard renews its keys, in ms. */
+const REST_MS = sized(125_000, 2_000);
 
 /** After a rush, connections for events are closed and memory is collected within this time. */
-const SETTLE_MS = sized(25_000, 1_000);
+const SETTLE_MS = sized(45_000, 1_000);
 
 /** Nodes and members of a cluster that runs are all written down within this time. */
 const LAST_WRITES_MS = 5_000;
@@ -76,6 +87,8 @@ interface Site {
   readonly server: ServerProcess;
   readonly labs: LineProcess[];
   readonly signal: AbortSignal;
+  /** What a server without machines takes at rest. */
+  readonly emptyKib: Promise<number>;
   machines: number;
 }
 
@@ -92,7 +105,7 @@ async function prepareJoin(site: Site, added: number): Promise<() => Promise<unk
   const { kernelArgs } = site.server;
   const labs = Array.from(
     { length: Math.ceil(added / MACHINES_OF_A_PROCESS) },
-    () => startProgram("./fleet_machines.ts"),
+    () => startProgram("./fleet_machines.ts", LAB_ENVIRONMENT),
   );
   site.labs.push(...labs);
   await Promise.all(labs.map((lab) => lab.ask({ kernelArgs, count: 0 })));
@@ -118,7 +131,7 @@ async function measureJoin(site: Site, added: number): Promise<void> {
     peer: "the machine's side",
     peerValue: (await cpuOf(labs) - labMs) / added,
   });
-  report(`${name}: resident server`, await residentKib(pid) / 1024, "MiB");
+  report(`${name}: resident server at most`, await residentKib(pid, "VmHWM") / 1024, "MiB");
 }
 
 function secondsSince(startMs: number): number {
@@ -157,7 +170,6 @@ async function endForSimulation({ server, labs, signal }: Site, times: number) {
   return await Promise.race([figures, late]) as SimulationFigures;
 }
 
-/** The rest in real time; then the same state in the simulation. */
 async function measureRest(site: Site, name: string): Promise<void> {
   const { server: { pid }, signal } = site;
   await systemClock.sleep(SETTLE_MS, signal);
@@ -167,9 +179,8 @@ async function measureRest(site: Site, name: string): Promise<void> {
   report(`${name}: at rest`, (await cpuMs(pid) - beforeMs) / REST_MS * 100, "% of a core");
   const kib = await residentKib(pid);
   report(`${name}: resident server at rest`, kib / 1024, "MiB");
-  const simulated = await endForSimulation(site, 1);
-  report(`${name}: resources`, simulated.resources, "");
-  report(`${name}: resident when simulated`, simulated.residentKib / 1024, "MiB");
+  const added = (kib - await site.emptyKib) * 1.024;
+  report(`${name}: at rest, more than without them, for each`, added / site.machines, "KB");
 }
 
 async function makeClusters(site: Site, clusters: number): Promise<void> {
@@ -233,22 +244,29 @@ function parseSize(size: string): Size {
   return { steps, clusters: Number(clusters), times: Number(times) };
 }
 
-async function measureEmpty(server: ServerProcess): Promise<void> {
+/** Returns what the server takes at rest. */
+async function measureEmpty(server: ServerProcess): Promise<number> {
   await using empty = server;
-  report("no machines: resident server", await residentKib(empty.pid) / 1024, "MiB");
+  report(
+    "no machines: resident server after its first start",
+    await residentKib(empty.pid) / 1024,
+    "MiB",
+  );
   await systemClock.sleep(2 * SETTLE_MS);
-  report("no machines: resident server at rest", await residentKib(empty.pid) / 1024, "MiB");
+  const kib = await residentKib(empty.pid);
+  report("no machines: resident server at rest", kib / 1024, "MiB");
   report(
     "no machines: of that not pages of files",
     await residentKib(empty.pid, "RssAnon") / 1024,
     "MiB",
   );
+  return kib;
 }
 
 async function measure(
   sizes: readonly Size[],
   program: string,
-  signal: AbortSignal,
+  { signal, emptyKib }: Pick<Site, "signal" | "emptyKib">,
 ): Promise<void> {
   let before: Promise<unknown> = Promise.resolve();
   for (const size of sizes) {
@@ -257,7 +275,7 @@ async function measure(
     await using cleanup = new AsyncDisposableStack();
     const server = cleanup.use(await startServerProcess({ program }));
     tellOfFailure(server);
-    const site: Site = { server, labs: [], signal, machines: 0 };
+    const site: Site = { server, labs: [], signal, emptyKib, machines: 0 };
     cleanup.defer(async () => void await Promise.all(site.labs.map((lab) => lab.stop("kill"))));
     const rest = size.times === 0
       ? (await measureReal(site, size))()
@@ -279,7 +297,7 @@ if (import.meta.main) {
   const signal = isUsual ? AbortSignal.timeout(USUAL_MS) : new AbortController().signal;
   // It rests beside the first sizes and takes nothing from them.
   const resting = measureEmpty(await startServerProcess({ program }));
-  await measure(sizes, program, signal).catch((error) => {
+  await measure(sizes, program, { signal, emptyKib: resting }).catch((error) => {
     if (!signal.aborted) throw error;
     console.error(`The time is over, name sizes to go on for longer: ${formatError(error)}`);
   }).finally(() => resting);

@@ -21,10 +21,11 @@ export interface LineProcess {
   stop(how?: "kill"): Promise<void>;
 }
 
-/** Starts a module of this folder. */
-export function startProgram(module: string): LineProcess {
+/** Starts a module of this folder, with more in its environment. */
+export function startProgram(module: string, env: Record<string, string> = {}): LineProcess {
   const child = new Deno.Command(Deno.execPath(), {
     args: ["run", "-A", "--config", CONFIG, new URL(module, import.meta.url).pathname],
+    env,
     stdin: "piped",
     stdout: "piped",
   }).spawn();
