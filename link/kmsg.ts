@@ -113,11 +113,14 @@ const decoder = new TextDecoder();
 
 const FIRST_BUFFER_BYTES = 1024;
 
-/** A machine that boots sends its first thousand lines at once: some hundred are stored together. */
+/** A machine that boots sends its first thousand lines at once. */
 const BURST_BUFFER_BYTES = 16 * 1024;
 
+/** So many are stored together: a few milliseconds of the thread, however short they are. */
+const LINES_AT_ONCE = 100;
+
 /**
- * Splits a stream into its non-empty lines, those of one read together; throws when one exceeds
+ * Splits a stream into its non-empty lines, some of one read together; throws when one exceeds
  * `maximumBytes`.
  */
 export async function* readLines(
@@ -134,7 +137,7 @@ export async function* readLines(
     const end = filled + count;
     const lastEnd = buffer.subarray(filled, end).lastIndexOf(0x0a);
     const start = lastEnd < 0 ? 0 : filled + lastEnd + 1;
-    if (start > 0) yield linesOf(buffer.subarray(0, start));
+    yield* linesOf(buffer.subarray(0, start));
     buffer.copyWithin(0, start, end);
     filled = end - start;
     if (filled > maximumBytes) throw new Error("Kernel log line is longer than the limit");
@@ -144,8 +147,11 @@ export async function* readLines(
   }
 }
 
-function linesOf(bytes: Uint8Array): string[] {
-  return decoder.decode(bytes).split("\n").map((line) => line.trim()).filter((line) => line !== "");
+function* linesOf(bytes: Uint8Array): Iterable<string[]> {
+  const lines = decoder.decode(bytes).split("\n").map((line) => line.trim()).filter(Boolean);
+  for (let at = 0; at < lines.length; at += LINES_AT_ONCE) {
+    yield lines.slice(at, at + LINES_AT_ONCE);
+  }
 }
 
 function grown(buffer: Uint8Array, maximumBytes: number): Uint8Array<ArrayBuffer> {

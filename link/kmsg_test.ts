@@ -144,5 +144,15 @@ Deno.test("readLines() hands a burst over in few parts, whole and in order", asy
   const stream = streamOf([encoder.encode(`${lines.join("\n")}\n`)]);
   const parts = await Array.fromAsync(readLines(stream, KERNEL_LOG_LIMITS.lineBytes));
   deepStrictEqual(parts.flat(), lines);
-  strictEqual(parts.length < 20, true, `${parts.length} parts`);
+  strictEqual(parts.length < 30, true, `${parts.length} parts`);
+});
+
+Deno.test("readLines() hands over a hundred lines at most, and never none", async () => {
+  const stream = streamOf([
+    encoder.encode("\n".repeat(3_000)),
+    encoder.encode("a\n".repeat(20_000)),
+  ]);
+  const parts = await Array.fromAsync(readLines(stream, KERNEL_LOG_LIMITS.lineBytes));
+  strictEqual(parts.flat().length, 20_000);
+  deepStrictEqual(parts.filter(({ length }) => length === 0 || length > 100).length, 0);
 });
