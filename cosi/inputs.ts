@@ -242,9 +242,14 @@ export function readInputs<P, I extends Inputs<P>>(
   const wide = reader as Reader<ResourceType>;
   const facts: Record<string, unknown> = {};
   let later: Promise<unknown>[] | undefined;
-  for (const name in inputs) {
-    const fact = facts[name] = inputs[name]?.read(primary, wide);
-    if (fact instanceof Promise) (later ??= []).push(fact.then((value) => facts[name] = value));
+  try {
+    for (const name in inputs) {
+      const fact = facts[name] = inputs[name]?.read(primary, wide);
+      if (fact instanceof Promise) (later ??= []).push(fact.then((value) => facts[name] = value));
+    }
+  } catch (error) {
+    // Together with the reads that are under way, so that none of them fails unheard.
+    later = [Promise.reject(error), ...later ?? []];
   }
   return andThen(later && Promise.all(later), () => facts as FactsOf<I>);
 }

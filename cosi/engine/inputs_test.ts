@@ -2,7 +2,8 @@
 
 /** What declared inputs give to a plan, and when it is made again. */
 
-import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
+import { loopTurn } from "../../base/turn.ts";
 import { type Controller, defineController } from "../controller.ts";
 import type { Plan } from "../plan.ts";
 import {
@@ -149,4 +150,19 @@ Deno.test("readInputs() begins nested reads in one turn, and none for what is un
   deepStrictEqual(asked, ["a", "p"]);
   // @ts-expect-error: What is not read is no fact.
   strictEqual((await reading).all, undefined);
+});
+
+Deno.test("readInputs() fails once where one input fails at once and another later", async () => {
+  const refuse = () => Promise.reject(new Error("later"));
+  const inputs = {
+    all: every(Source),
+    broken: derived({}, () => {
+      throw new Error("at once");
+    }),
+  };
+  const reader = { find: refuse, get: refuse, list: refuse };
+  const primary = { metadata: { id: "a", labels: {} } };
+  await rejects(async () => await readInputs(inputs, primary, reader), /at once/);
+  // A rejection that nobody takes would end the test here.
+  await loopTurn();
 });

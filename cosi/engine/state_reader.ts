@@ -36,23 +36,32 @@ export function createReader(options: ReaderOptions): Reader<ResourceType> {
     );
   };
   return {
+    // A read fails by a promise, never at once: others may be under way beside it.
     find: (type, id) => {
-      check(type);
-      if (view.peek === undefined) return findResource(state, type, id);
-      const raw = view.peek(refOf(type, id));
-      return raw && decoded(type, raw);
+      try {
+        check(type);
+        if (view.peek === undefined) return findResource(state, type, id);
+        const raw = view.peek(refOf(type, id));
+        return raw && decoded(type, raw);
+      } catch (error) {
+        return Promise.reject(error);
+      }
     },
     get: async (type, id) => {
       check(type);
       return decoded(type, await state.get(refOf(type, id)));
     },
     list: (type, { labels = {}, terms } = {}) => {
-      check(type);
-      const selection = selectionOf(labels, terms);
-      // What no index answers is searched for in slices.
-      const found = onlyEquality(selection) && view.snapshot?.(type, selection) ||
-        state.list(type, selection);
-      return andThen(found, (all) => all.map((raw) => decoded(type, raw)));
+      try {
+        check(type);
+        const selection = selectionOf(labels, terms);
+        // What no index answers is searched for in slices.
+        const found = onlyEquality(selection) && view.snapshot?.(type, selection) ||
+          state.list(type, selection);
+        return andThen(found, (all) => all.map((raw) => decoded(type, raw)));
+      } catch (error) {
+        return Promise.reject(error);
+      }
     },
   };
 }
