@@ -6,10 +6,12 @@
  * @module
  */
 
+import { andThen } from "../base/awaitable.ts";
 import { CodedError } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
 import { ipv6Bytes, isTunnelAddress } from "../link/addresses.ts";
 import type { Interceptor } from "../rpc/grpc/call_observer.ts";
+import type { Service, ServiceMethod } from "../rpc/grpc/service.ts";
 import { createRpcServer, type RpcServer } from "../rpc/server.ts";
 import type { IncomingStream } from "../rpc/stream/stream.ts";
 import { type TlsStream, wrapTlsServer } from "../rpc/stream/tls.ts";
@@ -149,6 +151,18 @@ class RoleServers {
   }
 }
 
+/** Unary calls wait in their handlers: one that was heard is carried out, also for a caller who has left. */
+function withDelay({ name, methods }: Service, delay: () => Promise<void> | undefined): Service {
+  const delayed = (method: ServiceMethod): ServiceMethod => {
+    const { handler } = method;
+    if (!("unary" in handler)) return method;
+    const unary: typeof handler.unary = (request, context) =>
+      andThen(delay(), () => handler.unary(request, context));
+    return { ...method, handler: { unary } };
+  };
+  return { name, methods: methods.map(delayed) };
+}
+
 function createMachineServer(
   boot: Boot,
   { kind }: ApidMode,
@@ -172,15 +186,17 @@ function createMachineServer(
       throw new CodedError("permissionDenied", "not authorized");
     }
   };
-  const arrive: Interceptor = (_call, { service, name }) => {
+  const delay = () =>
+    core.latencyMs > 0 ? core.clock.sleep(core.latencyMs, boot.signal) : undefined;
+  const arrive: Interceptor = (_call, { service, name, type }) => {
     const isMachine = service === "machine.MachineService";
     countCall(core, isMachine ? name : `${service.slice(service.lastIndexOf(".") + 1)}/${name}`);
-    return core.latencyMs > 0 ? core.clock.sleep(core.latencyMs, boot.signal) : undefined;
+    return type === "unary" ? undefined : delay();
   };
   return createRpcServer({
     log: core.log,
     limits: { minPingIntervalMs: PING_INTERVAL_MS },
-    services,
+    services: services.map((service) => withDelay(service, delay)),
     interceptors: [arrive, admit],
   });
 }

@@ -164,12 +164,18 @@ Deno.test("startMachine() may share its UUID with another machine", () =>
     }
   }));
 
-Deno.test("EmulatedMachine.setLatency() delays every answer", () =>
+Deno.test("EmulatedMachine.setLatency() delays every answer, and loses no call", () =>
   withMachine({}, async (server, machine) => {
     const api = await maintenanceApi(server, machine);
     machine.setLatency(200);
     await assert.rejects(() => api.version({}, { timeoutMs: 50 }), failsWith("deadlineExceeded"));
+    // What was heard is done, although nobody waits for the answer any more.
+    const written = api.metaWrite({ key: 0x0c, value: Uint8Array.of(0x61) }, { timeoutMs: 50 });
+    await assert.rejects(written, failsWith("deadlineExceeded"));
+    machine.setLatency(400);
+    await assert.rejects(api.metaDelete({ key: 0x0d }), failsWith("notFound"));
     machine.setLatency(0);
+    await api.metaDelete({ key: 0x0c });
     await api.version({});
   }));
 
