@@ -152,19 +152,24 @@ const LINKS = { namespace: "network", type: "LinkStatuses.net.talos.dev" } as co
 /** A node has a few for each of its pods; what has more is no machine. */
 const MAX_LINKS = 10_000;
 
+/** Asks the machine of one session what it runs. */
+export async function askVersion(
+  { machine }: TalosSession,
+  options?: TalosCallOptions,
+): Promise<TalosVersionAnswer> {
+  const [first] = (await machine.version({}, bounded(options))).messages;
+  return {
+    tag: first?.version?.tag ?? "",
+    arch: first?.version?.arch ?? "",
+    platform: first?.platform?.name ?? "",
+  };
+}
+
 /** Creates the calls over a table of sessions. */
 export function createTalosApi(sessions: TalosSessions): TalosApi {
   const machine = (target: TalosTarget) => sessions.open(target).machine;
   return {
-    version: async (target, options) => {
-      const { messages } = await machine(target).version({}, bounded(options));
-      const first = messages[0];
-      return {
-        tag: first?.version?.tag ?? "",
-        arch: first?.version?.arch ?? "",
-        platform: first?.platform?.name ?? "",
-      };
-    },
+    version: async (target, options) => await askVersion(sessions.open(target), options),
     links: async (target, options) => {
       const links: LinkStatusSpec[] = [];
       const session = sessions.open(target);

@@ -47,7 +47,7 @@ export type MirrorEvent =
 /**
  * Takes news; no more come before it has settled.
  *
- * @param follow Adds kinds, at any time; the next news tell of all of them.
+ * @param follow Adds kinds, at any time; each is told of when the machine has listed it.
  */
 export type TakeNews = (
   events: readonly MirrorEvent[],
@@ -102,6 +102,8 @@ class News {
   #events: MirrorEvent[] = [];
   #paused: Set<Subscription> | undefined;
   #missingKinds = 0;
+  /** Whether the first kinds are all there. */
+  #isWhole = false;
   #deadline: ReturnType<typeof setTimeout> | undefined;
   #taking: Promise<void> | undefined;
 
@@ -128,10 +130,12 @@ class News {
       call.pause();
       (this.#paused ??= new Set()).add(call);
     }
-    if (this.#missingKinds > 0) return;
-    clearTimeout(this.#deadline);
-    this.#deadline = undefined;
-    this.#taking ??= this.#handOver().catch(this.end.reject);
+    if (this.#missingKinds === 0) {
+      clearTimeout(this.#deadline);
+      this.#deadline = undefined;
+      this.#isWhole = true;
+    }
+    if (this.#isWhole) this.#taking ??= this.#handOver().catch(this.end.reject);
   }
 
   async close(): Promise<void> {
@@ -145,7 +149,7 @@ class News {
   async #handOver(): Promise<void> {
     // What came in one read is taken together.
     await undefined;
-    while (this.#events.length > 0 && this.#missingKinds === 0) {
+    while (this.#events.length > 0) {
       const events = this.#events;
       this.#events = [];
       for (const call of this.#paused ?? []) call.resume();

@@ -6,7 +6,7 @@ import { CodedError } from "../base/errors.ts";
 import { loopTurn } from "../base/turn.ts";
 import { EventType, WatchResponseSchema } from "../proto/gen/cosi/resource_pb.ts";
 import type { CallEvents } from "../rpc/grpc/client_call.ts";
-import { type MirrorEvent, mirrorMachine } from "./mirror.ts";
+import { type MirrorEvent, mirrorMachine, type TakeNews } from "./mirror.ts";
 
 /** Follows a machine whose watches tell what the test gives them. */
 async function follow(...types: string[]) {
@@ -19,12 +19,19 @@ async function follow(...types: string[]) {
   };
   const stop = new AbortController();
   const taken: (readonly MirrorEvent[])[] = [];
+  let followMore: Parameters<TakeNews>[1] | undefined;
   const writing = Promise.withResolvers<void>();
   const kinds = types.map((type) => ({ namespace: "runtime", type }));
-  const ended = mirrorMachine({ connect: () => Promise.resolve(), subscribe }, kinds, (events) => {
-    taken.push(events);
-    return writing.promise;
-  }, stop.signal);
+  const ended = mirrorMachine(
+    { connect: () => Promise.resolve(), subscribe },
+    kinds,
+    (events, follow) => {
+      followMore = follow;
+      taken.push(events);
+      return writing.promise;
+    },
+    stop.signal,
+  );
   const tell = (index: number, eventType: EventType, count = 1): void => {
     const event = Array.from(
       { length: count },
@@ -36,8 +43,9 @@ async function follow(...types: string[]) {
   };
   const refuse = (index: number, text: string) =>
     watches[index]?.events.onEnd(new CodedError("permissionDenied", text));
+  const add = (type: string) => followMore?.([{ namespace: "runtime", type }]);
   await loopTurn();
-  return { watches, taken, writing, stop, ended, tell, refuse };
+  return { watches, taken, writing, stop, ended, tell, refuse, add };
 }
 
 Deno.test("mirrorMachine() hands a machine over whole, under the kinds that it asked for", async () => {
@@ -109,4 +117,20 @@ Deno.test("mirrorMachine() opens no watch without a connection, or after it was 
   dial.resolve();
   await loopTurn();
   strictEqual(watches, 0);
+});
+
+Deno.test("mirrorMachine() tells of changes while a kind that was added has not answered", async () => {
+  const { watches, taken, writing, stop, ended, tell, add } = await follow("Things");
+  writing.resolve();
+  tell(0, EventType.BOOTSTRAPPED);
+  await loopTurn();
+  add("Slow");
+  tell(0, EventType.UPDATED);
+  await loopTurn();
+  tell(1, EventType.BOOTSTRAPPED);
+  await loopTurn();
+  deepStrictEqual(taken.map(([event]) => event?.kind), ["snapshot", "put", "snapshot"]);
+  stop.abort();
+  await ended;
+  deepStrictEqual(watches.map(({ state }) => state), ["cancelled", "cancelled"]);
 });

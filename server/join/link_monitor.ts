@@ -17,7 +17,8 @@ import { peekResource, replaceResource } from "../../cosi/typed.ts";
 
 /**
  * A peer of which nothing came for this long is down: machines send something every 25 s, and two in
- * a row are missing. With the time between two looks a dead machine counts as such within a minute.
+ * a row are missing. With the time between two looks a dead machine counts as such within a minute,
+ * among 10,000 within 80 s.
  */
 export const PEER_SILENT_MS = 49_000;
 

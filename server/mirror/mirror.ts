@@ -19,7 +19,7 @@ import type { SessionHealth, SessionHealthPort } from "../../controllers/talos/s
 import type { Observation } from "../../cosi/observation.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import type { MirroredKind } from "../../talos/mirror.ts";
-import type { TalosApi } from "../../talos/api.ts";
+import type { askVersion } from "../../talos/api.ts";
 import type { TalosSessions } from "../../talos/session.ts";
 import { hasSameCredentials, servesTarget, type TalosTarget } from "../../talos/target.ts";
 import { createMirrorCopies } from "./copies.ts";
@@ -30,7 +30,7 @@ import { createStarts, type Starts } from "./starts.ts";
 export interface TalosMirrorOptions {
   readonly state: StateCore;
   readonly sessions: TalosSessions;
-  readonly talos: Pick<TalosApi, "version">;
+  readonly askVersion: typeof askVersion;
   /** Where each kind lives on a machine. */
   readonly kinds: readonly MirroredKind[];
   readonly clock: Clock;
@@ -45,12 +45,13 @@ export interface TalosMirror extends MirrorPort, SessionHealthPort {
 interface Following {
   /** Renewed credentials take effect with the next connection. */
   target: TalosTarget;
+  readonly isNewBoot: boolean;
   readonly stop: AbortController;
   ended: Promise<void>;
 }
 
 /** A start is five round trips: over 100 ms these are as many a second as one core can take. */
-const STARTS = { atOnce: 128, patienceMs: 10_000 };
+const STARTS = { atOnce: 128, patienceMs: 10_000, laterMs: 120_000 };
 
 const BACKOFF = { initialMs: 1_000, maximumMs: 60_000 };
 
@@ -88,10 +89,11 @@ export function createTalosMirror(options: TalosMirrorOptions): TalosMirror {
         if (isSettled) return;
       }
       const before = end(target.machineId);
+      const isNewBoot = (health.bootOf(target.machineId) ?? target.boot) !== target.boot;
       // No health says the same, and wakes nobody when thousands return after a restart.
       if (health.has(target.machineId)) health.put(target.machineId, unknownOf(target));
       const stop = new AbortController();
-      const entry: Following = { target, stop, ended: Promise.resolve() };
+      const entry: Following = { target, isNewBoot, stop, ended: Promise.resolve() };
       // One session after the other, so that an old one cannot write after the new one began.
       entry.ended = before.then(() => followMachine(entry, options, copies, health, starts));
       following.set(target.machineId, entry);
@@ -125,17 +127,17 @@ async function followMachine(
   starts: Starts,
 ): Promise<void> {
   const { clock, log } = options;
-  const { signal } = following.stop;
+  const { isNewBoot, stop: { signal } } = following;
   for (let attempt = 1; !signal.aborted; attempt++) {
     const endStart = await starts.begin(signal);
     const { target } = following;
     const { machineId } = target;
     try {
       signal.throwIfAborted();
-      await followSession(target, { options, copies, starts, signal }, (told) => {
+      await followSession(target, { options, copies, starts, isNewBoot, signal }, (told) => {
         attempt = 0;
         endStart();
-        // From here on the copies are as the machine is, not as it was before.
+        // From here on the copies are as the machine is, but for those that can wait.
         health.put(machineId, { ...unknownOf(target), connected: true, ...told });
       });
     } catch (error) {
@@ -177,6 +179,7 @@ function createHealthBoard() {
   const changed = (id: string): void => observers.forEach((observer) => observer(id));
   return {
     has: (id: string): boolean => board.has(id),
+    bootOf: (id: string): string | undefined => board.get(id)?.boot,
     isConnected: (id: string): boolean => board.get(id)?.connected ?? false,
     put: (id: string, value: SessionHealth): void => {
       const before = board.get(id);

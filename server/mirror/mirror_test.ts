@@ -50,13 +50,11 @@ async function startFixture() {
       close: () => {},
       closeAll: () => {},
     },
-    talos: {
-      version: () => {
-        const answer = Promise.withResolvers<TalosVersionAnswer>();
-        answers.push(answer);
-        notify();
-        return answer.promise;
-      },
+    askVersion: () => {
+      const answer = Promise.withResolvers<TalosVersionAnswer>();
+      answers.push(answer);
+      notify();
+      return answer.promise;
     },
     kinds: [{ namespace: "runtime", type: TalosVersion.type }],
     clock: systemClock,

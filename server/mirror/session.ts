@@ -7,7 +7,7 @@
  */
 
 import { TalosVersion } from "../../resources/mirror/version.ts";
-import type { TalosApi } from "../../talos/api.ts";
+import type { askVersion } from "../../talos/api.ts";
 import { type MirroredKind, mirrorMachine } from "../../talos/mirror.ts";
 import type { TalosSessions } from "../../talos/session.ts";
 import type { TalosTarget } from "../../talos/target.ts";
@@ -19,11 +19,13 @@ import type { Starts } from "./starts.ts";
 export interface SessionParts {
   readonly options: {
     readonly sessions: Pick<TalosSessions, "open">;
-    readonly talos: Pick<TalosApi, "version">;
+    readonly askVersion: typeof askVersion;
     readonly kinds: readonly MirroredKind[];
   };
   readonly copies: MirrorCopies;
   readonly starts: Starts;
+  /** The machine was seen in another boot: it may have been rebuilt in between. */
+  readonly isNewBoot: boolean;
   readonly signal: AbortSignal;
 }
 
@@ -32,9 +34,9 @@ const NONE: readonly MirroredKind[] = [];
 /** The kinds that are read when no other machine waits for its session any more. */
 function kindsForLater(
   { machineId, credentials }: TalosTarget,
-  { options, copies, starts }: SessionParts,
+  { options, copies, starts, isNewBoot }: SessionParts,
 ): readonly MirroredKind[] {
-  if (!starts.isCrowded() || !copies.has(machineId, TalosVersion.type)) return NONE;
+  if (isNewBoot || !starts.isCrowded() || !copies.has(machineId, TalosVersion.type)) return NONE;
   const isMember = credentials !== undefined;
   return options.kinds.filter((kind) =>
     canWait(kind, { isMember, hasCopies: () => copies.has(machineId, kind.type) })
@@ -51,35 +53,33 @@ export async function followSession(
   parts: SessionParts,
   onCopied: (told: { readonly isAuthenticated: boolean; readonly architecture: string }) => void,
 ): Promise<void> {
-  const { options: { sessions, talos, kinds }, copies, starts, signal } = parts;
+  const { options: { sessions, askVersion, kinds }, copies, starts, signal } = parts;
   const session = sessions.open(target);
+  const ask = () => askVersion(session, { signal });
   let later = kindsForLater(target, parts);
   const first = later.length === 0 ? kinds : kinds.filter((kind) => !later.includes(kind));
-  let isFirst = true;
+  let missing = first.length;
   let isOver = false;
   let endTurn: (() => void) | undefined;
   try {
     await mirrorMachine(session.channel, first, async (events, follow) => {
       if (signal.aborted) return;
-      const askVersion = () => talos.version(target, { signal });
-      if (!events.some(({ kind }) => kind === "snapshot" || kind === "absent")) {
-        return await copies.apply(target.machineId, events, askVersion);
-      }
+      const listed = events.filter(({ kind }) => kind === "snapshot" || kind === "absent").length;
+      missing -= listed;
+      if (listed === 0 || missing > 0) return await copies.apply(target.machineId, events, ask);
       // After long news: TLS keeps room for its last record, 28 KB, until a short one follows.
-      const version = askVersion();
+      const version = ask();
       // No resource tells it; a machine that answers no such call may do without.
       const told = version.then(({ arch }) => arch, () => "");
       await copies.apply(target.machineId, events, () => version);
       const architecture = await told;
-      endTurn?.();
-      endTurn = undefined;
-      if (signal.aborted || !isFirst) return;
-      isFirst = false;
+      if (endTurn !== undefined) return endTurn();
+      if (signal.aborted) return;
       onCopied({ isAuthenticated: session.isAuthenticated(), architecture });
       if (later.length === 0) return;
       void starts.begin(signal, true).then((end) => {
         if (isOver) return end();
-        endTurn = end;
+        [endTurn, missing] = [end, later.length];
         follow(later);
         later = NONE;
       });

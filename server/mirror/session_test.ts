@@ -32,7 +32,12 @@ const BEFORE = { [TalosVersion.type]: "version", [TalosProcessor.type]: "old" };
 const NOW = { [TalosVersion.type]: "version", [TalosProcessor.type]: "new" };
 
 /** Follows a machine that has `NOW`, of which the state has `stored`, until it counts as copied. */
-async function follow(target: TalosTarget, stored: Holdings, isCrowded: boolean) {
+async function follow(
+  target: TalosTarget,
+  stored: Holdings,
+  isCrowded: boolean,
+  isNewBoot = false,
+) {
   const state = await openState({ store: openMemoryStore() });
   const copies = createMirrorCopies(state);
   const version = () => Promise.resolve({ tag: "v1.12.10", arch: "amd64", platform: "metal" });
@@ -57,21 +62,29 @@ async function follow(target: TalosTarget, stored: Holdings, isCrowded: boolean)
       return { pause: () => {}, resume: () => {}, cancel: () => {} };
     },
   };
-  const sessions = { open: () => new MachineClients(channel as Channel, () => false) };
+  let opened = 0;
+  const sessions = {
+    open: () => {
+      opened++;
+      return new MachineClients(channel as Channel, () => false);
+    },
+  };
   const turn = Promise.withResolvers<() => void>();
   const turnEnded = Promise.withResolvers<void>();
   const stop = new AbortController();
   const copied = Promise.withResolvers<void>();
   const ended = followSession(target, {
-    options: { sessions, talos: { version }, kinds: MIRRORED_KINDS },
+    options: { sessions, askVersion: version, kinds: MIRRORED_KINDS },
     copies,
     starts: { isCrowded: () => isCrowded, begin: () => turn.promise },
+    isNewBoot,
     signal: stop.signal,
   }, () => copied.resolve());
   await Promise.race([copied.promise, ended]);
   await loopTurn();
   return {
     asked,
+    opened: () => opened,
     waiting: () => MIRRORED_KINDS.map(({ type }) => type).filter((type) => !asked.includes(type)),
     idsOf: (type: string) =>
       state.snapshot({ namespace: TALOS_MIRROR_NAMESPACE, type }).map(({ metadata }) =>
@@ -106,13 +119,17 @@ Deno.test("in a crowd a known machine's hardware is read after all others, and t
   await machine.giveTurn();
   deepStrictEqual(machine.idsOf(TalosProcessor.type), ["m/new"]);
   deepStrictEqual([machine.waiting(), machine.asked.length], [[], MIRRORED_KINDS.length]);
+  // To open it again, with credentials that it had at first, would end the session of newer ones.
+  strictEqual(machine.opened(), 1);
 });
 
-Deno.test("a machine is read whole where nobody waits, and where nothing is known of it", async () => {
+Deno.test("a machine is read whole where nobody waits, where it is unknown, and after a reboot", async () => {
   await using alone = await follow(FREE, BEFORE, false);
   deepStrictEqual(alone.waiting(), []);
   await using unknown = await follow(FREE, {}, true);
   deepStrictEqual(unknown.waiting(), []);
+  await using rebooted = await follow(FREE, BEFORE, true, true);
+  deepStrictEqual(rebooted.waiting(), []);
 });
 
 Deno.test("what only members have waits on a free machine, unless some of it is left", async () => {

@@ -16,6 +16,8 @@ export interface StartsOptions {
   readonly atOnce: number;
   /** After this time a start no longer counts: machines that do not answer keep nobody waiting. */
   readonly patienceMs: number;
+  /** For so long others go before one who is content with later. */
+  readonly laterMs: number;
   readonly clock: Clock;
 }
 
@@ -33,12 +35,13 @@ export interface Starts {
 }
 
 /** Creates an empty line. */
-export function createStarts({ atOnce, patienceMs, clock }: StartsOptions): Starts {
-  const [first, later] = [new Set<() => void>(), new Set<() => void>()];
+export function createStarts({ atOnce, patienceMs, laterMs, clock }: StartsOptions): Starts {
+  // Who waits, and since when.
+  const [first, later] = [new Map<() => void, number>(), new Map<() => void, number>()];
   let running = 0;
-  const serve = (waiting: ReadonlySet<() => void>): void => {
-    for (const wake of waiting) {
-      if (running >= atOnce) return;
+  const serve = (waiting: typeof first, untilMs = Infinity): void => {
+    for (const [wake, sinceMs] of waiting) {
+      if (running >= atOnce || sinceMs > untilMs) return;
       wake();
     }
   };
@@ -48,6 +51,7 @@ export function createStarts({ atOnce, patienceMs, clock }: StartsOptions): Star
     void clock.sleep(patienceMs, turn.signal).then(() => {
       turn = undefined;
       running--;
+      serve(later, clock.nowMs() - laterMs);
       serve(first);
       serve(later);
     });
@@ -64,7 +68,7 @@ export function createStarts({ atOnce, patienceMs, clock }: StartsOptions): Star
           resolve(signal.aborted ? () => {} : take());
         };
         if (signal.aborted || running < atOnce) return wake();
-        waiting.add(wake);
+        waiting.set(wake, clock.nowMs());
         signal.addEventListener("abort", wake);
       }),
   };

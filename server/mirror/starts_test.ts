@@ -6,7 +6,7 @@ import { createStarts } from "./starts.ts";
 
 Deno.test("a start waits until another has ended or has taken too long", async () => {
   const clock = virtualClock(0);
-  const { begin } = createStarts({ atOnce: 1, patienceMs: 1_000, clock });
+  const { begin } = createStarts({ atOnce: 1, patienceMs: 1_000, laterMs: 60_000, clock });
   const { signal } = new AbortController();
   const leave = new AbortController();
   const endFirst = await begin(signal);
@@ -20,7 +20,7 @@ Deno.test("a start waits until another has ended or has taken too long", async (
 
 Deno.test("who is content with later goes after all others, and crowds nobody", async () => {
   const clock = virtualClock(0);
-  const starts = createStarts({ atOnce: 1, patienceMs: 1_000, clock });
+  const starts = createStarts({ atOnce: 1, patienceMs: 1_000, laterMs: 60_000, clock });
   const { signal } = new AbortController();
   await starts.begin(signal);
   const later = starts.begin(signal, true).then(() => clock.nowMs());
@@ -28,4 +28,15 @@ Deno.test("who is content with later goes after all others, and crowds nobody", 
   const first = starts.begin(signal).then(() => clock.nowMs());
   strictEqual(starts.isCrowded(), true);
   deepStrictEqual(await clock.until(Promise.all([first, later])), [1_000, 2_000]);
+});
+
+Deno.test("who has waited for later long enough goes before a crowd that never ends", async () => {
+  const clock = virtualClock(0);
+  const starts = createStarts({ atOnce: 1, patienceMs: 1_000, laterMs: 2_500, clock });
+  const { signal } = new AbortController();
+  await starts.begin(signal);
+  const later = starts.begin(signal, true).then(() => clock.nowMs());
+  const crowd = Array.from({ length: 9 }, () => starts.begin(signal));
+  strictEqual(await clock.until(later), 3_000);
+  await clock.until(Promise.all(crowd));
 });

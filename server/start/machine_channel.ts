@@ -17,7 +17,7 @@ import { noTunnel } from "../../link/no_tunnel.ts";
 import { TRUSTD_PORT } from "../../link/trustd.ts";
 import { type PacketTunnel, startTunnel, type Tunnel } from "../../link/tunnel.ts";
 import { createRpcServer } from "../../rpc/server.ts";
-import { createTalosApi, type TalosApi } from "../../talos/api.ts";
+import { askVersion, createTalosApi, type TalosApi } from "../../talos/api.ts";
 import { withOrderedTrials } from "../../talos/ordered_trials.ts";
 import { createTalosSessions, type TalosSessions } from "../../talos/session.ts";
 import { readStateKeys } from "../config/state_key.ts";
@@ -80,7 +80,7 @@ export async function startMachineChannel(
   });
   const answers = createLiveness(state, tunnel.net);
   const kinds = MIRRORED_KINDS;
-  const mirror = createTalosMirror({ state, sessions, talos, kinds, clock, log });
+  const mirror = createTalosMirror({ state, sessions, askVersion, kinds, clock, log });
   cleanup.defer(() => mirror.close());
   let logs: Pick<MachineStore, "readLog" | "readEvents"> = noMachineStore();
   if (config.wireguard.enabled) {
