@@ -71,7 +71,11 @@ export function createLinkMonitor({ state, peers, clock }: LinkMonitorOptions): 
   const note = (id: string, peer: PeerStats, nowMs: number): Promise<void> | undefined => {
     const last = listen(heard, id, peer, nowMs);
     const connected = isUp(peer, nowMs) && nowMs - last.atMs < PEER_SILENT_MS;
-    if (connected && expected.get(id)?.publicKey === peer.publicKey) expected.delete(id);
+    // Not before it is stored: a write that meets another one is left to the next look.
+    if (connected && expected.get(id)?.publicKey === peer.publicKey) {
+      const { spec } = peekResource(state, Link, id) ?? {};
+      if (spec?.connected && spec.nodePublicKey === peer.publicKey) expected.delete(id);
+    }
     const isStarting =
       nowMs - startMs < Math.min(PEER_SILENT_MS, (peerCount - 1) * RETURN_PER_PEER_MS);
     if (isStarting && peer.lastHandshakeMs === 0 && !admitted.has(id)) return undefined;

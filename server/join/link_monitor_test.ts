@@ -17,6 +17,7 @@ async function startFixture() {
   await putResource(state, Link, { id: ID, spec: { nodePublicKey: "key-1" } });
   const stats = new Map<string, PeerStats>();
   const looks: (readonly string[])[] = [];
+  const sleeps: number[] = [];
   const time = { nowMs: START_MS };
   const stop = new AbortController();
   let wake = (): void => {};
@@ -35,7 +36,8 @@ async function startFixture() {
     },
     clock: {
       nowMs: () => time.nowMs,
-      sleep: (_ms, signal) => {
+      sleep: (ms, signal) => {
+        sleeps.push(ms);
         slept.resolve();
         return new Promise((resolve) => {
           wake = resolve;
@@ -51,6 +53,7 @@ async function startFixture() {
     monitor,
     stats,
     looks,
+    sleeps,
     time,
     look: async () => {
       slept = Promise.withResolvers();
@@ -143,4 +146,22 @@ Deno.test("between two looks at all, only the machines that are expected are loo
   await fixture.look();
   deepStrictEqual(looks.slice(-3), [[ID], [ID, "other"], [ID]]);
   strictEqual(peekResource(state, Link, ID)?.spec.connected, true);
+});
+
+Deno.test("a machine stays expected until its Link says that it is connected", async () => {
+  await using fixture = await startFixture();
+  const { monitor, stats, state } = fixture;
+  stats.set(ID, peer("key-2", START_MS, 148));
+  monitor.expect(ID, "key-2");
+  // As when the write meets another one, nothing comes of these looks.
+  await fixture.look();
+  await fixture.look();
+  await putResource(state, Link, { id: ID, spec: { nodePublicKey: "key-2" } });
+  await fixture.look();
+  deepStrictEqual([peekResource(state, Link, ID)?.spec.connected, fixture.sleeps.at(-1)], [
+    true,
+    200,
+  ]);
+  await fixture.look();
+  strictEqual(fixture.sleeps.at(-1), 10_000);
 });
