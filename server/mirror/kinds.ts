@@ -2,7 +2,15 @@
 
 /** Where the copied types live on a machine, and which of them can wait. @module */
 
+import { TalosBootID } from "../../resources/mirror/boot_id.ts";
+import { TalosImageFactorySchematic } from "../../resources/mirror/image_factory_schematic.ts";
+import { TalosInfo } from "../../resources/mirror/info.ts";
+import { TalosMember } from "../../resources/mirror/member.ts";
 import { MIRRORED } from "../../resources/mirror/mirrored.ts";
+import { TalosNodeAddress } from "../../resources/mirror/node_address.ts";
+import { TalosNodeStatus } from "../../resources/mirror/node_status.ts";
+import { TalosResolverStatus } from "../../resources/mirror/resolver_status.ts";
+import { TalosService } from "../../resources/mirror/service.ts";
 import type { MirroredKind } from "../../talos/mirror.ts";
 
 /** Namespaces on a machine by the group in the type's name; fixed by Talos. */
@@ -25,18 +33,35 @@ export const MIRRORED_KINDS: readonly MirroredKind[] = MIRRORED.map(({ type }) =
 /** What a machine is built of changes only while it is off, and is most of what a real one tells. */
 const BUILT_IN = "hardware";
 
+/** What is copied for clients alone. */
+const OF_CLIENTS: ReadonlySet<string> = new Set(
+  [
+    TalosBootID,
+    TalosImageFactorySchematic,
+    TalosInfo,
+    TalosMember,
+    TalosNodeStatus,
+    TalosResolverStatus,
+  ]
+    .map(({ type }) => type),
+);
+
+/** What is read of members of clusters alone. */
+const READ_OF_MEMBERS: ReadonlySet<string> = new Set([TalosNodeAddress.type, TalosService.type]);
+
 /** What a machine has only as a member of a cluster. */
 const OF_MEMBERS: ReadonlySet<string> = new Set(["cluster", "k8s", "etcd"]);
 
 /**
  * Whether the stored copies of a kind may stand for the machine a little longer, while other machines
- * wait for their sessions. No stage, address, disk or version is among them.
+ * wait for their sessions. No stage, link, disk or version is among them.
  */
 export function canWait(
-  { namespace }: MirroredKind,
+  { namespace, type }: MirroredKind,
   { hasCopies, isMember }: { readonly hasCopies: () => boolean; readonly isMember: boolean },
 ): boolean {
-  if (namespace === BUILT_IN) return true;
+  if (namespace === BUILT_IN || OF_CLIENTS.has(type)) return true;
+  if (isMember) return false;
   // What is left of a cluster that the machine was in has to go at once.
-  return OF_MEMBERS.has(namespace) && !isMember && !hasCopies();
+  return OF_MEMBERS.has(namespace) ? !hasCopies() : READ_OF_MEMBERS.has(type);
 }

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What the mirror may read later, held against what controllers declare that they read. */
+
+import { deepStrictEqual } from "node:assert/strict";
+import { declareControllers } from "../../scripts/declared_controllers.ts";
+import { canWait, MIRRORED_KINDS } from "../../server/mirror/kinds.ts";
+
+/** The controllers that read a kind that can wait, each with the kind. */
+function readersOfWaiting(isMember: boolean): string[] {
+  const waiting = MIRRORED_KINDS.filter((kind) =>
+    canWait(kind, { isMember, hasCopies: () => true })
+  );
+  const readers = declareControllers().flatMap(({ name, mapped }) =>
+    waiting.filter(({ type }) => mapped.some((input) => input.type.type === type))
+      .map(({ type }) => `${name} ${type.split(".")[0]}`)
+  );
+  return readers.sort();
+}
+
+const INVENTORY = [
+  "machine.MachineStatusController MemoryModules",
+  "machine.MachineStatusController Processors",
+];
+
+Deno.test("of a member's kinds that can wait, only the inventory reads any", () => {
+  deepStrictEqual(readersOfWaiting(true), INVENTORY);
+});
+
+Deno.test("of a free machine's, the others who read any look at members alone", () => {
+  deepStrictEqual(readersOfWaiting(false).filter((reader) => !INVENTORY.includes(reader)), [
+    "cluster.ClusterMachineIdentityController NodeAddresses",
+    "cluster.ClusterMachineStatusController Services",
+    "etcd.EtcdRosterController NodeAddresses",
+  ]);
+});
