@@ -13,16 +13,21 @@
  */
 const TURNS = ["DENO_TOKIO_EVENT_INTERVAL", "1"] as const;
 
-/**
- * Each thread's young generation grows to three times 8 MiB at most, not to three times 16: it grows
- * once much of it survives, as in a rush of machines, and never shrinks. All that is older is collected
- * when it has grown by half, not when it has grown two- to fourfold: of a large state the process takes
- * less, and the thread is held up for less. A message of up to 64 fields is an object with a shape, not
- * a hash table, which halves the time to decode a MachineStatus.
- */
+/** How the runtime collects memory and lays objects out. */
 const MEMORY = [
   "DENO_V8_FLAGS",
-  "--max-semi-space-size=8,--heap-growing-percent=50,--fast-properties-soft-limit=64",
+  [
+    // Each thread's young generation grows to three times this many MiB at most, in a rush of machines.
+    "--max-semi-space-size=16",
+    // In a rush the other core is busy too, and to share the work costs more than it saves.
+    "--no-parallel-scavenge",
+    // What a start loads is all alive; a small server is collected as soon as it is idle.
+    "--initial-old-space-size=256",
+    // Not when it has grown two- to fourfold: of a large state the process takes less.
+    "--heap-growing-percent=50",
+    // Wide messages are objects with a shape, not hash tables: a MachineStatus decodes in half the time.
+    "--fast-properties-soft-limit=64",
+  ].join(),
 ] as const;
 
 /** What the environment of a server has to hold from the start, unless it is set to something else. */
