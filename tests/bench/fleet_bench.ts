@@ -11,6 +11,7 @@
  */
 
 import { once } from "node:events";
+import { writeFile } from "node:fs/promises";
 import { systemClock } from "../../base/clock.ts";
 import { formatError } from "../../base/errors.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
@@ -48,7 +49,7 @@ const LAB_ENVIRONMENT = {
     "--min-semi-space-size=64",
     "--max-semi-space-size=64",
     "--no-parallel-scavenge",
-    "--initial-old-space-size=1500",
+    "--initial-old-space-size=2500",
     "--fast-properties-soft-limit=64",
   ].join(),
 };
@@ -295,8 +296,12 @@ if (import.meta.main) {
   cleanup.defer(() => Deno.remove(program));
   await compile({ main: "main.ts", out: program, way: "pack" });
   const signal = isUsual ? AbortSignal.timeout(USUAL_MS) : new AbortController().signal;
-  // It rests beside the first sizes and takes nothing from them.
-  const resting = measureEmpty(await startServerProcess({ program }));
+  // It rests beside the first sizes and takes nothing from them. Its file is its own, as a server's
+  // is: pages that others use too are not given back.
+  const own = `${program}.empty`;
+  await writeFile(own, await Deno.readFile(program), { mode: 0o755, flush: true });
+  cleanup.defer(() => Deno.remove(own));
+  const resting = measureEmpty(await startServerProcess({ program: own }));
   await measure(sizes, program, { signal, emptyKib: resting }).catch((error) => {
     if (!signal.aborted) throw error;
     console.error(`The time is over, name sizes to go on for longer: ${formatError(error)}`);
