@@ -11,7 +11,7 @@ import { CodedError } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
 import { ipv6Bytes, isTunnelAddress } from "../link/addresses.ts";
 import type { Interceptor } from "../rpc/grpc/call_observer.ts";
-import type { Service, ServiceMethod } from "../rpc/grpc/service.ts";
+import type { CallContext, Service, ServiceMethod } from "../rpc/grpc/service.ts";
 import { createRpcServer, type RpcServer } from "../rpc/server.ts";
 import type { IncomingStream } from "../rpc/stream/stream.ts";
 import { type TlsStream, wrapTlsServer } from "../rpc/stream/tls.ts";
@@ -174,29 +174,37 @@ function createMachineServer(
   if (hasFullMaintenanceApi(boot.version)) {
     services.push(lifecycleService(boot), imageService(boot));
   }
-  const admit: Interceptor = (call, { service, name }) => {
+  const refusalOf = (
+    call: CallContext,
+    { service, name }: Pick<ServiceMethod, "service" | "name">,
+  ) => {
     if (isSmall && !isMaintenanceMethod(service, name)) {
-      throw new CodedError("unimplemented", "API is not implemented in maintenance mode");
+      return new CodedError("unimplemented", "API is not implemented in maintenance mode");
     }
     // A real machine would pass such a call on; these have no network between them.
     if (call.metadata.has("node") || call.metadata.has("nodes")) {
-      throw new CodedError("permissionDenied", "no request forwarding");
+      return new CodedError("permissionDenied", "no request forwarding");
     }
-    if (!mayCall(rolesOfCall(roles, call), service, name)) {
-      throw new CodedError("permissionDenied", "not authorized");
-    }
+    return mayCall(rolesOfCall(roles, call), service, name)
+      ? undefined
+      : new CodedError("permissionDenied", "not authorized");
   };
   const delay = () =>
     core.latencyMs > 0 ? core.clock.sleep(core.latencyMs, boot.signal) : undefined;
-  const arrive: Interceptor = (_call, { service, name, type }) => {
+  const admit: Interceptor = (call, method) => {
+    const { service, name, type } = method;
     const isMachine = service === "machine.MachineService";
     countCall(core, isMachine ? name : `${service.slice(service.lastIndexOf(".") + 1)}/${name}`);
-    return type === "unary" ? undefined : delay();
+    const refusal = refusalOf(call, method);
+    if (refusal === undefined) return type === "unary" ? undefined : delay();
+    return andThen(delay(), () => {
+      throw refusal;
+    });
   };
   return createRpcServer({
     log: core.log,
     limits: { minPingIntervalMs: PING_INTERVAL_MS },
     services: services.map((service) => withDelay(service, delay)),
-    interceptors: [arrive, admit],
+    interceptors: [admit],
   });
 }

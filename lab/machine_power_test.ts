@@ -169,6 +169,7 @@ Deno.test("EmulatedMachine.setLatency() delays every answer, and loses no call",
     const api = await maintenanceApi(server, machine);
     machine.setLatency(200);
     await assert.rejects(() => api.version({}, { timeoutMs: 50 }), failsWith("deadlineExceeded"));
+    await assert.rejects(api.bootstrap({}, { timeoutMs: 50 }), failsWith("deadlineExceeded"));
     // What was heard is done, although nobody waits for the answer any more.
     const written = api.metaWrite({ key: 0x0c, value: Uint8Array.of(0x61) }, { timeoutMs: 50 });
     await assert.rejects(written, failsWith("deadlineExceeded"));
