@@ -24,7 +24,7 @@ export interface SessionParts {
   };
   readonly copies: MirrorCopies;
   readonly starts: Starts;
-  /** The machine was seen in another boot: it may have been rebuilt in between. */
+  /** This process has seen the machine in another boot: it may have been rebuilt in between. */
   readonly isNewBoot: boolean;
   readonly signal: AbortSignal;
 }

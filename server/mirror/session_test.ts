@@ -31,6 +31,19 @@ type Holdings = Readonly<Record<string, string>>;
 const BEFORE = { [TalosVersion.type]: "version", [TalosProcessor.type]: "old" };
 const NOW = { [TalosVersion.type]: "version", [TalosProcessor.type]: "new" };
 
+const LATER_OF_A_MEMBER = [
+  "BootIDs",
+  "ImageFactorySchematics",
+  "Infos",
+  "Members",
+  "MemoryModules",
+  "NodeStatuses",
+  "PCIDevices",
+  "Processors",
+  "ResolverStatuses",
+  "SystemInformations",
+];
+
 /** Follows a machine that has `NOW`, of which the state has `stored`, until it counts as copied. */
 async function follow(
   target: TalosTarget,
@@ -109,7 +122,7 @@ async function follow(
 
 Deno.test("in a crowd a known machine's hardware is read after all others, and then is true", async () => {
   await using machine = await follow(MEMBER, BEFORE, true);
-  strictEqual(machine.waiting().includes(TalosVersion.type), false);
+  deepStrictEqual(machine.waiting().map((type) => type.split(".")[0]).sort(), LATER_OF_A_MEMBER);
   deepStrictEqual(machine.idsOf(TalosProcessor.type), ["m/old"]);
   await machine.giveTurn();
   deepStrictEqual(machine.idsOf(TalosProcessor.type), ["m/new"]);
@@ -138,5 +151,5 @@ Deno.test("a session that has ended gives its later turn back unused", async () 
   await using machine = await follow(MEMBER, BEFORE, true);
   await machine.end();
   await machine.giveTurn();
-  strictEqual(machine.waiting().includes(TalosProcessor.type), true);
+  strictEqual(machine.waiting().length, LATER_OF_A_MEMBER.length);
 });

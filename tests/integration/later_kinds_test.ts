@@ -27,7 +27,8 @@ Deno.test("of a member's kinds that can wait, only the inventory reads any", () 
   deepStrictEqual(readersOfWaiting(true), INVENTORY);
 });
 
-Deno.test("of a free machine's, the others who read any look at members alone", () => {
+// These three have members for their items; who joins the list has to as well.
+Deno.test("of a free machine's, three further controllers read addresses or services", () => {
   deepStrictEqual(readersOfWaiting(false).filter((reader) => !INVENTORY.includes(reader)), [
     "cluster.ClusterMachineIdentityController NodeAddresses",
     "cluster.ClusterMachineStatusController Services",
