@@ -123,6 +123,19 @@ export function setAttributes(path: string, wanted: Attributes): void {
   }
 }
 
+/** Makes a directory; false if one is there, which another program may have made a moment ago. */
+export function makeDirectory(path: string, mode: number): boolean {
+  try {
+    Deno.mkdirSync(path, { mode });
+    return true;
+  } catch (error) {
+    const isThere = error instanceof Deno.errors.AlreadyExists &&
+      findOnDisk(path)?.kind === "directory";
+    if (isThere) return false;
+    throw error;
+  }
+}
+
 /** A free name in the same directory. Programs that read whole directories pass over such names. */
 export function nameBeside(path: string): string {
   return join(dirname(path), `.soul-${crypto.randomUUID()}~`);

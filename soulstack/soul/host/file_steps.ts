@@ -15,6 +15,7 @@ import {
   type Entry,
   findOnDisk,
   hashOf,
+  makeDirectory,
   replaceFile,
   setAttributes,
   sizeOf,
@@ -155,8 +156,11 @@ export function newDirectoryStep(host: Host, path: string, wanted: Attributes = 
     needsRoot: isForeign(wanted.uid),
     act() {
       const final = attributes();
-      Deno.mkdirSync(placeOf(path), { mode: 0o700 });
-      setAttributes(placeOf(path), final);
+      const place = placeOf(path);
+      if (makeDirectory(place, 0o700)) return setAttributes(place, final);
+      // Another program was quicker: what the task does not name stays as that one wants it.
+      const now = host.files.get(place, "directory");
+      if (listDifferences(now, wanted).length > 0) setAttributes(place, wanted);
     },
     foresee: () =>
       foreseeEntry(host, path, { ...attributes(), kind: "directory", content: { file: path } }),

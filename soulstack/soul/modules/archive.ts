@@ -12,7 +12,14 @@
 
 import { join } from "node:path";
 import { type Archive, walkArchive } from "../archive/walk.ts";
-import { discard, findOnDisk, hashOf, replaceFile, setAttributes } from "../host/disk.ts";
+import {
+  discard,
+  findOnDisk,
+  hashOf,
+  makeDirectory,
+  replaceFile,
+  setAttributes,
+} from "../host/disk.ts";
 import { unpredictable } from "../host/failure.ts";
 import { directorySteps, FILE_MODE, foreseeWrite } from "../host/file_steps.ts";
 import { realPathOf } from "../host/files.ts";
@@ -37,8 +44,7 @@ async function unpack(archive: Archive, host: Host): Promise<void> {
     await walkArchive(archive, host, async ({ name, kind, mode, modified, target, body }) => {
       const path = join(archive.dest, name);
       if (kind === "directory") {
-        const isNew = findOnDisk(path) === undefined;
-        if (isNew) Deno.mkdirSync(path, { mode: mode & 0o755 | 0o700 });
+        const isNew = findOnDisk(path) === undefined && makeDirectory(path, mode & 0o755 | 0o700);
         if (isNew || made.has(path)) made.set(path, mode);
       } else if (kind === "file") {
         await replaceFile(path, body, { mode: mode & 0o775 }, false);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import type { JsonObject } from "@bufbuild/protobuf";
 import { seededRandom } from "../../../base/testing_random.ts";
 import { type TaskEvent, Verdict } from "../../../proto/gen/soul/keeper_pb.ts";
 import { findOnDisk } from "../host/disk.ts";
@@ -59,6 +60,34 @@ Deno.test("core.directory makes parents and removes content only when told", asy
   await refuse(host, task("directory.absent", { path: host.at("a") }), /set recursive/);
   await converge(host, task("directory.absent", { path: host.at("a"), recursive: true }));
   strictEqual(await host.sh("ls -A"), "");
+});
+
+Deno.test("a directory that another program makes in the same moment is taken as it is found", async () => {
+  using host = openFolder();
+  const mkdir = Deno.mkdirSync;
+  const race = async (rival: (path: string) => void, statuses: string, params: JsonObject) => {
+    Deno.mkdirSync = (path, options) => {
+      rival(String(path));
+      mkdir(path, options);
+    };
+    try {
+      return await expect(host, statuses, [task("directory.present", params)]);
+    } finally {
+      Deno.mkdirSync = mkdir;
+    }
+  };
+  const path = host.at("a/b");
+  await race((path) => mkdir(path, { mode: 0o711 }), "changed", {
+    path,
+    parents: true,
+    mode: "0750",
+  });
+  deepStrictEqual([findOnDisk(host.at("a"))?.mode, findOnDisk(path)?.mode], [0o711, 0o750]);
+
+  const link = { path: host.at("link"), mode: "0777" };
+  const [event] = await race((at) => Deno.symlinkSync(path, at), "failed", link);
+  match(event?.error?.message ?? "", /File exists/);
+  strictEqual(findOnDisk(path)?.mode, 0o750);
 });
 
 Deno.test("a dry run of random tasks on the same paths says what the run then does", async () => {
