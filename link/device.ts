@@ -53,6 +53,7 @@ export async function startDevice(options: DeviceOptions): Promise<Device> {
     const { core } = parts;
     const stack = new TcpStack({
       ...parts,
+      keepalive: options.keepalive,
       send: (packet, destination) => core.sendPacket(packet, destination),
     });
     return {

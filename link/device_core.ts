@@ -12,6 +12,7 @@ import type { Logger } from "../base/log.ts";
 import type { PortRange } from "../base/port_range.ts";
 import { ipv6Bytes, type RandomBytes, secureRandom } from "./addresses.ts";
 import { keyBytes } from "./keys.ts";
+import type { TcpKeepalive } from "./net/tcp_host.ts";
 import { createPacketRoutes, type PacketStreams } from "./packet_streams.ts";
 import { createPeerTable } from "./peer_table.ts";
 import type { PeerTable } from "./peers.ts";
@@ -36,6 +37,8 @@ export interface DeviceOptions {
    * everywhere when absent. In user mode nothing is there but what listens.
    */
   readonly openPorts?: readonly PortRange[];
+  /** Of the TCP of user mode. */
+  readonly keepalive?: TcpKeepalive;
   readonly log: Logger;
   /** Absent: a clock that a change of the machine's time does not move. */
   readonly clock?: Clock;

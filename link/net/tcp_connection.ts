@@ -215,10 +215,10 @@ export class TcpConnection {
     this.#retries.noteReceived(nowMs);
     if (flags & RST) {
       // RFC 5961: only the exact number resets; a guess makes us ask.
-      if (segment.seq !== this.#parts.receiver.nextSeq) return this.#challenge();
+      if (segment.seq !== this.#parts.receiver.nextSeq) return this.#output.challenge(nowMs);
       return this.#end(this.state === "synReceived" ? "refused" : "reset");
     }
-    if (flags & SYN) return this.#challenge();
+    if (flags & SYN) return this.#output.challenge(nowMs);
     if (!(flags & ACK) || !this.#takeAck(segment, nowMs)) return;
     this.#parts.agreement.note(segment, this.#output.lastAckSent, nowMs);
     if (segment.payload.length > 0 || (flags & FIN)) this.#takePayload(segment, nowMs);
@@ -233,15 +233,11 @@ export class TcpConnection {
       this.#parts.receiver.noteDuplicate(segment.seq, segment.payload.length);
       this.#output.isAckDue = true;
     } else {
-      this.#challenge();
+      this.#output.challenge(nowMs);
     }
     if (this.state === "timeWait" && (flags & FIN)) {
       this.#parts.deadlines.linger = nowMs + TIME_WAIT_MS;
     }
-  }
-
-  #challenge(): void {
-    if (this.#parts.host.allowChallenge()) this.#output.isAckDue = true;
   }
 
   #takeAck(segment: TcpSegment, nowMs: number): boolean {
@@ -254,7 +250,7 @@ export class TcpConnection {
       this.#establish(nowMs);
     }
     if (seqDiff(segment.ack, sender.next) > 0) {
-      this.#challenge();
+      this.#output.challenge(nowMs);
       return false;
     }
     if (seqDiff(segment.ack, sender.unacked) < 0) return true;

@@ -39,16 +39,22 @@ export interface TcpPath {
 /** Writes the payload of a segment at an offset of its packet. */
 export type FillPayload = (packet: Uint8Array, offset: number) => void;
 
+/** When a silent connection is probed, how often from then on, and how many probes may stay unanswered. */
+export interface TcpKeepalive {
+  readonly idleMs: number;
+  readonly intervalMs: number;
+  readonly probes: number;
+}
+
 /** What a connection needs from the stack. */
 export interface TcpHost {
   readonly timers: TimerQueue;
+  readonly keepalive: TcpKeepalive;
   nowMs(): number;
   /** Sends a segment with `length` bytes of payload. */
   emit(path: TcpPath, header: TcpHeader, length: number, fill?: FillPayload): void;
   /** Runs something after the packets that have already come in. */
   defer(run: () => void): void;
-  /** Whether one more acknowledgement of something doubtful may go out at this moment. */
-  allowChallenge(): boolean;
   /** Where the memory of buffers comes from. */
   readonly pool: RingPool;
   /** The largest window that a connection may offer at this moment, in bytes. */

@@ -22,6 +22,12 @@ const QUICK_FROM_BYTES = 1000;
 /** The most segments that one acknowledgement covers; more would stop the peer's clock. */
 const MAX_UNACKED = 16;
 
+/**
+ * Answers to doubtful segments (RFC 5961), keepalives among them. The limit is each connection's own:
+ * a shared one would leave the keepalives of a large fleet unanswered.
+ */
+const CHALLENGES_PER_SECOND = 10;
+
 /** What a connection is made of; the halves are set anew when the peer's SYN comes. */
 export interface TcpParts {
   readonly host: TcpHost;
@@ -45,6 +51,8 @@ export class TcpOutput {
   #quickAcks = QUICK_ACKS;
   #segmentsToAck = 0;
   #isDeferred = false;
+  #challengeSecond = 0;
+  #challenges = 0;
 
   constructor(parts: TcpParts) {
     this.#parts = parts;
@@ -94,6 +102,14 @@ export class TcpOutput {
     const options = agreement.options(host.nowMs());
     if (agreement.hasSack && receiver.hasReport) options.sacks = receiver.sackBlocks();
     this.emit(ACK, sender.ackSeq, options);
+  }
+
+  /** Answers a doubtful segment with what is sent next, unless there were too many. */
+  challenge(nowMs: number): void {
+    const second = nowMs / 1000 | 0;
+    if (second !== this.#challengeSecond) this.#challenges = 0;
+    this.#challengeSecond = second;
+    if (this.#challenges++ < CHALLENGES_PER_SECOND) this.isAckDue = true;
   }
 
   /** Decides when a segment with payload is acknowledged. */

@@ -17,10 +17,6 @@ const RETRANSMIT_ATTEMPTS = 10;
 const MAX_PERSIST_MS = 60_000;
 /** A closed window of a peer that says nothing at all any more. */
 const SILENT_PEER_MS = 120_000;
-/** Long, because each machine has three connections at rest; they end with its key anyway. */
-const KEEPALIVE_IDLE_MS = 600_000;
-const KEEPALIVE_INTERVAL_MS = 15_000;
-const KEEPALIVE_PROBES = 4;
 /** How long a peer may hold back an acknowledgement, and a little more. */
 const PEER_ACK_DELAY_MS = 42;
 
@@ -57,7 +53,7 @@ export class TcpRetries {
   noteEstablished(nowMs: number): void {
     this.#attempts = 0;
     this.#parts.deadlines.retransmit = NEVER;
-    this.#parts.deadlines.keepalive = nowMs + KEEPALIVE_IDLE_MS;
+    this.#parts.deadlines.keepalive = nowMs + this.#parts.host.keepalive.idleMs;
   }
 
   /** The peer is there. */
@@ -136,14 +132,14 @@ export class TcpRetries {
   }
 
   #keepAlive(nowMs: number): boolean {
-    const { deadlines, sender, agreement } = this.#parts;
-    if (nowMs - this.#lastReceivedMs < KEEPALIVE_IDLE_MS) {
-      deadlines.keepalive = this.#lastReceivedMs + KEEPALIVE_IDLE_MS;
+    const { deadlines, sender, agreement, host: { keepalive } } = this.#parts;
+    if (nowMs - this.#lastReceivedMs < keepalive.idleMs) {
+      deadlines.keepalive = this.#lastReceivedMs + keepalive.idleMs;
       return true;
     }
-    if (this.#keepaliveProbes >= KEEPALIVE_PROBES) return false;
+    if (this.#keepaliveProbes >= keepalive.probes) return false;
     this.#keepaliveProbes++;
-    deadlines.keepalive = nowMs + KEEPALIVE_INTERVAL_MS;
+    deadlines.keepalive = nowMs + keepalive.intervalMs;
     // A number that was acknowledged already makes the peer answer.
     this.#output.emit(ACK, seqAdd(sender.unacked, -1), agreement.options(nowMs));
     return true;

@@ -25,6 +25,7 @@ import {
   INITIAL_WINDOW,
   type TcpFailure,
   type TcpHost,
+  type TcpKeepalive,
   type TcpPath,
 } from "./tcp_host.ts";
 import { RingPool } from "./ring.ts";
@@ -48,6 +49,7 @@ export interface TcpStackOptions {
   /** Our own address, 16 bytes. */
   readonly address: Uint8Array;
   readonly timers: TimerQueue;
+  readonly keepalive?: TcpKeepalive | undefined;
   nowMs(): number;
   readonly random: RandomBytes;
   /** Runs something after the packets that have already come in. */
@@ -62,8 +64,8 @@ const BACKLOG = 512;
 const MAX_CONNECTIONS_PER_PEER = 256;
 const FIRST_EPHEMERAL = 32_768;
 const EPHEMERAL_COUNT = 28_232;
-/** Acknowledgements of doubtful segments, in a second (RFC 5961). */
-const CHALLENGES_PER_SECOND = 500;
+/** Late, because each machine has two connections at rest; they end with its key anyway. */
+const KEEPALIVE: TcpKeepalive = { idleMs: 600_000, intervalMs: 15_000, probes: 4 };
 /** Memory of all buffers together above which no window grows, in bytes. */
 const MEMORY_LIMIT = 64 * 1024 * 1024;
 const LARGE_WINDOW = 1024 * 1024;
@@ -81,6 +83,7 @@ interface Listener {
 /** The stack. */
 export class TcpStack implements TcpHost {
   readonly timers: TimerQueue;
+  readonly keepalive: TcpKeepalive;
   readonly pool = new RingPool();
   readonly #options: TcpStackOptions;
   readonly #secret: Uint8Array;
@@ -88,8 +91,6 @@ export class TcpStack implements TcpHost {
   readonly #perPeer = new Map<string, readonly TcpConnection[]>();
   readonly #listeners = new Map<number, Listener>();
   readonly #deferred: (() => void)[] = [];
-  #challengeSecond = 0;
-  #challenges = 0;
   /** The packet that is being made; to allocate each would take as long as to fill it. */
   #packet = new Uint8Array(0);
   #isClosed = false;
@@ -97,6 +98,7 @@ export class TcpStack implements TcpHost {
   constructor(options: TcpStackOptions) {
     this.#options = options;
     this.timers = options.timers;
+    this.keepalive = options.keepalive ?? KEEPALIVE;
     this.#secret = options.random(32);
   }
 
@@ -214,15 +216,6 @@ export class TcpStack implements TcpHost {
     });
   }
 
-  allowChallenge(): boolean {
-    const second = Math.floor(this.nowMs() / 1000);
-    if (second !== this.#challengeSecond) {
-      this.#challengeSecond = second;
-      this.#challenges = 0;
-    }
-    return this.#challenges++ < CHALLENGES_PER_SECOND;
-  }
-
   emit(
     path: TcpPath,
     header: TcpHeader,
@@ -310,7 +303,7 @@ export class TcpStack implements TcpHost {
 
   /** Answers a segment that belongs to nothing (RFC 9293 section 3.10.7.1). */
   #refuse(path: TcpPath, segment: TcpSegment): void {
-    if (segment.flags & RST || !this.allowChallenge()) return;
+    if (segment.flags & RST) return;
     const hasAck = (segment.flags & ACK) !== 0;
     const length = segment.payload.length + (segment.flags & SYN ? 1 : 0) +
       (segment.flags & FIN ? 1 : 0);

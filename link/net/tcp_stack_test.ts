@@ -8,7 +8,7 @@ import { writeAll } from "../../rpc/stream/write_all.ts";
 import { type VirtualClock, virtualClock } from "../../base/testing_clock.ts";
 import { TimerQueue } from "../../base/timers.ts";
 import { checksum, IPV6_HEADER_SIZE, PROTOCOL_TCP, writeIpv6Header } from "./ipv6.ts";
-import { TcpStack } from "./tcp_stack.ts";
+import { TcpStack, type TcpStackOptions } from "./tcp_stack.ts";
 import {
   ACK,
   optionsSize,
@@ -34,12 +34,16 @@ interface Wire {
   filter: (packet: Uint8Array) => boolean;
 }
 
-async function withWire(run: (wire: Wire) => Promise<void>): Promise<void> {
+async function withWire(
+  run: (wire: Wire) => Promise<void>,
+  ofClient: Pick<TcpStackOptions, "keepalive"> = {},
+): Promise<void> {
   const clock = virtualClock();
   const timers = new TimerQueue(clock);
   const stacks = new Map<number, TcpStack>();
   const make = (address: Uint8Array): TcpStack => {
     const stack = new TcpStack({
+      ...address === CLIENT ? ofClient : {},
       address,
       timers,
       nowMs: () => clock.nowMs(),
@@ -140,6 +144,38 @@ Deno.test("TcpStack gives up a peer that is silent, whether it has to send or no
       near.close();
       far.close();
     }
+  }));
+
+Deno.test("TcpStack answers every keepalive, however many connections ask in one second", () =>
+  withWire(async (wire) => {
+    const count = 250;
+    for (let i = 0; i < count; i++) await connect(wire);
+    wire.seen.length = 0;
+    await wire.clock.pass(10_000);
+    assert.equal(wire.server.connectionCount, count);
+    assert.ok(wire.seen.length > 10 * 2 * count);
+    // A peer that is silent is given up after as many probes as were asked for.
+    wire.filter = () => false;
+    await wire.clock.pass(1000);
+    assert.equal(wire.client.connectionCount, 0);
+  }, { keepalive: { idleMs: 250, intervalMs: 250, probes: 1 } }));
+
+Deno.test("TcpStack refuses every segment of no connection, as after a restart", () =>
+  withWire((wire) => {
+    for (let sourcePort = 1; sourcePort <= 2000; sourcePort++) {
+      const header = { sourcePort, destinationPort: 80, seq: 1, ack: 1, flags: ACK, window: 1 };
+      wire.server.receive(forge(header));
+    }
+    assert.equal(wire.seen.filter(({ flags }) => flags === RST).length, 2000);
+    return Promise.resolve();
+  }));
+
+Deno.test("TcpStack answers only a few doubtful segments of one connection in a second", () =>
+  withWire(async (wire) => {
+    await connect(wire);
+    const syn = wire.seen.splice(0)[0] as TcpSegment;
+    for (let i = 0; i < 100; i++) wire.server.receive(forge({ ...syn, flags: ACK }));
+    assert.equal(wire.seen.length, 10);
   }));
 
 Deno.test("TcpStack refuses a closed port, and data after the end of its owner", () =>
