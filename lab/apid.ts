@@ -66,6 +66,8 @@ export async function serveApid(boot: Boot): Promise<void> {
 
 /** A client that sends a PING more often loses its connection: the default of grpc-go. */
 const PING_INTERVAL_MS = 5 * 60_000;
+/** A silent client gets a PING after this time; the default of grpc-go too. */
+const KEEPALIVE_MS = 2 * 3_600_000;
 
 /** Time for calls in flight when the service restarts. */
 const DRAIN_MS = 100;
@@ -203,7 +205,7 @@ function createMachineServer(
   };
   return createRpcServer({
     log: core.log,
-    limits: { minPingIntervalMs: PING_INTERVAL_MS },
+    limits: { minPingIntervalMs: PING_INTERVAL_MS, keepaliveMs: KEEPALIVE_MS },
     services: services.map((service) => withDelay(service, delay)),
     interceptors: [admit],
   });

@@ -35,6 +35,9 @@ const PROVISION_TIMEOUT_MS = 30_000;
 const CHECK_MS = 30_000;
 
 const KEEPALIVE_SECONDS = 25;
+
+/** What Go sets on the connections that it dials and accepts, and Talos leaves so. */
+const TCP_KEEPALIVE = { idleMs: 15_000, intervalMs: 15_000, probes: 9 };
 const BACKOFF = { initialMs: 500, maximumMs: 60_000 };
 
 /** What a provision call says; when it changes, the node asks again at once. */
@@ -186,6 +189,7 @@ async function deviceFor(
     privateKey: key.privateKey,
     port: 0,
     address,
+    keepalive: TCP_KEEPALIVE,
     log: core.log,
     ...(core.bindAddress === undefined ? {} : { bindAddress: core.bindAddress }),
   });
