@@ -17,9 +17,11 @@ export const NEVER = Infinity;
 // Making the default reason, an exception with its stack, costs more than all the rest.
 const REARMED = "armed anew";
 
+const ORIGIN_MS = performance.timeOrigin;
+
 /** A clock that a change of the machine's time does not move. */
 export const steadyClock: Clock = {
-  nowMs: () => performance.timeOrigin + performance.now(),
+  nowMs: () => ORIGIN_MS + performance.now(),
   sleep: systemClock.sleep,
   alarm: (ms, ring) => {
     const timer = setTimeout(ring, ms);
@@ -33,11 +35,19 @@ const LONGEST_SLEEP_MS = 2 ** 30;
 /** So many cleared timers may stand in a heap before they are counted against the others. */
 const CLEARED_MAX = 64;
 
+/**
+ * Of thousands of distant timers most are pushed back before their time, and a wake-up for each costs
+ * more than its work. They are looked at together, at the multiple of this before their time.
+ */
+const LOOK_MS = 1000;
+/** From so many timers on. */
+const CROWD = 256;
+
 /** One timer; it fires once each time that it is set. */
 export class Timer {
   /** When it fires, in ms of the clock; {@linkcode NEVER} when it is not set. */
   atMs = NEVER;
-  /** The time under which it stands in the heap; never later than `atMs` while it is in there. */
+  /** The time under which it stands in the heap; never later than the tick of `atMs` while it is in there. */
   dueMs = NEVER;
   /** Its place in the heap, or -1. */
   slot = -1;
@@ -162,7 +172,7 @@ export class TimerQueue {
   /** Puts a timer where its `atMs` belongs; called by the timer. */
   moveUp(timer: Timer): void {
     if (this.#isClosed) return;
-    const atMs = this.#tickOf(timer.atMs);
+    const atMs = this.#dueOf(timer.atMs);
     // What is set for this very moment while timers fire has to wait for the next turn, or a timer
     // that sets itself again would never let go of the thread.
     timer.dueMs = this.#isRunning ? Math.max(atMs, this.#runningMs + 1) : atMs;
@@ -171,7 +181,9 @@ export class TimerQueue {
     this.#arm();
   }
 
-  #tickOf(atMs: number): number {
+  #dueOf(atMs: number): number {
+    const isDistant = this.#heap.length >= CROWD && atMs - this.#clock.nowMs() > LOOK_MS;
+    if (isDistant) return atMs - atMs % LOOK_MS;
     return this.#tickMs === 1 ? atMs : Math.ceil(atMs / this.#tickMs) * this.#tickMs;
   }
 
@@ -207,7 +219,7 @@ export class TimerQueue {
     for (let first = this.#heap[0]; first !== undefined; first = this.#heap[0]) {
       if (first.dueMs > nowMs || this.#isClosed) break;
       if (first.atMs !== NEVER && first.atMs > nowMs) {
-        first.dueMs = this.#tickOf(first.atMs);
+        first.dueMs = this.#dueOf(first.atMs);
         this.#siftDown(first);
         continue;
       }

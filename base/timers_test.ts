@@ -34,6 +34,21 @@ Deno.test("TimerQueue fires in order, whatever was set, moved and cleared before
   queue.close();
 });
 
+Deno.test("TimerQueue wakes once a second for a crowd of timers that are always pushed back", async () => {
+  const clock = virtualClock(0);
+  let sleeps = 0;
+  const sleep: typeof clock.sleep = (ms, signal) => (sleeps++, clock.sleep(ms, signal));
+  const queue = new TimerQueue({ nowMs: () => clock.nowMs(), sleep });
+  const timers = Array.from({ length: 2000 }, () => queue.create(() => assert.fail("It fired")));
+  for (let round = 0; round < 6; round++) {
+    if (round === 3) sleeps = 0;
+    timers.forEach((timer, index) => timer.set(clock.nowMs() + 15_000 + 5 * index));
+    await clock.pass(10_000);
+  }
+  assert.ok(sleeps <= 31, `${sleeps} sleeps in 30 s`);
+  await queue.close();
+});
+
 Deno.test("TimerQueue lets go of a timer that sets itself for the same moment", async () => {
   const clock = virtualClock(0);
   const queue = new TimerQueue(clock);
