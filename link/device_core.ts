@@ -81,6 +81,17 @@ export interface DeviceCore<I extends InnerNet> {
   close(): Promise<void>;
 }
 
+const alarms = new TimerQueue(steadyClock, { isShared: true });
+
+/** The devices of a thread share one timer of the runtime, to set which costs more than a packet. */
+const DEVICE_CLOCK: Clock = {
+  ...steadyClock,
+  alarm: (ms, ring) => {
+    const timer = alarms.after(ms, ring);
+    return () => timer.clear();
+  },
+};
+
 /**
  * Starts a core.
  *
@@ -92,7 +103,7 @@ export function startDeviceCore<I extends InnerNet>(
   options: DeviceOptions,
   createInner: (parts: CoreParts) => I,
 ): DeviceCore<I> {
-  const clock = options.clock ?? steadyClock;
+  const clock = options.clock ?? DEVICE_CLOCK;
   const random = options.random ?? secureRandom;
   const address = ipv6Bytes(options.address);
   const identity = localIdentity(keyBytes(options.privateKey, "private key"));

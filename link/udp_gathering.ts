@@ -11,10 +11,10 @@
 
 /** How long datagrams gather; the first packet after a silence of all machines may wait so long. */
 const GATHER_MS = 100;
-/** What a second must bring for that to be worth it: some 4,000 idle machines. */
-const LEAST_PER_SECOND = 200;
-/** What it may bring: so many that gather fit the buffer that a socket has by default. */
-const MOST_PER_SECOND = 2000;
+/** What a second must bring for that to be worth it: some 2,000 idle machines. */
+const LEAST_PER_SECOND = 400;
+/** What it may bring: so many that gather fit the buffer that our socket gets by default. */
+const MOST_PER_SECOND = 4000;
 /** Over how long that is counted. */
 const COUNT_MS = 1000;
 

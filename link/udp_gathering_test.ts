@@ -17,9 +17,9 @@ function isWorthwhile(perSecond: number, seconds = 1): boolean {
 }
 
 Deno.test("a Gathering is worth it for thousands of idle machines", () => {
-  // 10,000 machines: a keepalive each 25 s, a handshake each 120 s.
-  assert.ok(isWorthwhile(480));
-  assert.ok(isWorthwhile(480, 20));
+  // 10,000 machines: three keepalives each 15 s, a handshake each 120 s.
+  assert.ok(isWorthwhile(2100));
+  assert.ok(isWorthwhile(2100, 20));
 });
 
 Deno.test("a Gathering makes nobody wait where a few machines are, and lets no burst overflow", () => {

@@ -202,24 +202,24 @@ Deno.test({
     const answer = (): void =>
       server.bind.send(new Uint8Array(1), { hostname: "127.0.0.1", port: client.bind.port });
     // At first nobody knows how many come: each is taken as it comes.
-    for (let count = 1; count <= 250; count++) {
+    for (let count = 1; count <= 450; count++) {
       send(1);
       await server.until(count);
     }
     nowMs += 1000;
     send(1);
-    await server.until(251);
+    await server.until(451);
     while (!gathering.isWaiting) await loopTurn();
     send(3);
     answer();
     await client.until(1);
-    assert.equal(server.received.length, 251, "what is in no hurry does not wait");
+    assert.equal(server.received.length, 451, "what is in no hurry does not wait");
     isQuiet = false;
     answer();
-    await server.until(254);
+    await server.until(454);
     isQuiet = true;
     send(1);
-    await server.until(255);
+    await server.until(455);
     while (!gathering.isWaiting) await loopTurn();
   },
 });

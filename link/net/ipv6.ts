@@ -78,3 +78,11 @@ export function packetBetween(
   if (addressKey(bytes, DESTINATION_OFFSET) !== destination) return undefined;
   return bytes.subarray(0, length);
 }
+
+/** Whether a packet is of TCP and only acknowledges, as a keepalive and its answer do. */
+export function isBareAck(packet: Uint8Array): boolean {
+  const headerSize = ((packet[IPV6_HEADER_SIZE + 12] ?? 0) >> 4) * 4;
+  const hasOnlyAckFlag = packet[IPV6_HEADER_SIZE + 13] === 0x10;
+  return packet[6] === PROTOCOL_TCP && hasOnlyAckFlag &&
+    packet.length === IPV6_HEADER_SIZE + headerSize;
+}

@@ -10,7 +10,7 @@
  */
 
 import { addressKey } from "../addresses.ts";
-import { packetBetween } from "../net/ipv6.ts";
+import { isBareAck, packetBetween } from "../net/ipv6.ts";
 import type { Timer, TimerQueue } from "../../base/timers.ts";
 import { hasMac2, MacChecker, type Source } from "./cookies.ts";
 import type { CoreCounters, CoreOptions } from "./core_options.ts";
@@ -175,7 +175,7 @@ export class WireguardCore implements PeerHost {
     }
   }
 
-  /** Whether nothing but handshakes and keepalives has passed for a while. */
+  /** Whether nothing but handshakes and keepalives, of TCP too, has passed for a while. */
   get isQuiet(): boolean {
     return this.#wake.isIdle && this.nowMs() - this.#lastDataMs > QUIET_MS;
   }
@@ -223,7 +223,7 @@ export class WireguardCore implements PeerHost {
     peer.sentBytes += message.length;
     peer.authenticatedSent(nowMs);
     if (packet.length > 0) {
-      this.#noteData(nowMs);
+      this.#noteData(packet, nowMs);
       peer.dataSent(nowMs);
     }
     peer.keepFreshSending(nowMs);
@@ -356,14 +356,16 @@ export class WireguardCore implements PeerHost {
     }
     peer.keepFreshReceiving(nowMs);
     if (packet.length === 0) return;
-    this.#noteData(nowMs);
+    const whole = packetBetween(packet, peer.addressKey, this.#ownAddressKey);
+    this.#noteData(whole ?? packet, nowMs);
     peer.dataReceived(nowMs);
-    this.#deliver(peer, packet);
+    if (whole === undefined) this.counters.refusedPackets++;
+    else this.#options.deliver(whole);
   }
 
-  #noteData(nowMs: number): void {
+  #noteData(packet: Uint8Array, nowMs: number): void {
     this.#dataMessages++;
-    this.#lastDataMs = nowMs;
+    if (!isBareAck(packet)) this.#lastDataMs = nowMs;
   }
 
   #noteReceived(peer: Peer, message: Uint8Array, source: Source, nowMs: number): void {
@@ -375,12 +377,6 @@ export class WireguardCore implements PeerHost {
     }
     peer.authenticatedReceived(nowMs);
     this.#wake.heard(peer);
-  }
-
-  #deliver(peer: Peer, packet: Uint8Array): void {
-    const whole = packetBetween(packet, peer.addressKey, this.#ownAddressKey);
-    if (whole === undefined) this.counters.refusedPackets++;
-    else this.#options.deliver(whole);
   }
 
   #newIndex(): number {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
+import { PROTOCOL_TCP } from "../net/ipv6.ts";
+import { ACK, FIN, SYN } from "../net/tcp_segment.ts";
 import { secureRandom } from "../addresses.ts";
 import { localIdentity } from "./handshake.ts";
 import { INITIATION } from "./messages.ts";
@@ -30,6 +32,24 @@ Deno.test("WireguardCore is quiet while nothing but handshakes and keepalives pa
     assert.ok(!a.core.isQuiet && !b.core.isQuiet);
     await clock.pass(200);
     assert.ok(a.core.isQuiet && b.core.isQuiet);
+  }));
+
+Deno.test("WireguardCore stays quiet for a keepalive of TCP, but not for data, a SYN or an end", () =>
+  withLine(async ({ clock, a, b }) => {
+    a.core.sendInitiation(a.peer);
+    const isQuietAfter = async (flags: number, size = 60): Promise<boolean[]> => {
+      await clock.pass(1000);
+      const bytes = packet(a, b, 0, size);
+      [bytes[6], bytes[52], bytes[53]] = [PROTOCOL_TCP, 0x50, flags];
+      a.core.sendPacket(bytes, b.addressKey);
+      await clock.pass(100);
+      return [a.core.isQuiet, b.core.isQuiet];
+    };
+    assert.deepEqual(await isQuietAfter(ACK), [true, true]);
+    assert.equal(b.delivered.length, 1);
+    assert.deepEqual(await isQuietAfter(ACK, 61), [false, false]);
+    assert.deepEqual(await isQuietAfter(SYN), [false, false]);
+    assert.deepEqual(await isQuietAfter(ACK | FIN), [false, false]);
   }));
 
 Deno.test("WireguardCore is not quiet while data waits for a handshake", () =>

@@ -221,7 +221,6 @@ export class Peer {
   #sessionDerived(nowMs: number): void {
     this.#zeroKeysAtMs = nowMs + ZERO_KEYS_AFTER_MS;
     this.#refreshPersistent(nowMs);
-    this.#arm();
   }
 
   #sendInitiation(nowMs: number): void {
@@ -230,14 +229,12 @@ export class Peer {
     this.#retryAtMs = nowMs + REKEY_TIMEOUT_MS + this.#jitterMs;
     this.#host.sendInitiation(this);
     this.#refreshPersistent(nowMs);
-    this.#arm();
   }
 
+  /** Also sets the timer, so that a deadline that was given up wakes nobody. */
   #refreshPersistent(nowMs: number): void {
-    if (this.keepaliveMs > 0) {
-      this.#persistentAtMs = nowMs + this.keepaliveMs;
-      this.#arm();
-    }
+    if (this.keepaliveMs > 0) this.#persistentAtMs = nowMs + this.keepaliveMs;
+    this.#arm();
   }
 
   #fire(nowMs: number): void {
