@@ -28,6 +28,8 @@ export interface StreamSession extends WindowSession {
   readonly sendWindow: number;
   readonly hasRoom: boolean;
   readonly lastReadMs: number;
+  /** Whether any stream has ever waited for its window. */
+  wasBlocked: boolean;
   noteSent(stream: H2Stream, dataBytes: number): void;
   lineUp(stream: H2Stream): void;
   forget(stream: H2Stream, byReset: boolean): void;
@@ -44,7 +46,7 @@ export interface StreamEvents {
   onData(buffer: Uint8Array, start: number, end: number, endStream: boolean): void;
   /** The stream ended before its time: by the peer, by a fault, or with its connection. */
   onReset(code: number, error?: unknown): void;
-  /** Called every few seconds, to find what makes no progress. */
+  /** Called every few seconds on a server, to find what makes no progress. */
   onCheck?(nowMs: number): void;
 }
 
@@ -207,6 +209,7 @@ export class H2Stream {
     const left = piece.size - piece.at;
     if (allowed <= 0 && left > 0) {
       if (this.blockedSinceMs === 0) this.blockedSinceMs = performance.now();
+      session.wasBlocked = true;
       return false;
     }
     if (this.sendWindow < left && !this.#isWorthwhile()) return false;

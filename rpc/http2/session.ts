@@ -64,6 +64,7 @@ export class Session implements ReceivingSession {
   /** Whether the connection takes no more streams. */
   draining = false;
   closed = false;
+  wasBlocked = false;
   #recvOwed = 0;
   #nextStreamId = 1;
   readonly #line: SendLine = new SendLine(this);
@@ -342,10 +343,11 @@ export class Session implements ReceivingSession {
     const period = Math.min(5000, Math.max(100, Math.min(...times.filter((ms) => ms > 0)) / 4));
     const check = (nowMs: number): void => {
       this.protect(() => this.#runChecks(performance.now()));
-      // Thousands of connections at rest would take a few percent of a core for their checks.
+      // Thousands of connections at rest would take a few percent of a core for their checks,
+      // so theirs are rarer and come together.
       const isAtRest = performance.now() - this.lastReadMs > REST_AFTER_MS &&
         this.#askedMs < this.lastReadMs;
-      if (!this.closed) this.#check?.set(nowMs + (isAtRest ? 8 * period : period));
+      if (!this.closed) this.#check?.set(nowMs + (isAtRest ? 8 * period - nowMs % period : period));
     };
     if (!this.closed) this.#check = coarseTimers.after(period, check);
   }
@@ -379,6 +381,8 @@ export class Session implements ReceivingSession {
       return;
     }
     if (this.#line.isStalled(nowMs)) return this.close(new Error("The peer's window stays closed"));
+    // Only a server's streams have checks of their own; a fleet's watches are hundreds of thousands.
+    if (!this.isServer && !this.wasBlocked) return;
     for (const stream of [...this.streams.values()]) {
       if (stream.blockedSinceMs > 0 && nowMs - stream.blockedSinceMs > limits.windowStallMs) {
         stream.reset(Http2Code.Cancel);

@@ -164,8 +164,15 @@ export function checkTlsServer(options: TlsServerOptions): void {
   }
 }
 
-function contextOf({ cert, key, ca }: TlsServerOptions): tls.SecureContext {
-  return tls.createSecureContext({ cert, key: normalizeKey(key), ca: ca ?? EMPTY_CA });
+/** To make a context parses its key, and a server shows the same to one client after the other. */
+let last: { readonly of: TlsServerOptions; readonly context: tls.SecureContext } | undefined;
+
+function contextOf(of: TlsServerOptions): tls.SecureContext {
+  const { cert, key, ca } = of;
+  if (last?.of.cert === cert && last.of.key === key && last.of.ca === ca) return last.context;
+  const context = tls.createSecureContext({ cert, key: normalizeKey(key), ca: ca ?? EMPTY_CA });
+  last = { of, context };
+  return context;
 }
 
 /**
