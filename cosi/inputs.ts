@@ -18,6 +18,7 @@ import { andThen, type Awaitable } from "../base/awaitable.ts";
 import type { CallOptions } from "./plan.ts";
 import type { Reader } from "./reader.ts";
 import type { Metadata, Resource, ResourceType } from "./resource.ts";
+import type { RawResource } from "./state/raw_resource.ts";
 
 /** How the IDs of primaries follow from a changed input. */
 export type MappingRule =
@@ -34,6 +35,8 @@ export interface Mapped<out T extends ResourceType = ResourceType> {
   readonly rule: MappingRule;
   /** Whether the engine keeps the input alive by a finalizer while the primary depends on it. */
   readonly held: boolean;
+  /** See {@linkcode expected}. */
+  readonly isExpected?: (created: RawResource, output: Metadata) => boolean;
 }
 
 /** A primary, or what a collector observed, for inputs that need no more than the ID. */
@@ -85,6 +88,20 @@ export function one<T extends ResourceType>(type: T): Input<T, Found<T>, Identif
     mapped: waking(type, { kind: "sameId" }),
     read: ({ metadata }, reader) => reader.find(type, metadata.id),
   };
+}
+
+/**
+ * As {@linkcode one}, but its creation wakes nobody where the output with that ID is already what the
+ * plan would make of it. What is not stored is created again for every item after each restart.
+ */
+export function expected<T extends ResourceType>(
+  type: T,
+  isExpected: (spec: Resource<T>["spec"], output: Metadata) => boolean,
+): Input<T, Found<T>, Identified> {
+  const { mapped, read } = one(type);
+  const isSo: Mapped["isExpected"] = (raw, output) =>
+    isExpected(raw.decode<T["schema"]>(type.schema), output);
+  return { mapped: mapped.map((each) => ({ ...each, isExpected: isSo })), read };
 }
 
 /**
@@ -223,8 +240,9 @@ export function mappedOf<I extends Inputs>(inputs: I): readonly Mapped<TypesOf<I
   const all = Object.values(inputs).flatMap(({ mapped }) => mapped);
   return all.filter((each, index) =>
     index ===
-      all.findIndex(({ type, rule, held }) =>
-        type === each.type && held === each.held && isDeepStrictEqual(rule, each.rule)
+      all.findIndex(({ type, rule, held, isExpected }) =>
+        type === each.type && held === each.held && isExpected === each.isExpected &&
+        isDeepStrictEqual(rule, each.rule)
       )
   );
 }

@@ -93,6 +93,7 @@ export class ControllerRun {
       concurrency: MAPPINGS_AT_ONCE,
       run: (key) => this.#map(key),
     });
+    const state: State & Partial<StateView> = shared.state;
     this.#wakes = {
       item: (id, later) => this.#queue.add(id, later),
       concerned: (id) => {
@@ -100,6 +101,7 @@ export class ControllerRun {
       },
       labelled: (label, value) => this.#mappings.add(`${label}\0${value}`),
       everything: () => this.#mappings.add(EVERYTHING),
+      outputOf: (id) => state.peek?.(refOf(controller.output.type, id))?.metadata,
     };
   }
 

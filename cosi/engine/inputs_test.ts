@@ -9,6 +9,7 @@ import type { Plan } from "../plan.ts";
 import {
   derived,
   every,
+  expected,
   type FactsOf,
   first,
   follow,
@@ -77,6 +78,32 @@ Deno.test("inputs are read for each plan, and wake their primaries", async () =>
   await harness.create(Derived, "q", {});
   await harness.settled();
   strictEqual(seen.size, 0, "a quiet input wakes nobody");
+});
+
+Deno.test("an expected input wakes by all but a creation that its output has foreseen", async () => {
+  const seen: string[] = [];
+  await using harness = startHarness(defineController({
+    name: "test.ExpectedController",
+    primary: Source,
+    inputs: {
+      extra: expected(Extra, ({ lastEndpoint }, { labels }) => lastEndpoint === labels.at),
+    },
+    output: Target,
+    plan: ({ metadata: { id } }, { extra }): Plan<typeof Target> => {
+      seen.push(`${id} ${extra?.spec.lastEndpoint}`);
+      return { kind: "write", spec: {}, labels: { at: "x" } };
+    },
+  }));
+  for (const id of ["a", "b"]) await harness.create(Source, id, {});
+  await harness.settled();
+  seen.length = 0;
+  await harness.create(Extra, "a", { lastEndpoint: "x" });
+  await harness.create(Extra, "b", { lastEndpoint: "y" });
+  await harness.settled();
+  deepStrictEqual(seen.splice(0), ["b y"]);
+  await harness.update(Extra, "b", { lastEndpoint: "x" });
+  await harness.settled();
+  deepStrictEqual(seen, ["b x"]);
 });
 
 Deno.test("gather() gets the inputs, and adds to the facts", async () => {

@@ -22,6 +22,8 @@ export interface Wakes {
   /** All primaries that carry the label with this value. */
   labelled(label: string, value: string): void;
   everything(): void;
+  /** The controller's output with this ID, where the state tells it at once. */
+  outputOf(id: string): Metadata | undefined;
 }
 
 /**
@@ -39,7 +41,15 @@ export function isMaterial({ type, resource, old }: StateEvent): boolean {
 }
 
 /** Wakes the items that a changed input concerns, by its present and its former content. */
-export function wakeByInput(input: Mapped, { resource, old }: StateEvent, wakes: Wakes): void {
+export function wakeByInput(
+  input: Mapped,
+  { type, resource, old }: StateEvent,
+  wakes: Wakes,
+): void {
+  if (type === "created" && input.isExpected !== undefined) {
+    const output = wakes.outputOf(resource.metadata.id);
+    if (output !== undefined && input.isExpected(resource, output)) return;
+  }
   wakeByVersion(input, resource.metadata, wakes);
   const { rule } = input;
   // Only a label that has changed leads to other items.
