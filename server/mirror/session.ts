@@ -62,13 +62,17 @@ export async function followSession(
   let isOver = false;
   let endTurn: (() => void) | undefined;
   try {
+    // In a crowd it goes out with the watches, which saves a round trip; the later ones ask again.
+    let early = later.length === 0 ? undefined : session.channel.connect().then(ask);
+    early?.catch(() => {});
     await mirrorMachine(session.channel, first, async (events, follow) => {
       if (signal.aborted) return;
       const listed = events.filter(({ kind }) => kind === "snapshot" || kind === "absent").length;
       missing -= listed;
       if (listed === 0 || missing > 0) return await copies.apply(target.machineId, events, ask);
       // After long news: TLS keeps room for its last record, 28 KB, until a short one follows.
-      const version = ask();
+      const version = early ?? ask();
+      early = undefined;
       // No resource tells it; a machine that answers no such call may do without.
       const told = version.then(({ arch }) => arch, () => "");
       await copies.apply(target.machineId, events, () => version);
