@@ -21,7 +21,11 @@ const IDLE_SHARE = 0.03;
 /** Linux drops such pages unless another process uses them, and reads them again when needed. */
 const MADV_PAGEOUT = 21;
 
+/** The size up to which glibc keeps freed pieces apart, to merge all of them later. */
+const M_MXFAST = 1;
+
 const SYMBOLS = {
+  mallopt: { parameters: ["i32", "i32"], result: "i32" },
   malloc_trim: { parameters: ["usize"], result: "i32", nonblocking: true },
   madvise: { parameters: ["usize", "usize", "i32"], result: "i32", nonblocking: true },
   /** The processor time of the process in µs. */
@@ -47,6 +51,8 @@ export function readOnlyMappings(maps: string): Mapping[] {
 export function keepFreeingMemory(): void {
   try {
     const { symbols } = openCLibrary(SYMBOLS);
+    // A collection frees thousands at once, and by the time of that merge none is in a cache any more.
+    symbols.mallopt(M_MXFAST, 0);
     const code = readOnlyMappings(new TextDecoder().decode(readOwnProcess("maps")));
     let usedMs = 0;
     setInterval(() => {

@@ -52,6 +52,7 @@ const LAB_ENVIRONMENT = {
     "--initial-old-space-size=2500",
     "--fast-properties-soft-limit=64",
   ].join(),
+  GLIBC_TUNABLES: "glibc.malloc.mxfast=0:glibc.malloc.tcache_count=1000",
 };
 
 /** One round of the handshakes by which WireGuard renews its keys, in ms. */

@@ -32,6 +32,8 @@ async function powerOn(options: FleetOptions): Promise<void> {
 }
 
 if (import.meta.main) {
+  // Each refusal of a machine would take longer for its stack than for its answer.
+  Error.stackTraceLimit = 0;
   await serveLines((options) => powerOn(options as FleetOptions));
   Deno.exit();
 }
