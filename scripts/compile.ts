@@ -16,6 +16,7 @@ import { dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { formatError } from "../base/errors.ts";
 import { PACKED_WORKERS } from "../base/worker.ts";
+import { LINK_NAMES } from "../cli/run.ts";
 import { COMPILED_UI, PACKED_UI } from "../server/ui/files.ts";
 import { buildUi, compress } from "./build_ui.ts";
 import { PERMISSIONS, UNSTABLE } from "./npm/flags.js";
@@ -85,6 +86,8 @@ const WORKERS = {
   sqlite: "cosi/store/sqlite/worker.ts",
 };
 
+const SERVER = "cli/serve_alone.ts";
+
 async function bundle(module: string): Promise<string> {
   const file = await Deno.makeTempFile({ suffix: ".js" });
   try {
@@ -114,11 +117,15 @@ async function runPacker(
       workers[name] = (await bundle(module)).replaceAll("import.meta.url", '"file:///worker.js"');
     }
   }
-  const program = `globalThis.${PACKED_UI}=${ui.length};` +
-    `globalThis.${PACKED_WORKERS}=${JSON.stringify(workers)};${await bundle(main)}`;
+  const head = `globalThis.${PACKED_UI}=${ui.length};` +
+    `globalThis.${PACKED_WORKERS}=${JSON.stringify(workers)};`;
+  const programOf = async (module: string) => new TextEncoder().encode(head + await bundle(module));
   const file = packExecutable({
     runtime: await Deno.readFile(Deno.execPath()),
-    program: new TextEncoder().encode(program),
+    program: await programOf(main),
+    variant: isBatuta(main)
+      ? { argument: "serve", exceptNames: LINK_NAMES, program: await programOf(SERVER) }
+      : undefined,
     flags: [...permissions, ...UNSTABLE],
   });
   // A running program cannot be overwritten, but its name can be taken over.

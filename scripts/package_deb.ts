@@ -13,7 +13,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { formatError } from "../base/errors.ts";
 import { VERSION } from "../base/version.ts";
-import { LINK_NAMES } from "../cli/program.ts";
+import { LINK_NAMES } from "../cli/run.ts";
 import { compile, probe } from "./compile.ts";
 import { ROOT } from "./tree.ts";
 

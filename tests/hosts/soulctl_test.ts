@@ -10,7 +10,7 @@
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { LINK_NAMES } from "../../cli/program.ts";
+import { LINK_NAMES } from "../../cli/run.ts";
 import { compile } from "../../scripts/compile.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { MAIN, MANIFEST, noop, part, scenario } from "../../soulstack/destiny/testing.ts";

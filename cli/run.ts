@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Runs the subcommand that the command line names, with its permissions and no others.
+ *
+ * @module
+ */
+
+import { basename } from "node:path";
+import process from "node:process";
+import { Command, CommanderError } from "commander";
+import { formatError } from "../base/errors.ts";
+import { moveLeadingOptions } from "./leading_options.ts";
+import { giveUpHostFacts, keepPermissions, permissionsOf } from "./permissions.ts";
+
+/** What loads each subcommand, by its name. */
+export type Subcommands = Readonly<Record<string, () => Promise<Command>>>;
+
+/** Started by a link with one of these names, the program is that subcommand. */
+export const LINK_NAMES = ["keeper", "soul", "soulctl", "soul-lint"];
+
+/** Exit codes: 0 success, 1 failure, 2 wrong usage or configuration. */
+export async function runSubcommand(
+  subcommands: Subcommands,
+  typed: readonly string[],
+): Promise<void> {
+  const link = basename(process.argv0);
+  const args = moveLeadingOptions(LINK_NAMES.includes(link) ? [link, ...typed] : typed);
+  keepPermissions(permissionsOf(args));
+  if (args[0] !== "soul") giveUpHostFacts();
+  const name = args[0] ?? "";
+  const load = Object.hasOwn(subcommands, name) ? subcommands[name] : undefined;
+  const program = new Command("batuta")
+    .description("One point of control over many Kubernetes clusters on Talos Linux machines")
+    .exitOverride();
+  // Help names every subcommand, so it loads them all; a single one loads nothing but itself.
+  const commands = load === undefined
+    ? await Promise.all(Object.values(subcommands).map((each) => each()))
+    : [await load()];
+  for (const command of commands) program.addCommand(inheritExit(command));
+  try {
+    await program.parseAsync([...args], { from: "user" });
+  } catch (error) {
+    Deno.exitCode = exitCodeOf(error);
+  }
+}
+
+function inheritExit(command: Command): Command {
+  command.exitOverride();
+  command.commands.forEach((child) => inheritExit(child as Command));
+  return command;
+}
+
+function exitCodeOf(error: unknown): number {
+  // Commander has printed its own message; help and version end the program without a fault.
+  if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2;
+  console.error(`batuta: ${formatError(error)}`);
+  return 1;
+}
