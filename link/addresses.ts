@@ -168,3 +168,11 @@ export function addressKey(bytes: Uint8Array, offset = 0): string {
     pairAt(bytes, offset + 14),
   );
 }
+
+/** Whether the address at an offset has this {@linkcode addressKey}, without making its own. */
+export function hasAddress(bytes: Uint8Array, offset: number, key: string): boolean {
+  for (let pair = 0; pair < 8; pair++) {
+    if (pairAt(bytes, offset + 2 * pair) !== key.charCodeAt(pair)) return false;
+  }
+  return true;
+}

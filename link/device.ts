@@ -58,8 +58,8 @@ export async function startDevice(options: DeviceOptions): Promise<Device> {
     });
     return {
       stack,
-      deliver: (packet: Uint8Array) => {
-        if (packet[6] === PROTOCOL_TCP) return stack.receive(packet);
+      deliver: (packet: Uint8Array, source: string) => {
+        if (packet[6] === PROTOCOL_TCP) return stack.receive(packet, source);
         const reply = echoReply(packet);
         if (reply !== undefined) core.sendPacket(reply, addressKey(reply, DESTINATION_OFFSET));
       },

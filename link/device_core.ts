@@ -50,7 +50,7 @@ export interface DeviceOptions {
 /** What lies behind the core. */
 export interface InnerNet {
   /** Takes a packet from a peer to our own address. */
-  deliver(packet: Uint8Array): void;
+  deliver(packet: Uint8Array, addressKey: string): void;
   /** The peer with an address, as a map key, is gone. */
   dropPeer(addressKey: string): void;
 }
@@ -124,7 +124,7 @@ export function startDeviceCore<I extends InnerNet>(
       if (!packets.send(datagram, endpoint)) bind.send(datagram, endpoint);
     },
     defer: turns.defer,
-    deliver: (packet) => inner.deliver(packet),
+    deliver: (packet, key) => inner.deliver(packet, key),
   });
   const packets = createPacketRoutes((packet, source) => core.receive(packet, source));
   const inner: I = createInner({ address, core, timers, random, nowMs, defer: turns.defer });

@@ -7,6 +7,7 @@
  */
 
 import { addressKey, formatIpv6, parseIpv4, parseIpv6 } from "./addresses.ts";
+import { uint32 } from "./net/bytes.ts";
 import type { UdpEndpoint } from "./udp.ts";
 import { AF_INET6 } from "./linux.ts";
 
@@ -37,30 +38,34 @@ export function portAt(bytes: Uint8Array, offset: number): number {
   return ((bytes[offset + PORT_OFFSET] ?? 0) << 8) | (bytes[offset + PORT_OFFSET + 1] ?? 0);
 }
 
+function isMapped(bytes: Uint8Array, at: number): boolean {
+  return uint32(bytes, at) === 0 && uint32(bytes, at + 4) === 0 && uint32(bytes, at + 8) === 0xffff;
+}
+
 /** The endpoint that a structure at `offset` holds, an IPv4 host under its own address. */
 export function endpointAt(bytes: Uint8Array, offset: number): UdpEndpoint {
   const address = bytes.subarray(offset + ADDRESS_OFFSET, offset + ADDRESS_OFFSET + 16);
-  const isMapped = address.subarray(0, 10).every((byte) => byte === 0) &&
-    address[10] === 0xff && address[11] === 0xff;
-  const hostname = isMapped ? address.subarray(MAPPED_SIZE).join(".") : formatIpv6(address);
+  const hostname = isMapped(address, 0)
+    ? address.subarray(MAPPED_SIZE).join(".")
+    : formatIpv6(address);
   return { hostname, port: portAt(bytes, offset) };
 }
 
-/** Endpoints that are remembered; all are forgotten beyond this, and read again. */
-const ENDPOINTS_LIMIT = 20_000;
+/** Hosts that are remembered; all are forgotten beyond this, and read again. */
+const HOSTS_LIMIT = 20_000;
 
-/** Reads endpoints; the same peer gives the same object, so that most need not be read at all. */
+/** Reads endpoints, and the name of each host only once. */
 export function createEndpointReader(): (bytes: Uint8Array, offset: number) => UdpEndpoint {
-  const known = new Map<string, UdpEndpoint>();
+  const hostnames = new Map<number | string, string>();
   return (bytes, offset) => {
-    const key = addressKey(bytes, offset + ADDRESS_OFFSET) +
-      String.fromCharCode(portAt(bytes, offset));
-    let endpoint = known.get(key);
-    if (endpoint === undefined) {
-      if (known.size >= ENDPOINTS_LIMIT) known.clear();
-      endpoint = endpointAt(bytes, offset);
-      known.set(key, endpoint);
+    const at = offset + ADDRESS_OFFSET;
+    // A number is found without a text being made for each datagram.
+    const key = isMapped(bytes, at) ? uint32(bytes, at + MAPPED_SIZE) | 0 : addressKey(bytes, at);
+    let hostname = hostnames.get(key);
+    if (hostname === undefined) {
+      if (hostnames.size >= HOSTS_LIMIT) hostnames.clear();
+      hostnames.set(key, hostname = endpointAt(bytes, offset).hostname);
     }
-    return endpoint;
+    return { hostname, port: portAt(bytes, offset) };
   };
 }

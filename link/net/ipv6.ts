@@ -9,7 +9,7 @@
  * @module
  */
 
-import { addressKey } from "../addresses.ts";
+import { hasAddress } from "../addresses.ts";
 
 /** Size of the header. */
 export const IPV6_HEADER_SIZE = 40;
@@ -74,8 +74,8 @@ export function packetBetween(
   const length = IPV6_HEADER_SIZE + (((bytes[4] ?? 0) << 8) | (bytes[5] ?? 0));
   if (bytes.length < IPV6_HEADER_SIZE || (bytes[0] ?? 0) >> 4 !== 6) return undefined;
   if (length > bytes.length) return undefined;
-  if (addressKey(bytes, SOURCE_OFFSET) !== source) return undefined;
-  if (addressKey(bytes, DESTINATION_OFFSET) !== destination) return undefined;
+  if (!hasAddress(bytes, SOURCE_OFFSET, source)) return undefined;
+  if (!hasAddress(bytes, DESTINATION_OFFSET, destination)) return undefined;
   return bytes.subarray(0, length);
 }
 

@@ -87,8 +87,8 @@ export class TcpStack implements TcpHost {
   readonly pool = new RingPool();
   readonly #options: TcpStackOptions;
   readonly #secret: Uint8Array;
-  readonly #entries = new Map<string, Entry>();
-  readonly #perPeer = new Map<string, readonly TcpConnection[]>();
+  /** A peer has a few, and its key comes with each of its packets. */
+  readonly #perPeer = new Map<string, readonly Entry[]>();
   readonly #listeners = new Map<number, Listener>();
   readonly #deferred: (() => void)[] = [];
   /** The packet that is being made; to allocate each would take as long as to fill it. */
@@ -104,7 +104,7 @@ export class TcpStack implements TcpHost {
 
   /** How many connections there are, in any state. */
   get connectionCount(): number {
-    return this.#entries.size;
+    return this.#perPeer.values().reduce((count, { length }) => count + length, 0);
   }
 
   /** Memory of all send and receive buffers, in bytes. */
@@ -166,13 +166,11 @@ export class TcpStack implements TcpHost {
     });
   }
 
-  /** Takes a packet to our own address. */
-  receive(packet: Uint8Array): void {
+  /** Takes a packet to our own address; `remoteKey` is the `addressKey()` of its source. */
+  receive(packet: Uint8Array, remoteKey: string = addressKey(packet, SOURCE_OFFSET)): void {
     const segment = parseTcp(packet);
     if (segment === undefined || checksum(packet) !== 0) return;
-    const remoteKey = addressKey(packet, SOURCE_OFFSET);
-    const key = keyOf(remoteKey, segment.sourcePort, segment.destinationPort);
-    const entry = this.#entries.get(key);
+    const entry = this.#find(remoteKey, segment.sourcePort, segment.destinationPort);
     if (entry !== undefined && !this.#isReplacedBy(entry.connection, segment)) {
       entry.connection.receive(segment);
       return;
@@ -190,14 +188,14 @@ export class TcpStack implements TcpHost {
 
   /** Ends all connections with an address. */
   dropPeer(remoteKey: string): void {
-    for (const connection of this.#ofPeer(remoteKey)) connection.abort("timedOut");
+    for (const { connection } of this.#ofPeer(remoteKey)) connection.abort("timedOut");
   }
 
   /** Ends all listeners and connections. */
   close(): void {
     this.#isClosed = true;
     for (const { queue } of [...this.#listeners.values()]) queue.listener.close();
-    for (const { connection } of [...this.#entries.values()]) connection.abort();
+    for (const { connection } of [...this.#perPeer.values()].flat()) connection.abort();
   }
 
   nowMs(): number {
@@ -264,14 +262,12 @@ export class TcpStack implements TcpHost {
     onEstablished: () => void,
     onFailed: (failure: TcpFailure) => void,
   ): Entry {
-    const key = keyOf(path.remoteKey, path.remotePort, path.localPort);
     const state: { entry?: Entry } = {};
     const connection: TcpConnection = new TcpConnection(this, path, this.#initialSeq(path), {
       onEstablished,
       onProgress: () => state.entry?.stream.progress(),
       onClosed: (failure) => {
-        if (this.#entries.get(key) === state.entry) this.#entries.delete(key);
-        const others = this.#ofPeer(path.remoteKey).filter((each) => each !== connection);
+        const others = this.#ofPeer(path.remoteKey).filter((each) => each !== state.entry);
         if (others.length > 0) this.#perPeer.set(path.remoteKey, others);
         else this.#perPeer.delete(path.remoteKey);
         onFailed(failure ?? "aborted");
@@ -280,13 +276,18 @@ export class TcpStack implements TcpHost {
     }, syn);
     const entry: Entry = { connection, stream: new TcpStream(connection) };
     state.entry = entry;
-    this.#entries.set(key, entry);
-    this.#perPeer.set(path.remoteKey, this.#ofPeer(path.remoteKey).concat(connection));
+    this.#perPeer.set(path.remoteKey, this.#ofPeer(path.remoteKey).concat(entry));
     return entry;
   }
 
-  #ofPeer(remoteKey: string): readonly TcpConnection[] {
+  #ofPeer(remoteKey: string): readonly Entry[] {
     return this.#perPeer.get(remoteKey) ?? [];
+  }
+
+  #find(remoteKey: string, remotePort: number, localPort: number): Entry | undefined {
+    return this.#ofPeer(remoteKey).find(({ connection: { path } }) =>
+      path.remotePort === remotePort && path.localPort === localPort
+    );
   }
 
   /** A new SYN may take the place of a connection that only waits for stragglers (RFC 6191). */
@@ -322,7 +323,7 @@ export class TcpStack implements TcpHost {
     const remoteKey = addressKey(remoteAddress);
     if (this.#ofPeer(remoteKey).length >= MAX_CONNECTIONS_PER_PEER) return undefined;
     const localPort = this.#freePort((port) =>
-      !this.#entries.has(keyOf(remoteKey, remotePort, port)) && !this.#listeners.has(port)
+      this.#find(remoteKey, remotePort, port) === undefined && !this.#listeners.has(port)
     );
     return localPort === undefined
       ? undefined
@@ -355,8 +356,4 @@ export class TcpStack implements TcpHost {
       throw new CodedError("unavailable", `Cannot ${action} in the tunnel: it is closed`);
     }
   }
-}
-
-function keyOf(remoteKey: string, remotePort: number, localPort: number): string {
-  return remoteKey + String.fromCharCode(remotePort, localPort);
 }

@@ -360,7 +360,8 @@ export class WireguardCore implements PeerHost {
     this.#noteData(whole ?? packet, nowMs);
     peer.dataReceived(nowMs);
     if (whole === undefined) this.counters.refusedPackets++;
-    else this.#options.deliver(whole);
+    else this.#options.deliver(whole, peer.addressKey);
+    peer.dataDelivered();
   }
 
   #noteData(packet: Uint8Array, nowMs: number): void {

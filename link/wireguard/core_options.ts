@@ -39,7 +39,7 @@ export interface CoreOptions {
   /** Sends a datagram; the core uses its memory again when this returns. */
   send(datagram: Uint8Array, endpoint: Source): void;
   /** Takes an inner packet, checked as the invariant says; its memory is used again afterwards. */
-  deliver(packet: Uint8Array): void;
+  deliver(packet: Uint8Array, addressKey: string): void;
   /** Runs something after the packets that have already come in. */
   defer(run: () => void): void;
 }

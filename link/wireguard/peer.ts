@@ -188,10 +188,14 @@ export class Peer {
   dataReceived(nowMs: number): void {
     if (this.#passiveKeepaliveAtMs === NEVER) {
       this.#passiveKeepaliveAtMs = nowMs + KEEPALIVE_MS;
-      this.#arm();
     } else {
       this.#isKeepaliveDueAgain = true;
     }
+  }
+
+  /** Follows {@linkcode dataReceived}: most are answered at once, and then no timer has to move. */
+  dataDelivered(): void {
+    this.#arm();
   }
 
   /** Starts the rekey that a side needs which receives but never sends. */
