@@ -84,8 +84,8 @@ export class KindTable implements DropListener {
     const before = slot.resource.metadata.labels;
     slot.resource = resource;
     if (sameRecord(before, labels)) return;
-    this.#labels.remove(slot, before);
-    this.#labels.add(slot, labels);
+    this.#labels.remove(slot, before, labels);
+    this.#labels.add(slot, labels, before);
   }
 
   /** Removes a resource that is there. */

@@ -13,14 +13,17 @@ import type { Slot } from "./sorted_slots.ts";
 /** Most values of an identifying label belong to one resource: a set for each would cost more. */
 type Holders = Slot | Set<Slot>;
 
+type Labels = Readonly<Record<string, string>>;
+
 /** Slots by label key and value. */
 export class LabelIndex {
   readonly #byKey = new Map<string, StringTable<Holders>>();
 
-  /** Adds a slot under its labels. */
-  add(slot: Slot, labels: Readonly<Record<string, string>>): void {
+  /** Adds a slot under its labels, but for those that it was under before. */
+  add(slot: Slot, labels: Labels, before?: Labels): void {
     for (const key in labels) {
       const value = labels[key] ?? "";
+      if (before?.[key] === value) continue;
       let byValue = this.#byKey.get(key);
       if (byValue === undefined) this.#byKey.set(key, byValue = new StringTable());
       const holders = byValue.get(value);
@@ -30,10 +33,11 @@ export class LabelIndex {
     }
   }
 
-  /** Removes a slot from under its labels. */
-  remove(slot: Slot, labels: Readonly<Record<string, string>>): void {
+  /** Removes a slot from under its labels, but for those that it keeps. */
+  remove(slot: Slot, labels: Labels, kept?: Labels): void {
     for (const key in labels) {
       const value = labels[key] ?? "";
+      if (kept?.[key] === value) continue;
       const byValue = this.#byKey.get(key);
       const holders = byValue?.get(value);
       if (byValue === undefined || holders === undefined) continue;
