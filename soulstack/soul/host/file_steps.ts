@@ -157,7 +157,13 @@ export function newDirectoryStep(host: Host, path: string, wanted: Attributes = 
     act() {
       const final = attributes();
       const place = placeOf(path);
-      if (makeDirectory(place, 0o700)) return setAttributes(place, final);
+      // One of which nothing is asked is complete at once, unless the umask is in the way: whoever
+      // takes it in the next moment must neither be locked out nor have its own mode written over.
+      const isPlain = (wanted.mode ?? wanted.uid ?? wanted.gid) === undefined;
+      if (makeDirectory(place, isPlain ? DIRECTORY_MODE : 0o700)) {
+        const isComplete = isPlain && findOnDisk(place)?.mode === final.mode;
+        return isComplete ? undefined : setAttributes(place, final);
+      }
       // Another program was quicker: what the task does not name stays as that one wants it.
       const now = host.files.get(place, "directory");
       if (listDifferences(now, wanted).length > 0) setAttributes(place, wanted);

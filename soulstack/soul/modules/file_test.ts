@@ -84,6 +84,16 @@ Deno.test("a directory that another program makes in the same moment is taken as
   });
   deepStrictEqual([findOnDisk(host.at("a"))?.mode, findOnDisk(path)?.mode], [0o711, 0o750]);
 
+  // A directory of which nothing is asked never has a mode in between that a rival could rely on.
+  const modes: unknown[] = [];
+  Deno.mkdirSync = (at, options) => {
+    modes.push(options?.mode);
+    mkdir(at, options);
+  };
+  const inner = task("directory.present", { path: host.at("c/d"), parents: true, mode: "0750" });
+  await expect(host, "changed", [inner]).finally(() => Deno.mkdirSync = mkdir);
+  deepStrictEqual(modes, [0o755, 0o700]);
+
   const link = { path: host.at("link"), mode: "0777" };
   const [event] = await race((at) => Deno.symlinkSync(path, at), "failed", link);
   match(event?.error?.message ?? "", /File exists/);
