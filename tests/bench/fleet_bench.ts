@@ -31,6 +31,7 @@ import {
   type Goal,
   tellOfFailure,
   untilAll,
+  untilAllHave,
 } from "./fleet_client.ts";
 import type { SimulationFigures } from "./fleet_simulation.ts";
 import { type LineProcess, startProgram } from "./line_process.ts";
@@ -40,8 +41,8 @@ const SIZES = sized(["100", "1000+4000", "20:3x500"], ["20", "7:1x5"]);
 /** The usual sizes end after this time, in ms; what was measured until then counts. */
 const USUAL_MS = 520_000;
 
-/** Machines of one process, whose heap has to hold them. */
-const MACHINES_OF_A_PROCESS = 2_500;
+/** Machines of one process, whose heap has to hold them; each further one takes the others' caches. */
+const MACHINES_OF_A_PROCESS = 5_000;
 
 /** The machines share the cores with the server, but not its memory: they collect less often. */
 const LAB_ENVIRONMENT = {
@@ -49,7 +50,8 @@ const LAB_ENVIRONMENT = {
     "--min-semi-space-size=64",
     "--max-semi-space-size=64",
     "--no-parallel-scavenge",
-    "--initial-old-space-size=2500",
+    "--initial-old-space-size=4000",
+    "--max-old-space-size=6000",
     "--fast-properties-soft-limit=64",
   ].join(),
   GLIBC_TUNABLES: "glibc.malloc.mxfast=0:glibc.malloc.tcache_count=1000",
@@ -105,18 +107,16 @@ async function cpuOf(processes: readonly { readonly pid: number }[]): Promise<nu
 /** Starts processes for further machines; the result powers them on and waits until they are in. */
 async function prepareJoin(site: Site, added: number): Promise<() => Promise<unknown>> {
   const { kernelArgs } = site.server;
-  const labs = Array.from(
-    { length: Math.ceil(added / MACHINES_OF_A_PROCESS) },
-    () => startProgram("./fleet_machines.ts", LAB_ENVIRONMENT),
-  );
-  site.labs.push(...labs);
-  await Promise.all(labs.map((lab) => lab.ask({ kernelArgs, count: 0 })));
-  site.machines += added;
+  const orders: { readonly lab: LineProcess; readonly count: number; readonly seed: string }[] = [];
+  for (const total = site.machines + added; site.machines < total;) {
+    const index = Math.floor(site.machines / MACHINES_OF_A_PROCESS);
+    const lab = site.labs[index] ??= startProgram("./fleet_machines.ts", LAB_ENVIRONMENT);
+    const count = Math.min(total, (index + 1) * MACHINES_OF_A_PROCESS) - site.machines;
+    orders.push({ lab, count, seed: `${site.machines += count}` });
+  }
+  await Promise.all(orders.map(({ lab }) => lab.ask({ kernelArgs, count: 0 })));
   const powerOn = async (): Promise<void> => {
-    for (const [index, lab] of labs.entries()) {
-      const count = Math.min(MACHINES_OF_A_PROCESS, added - index * MACHINES_OF_A_PROCESS);
-      await lab.ask({ kernelArgs, count, seed: `${site.machines}/${index}` });
-    }
+    for (const { lab, count, seed } of orders) await lab.ask({ kernelArgs, count, seed });
   };
   return () => Promise.all([powerOn(), until(site, READY), until(site, HAS_TOKEN)]);
 }
@@ -149,12 +149,14 @@ async function measureRestart(site: Site): Promise<void> {
   tellOfFailure(server);
   report(`${name}: API ready after SIGKILL`, secondsSince(startMs), "s");
   await until(site, HAS_SESSION);
-  await until(site, READY);
+  await untilAllHave(server.state, MachineStatus, LABEL_READY_TO_USE, site.signal);
   report(`${name}: back after SIGKILL`, secondsSince(startMs), "s");
   report(`${name}: CPU of that`, await cpuMs(server.pid) / 1000, "s", {
     peer: "the machines' side",
     peerValue: (await cpuOf(labs) - labMs) / 1000,
   });
+  // That none is missing; to send them all is a client's wish and no part of the return.
+  await until(site, READY);
   report(`${name}: copies written again then`, await countCopyWrites(server.state), "");
   report(`${name}: resident server then`, await residentKib(server.pid) / 1024, "MiB");
 }

@@ -67,6 +67,20 @@ export async function untilAll(
   throw new Error(`Only ${done.size} of ${count} ${type.type} came about in time`);
 }
 
+/** Waits until no resource of a type lacks a label. */
+export async function untilAllHave(
+  state: State,
+  type: ResourceType,
+  label: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const terms = [{ key: label, op: "exists", values: [], invert: true }] as const;
+  while ((await state.list(type, { labelQueries: [{ terms }] })).length > 0) {
+    await systemClock.sleep(100, signal);
+    signal.throwIfAborted();
+  }
+}
+
 /** Changes of copies since the server started, as far as its histories reach and clients may read. */
 export async function countCopyWrites(state: State): Promise<number> {
   const signal = AbortSignal.timeout(1_000);
