@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The one entry point: picks the subcommand, or the worker, and imports only that.
+ * The entry point: picks the subcommand, or the worker, and imports only that.
  *
  * @module
  */

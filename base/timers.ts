@@ -76,7 +76,7 @@ export class Timer {
 
 /** Options of a {@linkcode TimerQueue}. */
 export interface TimerQueueOptions {
-  /** Timers fire together at multiples of this, in ms, so that many of them cost few wake-ups. */
+  /** Timers fire together at multiples of this, in ms, so that many cost few wake-ups; it divides 1,000. */
   readonly tickMs?: number;
   /** The queue sleeps only while timers are set or somebody holds it, instead of until its end. */
   readonly isShared?: boolean;

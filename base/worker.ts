@@ -4,7 +4,8 @@
  * Starts workers in every form the program has: from source, and as one packed file.
  *
  * A packed program is a single module, so its workers are that same module started again: `main.ts`
- * then picks what to run by the worker's name. Those of every server are packed apart, as texts.
+ * then picks what to run by the worker's name. Those of every server are packed apart, as texts,
+ * and have to be: the packed server has no `main.ts`.
  *
  * @module
  */

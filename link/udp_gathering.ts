@@ -13,7 +13,7 @@
 const GATHER_MS = 100;
 /** What a second must bring for that to be worth it: some 2,000 idle machines. */
 const LEAST_PER_SECOND = 400;
-/** What it may bring: so many that gather fit the buffer that our socket gets by default. */
+/** What it may bring: twice what 10,000 idle machines send. So many need a raised `rmem_max` anyway. */
 const MOST_PER_SECOND = 4000;
 /** Over how long that is counted. */
 const COUNT_MS = 1000;

@@ -3,10 +3,10 @@
 /**
  * Packs the runtime and one bundled program into a single executable, without extraction.
  *
- * The file is the `deno` executable with one segment more: a stub, the program and a file with its
- * environment. The stub copies both into anonymous memory files, puts baked arguments in front of
- * the user's, and jumps to where the executable would have started. So the user's arguments never
- * reach the parser of `deno`. For x86-64 Linux with glibc.
+ * The file is the `deno` executable with one segment more: a stub, the program, perhaps a variant
+ * of it, and a file with its environment. The stub copies what is meant into anonymous memory files,
+ * puts baked arguments in front of the user's, and jumps to where the executable would have started.
+ * So the user's arguments never reach the parser of `deno`. For x86-64 Linux with glibc.
  *
  * @module
  */

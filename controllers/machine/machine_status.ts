@@ -15,12 +15,7 @@ import type { Resource } from "../../cosi/resource.ts";
 import { MachineStatusSpec_Role as Role } from "../../proto/gen/omni/specs_pb.ts";
 import { MachineStatusEvent_MachineStage as Stage } from "../../proto/gen/talos/machine_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import {
-  LABEL_ARCH,
-  LABEL_CLUSTER,
-  LABEL_CONTROL_PLANE_ROLE,
-  LABEL_CORES,
-} from "../../resources/labels.ts";
+import { LABEL_ARCH, LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { JoinRefusal } from "../../resources/link/join_refusal.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineLabel } from "../../resources/machine/machine_label.ts";
@@ -40,9 +35,7 @@ const INPUTS = {
   session: expected(
     TalosSessionStatus,
     ({ lastError, credentialsRefused, architecture }, { labels }) =>
-      lastError === "" && !credentialsRefused && architecture === labels[LABEL_ARCH] &&
-      // The architecture is kept with the hardware.
-      LABEL_CORES in labels,
+      lastError === "" && !credentialsRefused && architecture === labels[LABEL_ARCH],
   ),
   /** Somebody with the machine's UUID asks for its place and is not let in. */
   refusal: one(JoinRefusal),

@@ -2,12 +2,11 @@
 
 import { deepStrictEqual } from "node:assert/strict";
 import { startHarness } from "../../cosi/testing.ts";
-import { LABEL_CORES, LABEL_INVALID_STATE, LABEL_MIRROR_MACHINE } from "../../resources/labels.ts";
+import { LABEL_INVALID_STATE, LABEL_MIRROR_MACHINE } from "../../resources/labels.ts";
 import { JoinRefusal } from "../../resources/link/join_refusal.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { TalosExtensionStatus } from "../../resources/mirror/extension_status.ts";
-import { TalosProcessor } from "../../resources/mirror/processor.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import { TalosVersion } from "../../resources/mirror/version.ts";
 import { machineStatusController } from "./machine_status.ts";
@@ -69,7 +68,6 @@ Deno.test("the first status of a session shows its error, its refusal and its ar
   for (const [session, shown] of cases) {
     await using harness = startHarness(machineStatusController());
     await harness.create(Machine, ID, { managementAddress: "fdae::2", connected: true });
-    await harness.create(TalosProcessor, `${ID}/CPU-0`, { coreCount: 4, maxSpeed: 3000 }, COPY);
     await harness.create(TalosSessionStatus, ID, { architecture: "amd64" });
     await harness.settled();
     // As a restart does.
@@ -79,7 +77,6 @@ Deno.test("the first status of a session shows its error, its refusal and its ar
     await harness.settled();
     const { spec, metadata } = await harness.find(MachineStatus, ID) ?? {};
     const labels = metadata?.labels ?? {};
-    deepStrictEqual(labels[LABEL_CORES], "4");
     deepStrictEqual([spec?.hardware?.arch, spec?.lastError, LABEL_INVALID_STATE in labels], shown);
   }
 });

@@ -235,7 +235,7 @@ export class Peer {
     this.#refreshPersistent(nowMs);
   }
 
-  /** Also sets the timer, so that a deadline that was given up wakes nobody. */
+  /** Also sets the timer, so that a deadline that was given up does not fire it. */
   #refreshPersistent(nowMs: number): void {
     if (this.keepaliveMs > 0) this.#persistentAtMs = nowMs + this.keepaliveMs;
     this.#arm();

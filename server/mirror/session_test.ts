@@ -60,6 +60,13 @@ async function follow(
   }));
   await copies.apply("m", puts, version);
   const asked: string[] = [];
+  /** For each call of the version, whether the machine had answered a watch by then. */
+  const versions: boolean[] = [];
+  let hasAnswered = false;
+  const askVersion = () => {
+    versions.push(hasAnswered);
+    return version();
+  };
   const channel: Pick<Channel, "connect" | "subscribe"> = {
     connect: () => Promise.resolve(),
     subscribe: (_path, request, events) => {
@@ -71,7 +78,10 @@ async function follow(
         { eventType: EventType.BOOTSTRAPPED },
       ];
       const message = toBinary(WatchResponseSchema, create(WatchResponseSchema, { event }));
-      queueMicrotask(() => events.onMessage(message));
+      queueMicrotask(() => {
+        hasAnswered = true;
+        events.onMessage(message);
+      });
       return { pause: () => {}, resume: () => {}, cancel: () => {} };
     },
   };
@@ -87,7 +97,7 @@ async function follow(
   const stop = new AbortController();
   const copied = Promise.withResolvers<void>();
   const ended = followSession(target, {
-    options: { sessions, askVersion: version, kinds: MIRRORED_KINDS },
+    options: { sessions, askVersion, kinds: MIRRORED_KINDS },
     copies,
     starts: { isCrowded: () => isCrowded, begin: () => turn.promise },
     isNewBoot,
@@ -97,6 +107,7 @@ async function follow(
   await loopTurn();
   return {
     asked,
+    versions,
     opened: () => opened,
     waiting: () => MIRRORED_KINDS.map(({ type }) => type).filter((type) => !asked.includes(type)),
     idsOf: (type: string) =>
@@ -124,7 +135,9 @@ Deno.test("in a crowd a known machine's hardware is read after all others, and t
   await using machine = await follow(MEMBER, BEFORE, true);
   deepStrictEqual(machine.waiting().map((type) => type.split(".")[0]).sort(), LATER_OF_A_MEMBER);
   deepStrictEqual(machine.idsOf(TalosProcessor.type), ["m/old"]);
+  deepStrictEqual(machine.versions, [false], "the version is asked for with the watches");
   await machine.giveTurn();
+  deepStrictEqual(machine.versions, [false, true]);
   deepStrictEqual(machine.idsOf(TalosProcessor.type), ["m/new"]);
   deepStrictEqual([machine.waiting(), machine.asked.length], [[], MIRRORED_KINDS.length]);
   // To open it again, with credentials that it had at first, would end the session of newer ones.
@@ -133,7 +146,7 @@ Deno.test("in a crowd a known machine's hardware is read after all others, and t
 
 Deno.test("a machine is read whole where nobody waits, where it is unknown, and after a reboot", async () => {
   await using alone = await follow(FREE, BEFORE, false);
-  deepStrictEqual(alone.waiting(), []);
+  deepStrictEqual([alone.waiting(), alone.versions], [[], [true]]);
   await using unknown = await follow(FREE, {}, true);
   deepStrictEqual(unknown.waiting(), []);
   await using rebooted = await follow(FREE, BEFORE, true, true);
