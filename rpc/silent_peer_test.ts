@@ -14,7 +14,11 @@ const VERSION = { path: "/test.Idle/Version", request: new Uint8Array() };
 async function whileWaiting(
   options: Pick<ChannelOptions, "keepaliveMs" | "probe" | "limits">,
   wrap: (stream: ByteStream) => ByteStream,
-  run: (ended: Promise<string>, untilProbed: (times: number) => Promise<void>) => Promise<void>,
+  run: (
+    ended: Promise<string>,
+    untilProbed: (times: number) => Promise<void>,
+    send: (message: Uint8Array) => Promise<void>,
+  ) => Promise<void>,
 ): Promise<void> {
   let probes = 0;
   let onProbe = (): void => {};
@@ -51,7 +55,7 @@ async function whileWaiting(
     await run(ended, (times) =>
       new Promise((resolve) => {
         onProbe = () => probes >= times && resolve();
-      }));
+      }), async (message) => await waiting.send(message));
     channel.close();
     await ended;
   } finally {
@@ -88,3 +92,14 @@ for (const [how, options] of [["a PING", {}], ["a call", { probe: VERSION }]] as
     });
   });
 }
+
+Deno.test("createChannel() ends a call whose peer keeps its window closed", async () => {
+  const limits = { windowStallMs: 200, prefaceTimeoutMs: 4000 };
+  await whileWaiting({ limits }, (stream) => stream, async (ended, _probed, send) => {
+    // Nobody reads them: the windows of the call fill up.
+    let isEnded = false;
+    void ended.then(() => isEnded = true);
+    while (!isEnded) await send(new Uint8Array(64 * 1024)).catch(() => ended);
+    assert.notEqual(await ended, "ok");
+  });
+});
