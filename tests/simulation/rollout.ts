@@ -43,6 +43,9 @@ const STEP_MS = 500;
 /** Virtual time in which everything must have come to rest: six reboots and many back-offs. */
 const REST_MS = 900_000;
 
+/** Two minutes after its lock a set rightly goes on without a machine that is away; not here. */
+const LOCKED_AND_AWAY_MS = 60_000;
+
 /** A configuration; `reboots` is the part that needs a reboot. */
 function configOf(reboots: string, other: number): string {
   return `version: v1alpha1
@@ -69,7 +72,8 @@ export async function simulateRollout(seed: number, steps = 300): Promise<Simula
 /** The cluster with its users. */
 export class Life {
   readonly fleet: Fleet;
-  readonly #locked = new Set<string>();
+  /** The machines that are locked, and since when. */
+  readonly #locked = new Map<string, number>();
   /** The probability that the configuration changes in a step. */
   changeRate = 0.02;
   #reboots = 0;
@@ -125,6 +129,7 @@ export class Life {
     if (chance.happens(0.1)) fleet.start();
     if (chance.happens(this.changeRate)) await this.#change();
     if (chance.happens(0.02)) await this.#disturb();
+    await this.#unlockAbsent();
     await fleet.report();
     await fleet.clock.advance(STEP_MS);
   }
@@ -160,9 +165,20 @@ export class Life {
     }
   }
 
+  /** A lock may have caught a worker between its being told and its leaving. */
+  async #unlockAbsent(): Promise<void> {
+    const { sets, clock } = this.fleet;
+    for (const set of sets) {
+      for (const machine of set.machines.filter(({ isAway }) => isAway)) {
+        const lockedMs = clock.nowMs() - (this.#locked.get(machine.id) ?? Infinity);
+        if (lockedMs > LOCKED_AND_AWAY_MS) await this.#lock(set, machine, false);
+      }
+    }
+  }
+
   async #lock(set: FleetSet, { id }: FleetMachine, isLocked: boolean): Promise<void> {
     this.fleet.note(`${id} is ${isLocked ? "locked" : "unlocked"}`);
-    if (isLocked) this.#locked.add(id);
+    if (isLocked) this.#locked.set(id, this.fleet.clock.nowMs());
     else this.#locked.delete(id);
     await this.fleet.put(
       MachineSetNode,
