@@ -13,8 +13,10 @@
 const GATHER_MS = 100;
 /** What a second must bring for that to be worth it: some 2,000 idle machines. */
 const LEAST_PER_SECOND = 400;
-/** What it may bring: twice what 10,000 idle machines send. So many need a raised `rmem_max` anyway. */
+/** What it may bring: twice what 10,000 idle machines send, if what gathers fits the socket's buffer. */
 const MOST_PER_SECOND = 4000;
+/** What the kernel may count for a short datagram: a network card's whole buffer for it. */
+const DATAGRAM_BYTES = 2304;
 /** Over how long that is counted. */
 const COUNT_MS = 1000;
 
@@ -38,13 +40,14 @@ export class Gathering {
     return this.#isSteady;
   }
 
-  /** Datagrams came in. */
-  note(count: number): void {
+  /** Datagrams came in, through a socket whose buffer has so many bytes. */
+  note(count: number, bufferBytes: number): void {
     this.#count += count;
     const elapsedMs = this.#nowMs() - this.#countedSinceMs;
     if (elapsedMs < COUNT_MS) return;
     const perSecond = this.#count * 1000 / elapsedMs;
-    this.#isSteady = perSecond >= LEAST_PER_SECOND && perSecond <= MOST_PER_SECOND;
+    const fits = perSecond * GATHER_MS / 1000 * DATAGRAM_BYTES <= bufferBytes;
+    this.#isSteady = fits && perSecond >= LEAST_PER_SECOND && perSecond <= MOST_PER_SECOND;
     this.#countedSinceMs += elapsedMs;
     this.#count = 0;
   }

@@ -5,13 +5,16 @@
 import assert from "node:assert/strict";
 import { Gathering } from "./udp_gathering.ts";
 
+/** The buffer that the server asks for, and what it gets without a privilege or a setting. */
+const [WANTED, DEFAULT] = [16 * 2 ** 20, 425_984];
+
 /** What a count of `perSecond`, over a second or more, says. */
-function isWorthwhile(perSecond: number, seconds = 1): boolean {
+function isWorthwhile(perSecond: number, seconds = 1, bufferBytes = WANTED): boolean {
   let nowMs = 5000;
   const gathering = new Gathering(() => nowMs);
   for (let i = 0; i < 10 * seconds; i++) {
     nowMs += 100;
-    gathering.note(perSecond / 10);
+    gathering.note(perSecond / 10, bufferBytes);
   }
   return gathering.isWorthwhile;
 }
@@ -20,21 +23,23 @@ Deno.test("a Gathering is worth it for thousands of idle machines", () => {
   // 10,000 machines: three keepalives each 15 s, a handshake each 120 s.
   assert.ok(isWorthwhile(2100));
   assert.ok(isWorthwhile(2100, 20));
+  assert.ok(isWorthwhile(480, 20, DEFAULT));
 });
 
 Deno.test("a Gathering makes nobody wait where a few machines are, and lets no burst overflow", () => {
   assert.ok(!isWorthwhile(50));
   assert.ok(!isWorthwhile(20_000));
+  assert.ok(!isWorthwhile(2100, 1, DEFAULT));
 });
 
 Deno.test("a Gathering goes by the last second, also when nothing came for long", () => {
   let nowMs = 0;
   const gathering = new Gathering(() => nowMs);
   nowMs += 1000;
-  gathering.note(500);
+  gathering.note(500, WANTED);
   assert.ok(gathering.isWorthwhile);
   nowMs += 60_000;
-  gathering.note(500);
+  gathering.note(500, WANTED);
   assert.ok(!gathering.isWorthwhile);
 });
 

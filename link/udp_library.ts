@@ -125,6 +125,7 @@ function bound(libc: Libc, fd: number, poller: Poller, gathering: Gathering): Ud
   const { symbols } = libc;
   const queue = createSendQueue(libc, fd);
   const receiver = createReceiver(libc, fd);
+  const receiveBufferBytes = optionOf(libc, fd, SO_RCVBUF);
   let mayGather = (): boolean => false;
   let isClosed = false;
   let isFlushDue = false;
@@ -146,7 +147,7 @@ function bound(libc: Libc, fd: number, poller: Poller, gathering: Gathering): Ud
   };
   return {
     port: portOf(libc, fd),
-    receiveBufferBytes: optionOf(libc, fd, SO_RCVBUF),
+    receiveBufferBytes,
     async run(handler, mayGatherNow = () => false) {
       if (isClosed) return;
       users++;
@@ -154,7 +155,7 @@ function bound(libc: Libc, fd: number, poller: Poller, gathering: Gathering): Ud
       try {
         while (!isClosed) {
           const count = receiver.receive(handler);
-          gathering.note(count);
+          gathering.note(count, receiveBufferBytes);
           if (count === 0) await poller.readable();
           else if (count < BATCH && gathering.isWorthwhile && mayGather()) await gathering.wait();
           else await loopTurn();
