@@ -51,7 +51,7 @@ export function readOnlyMappings(maps: string): Mapping[] {
 export function keepFreeingMemory(): void {
   try {
     const { symbols } = openCLibrary(SYMBOLS);
-    // A collection frees thousands at once, and by the time of that merge none is in a cache any more.
+    // A collection frees thousands of pieces; to merge them later reads each from the memory again.
     symbols.mallopt(M_MXFAST, 0);
     const code = readOnlyMappings(new TextDecoder().decode(readOwnProcess("maps")));
     let usedMs = 0;

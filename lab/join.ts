@@ -38,6 +38,7 @@ const KEEPALIVE_SECONDS = 25;
 
 /** What Go sets on the connections that it dials and accepts, and Talos leaves so. */
 const TCP_KEEPALIVE = { idleMs: 15_000, intervalMs: 15_000, probes: 9 };
+
 const BACKOFF = { initialMs: 500, maximumMs: 60_000 };
 
 /** What a provision call says; when it changes, the node asks again at once. */

@@ -100,6 +100,6 @@ Deno.test("createChannel() ends a call whose peer keeps its window closed", asyn
     let isEnded = false;
     void ended.then(() => isEnded = true);
     while (!isEnded) await send(new Uint8Array(64 * 1024)).catch(() => ended);
-    assert.notEqual(await ended, "ok");
+    assert.equal(await ended, "unavailable");
   });
 });

@@ -103,7 +103,10 @@ Deno.test("an expected input wakes by all but a creation that its output has for
   deepStrictEqual(seen.splice(0), ["b y"]);
   await harness.update(Extra, "b", { lastEndpoint: "x" });
   await harness.settled();
-  deepStrictEqual(seen, ["b x"]);
+  deepStrictEqual(seen.splice(0), ["b x"]);
+  await harness.destroy(Extra, "a");
+  await harness.settled();
+  deepStrictEqual(seen, ["a undefined"]);
 });
 
 Deno.test("gather() gets the inputs, and adds to the facts", async () => {

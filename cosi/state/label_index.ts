@@ -7,13 +7,14 @@
  */
 
 import { StringTable } from "../../base/string_table.ts";
+import type { Metadata } from "../resource.ts";
 import type { LabelQuery, LabelTerm } from "./label_query.ts";
 import type { Slot } from "./sorted_slots.ts";
 
 /** Most values of an identifying label belong to one resource: a set for each would cost more. */
 type Holders = Slot | Set<Slot>;
 
-type Labels = Readonly<Record<string, string>>;
+type Labels = Metadata["labels"];
 
 /** Slots by label key and value. */
 export class LabelIndex {

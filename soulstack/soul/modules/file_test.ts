@@ -84,7 +84,7 @@ Deno.test("a directory that another program makes in the same moment is taken as
   });
   deepStrictEqual([findOnDisk(host.at("a"))?.mode, findOnDisk(path)?.mode], [0o711, 0o750]);
 
-  // A directory of which nothing is asked never has a mode in between that a rival could rely on.
+  // A directory of which nothing is asked is made with its final mode, as far as the umask lets it.
   const modes: unknown[] = [];
   Deno.mkdirSync = (at, options) => {
     modes.push(options?.mode);
