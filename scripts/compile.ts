@@ -16,6 +16,7 @@ import { dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { formatError } from "../base/errors.ts";
 import { PACKED_WORKERS } from "../base/worker.ts";
+import { writeProgram } from "../base/write_program.ts";
 import { LINK_NAMES } from "../cli/run.ts";
 import { COMPILED_UI, PACKED_UI } from "../server/ui/files.ts";
 import { buildUi, compress } from "./build_ui.ts";
@@ -128,11 +129,8 @@ async function runPacker(
       : undefined,
     flags: [...permissions, ...UNSTABLE],
   });
-  // A running program cannot be overwritten, but its name can be taken over.
-  await Deno.writeFile(`${out}.part`, file, { mode: 0o755 });
-  // Outside of the program, so that it takes no memory until a browser asks.
-  await Deno.writeTextFile(`${out}.part`, ui, { append: true });
-  await Deno.rename(`${out}.part`, out);
+  // The web interface is outside of the program, so that it takes no memory until a browser asks.
+  writeProgram(out, file, ui);
 }
 
 /** The line of a failed run that tells the innermost cause; the runtime prints it last. */

@@ -4,6 +4,7 @@
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { silentLogger } from "../../base/log.ts";
+import { writeProgram } from "../../base/write_program.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { startServer } from "../../server/serve.ts";
@@ -96,9 +97,7 @@ spec:
   await succeed(omnictl, ["apply", "-f", file]);
   match(await succeed(omnictl, ["get", "configpatch", "500-compat", "-o", "yaml"]), /a: b/);
   const editor = `${home}/editor`;
-  await Deno.writeTextFile(editor, "#!/bin/sh\nexec sed -i 's/a: b/a: c/' \"$1\"\n", {
-    mode: 0o755,
-  });
+  writeProgram(editor, "#!/bin/sh\nexec sed -i 's/a: b/a: c/' \"$1\"\n");
   const edited = await omnictl(["edit", "configpatch", "500-compat"], { EDITOR: editor });
   strictEqual(edited.code, 0, edited.errors);
   match(await succeed(omnictl, ["get", "configpatch", "500-compat", "-o", "yaml"]), /a: c/);

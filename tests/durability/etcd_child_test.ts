@@ -7,6 +7,7 @@
  */
 
 import { match, ok, strictEqual } from "node:assert/strict";
+import { writeProgram } from "../../base/write_program.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { hasProgram } from "../compat/lab_server.ts";
 import {
@@ -53,7 +54,7 @@ async function withServer(
   await using server = await startServerProcess({
     store(given) {
       directory = given;
-      Deno.writeTextFileSync(`${given}/fragile-etcd`, FRAGILE, { mode: 0o755 });
+      writeProgram(`${given}/fragile-etcd`, FRAGILE);
       const child = `{dataDirectory: ${given}/etcd, binary: ${given}/fragile-etcd}`;
       return `kind: etcd, etcd: {child: ${child}}`;
     },

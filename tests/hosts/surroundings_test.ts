@@ -8,6 +8,7 @@
 
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { join } from "node:path";
+import { writeProgram } from "../../base/write_program.ts";
 import { createAuthority, issue } from "../../rpc/stream/testing_certificates.ts";
 import { PERMISSIONS } from "../../scripts/npm/flags.js";
 import { ROOT } from "../../scripts/tree.ts";
@@ -130,13 +131,14 @@ Deno.test("a state behind a link is locked and written where it lies", async () 
 
 Deno.test("git is told of the operator's SSH agent", async () => {
   using host = openFolder();
-  writeFiles(host.at(""), {
-    ...scenario([
+  writeFiles(
+    host.at(""),
+    scenario([
       `{module: core.git.cloned, params: {repo: ${host.at("a")}, path: ${host.at("b")}}}`,
     ]),
-    "bin/git": '#!/bin/sh\necho "agent at $SSH_AUTH_SOCK"; exit 1',
-  });
-  await host.sh("chmod +x bin/git");
+  );
+  Deno.mkdirSync(host.at("bin"));
+  writeProgram(host.at("bin/git"), '#!/bin/sh\necho "agent at $SSH_AUTH_SOCK"; exit 1');
   match(
     await apply(host.at(""), { PATH: host.at("bin"), SSH_AUTH_SOCK: host.at("socket") }),
     /agent at .*socket/,

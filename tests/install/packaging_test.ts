@@ -2,6 +2,7 @@
 
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { fileURLToPath } from "node:url";
+import { writeProgram } from "../../base/write_program.ts";
 import { compile, probe } from "../../scripts/compile.ts";
 import { packExecutable } from "../../scripts/pack.ts";
 import { PERMISSIONS } from "../../scripts/npm/flags.js";
@@ -28,7 +29,7 @@ Deno.test({
         variant: { argument: "serve", exceptNames: ["keeper"], program: saying("variant") },
         flags: [],
       });
-      await Deno.writeFile(`${folder}/a`, file, { mode: 0o755 });
+      writeProgram(`${folder}/a`, file);
       await Deno.symlink("a", `${folder}/keeper`);
       strictEqual(await probe(`${folder}/a`, ["serve", "--config"]), "variant");
       strictEqual(await probe(`${folder}/keeper`, ["serve"]), "whole");

@@ -2,6 +2,7 @@
 
 /** A machine of the lab that boots from the network, behind OpenIPMI's simulated BMC. @module */
 
+import { writeProgram } from "../../base/write_program.ts";
 import { emptyDisk } from "../../lab/disk.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
 import { type EmulatedMachine, startMachine } from "../../lab/machine.ts";
@@ -58,16 +59,10 @@ export class Board implements AsyncDisposable {
       `chassis_control "${folder}/chassis"`,
       `user 2 true "${username}" "${password}" admin 10 md5\n`,
     ].join("\n");
-    for (
-      const [name, text] of Object.entries({
-        lan,
-        chassis: CHASSIS,
-        controller: CONTROLLER,
-        power: "1",
-      })
-    ) {
-      Deno.writeTextFileSync(`${folder}/${name}`, text, { mode: 0o700 });
+    for (const [name, text] of Object.entries({ lan, controller: CONTROLLER, power: "1" })) {
+      Deno.writeTextFileSync(`${folder}/${name}`, text, { mode: 0o600 });
     }
+    writeProgram(`${folder}/chassis`, CHASSIS);
     this.#bmc = new Program([
       "ipmi_sim",
       "-n",

@@ -4,6 +4,7 @@ import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import type { Clock } from "../../../base/clock.ts";
 import { formatError } from "../../../base/errors.ts";
 import { createLogger } from "../../../base/log.ts";
+import { writeProgram } from "../../../base/write_program.ts";
 import { draft, KIND } from "../../state/conformance.ts";
 import { openState } from "../../state/core.ts";
 import { createEtcdClient } from "./client.ts";
@@ -28,7 +29,7 @@ async function withProgram(
   const directory = await Deno.makeTempDir();
   try {
     const binary = `${directory}/program`;
-    await Deno.writeTextFile(binary, PROGRAM, { mode: 0o755 });
+    writeProgram(binary, PROGRAM);
     await run({ binary, dataDirectory: `${directory}/data` });
   } finally {
     await Deno.remove(directory, { recursive: true });
