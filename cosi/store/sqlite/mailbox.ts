@@ -34,6 +34,9 @@ const WORD = {
 
 const HEAD_BYTES = 32;
 
+/** After so long without a batch the worker waits in its event loop, where its memory is collected. */
+const ALERT_MS = 100;
+
 /** What is told of a batch besides its wire forms, which lie one behind the other. */
 interface Head {
   readonly revision: number;
@@ -139,17 +142,20 @@ export class MailboxCaller {
  * @param handled How many messages were handled.
  * @param commit Commits the batch in the memory and returns the reply, "" for success.
  */
-export function serveMailbox(
+export async function serveMailbox(
   memory: SharedArrayBuffer,
   handled: number,
   commit: (memory: SharedArrayBuffer) => string,
-): void {
+): Promise<void> {
   const control = words(memory);
   for (;;) {
     const turn = Atomics.load(control, WORD.turn);
-    if (Atomics.load(control, WORD.posted) !== handled) return;
+    // A thread in its event loop can handle a message before it is counted.
+    if (Atomics.load(control, WORD.posted) > handled) return;
     if (Atomics.load(control, WORD.commit) === 0) {
-      Atomics.wait(control, WORD.turn, turn);
+      if (Atomics.wait(control, WORD.turn, turn, ALERT_MS) === "timed-out") {
+        await Atomics.waitAsync(control, WORD.turn, turn).value;
+      }
       continue;
     }
     const reply = commit(memory);

@@ -5,7 +5,7 @@ import { draft, KIND, ref } from "../../state/conformance.ts";
 import { openState } from "../../state/core.ts";
 import { RawResource } from "../../state/raw_resource.ts";
 import { openSqliteStore } from "./store.ts";
-import { MAILBOX_BYTES, readBatch, writeBatch } from "./mailbox.ts";
+import { MAILBOX_BYTES, MailboxCaller, readBatch, serveMailbox, writeBatch } from "./mailbox.ts";
 import type { StoreBatch } from "../../state/store.ts";
 
 /** Names that a text form could break. */
@@ -58,6 +58,26 @@ Deno.test("writeBatch() takes other memory for a batch that does not fit", () =>
   strictEqual(readBatch(used).changes[4]?.wire?.toHex(), batch.changes[4]?.resource?.wire.toHex());
 });
 
+Deno.test("serveMailbox() lets an idle thread turn its loop, and goes on with the next batch", async () => {
+  const caller = new MailboxCaller();
+  let commits = 0;
+  // In this very thread: to sleep on the memory for good would never let it return.
+  const serving = serveMailbox(caller.memory, 1, () => `reply ${++commits}`);
+  // A wait on memory does not keep the loop alive.
+  const alive = setInterval(() => {}, 1_000);
+  try {
+    // The message that it has handled is counted late.
+    caller.notePosted();
+    const ended = serving.then(() => "ended");
+    strictEqual(await Promise.race([caller.commit(), ended]), "reply 1");
+    strictEqual(await Promise.race([caller.commit(), ended]), "reply 2");
+    caller.notePosted();
+    await serving;
+  } finally {
+    clearInterval(alive);
+  }
+});
+
 Deno.test("a state keeps small and large batches in turn", async () => {
   const directory = await Deno.makeTempDir();
   const open = async () =>
@@ -71,6 +91,8 @@ Deno.test("a state keeps small and large batches in turn", async () => {
       ),
     );
     await state.destroy(ref(`c${round}`));
+    // deno-lint-ignore batuta/no-sleep -- after a silence the worker waits in another way
+    if (round < 4) await new Promise((resolve) => setTimeout(resolve, 150));
   }
   await state.close();
   const again = await open();

@@ -6,6 +6,7 @@
  * @module
  */
 
+import { keepCollecting } from "../../../base/collection.ts";
 import { CodedError, type ErrorCode, formatError } from "../../../base/errors.ts";
 import { WORKER_READY } from "../../../base/worker.ts";
 import { fieldSize, writeBytesField } from "../../state/proto_bytes.ts";
@@ -129,9 +130,10 @@ function run(): void {
       ? [answer.value.wires.buffer]
       : [];
     scope.postMessage(answer, transfer);
-    if (memory !== undefined) serveMailbox(memory, handled, commit);
+    if (memory !== undefined) void serveMailbox(memory, handled, commit);
   };
   scope.postMessage(WORKER_READY);
+  void keepCollecting();
 }
 
 // This module is an entry point: its import starts the worker, and only in a worker.
