@@ -25,6 +25,8 @@ const MEMORY = [
     "--initial-old-space-size=256",
     // Not when it has grown two- to fourfold: of a large state the process takes less.
     "--heap-growing-percent=50",
+    // What packs an idle heap moves so many MiB, in a pause; the usual 12 leave a seventh in holes.
+    "--compaction-max-evacuated-bytes-mb-for-reduce-memory=32",
     // Wide messages are objects with a shape, not hash tables: a MachineStatus decodes in half the time.
     "--fast-properties-soft-limit=64",
   ].join(),

@@ -16,7 +16,7 @@ import { readOwnProcess } from "./own_process.ts";
 const EVERY_MS = 20_000;
 
 /** A process that takes less than this part of a core has started, and has time to read pages again. */
-const IDLE_SHARE = 0.03;
+const IDLE_SHARE = 0.15;
 
 /** Linux drops such pages unless another process uses them, and reads them again when needed. */
 const MADV_PAGEOUT = 21;

@@ -3,6 +3,7 @@
 /** `batuta serve`: the server. @module */
 
 import { Command } from "commander";
+import { keepCollecting } from "../base/collection.ts";
 import { missingEnvironment, SERVER_ENVIRONMENT, spareThreads } from "../base/environment.ts";
 import { CodedError } from "../base/errors.ts";
 import { readConfig } from "./config_file.ts";
@@ -55,6 +56,7 @@ async function serve({ config: path, checkConfig, uiDir }: ServeOptions): Promis
     });
   }
   spareThreads();
+  void keepCollecting();
   const { startServer } = await import("../server/serve.ts");
   const stop = new AbortController();
   const stopping = stopSignal(stop);

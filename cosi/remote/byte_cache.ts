@@ -4,7 +4,7 @@
  * A cache of bytes derived from objects, bounded by their size.
  *
  * Two generations: when the young one is full it becomes the old one, and what nobody asked for since
- * then goes. That costs no bookkeeping for each access. Both go with the next full collection, so that
+ * then goes. That costs no bookkeeping for each access. Both are collected as garbage, so that
  * a process at rest holds nothing of what a busy time has left.
  *
  * @module

@@ -115,7 +115,7 @@ export class RawResource {
 
   /**
    * The spec as a message. A kind has one schema, so one slot serves. The message takes several times
-   * the memory of its bytes, so a large one is kept until the next full collection, and a small one
+   * the memory of its bytes, so a large one is kept until it is collected as garbage, and a small one
    * until others have taken its place.
    */
   decode<S extends DescMessage>(schema: S): MessageShape<S> {
