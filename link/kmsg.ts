@@ -111,6 +111,8 @@ async function store(
 
 const decoder = new TextDecoder();
 
+const NOTHING = new Uint8Array(0);
+
 const FIRST_BUFFER_BYTES = 1024;
 
 /** A machine that boots sends its first thousand lines at once. */
@@ -127,11 +129,15 @@ export async function* readLines(
   stream: ByteStream,
   maximumBytes: number,
 ): AsyncGenerator<readonly string[]> {
-  // Most machines log short lines and rarely, so an idle connection holds a small buffer.
+  // Most machines log short lines and rarely, so an idle connection holds no buffer.
   const leastBytes = Math.min(FIRST_BUFFER_BYTES, maximumBytes + 1);
-  let buffer = new Uint8Array(leastBytes);
+  let buffer = NOTHING;
   let filled = 0;
   while (true) {
+    if (buffer === NOTHING) {
+      await stream.whenReadable?.();
+      buffer = new Uint8Array(leastBytes);
+    }
     const count = await stream.read(buffer.subarray(filled));
     if (count === null) return;
     const end = filled + count;
@@ -143,7 +149,7 @@ export async function* readLines(
     if (filled > maximumBytes) throw new Error("Kernel log line is longer than the limit");
     if (end === buffer.length && (filled === end || end < BURST_BUFFER_BYTES)) {
       buffer = grown(buffer, maximumBytes + 1);
-    } else if (filled === 0 && buffer.length > leastBytes) buffer = new Uint8Array(leastBytes);
+    } else if (filled === 0) buffer = NOTHING;
   }
 }
 

@@ -70,6 +70,11 @@ const KEEPALIVE: TcpKeepalive = { idleMs: 600_000, intervalMs: 15_000, probes: 4
 const MEMORY_LIMIT = 64 * 1024 * 1024;
 const LARGE_WINDOW = 1024 * 1024;
 
+interface Waiting {
+  readonly onEstablished: () => void;
+  readonly onFailed: (failure: TcpFailure) => void;
+}
+
 interface Entry {
   readonly connection: TcpConnection;
   readonly stream: TcpStream;
@@ -262,15 +267,21 @@ export class TcpStack implements TcpHost {
     onEstablished: () => void,
     onFailed: (failure: TcpFailure) => void,
   ): Entry {
-    const state: { entry?: Entry } = {};
+    // Who waits for the handshake is let go after it, with all that he holds.
+    const state: { entry?: Entry; waiting?: Waiting | undefined } = {
+      waiting: { onEstablished, onFailed },
+    };
     const connection: TcpConnection = new TcpConnection(this, path, this.#initialSeq(path), {
-      onEstablished,
+      onEstablished: () => {
+        state.waiting?.onEstablished();
+        state.waiting = undefined;
+      },
       onProgress: () => state.entry?.stream.progress(),
       onClosed: (failure) => {
         const others = this.#ofPeer(path.remoteKey).filter((each) => each !== state.entry);
         if (others.length > 0) this.#perPeer.set(path.remoteKey, others);
         else this.#perPeer.delete(path.remoteKey);
-        onFailed(failure ?? "aborted");
+        state.waiting?.onFailed(failure ?? "aborted");
         state.entry?.stream.ended(failure);
       },
     }, syn);

@@ -38,23 +38,22 @@ export function hasMac2(message: Uint8Array): boolean {
 
 /** Writes the MACs of messages to one peer. */
 export class MacWriter {
-  readonly #mac1Key: Uint8Array;
-  readonly #cookieKey: Uint8Array;
+  /** Keys are derived from it when needed: to keep them costs each of many peers more. */
+  readonly #publicKey: Uint8Array;
   #lastMac1: Uint8Array | undefined;
   #cookie: Uint8Array | undefined;
   #cookieSetMs = 0;
 
   /** @param publicKey The peer's. */
   constructor(publicKey: Uint8Array) {
-    this.#mac1Key = hash(MAC1_LABEL, publicKey);
-    this.#cookieKey = hash(COOKIE_LABEL, publicKey);
+    this.#publicKey = publicKey;
   }
 
   /** Fills in both MACs of a handshake message. */
   write(message: Uint8Array, nowMs: number): void {
     const mac1At = message.length - MACS_SIZE;
     const mac2At = mac1At + TAG_SIZE;
-    const mac1 = mac(this.#mac1Key, message.subarray(0, mac1At));
+    const mac1 = mac(hash(MAC1_LABEL, this.#publicKey), message.subarray(0, mac1At));
     message.set(mac1, mac1At);
     this.#lastMac1 = mac1;
     // A cookie is given up a little before its maker forgets it, so that it never arrives too late.
@@ -67,7 +66,7 @@ export class MacWriter {
   consumeReply(message: Uint8Array, nowMs: number): boolean {
     if (this.#lastMac1 === undefined) return false;
     const cookie = openCookie(
-      this.#cookieKey,
+      hash(COOKIE_LABEL, this.#publicKey),
       message.subarray(8, 8 + NONCE_SIZE),
       message.subarray(8 + NONCE_SIZE),
       this.#lastMac1,

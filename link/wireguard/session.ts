@@ -29,11 +29,18 @@ const WORDS = 64;
  * A ring of words after RFC 6479: moving on clears whole words, never shifts.
  */
 export class ReplayWindow {
-  readonly #words = new Uint32Array(WORDS);
+  /** The numbers of the first word, until there is a ring: an idle peer never gets beyond them. */
+  #first = 0;
+  #words: Uint32Array | undefined;
   #highest = -1;
 
   /** Marks a number; returns whether it was new and not too old. */
   accept(counter: number): boolean {
+    if (this.#words === undefined) {
+      if (counter < WORD_BITS) return this.#acceptEarly(counter);
+      this.#words = new Uint32Array(WORDS);
+      this.#words[0] = this.#first;
+    }
     const word = Math.floor(counter / WORD_BITS);
     if (counter > this.#highest) {
       const from = Math.floor(this.#highest / WORD_BITS);
@@ -48,6 +55,13 @@ export class ReplayWindow {
     const bits = this.#words[slot] ?? 0;
     this.#words[slot] = bits | bit;
     return (bits & bit) === 0;
+  }
+
+  #acceptEarly(counter: number): boolean {
+    const bits = this.#first;
+    this.#first |= 1 << counter;
+    this.#highest = Math.max(this.#highest, counter);
+    return this.#first !== bits;
   }
 }
 

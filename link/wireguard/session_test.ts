@@ -38,6 +38,16 @@ Deno.test("ReplayWindow accepts each number once and none that is too old", () =
   }
 });
 
+Deno.test("ReplayWindow remembers a session's first numbers when later ones come", () => {
+  for (const later of [32, 2015, 2016 + 31]) {
+    const window = new ReplayWindow();
+    const accepted = (counters: number[]) => counters.filter((counter) => window.accept(counter));
+    assert.deepEqual(accepted([31, 0, 5, 31, 0, 5]), [31, 0, 5]);
+    const isNear = later < 2016;
+    assert.deepEqual(accepted([later, 0, 5, 31, 6, 6, later]), isNear ? [later, 6] : [later]);
+  }
+});
+
 Deno.test("Session opens what the other side sealed, padded, once", () => {
   const { sender, receiver } = pair();
   for (const size of [0, 1, 15, 16, 17, 1279, 1280]) {
