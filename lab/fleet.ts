@@ -29,6 +29,7 @@ export interface FleetOptions extends
     | "quirks"
     | "latencyMs"
     | "bindAddress"
+    | "bindUdp"
   > {
   readonly count: number;
   /** Fleets of the same seed have the same UUIDs; `lab` when absent. */

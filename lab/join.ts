@@ -192,6 +192,7 @@ async function deviceFor(
     address,
     keepalive: TCP_KEEPALIVE,
     log: core.log,
+    bindUdp: core.bindUdp,
     ...(core.bindAddress === undefined ? {} : { bindAddress: core.bindAddress }),
   });
   joined.device = device;

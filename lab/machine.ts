@@ -20,6 +20,7 @@ import { effectiveUuid } from "./inventory.ts";
 import { keepJoined } from "./join.ts";
 import type { MachineCore, Quirks } from "./machine_core.ts";
 import { createCore, type MachineOptions } from "./machine_options.ts";
+import { publishHostname } from "./network.ts";
 import { requestReboot } from "./power.ts";
 import { runSequences } from "./sequences.ts";
 import { setService, unmetConditions } from "./status.ts";
@@ -71,6 +72,8 @@ export interface EmulatedMachine {
   failService(id: string): void;
   /** Has its kernel write a warning. */
   writeLog(message: string): void;
+  /** Gives it another host name until it boots again, as DHCP can. */
+  rename(hostname: string): void;
   /** Pulls the plug; resolves when nothing runs any more. */
   powerOff(): Promise<void>;
   powerOn(): void;
@@ -176,6 +179,10 @@ class Machine implements EmulatedMachine {
 
   writeLog(message: string): void {
     this.#boot?.kernelLog.write("warn", message);
+  }
+
+  rename(hostname: string): void {
+    if (this.#boot !== undefined) publishHostname(this.#boot, hostname);
   }
 
   failService(id: string): void {

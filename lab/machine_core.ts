@@ -8,6 +8,7 @@
 
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
+import type { bindUdp } from "../link/udp.ts";
 import type { SystemDisk } from "./disk.ts";
 import type { KeyPair } from "../link/keys.ts";
 import type { Hardware } from "./hardware.ts";
@@ -80,6 +81,7 @@ export interface MachineCore {
   readonly imageArgs: string;
   /** Where the machine's WireGuard binds; all addresses when absent. */
   readonly bindAddress: string | undefined;
+  readonly bindUdp: typeof bindUdp;
   /** The Talos of the boot medium, with `v`; an installation boots its own. */
   readonly mediaVersion: string;
   readonly mediaSchematic: string;

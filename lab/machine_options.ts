@@ -8,6 +8,7 @@
 
 import { type Clock, systemClock } from "../base/clock.ts";
 import { type Logger, silentLogger } from "../base/log.ts";
+import { bindUdp } from "../link/udp.ts";
 import { emptyDisk, type SystemDisk } from "./disk.ts";
 import { type Hardware, hardwareOf } from "./hardware.ts";
 import { parseKernelArgs } from "./kernel_args.ts";
@@ -48,6 +49,8 @@ export interface MachineOptions {
   readonly latencyMs?: number;
   /** Where its WireGuard binds; all addresses when absent. */
   readonly bindAddress?: string;
+  /** Opens its UDP socket; the runtime does when absent. */
+  readonly bindUdp?: typeof bindUdp;
   /** Leaves the machine without power. */
   readonly startsOff?: boolean;
   readonly clock?: Clock;
@@ -68,6 +71,7 @@ export function createCore(options: MachineOptions): MachineCore {
     kernelArgs: options.kernelArgs,
     imageArgs: options.imageArgs ?? "",
     bindAddress: options.bindAddress,
+    bindUdp: options.bindUdp ?? bindUdp,
     mediaVersion: options.talosVersion ?? DEFAULT_TALOS_VERSION,
     mediaSchematic: options.schematic ?? "",
     extensions: options.extensions ?? [],

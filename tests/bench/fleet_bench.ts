@@ -21,6 +21,7 @@ import { LABEL_READY_TO_USE } from "../../resources/labels.ts";
 import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { MIRRORED } from "../../resources/mirror/mirrored.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import { compile } from "../../scripts/compile.ts";
 import { type ServerProcess, startServerProcess } from "../integration/server_process.ts";
@@ -32,6 +33,7 @@ import {
   tellOfFailure,
   untilAll,
   untilAllHave,
+  untilNamed,
 } from "./fleet_client.ts";
 import type { SimulationFigures } from "./fleet_simulation.ts";
 import { type LineProcess, startProgram } from "./line_process.ts";
@@ -59,6 +61,9 @@ const LAB_ENVIRONMENT = {
 
 /** One round of the handshakes by which WireGuard renews its keys, in ms. */
 const REST_MS = sized(125_000, 2_000);
+
+/** A machine has probed its connections by then, and knows which a restart has ended. */
+const PROBED_MS = sized(15_000, 0);
 
 /** After a rush, connections for events are closed and memory is collected within this time. */
 const SETTLE_MS = sized(45_000, 1_000);
@@ -98,6 +103,11 @@ interface Site {
 
 function until({ server, machines, signal }: Site, goal: Goal): Promise<void> {
   return untilAll(server.state, goal, machines, signal);
+}
+
+async function inTime({ signal }: Site, answer: Promise<unknown>): Promise<unknown> {
+  const late = signal.aborted ? Promise.resolve() : once(signal, "abort");
+  return await Promise.race([answer, late.then(() => signal.throwIfAborted())]);
 }
 
 async function cpuOf(processes: readonly { readonly pid: number }[]): Promise<number> {
@@ -144,38 +154,46 @@ async function measureRestart(site: Site): Promise<void> {
   const { server, labs } = site;
   const name = `${site.machines} machines`;
   await server.end("SIGKILL");
+  // Statuses are stored: only what has changed meanwhile shows that they are true.
+  const rename = "renamed";
+  const renamed = (await Promise.all(labs.map((lab) => lab.ask({ rename })))).flat() as string[];
   const [labMs, startMs] = [await cpuOf(labs), performance.now()];
   await server.start();
   tellOfFailure(server);
   report(`${name}: API ready after SIGKILL`, secondsSince(startMs), "s");
   await until(site, HAS_SESSION);
   await untilAllHave(server.state, MachineStatus, LABEL_READY_TO_USE, site.signal);
+  await untilNamed(server.state, renamed, rename, site.signal);
   report(`${name}: back after SIGKILL`, secondsSince(startMs), "s");
   report(`${name}: CPU of that`, await cpuMs(server.pid) / 1000, "s", {
     peer: "the machines' side",
     peerValue: (await cpuOf(labs) - labMs) / 1000,
   });
+  await inTime(site, Promise.all(labs.map((lab) => lab.ask({ watched: MIRRORED.length }))));
+  report(`${name}: asked for the kinds that can wait too`, secondsSince(startMs), "s");
   // That none is missing; to send them all is a client's wish and no part of the return.
   await until(site, READY);
-  report(`${name}: copies written again then`, await countCopyWrites(server.state), "");
+  const again = await countCopyWrites(server.state) - renamed.length;
+  report(`${name}: unchanged copies written again then`, again, "");
   report(`${name}: resident server then`, await residentKib(server.pid) / 1024, "MiB");
 }
 
 /** Ends server and machines, and runs their state so many times over. */
-async function endForSimulation({ server, labs, signal }: Site, times: number) {
+async function endForSimulation(site: Site, times: number) {
+  const { server, labs } = site;
   await server.end("SIGKILL");
   await Promise.all(labs.splice(0).map((lab) => lab.stop("kill")));
   const simulation = startProgram("./fleet_simulation.ts");
   labs.push(simulation);
   const { configPath, stateKey } = server;
-  signal.throwIfAborted();
-  const late = once(signal, "abort").then(() => signal.throwIfAborted());
-  const figures = simulation.ask({ configPath, stateKey, times });
-  return await Promise.race([figures, late]) as SimulationFigures;
+  return await inTime(site, simulation.ask({ configPath, stateKey, times })) as SimulationFigures;
 }
 
 async function measureRest(site: Site, name: string): Promise<void> {
-  const { server: { pid }, signal } = site;
+  const { server: { pid }, labs, signal } = site;
+  // Without their kernel logs, machines would rest with one connection each instead of two.
+  await systemClock.sleep(PROBED_MS, signal);
+  await Promise.all(labs.map((lab) => lab.ask({ log: "the server is back" })));
   await systemClock.sleep(SETTLE_MS, signal);
   const beforeMs = await cpuMs(pid);
   await systemClock.sleep(REST_MS, signal);

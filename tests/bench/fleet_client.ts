@@ -19,6 +19,7 @@ import {
   LABEL_MACHINE_SET,
   LABEL_WORKER_ROLE,
 } from "../../resources/labels.ts";
+import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { MIRRORED } from "../../resources/mirror/mirrored.ts";
 import {
   createResource,
@@ -78,6 +79,22 @@ export async function untilAllHave(
   while ((await state.list(type, { labelQueries: [{ terms }] })).length > 0) {
     await systemClock.sleep(100, signal);
     signal.throwIfAborted();
+  }
+}
+
+/** Waits until the statuses of machines show a host name. */
+export async function untilNamed(
+  state: State,
+  ids: readonly string[],
+  hostname: string,
+  signal: AbortSignal,
+): Promise<void> {
+  for (const id of ids) {
+    const ref = { namespace: MachineStatus.namespace, type: MachineStatus.type, id };
+    while ((await state.get(ref)).decode(MachineStatus.schema).network?.hostname !== hostname) {
+      await systemClock.sleep(100, signal);
+      signal.throwIfAborted();
+    }
   }
 }
 

@@ -8,6 +8,7 @@
  */
 
 import { systemClock } from "../../base/clock.ts";
+import { collectInSteps } from "../../base/collection.ts";
 import { silentLogger as log } from "../../base/log.ts";
 import { type VirtualClock, virtualClock } from "../../base/testing_clock.ts";
 import { keepFreeingMemory } from "../../cli/free_memory.ts";
@@ -112,6 +113,8 @@ async function simulate(request: SimulationRequest): Promise<SimulationFigures> 
   while (!runtime.isIdle) startMs += await cpuOf(SETTLE_S);
   let restMs = await cpuOf(ROUND_S);
   while (!runtime.isIdle) restMs += await cpuOf(SETTLE_S);
+  // As a calm server does by the real clock.
+  await collectInSteps();
   await systemClock.sleep(TRIM_MS);
   const figures = {
     resources: state.resourceCounts().values().reduce((sum, count) => sum + count),
