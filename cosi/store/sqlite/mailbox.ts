@@ -37,6 +37,9 @@ const HEAD_BYTES = 32;
 /** After so long without a batch the worker waits in its event loop, where its memory is collected. */
 const ALERT_MS = 100;
 
+/** It waits there once in so long also when batches keep coming. */
+const AWAY_MS = 200;
+
 /** What is told of a batch besides its wire forms, which lie one behind the other. */
 interface Head {
   readonly revision: number;
@@ -125,7 +128,10 @@ export class MailboxCaller {
   async commit(): Promise<string> {
     Atomics.store(this.#words, WORD.commit, 1);
     this.#wake();
-    await Atomics.waitAsync(this.#words, WORD.commit, 1).value;
+    // The worker may wake us late for the batch before.
+    do {
+      await Atomics.waitAsync(this.#words, WORD.commit, 1).value;
+    } while (Atomics.load(this.#words, WORD.commit) === 1);
     const length = this.#words[WORD.text] ?? 0;
     return new TextDecoder().decode(new Uint8Array(this.memory, HEAD_BYTES, length));
   }
@@ -148,13 +154,16 @@ export async function serveMailbox(
   commit: (memory: SharedArrayBuffer) => string,
 ): Promise<void> {
   const control = words(memory);
+  let loopMs = performance.now();
   for (;;) {
     const turn = Atomics.load(control, WORD.turn);
     // A thread in its event loop can handle a message before it is counted.
     if (Atomics.load(control, WORD.posted) > handled) return;
     if (Atomics.load(control, WORD.commit) === 0) {
-      if (Atomics.wait(control, WORD.turn, turn, ALERT_MS) === "timed-out") {
+      const isLoopDue = performance.now() - loopMs > AWAY_MS;
+      if (isLoopDue || Atomics.wait(control, WORD.turn, turn, ALERT_MS) === "timed-out") {
         await Atomics.waitAsync(control, WORD.turn, turn).value;
+        loopMs = performance.now();
       }
       continue;
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, notStrictEqual, strictEqual } from "node:assert/strict";
+import { timerTurn } from "../../../base/turn.ts";
 import { draft, KIND, ref } from "../../state/conformance.ts";
 import { openState } from "../../state/core.ts";
 import { RawResource } from "../../state/raw_resource.ts";
@@ -71,6 +72,29 @@ Deno.test("serveMailbox() lets an idle thread turn its loop, and goes on with th
     const ended = serving.then(() => "ended");
     strictEqual(await Promise.race([caller.commit(), ended]), "reply 1");
     strictEqual(await Promise.race([caller.commit(), ended]), "reply 2");
+    caller.notePosted();
+    await serving;
+  } finally {
+    clearInterval(alive);
+  }
+});
+
+Deno.test("a commit is not answered by a late call for the one before", async () => {
+  const caller = new MailboxCaller();
+  const words = new Int32Array(caller.memory, 0, 8);
+  let isAnswered = false;
+  const alive = setInterval(() => {}, 1_000);
+  try {
+    const committing = caller.commit().finally(() => isAnswered = true);
+    for (const index of words.keys()) Atomics.notify(words, index);
+    // Waits end in the order of their calls.
+    const after = Atomics.waitAsync(words, 7, 0).value;
+    Atomics.notify(words, 7);
+    await after;
+    await timerTurn();
+    strictEqual(isAnswered, false);
+    const serving = serveMailbox(caller.memory, 0, () => "reply");
+    strictEqual(await committing, "reply");
     caller.notePosted();
     await serving;
   } finally {
