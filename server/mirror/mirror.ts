@@ -51,7 +51,7 @@ interface Following {
 }
 
 /** A start is five round trips: over 100 ms these are as many a second as one core can take. */
-const STARTS = { atOnce: 128, patienceMs: 10_000, laterMs: 120_000 };
+const STARTS = { atOnce: 128, crowd: 16, patienceMs: 10_000, laterMs: 120_000 };
 
 const BACKOFF = { initialMs: 1_000, maximumMs: 60_000 };
 

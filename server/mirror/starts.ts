@@ -14,6 +14,8 @@ import type { Clock } from "../../base/clock.ts";
 /** Options of {@linkcode createStarts}. */
 export interface StartsOptions {
   readonly atOnce: number;
+  /** So many that begin together keep those waiting who are content with later. */
+  readonly crowd: number;
   /** After this time a start no longer counts: machines that do not answer keep nobody waiting. */
   readonly patienceMs: number;
   /** For so long others go before one who is content with later. */
@@ -30,44 +32,49 @@ export interface Starts {
    * @param isLater Lets all go first who do not say so.
    */
   begin(signal: AbortSignal, isLater?: boolean): Promise<() => void>;
-  /** Whether somebody waits who is not content with later. */
+  /** Whether somebody waits who is not content with later, or a crowd of such begins. */
   isCrowded(): boolean;
 }
 
 /** Creates an empty line. */
-export function createStarts({ atOnce, patienceMs, laterMs, clock }: StartsOptions): Starts {
+export function createStarts({ atOnce, crowd, patienceMs, laterMs, clock }: StartsOptions): Starts {
   // Who waits, and since when.
   const [first, later] = [new Map<() => void, number>(), new Map<() => void, number>()];
   let running = 0;
+  let runningFirst = 0;
+  // On a busy thread those to come may not even have asked yet: that many begin tells of them.
+  const isCrowded = (): boolean => first.size > 0 || runningFirst >= crowd;
   const serve = (waiting: typeof first, untilMs = Infinity): void => {
     for (const [wake, sinceMs] of waiting) {
       if (running >= atOnce || sinceMs > untilMs) return;
       wake();
     }
   };
-  const take = (): () => void => {
+  const take = (isLater: boolean): () => void => {
     running++;
+    if (!isLater) runningFirst++;
     let turn: AbortController | undefined = new AbortController();
     void clock.sleep(patienceMs, turn.signal).then(() => {
       turn = undefined;
       running--;
+      if (!isLater) runningFirst--;
       serve(later, clock.nowMs() - laterMs);
       serve(first);
-      serve(later);
+      if (!isCrowded()) serve(later);
     });
     return () => turn?.abort("the turn is over");
   };
   return {
-    isCrowded: () => first.size > 0,
+    isCrowded,
     begin: (signal, isLater = false) =>
       new Promise((resolve) => {
         const waiting = isLater ? later : first;
         const wake = (): void => {
           waiting.delete(wake);
           signal.removeEventListener("abort", wake);
-          resolve(signal.aborted ? () => {} : take());
+          resolve(signal.aborted ? () => {} : take(isLater));
         };
-        if (signal.aborted || running < atOnce) return wake();
+        if (signal.aborted || running < atOnce && !(isLater && isCrowded())) return wake();
         waiting.set(wake, clock.nowMs());
         signal.addEventListener("abort", wake);
       }),

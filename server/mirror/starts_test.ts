@@ -6,7 +6,13 @@ import { createStarts } from "./starts.ts";
 
 Deno.test("a start waits until another has ended or has taken too long", async () => {
   const clock = virtualClock(0);
-  const { begin } = createStarts({ atOnce: 1, patienceMs: 1_000, laterMs: 60_000, clock });
+  const { begin } = createStarts({
+    atOnce: 1,
+    crowd: 2,
+    patienceMs: 1_000,
+    laterMs: 60_000,
+    clock,
+  });
   const { signal } = new AbortController();
   const leave = new AbortController();
   const endFirst = await begin(signal);
@@ -20,7 +26,7 @@ Deno.test("a start waits until another has ended or has taken too long", async (
 
 Deno.test("who is content with later goes after all others, and crowds nobody", async () => {
   const clock = virtualClock(0);
-  const starts = createStarts({ atOnce: 1, patienceMs: 1_000, laterMs: 60_000, clock });
+  const starts = createStarts({ atOnce: 1, crowd: 2, patienceMs: 1_000, laterMs: 60_000, clock });
   const { signal } = new AbortController();
   await starts.begin(signal);
   const later = starts.begin(signal, true).then(() => clock.nowMs());
@@ -32,11 +38,24 @@ Deno.test("who is content with later goes after all others, and crowds nobody", 
 
 Deno.test("who has waited for later long enough goes before a crowd that never ends", async () => {
   const clock = virtualClock(0);
-  const starts = createStarts({ atOnce: 1, patienceMs: 1_000, laterMs: 2_500, clock });
+  const starts = createStarts({ atOnce: 1, crowd: 2, patienceMs: 1_000, laterMs: 2_500, clock });
   const { signal } = new AbortController();
   await starts.begin(signal);
   const later = starts.begin(signal, true).then(() => clock.nowMs());
   const crowd = Array.from({ length: 9 }, () => starts.begin(signal));
   strictEqual(await clock.until(later), 3_000);
   await clock.until(Promise.all(crowd));
+});
+
+Deno.test("many that begin are a crowd too, although nobody waits", async () => {
+  const clock = virtualClock(0);
+  const starts = createStarts({ atOnce: 9, crowd: 2, patienceMs: 1_000, laterMs: 60_000, clock });
+  const { signal } = new AbortController();
+  await starts.begin(signal);
+  await starts.begin(signal, true);
+  strictEqual(starts.isCrowded(), false);
+  clock.at(100, await starts.begin(signal));
+  clock.at(200, await starts.begin(signal));
+  strictEqual(starts.isCrowded(), true);
+  strictEqual(await clock.until(starts.begin(signal, true).then(() => clock.nowMs())), 200);
 });
