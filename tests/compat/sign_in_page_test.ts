@@ -56,15 +56,16 @@ function personAt(page: Page) {
   const faults: string[] = [];
   page.on("pageerror", ({ message }) => faults.push(message));
   page.on("console", (line) => /Policy|Trusted/.test(line.text()) && faults.push(line.text()));
+  const lost: string[] = [];
+  page.on("requestfailed", (request) => lost.push(`${request.failure()?.errorText}`));
   return {
     faults,
     click: (name: string) => page.getByRole("button", { name, exact: true }).click(),
     type: (label: string, text: string) => page.getByLabel(label).fill(text),
     async see(text: string, picture?: string): Promise<void> {
       await page.getByText(text).waitFor().catch(async (cause) => {
-        throw new Error(`"${text}" is not in: ${await page.innerText("body")} ${faults}`, {
-          cause,
-        });
+        const body = await page.innerText("body");
+        throw new Error(`"${text}" is not in: ${body} ${faults} ${lost}`, { cause });
       });
       const folder = Deno.env.get("BATUTA_SCREENSHOTS");
       if (!folder || picture === undefined) return;
