@@ -10,21 +10,16 @@ Deno.test({
   ignore: !isLinux,
   fn: async () => {
     const lines: string[] = [];
-    // In the middle of its start a process shows no environment: it tells when that is over.
-    const wait = async (env: Readonly<Record<string, string>>): Promise<Deno.ChildProcess> => {
-      const args = ["-c", "echo > $TMPDIR/left; exec >&-; read never"];
-      const child = new Deno.Command("sh", { args, env, stdin: "piped", stdout: "piped" }).spawn();
-      await child.stdout.pipeTo(new WritableStream());
-      return child;
-    };
+    const wait = (env: Readonly<Record<string, string>>): Deno.ChildProcess =>
+      new Deno.Command("sh", { args: ["-c", "echo > $TMPDIR/left; exec sleep 600"], env }).spawn();
     const folders: string[] = [];
     const others = await beginTestRun(() => {});
-    const other = await wait(others.env);
+    const other = wait(others.env);
     let left: Deno.ChildProcess;
     {
       await using run = await beginTestRun((line) => lines.push(line));
       folders.push(run.env.TMPDIR ?? "");
-      left = await wait(run.env);
+      left = wait(run.env);
     }
     strictEqual((await left.status).signal, "SIGKILL");
     strictEqual(lines.length, 1);
@@ -33,7 +28,6 @@ Deno.test({
     // Another run is none of its business.
     other.kill("SIGTERM");
     strictEqual((await other.status).signal, "SIGTERM");
-    await Promise.all([left.stdin.close(), other.stdin.close()]);
     await others[Symbol.asyncDispose]();
   },
 });

@@ -114,6 +114,16 @@ Deno.test("planClusterMachineStatus() is not ready once the API was silent for l
   strictEqual(after.etcd, "its machine does not answer");
 });
 
+Deno.test("planClusterMachineStatus() lets last words keep a machine ready, not make it so", () => {
+  // The event that took its readiness back was lost.
+  const after = (ready: boolean) => {
+    const current = fakeResource(ClusterMachineStatus, "m", { ready });
+    const status = statusOf({ current, live: undefined, silentSinceMs: 1 });
+    return [status.ready, status.wasReady];
+  };
+  deepStrictEqual([after(true), after(false)], [[true, true], [false, false]]);
+});
+
 Deno.test("planClusterMachineStatus() is not up to date before a reboot with the configuration", () => {
   const applied = fakeResource(ClusterMachineConfigStatus, "m", {
     clusterMachineConfigVersion: "3",

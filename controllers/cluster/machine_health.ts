@@ -5,13 +5,15 @@
  *
  * A machine is believed as long as its API answers. What it said last, by an event or in a session
  * that has ended, counts for a moment longer: a session may break and come back. After that a machine
- * that says nothing is not ready.
+ * that says nothing is not ready. Such last words keep a machine ready, but do not make it so: an
+ * old event can outlast the lost one that took it back.
  *
  * @module
  */
 
 import type { Metadata, Resource } from "../../cosi/resource.ts";
 import { MachineStatusEvent_MachineStage as Stage } from "../../proto/gen/talos/machine_pb.ts";
+import type { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import type { Machine } from "../../resources/machine/machine.ts";
 import type { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
 import type { TalosMachineStatus } from "../../resources/mirror/machine_status.ts";
@@ -28,6 +30,8 @@ export interface HealthFacts {
   /** Absent while the machine's API does not answer. */
   readonly live: LiveStatus | undefined;
   readonly session: Resource<typeof TalosSessionStatus> | undefined;
+  /** The status so far. */
+  readonly current: Resource<typeof ClusterMachineStatus> | undefined;
   /** For how long the API has not answered, in ms. */
   readonly silentMs: number;
 }
@@ -60,7 +64,7 @@ const WORDS: Readonly<Record<Stage, string>> = {
 
 /** Derives the health of a machine. */
 export function healthOf(facts: HealthFacts): MachineHealth {
-  const { machine, live, session, silentMs } = facts;
+  const { machine, live, session, current, silentMs } = facts;
   const { stage, status }: Words = live ?? lastWords(facts);
   const health = { stage: stage as Stage, isReady: false };
   if (machine?.spec.connected !== true) {
@@ -70,7 +74,7 @@ export function healthOf(facts: HealthFacts): MachineHealth {
   if (health.stage !== Stage.RUNNING || status?.ready !== true) {
     return { ...health, reason: unmet.join("; ") || (WORDS[health.stage] ?? "") };
   }
-  if (live === undefined && silentMs >= SILENCE_MS) {
+  if (live === undefined && (silentMs >= SILENCE_MS || current?.spec.ready === false)) {
     const error = session?.spec.lastError ?? "";
     const reason = "the machine's API does not answer";
     return { ...health, reason: error === "" ? reason : `${reason}: ${error}` };

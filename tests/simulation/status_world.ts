@@ -66,8 +66,6 @@ export interface SimulatedMachine {
   isAnswering: boolean;
   /** It has been ready in its cluster, and the server heard of it. */
   wasReady: boolean;
-  /** It has said so in an event, which the server believes only in the first moments of a silence. */
-  hasToldReady: boolean;
 }
 
 /** One cluster in virtual time. */
@@ -169,7 +167,6 @@ export class StatusWorld {
       await this.#put(TalosService, { id: `${id}/etcd`, spec: etcd, labels: copied });
     }
     if (isConnected && this.#chance.happens(0.8)) {
-      machine.hasToldReady ||= isReady;
       const machineStatus = { stage, status };
       await this.#put(MachineStatusSnapshot, { id, spec: { machineStatus } });
     }
@@ -202,7 +199,6 @@ function bootedMachine(id: string): SimulatedMachine {
     isConnected: true,
     isAnswering: true,
     wasReady: false,
-    hasToldReady: false,
   };
 }
 

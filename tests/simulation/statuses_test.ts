@@ -20,7 +20,6 @@ import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_st
 import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
 import { ControlPlaneStatus } from "../../resources/cluster/control_plane_status.ts";
 import { MachineSetStatus } from "../../resources/cluster/machine_set_status.ts";
-import { ANNOTATION_WAS_READY } from "../../resources/labels.ts";
 import { Chance } from "./chance.ts";
 import {
   CLUSTER,
@@ -85,12 +84,6 @@ function truthOf(machines: readonly SimulatedMachine[]) {
   };
 }
 
-/** That a machine has been ready is true also where only its event told; the server may know it. */
-function noteBelief(world: StatusWorld, machine: SimulatedMachine): void {
-  const { annotations } = world.read(ClusterMachineStatus, machine.id);
-  machine.wasReady ||= machine.hasToldReady && ANNOTATION_WAS_READY in annotations;
-}
-
 function statusesOf(world: StatusWorld): ReturnType<typeof truthOf> {
   const set = world.read(MachineSetStatus, SET).spec;
   const cluster = world.read(ClusterStatus, CLUSTER).spec;
@@ -117,7 +110,6 @@ Deno.test("statuses say what machines are, whatever happens to them and to the s
         if (chance.happens(0.1)) await world.stop();
         world.start();
         await world.pass(CATCH_UP_MS);
-        for (const each of world.machines) noteBelief(world, each);
         const place = { STATUS_SEED: seed, step };
         deepStrictEqual({ ...place, ...statusesOf(world) }, {
           ...place,
