@@ -14,6 +14,9 @@ const MARK = "BATUTA_TEST_RUN";
 /** How often leftovers are looked for. */
 const ROUNDS = 5;
 
+/** For so long the `exec` of a process is waited for, in ms. */
+const EXEC_MS = 5_000;
+
 /** The surroundings of one run. */
 export interface TestRun extends AsyncDisposable {
   /** What every process of the run needs in its environment. */
@@ -58,7 +61,7 @@ export async function beginTestRun(report: (line: string) => void): Promise<Test
 function endMarked(mark: string): Leftover[] {
   const ended: Leftover[] = [];
   for (const pid of processes()) {
-    if (pid === Deno.pid || !readProcess(pid, "environ").includes(`${MARK}=${mark}`)) continue;
+    if (pid === Deno.pid || !environmentOf(pid).includes(`${MARK}=${mark}`)) continue;
     const command = readProcess(pid, "cmdline").join(" ").trim();
     try {
       Deno.kill(pid, "SIGKILL");
@@ -68,6 +71,25 @@ function endMarked(mark: string): Leftover[] {
     }
   }
   return ended;
+}
+
+/** In the middle of an `exec` a process shows no environment; it is read again when that is over. */
+function environmentOf(pid: number): string[] {
+  const untilMs = performance.now() + EXEC_MS;
+  while (true) {
+    const before = layoutOf(pid);
+    const environment = readProcess(pid, "environ");
+    const isSettled = before !== undefined && before === layoutOf(pid);
+    if (environment.some(Boolean) || isSettled || performance.now() > untilMs) return environment;
+  }
+}
+
+/** Where the code and the stack of a process are; `undefined` while it has memory but no code yet. */
+function layoutOf(pid: number): string | undefined {
+  const stat = readProcess(pid, "stat").join();
+  // From the 23rd field on; the second is a name, which may hold anything.
+  const [size, , , code, , stack] = stat.slice(stat.lastIndexOf(")") + 2).split(" ").slice(20);
+  return size !== "0" && code === "0" ? undefined : `${code} ${stack}`;
 }
 
 function isMissing(error: unknown): boolean {
@@ -83,7 +105,7 @@ function processes(): number[] {
 }
 
 /** The texts of a file of `/proc`; none for a process that is gone or another user's. */
-function readProcess(pid: number, file: "environ" | "cmdline"): string[] {
+function readProcess(pid: number, file: "environ" | "cmdline" | "stat"): string[] {
   try {
     return Deno.readTextFileSync(`/proc/${pid}/${file}`).split("\0");
   } catch {
