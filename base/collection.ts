@@ -43,25 +43,21 @@ export interface ThreadUse {
 export function createSchedule(first: ThreadUse): (use: ThreadUse) => boolean {
   let last = first;
   let leastBytes = first.bytes;
-  let dueMs = Infinity;
+  let busyMs = -Infinity;
   let collectedMs = -Infinity;
-  let apartMs = APART_MS.atRest;
   return (use) => {
     const isCalm = use.cpuMs - last.cpuMs < CALM_SHARE * (use.nowMs - last.nowMs);
     last = use;
     leastBytes = Math.min(leastBytes, use.bytes);
-    if (!isCalm) {
-      dueMs = use.nowMs + AFTER_RUSH_MS;
-      apartMs = APART_MS.withRush;
-      return false;
-    }
-    if (use.nowMs - collectedMs < apartMs) return false;
+    if (!isCalm) busyMs = use.nowMs;
+    const apartMs = busyMs > collectedMs ? APART_MS.withRush : APART_MS.atRest;
+    if (!isCalm || use.nowMs - collectedMs < apartMs) return false;
     const hasGrown = use.bytes - leastBytes > Math.max(GROWTH.bytes, GROWTH.share * leastBytes);
-    if (use.nowMs >= dueMs) dueMs = Infinity;
-    else if (!hasGrown) return false;
+    const agedMs = busyMs + AFTER_RUSH_MS;
+    const hasAged = collectedMs < agedMs && agedMs <= use.nowMs;
+    if (!hasGrown && !hasAged) return false;
     leastBytes = Infinity;
     collectedMs = use.nowMs;
-    apartMs = APART_MS.atRest;
     return true;
   };
 }
@@ -75,7 +71,7 @@ async function isCollectedWithin(ms: number): Promise<boolean> {
 }
 
 /**
- * Resolves after a full collection in small steps.
+ * Resolves after a full collection in small steps, or when it cannot bring one about.
  *
  * V8's `gc()` would stop the thread for a second. It begins the other kind by itself when buffers
  * pile up, and buffers that are never touched take addresses but no memory.

@@ -51,7 +51,7 @@ const GARBAGE_PROGRAM = `
   clearInterval(alive);
 `;
 
-Deno.test("collectInSteps() frees old garbage below the server's limits, and keeps nothing", async () => {
+Deno.test("collectInSteps() frees old garbage below the server's limits, with ballast that takes no memory", async () => {
   const { stdout } = await new Deno.Command(Deno.execPath(), {
     args: ["eval", GARBAGE_PROGRAM],
     env: SERVER_ENVIRONMENT,

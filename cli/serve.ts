@@ -3,7 +3,6 @@
 /** `batuta serve`: the server. @module */
 
 import { Command } from "commander";
-import { keepCollecting } from "../base/collection.ts";
 import { missingEnvironment, SERVER_ENVIRONMENT, spareThreads } from "../base/environment.ts";
 import { CodedError } from "../base/errors.ts";
 import { readConfig } from "./config_file.ts";
@@ -56,6 +55,7 @@ async function serve({ config: path, checkConfig, uiDir }: ServeOptions): Promis
     });
   }
   spareThreads();
+  const { keepCollecting } = await import("../base/collection.ts");
   void keepCollecting();
   const { startServer } = await import("../server/serve.ts");
   const stop = new AbortController();

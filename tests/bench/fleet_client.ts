@@ -7,7 +7,7 @@
  */
 
 import { systemClock } from "../../base/clock.ts";
-import type { ResourceType } from "../../cosi/resource.ts";
+import { refOf, type ResourceType } from "../../cosi/resource.ts";
 import type { RawResource } from "../../cosi/state/raw_resource.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -90,7 +90,7 @@ export async function untilNamed(
   signal: AbortSignal,
 ): Promise<void> {
   for (const id of ids) {
-    const ref = { namespace: MachineStatus.namespace, type: MachineStatus.type, id };
+    const ref = refOf(MachineStatus, id);
     while ((await state.get(ref)).decode(MachineStatus.schema).network?.hostname !== hostname) {
       await systemClock.sleep(100, signal);
       signal.throwIfAborted();

@@ -113,7 +113,7 @@ async function simulate(request: SimulationRequest): Promise<SimulationFigures> 
   while (!runtime.isIdle) startMs += await cpuOf(SETTLE_S);
   let restMs = await cpuOf(ROUND_S);
   while (!runtime.isIdle) restMs += await cpuOf(SETTLE_S);
-  // As a calm server does by the real clock.
+  // The least of a calm server, which collects again when it has grown by a twentieth.
   await collectInSteps();
   await systemClock.sleep(TRIM_MS);
   const figures = {

@@ -34,11 +34,8 @@ const WORD = {
 
 const HEAD_BYTES = 32;
 
-/** After so long without a batch the worker waits in its event loop, where its memory is collected. */
-const ALERT_MS = 100;
-
-/** It waits there once in so long also when batches keep coming. */
-const AWAY_MS = 200;
+/** After so long on the memory the worker waits once in its event loop, where garbage is collected. */
+const AWAY_MS = 100;
 
 /** What is told of a batch besides its wire forms, which lie one behind the other. */
 interface Head {
@@ -160,8 +157,8 @@ export async function serveMailbox(
     // A thread in its event loop can handle a message before it is counted.
     if (Atomics.load(control, WORD.posted) > handled) return;
     if (Atomics.load(control, WORD.commit) === 0) {
-      const isLoopDue = performance.now() - loopMs > AWAY_MS;
-      if (isLoopDue || Atomics.wait(control, WORD.turn, turn, ALERT_MS) === "timed-out") {
+      const leftMs = loopMs + AWAY_MS - performance.now();
+      if (Atomics.wait(control, WORD.turn, turn, leftMs) === "timed-out") {
         await Atomics.waitAsync(control, WORD.turn, turn).value;
         loopMs = performance.now();
       }
