@@ -24,7 +24,12 @@ import { useTemplateExport } from "../templates/export_action.tsx";
 import { backupRequest, BackupsTab } from "./backups_tab.tsx";
 import { BlockedNotices, HealthBadge, NoCluster } from "./cluster_parts.tsx";
 import { clusterDeletion, clusterLock, isLockedCluster } from "./cluster_proposals.ts";
-import { clusterBreadcrumbs, clusterOperatorRole, useClusterView } from "./cluster_view.ts";
+import {
+  clusterBreadcrumbs,
+  clusterOperatorRole,
+  useClusterView,
+  useMembers,
+} from "./cluster_view.ts";
 import { ControlPlaneTab } from "./control_plane_tab.tsx";
 import { useClusterDownloads } from "./downloads.ts";
 import { activitiesOf, formatHealthyCount, healthOf, restoreActivities } from "./health.ts";
@@ -53,6 +58,7 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
     ...restoreActivities(view?.(EtcdRecoveryStatus).get(id), status?.spec, useNow(20_000)),
     ...activitiesOf(view?.(OngoingTask).values() ?? []),
   ];
+  const members = useMembers(id).value ?? [];
   const isLocked = cluster !== undefined && isLockedCluster(cluster);
   const needs = clusterOperatorRole(id);
   const downloads = useClusterDownloads(id);
@@ -89,7 +95,7 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
       title={id}
       crumbs={clusterBreadcrumbs(id).slice(0, 1)}
       summary={summary.join(" · ")}
-      badge={cluster && view && <HealthBadge {...healthOf(status?.spec, activities)} />}
+      badge={cluster && view && <HealthBadge {...healthOf(status?.spec, activities, members)} />}
       actions={cluster?.metadata.phase === "running" ? actions : []}
       inner={[...view?.(MachineSet).keys() ?? []].map((set) => ({
         label: `Scale ${set}`,

@@ -16,8 +16,10 @@ import {
   isRestoring,
 } from "../../../resources/backup/etcd_recovery_status.ts";
 import { SHOW_WAIT_AFTER_MS } from "../../../resources/machine/machine_state.ts";
+import type { MachineRow } from "../../core/fleet/row.ts";
 import type { Tone } from "../../core/parts/badge.tsx";
 import { count } from "../../core/text/format.ts";
+import { isPlannedDowntime } from "./planned_downtime.ts";
 
 /** The color and text of a status badge. */
 export interface Health {
@@ -74,6 +76,7 @@ export function restoreActivities(
 export function healthOf(
   status: ClusterStatusSpec | undefined,
   activities: readonly Activity[],
+  members: readonly Pick<MachineRow, "state">[],
 ): Health & { readonly text: string } {
   const activity = activities.find(({ tone }) => tone === "attention") ?? activities[0];
   if (activity !== undefined) return activity;
@@ -90,10 +93,12 @@ export function healthOf(
   if (status.phase === Phase.SCALING_UP && healthy === 0) {
     return { tone: "changing", word: "creating", text };
   }
-  if (total > 0 && connected === 0) return { tone: "offline", word: "offline", text };
+  const isPlanned = isPlannedDowntime(members);
+  if (total > 0 && connected === 0 && !isPlanned) return { tone: "offline", word: "offline", text };
   if (status.phase !== Phase.RUNNING) {
     return { tone: "changing", word: wordsOf(Phase[status.phase]), text };
   }
+  if (isPlanned) return { tone: "changing", word: "changing", text };
   if (text !== "") return { tone: "attention", word: "not ready", text };
   const part = status.controlplaneReady ? "a worker machine set" : "the control plane";
   return { tone: "changing", word: "not ready", text: `${part} is not ready yet` };

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Tells the planned restart of a control plane from an outage. @module */
+/** Tells the planned restart of a machine from an outage. @module */
 
 import type { MachineRow } from "../../core/fleet/row.ts";
 
@@ -15,4 +15,10 @@ export function isControlPlaneChanging(members: readonly MachineRow[]): boolean 
   const controlPlanes = members.filter(({ role }) => role === "control plane");
   return controlPlanes.some(({ state, stage }) => state === "changing" && stage !== "ready") &&
     controlPlanes.every(({ state }) => state !== "attention" && state !== "offline");
+}
+
+/** Whether some machines are changing, and none has failed or is lost. */
+export function isPlannedDowntime(members: readonly Pick<MachineRow, "state">[]): boolean {
+  return members.some(({ state }) => state === "changing") &&
+    members.every(({ state }) => state !== "attention" && state !== "offline");
 }

@@ -12,7 +12,13 @@ import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maint
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
 import { both, type Remote } from "../../core/connection/remote.ts";
-import { type MachineState, STATES_BY_SEVERITY, stateWord } from "../../core/fleet/row.ts";
+import {
+  type MachineRow,
+  type MachineState,
+  STATES_BY_SEVERITY,
+  stateWord,
+} from "../../core/fleet/row.ts";
+import { useFleet } from "../../core/hooks/fleet.ts";
 import { useNamesIn } from "../../core/hooks/host_names.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { stateTerm } from "../../core/machines/state_buttons.tsx";
@@ -32,11 +38,12 @@ function rowOf(
   cluster: Resource<typeof Cluster>,
   status: Resource<typeof ClusterStatus> | undefined,
   activities: readonly Activity[],
+  members: readonly MachineRow[],
   isPaused: boolean,
   isOutdated: boolean,
 ) {
   const { metadata: { id, labels }, spec } = cluster;
-  const health = healthOf(status?.spec, activities);
+  const health = healthOf(status?.spec, activities, members);
   const remarks = [
     isLockedCluster(cluster) && "locked",
     isPaused && "paused",
@@ -74,7 +81,13 @@ export function useClusterRows(): Remote<readonly ClusterRow[]> {
   ];
   const releases = useResources(ClusterReleaseStatus).value;
   const named = useNamesIn(activitiesOf(tasks ?? []).map(({ text }) => text));
+  // Only the machines tell a planned reboot from a fault.
+  const fleet = useFleet(statuses.some(({ spec }) => !spec.ready)).value;
   const value = useMemo(() => {
+    const notReady = Map.groupBy(
+      fleet?.filter(({ state }) => state !== "running") ?? [],
+      ({ cluster }) => cluster,
+    );
     const statusOf = new Map(statuses.map((one) => [one.metadata.id, one]));
     const tasksOf = Map.groupBy(tasks ?? [], ({ spec }) => spec.resourceId);
     const paused = new Set(
@@ -88,8 +101,15 @@ export function useClusterRows(): Remote<readonly ClusterRow[]> {
       const { id } = cluster.metadata;
       const activities = activitiesOf(tasksOf.get(id) ?? [])
         .map((activity) => ({ ...activity, text: named(activity.text) }));
-      return rowOf(cluster, statusOf.get(id), activities, paused.has(id), outdated.has(id));
+      return rowOf(
+        cluster,
+        statusOf.get(id),
+        activities,
+        notReady.get(id) ?? [],
+        paused.has(id),
+        outdated.has(id),
+      );
     }).sort((a, b) => a.rank - b.rank || compareNames(a.id, b.id));
-  }, [clusters, statuses, tasks, maintenances, releases, named]);
+  }, [clusters, statuses, tasks, maintenances, releases, named, fleet]);
   return { ...remote, value };
 }

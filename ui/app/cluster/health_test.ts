@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepEqual } from "node:assert/strict";
+import { create } from "@bufbuild/protobuf";
+import {
+  ClusterStatusSpec_Phase as Phase,
+  ClusterStatusSpecSchema,
+} from "../../../proto/gen/omni/specs_pb.ts";
+import type { MachineState } from "../../core/fleet/row.ts";
+import { healthOf } from "./health.ts";
+
+/** The badge of a cluster in which only the running machines are connected. */
+function badgeOf(...states: MachineState[]): string[] {
+  const [total, healthy] = [states.length, states.filter((state) => state === "running").length];
+  const status = create(ClusterStatusSpecSchema, {
+    phase: Phase.RUNNING,
+    kubernetesAPIReady: healthy > 0,
+    machines: { total, requested: total, healthy, connected: healthy },
+  });
+  const { tone, word } = healthOf(status, [], states.map((state) => ({ state })));
+  return [tone, word];
+}
+
+Deno.test("a planned reboot is no fault of the cluster", () => {
+  deepEqual(badgeOf("running", "changing"), ["changing", "changing"]);
+  deepEqual(badgeOf("changing"), ["changing", "changing"]);
+});
+
+Deno.test("a lost or failed machine is a fault, also during a planned reboot", () => {
+  deepEqual(badgeOf("running", "offline"), ["attention", "not ready"]);
+  deepEqual(badgeOf("running", "changing", "offline"), ["attention", "not ready"]);
+  deepEqual(badgeOf("running", "changing", "attention"), ["attention", "not ready"]);
+  deepEqual(badgeOf("offline"), ["offline", "offline"]);
+});
