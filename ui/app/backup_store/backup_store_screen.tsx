@@ -16,7 +16,7 @@ import { Badge, Notice } from "../../core/parts/badge.tsx";
 import type { Action } from "../../core/parts/button.tsx";
 import { Card, Columns } from "../../core/parts/card.tsx";
 import { Form, TextField } from "../../core/parts/form.tsx";
-import { Empty, Load } from "../../core/parts/load.tsx";
+import { Load } from "../../core/parts/load.tsx";
 import { Page } from "../../core/parts/page.tsx";
 import { Text } from "../../core/parts/text.tsx";
 import { write } from "../../core/preview/apply.ts";
@@ -175,13 +175,12 @@ export function BackupStoreScreen() {
       <Badge tone={error ? "attention" : "running"} pill>{error ? "failing" : "working"}</Badge>
     );
   const local = (
-    <Empty
-      icon="database"
-      title="Backups go to a directory on the server"
-      help="clusters/etcd-backups"
-    >
-      To use S3 instead, remove etcdBackup.folder from the server's configuration and restart it.
-    </Empty>
+    <Card title="Backups go to a directory on the server" help="clusters/etcd-backups">
+      <p className="muted">
+        To use S3 instead, remove <code>etcdBackup.folder</code>{" "}
+        from the server's configuration and restart it.
+      </p>
+    </Card>
   );
   return (
     <Page

@@ -2,36 +2,26 @@
 
 /** The schedule and the last backup of every cluster. @module */
 
-import { instantMs } from "../../../cosi/resource.ts";
-import { EtcdBackupStatus } from "../../../resources/backup/etcd_backup_status.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { path, useHost } from "../../core/hooks/host.ts";
 import { useResources } from "../../core/hooks/resources.ts";
-import { Badge } from "../../core/parts/badge.tsx";
 import { Card } from "../../core/parts/card.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";
-import { Time } from "../../core/parts/text.tsx";
 import { formatDurationField } from "../cluster/duration_field.ts";
+import { type BackupResult, LastBackup, useLastBackups } from "./last_backup.tsx";
 
-interface Row {
+interface Row extends BackupResult {
   readonly id: string;
   /** 0 without a schedule. */
   readonly intervalSeconds: number;
-  readonly lastMs: number;
-  readonly error: string;
 }
 
 const COLUMNS: readonly Column<Row>[] = [
   { title: "Cluster", cell: ({ id }) => id, sort: ({ id }) => id, width: 100 },
   {
     title: "Last backup",
-    cell: ({ lastMs, error }) =>
-      error
-        ? <Badge tone="attention">failed</Badge>
-        : lastMs > 0
-        ? <Time ms={lastMs} />
-        : <Badge tone="offline">never</Badge>,
-    sort: ({ lastMs }) => lastMs,
+    cell: (row) => <LastBackup {...row} />,
+    sort: ({ lastMs }) => lastMs ?? 0,
   },
   {
     title: "Schedule",
@@ -45,16 +35,13 @@ const COLUMNS: readonly Column<Row>[] = [
 /** Renders nothing without clusters. */
 export function ClusterBackups() {
   const { navigate } = useHost();
-  const statuses = new Map(
-    useResources(EtcdBackupStatus).value?.map(({ metadata, spec }) => [metadata.id, spec]),
-  );
+  const lastBackupOf = useLastBackups();
   const rows = useResources(Cluster).value?.map(({ metadata: { id }, spec }): Row => ({
     id,
     intervalSeconds: spec.backupConfiguration?.enabled
       ? Number(spec.backupConfiguration.interval?.seconds ?? 0)
       : 0,
-    lastMs: instantMs(statuses.get(id)?.lastBackupTime),
-    error: statuses.get(id)?.error ?? "",
+    ...lastBackupOf(id),
   })) ?? [];
   return rows.length > 0 && (
     <Card title="Clusters" summary="open a cluster to schedule or restore its backups" flush>

@@ -7,74 +7,20 @@ import { refOf } from "../../../cosi/resource.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { path, useHost, useParam } from "../../core/hooks/host.ts";
 import { StateButtons } from "../../core/machines/state_buttons.tsx";
-import { Badge, Meter, type Tone } from "../../core/parts/badge.tsx";
+import type { Tone } from "../../core/parts/badge.tsx";
 import type { Action } from "../../core/parts/button.tsx";
 import { FilterField } from "../../core/parts/form.tsx";
 import { Empty, Load } from "../../core/parts/load.tsx";
 import { Page } from "../../core/parts/page.tsx";
-import { type Column, Table } from "../../core/parts/table.tsx";
-import { Text } from "../../core/parts/text.tsx";
+import { Table } from "../../core/parts/table.tsx";
 import { usePropose } from "../../core/preview/proposal.ts";
 import { matching } from "../../core/text/matching.ts";
 import { count, formatNumber } from "../../core/text/format.ts";
+import { useLastBackups } from "../backup_store/last_backup.tsx";
 import { clusterDeletion } from "../cluster/cluster_proposals.ts";
 import { clusterOperatorRole } from "../cluster/cluster_view.ts";
-import { formatHealthyCount } from "../cluster/health.ts";
-import { type ClusterRow, clusterStateWord, useClusterRows } from "./cluster_rows.ts";
-
-const COLUMNS: readonly Column<ClusterRow>[] = [
-  {
-    title: "Name",
-    cell: (row) => (
-      <strong>
-        <Text value={row.id} />
-      </strong>
-    ),
-    sort: (row) => row.id,
-    width: 140,
-  },
-  {
-    title: "State",
-    cell: (row) => <Badge pill tone={row.health.tone}>{row.health.word}</Badge>,
-    sort: (row) => row.rank,
-    width: 140,
-    grow: 1.1,
-  },
-  {
-    title: "Healthy",
-    isSpare: true,
-    cell: ({ machines, health }) => (
-      <span className="with-meter">
-        <Meter
-          label="Healthy machines"
-          tone={health.tone}
-          value={machines?.healthy ?? 0}
-          max={Math.max(machines?.total ?? 0, machines?.requested ?? 0)}
-        />
-        {formatHealthyCount(machines)}
-      </span>
-    ),
-    sort: (row) => row.machines?.total ?? 0,
-    width: 170,
-  },
-  {
-    title: "Talos",
-    isSpare: true,
-    cell: (row) => row.spec.talosVersion,
-    sort: (row) => row.spec.talosVersion,
-    width: 90,
-    grow: 0,
-  },
-  {
-    title: "Kubernetes",
-    isSpare: true,
-    cell: (row) => row.spec.kubernetesVersion,
-    sort: (row) => row.spec.kubernetesVersion,
-    width: 110,
-    grow: 0,
-  },
-  { title: "Details", isSpare: true, cell: (row) => row.remarks, width: 200, grow: 2 },
-];
+import { columnsOf } from "./cluster_columns.tsx";
+import { clusterStateWord, useClusterRows } from "./cluster_rows.ts";
 
 /** Renders the Clusters page. */
 export function ClustersScreen() {
@@ -86,6 +32,8 @@ export function ClustersScreen() {
   const selected = new Set(selection.split(",").filter(Boolean));
   const all = remote.value ?? [];
   const rows = useMemo(() => all.filter(({ words }) => matching(filter)(words)), [all, filter]);
+  const lastBackupOf = useLastBackups();
+  const columns = useMemo(() => columnsOf(all, lastBackupOf), [all, lastBackupOf]);
   const counts: Partial<Record<Tone, number>> = {
     attention: 0,
     offline: 0,
@@ -170,7 +118,7 @@ export function ClustersScreen() {
                   label="Clusters"
                   rows={rows}
                   idOf={({ id }) => id}
-                  columns={COLUMNS}
+                  columns={columns}
                   selected={selected}
                   onSelect={(ids) => setSelection([...ids].join())}
                   onOpen={({ id }) => navigate(path`/clusters/${id}`)}
