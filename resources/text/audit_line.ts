@@ -15,7 +15,11 @@ export interface AuditLine {
 /** The cells of a row: time, actor, address, event type, cluster and target. */
 export function auditCells(line: AuditLine): string[] {
   const { session, [line.event_type]: details = {} } = line.event_data;
-  const what = [line.resource_type?.split(".")[0], line.resource_id, ...Object.values(details)];
+  // The sort order of a search in the audit log says nothing about the event.
+  const values = Object.entries(details).flatMap(([key, value]) =>
+    key.startsWith("order_by") ? [] : [value]
+  );
+  const what = [line.resource_type?.split(".")[0], line.resource_id, ...values];
   return [
     new Date(line.event_ts).toISOString().replace(/\.\d+/, ""),
     session?.email ?? "-",
