@@ -41,11 +41,11 @@ async function createClass(ui: Ui, page: Page): Promise<void> {
   await page.getByText("Cannot read selector").first().waitFor();
   await fill(page, { Selectors: "\nrack in (4, 5)\n" });
   await button(page, "amd64").click();
-  await page.getByText("1 matching machine, 1 free").waitFor();
+  await page.getByText("1 matching machine, 1 available").waitFor();
   await assertAccessible(page);
   await button(page, "Preview").click();
   await confirmPreview(page, "Create");
-  await region(page, "rack-4").getByText("1 matching machine, 1 free").waitFor();
+  await region(page, "rack-4").getByText("1 matching machine, 1 available").waitFor();
 }
 
 async function fillForm(ui: Ui, page: Page): Promise<void> {

@@ -35,7 +35,7 @@ const CSV_HEADER = ["When", "Who", "From", "Event", "Cluster", "What"];
 const COLUMNS: readonly Column<Row>[] = [
   { title: "Time", width: 100, grow: 0, cell: ({ line }) => <Time ms={line.event_ts} /> },
   { title: "User", width: 110, grow: 2, cell: ({ cells }) => cells[1] },
-  { title: "Event", width: 120, cell: ({ cells }) => cells[3] },
+  { title: "Event", width: 160, cell: ({ cells }) => cells[3] },
   { title: "Details", width: 240, grow: 4, isSpare: true, cell: ({ cells }) => cells[5] },
   { title: "Cluster", width: 90, isSpare: true, cell: ({ cells }) => cells[4] },
   { title: "Source", width: 110, grow: 0, isSpare: true, cell: ({ cells }) => cells[2] },

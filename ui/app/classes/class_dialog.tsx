@@ -42,11 +42,11 @@ const COLUMNS: readonly Column<MachineRow>[] = [
 function Matches({ matches }: Matcher) {
   const fleet = useFleet().value;
   const rows = useMemo(() => fleet?.filter(matches) ?? [], [fleet, matches]);
-  const free = rows.filter(({ isAvailable }) => isAvailable).length;
+  const available = rows.filter(({ isAvailable }) => isAvailable).length;
   return (
     <div className="stack tight class-matches">
       <strong role="status">
-        {count(rows.length, "matching machine")}, {formatNumber(free)} free
+        {count(rows.length, "matching machine")}, {formatNumber(available)} available
       </strong>
       {rows.length > 0 && (
         <Table

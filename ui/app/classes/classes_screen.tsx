@@ -35,7 +35,7 @@ function ClassCard({ stored, sets, onEdit }: ClassProps) {
   const fleet = useFleet().value;
   const { matches } = useMemo(() => matcherOf(matchLabels), [matchLabels]);
   const rows = useMemo(() => fleet?.filter(matches), [fleet, matches]);
-  const free = rows?.filter(({ isAvailable }) => isAvailable).length ?? 0;
+  const available = rows?.filter(({ isAvailable }) => isAvailable).length ?? 0;
   const remove: Action = {
     label: "Delete",
     needs: "Operator",
@@ -62,7 +62,7 @@ function ClassCard({ stored, sets, onEdit }: ClassProps) {
     <Card
       title={metadata.id}
       summary={rows && !autoProvision &&
-        `${count(rows.length, "matching machine")}, ${formatNumber(free)} free`}
+        `${count(rows.length, "matching machine")}, ${formatNumber(available)} available`}
       actions={[{ label: "Edit", needs: "Operator", run: onEdit }, remove]}
     >
       <ManagerNotice metadata={metadata} />

@@ -26,10 +26,10 @@ import type { Api } from "../../core/connection/api.ts";
 import { useParam } from "../../core/hooks/host.ts";
 import { useResource, useResources } from "../../core/hooks/resources.ts";
 import { Badge, Notice } from "../../core/parts/badge.tsx";
+import { Card } from "../../core/parts/card.tsx";
 import { Dialog } from "../../core/parts/dialog.tsx";
 import { Form, TextField } from "../../core/parts/form.tsx";
 import { Load } from "../../core/parts/load.tsx";
-import { Section } from "../../core/parts/page.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";
 import { Link, Text, Time } from "../../core/parts/text.tsx";
 import { type Plan, type Proposal, usePropose } from "../../core/preview/proposal.ts";
@@ -132,15 +132,17 @@ function Backups({ id, view }: { readonly id: string; readonly view: LiveView })
           <Text value={status.error} />
         </Notice>
       )}
-      <Section
+      <Card
         title="etcd backups"
+        help="clusters/etcd-backups"
+        buttons={3}
         summary={status?.status === Status.Running
           ? "backup in progress"
           : interval
           ? `every ${interval}`
           : "no schedule"}
         actions={[
-          { label: "Back up now", needs, run: () => propose(backupRequest(id)) },
+          { label: "Back up now", kind: "primary", needs, run: () => propose(backupRequest(id)) },
           {
             label: "Schedule",
             needs,
@@ -171,8 +173,8 @@ function Backups({ id, view }: { readonly id: string; readonly view: LiveView })
             />
           )}
         <LastRestore id={id} />
-      </Section>
-      <Section
+      </Card>
+      <Card
         title="Lost quorum"
         actions={[{ label: "Recover", needs: admin, run: () => setDialog("recover") }]}
       >
@@ -180,7 +182,7 @@ function Backups({ id, view }: { readonly id: string; readonly view: LiveView })
           When most control planes are lost and etcd has no quorum, etcd can be rebuilt from a
           remaining member, without a backup.
         </p>
-      </Section>
+      </Card>
       {dialog === "schedule" && (
         <ScheduleDialog
           id={id}

@@ -141,7 +141,13 @@ function Etcd({ id, view }: { readonly id: string; readonly view: LiveView }) {
                 hostname +
                 (isLearner ? " (learner)" : machine && machine === etcd?.leader ? " (leader)" : ""),
             },
-            { title: "ID", cell: ({ id }) => <Text value={id} mono />, width: 150, grow: 0 },
+            {
+              title: "ID",
+              cell: ({ id }) => <Text value={id} mono />,
+              width: 150,
+              grow: 0,
+              isSpare: true,
+            },
             {
               title: "Health",
               cell: ({ health }) =>

@@ -12,10 +12,10 @@ import { mapRemote } from "../../core/connection/remote.ts";
 import { useParam } from "../../core/hooks/host.ts";
 import { useResource } from "../../core/hooks/resources.ts";
 import { type Action, Button } from "../../core/parts/button.tsx";
+import { Card } from "../../core/parts/card.tsx";
 import { Dialog } from "../../core/parts/dialog.tsx";
 import { Form, TextField } from "../../core/parts/form.tsx";
 import { Load } from "../../core/parts/load.tsx";
-import { Section } from "../../core/parts/page.tsx";
 import { Text } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/proposal.ts";
 import { useDisruptionBlock } from "./cluster_parts.tsx";
@@ -120,7 +120,7 @@ export function MaintenanceTab({ id }: { readonly id: string }) {
   const open = () => propose(windowOpening(id));
   return (
     <div className="stack">
-      <Section
+      <Card
         title="Maintenance windows"
         actions={[{
           label: "Add a window",
@@ -154,9 +154,9 @@ export function MaintenanceTab({ id }: { readonly id: string }) {
             </ul>
           )}
         </Load>
-      </Section>
+      </Card>
       <RepairCard id={id} />
-      <Section
+      <Card
         title="Certificate authorities"
         actions={(["Talos", "Kubernetes"] as const).map((which) => ({
           label: `Rotate ${which} CA`,
@@ -168,7 +168,7 @@ export function MaintenanceTab({ id }: { readonly id: string }) {
           A CA is rotated while the cluster runs, without a reboot. Break-glass credentials stop
           working. Kubeconfigs and talosconfigs that connect through this server stay valid.
         </p>
-      </Section>
+      </Card>
       {dialog === "window" && <WindowDialog id={id} onClose={() => setDialog("")} />}
     </div>
   );

@@ -24,8 +24,8 @@ import { path } from "../../core/hooks/host.ts";
 import { useResource, useResources } from "../../core/hooks/resources.ts";
 import { Badge, Notice } from "../../core/parts/badge.tsx";
 import { Diff } from "../../core/parts/diff.tsx";
+import { Card } from "../../core/parts/card.tsx";
 import { Load } from "../../core/parts/load.tsx";
-import { Section } from "../../core/parts/page.tsx";
 import { Table } from "../../core/parts/table.tsx";
 import { Link, Text } from "../../core/parts/text.tsx";
 import { type Plan, usePropose } from "../../core/preview/proposal.ts";
@@ -47,7 +47,7 @@ export function WorkloadsTab({ id }: { readonly id: string }) {
   );
   return (
     <div className="stack">
-      <Section title="Exposed services">
+      <Card title="Exposed services" flush>
         <Load
           of={services}
           what="exposed services"
@@ -81,8 +81,8 @@ export function WorkloadsTab({ id }: { readonly id: string }) {
             />
           )}
         </Load>
-      </Section>
-      <Section title="Manifests">
+      </Card>
+      <Card title="Manifests" flush>
         {manifests.value?.spec.lastError && (
           <Notice tone="attention">
             <Text value={manifests.value.spec.lastError} />
@@ -130,7 +130,7 @@ export function WorkloadsTab({ id }: { readonly id: string }) {
             />
           )}
         </Load>
-      </Section>
+      </Card>
       <BootstrapManifests id={id} />
     </div>
   );
@@ -170,7 +170,7 @@ export function BootstrapManifests({ id }: { readonly id: string }) {
   };
   const run = () => propose({ title: `Update the bootstrap manifests of ${id}`, plan });
   return (
-    <Section
+    <Card
       title="Bootstrap manifests"
       summary="kube-proxy, CoreDNS and others"
       actions={[{ label: "Compare", needs: clusterOperatorRole(id), run }]}
@@ -189,6 +189,6 @@ export function BootstrapManifests({ id }: { readonly id: string }) {
               </Notice>
             )}
       </Load>
-    </Section>
+    </Card>
   );
 }

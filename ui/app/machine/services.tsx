@@ -69,8 +69,8 @@ export function MachineServices({ machine: { metadata: { id }, spec } }: Machine
   const lastOf = (service: Service) =>
     serviceList.value?.find((each) => each.id === ownId(service))?.events?.events.at(-1);
   const columns: Column<Service>[] = [
-    { title: "Service", cell: ownId, sort: ownId },
-    { title: "State", cell: stateOf },
+    { title: "Service", cell: ownId, sort: ownId, width: 96 },
+    { title: "State", cell: stateOf, width: 96 },
     {
       title: "Last event",
       isSpare: true,

@@ -14,6 +14,7 @@ import { nameOf } from "../../../resources/auth/names.ts";
 import { useCall } from "../../core/hooks/call.ts";
 import { useParam } from "../../core/hooks/host.ts";
 import { Button } from "../../core/parts/button.tsx";
+import { Card } from "../../core/parts/card.tsx";
 import { Diff } from "../../core/parts/diff.tsx";
 import { Checkbox } from "../../core/parts/form.tsx";
 import { Load } from "../../core/parts/load.tsx";
@@ -69,7 +70,7 @@ export function MachineTimeline({ machine }: MachineProps) {
     { timeMs: instantMs(created), kind: "server", text: "joined" },
   ].sort((a, b) => b.timeMs - a.timeMs);
   return (
-    <>
+    <Card title="Events">
       <Checkbox
         label="Include service events"
         value={services !== ""}
@@ -102,6 +103,6 @@ export function MachineTimeline({ machine }: MachineProps) {
           <Button label="Show earlier" run={() => setMost(most + FIRST)} />
         </div>
       )}
-    </>
+    </Card>
   );
 }

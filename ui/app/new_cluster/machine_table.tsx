@@ -3,11 +3,11 @@
 /** The table in which the user gives machines their role and install disk. @module */
 
 import { useMemo, useState } from "react";
-import { LABEL_CORES, LABEL_MEM, LABEL_STORAGE } from "../../../resources/labels.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
 import { parseFilter, SYSTEM_LABEL_PREFIX } from "../../core/fleet/filter.ts";
+import { hardwareOf } from "../../core/fleet/hardware.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";
 import { useCall } from "../../core/hooks/call.ts";
 import { useFleet } from "../../core/hooks/fleet.ts";
@@ -20,7 +20,6 @@ import { type Column, Table } from "../../core/parts/table.tsx";
 import { Labels, Text } from "../../core/parts/text.tsx";
 import { bytes, count, formatList } from "../../core/text/format.ts";
 import { visible } from "../../core/text/safe.ts";
-import { spaced } from "../cluster/set_fields.tsx";
 import {
   type DraftProps,
   membersOf,
@@ -101,12 +100,6 @@ function DiskChoice({ draft, onChange, row }: RowProps) {
   );
 }
 
-function hardwareOf({ labels }: MachineRow): string {
-  const cores = labels[LABEL_CORES] && `${labels[LABEL_CORES]} CPU`;
-  return [cores, spaced(labels[LABEL_MEM]), spaced(labels[LABEL_STORAGE])].filter(Boolean)
-    .join(" · ");
-}
-
 function ownLabelsOf({ labels }: MachineRow): Record<string, string> {
   return Object.fromEntries(
     Object.entries(labels).filter(([key]) => !key.startsWith(SYSTEM_LABEL_PREFIX)),
@@ -127,7 +120,13 @@ function columnsOf(props: DraftProps, members: ReadonlyMap<string, number>): Col
       grow: 3,
       isSpare: true,
     },
-    { title: "Hardware", cell: hardwareOf, width: 186, grow: 0, isSpare: true },
+    {
+      title: "Hardware",
+      cell: (row) => hardwareOf(row, "cores", "mem", "storage"),
+      width: 220,
+      grow: 0,
+      isSpare: true,
+    },
     { title: "Talos", cell: (row) => row.talos, width: 76, grow: 0, isSpare: true },
     {
       title: "Install disk",
@@ -147,7 +146,9 @@ function UnavailableNotice(
   const ids = [...members.keys()].filter((id) => !rows.get(id)?.isAvailable);
   const describe = (id: string): string => {
     const { name = id, cluster } = rows.get(id) ?? {};
-    return `${name} (${cluster ? `in cluster ${cluster}` : rows.has(id) ? "not free" : "unknown"})`;
+    return `${name} (${
+      cluster ? `in cluster ${cluster}` : rows.has(id) ? "not available" : "unknown"
+    })`;
   };
   return ids.length > 0 && (
     <Notice tone="changing" title={`${count(ids.length, "chosen machine")} not available`}>
@@ -201,7 +202,7 @@ function Candidates({ rows, ...props }: DraftProps & { readonly rows: readonly M
   );
 }
 
-/** Lists the free machines, and the chosen machines that are not free. */
+/** Lists the available machines, and the chosen machines that are not available. */
 export function MachineTable(props: DraftProps) {
   const { navigate } = useHost();
   const { draft } = props;
@@ -213,7 +214,7 @@ export function MachineTable(props: DraftProps) {
   const none = (
     <Empty
       icon="machine"
-      title="No free machines"
+      title="No available machines"
       action={{ label: "Add machines", run: () => navigate("/add") }}
     >
       Machines appear here when they join. A machine set with a class can also wait for them.

@@ -16,6 +16,8 @@ interface CardProps {
   summary?: ReactNode;
   /** Shown in the heading and in the command palette. */
   actions?: readonly Action[] | undefined;
+  /** The number of actions that are buttons; the others are in a menu. */
+  buttons?: number;
   /** A page of the manual, as for `HelpLink`. */
   help?: string | undefined;
   /** The content, usually a table, reaches the edges of the card. */
@@ -24,7 +26,9 @@ interface CardProps {
 }
 
 /** A framed part of a page under its own heading. */
-export function Card({ title, summary, actions = [], help, flush, children }: CardProps) {
+export function Card(
+  { title, summary, actions = [], buttons = 2, help, flush, children }: CardProps,
+) {
   usePaletteActions(actions, title);
   return (
     <section className={`card ${flush ? "flush" : ""}`} aria-label={visible(title)}>
@@ -32,7 +36,7 @@ export function Card({ title, summary, actions = [], help, flush, children }: Ca
         <h2>{shown(title)}</h2>
         <span className="muted grow">{shown(summary)}</span>
         {help && <HelpButton to={help} />}
-        <Actions actions={actions} most={2} />
+        <Actions actions={actions} most={buttons} />
       </div>
       <div className="stack card-body">{children}</div>
     </section>

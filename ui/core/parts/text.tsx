@@ -26,6 +26,14 @@ export function shown(content: ReactNode): ReactNode {
 /** Browsers need seconds to lay out longer text. */
 const MAX_CODE_CHARS = 200_000;
 
+/** Keeps the lines of a command from breaking after the hyphens of a flag. */
+function keepFlagsWhole(text: string): ReactNode {
+  if (text.length > 2_000) return text;
+  return text.split(/(?<= )(--?[a-z][a-z-]{0,30})/).map((part, at) =>
+    at % 2 === 0 ? part : <span key={at} className="flag">{part}</span>
+  );
+}
+
 /** A block of commands, YAML or keys. */
 export function Code(
   { text, label, copy = true, yaml = false }: {
@@ -39,7 +47,7 @@ export function Code(
   return (
     <div className="code">
       <pre tabIndex={0} role="group" aria-label={visible(label)}>
-        {yaml ? <YamlText text={escaped} /> : escaped}
+        {yaml ? <YamlText text={escaped} /> : keepFlagsWhole(escaped)}
         {text.length > MAX_CODE_CHARS && "\n… (truncated; Copy gets all)"}
       </pre>
       {copy && <CopyButton text={text} />}
