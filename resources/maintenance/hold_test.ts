@@ -18,6 +18,7 @@ const CASES: readonly [string, MessageInitShape<typeof Schema>, string, string][
   ["at the start", { windows }, "2026-01-03T22:00Z", "open"],
   ["past midnight", { windows }, "2026-01-04T01:59:59.999Z", "open"],
   ["at the end", { windows }, "2026-01-04T02:00Z", "window 2026-01-10T22:00:00Z"],
+  ["in a window of days", { windows: [{ ...SATURDAY, duration: "2D" }] }, "2026-01-05", "open"],
   ["in summer", { windows }, "2026-07-04T12:00Z", "window 2026-07-04T21:00:00Z"],
   ["before the hour that DST skips", NIGHT, "2026-03-29T00:00Z", "window 2026-03-29T01:00:00Z"],
   ["in the hour that DST skips", NIGHT, "2026-03-29T01:05Z", "open"],

@@ -10,7 +10,7 @@
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import type { Refuse } from "../../cosi/resource.ts";
 import { findCronProblem, isTimeZone } from "../../lang/cron.ts";
-import { parseDuration } from "../../lang/duration.ts";
+import { parseDurationOrDays } from "../../lang/duration.ts";
 import type { ClusterMaintenanceSpecSchema } from "../../proto/gen/batuta/maintenance_pb.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { MachineSetNode } from "../cluster/machine_set_node.ts";
@@ -31,9 +31,13 @@ function checkDuration(
   [least, most]: readonly [string, string],
   refuse: Refuse,
 ): void {
-  const secondsOf = (duration: string): number => parseDuration(duration.trim()) ?? NaN;
+  const secondsOf = (duration: string): number => parseDurationOrDays(duration) ?? NaN;
   if (secondsOf(text) >= secondsOf(least) && secondsOf(text) <= secondsOf(most)) return;
-  refuse(field, `must be a duration from ${least} to ${most}, in h, m and s`, text);
+  refuse(
+    field,
+    `must be a duration from ${least} to ${most}, in h, m and s or in whole days`,
+    text,
+  );
 }
 
 function checkTime(field: string, time: Timestamp | undefined, refuse: Refuse): void {
@@ -66,7 +70,7 @@ const checkPause: MaintenanceRule = ({ spec: { pause } }, refuse) => {
 };
 
 const checkTimings: MaintenanceRule = ({ spec: { networkTrial, controlPlaneWatch } }, refuse) => {
-  if (networkTrial !== "" && parseDuration(networkTrial.trim()) !== 0) {
+  if (networkTrial !== "" && parseDurationOrDays(networkTrial) !== 0) {
     checkDuration("spec.networkTrial", networkTrial, ["5s", "30m"], refuse);
   }
   if (controlPlaneWatch !== "") {
