@@ -38,6 +38,13 @@ export const OVERVIEW_STEPS: Steps = {
     }
     await see(region("Recent changes").getByRole("listitem").nth(1), /Updated one in Clusters/);
 
+    await page.getByRole("link", { name: "Clusters" }).first().click();
+    const listed = page.getByRole("row", { name: /one.*running.*never/ });
+    await listed.getByRole("progressbar", { name: "CPU of one" }).waitFor();
+    await listed.getByRole("progressbar", { name: "Memory of one" }).waitFor();
+    await assertAccessible(page);
+    await page.goBack();
+
     await openTab(page, "Control plane");
     await see(page.getByRole("grid", { name: "etcd members" }), `${name} (leader)`);
     await openTab(page, "Overview");
