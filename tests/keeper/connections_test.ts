@@ -15,7 +15,7 @@ import { openDatabase } from "../../soulstack/keeper/store/database.ts";
 import { openVault } from "../../soulstack/keeper/vault/vault.ts";
 import { addHost, serviceFiles, shell, succeeds, until } from "./agents.ts";
 import { type Stack, stackTest } from "./harness.ts";
-import { byRest } from "./operator.ts";
+import { byRest, request } from "./operator.ts";
 
 const NOBODY = 65534;
 
@@ -180,7 +180,28 @@ async function explainCaAsServer(stack: Stack): Promise<void> {
   );
 }
 
+/** PostgreSQL is up again when the Keeper looks for the cause, as after a failover. */
+async function loseConnection(stack: Stack): Promise<void> {
+  const keeper = await stack.startKeeper("lost");
+  const list = () => request(`${keeper.url}/v1/audit`, stack.token);
+  const { status, headers } = await stack.sql.begin(async (sql) => {
+    await sql`lock table audit_log`;
+    const reply = list();
+    await until(
+      "the request's connection is ended",
+      async () =>
+        (await stack.sql`select pg_terminate_backend(pid) from pg_stat_activity
+        where wait_event_type = 'Lock' and query like '%from audit_log%'`).count > 0,
+    );
+    return await reply;
+  });
+  assert.deepEqual([status, headers.get("retry-after")], [503, "1"]);
+  assert.equal((await list()).status, 200);
+  await keeper.close();
+}
+
 stackTest("the connections of a Keeper", async (stack, t) => {
+  await t.step("to PostgreSQL can be lost, and the client may retry", () => loseConnection(stack));
   await t.step("follow a Redis address to the new primary", () => followRedis(stack));
   await t.step({
     name: "pass through PgBouncer in transaction mode (needs pgbouncer)",

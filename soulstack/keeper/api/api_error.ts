@@ -11,6 +11,7 @@ import { newUlid } from "../../../base/ulid.ts";
 import { SourceError } from "../../destiny/finding.ts";
 import { type Backends, listUnreachable } from "../backends.ts";
 import { type Fault, PROBLEMS, type ProblemType } from "../problem.ts";
+import { isConnectionFailure } from "../store/database.ts";
 
 export interface ApiError {
   readonly code: ProblemType;
@@ -53,7 +54,9 @@ export async function toApiError(error: unknown, backends: Backends): Promise<Ap
   backends.log.error("request failed", { id, error });
   const hint = `the log of Keeper "${backends.config.kid}" has the cause under the ID ${id}`;
   const unreachable = await listUnreachable(backends);
-  if (unreachable.length === 0 && codeOf(error) !== "unavailable") {
+  // After a restart or a failover, the backend answers the probe although the request has failed.
+  const isTransient = codeOf(error) === "unavailable" || isConnectionFailure(error);
+  if (unreachable.length === 0 && !isTransient) {
     return { code: "internal-error", message: `The request failed: ${hint}` };
   }
   return {

@@ -71,3 +71,11 @@ export async function openDatabase(
     });
   }
 }
+
+/** The codes of a closed socket, and the SQLSTATEs of a connection that the server has ended. */
+const CONNECTION_FAILURES = /^(?:CONNECTION_CLOSED|ECONNRESET|ECONNREFUSED|EPIPE|57P0[1235])$/;
+
+/** Whether a statement failed because its connection was lost, as in a restart or a failover. */
+export function isConnectionFailure(error: unknown): boolean {
+  return error instanceof Error && "code" in error && CONNECTION_FAILURES.test(String(error.code));
+}
