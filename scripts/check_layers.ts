@@ -58,7 +58,8 @@ const LAYERS: Readonly<Record<string, Layers>> = {
   ]],
   "soulstack/": [["destiny/"], ["soul/", "ssh/"], ["hosts/"], ["keeper/"]],
   "soulstack/keeper/": [
-    [LOOSE, "config/", "programs/", "ledger/"],
+    [LOOSE, "config/", "programs/"],
+    ["ledger/"],
     ["store/", "vault/"],
     ["cluster/", "sources/"],
     ["backends.ts"],

@@ -18,6 +18,7 @@ import {
 } from "../../proto/gen/soul/keeper_pb.ts";
 import { findingsOf, formatFinding } from "./finding.ts";
 import { lint } from "./lint/lint.ts";
+import type { CommandOutput } from "./plan/command_output.ts";
 import type { HostRequest } from "./plan/host_progress.ts";
 import type { Member, RunSpec } from "./plan/plan.ts";
 import { Run, type RunAction, type TaskReport } from "./plan/run.ts";
@@ -128,6 +129,8 @@ export interface Played {
   readonly end: RunAction;
   readonly requests: HostRequest[];
   readonly reports: TaskReport[];
+  /** One for each report. */
+  readonly outputs: (CommandOutput | undefined)[];
   /** `host:task,task` for each request, and `|` wherever all earlier requests had been answered. */
   readonly trace: string;
   readonly statuses: string;
@@ -136,9 +139,12 @@ export interface Played {
 
 /** Runs a specification to completion. Every reply is delivered twice. */
 export function playOrder(order: RunSpec, { answer, random }: Play = {}): Played {
-  const reports: TaskReport[] = [];
+  const [reports, outputs]: [TaskReport[], Played["outputs"]] = [[], []];
   const [requests, out, trace]: [HostRequest[], HostRequest[], string[]] = [[], [], []];
-  const run = new Run(order, (report) => reports.push(report));
+  const run = new Run(order, (report, readOutput) => {
+    reports.push(report);
+    outputs.push(readOutput());
+  });
   let move = run.next();
   for (; move.kind === "request" || move.kind === "wait"; move = run.next()) {
     if (move.kind === "request") {
@@ -160,6 +166,7 @@ export function playOrder(order: RunSpec, { answer, random }: Play = {}): Played
     end: move,
     requests,
     reports,
+    outputs,
     params,
     trace: trace.join(" "),
     statuses: reports.map(({ status }) => status).join(" "),

@@ -33,6 +33,7 @@ const OWNERS: Readonly<Record<string, string>> = {
   "runs.sealed_order": "apply_id || ' order'",
   "runs.sealed_secrets": "apply_id || ' secrets'",
   "seal_check.sealed_text": "'check'",
+  "task_results.sealed_output": "concat_ws(' ', run, sid, plan_index, 'output')",
   "voyages.sealed_input": "voyage_id || ' input'",
 };
 

@@ -6,7 +6,7 @@ import { parseKeeperConfig } from "../../soulstack/keeper/config/config.ts";
 import { Seal } from "../../soulstack/keeper/ledger/seal.ts";
 import { rotateSealKey } from "../../soulstack/keeper/seal_key.ts";
 import type { Vault } from "../../soulstack/keeper/vault/vault.ts";
-import { addHost, serviceFiles, succeeds, until } from "./agents.ts";
+import { addHost, serviceFiles, shell, succeeds, until } from "./agents.ts";
 import { stackTest } from "./harness.ts";
 import { byRest } from "./operator.ts";
 
@@ -26,7 +26,7 @@ stackTest("the sealing key is rotated, also after an interruption at each write"
         create: true,
         input: { word: { type: "string", secret: true } },
         state_changes: [{ set: "word", value: "${ input.word }" }],
-        tasks: write("nothing yet"),
+        tasks: [...write("nothing yet"), shell("Greet", folder, "echo hello")],
       },
       show: { tasks: write("${ incarnation.state.word }") },
     }),
@@ -34,10 +34,8 @@ stackTest("the sealing key is rotated, also after an interruption at each write"
   const first = await stack.startKeeper("a");
   await addHost(stack, first.fleet, "a.example.org", ["web"]);
   const fields = { name: "app", service: "app", covens: ["web"], input: { word: "sesame" } };
-  await succeeds(
-    stack,
-    (await byRest(first.url, stack.token)("incarnation.create", fields)).apply_id,
-  );
+  const { apply_id } = await byRest(first.url, stack.token)("incarnation.create", fields);
+  await succeeds(stack, apply_id);
   const document = stack.document("b", { timings: { lease: "4s" } });
   await using connected = await connect(parseKeeperConfig(document), stack.log);
   await assert.rejects(rotateSealKey(connected, connected.vault), /stop these Keepers first: a/);
@@ -65,7 +63,7 @@ stackTest("the sealing key is rotated, also after an interruption at each write"
     await assert.rejects(rotateSealKey(connected, interrupted), /interrupted/);
     await (await stack.startKeeper("a")).close();
   }
-  assert.equal(await rotateSealKey(connected, connected.vault), 3);
+  assert.equal(await rotateSealKey(connected, connected.vault), 4);
 
   const { key, ...others } = secrets.get(PATH) as { key: string };
   assert.deepEqual(others, {});
@@ -79,6 +77,8 @@ stackTest("the sealing key is rotated, also after an interruption at each write"
   await stack
     .sql`insert into incarnation_members (incarnation, sid) values ('app', 'b.example.org')`;
   const ask = byRest(second.url, stack.token);
+  const { items } = await ask("run.tasks", { name: "app", apply_id, with_output: true });
+  assert.equal(items[1].output.stdout, "hello\n");
   await succeeds(stack, (await ask("incarnation.run", { name: "app", scenario: "show" })).apply_id);
   assert.equal(Deno.readTextFileSync(`${folder}/word`), "sesame");
 });

@@ -32,6 +32,7 @@ function filesFor(folder: string): Record<string, string> {
       tasks: [
         write(all),
         shell("Print", folder, "cat kept", { register: "printed" }),
+        shell("Show", folder, "cat kept; echo; echo done"),
         shell("Wait", folder, GATE),
       ],
     },
@@ -126,6 +127,13 @@ stackTest("secrets", async (stack, t) => {
       await search(created.apply_id);
       Deno.writeTextFileSync(`${folder}/${NAME}.go`, "");
       await succeeds(stack, created.apply_id);
+      const results = await mcp("run.tasks", {
+        name: NAME,
+        apply_id: created.apply_id,
+        with_output: true,
+      });
+      assert.equal(results.items[1].output.omitted, "register");
+      assert.match(results.items[2].output.stdout, /^REDACTED.*\ndone\n$/);
       vault.secrets.set("secret/services/app", { word: `${MARK}-rotated` });
       assert.equal((await rest("incarnation.check-drift", { name: NAME })).summary.drifted, 1);
       const run = (scenario: string, word: unknown) =>

@@ -22,6 +22,7 @@ import {
   type SourcePosition,
 } from "../finding.ts";
 import type { Secrets } from "../secrets.ts";
+import { type CommandOutput, commandOutputOf } from "./command_output.ts";
 import { HostProgress, type HostRequest, type Job } from "./host_progress.ts";
 import { type Entry, type Group, mayChangeHosts } from "./outline.ts";
 import { acceptInput, makePlan, membersOf, type Plan, type RunSpec } from "./plan.ts";
@@ -57,10 +58,13 @@ export interface TaskReport {
   readonly faults: readonly Finding[];
 }
 
+/** Receives each result. `readOutput` is valid during the call, and masks the output on demand. */
+export type OnReport = (report: TaskReport, readOutput: () => CommandOutput | undefined) => void;
+
 /** The state machine of one run. */
 export class Run {
   readonly #order: RunSpec;
-  readonly #onReport: (report: TaskReport) => void;
+  readonly #onReport: OnReport;
   readonly #view: View;
   readonly #lanes = new Map<string, HostProgress>();
   readonly #steps: Iterator<readonly [readonly Entry[], readonly string[]], undefined>;
@@ -71,7 +75,7 @@ export class Run {
   #newHosts: Value | undefined;
 
   /** @throws SourceError with all problems that can be found before anything is sent. */
-  constructor(order: RunSpec, onReport: (report: TaskReport) => void) {
+  constructor(order: RunSpec, onReport: OnReport) {
     try {
       this.#view = new View(makePlan(order));
       preflight(this.plan);
@@ -127,7 +131,11 @@ export class Run {
       if (sid === KEEPER && mayChangeHosts(job.entry)) {
         this.#newHosts = result.fields?.["members"] ?? this.#newHosts;
       }
-      this.#onReport(reportOf(sid, job, result, this.#order.secrets));
+      const { secrets } = this.#order;
+      this.#onReport(
+        reportOf(sid, job, result, secrets),
+        () => commandOutputOf(job, result, secrets),
+      );
     });
     this.#lanes.set(sid, lane);
     return lane;

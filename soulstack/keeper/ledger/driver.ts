@@ -30,6 +30,7 @@ import {
 } from "./ledger.ts";
 import { type FetchSecret, PinnedSecrets } from "./pinned_secrets.ts";
 import type { Seal } from "./seal.ts";
+import { outputSealer } from "./task_output.ts";
 
 export interface DriverOptions {
   readonly ledger: Ledger;
@@ -144,12 +145,15 @@ export class Driver {
     this.#out.clear();
     this.#passages.clear();
     await this.#secrets.fetchLacking();
+    const sealOutput = outputSealer(seal);
     const run = await this.#secrets.settle((secrets) =>
-      new Run(orderWith(secrets), (report) => {
+      new Run(orderWith(secrets), (report, readOutput) => {
         const index = counts.get(report.sid) ?? 0;
         counts.set(report.sid, index + 1);
-        this.#results.push(resultOf(report, index, this.#passages.get(report.sid) ?? 0));
-        this.#length += report.diff.length;
+        const result = resultOf(report, index, this.#passages.get(report.sid) ?? 0);
+        const sealed_output = sealOutput({ ...result, run: lease.run }, readOutput());
+        this.#results.push({ ...result, sealed_output });
+        this.#length += report.diff.length + (sealed_output?.length ?? 0);
       })
     );
     if (Object.keys(values).length > known) {
@@ -244,7 +248,7 @@ function resultOf(
   { place, faults, address: _, ...report }: TaskReport,
   index: number,
   passage: number,
-): TaskResult {
+): Omit<TaskResult, "sealed_output"> {
   return {
     ...report,
     plan_index: index,

@@ -75,6 +75,7 @@ export interface TaskResult {
   /** The number of the last request that the host had received. */
   readonly passage: number;
   readonly no_log: boolean;
+  readonly sealed_output: string | null;
 }
 
 export interface Ledger {

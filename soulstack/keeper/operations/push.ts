@@ -19,8 +19,8 @@ import {
   RUN,
   RUN_HOSTS,
   selectRuns,
-  TASK,
   TASK_FILTERS,
+  TASK_WITH_OUTPUT,
 } from "./runs.ts";
 import { describeContract } from "./services.ts";
 
@@ -125,7 +125,7 @@ export const PUSH_OPERATIONS = [
     name: "push.tasks",
     summary: "List the result of each task of a push (one-off run) on each host",
     input: { ...ONE, ...TASK_FILTERS },
-    reply: pageOf(TASK),
+    reply: pageOf(TASK_WITH_OUTPUT),
     run: listTasks,
   }),
   operation({

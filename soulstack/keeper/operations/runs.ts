@@ -9,6 +9,7 @@
 
 import * as z from "zod";
 import { cancelRun } from "../incarnations/operate.ts";
+import { openOutput } from "../ledger/task_output.ts";
 import { APPLY_ID, MASKED, MAYBE_TEXT, NAME, SID, TEXT, TEXTS, TIME, VALUES } from "./fields.ts";
 import { type Call, found, operation } from "./operation.ts";
 import {
@@ -73,11 +74,24 @@ export const TASK = z.object({
   error: MAYBE_TEXT,
 });
 
+export const TASK_WITH_OUTPUT = TASK.extend({
+  no_log: z.boolean(),
+  output: z.object({
+    stdout: TEXT,
+    stderr: TEXT,
+    truncated: z.boolean().describe("The command printed more than this."),
+    omitted: z.enum(["secret", "register", "limit"]).nullable().describe(
+      "The command received a secret, its stdout is a result for other tasks, or the run has stored too much output.",
+    ),
+  }).nullable().optional().describe("Only with with_output. Null if no command printed anything."),
+});
+
 export const TASK_FILTERS = {
   sid: SID.optional(),
   status: TASK.shape.status.optional(),
   plan_index: z.int32().min(0).optional().describe("The position among the results of a host."),
   with_notes: z.boolean().default(false).describe("Only results with notes, such as warnings."),
+  with_output: z.boolean().default(false).describe("Adds the last lines that commands printed."),
   ...PAGING,
 };
 
@@ -153,12 +167,24 @@ export async function listTasks(
 ) {
   const [{ sql }, { apply_id: run, sid, status, plan_index }] = [call, input];
   await getRun(call, input);
-  return await readPage(
+  const page = await readPage(
     sql,
     input,
-    sql`select * from task_results where ${filters(sql, { run, sid, status, plan_index })}
+    sql`select sid, plan_index, name, module, place, status, attempts, notes, diff, error_code, error,
+        no_log, case when ${input.with_output} then sealed_output end as sealed
+      from task_results where ${filters(sql, { run, sid, status, plan_index })}
       and (cardinality(notes) > 0 or not ${input.with_notes}) order by plan_index, sid`,
   );
+  if (!input.with_output) return page;
+  const items = page.items.map((row) => ({
+    ...row,
+    output: openOutput(
+      call.fleet.seal,
+      { run, sid: row.sid, plan_index: row.plan_index },
+      row.sealed,
+    ),
+  }));
+  return { ...page, items };
 }
 
 export async function cancel(call: Call, key: RunKey): Promise<RunKey> {
@@ -248,7 +274,7 @@ export const RUN_OPERATIONS = [
     name: "run.tasks",
     summary: "List the result of each task of a run on each host",
     input: { ...ONE, ...TASK_FILTERS, limit: PAGING.limit.unwrap().optional() },
-    reply: pageOf(TASK).extend({ tasks: TASK_GROUPS }),
+    reply: pageOf(TASK_WITH_OUTPUT).extend({ tasks: TASK_GROUPS }),
     async run(call, { limit, ...input }) {
       const page = await listTasks(call, { ...input, limit: PAGING.limit.parse(limit) });
       const isWhole = limit === undefined && call.actor.source === "api";

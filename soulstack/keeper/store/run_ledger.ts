@@ -65,9 +65,9 @@ export function runLedger(database: Database): Ledger {
             on conflict do nothing)
           insert into task_results
             (run, sid, plan_index, name, module, place, status, attempts, notes, diff, error_code, error,
-              passage, no_log)
+              passage, no_log, sealed_output)
           select ${lease.run}, sid, plan_index, name, module, place, status, attempts, notes, diff,
-            error_code, error, passage, no_log
+            error_code, error, passage, no_log, sealed_output
           from jsonb_populate_recordset(null::task_results, ${jsonb(sql, results)})
           on conflict do nothing`;
       }),
