@@ -30,6 +30,7 @@ const MENU: Readonly<Record<string, MenuItem>> = {
   "incarnation.list": {
     label: "Incarnations",
     to: "/incarnations",
+    also: ["/new-incarnation"],
     icon: "cluster",
     key: "g i",
     keywords: "services",
@@ -45,6 +46,7 @@ const MENU: Readonly<Record<string, MenuItem>> = {
   "cadence.list": {
     label: "Schedules",
     to: "/schedules",
+    also: ["/new-schedule"],
     icon: "clock",
     key: "g s",
     keywords: "cadences cron",

@@ -59,6 +59,7 @@ export async function signsIn({ page, token }: Site): Promise<void> {
   strictEqual(await page.evaluate("localStorage.length + document.cookie"), "0");
   await page.reload();
   await page.getByText("No incarnations yet").waitFor();
+  await shows(region(page, "Get started").locator("[aria-current=step]"), "Add a host");
   await inspect(page, "empty-incarnations");
   await page.keyboard.press("c");
   await page.getByText("No services yet").waitFor();

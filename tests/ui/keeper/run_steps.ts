@@ -48,7 +48,8 @@ export async function createsIncarnation(
 ): Promise<void> {
   await registerShop();
   await page.goto("/ui/incarnations");
-  await button(page, "Create incarnation").click();
+  await shows(region(page, "Get started"), /7 hosts registered.*1 service registered/);
+  await button(page, "Choose a service and hosts").click();
   await field(page, "Name").fill("shop prod");
   await field(page, "Covens").fill("Web, ");
   await page.getByText("3 hosts with all these covens").waitFor();
@@ -115,10 +116,17 @@ export async function findsDrift({ page, folder }: Site): Promise<void> {
   await page.keyboard.press("Escape");
   await openMenuItem(page, "Incarnations");
   await shows(page.getByRole("row"), /shop\s*Drifted/);
+  await page.getByRole("link", { name: "Drifted 1" }).waitFor();
   await inspect(page, "incarnations");
   await page.goto("/ui/incarnations/shop");
+  await button(region(page, "Drift"), "Fix drift").click();
+  await field(page, "Limit to hosts").waitFor();
+  const form = page.url();
+  await page.goBack();
   await page.getByRole("link", { name: "Open the check" }).click();
+  await grid(page).waitFor();
   await button(page, "Fix drift").click();
+  await page.waitForURL(form);
   await field(page, "Limit to hosts").fill("web-2*");
   await button(page, "Run").click();
   await page.getByText("The run left out hosts or tasks").waitFor();
@@ -199,17 +207,21 @@ export async function followsAndUnlocks({ page, folder }: Site): Promise<void> {
   Deno.writeTextFileSync(`${folder}/${SIDS[2]}.broken`, `disk full ${HOSTILE}\n`);
   await startDeploy(page);
   await grid(page).getByRole("columnheader", { name: `Fetch ${SHOWN}` }).waitFor();
+  await hostRow(page, SIDS[0]).getByRole("gridcell").click();
+  const stream = (name: string) => page.getByRole("group", { name: `Standard ${name}` });
+  await shows(stream("output"), `got ${SIDS[0]} password=REDACTED`);
+  await shows(stream("error"), "slow");
   await inspect(page, "run-live");
   await page.context().setOffline(true);
   await shows(page.getByRole("alert"), "The Keeper does not answer");
   Deno.writeTextFileSync(`${folder}/shop.go`, "");
   await page.context().setOffline(false);
   await hasStatus(page, "Failed");
+  await hostRow(page, SIDS[0]).getByRole("gridcell").nth(1).click();
+  await shows(region(page, "Wait for the load balancer"), /The task has no_log/);
+  strictEqual(await stream("output").count(), 0);
   await button(page, "Show failure").click();
-  await shows(
-    region(page, "Check the health").getByRole("group", { name: "Output" }),
-    `disk full ${SHOWN}`,
-  );
+  await shows(stream("output"), `disk full ${SHOWN}`);
   await button(page, "Unlock").waitFor();
   await inspect(page, "run-failed");
   await button(page, "Run again").click();

@@ -91,8 +91,8 @@ function shopFiles(folder: string): Record<string, string> {
     },
     deploy: {
       tasks: [
-        shell(`Fetch ${HOSTILE}`, folder, "true"),
-        shell("Wait for the load balancer", folder, GATE),
+        shell(`Fetch ${HOSTILE}`, folder, 'echo "got $H"; echo password=hunter2; echo slow >&2'),
+        shell("Wait for the load balancer", folder, `echo hidden; ${GATE}`, { no_log: true }),
         shell("Check the health", folder, '! cat "$H.broken" 2>/dev/null'),
       ],
     },

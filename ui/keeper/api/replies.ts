@@ -163,6 +163,15 @@ export interface TaskResult extends Task {
   readonly notes: readonly string[];
   readonly diff: string;
   readonly error: string | null;
+  readonly no_log: boolean;
+  readonly output?: CommandOutput | null;
+}
+
+export interface CommandOutput {
+  readonly stdout: string;
+  readonly stderr: string;
+  readonly truncated: boolean;
+  readonly omitted: "secret" | "register" | "limit" | null;
 }
 
 export interface GridPage {

@@ -13,7 +13,7 @@ import { Code, Link } from "../../core/parts/text.tsx";
 import { withQuery } from "../api/client.ts";
 import type { JsonObject } from "../api/replies.ts";
 import { PagedTable } from "../parts/fetched.tsx";
-import { formatValue, When } from "../parts/values.tsx";
+import { formatValue, Values, When } from "../parts/values.tsx";
 import { runPath } from "../runs/runs_table.tsx";
 
 interface AuditEvent {
@@ -116,7 +116,12 @@ function EventPanel({ event, onClose }: { event: AuditEvent; onClose(): void }) 
             : ["Correlation ID", id],
         ]}
       />
-      <Code label="Payload" text={JSON.stringify(event.payload, null, 2)} />
+      <h3>Details</h3>
+      <Values value={event.payload} label="Details" none="The event has no details." />
+      <details>
+        <summary>As JSON</summary>
+        <Code label="Payload" text={JSON.stringify(event.payload, null, 2)} />
+      </details>
     </Panel>
   );
 }

@@ -4,18 +4,16 @@
 
 import { useDebounced } from "../../core/hooks/debounced.ts";
 import { path, useParam, useShell } from "../../core/hooks/shell.ts";
-import { Grid, Stat } from "../../core/parts/card.tsx";
 import { FilterField, Select, TextField } from "../../core/parts/form.tsx";
 import { Empty } from "../../core/parts/load.tsx";
 import { Page } from "../../core/parts/page.tsx";
 import type { Column } from "../../core/parts/table.tsx";
 import { Code, Link } from "../../core/parts/text.tsx";
-import { formatNumber } from "../../core/text/format.ts";
 import { withQuery } from "../api/client.ts";
-import type { Listing, Soul } from "../api/replies.ts";
-import { useQuery } from "../api/session.ts";
+import type { Soul } from "../api/replies.ts";
 import { PagedTable } from "../parts/fetched.tsx";
-import { labelOf, Status, statusOptions, toneOf } from "../parts/status.tsx";
+import { Status, statusOptions } from "../parts/status.tsx";
+import { StatusCounts } from "../parts/status_counts.tsx";
 import { Chips, When } from "../parts/values.tsx";
 import { describeMemory, describeSystem, presenceOf } from "../parts/facts.ts";
 
@@ -81,19 +79,6 @@ function filterOf(presence: string): Record<string, string> {
   return { status: presence, transport: presence === "" || presence === "revoked" ? "" : "agent" };
 }
 
-function Count({ presence }: { presence: string }) {
-  const route = withQuery("/souls", { ...filterOf(presence), limit: 1 });
-  const total = useQuery<Listing<Soul>>(route).value?.total;
-  return (
-    <Stat
-      label={labelOf(presence)}
-      value={total === undefined ? "–" : formatNumber(total)}
-      tone={total ? toneOf(presence) : undefined}
-      to={`/hosts?status=${presence}`}
-    />
-  );
-}
-
 export function HostsScreen() {
   const { navigate } = useShell();
   const [[text, setText], [presence, setPresence]] = [useParam("q"), useParam("status")];
@@ -106,11 +91,11 @@ export function HostsScreen() {
         isFiltered={Boolean(text || covens || presence)}
         filters={
           <>
-            <Grid min={140}>
-              {["connected", "disconnected", "pending", "ssh"].map((each) => (
-                <Count key={each} presence={each} />
-              ))}
-            </Grid>
+            <StatusCounts
+              page="/hosts"
+              statuses={["connected", "disconnected", "pending", "ssh"]}
+              routeOf={(each) => withQuery("/souls", filterOf(each))}
+            />
             <div className="row">
               <FilterField label="Filter by name or note" value={text} onChange={setText} />
               <div className="inline-field">

@@ -2,6 +2,7 @@
 
 /** Shows the result of an incarnation's last drift check. @module */
 
+import { useShell } from "../../core/hooks/shell.ts";
 import { Card } from "../../core/parts/card.tsx";
 import { Link, Text } from "../../core/parts/text.tsx";
 import { count, formatNumber } from "../../core/text/format.ts";
@@ -15,14 +16,20 @@ import { runPath } from "../runs/runs_table.tsx";
 
 const MAX_SHOWN = 5;
 
-export function DriftCard({ route }: { route: string }) {
+/** `runDenial` says why the operator cannot start a run now. */
+export function DriftCard({ route, runDenial }: { route: string; runDenial: string | undefined }) {
+  const { navigate } = useShell();
   const checks = useQuery<Listing<Run>>(withQuery(`${route}/runs`, { kind: "drift", limit: 1 }));
   const changes = useQuery<Listing<{ created_at: string }>>(`${route}/history?limit=1`);
   const [check] = checks.value?.items ?? [];
   const changedAt = changes.value?.items[0]?.created_at ?? "";
+  const isOutdated = check !== undefined && changedAt > check.started_at;
+  const hasDrift = !isOutdated && Boolean(check?.drift_summary?.drifted);
+  const fix = () => navigate(withQuery(`${route}/run`, { from: check?.apply_id }));
   return (
     <Card
       title="Drift"
+      actions={hasDrift ? [{ label: "Fix drift", disabled: runDenial, run: fix }] : []}
       summary={check && (
         <>
           Checked <When time={check.started_at} />
@@ -38,7 +45,7 @@ export function DriftCard({ route }: { route: string }) {
                 nothing.
               </p>
             )
-            : <Report check={check} isOutdated={changedAt > check.started_at} />}
+            : <Report check={check} isOutdated={isOutdated} hasDrift={hasDrift} />}
       </Fetched>
     </Card>
   );
@@ -57,9 +64,10 @@ function describeCheck({ status, error, drift_summary: summary }: Run): string {
   ].filter(Boolean).join(", ") + ".";
 }
 
-function Report({ check, isOutdated }: { check: Run; isOutdated: boolean }) {
+function Report(
+  { check, isOutdated, hasDrift }: { check: Run; isOutdated: boolean; hasDrift: boolean },
+) {
   const route = runPath(check.incarnation, check.apply_id);
-  const hasDrift = !isOutdated && Boolean(check.drift_summary?.drifted);
   const { items = [], total = 0 } = useQuery<Listing<TaskResult>>(
     hasDrift ? withQuery(`${route}/tasks`, { status: "changed", limit: MAX_SHOWN }) : undefined,
     false,

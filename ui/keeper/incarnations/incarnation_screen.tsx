@@ -51,12 +51,13 @@ export function IncarnationScreen({ params: [name = ""] }: { params: readonly st
             : Promise.reject(error),
       )
     );
+  const runDenial = denial("incarnation.run") ?? (incarnation && findBlocker(incarnation, true));
   const actions: Action[] = incarnation === undefined ? [] : [...recovery.actions, {
     label: "Run scenario",
     kind: isLocked(incarnation) ? undefined : "primary",
     key: "r",
     icon: "play",
-    disabled: denial("incarnation.run") ?? findBlocker(incarnation, true),
+    disabled: runDenial,
     run: () => navigate(`${route}/run`),
   }, {
     label: "Check drift",
@@ -78,7 +79,9 @@ export function IncarnationScreen({ params: [name = ""] }: { params: readonly st
             <StatusNotice incarnation={incarnation} />
             <Columns aside={<Aside incarnation={incarnation} />}>
               <StateCard route={route} incarnation={incarnation} historyDenial={historyDenial} />
-              {!historyDenial && <DriftCard key={incarnation.status} route={route} />}
+              {!historyDenial && (
+                <DriftCard key={incarnation.status} route={route} runDenial={runDenial} />
+              )}
               <Card title="Runs" flush>
                 {historyDenial ? <p className="muted">{historyDenial}.</p> : (
                   <RunsTable

@@ -13,7 +13,10 @@ import type { Incarnation } from "../api/replies.ts";
 import { useDenial } from "../api/session.ts";
 import { PagedTable } from "../parts/fetched.tsx";
 import { Status, statusOptions } from "../parts/status.tsx";
+import { StatusCounts } from "../parts/status_counts.tsx";
 import { Chips, When } from "../parts/values.tsx";
+import { runPath } from "../runs/runs_table.tsx";
+import { FirstSteps } from "./first_steps.tsx";
 
 const STATUSES = statusOptions([
   "ready",
@@ -42,6 +45,13 @@ const COLUMNS: readonly Column<Incarnation>[] = [
     cell: (row) => <Chips {...row} />,
   },
   { title: "Updated", width: 100, isSpare: true, cell: (row) => <When time={row.updated_at} /> },
+  {
+    title: "Last run",
+    width: 88,
+    grow: 0,
+    isSpare: true,
+    cell: ({ name, last_run }) => last_run && <Link to={runPath(name, last_run)}>Open</Link>,
+  },
 ];
 
 /** Lists incarnations with their status. */
@@ -68,10 +78,23 @@ export function IncarnationsScreen() {
         main
         isFiltered={Boolean(text || status)}
         filters={
-          <div className="row">
-            <FilterField label="Filter by name or service" value={text} onChange={setText} />
-            <Select inline label="Status" options={STATUSES} value={status} onChange={setStatus} />
-          </div>
+          <>
+            <StatusCounts
+              page="/incarnations"
+              statuses={["ready", "applying", "drift", "error_locked"]}
+              routeOf={(status) => withQuery("/incarnations", { status })}
+            />
+            <div className="row">
+              <FilterField label="Filter by name or service" value={text} onChange={setText} />
+              <Select
+                inline
+                label="Status"
+                options={STATUSES}
+                value={status}
+                onChange={setStatus}
+              />
+            </div>
+          </>
         }
         path={withQuery("/incarnations", { q, status })}
         label="Incarnations"
@@ -80,10 +103,11 @@ export function IncarnationsScreen() {
         onOpen={({ name }) => navigate(path`/incarnations/${name}`)}
         empty={q || status
           ? <Empty title="No incarnation matches the filter" />
+          : !create.disabled
+          ? <FirstSteps create={create} />
           : (
             <Empty icon="cluster" title="No incarnations yet" help="soul-stack/web-interface">
-              An incarnation is a service from Git on a set of hosts. Create one to start the first
-              run.
+              An incarnation is a service from Git on a set of hosts.
             </Empty>
           )}
       />

@@ -8,7 +8,7 @@ import { Diff } from "../../core/parts/diff.tsx";
 import { Facts, Panel } from "../../core/parts/page.tsx";
 import { Code, Link, Text } from "../../core/parts/text.tsx";
 import { withQuery } from "../api/client.ts";
-import type { Listing, TaskResult } from "../api/replies.ts";
+import type { CommandOutput, Listing, TaskResult } from "../api/replies.ts";
 import { useQuery } from "../api/session.ts";
 import { Fetched } from "../parts/fetched.tsx";
 import { Status } from "../parts/status.tsx";
@@ -18,7 +18,37 @@ import type { TaskColumn } from "./grid_model.ts";
 /** The name under which a run lists the tasks with `on: keeper`. */
 const KEEPER = "(keeper)";
 
-export function ResultDetails({ result: { error, diff, notes } }: { result: TaskResult }) {
+const OMISSIONS = {
+  secret: "The output is not kept, because the command received a secret.",
+  register: "Standard output is not kept, because the task registers it. It may be a secret.",
+  limit: "The output is not kept, because this run has reached its limit for stored output.",
+};
+
+function Output({ output: { stdout, stderr, truncated, omitted } }: { output: CommandOutput }) {
+  return (
+    <>
+      {Object.entries({ "Standard output": stdout, "Standard error": stderr }).map((
+        [label, text],
+      ) =>
+        text && (
+          <div key={label} className="stack tight command-output">
+            <h3>{label}</h3>
+            <Code label={label} text={text} />
+          </div>
+        )
+      )}
+      {truncated && <p className="muted">The command printed more. Only a part is kept.</p>}
+      {omitted && <p className="muted">{OMISSIONS[omitted]}</p>}
+    </>
+  );
+}
+
+export function ResultDetails({ result }: { result: TaskResult }) {
+  const { error, diff, output, no_log } = result;
+  // The notes of a failed command repeat its last lines.
+  const printed = new Set(`${output?.stdout ?? ""}\n${output?.stderr ?? ""}`.split("\n"));
+  const notes = result.notes.filter((note) => !printed.has(note));
+  const isEmpty = !error && !diff && !output && notes.length === 0;
   return (
     <>
       {error && (
@@ -26,15 +56,20 @@ export function ResultDetails({ result: { error, diff, notes } }: { result: Task
           <Text lines value={error} />
         </Notice>
       )}
+      {notes.length > 0 && (
+        <p className="task-notes">
+          <Text lines value={notes.join("\n")} />
+        </p>
+      )}
       {diff && <h3>Diff</h3>}
       {diff && (
         <Diff
           unified={diff.replace(/^(?:--- .*\n\+\+\+ .*\n)?(?:@@ -[01][, ].*\n)?/, "")}
         />
       )}
-      {notes.length > 0 && <h3>Output</h3>}
-      {notes.length > 0 && <Code label="Output" text={notes.join("\n")} />}
-      {!error && !diff && notes.length === 0 && <p className="muted">No diff and no output.</p>}
+      {output && <Output output={output} />}
+      {no_log && <p className="muted">The task has no_log, so only its status is kept.</p>}
+      {isEmpty && !no_log && <p className="muted">No diff and no output.</p>}
     </>
   );
 }
@@ -51,7 +86,8 @@ export function ResultPanel(
 ) {
   const cell = column && cells?.get(column);
   const results = useQuery<Listing<TaskResult>>(
-    cell && withQuery(`${route}/tasks`, { sid, plan_index: cell.planIndex, limit: 1 }),
+    cell &&
+      withQuery(`${route}/tasks`, { sid, plan_index: cell.planIndex, limit: 1, with_output: true }),
     false,
   );
   const status = column ? cell?.status : outcome;
