@@ -73,6 +73,8 @@ export const SHOW_WAIT_AFTER_MS = 60_000;
 export const BOOT_TIMEOUT_MS = 15 * 60_000;
 /** A running machine is briefly not ready whenever a service restarts. */
 const NOT_READY_GRACE_MS = 2 * 60_000;
+/** How long a machine that reports its boot may take to count as connected. */
+const CONNECT_GRACE_MS = 10_000;
 const ENDS_IN_REBOOT = new Set([
   Stage.INSTALLING,
   Stage.UPGRADING,
@@ -135,18 +137,23 @@ function isLeaving({ spec: { stage } }: Member): boolean {
 function mostUrgent(waits: readonly ControllerWaitSpec[]): Reason | undefined {
   const rank = ({ severity, controller }: ControllerWaitSpec): number =>
     2 * SEVERITIES.indexOf(parseSeverity(severity)) + Number(controller === APPLYING_CONTROLLER);
-  const [first] = waits.toSorted((a, b) => rank(b) - rank(a));
+  // Calls fail during every planned reboot. If they keep failing, the wait gets another code.
+  const [first] = waits.filter(({ code }) => code !== EngineReason.TargetUnreachable.code).sort((
+    a,
+    b,
+  ) => rank(b) - rank(a));
   return first && reasonOfWait(first);
 }
 
 function disconnected(
   { status, member, upgrade, linkMs, nowMs }: MachineStateFacts,
 ): Omit<MachineCondition, "stage"> {
-  const untilMs = linkMs + BOOT_TIMEOUT_MS;
   // The first event of the new boot can arrive before the machine counts as connected.
-  const isReturning = upgrade?.spec.step === UpgradeStep.RETURN &&
-    member?.spec.stage === Stage.BOOTING;
-  if (member && (ENDS_IN_REBOOT.has(member.spec.stage) || isReturning) && nowMs < untilMs) {
+  const isBooting = member?.spec.stage === Stage.BOOTING;
+  const untilMs = isBooting && upgrade?.spec.step !== UpgradeStep.RETURN
+    ? writtenMs(member.metadata) + CONNECT_GRACE_MS
+    : linkMs + BOOT_TIMEOUT_MS;
+  if (member && (ENDS_IN_REBOOT.has(member.spec.stage) || isBooting) && nowMs < untilMs) {
     const cause = isLeaving(member)
       ? MachineReason.MachineInTransition("leaving its cluster")
       : MachineReason.MachineRebooting();
@@ -184,6 +191,12 @@ function findFault(
   return { cause, sinceMs: writtenMs(upgrade.metadata) };
 }
 
+/** The Talos API is down for a moment at every boot, so the error matters only after a timeout. */
+function withoutDialError(cause: Reason): Reason {
+  if (cause.code !== MachineReason.TalosAPIUnreachable.code) return cause;
+  return { ...cause, message: "waiting for the machine's Talos API" };
+}
+
 function memberCondition(
   member: Member,
   { upgrade, waits, nowMs }: MachineStateFacts,
@@ -214,7 +227,7 @@ function memberCondition(
     (code === undefined ? MachineReason.MachineNotReady(text) : storedReason(code, text));
   const hasRun = spec.stage === Stage.RUNNING && ANNOTATION_WAS_READY in annotations;
   const untilMs = sinceMs + (hasRun ? NOT_READY_GRACE_MS : BOOT_TIMEOUT_MS);
-  if (nowMs < untilMs) return { ...changing(cause), untilMs };
+  if (nowMs < untilMs) return { ...changing(withoutDialError(cause)), untilMs };
   const overdue = MachineReason.MachineUnhealthy(cause.message);
   return { state: MachineState.NEEDS_YOU, cause: overdue, sinceMs };
 }

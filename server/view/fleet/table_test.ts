@@ -17,6 +17,7 @@ import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import {
+  ANNOTATION_NOT_READY_CODE,
   ANNOTATION_NOT_READY_REASON,
   ANNOTATION_WAS_READY,
   LABEL_CLUSTER,
@@ -82,6 +83,24 @@ const CASES: readonly (readonly [readonly Write[], string, string?])[] = [
     "NEEDS_YOU timeout",
   ],
   [[HERE, UNHEALTHY], "CHANGING no kubelet", "NEEDS_YOU no kubelet"],
+  // Calls fail during every planned reboot, so their errors show only if they last.
+  [
+    [HERE, LEAVING, wait("failing", EngineReason.TargetUnreachable("Cannot reach [fd00::1]"))],
+    "CHANGING the machine is leaving its cluster",
+  ],
+  [
+    [
+      HERE,
+      put(ClusterMachineStatus, { stage: Stage.RUNNING }, {
+        annotations: {
+          [ANNOTATION_NOT_READY_CODE]: MachineReason.TalosAPIUnreachable.code,
+          [ANNOTATION_NOT_READY_REASON]: "Cannot reach it",
+        },
+      }),
+    ],
+    "CHANGING waiting for the machine's Talos API",
+    "NEEDS_YOU Cannot reach it",
+  ],
   // The message text, which a user controls here, does not affect the state.
   [
     [
@@ -107,6 +126,11 @@ const CASES: readonly (readonly [readonly Write[], string, string?])[] = [
   ],
   [[AWAY, READY, wait("waiting", ConfigReason.NoInstallDisk("no disk"))], "NEEDS_YOU no disk"],
   [[AWAY, put(JoinRefusal, {})], "NEEDS_YOU wrong node token"],
+  [
+    [AWAY, put(ClusterMachineStatus, { stage: Stage.BOOTING })],
+    "CHANGING the machine is rebooting",
+    "OFFLINE the machine is not connected",
+  ],
   [
     [AWAY, put(ClusterMachineStatus, { stage: Stage.REBOOTING })],
     "CHANGING the machine is rebooting",

@@ -14,6 +14,7 @@ import { both } from "../../core/connection/remote.ts";
 import { type MachineRow, reasonOf } from "../../core/fleet/row.ts";
 import { StateBadge } from "../../core/fleet/state_badge.tsx";
 import { path, useHost, useParam } from "../../core/hooks/host.ts";
+import { useNamesIn } from "../../core/hooks/host_names.ts";
 import { useMachineActions } from "../../core/machines/actions.tsx";
 import { type Action, Button, Menu } from "../../core/parts/button.tsx";
 import { Empty, Load } from "../../core/parts/load.tsx";
@@ -117,6 +118,7 @@ function SetSection({ set, view, rows }: SetProps) {
   const status = view(MachineSetStatus).get(id)?.spec;
   const draft = draftOfSet(set, view(MachineSetNode).values());
   const absent = [...draft.machines.difference(new Set(rows.map((row) => row.id)))];
+  const named = useNamesIn([status?.error ?? "", ...absent.slice(0, 5)]);
   const terms = {
     needs: clusterOperatorRole(labels[LABEL_CLUSTER] ?? ""),
     disabled: phase !== "running" && "The set is being removed",
@@ -151,7 +153,7 @@ function SetSection({ set, view, rows }: SetProps) {
     >
       {status?.error && (
         <p className="muted">
-          <Text value={status.error} />
+          <Text value={named(status.error)} />
         </p>
       )}
       {rows.length > 0 && (
@@ -168,7 +170,7 @@ function SetSection({ set, view, rows }: SetProps) {
       {absent.length > 0 && (
         <p className="muted">
           {count(absent.length, "machine")} not in the cluster yet:{" "}
-          <Text value={absent.slice(0, 5).join(", ")} mono />
+          <Text value={named(absent.slice(0, 5).join(", "))} />
         </p>
       )}
       {chosen.length > 0 && (
