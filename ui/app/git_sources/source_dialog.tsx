@@ -2,7 +2,6 @@
 
 /** The dialog that adds a git source, or replaces its settings and credentials. @module */
 
-import { useState } from "react";
 import { GitSourceService } from "../../../proto/gen/batuta/git_source_pb.ts";
 import { ServiceAccountStatus } from "../../../resources/auth/service_account_status.ts";
 import type { Api } from "../../core/connection/api.ts";
@@ -15,6 +14,7 @@ import { Code } from "../../core/parts/text.tsx";
 import { type Plan, usePropose } from "../../core/preview/proposal.ts";
 import { call } from "../../core/preview/steps.ts";
 import { parseDurationField } from "../cluster/duration_field.ts";
+import { type Bind, useFields } from "../parts/fields.ts";
 import {
   canKeepCredentials,
   commandOf,
@@ -26,9 +26,6 @@ import {
   urlErrorOf,
 } from "./source_fields.ts";
 import type { Source } from "./source_state.ts";
-
-type TextKey = { [K in keyof Fields]: Fields[K] extends string ? K : never }[keyof Fields];
-type Bind = (key: TextKey) => { value: string; onChange(value: string): void };
 
 function planOf(request: SourceRequest): Plan {
   const add = async (api: Api) => {
@@ -52,7 +49,7 @@ function planOf(request: SourceRequest): Plan {
   };
 }
 
-function CredentialFields({ fields, bind }: { fields: Fields; bind: Bind }) {
+function CredentialFields({ fields, bind }: { fields: Fields; bind: Bind<Fields> }) {
   return isSsh(fields)
     ? (
       <TextArea
@@ -74,42 +71,11 @@ function CredentialFields({ fields, bind }: { fields: Fields; bind: Bind }) {
     );
 }
 
-function TrustField({ fields, bind }: { fields: Fields; bind: Bind }) {
-  return isSsh(fields)
-    ? (
-      <TextArea
-        label="Host keys"
-        rows={2}
-        {...bind("hostKeys")}
-        hint="Output of ssh-keyscan, or SHA256 fingerprints. If empty, the first key is trusted."
-      />
-    )
-    : (
-      <TextArea
-        label="CA certificates"
-        rows={2}
-        {...bind("ca")}
-        hint="PEM. Only for a git server with a private CA."
-      />
-    );
-}
-
-function SyncFields({ fields, edit }: { fields: Fields; edit(changed: Partial<Fields>): void }) {
-  return (
-    <>
-      <Checkbox
-        label="Sync on every push, with a webhook"
-        value={fields.webhook}
-        onChange={(webhook) => edit({ webhook })}
-      />
-      <Checkbox
-        label="Delete clusters and wipe machines without a confirmation"
-        value={fields.allowDestructive}
-        onChange={(allowDestructive) => edit({ allowDestructive })}
-      />
-    </>
-  );
-}
+const HOST_KEYS = {
+  label: "Host keys",
+  hint: "Output of ssh-keyscan, or SHA256 fingerprints. If empty, the first key is trusted.",
+};
+const CA = { label: "CA certificates", hint: "PEM. Only for a git server with a private CA." };
 
 interface SourceDialogProps {
   readonly source?: Source | undefined;
@@ -122,9 +88,7 @@ export function SourceDialog({ source, onClose, onDone }: SourceDialogProps) {
   const propose = usePropose();
   const hasAccounts = usePermissions().identity !== "anonymous";
   const accounts = useResources(ServiceAccountStatus).value ?? [];
-  const [fields, setFields] = useState(() => fieldsOf(source, hasAccounts));
-  const edit = (changed: Partial<Fields>) => setFields({ ...fields, ...changed });
-  const bind: Bind = (key) => ({ value: fields[key], onChange: (text) => edit({ [key]: text }) });
+  const [fields, bind] = useFields(() => fieldsOf(source, hasAccounts));
   const { error } = parseDurationField(fields.interval);
   const request = requestOf(fields, source);
   const preview = () =>
@@ -167,14 +131,21 @@ export function SourceDialog({ source, onClose, onDone }: SourceDialogProps) {
           ? (
             <Checkbox
               label="Keep the stored credentials"
-              value={fields.keepCredentials}
-              onChange={(keepCredentials) => edit({ keepCredentials })}
+              {...bind("keepCredentials")}
             />
           )
           : <Notice tone="changing">For another URL or CA, enter the credentials again.</Notice>)}
         {!request.keepCredentials && <CredentialFields fields={fields} bind={bind} />}
-        <TrustField fields={fields} bind={bind} />
-        <SyncFields fields={fields} edit={edit} />
+        <TextArea
+          rows={2}
+          {...isSsh(fields) ? HOST_KEYS : CA}
+          {...bind(isSsh(fields) ? "hostKeys" : "ca")}
+        />
+        <Checkbox label="Sync on every push, with a webhook" {...bind("webhook")} />
+        <Checkbox
+          label="Delete clusters and wipe machines without a confirmation"
+          {...bind("allowDestructive")}
+        />
       </Form>
     </Dialog>
   );

@@ -12,12 +12,12 @@ import { path, useHost, useParam } from "../../core/hooks/host.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { Badge } from "../../core/parts/badge.tsx";
 import type { Action } from "../../core/parts/button.tsx";
-import { Card } from "../../core/parts/card.tsx";
-import { Empty, Load } from "../../core/parts/load.tsx";
+import { Empty } from "../../core/parts/load.tsx";
 import { Page } from "../../core/parts/page.tsx";
-import { type Column, Table } from "../../core/parts/table.tsx";
+import type { Column } from "../../core/parts/table.tsx";
 import { Text, Time } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/proposal.ts";
+import { NamedList } from "../parts/named_list.tsx";
 import { SourceDetails } from "./source_details.tsx";
 import { SourceDialog } from "./source_dialog.tsx";
 import {
@@ -136,20 +136,16 @@ export function SourcesScreen() {
       actions={[add]}
       help="clusters/git"
     >
-      <Load of={remote} what="git sources" needs="Admin" empty={none}>
-        {(sources) => (
-          <Card title="Sources" flush>
-            <Table
-              label="Git sources"
-              rows={sources}
-              idOf={({ name }) => name}
-              columns={COLUMNS}
-              onOpen={({ name }) => open(name)}
-              main
-            />
-          </Card>
-        )}
-      </Load>
+      <NamedList
+        of={remote}
+        noun="git source"
+        title="Sources"
+        columns={COLUMNS}
+        missing={chosen}
+        empty={none}
+        needs="Admin"
+        onOpen={open}
+      />
       {dialog === "add" && <SourceDialog onClose={() => setDialog("")} onDone={open} />}
     </Page>
   );

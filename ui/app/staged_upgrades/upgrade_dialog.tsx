@@ -3,7 +3,6 @@
 /** The form that plans a staged upgrade. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { useState } from "react";
 import type { Resource } from "../../../cosi/resource.ts";
 import { parseDurationOrDays } from "../../../lang/duration.ts";
 import { StagedUpgradeSettingsSchema } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
@@ -16,6 +15,7 @@ import { Dialog } from "../../core/parts/dialog.tsx";
 import { Checkbox, Form, NumberField, Select, TextField } from "../../core/parts/form.tsx";
 import { usePropose } from "../../core/preview/proposal.ts";
 import { parseDurationField } from "../cluster/duration_field.ts";
+import { type Bind, useFields } from "../parts/fields.ts";
 import { upgradeStart } from "./upgrade_proposals.tsx";
 
 const DEFAULTS = {
@@ -31,9 +31,6 @@ const SCOPES = [
 const KEEP = { value: "", label: "Keep the current version" };
 
 type Fields = typeof DEFAULTS;
-type Bind = <K extends keyof Fields>(
-  key: K,
-) => { value: Fields[K]; onChange(value: Fields[K]): void };
 type Clusters = readonly Resource<typeof Cluster>[];
 
 function settingsOf(fields: Fields, clusters: Clusters, soakSeconds: number) {
@@ -51,7 +48,7 @@ function settingsOf(fields: Fields, clusters: Clusters, soakSeconds: number) {
   });
 }
 
-function ClusterFields({ bind, clusters }: { bind: Bind; clusters: Clusters }) {
+function ClusterFields({ bind, clusters }: { bind: Bind<Fields>; clusters: Clusters }) {
   const labels = clusters.flatMap(({ metadata }) => Object.entries(metadata.labels))
     .map(([key, value]) => value === "" ? key : `${key}=${value}`);
   const { value: scope } = bind("scope");
@@ -80,7 +77,7 @@ function ClusterFields({ bind, clusters }: { bind: Bind; clusters: Clusters }) {
   );
 }
 
-function VersionFields({ bind }: { bind: Bind }) {
+function VersionFields({ bind }: { bind: Bind<Fields> }) {
   const offers = useResources(OfferedTalosVersion).value ?? [];
   const kubernetes = new Set(offers.flatMap(({ spec }) => spec.compatibleKubernetesVersions));
   return (
@@ -107,11 +104,7 @@ export function UpgradeDialog(
 ) {
   const propose = usePropose();
   const clusters = useResources(Cluster).value ?? [];
-  const [fields, setFields] = useState(DEFAULTS);
-  const bind: Bind = (key) => ({
-    value: fields[key],
-    onChange: (value) => setFields((before) => ({ ...before, [key]: value })),
-  });
+  const [fields, bind] = useFields(DEFAULTS);
   const soakSeconds = parseDurationOrDays(parseDurationField(fields.soak).word) ?? -1;
   const error = soakSeconds < 0 && "Enter a soak time, such as 2h, 30m or 0";
   const missing = fields.talos + fields.kubernetes === "" && "Choose a Talos or Kubernetes version";

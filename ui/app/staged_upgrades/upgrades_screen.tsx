@@ -11,13 +11,13 @@ import {
 import { path, useHost, useParam } from "../../core/hooks/host.ts";
 import { usePermissions } from "../../core/hooks/permissions.ts";
 import { useResources } from "../../core/hooks/resources.ts";
-import { Badge, Notice } from "../../core/parts/badge.tsx";
+import { Badge } from "../../core/parts/badge.tsx";
 import type { Action } from "../../core/parts/button.tsx";
-import { Card } from "../../core/parts/card.tsx";
-import { Empty, Load } from "../../core/parts/load.tsx";
+import { Empty } from "../../core/parts/load.tsx";
 import { Page } from "../../core/parts/page.tsx";
-import { type Column, Table } from "../../core/parts/table.tsx";
+import type { Column } from "../../core/parts/table.tsx";
 import { Time } from "../../core/parts/text.tsx";
+import { NamedList } from "../parts/named_list.tsx";
 import { UpgradeDialog } from "./upgrade_dialog.tsx";
 import { UpgradePage } from "./upgrade_page.tsx";
 import { toneOf, type Upgrade, useUpgrades } from "./upgrade_state.ts";
@@ -85,23 +85,15 @@ export function UpgradesScreen() {
       actions={[start]}
       help="clusters/staged-upgrades"
     >
-      {chosen !== "" && remote.status === "ready" && (
-        <Notice tone="offline" title={`There is no staged upgrade named ${chosen}`} />
-      )}
-      <Load of={remote} what="staged upgrades" empty={none}>
-        {(upgrades) => (
-          <Card title="Upgrades" flush>
-            <Table
-              label="Staged upgrades"
-              rows={upgrades}
-              idOf={({ name }) => name}
-              columns={COLUMNS}
-              onOpen={({ name }) => open(name)}
-              main
-            />
-          </Card>
-        )}
-      </Load>
+      <NamedList
+        of={remote}
+        noun="staged upgrade"
+        title="Upgrades"
+        columns={COLUMNS}
+        missing={chosen}
+        empty={none}
+        onOpen={open}
+      />
       {dialog === "new" && <UpgradeDialog onClose={() => setDialog("")} onDone={open} />}
     </Page>
   );
