@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, notStrictEqual, ok, strictEqual } from "node:assert";
-import type { Page } from "playwright-core";
+import type { Locator, Page } from "playwright-core";
 import { createResource, listResources, peekResource } from "../../../cosi/typed.ts";
 import { EtcdBackup } from "../../../resources/backup/etcd_backup.ts";
+import { EtcdRecoveryStatus, isRestoring } from "../../../resources/backup/etcd_recovery_status.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
 import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
@@ -36,12 +37,14 @@ uiTest(
     const members = () => machines.filter((one) => one.view().clusterName === "one");
     const maintenance = () => peekResource(ui.state, ClusterMaintenance, "one")?.spec;
     const hang = (some: typeof machines) => some.forEach((one) => one.hangApi("machined"));
-    // Waits for the step at which the hanging machines hold an operation, and lets them continue.
-    const release = async (on: Page, operation: string, step: string) => {
+    // Waits for the step at which the hanging machines hold an operation, lets them continue, and
+    // waits for the end of the operation.
+    const release = async (on: Page | Locator, operation: string, step: string | RegExp) => {
       const stepper = region(on, operation);
       await stepper.locator('[aria-current="step"]').getByText(step).first().waitFor();
       await stepper.getByRole("link", { name: /^talos-/ }).first().waitFor();
       for (const machine of machines) machine.hangApi(undefined);
+      await stepper.waitFor({ state: "detached" });
     };
 
     await t.step("the checklist leads to a boot image", () => getFirstMachines(ui, page, machines));
@@ -207,7 +210,18 @@ uiTest(
       match(await runInstead(ui, page, " --dry-run"), /Plan:/);
       strictEqual(members()[0]?.bootId, boot);
       await preview(page).getByText(/^Save the current etcd data of talos-/).waitFor();
-      await confirmPreview(page, "Restore", "one");
+      await Promise.all([
+        ui.until(
+          "the restore starts",
+          () => isRestoring(peekResource(ui.state, EtcdRecoveryStatus, "one")?.spec.phase),
+        )
+          .then(() => hang(members())),
+        confirmPreview(page, "Restore", "one", async () => {
+          const dialog = page.getByRole("dialog");
+          await region(dialog, "Restoring etcd").getByText("0 of 1 machine restored").waitFor();
+          await release(dialog, "Restoring etcd", /Safety copy|Wiping|Restoring/);
+        }),
+      ]);
       await page.getByText(`etcd was restored from ${snapshot}`).waitFor();
       notStrictEqual(members()[0]?.bootId, boot);
       await page.getByRole("row", { name: /\.snapshot safety copy/ }).waitFor();

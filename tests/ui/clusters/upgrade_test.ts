@@ -70,6 +70,7 @@ uiTest("a cluster is upgraded in the browser", { machines: 2, cluster: true }, a
     worker.quirks.badImages = {};
     await act("Retry");
     await page.getByText("2 of 2 machines up to date").waitFor();
+    await talos.waitFor({ state: "detached" });
     deepStrictEqual(versions(), ["v1.13.9", "v1.13.9"]);
   });
 
@@ -85,5 +86,6 @@ uiTest("a cluster is upgraded in the browser", { machines: 2, cluster: true }, a
     await act("Compare");
     await page.getByText("and Kubernetes 1.35.0").waitFor();
     await page.getByText("bootstrap manifests are up to date").waitFor();
+    await kubernetes.waitFor({ state: "detached" });
   });
 });

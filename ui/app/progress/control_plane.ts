@@ -10,23 +10,14 @@ import {
 } from "../../../proto/gen/omni/specs_pb.ts";
 import { EtcdRecoveryStatus, isRestoring } from "../../../resources/backup/etcd_recovery_status.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { ClusterSecretsRotationStatus } from "../../../resources/rotation/cluster_secrets_rotation_status.ts";
 import { count } from "../../core/text/format.ts";
+import { isControlPlane, machineAt, type ProgressFacts, taskStartMs } from "./facts.ts";
 import { hasHealthyEtcd } from "./membership.ts";
-import {
-  DONE,
-  machineAt,
-  type Operation,
-  type Position,
-  type ProgressFacts,
-  summarize,
-  taskStartMs,
-} from "./operation.ts";
+import { DONE, type Operation, type Position, stepsOf, summarize } from "./operation.ts";
 
 const RESTORE_PHASES = [Phase.SAVING, Phase.WIPING, Phase.RESTORING, Phase.JOINING];
-const RESTORE_STEPS = ["Safety copy", "Wiping", "Restoring", "Joining etcd", "Ready"]
-  .map((label) => ({ label }));
+const RESTORE_STEPS = stepsOf("Safety copy", "Wiping", "Restoring", "Joining etcd", "Ready");
 
 /** A restore of etcd from a backup, or from the data of one member. */
 export function restoreOperation(facts: ProgressFacts): Operation | undefined {
@@ -36,7 +27,7 @@ export function restoreOperation(facts: ProgressFacts): Operation | undefined {
   const activeIf = (isActive: boolean, text: string): Position =>
     isActive ? { state: "active", step, text } : { state: "waiting", step };
   const machines = [...facts.view(ClusterMachineStatus)].flatMap(([id, member]) => {
-    if (!(LABEL_CONTROL_PLANE_ROLE in member.metadata.labels)) return [];
+    if (!isControlPlane(member)) return [];
     const position = (run.phase === Phase.SAVING ? run.without : run.stale).includes(id)
       ? { state: "skipped", step: 0, text: "wiped when it reconnects" } as const
       : [
@@ -45,7 +36,7 @@ export function restoreOperation(facts: ProgressFacts): Operation | undefined {
         activeIf(id === run.first, "starting etcd from the backup"),
         hasHealthyEtcd(member) ? DONE : activeIf(true, "starting the member"),
       ][step] ?? DONE;
-    return machineAt(facts, id, true, position);
+    return machineAt(facts, member, position);
   });
   return {
     kind: "restore",
@@ -59,8 +50,7 @@ export function restoreOperation(facts: ProgressFacts): Operation | undefined {
 }
 
 const ROTATION_PHASES = [RotationPhase.PRE_ROTATE, RotationPhase.ROTATE, RotationPhase.POST_ROTATE];
-const ROTATION_STEPS = ["Trust new CA", "Switch to new CA", "Drop old CA", "Ready"]
-  .map((label) => ({ label }));
+const ROTATION_STEPS = stepsOf("Trust new CA", "Switch to new CA", "Drop old CA", "Ready");
 
 /** A rotation of the Talos CA or the Kubernetes CA. All machines take each step together. */
 export function rotationOperation(facts: ProgressFacts): Operation | undefined {
@@ -68,13 +58,12 @@ export function rotationOperation(facts: ProgressFacts): Operation | undefined {
   const status = view(ClusterSecretsRotationStatus).get(cluster.metadata.id)?.spec;
   const step = ROTATION_PHASES.indexOf(status?.phase ?? RotationPhase.OK);
   if (status === undefined || step < 0) return undefined;
-  const machines = [...view(ClusterMachineStatus)].map(([id, { metadata, spec }]) =>
+  const machines = [...view(ClusterMachineStatus)].map(([, member]) =>
     machineAt(
       facts,
-      id,
-      LABEL_CONTROL_PLANE_ROLE in metadata.labels,
-      spec.configUpToDate && spec.ready
-        ? { state: "waiting", step }
+      member,
+      member.spec.configUpToDate && member.spec.ready
+        ? { state: "waiting", step, text: "for the whole cluster to finish this step" }
         : { state: "active", step, text: "applying the configuration" },
     )
   );

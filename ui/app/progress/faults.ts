@@ -20,12 +20,8 @@ import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { type MachineRow, reasonOf } from "../../core/fleet/row.ts";
 import { isFault } from "../../core/why/is_fault.ts";
 import { isControlPlaneChanging } from "../cluster/planned_downtime.ts";
-import {
-  currentStepOf,
-  type MachineProgress,
-  type Operation,
-  type ProgressFacts,
-} from "./operation.ts";
+import type { ProgressFacts } from "./facts.ts";
+import { currentStepOf, type MachineProgress, type Operation } from "./operation.ts";
 
 /** A problem, and the index of the step that it stops. */
 export interface Fault {

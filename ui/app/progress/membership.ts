@@ -13,18 +13,10 @@ import {
   ANNOTATION_ETCD_HEALTH,
   ANNOTATION_REMOVAL_STEP,
   ANNOTATION_WAS_READY,
-  LABEL_CONTROL_PLANE_ROLE,
 } from "../../../resources/labels.ts";
 import { count } from "../../core/text/format.ts";
-import {
-  DONE,
-  machineAt,
-  type Operation,
-  type Position,
-  type ProgressFacts,
-  summarize,
-  taskStartMs,
-} from "./operation.ts";
+import { isControlPlane, machineAt, type ProgressFacts, taskStartMs } from "./facts.ts";
+import { DONE, type Operation, type Position, stepsOf, summarize } from "./operation.ts";
 
 type Member = Resource<typeof ClusterMachineStatus>;
 type Node = Resource<typeof MachineSetNode>;
@@ -44,10 +36,6 @@ const REQUEST_GAP_MS = 2_000;
 /** Whether the etcd member of a control plane is healthy. */
 export function hasHealthyEtcd({ metadata }: Member): boolean {
   return metadata.annotations[ANNOTATION_ETCD_HEALTH] === "healthy";
-}
-
-function isControlPlane({ metadata }: Member | Node): boolean {
-  return LABEL_CONTROL_PLANE_ROLE in metadata.labels;
 }
 
 function createdMs({ metadata }: Node): number {
@@ -103,7 +91,7 @@ export function joinOperation(facts: ProgressFacts): Operation | undefined {
   if (nodes.length + missing === 0) return undefined;
   const isBootstrapped = view(ClusterBootstrapStatus).get(metadata.id)?.spec.bootstrapped === true;
   const machines = nodes.map((node) =>
-    machineAt(facts, node.metadata.id, isControlPlane(node), {
+    machineAt(facts, node, {
       ...joinPosition(members.get(node.metadata.id), isBootstrapped),
       sinceMs: createdMs(node),
     })
@@ -127,7 +115,7 @@ const REMOVAL_STEPS = [
   { label: "Wiping" },
   { label: "Removed" },
 ];
-const DELETION_STEPS = [{ label: "Preparing" }, { label: "Wiping" }, { label: "Deleted" }];
+const DELETION_STEPS = stepsOf("Preparing", "Wiping", "Deleted");
 
 /** For each stored step: its index in a removal, its index in a deletion, and its description. */
 const REMOVAL_POSITIONS = new Map<string, readonly [number, number, string]>([
@@ -154,13 +142,13 @@ export function leaveOperation(facts: ProgressFacts): Operation | undefined {
   const machines = [...view(ClusterMachineStatus)].flatMap(([id, member]) => {
     const node = view(MachineSetNode).get(id)?.metadata;
     if (!isDeletion && !member.spec.isRemoved && node?.phase !== "tearingDown") return [];
-    return machineAt(facts, id, isControlPlane(member), {
+    return machineAt(facts, member, {
       ...leavePosition(member, isDeletion),
       sinceMs: node?.phase === "tearingDown" ? writtenMs(node) : undefined,
     });
   });
   if (machines.length === 0 && !isDeletion) return undefined;
-  const summary = `${count(machines.length, "machine")} left`;
+  const summary = `${count(machines.length, "machine")} remaining`;
   if (!isDeletion) {
     const startedMs = machines.reduce((ms, { sinceMs }) => Math.min(ms, sinceMs ?? ms), Infinity);
     return {
@@ -178,7 +166,7 @@ export function leaveOperation(facts: ProgressFacts): Operation | undefined {
     ? {
       ...deletion,
       title: "Detaching the cluster",
-      steps: [{ label: "Releasing machines" }, { label: "Detached" }],
+      steps: stepsOf("Releasing machines", "Detached"),
       machines: machines.map((one) => ({
         ...one,
         state: "active",

@@ -2,21 +2,6 @@
 
 /** The model of a stepper: an operation, its steps, and the position of each machine. @module */
 
-import { instantMs, type LiveView, type Resource } from "../../../cosi/resource.ts";
-import type { OngoingTaskSpec } from "../../../proto/gen/omni/specs_pb.ts";
-import type { Cluster } from "../../../resources/cluster/cluster.ts";
-import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
-import { nameOf } from "../../../resources/cluster/upgrade_summary.ts";
-import type { MachineRow } from "../../core/fleet/row.ts";
-
-/** The resources of one cluster, from which its operations are derived. */
-export interface ProgressFacts {
-  readonly cluster: Resource<typeof Cluster>;
-  readonly view: LiveView;
-  /** The fleet's rows of the cluster's machines, by UUID. */
-  readonly rows: ReadonlyMap<string, MachineRow>;
-}
-
 /** The states of a machine in an operation, most urgent first. */
 export const MACHINE_STATES = [
   "failed",
@@ -73,20 +58,9 @@ export interface Operation {
 /** The position of a machine that has passed every step. */
 export const DONE: Position = { state: "done", step: Infinity };
 
-/** Adds the host name to a position. */
-export function machineAt(
-  { view, rows }: ProgressFacts,
-  id: string,
-  isControlPlane: boolean,
-  position: Position,
-): MachineProgress {
-  return { ...position, id, isControlPlane, name: rows.get(id)?.name ?? nameOf(view, id) };
-}
-
-/** When the cluster's task of this kind was created; 0 if it has none. */
-export function taskStartMs(view: LiveView, kind: OngoingTaskSpec["details"]["case"]): number {
-  const task = view(OngoingTask).values().find(({ spec }) => spec.details.case === kind);
-  return instantMs(task?.metadata.created);
+/** Steps that every machine takes. */
+export function stepsOf(...labels: string[]): Step[] {
+  return labels.map((label) => ({ label }));
 }
 
 /** Formats "2 of 6 machines ready". */

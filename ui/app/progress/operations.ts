@@ -14,8 +14,9 @@ import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterSecretsRotationStatus } from "../../../resources/rotation/cluster_secrets_rotation_status.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_upgrade_status.ts";
 import { restoreOperation, rotationOperation } from "./control_plane.ts";
+import type { ProgressFacts } from "./facts.ts";
 import { joinOperation, leaveOperation } from "./membership.ts";
-import type { Operation, ProgressFacts } from "./operation.ts";
+import type { Operation } from "./operation.ts";
 import { kubernetesOperation, talosOperation } from "./upgrades.ts";
 
 /** The resource types that {@linkcode listOperations} reads. */

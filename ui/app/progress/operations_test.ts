@@ -101,7 +101,11 @@ Deno.test("a removal and a deletion follow the stored step of each machine", () 
     });
   const all = [...RUNNING, ...leaving("cp3", "etcd"), ...leaving("w2", "reset"), ...leaving("w3")];
   const [removal, ...others] = listOperations(factsOf(all));
-  deepStrictEqual([removal?.summary, removal?.startedMs, others], ["3 machines left", 7e6, []]);
+  deepStrictEqual([removal?.summary, removal?.startedMs, others], [
+    "3 machines remaining",
+    7e6,
+    [],
+  ]);
   deepStrictEqual(machineLines(removal), [
     "host-cp3 active Leaving etcd",
     "host-w2 active Wiping",
@@ -113,7 +117,7 @@ Deno.test("a removal and a deletion follow the stored step of each machine", () 
   const [deletion] = listOperations(factsOf([...all, task], { phase: "tearingDown" }));
   deepStrictEqual([deletion?.title, deletion?.summary, deletion?.startedMs], [
     "Deleting the cluster",
-    "6 machines left",
+    "6 machines remaining",
     6e6,
   ]);
 });

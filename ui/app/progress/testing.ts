@@ -12,7 +12,8 @@ import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { ANNOTATION_WAS_READY, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";
 import { rowOf } from "../../core/fleet/testing.ts";
-import { countSteps, type Operation, type ProgressFacts } from "./operation.ts";
+import type { ProgressFacts } from "./facts.ts";
+import { countSteps, type Operation } from "./operation.ts";
 
 /** A point in time. */
 export function at(seconds: number) {

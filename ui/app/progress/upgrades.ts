@@ -21,7 +21,7 @@ import {
 } from "../../../resources/kubernetes/kubernetes_rollout.ts";
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
 import { manifestStepOf } from "../../../resources/kubernetes/manifest_step.ts";
-import { ANNOTATION_MACHINE_LOCKED, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
+import { ANNOTATION_MACHINE_LOCKED } from "../../../resources/labels.ts";
 import {
   describeUpgrade,
   isPending,
@@ -33,18 +33,10 @@ import {
   TalosUpgradeStatus,
 } from "../../../resources/talos/talos_upgrade_status.ts";
 import { capitalize } from "../../core/text/format.ts";
-import {
-  DONE,
-  machineAt,
-  type Operation,
-  type Position,
-  type ProgressFacts,
-  summarize,
-  taskStartMs,
-} from "./operation.ts";
+import { isControlPlane, machineAt, type ProgressFacts, taskStartMs } from "./facts.ts";
+import { DONE, type Operation, type Position, stepsOf, summarize } from "./operation.ts";
 
-const TALOS_STEPS = ["Draining", "Installing", "Rebooting", "Health check", "Ready"]
-  .map((label) => ({ label }));
+const TALOS_STEPS = stepsOf("Draining", "Installing", "Rebooting", "Health check", "Ready");
 
 const TALOS_POSITIONS: Readonly<Record<Step, number>> = {
   [Step.NONE]: 0,
@@ -88,13 +80,8 @@ export function talosOperation(facts: ProgressFacts): Operation | undefined {
   const { cluster, cluster: { metadata: { id }, spec: { talosVersion } }, view } = facts;
   const status = view(TalosUpgradeStatus).get(id);
   if (status === undefined || !isTalosUpgrading(cluster, status)) return undefined;
-  const machines = [...view(MachineUpgrade)].map(([machine, upgrade]) =>
-    machineAt(
-      facts,
-      machine,
-      LABEL_CONTROL_PLANE_ROLE in upgrade.metadata.labels,
-      talosPosition(upgrade, talosVersion),
-    )
+  const machines = [...view(MachineUpgrade)].map(([, upgrade]) =>
+    machineAt(facts, upgrade, talosPosition(upgrade, talosVersion))
   );
   const isIdle = machines.every(({ state }) => state !== "active" && state !== "failed");
   return {
@@ -129,9 +116,9 @@ const MANIFESTS = { label: "Manifests", isForCluster: true };
 function kubernetesPosition(
   rollout: KubernetesRolloutSpec,
   order: typeof COMPONENT_STEPS,
-  id: string,
-  isControlPlane: boolean,
+  member: Resource<typeof ClusterMachineStatus>,
 ): Position {
+  const { id } = member.metadata;
   const { step, target, error, reason, isReverting } = rollout;
   if (step?.machine === id) {
     return {
@@ -142,7 +129,7 @@ function kubernetesPosition(
     };
   }
   const next = order.findIndex(({ isForControlPlanes, components }) =>
-    (isControlPlane || !isForControlPlanes) &&
+    (isControlPlane(member) || !isForControlPlanes) &&
     components.some((component) => desiredVersion(rollout, component, id) !== target)
   );
   if (next < 0) return DONE;
@@ -159,12 +146,11 @@ export function kubernetesOperation(facts: ProgressFacts): Operation | undefined
   if (isDone && status.lastUpgradeVersion === kubernetesVersion) return undefined;
   const rollout = { ...stored, target: kubernetesVersion };
   const order = rollout.isReverting ? COMPONENT_STEPS.toReversed() : COMPONENT_STEPS;
-  const machines = [...view(ClusterMachineStatus)].map(([machine, { metadata: { labels } }]) => {
-    const isControlPlane = LABEL_CONTROL_PLANE_ROLE in labels;
-    const position = kubernetesPosition(rollout, order, machine, isControlPlane);
-    const isSkipped = position.state === "waiting" && !isControlPlane &&
+  const machines = [...view(ClusterMachineStatus)].map(([machine, member]) => {
+    const position = kubernetesPosition(rollout, order, member);
+    const isSkipped = position.state === "waiting" && !isControlPlane(member) &&
       ANNOTATION_MACHINE_LOCKED in (view(MachineSetNode).get(machine)?.metadata.annotations ?? {});
-    return machineAt(facts, machine, isControlPlane, isSkipped ? LOCKED : position);
+    return machineAt(facts, member, isSkipped ? LOCKED : position);
   });
   const isQueued = !hasBegun(rollout) &&
     isTalosUpgrading(cluster, view(TalosUpgradeStatus).get(id));
