@@ -40,7 +40,7 @@ function filesFor(folder: string): Record<string, string> {
       input,
       tasks: [
         write(`${all} \${ state.line }`),
-        shell("Complain", folder, "cat kept >&2; false"),
+        shell("Complain", folder, "{ cat kept; echo; echo password=hunter2; } >&2; false"),
       ],
     },
     crash: { input, tasks: [write("${ int(input.word) }")] },
@@ -148,7 +148,7 @@ stackTest("secrets", async (stack, t) => {
       const { apply_id } = await run("fail", `${MARK}-again`);
       await ended(stack, apply_id);
       const { items } = await rest("run.tasks", { name: NAME, apply_id, status: "failed" });
-      assert.match(String(items[0].notes), /REDACTED/);
+      assert.match(String(items[0].notes), /^REDACTED.*,password=REDACTED$/);
       replies.push(
         (await request(`${keeper.url}/mcp/events?apply_id=${apply_id}`, stack.token)).text,
       );

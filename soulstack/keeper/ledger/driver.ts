@@ -19,6 +19,7 @@ import type { HostRequest } from "../../destiny/plan/host_progress.ts";
 import type { RunSpec } from "../../destiny/plan/plan.ts";
 import { Run, type RunAction, type TaskReport } from "../../destiny/plan/run.ts";
 import type { Secrets } from "../../destiny/secrets.ts";
+import { maskText } from "../mask.ts";
 import {
   END,
   type Lease,
@@ -152,7 +153,11 @@ export class Driver {
         counts.set(report.sid, index + 1);
         const result = resultOf(report, index, this.#passages.get(report.sid) ?? 0);
         const sealed_output = sealOutput({ ...result, run: lease.run }, readOutput());
-        this.#results.push({ ...result, sealed_output });
+        // The notes of a failed command repeat its last lines.
+        const notes = sealed_output && result.notes.length > 0
+          ? maskText(result.notes.join("\n")).split("\n")
+          : result.notes;
+        this.#results.push({ ...result, notes, sealed_output });
         this.#length += report.diff.length + (sealed_output?.length ?? 0);
       })
     );
