@@ -31,7 +31,7 @@ function Output({ output: { stdout, stderr, truncated, omitted } }: { output: Co
         [label, text],
       ) =>
         text && (
-          <div key={label} className="stack tight command-output">
+          <div key={label} className="stack tight">
             <h3>{label}</h3>
             <Code label={label} text={text} />
           </div>
