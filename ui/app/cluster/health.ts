@@ -76,7 +76,8 @@ export function restoreActivities(
 export function healthOf(
   status: ClusterStatusSpec | undefined,
   activities: readonly Activity[],
-  members: readonly Pick<MachineRow, "state">[],
+  members: readonly Pick<MachineRow, "state" | "sinceMs">[],
+  nowMs = Date.now(),
 ): Health & { readonly text: string } {
   const activity = activities.find(({ tone }) => tone === "attention") ?? activities[0];
   if (activity !== undefined) return activity;
@@ -99,6 +100,10 @@ export function healthOf(
     return { tone: "changing", word: wordsOf(Phase[status.phase]), text };
   }
   if (isPlanned) return { tone: "changing", word: "changing", text };
+  // The Kubernetes API answers some seconds after the control planes have become ready.
+  const isStarting = healthy === total && requested <= total &&
+    members.some(({ sinceMs }) => nowMs - sinceMs < SHOW_WAIT_AFTER_MS);
+  if (text !== "" && isStarting) return { tone: "changing", word: "starting", text };
   if (text !== "") return { tone: "attention", word: "not ready", text };
   const part = status.controlplaneReady ? "a worker machine set" : "the control plane";
   return { tone: "changing", word: "not ready", text: `${part} is not ready yet` };

@@ -17,7 +17,7 @@ function badgeOf(...states: MachineState[]): string[] {
     kubernetesAPIReady: healthy > 0,
     machines: { total, requested: total, healthy, connected: healthy },
   });
-  const { tone, word } = healthOf(status, [], states.map((state) => ({ state })));
+  const { tone, word } = healthOf(status, [], states.map((state) => ({ state, sinceMs: 0 })));
   return [tone, word];
 }
 
@@ -31,4 +31,14 @@ Deno.test("a lost or failed machine is a fault, also during a planned reboot", (
   deepEqual(badgeOf("running", "changing", "offline"), ["attention", "not ready"]);
   deepEqual(badgeOf("running", "changing", "attention"), ["attention", "not ready"]);
   deepEqual(badgeOf("offline"), ["offline", "offline"]);
+});
+
+Deno.test("the Kubernetes API has a minute to answer after a machine has become ready", () => {
+  const status = create(ClusterStatusSpecSchema, {
+    phase: Phase.RUNNING,
+    machines: { total: 1, requested: 1, healthy: 1, connected: 1 },
+  });
+  const members = [{ state: "running", sinceMs: 0 }] as const;
+  const tones = [59_000, 60_000].map((nowMs) => healthOf(status, [], members, nowMs).tone);
+  deepEqual(tones, ["changing", "attention"]);
 });

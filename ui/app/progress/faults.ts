@@ -171,6 +171,14 @@ function unexplained({ machines }: Operation, faults: readonly Fault[]): Fault[]
   }));
 }
 
+/** After a retry or a skip, the explanation still has the upgrade's failure for some seconds. */
+function isOutdated({ code }: Obstacle, operations: readonly Operation[]): boolean {
+  return code === UpgradeReason.TalosUpgradeFailed.code &&
+    operations.some(({ kind, machines }) =>
+      kind === "talos" && machines.every(({ state }) => state !== "failed")
+    );
+}
+
 /** Puts each problem on the step that it stops. `others` are the problems that stop no operation. */
 export function assignFaults(
   operations: readonly Operation[],
@@ -183,7 +191,8 @@ export function assignFaults(
       machines: operation.machines.map((one) => withCondition(operation, one, rows.get(one.id))),
     }
   );
-  const located = problems.map((obstacle) => ({ obstacle, place: locate(obstacle, marked) }));
+  const located = problems.filter((obstacle) => !isOutdated(obstacle, marked))
+    .map((obstacle) => ({ obstacle, place: locate(obstacle, marked) }));
   return {
     operations: marked.map((operation) => {
       const faults = located.flatMap(({ obstacle, place }) =>

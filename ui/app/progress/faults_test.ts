@@ -112,6 +112,18 @@ Deno.test("a failed upgrade does not stop a deletion, but a timed-out drain does
   deepStrictEqual(faults, ["Preparing: DrainTimedOut"]);
 });
 
+Deno.test("an upgrade's failure is a fault only while a machine has failed", () => {
+  const { operation } = check([]);
+  const failure = create(ObstacleSchema, { code: "TalosUpgradeFailed", refs: [{ id: "w1" }] });
+  const counts = (["failed", "waiting"] as const).map((state) => {
+    const machines = operation.machines.map((machine) => ({ ...machine, state }));
+    const upgrade = { ...operation, kind: "talos", machines } as const;
+    const { operations, others } = assignFaults([upgrade], [failure], new Map());
+    return [operations[0]?.faults.length, others.length];
+  });
+  deepStrictEqual(counts, [[1, 0], [0, 0]]);
+});
+
 Deno.test("a disconnected machine counts as rebooting for a minute", () => {
   const facts = factsOf(machineOf("w1", Stage.BOOTING), {}, { w1: { state: "offline" } });
   deepStrictEqual(

@@ -84,14 +84,15 @@ export function talosOperation(facts: ProgressFacts): Operation | undefined {
     machineAt(facts, upgrade, talosPosition(upgrade, talosVersion))
   );
   const isIdle = machines.every(({ state }) => state !== "active" && state !== "failed");
+  const isRollback = isReverting(talosVersion, status);
   return {
     kind: "talos",
-    title: isReverting(talosVersion, status)
+    title: isRollback
       ? `Rolling Talos back to ${talosVersion}`
       : status.spec.phase === TalosPhase.UpdatingMachineSchematics
       ? "Updating the Talos image"
       : `Upgrading Talos to ${talosVersion}`,
-    summary: summarize(machines, "upgraded"),
+    summary: summarize(machines, isRollback ? "rolled back" : "upgraded"),
     steps: TALOS_STEPS,
     machines,
     startedMs: taskStartMs(view, "talosUpgrade") || writtenMs(cluster.metadata),
@@ -159,7 +160,9 @@ export function kubernetesOperation(facts: ProgressFacts): Operation | undefined
     title: rollout.isReverting
       ? `Rolling Kubernetes back to ${kubernetesVersion}`
       : `Upgrading Kubernetes to ${kubernetesVersion}`,
-    summary: isQueued ? "starts after the Talos upgrade" : summarize(machines, "upgraded"),
+    summary: isQueued
+      ? "starts after the Talos upgrade"
+      : summarize(machines, rollout.isReverting ? "rolled back" : "upgraded"),
     steps: [PRE_CHECKS, ...order, MANIFESTS],
     machines,
     startedMs: taskStartMs(view, "kubernetesUpgrade") || writtenMs(cluster.metadata),
