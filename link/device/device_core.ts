@@ -62,6 +62,8 @@ export interface CoreParts {
   readonly core: WireguardCore;
   readonly timers: TimerQueue;
   readonly random: RandomBytes;
+  /** The size of the UDP socket's receive buffer; see `UdpBind`. */
+  readonly receiveBufferBytes: number | undefined;
   nowMs(): number;
   /** Runs a callback at the end of the current event-loop tick. */
   defer(run: () => void): void;
@@ -130,7 +132,9 @@ export function startDeviceCore<I extends InnerNet>(
     deliver: (packet, key) => inner.deliver(packet, key),
   });
   const packets = createPacketRoutes((packet, source) => core.receive(packet, source));
-  const inner: I = createInner({ address, core, timers, random, nowMs, defer: turns.defer });
+  const { receiveBufferBytes } = bind;
+  const { defer } = turns;
+  const inner: I = createInner({ address, core, timers, random, receiveBufferBytes, nowMs, defer });
   const running = bind.run(
     (datagram, source) => core.receive(datagram, source),
     () => core.isQuiet,
@@ -141,7 +145,7 @@ export function startDeviceCore<I extends InnerNet>(
     core,
     inner,
     port: bind.port,
-    receiveBufferBytes: bind.receiveBufferBytes,
+    receiveBufferBytes,
     failed,
     packets,
     peers: withCipher(

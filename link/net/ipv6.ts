@@ -22,6 +22,8 @@ export const PROTOCOL_TCP = 6;
 export const PROTOCOL_ICMPV6 = 58;
 
 const HOP_LIMIT = 64;
+/** From this length on, summing 32-bit words pays for the creation of a view. */
+const WORDWISE_FROM_BYTES = 256;
 
 /** Writes the IPv6 header. The payload length is taken from the length of `packet`. */
 export function writeIpv6Header(
@@ -58,6 +60,12 @@ export function checksum(packet: Uint8Array): number {
 export function onesSum(bytes: Uint8Array, from: number, to: number, more = 0): number {
   let sum = more;
   let i = from;
+  if (to - from >= WORDWISE_FROM_BYTES) {
+    const view = new DataView(bytes.buffer, bytes.byteOffset, to);
+    let words = 0;
+    for (; i + 8 <= to; i += 8) words += view.getUint32(i) + view.getUint32(i + 4);
+    sum += words % 0x1_0000 + Math.floor(words / 0x1_0000);
+  }
   for (; i + 1 < to; i += 2) sum += ((bytes[i] as number) << 8) | (bytes[i + 1] as number);
   if (i < to) sum += (bytes[i] as number) << 8;
   while (sum > 0xffff) sum = (sum & 0xffff) + (sum >>> 16);

@@ -103,11 +103,9 @@ export class TcpConnection {
     const receiver = this.#parts.receiver;
     const length = receiver.read(target);
     if (length === 0 || !this.#isReceiving()) return length;
-    const wanted = this.#tuner.noteRead(length, this.#parts.host.nowMs());
-    receiver.maxWindow = Math.max(
-      receiver.maxWindow,
-      Math.min(wanted, this.#parts.host.windowLimit()),
-    );
+    const { host } = this.#parts;
+    const wanted = this.#tuner.noteRead(length, host.burstLimit, host.nowMs());
+    receiver.maxWindow = Math.max(receiver.maxWindow, Math.min(wanted, host.windowLimit()));
     // Send a window update only when the window has grown enough to justify a segment.
     if (receiver.windowGain >= receiver.maxWindow / 4) this.#output.sendAck();
     return length;

@@ -62,6 +62,8 @@ export interface TcpHost {
   readonly pool: RingPool;
   /** The largest window that a connection may currently advertise, in bytes. */
   windowLimit(): number;
+  /** The largest window on a path so short that a whole window arrives at once, in bytes. */
+  readonly burstLimit: number;
 }
 
 /** The callbacks of a connection's owner. */

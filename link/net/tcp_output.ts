@@ -21,7 +21,7 @@ const QUICK_ACKS = 16;
  */
 const QUICK_FROM_BYTES = 1000;
 /** The maximum number of segments per ACK. More would stall the peer's ACK clock. */
-const MAX_UNACKED = 16;
+const MAX_UNACKED = 32;
 
 /**
  * The rate limit for challenge ACKs (RFC 5961), which include replies to keepalives. It applies per

@@ -44,6 +44,7 @@ import {
   writeTcpHeader,
 } from "./tcp_segment.ts";
 import { failureError, type IncomingTcp, TcpStream } from "./tcp_stream.ts";
+import { burstLimitOf } from "./tcp_window.ts";
 
 /** The configuration and dependencies of a TCP stack. */
 export interface TcpStackOptions {
@@ -51,14 +52,13 @@ export interface TcpStackOptions {
   readonly address: Uint8Array;
   readonly timers: TimerQueue;
   readonly keepalive?: TcpKeepalive | undefined;
+  /** The size of the UDP socket's receive buffer; the system's default if absent. */
+  readonly receiveBufferBytes?: number | undefined;
   nowMs(): number;
   readonly random: RandomBytes;
   /** Runs a callback after the packets that were already received have been processed. */
   defer(run: () => void): void;
-  /**
-   * Sends a packet; the caller may reuse the buffer. Returns whether a peer has the destination
-   * address.
-   */
+  /** Sends a copy of a packet. Returns whether a peer has the destination address. */
   send(packet: Uint8Array, destination: string): boolean;
 }
 
@@ -96,20 +96,15 @@ interface Listener {
 export class TcpStack implements TcpHost {
   readonly timers: TimerQueue;
   readonly keepalive: TcpKeepalive;
+  readonly burstLimit: number;
   readonly pool = new RingPool();
   readonly #options: TcpStackOptions;
   readonly #secret: Uint8Array;
-  /**
-   * The connections by peer address key. A peer has only a few, and each packet arrives with its
-   * key.
-   */
+  /** The connections by peer address key. A peer has only a few. */
   readonly #perPeer = new Map<string, readonly Entry[]>();
   readonly #listeners = new Map<number, Listener>();
   readonly #deferred: (() => void)[] = [];
-  /**
-   * A reused buffer for outgoing packets: allocating one per packet would take as long as filling
-   * it.
-   */
+  /** A reused buffer for outgoing packets: allocating one takes as long as filling it. */
   #packet = new Uint8Array(0);
   #isClosed = false;
 
@@ -117,6 +112,7 @@ export class TcpStack implements TcpHost {
     this.#options = options;
     this.timers = options.timers;
     this.keepalive = options.keepalive ?? KEEPALIVE;
+    this.burstLimit = burstLimitOf(options.receiveBufferBytes);
     this.#secret = options.random(32);
   }
 
@@ -193,10 +189,13 @@ export class TcpStack implements TcpHost {
     });
   }
 
-  /** Handles a packet to our own address; `remoteKey` is the `addressKey()` of its source. */
+  /**
+   * Handles a packet to our own address; `remoteKey` is the `addressKey()` of its source. The
+   * checksum is not verified, because WireGuard has authenticated the packet.
+   */
   receive(packet: Uint8Array, remoteKey: string = addressKey(packet, SOURCE_OFFSET)): void {
     const segment = parseTcp(packet);
-    if (segment === undefined || checksum(packet) !== 0) return;
+    if (segment === undefined) return;
     const entry = this.#find(remoteKey, segment.sourcePort, segment.destinationPort);
     if (entry !== undefined && !this.#isReplacedBy(entry.connection, segment)) {
       entry.connection.receive(segment);

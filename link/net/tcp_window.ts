@@ -6,8 +6,18 @@
  * @module
  */
 
-/** With a shorter RTT the initial window is enough, and a larger one would only cause bursts. */
+/** A shorter RTT counts as this one, because the socket's reads may be delayed for half of it. */
 const SHORTEST_RTT_MS = 4;
+/** A larger burst would keep the packets of other peers waiting for too long. */
+const LARGEST_BURST = 256 * 1024;
+
+/**
+ * The largest window on a short path. The kernel charges its receive buffer about twice a datagram's
+ * size, so a burst fills at most half of it.
+ */
+export function burstLimitOf(receiveBufferBytes = 0): number {
+  return Math.min(Math.floor(receiveBufferBytes / 4), LARGEST_BURST);
+}
 
 /** Tunes the receive window of one connection. */
 export class WindowTuner {
@@ -23,14 +33,17 @@ export class WindowTuner {
   /**
    * Records a read by the application. Returns the window that its read rate needs, or 0 without a
    * new measurement.
+   *
+   * @param burstLimit Limits the result on a short path.
    */
-  noteRead(bytes: number, nowMs: number): number {
+  noteRead(bytes: number, burstLimit: number, nowMs: number): number {
     this.#readBytes += bytes;
-    if (this.#rttMs < SHORTEST_RTT_MS || nowMs - this.#sinceMs < this.#rttMs) return 0;
-    const isFirst = this.#sinceMs === 0 || nowMs - this.#sinceMs > 2 * this.#rttMs;
+    const periodMs = Math.max(this.#rttMs, SHORTEST_RTT_MS);
+    if (nowMs - this.#sinceMs < periodMs) return 0;
+    const isFirst = this.#sinceMs === 0 || nowMs - this.#sinceMs > 2 * periodMs;
     const wanted = isFirst ? 0 : 2 * this.#readBytes;
     this.#sinceMs = nowMs;
     this.#readBytes = 0;
-    return wanted;
+    return this.#rttMs < SHORTEST_RTT_MS ? Math.min(wanted, burstLimit) : wanted;
   }
 }

@@ -17,13 +17,13 @@ import type { PeerConfig, PeerStats } from "../peers.ts";
 /** The initial credit of a stream: the bytes that may be in transit in each direction. */
 export const STREAM_CREDIT = 256 * 1024;
 /** Credit is given back in steps of this size, not for every read or write. */
-export const CREDIT_STEP = STREAM_CREDIT / 4;
+export const CREDIT_STEP = STREAM_CREDIT / 2;
 
 /** Smaller buffers are faster to copy than to transfer. */
 const MIN_TRANSFER_BYTES = 8 * 1024;
 
 /** The maximum payload of one message. */
-export const CHUNK_SIZE = 64 * 1024;
+export const CHUNK_SIZE = STREAM_CREDIT;
 
 /** An error, serialized for the other thread. */
 export interface ErrorMessage {

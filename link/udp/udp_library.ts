@@ -26,6 +26,7 @@ import {
 import { createEndpointReader, portAt, SOCKET_ADDRESS_SIZE, socketAddress } from "./udp_address.ts";
 import { bindUdp, type DatagramHandler, RECEIVE_SIZE, type UdpBind } from "./udp.ts";
 import { ReadBatching } from "./udp_read_batching.ts";
+import { ReadThrottle } from "./udp_read_throttle.ts";
 import { createSendQueue } from "./udp_send_queue.ts";
 
 // Linux constants, identical on x86-64 and AArch64.
@@ -129,8 +130,9 @@ export function bindServerUdp(hostname: string, port: number): UdpBind {
 function bound(libc: Libc, fd: number, poller: Poller, gathering: ReadBatching): UdpBind {
   const { symbols } = libc;
   const queue = createSendQueue(libc, fd);
-  const receiver = createReceiver(libc, fd);
   const receiveBufferBytes = optionOf(libc, fd, SO_RCVBUF);
+  const throttle = new ReadThrottle(receiveBufferBytes);
+  const receiver = createReceiver(libc, fd, throttle);
   let mayGather = (): boolean => false;
   let isClosed = false;
   let isFlushDue = false;
@@ -153,6 +155,15 @@ function bound(libc: Libc, fd: number, poller: Poller, gathering: ReadBatching):
     users++;
     void poller.writable().then(flush).finally(leave);
   };
+  /** Waits for more datagrams, after a read that emptied the socket's buffer. */
+  const waitForMore = async (count: number): Promise<void> => {
+    const delayMs = throttle.delayMs(performance.now());
+    // The runtime's timers are too coarse for this delay.
+    if (delayMs > 0) await symbols.usleep(Math.ceil(delayMs * 1000));
+    else if (count > 0 && gathering.isWorthwhile && mayGather()) await gathering.wait();
+    else await poller.readable();
+    throttle.noteWakeUp(performance.now());
+  };
   return {
     port: portOf(libc, fd),
     receiveBufferBytes,
@@ -164,9 +175,7 @@ function bound(libc: Libc, fd: number, poller: Poller, gathering: ReadBatching):
         while (!isClosed) {
           const count = receiver.receive(handler);
           gathering.note(count, receiveBufferBytes);
-          if (count === 0) await poller.readable();
-          else if (count < BATCH && gathering.isWorthwhile && mayGather()) await gathering.wait();
-          else await nextTick();
+          await (count < BATCH ? waitForMore(count) : nextTick());
         }
       } finally {
         leave();
@@ -175,6 +184,7 @@ function bound(libc: Libc, fd: number, poller: Poller, gathering: ReadBatching):
     send(datagram, endpoint) {
       if (isClosed) return;
       queue.add(datagram, endpoint);
+      throttle.noteSent(datagram.length);
       if (gathering.isWaiting && !mayGather()) gathering.end();
       if (isFlushDue) return;
       isFlushDue = true;
@@ -192,11 +202,12 @@ function bound(libc: Libc, fd: number, poller: Poller, gathering: ReadBatching):
   };
 }
 
-/**
- * `receive` reads one batch and returns its size, which is at least 1 if more datagrams may be
- * waiting.
- */
-function createReceiver(libc: Libc, fd: number): { receive(handler: DatagramHandler): number } {
+/** `receive` reads one batch and returns its size, which is `BATCH` if more may be waiting. */
+function createReceiver(
+  libc: Libc,
+  fd: number,
+  throttle: ReadThrottle,
+): { receive(handler: DatagramHandler): number } {
   const iovecs = BATCH * HEADER_SIZE;
   const addresses = iovecs + BATCH * IOVEC_SIZE;
   const data = addresses + BATCH * ADDRESS_SIZE;
@@ -228,6 +239,7 @@ function createReceiver(libc: Libc, fd: number): { receive(handler: DatagramHand
       for (let i = 0; i < count; i++) {
         const start = data + i * RECEIVE_SIZE;
         const length = view.getUint32(i * HEADER_SIZE + LENGTH_OFFSET, true);
+        throttle.noteReceived(length);
         const source = readEndpoint(bytes, addresses + i * ADDRESS_SIZE);
         handler(bytes.subarray(start, start + length), source);
       }

@@ -33,6 +33,9 @@ const TEXT_AT = ADDITIONAL_AT + KEY_SIZE;
 /** No datagram is longer. */
 const MAX_MESSAGE_BYTES = 65_536;
 
+/** Plaintext has its own area, because a reply may be encrypted while it is still being read. */
+const OPENED_AT = TEXT_AT + MAX_MESSAGE_BYTES + TAG_SIZE;
+
 const EMPTY = new Uint8Array(0);
 
 let loading: Promise<void> | undefined;
@@ -51,7 +54,7 @@ async function load(): Promise<void> {
   const library: Sodium = await instantiate({
     getRandomValue: () => crypto.getRandomValues(new Uint32Array(1))[0],
   });
-  const size = TEXT_AT + MAX_MESSAGE_BYTES + TAG_SIZE;
+  const size = OPENED_AT + MAX_MESSAGE_BYTES;
   if (library._sodium_init() < 0 || (base = library._malloc(size)) === 0) {
     throw new CodedError("internal", "Cannot initialize libsodium for tunnel encryption");
   }
@@ -96,11 +99,6 @@ export function sealInto(
 }
 
 /**
- * A separate buffer for plaintext, because a reply may be encrypted while it is still being read.
- */
-const opened = new Uint8Array(MAX_MESSAGE_BYTES);
-
-/**
  * Decrypts ciphertext and tag; `undefined` when the tag is wrong. The result is in memory that the
  * next call overwrites.
  */
@@ -115,11 +113,9 @@ export function open(
   const text = base + TEXT_AT;
   // deno-fmt-ignore
   const code = prepare(key, counter, sealed, additional)._crypto_aead_chacha20poly1305_ietf_decrypt(
-    text, 0, 0, text, sealed.length, 0, base + ADDITIONAL_AT, additional.length, 0,
+    base + OPENED_AT, 0, 0, text, sealed.length, 0, base + ADDITIONAL_AT, additional.length, 0,
     base + NONCE_AT, base + KEY_AT,
   );
   work.fill(0, KEY_AT, KEY_AT + KEY_SIZE);
-  if (code !== 0) return undefined;
-  opened.set(work.subarray(TEXT_AT, TEXT_AT + length));
-  return opened.subarray(0, length);
+  return code === 0 ? work.subarray(OPENED_AT, OPENED_AT + length) : undefined;
 }
