@@ -4,17 +4,27 @@
 
 import { WORKER_READY } from "../base/worker.ts";
 import { createTunnelHost } from "./tunnel/tunnel_host.ts";
-import { type FromThread, inBatches, type ToThread } from "./tunnel/tunnel_messages.ts";
+import { ChannelReceiver, createChannelSender } from "./tunnel/thread_channel.ts";
+import type { ChannelMemory, FromThread, ToThread } from "./tunnel/tunnel_messages.ts";
 
 interface WorkerScope {
-  onmessage: ((event: MessageEvent<ToThread[]>) => void) | null;
+  onmessage: ((event: MessageEvent<ChannelMemory | ToThread[]>) => void) | null;
   postMessage(message: FromThread[] | typeof WORKER_READY, transfer?: Transferable[]): void;
 }
 
 /** Handles the main thread's messages until the worker is terminated. */
 function runTunnelWorker(scope: WorkerScope): void {
-  const host = createTunnelHost(inBatches((batch, transfer) => scope.postMessage(batch, transfer)));
-  scope.onmessage = ({ data }) => data.forEach(host.handle);
+  let receiver: ChannelReceiver<ToThread> | undefined;
+  scope.onmessage = ({ data }) => {
+    if (Array.isArray(data)) return receiver?.receive(data);
+    const host = createTunnelHost(createChannelSender<FromThread>({
+      memory: data.fromThread,
+      post: (batch, transfer) => scope.postMessage(batch, transfer),
+      // The datagrams of one read are handled synchronously, so their messages share a wake-up.
+      defer: queueMicrotask,
+    }));
+    receiver = new ChannelReceiver<ToThread>(data.toThread, host.handle);
+  };
   scope.postMessage(WORKER_READY);
 }
 

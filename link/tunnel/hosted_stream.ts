@@ -9,13 +9,10 @@
 import { nextTick } from "../../base/tick.ts";
 import { writeAll } from "../../rpc/stream/write_all.ts";
 import type { TcpStream } from "../net/tcp_stream.ts";
-import {
-  CHUNK_SIZE,
-  CREDIT_STEP,
-  errorMessage,
-  type Post,
-  STREAM_CREDIT,
-} from "./tunnel_messages.ts";
+import { CREDIT_STEP, errorMessage, type Post, STREAM_CREDIT } from "./tunnel_messages.ts";
+
+/** From this many received bytes on, more are likely to be waiting in the UDP socket. */
+const BULK_BYTES = 32 * 1024;
 
 /**
  * Resolves at the end of the current tick. All streams share it, so that their data goes in one
@@ -83,8 +80,8 @@ export class HostedStream {
       while (!this.#isClosed) {
         if (this.#credit <= 0) await new Promise<void>((resolve) => this.#onCredit = resolve);
         await this.#stream.whenReadable();
-        // Send all data that arrives in one tick as one message, instead of one message per packet.
-        await endOfTurn();
+        // The socket's current batch has been handled by now. A long message may go on in the next.
+        if (this.#stream.available >= BULK_BYTES) await endOfTurn();
         if (this.#isClosed) return;
         if (this.#stream.available === 0 && this.#credit > 0) {
           return this.#post({ kind: "end", stream: this.#handle }, []);
@@ -98,7 +95,7 @@ export class HostedStream {
 
   // A separate method, because the loop would keep the last buffer alive while it waits.
   async #passOn(): Promise<void> {
-    const bytes = new Uint8Array(Math.min(this.#stream.available, this.#credit, CHUNK_SIZE));
+    const bytes = new Uint8Array(Math.min(this.#stream.available, this.#credit));
     // `#credit` may grow during this await, so it is updated only afterwards.
     const count = await this.#stream.read(bytes) ?? 0;
     this.#credit -= count;

@@ -7,6 +7,7 @@
  * @module
  */
 
+import { setImmediate } from "node:timers";
 import { CodedError, codeOf, formatError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { startWorker } from "../../base/worker.ts";
@@ -15,9 +16,9 @@ import { type AcceptQueue, createAcceptQueue } from "../net/accept_queue.ts";
 import type { PacketSink, PacketStreams } from "../grpc/packet_streams.ts";
 import type { PeerStats, PeerTable } from "../peers.ts";
 import {
+  type ChannelMemory,
   errorOf,
   type FromThread,
-  inBatches,
   type InnerKind,
   type Reply,
   type Request,
@@ -25,6 +26,8 @@ import {
   type ToThread,
 } from "./tunnel_messages.ts";
 import { kernelNet } from "./kernel_net.ts";
+import { ringMemory } from "./message_ring.ts";
+import { ChannelReceiver, createChannelSender } from "./thread_channel.ts";
 import type { TunnelNet } from "../tunnel_net.ts";
 import { formatEndpoint, parseEndpoint } from "../udp/udp.ts";
 import { type ThreadLink, ThreadStream } from "./tunnel_stream.ts";
@@ -144,6 +147,32 @@ interface Pending {
   readonly reject: (error: Error) => void;
 }
 
+/** Opens the channels to and from the worker thread. */
+function connect(
+  worker: Worker,
+  handle: (message: FromThread) => void,
+): { post: ThreadLink["post"]; terminate(): void } {
+  const memory: ChannelMemory = { toThread: ringMemory(), fromThread: ringMemory() };
+  const receiver = new ChannelReceiver<FromThread>(memory.fromThread, handle);
+  let isTerminated = false;
+  worker.onmessage = ({ data }: MessageEvent<FromThread[]>) => receiver.receive(data);
+  worker.postMessage(memory);
+  return {
+    post: createChannelSender<ToThread>({
+      memory: memory.toThread,
+      post(batch, transfer) {
+        if (!isTerminated) worker.postMessage(batch, transfer);
+      },
+      defer: setImmediate,
+    }),
+    terminate() {
+      isTerminated = true;
+      receiver.close();
+      worker.terminate();
+    },
+  };
+}
+
 function createClient(worker: Worker): Client {
   const pending = new Map<number, Pending>();
   const streams = new Map<number, ThreadStream>();
@@ -154,13 +183,11 @@ function createClient(worker: Worker): Client {
   let nextId = 1;
   let stopped: CodedError | undefined;
 
-  const post = inBatches<ToThread>((batch, transfer) => {
-    if (stopped === undefined) worker.postMessage(batch, transfer);
-  });
+  const { post, terminate } = connect(worker, (message) => handle(message));
   const stop = (error: CodedError): void => {
     if (stopped !== undefined) return;
     stopped = error;
-    worker.terminate();
+    terminate();
     for (const { reject } of pending.values()) reject(error);
     for (const stream of streams.values()) stream.onBroken(error);
     for (const queue of [...queues.values()]) queue.listener.close();
@@ -230,7 +257,6 @@ function createClient(worker: Worker): Client {
         return fail(errorOf(data.error));
     }
   };
-  worker.onmessage = ({ data }: MessageEvent<FromThread[]>) => data.forEach(handle);
   worker.onerror = (event) => {
     event.preventDefault();
     fail(

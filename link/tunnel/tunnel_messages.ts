@@ -3,27 +3,26 @@
 /**
  * The messages between the main thread and the tunnel's worker thread.
  *
- * Messages are sent in batches. Flow control is credit-based, so a slow reader slows the sender
- * instead of filling memory.
+ * Flow control is credit-based, so a slow reader slows the sender instead of filling memory.
  *
  * @module
  */
 
-import { setImmediate } from "node:timers";
 import { CodedError, codeOf, type ErrorCode } from "../../base/errors.ts";
 import type { PortRange } from "../../base/port_range.ts";
 import type { PeerConfig, PeerStats } from "../peers.ts";
+import type { StreamMessage } from "./message_ring.ts";
 
 /** The initial credit of a stream: the bytes that may be in transit in each direction. */
 export const STREAM_CREDIT = 256 * 1024;
 /** Credit is given back in steps of this size, not for every read or write. */
 export const CREDIT_STEP = STREAM_CREDIT / 2;
 
-/** Smaller buffers are faster to copy than to transfer. */
-const MIN_TRANSFER_BYTES = 8 * 1024;
-
-/** The maximum payload of one message. */
-export const CHUNK_SIZE = STREAM_CREDIT;
+/** The first message to the worker thread: the shared memory of the two directions. */
+export interface ChannelMemory {
+  readonly toThread: SharedArrayBuffer;
+  readonly fromThread: SharedArrayBuffer;
+}
 
 /** An error, serialized for the other thread. */
 export interface ErrorMessage {
@@ -62,8 +61,7 @@ export type ToThread =
   | { readonly kind: "request"; readonly id: number; readonly request: Request }
   | { readonly kind: "cancel"; readonly id: number }
   | { readonly kind: "closeListener"; readonly listener: number }
-  | { readonly kind: "data"; readonly stream: number; readonly bytes: Uint8Array }
-  | { readonly kind: "credit"; readonly stream: number; readonly bytes: number }
+  | StreamMessage
   | { readonly kind: "closeWrite"; readonly stream: number }
   | { readonly kind: "closeStream"; readonly stream: number }
   | { readonly kind: "attach"; readonly way: number; readonly endpoint: string }
@@ -91,8 +89,7 @@ export type FromThread =
     readonly remoteAddress: string;
     readonly remotePort: number;
   }
-  | { readonly kind: "data"; readonly stream: number; readonly bytes: Uint8Array }
-  | { readonly kind: "credit"; readonly stream: number; readonly bytes: number }
+  | StreamMessage
   | { readonly kind: "end"; readonly stream: number }
   | { readonly kind: "broken"; readonly stream: number; readonly error: ErrorMessage }
   | { readonly kind: "packet"; readonly way: number; readonly bytes: Uint8Array }
@@ -101,24 +98,6 @@ export type FromThread =
 
 /** Posts a message to the main thread, and transfers the given buffers with it. */
 export type Post = (message: FromThread, transfer: ArrayBuffer[]) => void;
-
-/**
- * Batches the messages of one event-loop tick, because posting costs more than handling most
- * messages.
- */
-export function inBatches<M>(
-  send: (messages: M[], transfer: ArrayBuffer[]) => void,
-): (message: M, transfer: ArrayBuffer[]) => void {
-  const messages: M[] = [];
-  const flush = (moved: ArrayBuffer[] = []): void => {
-    if (messages.length > 0) send(messages.splice(0), moved);
-  };
-  return (message, transfer) => {
-    messages.push(message);
-    if (transfer.some(({ byteLength }) => byteLength >= MIN_TRANSFER_BYTES)) flush(transfer);
-    else if (messages.length === 1) setImmediate(flush);
-  };
-}
 
 /** Serializes an error for the other thread. */
 export function errorMessage(error: unknown): ErrorMessage {

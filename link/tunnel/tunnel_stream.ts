@@ -8,7 +8,7 @@
 
 import { CodedError } from "../../base/errors.ts";
 import type { ByteStream } from "../../rpc/stream/stream.ts";
-import { CHUNK_SIZE, CREDIT_STEP, STREAM_CREDIT, type ToThread } from "./tunnel_messages.ts";
+import { CREDIT_STEP, STREAM_CREDIT, type ToThread } from "./tunnel_messages.ts";
 
 interface Waiting<T> {
   readonly data: Uint8Array;
@@ -131,7 +131,7 @@ export class ThreadStream implements ByteStream {
 
   #give(data: Uint8Array): number {
     // The `slice` of a Buffer does not copy, and the transfer would detach the caller's memory.
-    const bytes = new Uint8Array(data.subarray(0, Math.min(this.#credit, CHUNK_SIZE)));
+    const bytes = new Uint8Array(data.subarray(0, this.#credit));
     // Read the length first: posting may transfer the buffer, which detaches it.
     const { length } = bytes;
     this.#credit -= length;

@@ -80,6 +80,26 @@ Deno.test("startTunnel() dials machines", () =>
     listener.close();
   }));
 
+Deno.test("startTunnel() wakes the other thread for each short message", () =>
+  withTunnel(async ({ tunnel, machine, machineAddress }) => {
+    const listener = await machine.net.listen(50_000);
+    const [{ stream }, client] = await Promise.all([
+      acceptOne(listener),
+      tunnel.net.dial(machineAddress, 50_000),
+    ]);
+    const echoing = echo(stream);
+    const reply = new Uint8Array(1);
+    for (let i = 0; i < 256; i++) {
+      await client.write(Uint8Array.of(i));
+      await client.read(reply);
+      assert.equal(reply[0], i);
+    }
+    await Promise.all([client.closeWrite(), echoing]);
+    client.close();
+    stream.close();
+    listener.close();
+  }));
+
 Deno.test("startTunnel() carries large TLS writes", () =>
   withTunnel(async ({ tunnel, machine, machineAddress }) => {
     const listener = await machine.net.listen(50_000);
