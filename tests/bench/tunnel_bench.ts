@@ -43,8 +43,14 @@ interface Figure {
   readonly cpuSeconds: number;
 }
 
-/** Connects the peer to an endpoint, and measures sending data that is echoed back. */
-async function measure(peer: Peer, endpoint: string, pid: number): Promise<Figure> {
+/**
+ * Connects the peer to an endpoint, and measures sending data that is echoed back.
+ *
+ * @param pids The processes of the server: its tunnel and its echo service.
+ */
+async function measure(peer: Peer, endpoint: string, ...pids: number[]): Promise<Figure> {
+  const serverCpuMs = async (): Promise<number> =>
+    (await Promise.all(pids.map((pid) => cpuMs(pid)))).reduce((sum, ms) => sum + ms);
   await peer.set("peer", server.publicKey, "remove");
   const allowed = ["allowed-ips", `${SERVER_ADDRESS}/128`];
   await peer.set("peer", server.publicKey, ...allowed, "endpoint", endpoint);
@@ -53,11 +59,11 @@ async function measure(peer: Peer, endpoint: string, pid: number): Promise<Figur
     peer.inside(...program, "send", SERVER_ADDRESS, String(PORT), String(size)).output();
   // The first exchange brings up the tunnel and warms the code.
   if (!(await echoed(1024 * 1024)).success) throw new Error(`Cannot reach ${endpoint}`);
-  const cpuBefore = await cpuMs(pid);
+  const cpuBefore = await serverCpuMs();
   const startMs = performance.now();
   if (!(await echoed(SIZE)).success) throw new Error(`Cannot transfer over ${endpoint}`);
   const seconds = (performance.now() - startMs) / 1000;
-  const cpuSeconds = (await cpuMs(pid) - cpuBefore) / 1000;
+  const cpuSeconds = (await serverCpuMs() - cpuBefore) / 1000;
   return { megabits: SIZE * 8 / 1e6 / seconds, cpuSeconds };
 }
 
@@ -108,7 +114,7 @@ async function measureGo(peer: Peer, round: number): Promise<Figure> {
     const output = echoing.stdout.getReader();
     await output.read();
     output.releaseLock();
-    return await measure(peer, `${peer.hostAddress}:${UDP_PORT}`, daemon.pid);
+    return await measure(peer, `${peer.hostAddress}:${UDP_PORT}`, daemon.pid, echoing.pid);
   } finally {
     await Promise.all([echoing.stdout.cancel(), endChild(echoing)]);
     await Deno.remove(keyFile);
