@@ -87,7 +87,7 @@ export function packetBetween(
   if (length > bytes.length) return undefined;
   if (!hasAddress(bytes, SOURCE_OFFSET, source)) return undefined;
   if (!hasAddress(bytes, DESTINATION_OFFSET, destination)) return undefined;
-  return bytes.subarray(0, length);
+  return length === bytes.length ? bytes : bytes.subarray(0, length);
 }
 
 /** Whether a packet is a TCP ACK without data, such as a keepalive or its reply. */

@@ -161,7 +161,7 @@ export class TcpConnection {
     const nowMs = this.#parts.host.nowMs();
     if (this.state === "synSent") this.#receiveInSynSent(segment, nowMs);
     else this.#receiveSynchronized(segment, nowMs);
-    this.#flush();
+    this.#flush(nowMs);
   }
 
   #takeSyn(segment: TcpSegment, nowMs: number): void {
@@ -342,9 +342,8 @@ export class TcpConnection {
   }
 
   /** Sends all segments that may be sent now, and updates the timer. */
-  #flush(): void {
+  #flush(nowMs = this.#parts.host.nowMs()): void {
     if (this.state === "synSent" || this.state === "synReceived" || this.state === "closed") return;
-    const nowMs = this.#parts.host.nowMs();
     this.#output.flush(nowMs);
     if (this.state !== "timeWait") this.#retries.update(nowMs);
     this.#arm();

@@ -82,7 +82,7 @@ export class TcpOutput {
     const { sender, deadlines } = this.#parts;
     let piece = sender.nextPiece(nowMs);
     while (piece !== undefined) {
-      this.sendPiece(piece);
+      this.sendPiece(piece, nowMs);
       piece = sender.nextPiece(nowMs);
     }
     deadlines.pace = sender.paceMs > nowMs ? sender.paceMs : NEVER;
@@ -90,12 +90,12 @@ export class TcpOutput {
   }
 
   /** Sends one data segment. */
-  sendPiece(piece: SegmentRange): void {
-    const { sender, agreement, host } = this.#parts;
+  sendPiece(piece: SegmentRange, nowMs = this.#parts.host.nowMs()): void {
+    const { sender, agreement } = this.#parts;
     const isLast = piece.length > 0 && sender.unsent === 0 &&
       seqDiff(seqAdd(piece.seq, piece.length), sender.next) >= 0;
     const flags = ACK | (piece.isFin ? FIN : 0) | (isLast ? PSH : 0);
-    this.emit(flags, piece.seq, agreement.options(host.nowMs()), piece.length, (packet, offset) => {
+    this.emit(flags, piece.seq, agreement.options(nowMs), piece.length, (packet, offset) => {
       sender.copy(piece, packet, offset);
     });
   }

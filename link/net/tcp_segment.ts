@@ -6,7 +6,7 @@
  * @module
  */
 
-import { uint16, uint32 } from "./bytes.ts";
+import { setUint16, setUint32, uint16, uint32 } from "./bytes.ts";
 import { IPV6_HEADER_SIZE } from "./ipv6.ts";
 
 export const FIN = 0x01;
@@ -154,22 +154,23 @@ export function optionsSize(options: TcpOptions): number {
 
 /** Writes the header into an IPv6 packet, with a checksum of zero; returns where the payload goes. */
 export function writeTcpHeader(packet: Uint8Array, header: TcpHeader): number {
-  const view = new DataView(packet.buffer, packet.byteOffset + IPV6_HEADER_SIZE);
   const { options } = header;
-  view.setUint16(0, header.sourcePort);
-  view.setUint16(2, header.destinationPort);
-  view.setUint32(4, header.seq);
-  view.setUint32(8, header.ack);
-  view.setUint8(12, ((TCP_HEADER_SIZE + optionsSize(options)) / 4) << 4);
-  view.setUint8(13, header.flags);
-  view.setUint16(14, header.window);
-  let at = TCP_HEADER_SIZE;
+  let at = IPV6_HEADER_SIZE;
+  setUint16(packet, at, header.sourcePort);
+  setUint16(packet, at + 2, header.destinationPort);
+  setUint32(packet, at + 4, header.seq);
+  setUint32(packet, at + 8, header.ack);
+  packet[at + 12] = ((TCP_HEADER_SIZE + optionsSize(options)) / 4) << 4;
+  packet[at + 13] = header.flags;
+  setUint16(packet, at + 14, header.window);
+  at += TCP_HEADER_SIZE;
   if (options.mss !== undefined) {
-    view.setUint32(at, (OPTION_MSS << 24) | (4 << 16) | options.mss);
+    setUint32(packet, at, (OPTION_MSS << 24) | (4 << 16) | options.mss);
     at += 4;
   }
   if (options.windowScale !== undefined) {
-    view.setUint32(
+    setUint32(
+      packet,
       at,
       (OPTION_NOP << 24) | (OPTION_WINDOW_SCALE << 16) | (3 << 8) |
         options.windowScale,
@@ -177,27 +178,28 @@ export function writeTcpHeader(packet: Uint8Array, header: TcpHeader): number {
     at += 4;
   }
   if (options.isSackPermitted) {
-    view.setUint32(
+    setUint32(
+      packet,
       at,
       (OPTION_NOP << 24) | (OPTION_NOP << 16) | (OPTION_SACK_PERMITTED << 8) | 2,
     );
     at += 4;
   }
   if (options.timestamps !== undefined) {
-    view.setUint32(at, (OPTION_NOP << 24) | (OPTION_NOP << 16) | (OPTION_TIMESTAMPS << 8) | 10);
-    view.setUint32(at + 4, options.timestamps.value);
-    view.setUint32(at + 8, options.timestamps.echo);
+    setUint32(packet, at, (OPTION_NOP << 24) | (OPTION_NOP << 16) | (OPTION_TIMESTAMPS << 8) | 10);
+    setUint32(packet, at + 4, options.timestamps.value);
+    setUint32(packet, at + 8, options.timestamps.echo);
     at += TIMESTAMPS_SIZE;
   }
   if (options.sacks?.length) {
     const length = 2 + 8 * options.sacks.length;
-    view.setUint32(at, (OPTION_NOP << 24) | (OPTION_NOP << 16) | (OPTION_SACK << 8) | length);
+    setUint32(packet, at, (OPTION_NOP << 24) | (OPTION_NOP << 16) | (OPTION_SACK << 8) | length);
     at += 4;
     for (const block of options.sacks) {
-      view.setUint32(at, block.start);
-      view.setUint32(at + 4, block.end);
+      setUint32(packet, at, block.start);
+      setUint32(packet, at + 4, block.end);
       at += 8;
     }
   }
-  return IPV6_HEADER_SIZE + at;
+  return at;
 }

@@ -147,7 +147,7 @@ function opened(libc: Libc, fd: number, poller: Poller, closeAll: () => void): T
     isFlushDue = false;
     builder.flush();
   };
-  /** Reads a batch of packets, and returns whether there were any. */
+  /** Reads a batch of packets, and returns whether more may be waiting. */
   const drain = (
     buffer: Uint8Array<ArrayBuffer>,
     handler: (packet: Uint8Array) => void,
@@ -158,7 +158,7 @@ function opened(libc: Libc, fd: number, poller: Poller, closeAll: () => void): T
       length = Number(symbols.read(fd, buffer, BigInt(READ_SIZE)));
       if (length > FRAME_HEADER_SIZE) count += splitFrame(buffer.subarray(0, length), handler);
     } while (length > 0 && count < BATCH);
-    return count > 0;
+    return length > 0;
   };
   const loop = async (handler: (packet: Uint8Array) => void): Promise<void> => {
     const buffer = new Uint8Array(READ_OFFSET + READ_SIZE).subarray(READ_OFFSET);
