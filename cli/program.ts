@@ -2,9 +2,11 @@
 
 /** The list of `batuta` subcommands. Each is loaded only when it is used. @module */
 
+import { basename } from "node:path";
+import process from "node:process";
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import type { Command } from "commander";
-import { runSubcommand, type Subcommands } from "./run.ts";
+import { LINK_NAMES, runSubcommand, subcommandOfLink, type Subcommands } from "./run.ts";
 
 /** Casts between the `Command` types of the two Commander packages, which export the same class. */
 function plain(command: CommandUnknownOpts): Command {
@@ -16,7 +18,7 @@ export const SUBCOMMANDS: Subcommands = {
   init: async () => plain((await import("./init/command.ts")).initCommand()),
   serve: async () => (await import("./serve.ts")).serveCommand(),
   lab: async () => (await import("./lab/command.ts")).labCommand(),
-  ctl: async () => plain((await import("./ctl/command.ts")).ctlCommand()),
+  ctl: async (next) => plain((await import("./ctl/command.ts")).ctlCommand(next)),
   backup: async () => (await import("./backup.ts")).backupCommand(),
   bundle: async () => plain((await import("./bundle/command.ts")).bundleCommand()),
   config: async () => plain((await import("./config/command.ts")).configCommand()),
@@ -35,5 +37,7 @@ export const SUBCOMMANDS: Subcommands = {
 
 /** Runs a command line. */
 export function run(typed: readonly string[]): Promise<void> {
-  return runSubcommand(SUBCOMMANDS, typed);
+  const link = basename(process.argv0);
+  const implied = LINK_NAMES.includes(link) ? [subcommandOfLink(link)] : [];
+  return runSubcommand(SUBCOMMANDS, [...implied, ...typed]);
 }

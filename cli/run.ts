@@ -7,16 +7,14 @@
  * @module
  */
 
-import { basename } from "node:path";
-import process from "node:process";
 import { Command, CommanderError } from "commander";
 import { formatError } from "../base/errors.ts";
 import { moveLeadingOptions } from "./leading_options.ts";
 import { sanitizeConsole } from "./output_write.ts";
 import { keepPermissions, permissionsOf, revokeSystemInfo } from "./permissions.ts";
 
-/** The loader of each subcommand, by name. */
-export type Subcommands = Readonly<Record<string, () => Promise<Command>>>;
+/** The loader of each subcommand, by name. It receives the next word of the command line. */
+export type Subcommands = Readonly<Record<string, (next?: string) => Promise<Command>>>;
 
 /** If the program is started through a link with one of these names, it runs that subcommand. */
 export const LINK_NAMES = ["batutactl", "keeper", "soul", "soulctl", "soul-lint"];
@@ -32,10 +30,7 @@ export async function runSubcommand(
   typed: readonly string[],
 ): Promise<void> {
   sanitizeConsole();
-  const link = basename(process.argv0);
-  const args = moveLeadingOptions(
-    LINK_NAMES.includes(link) ? [subcommandOfLink(link), ...typed] : typed,
-  );
+  const args = moveLeadingOptions(typed);
   keepPermissions(permissionsOf(args));
   if (args[0] !== "soul") revokeSystemInfo();
   const name = args[0] ?? "";
@@ -45,7 +40,7 @@ export async function runSubcommand(
   // Load only the requested subcommand. Without one, load all of them, because the help lists them.
   const commands = load === undefined
     ? await Promise.all(Object.values(subcommands).map((each) => each()))
-    : [await load()];
+    : [await load(args[1])];
   for (const command of commands) program.addCommand(command);
   inheritExit(program);
   try {

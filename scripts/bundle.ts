@@ -8,9 +8,6 @@ import { ROOT } from "./tree.ts";
 /** The entry module of the agent's own bundle. */
 export const AGENT_MAIN = fileURLToPath(new URL("../cli/soul/agent_main.ts", import.meta.url));
 
-/** The entry module of the bundle for `ctl`. */
-export const CTL_MAIN = fileURLToPath(new URL("../cli/ctl/main.ts", import.meta.url));
-
 export interface Outcome {
   readonly ok: boolean;
   readonly output: string;
@@ -51,8 +48,8 @@ export function withRequire(code: string): string {
   );
 }
 
-/** Returns a module and its imports as one minified module. */
-export async function bundle(module: string): Promise<string> {
+/** Returns a module and its imports as one minified module. `flags` are for `deno bundle`. */
+export async function bundle(module: string, flags: readonly string[] = []): Promise<string> {
   const file = await Deno.makeTempFile({ suffix: ".js" });
   try {
     const { ok, output } = await runDeno([
@@ -60,6 +57,7 @@ export async function bundle(module: string): Promise<string> {
       "--quiet",
       "--minify",
       ...OPTIONAL_ADDONS.flatMap((name) => ["--external", name]),
+      ...flags,
       "--output",
       file,
       module,

@@ -19,7 +19,8 @@ import { PACKED_WORKERS } from "../base/worker.ts";
 import { writeProgram } from "../base/write_program.ts";
 import { COMPILED_UI, PACKED_UI } from "../server/ui/files.ts";
 import { buildUi, compress } from "./build_ui.ts";
-import { AGENT_MAIN, bundle, CTL_MAIN, type Outcome, runDeno } from "./bundle.ts";
+import { AGENT_MAIN, bundle, type Outcome, runDeno } from "./bundle.ts";
+import { bundleCtl } from "./bundle_ctl.ts";
 import { PERMISSIONS, UNSTABLE } from "../cli/runtime_flags.js";
 import { packExecutable } from "./pack.ts";
 import { ROOT } from "./tree.ts";
@@ -90,10 +91,11 @@ export async function bundleProgram(main: string, builtUi?: string): Promise<Bun
   }
   const head = `globalThis.${PACKED_UI}=${ui.length};` +
     `globalThis.${PACKED_WORKERS}=${JSON.stringify(workers)};`;
-  const program = new TextEncoder().encode(head + await bundle(main));
-  const part = async (module: string): Promise<Uint8Array | undefined> =>
-    isBatuta(main) ? new TextEncoder().encode(await bundle(module)) : undefined;
-  return { program, agent: await part(AGENT_MAIN), ctl: await part(CTL_MAIN), ui };
+  const encoder = new TextEncoder();
+  const program = encoder.encode(head + await bundle(main));
+  if (!isBatuta(main)) return { program, agent: undefined, ctl: undefined, ui };
+  const agent = encoder.encode(await bundle(AGENT_MAIN));
+  return { program, agent, ctl: encoder.encode(await bundleCtl()), ui };
 }
 
 /** Writes the executable for the architecture of `runtime`, a `deno` executable. */

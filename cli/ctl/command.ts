@@ -52,42 +52,58 @@ function completeCommand(siblings: readonly CommandUnknownOpts[]): CommandUnknow
     );
 }
 
-/** The command `ctl` and all its subcommands. */
-export function ctlCommand(): CommandUnknownOpts {
-  const commands = [
-    ...resourceCommands(),
-    secretCommand(),
-    explainCommand(),
-    clusterCommand(),
-    fleetCommand(),
-    templateCommand(),
-    patchCommand(),
-    ...historyCommands(),
-    talosconfigCommand(),
-    kubeconfigCommand(),
-    kubetokenCommand(),
-    logsCommand(),
-    machineCommand(),
-    diskCommand(),
-    mediaCommand(),
-    ...siteCommands(),
-    supportCommand(),
-    auditCommand(),
-    joinTokenCommand(),
-    apiResourcesCommand(),
-    providerCommand(),
-    addressCommand(),
-    sourceCommand(),
-    notificationCommand(),
-    autoscalerCommand(),
-    userCommand(),
-    serviceAccountCommand(),
-    whoamiCommand(),
-    loginCommand(),
-    logoutCommand(),
-    versionCommand(),
-    completionCommand(),
-  ];
+/** The function that declares each subcommand, by name. The help has the same order. */
+const DECLARATIONS: Readonly<Record<string, () => CommandUnknownOpts | CommandUnknownOpts[]>> = {
+  get: resourceCommands,
+  list: resourceCommands,
+  watch: resourceCommands,
+  apply: resourceCommands,
+  diff: resourceCommands,
+  edit: resourceCommands,
+  delete: resourceCommands,
+  secret: secretCommand,
+  explain: explainCommand,
+  cluster: clusterCommand,
+  fleet: fleetCommand,
+  template: templateCommand,
+  patch: patchCommand,
+  history: historyCommands,
+  revert: historyCommands,
+  talosconfig: talosconfigCommand,
+  kubeconfig: kubeconfigCommand,
+  kubetoken: kubetokenCommand,
+  logs: logsCommand,
+  machine: machineCommand,
+  disk: diskCommand,
+  media: mediaCommand,
+  site: siteCommands,
+  netboot: siteCommands,
+  support: supportCommand,
+  audit: auditCommand,
+  jointoken: joinTokenCommand,
+  "api-resources": apiResourcesCommand,
+  provider: providerCommand,
+  address: addressCommand,
+  source: sourceCommand,
+  notification: notificationCommand,
+  autoscaler: autoscalerCommand,
+  user: userCommand,
+  serviceaccount: serviceAccountCommand,
+  whoami: whoamiCommand,
+  login: loginCommand,
+  logout: logoutCommand,
+  version: versionCommand,
+  completion: completionCommand,
+};
+
+/**
+ * The command `ctl`. If `only` names a subcommand, the others are left out, because declaring them
+ * all takes longer than most calls.
+ */
+export function ctlCommand(only = ""): CommandUnknownOpts {
+  const chosen = Object.hasOwn(DECLARATIONS, only) ? DECLARATIONS[only] : undefined;
+  const declarations = new Set(chosen === undefined ? Object.values(DECLARATIONS) : [chosen]);
+  const commands = [...declarations].flatMap((declare) => declare());
   // `ctl` parses the connection options wherever they appear, and passes them to the subcommand.
   const ctl = serverCommand("ctl", "manage clusters and machines through a running server")
     .hook("preAction", (parent, action) => {

@@ -15,7 +15,7 @@ import { formatHostPort } from "../../lang/host_port.ts";
 import { type Channel, createChannel } from "../../rpc/client.ts";
 import type { ByteStream } from "../../rpc/stream/stream.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
-import { usageError } from "../usage.ts";
+import { type Endpoint, parseEndpoint, serverOf } from "./endpoint.ts";
 import {
   findKeyCa,
   findKeyVariable,
@@ -24,39 +24,12 @@ import {
   readLogins,
 } from "./login/credentials.ts";
 
-/** The default address of a server on the same host. */
-export const DEFAULT_ENDPOINT = "http://127.0.0.1:8080";
-
 /** The options that select a server. */
 export type ConnectOptions = {
   readonly endpoint?: string | undefined;
   /** File with the CA certificates that verify the server. */
   readonly ca?: string | undefined;
 };
-
-/** A parsed server URL. */
-export interface Endpoint {
-  readonly hostname: string;
-  readonly port: number;
-  readonly secure: boolean;
-}
-
-/** Parses `http`, `grpc` (both without TLS) or `https` URLs with an optional port. */
-export function parseEndpoint(text: string): Endpoint {
-  const parts =
-    /^(http|grpc|https):\/\/(?:\[([0-9a-fA-F:.]+)\]|([^\s:/?#@[\]]+))(?::(\d{1,5}))?\/?$/
-      .exec(text.trim());
-  const secure = parts?.[1] === "https";
-  const hostname = parts?.[2] ?? parts?.[3];
-  const port = Number(parts?.[4] ?? (secure ? 443 : 80));
-  if (hostname === undefined || port < 1 || port > 65535) {
-    throw usageError(
-      `--endpoint must be http://host:port, grpc://host:port or https://host:port: ` +
-        `got "${text}"`,
-    );
-  }
-  return { hostname, port, secure };
-}
 
 async function dial(endpoint: Endpoint, ca: string | undefined, signal: AbortSignal) {
   const { hostname, port, secure } = endpoint;
@@ -68,24 +41,6 @@ async function dial(endpoint: Endpoint, ca: string | undefined, signal: AbortSig
     ...(isIP(hostname) === 0 ? { serverName: hostname } : { verifyAddress: hostname }),
     ...(ca === undefined ? {} : { ca }),
   });
-}
-
-/**
- * The default server. `OMNI_ENDPOINT` belongs to a service account key; without a key it may be left
- * from `omnictl`, so the last login wins over it.
- */
-function findDefaultServer(): string | undefined {
-  const variable = (name: string) => Deno.env.get(name)?.trim() || undefined;
-  const omni = variable("OMNI_ENDPOINT");
-  return variable("BATUTA_ENDPOINT") ?? (findKeyVariable() && omni) ?? readLogins().current ?? omni;
-}
-
-/** The URL of the selected server, in the normalized form that is the key of its saved login. */
-export function serverOf({ endpoint }: ConnectOptions): string {
-  const { hostname, port, secure } = parseEndpoint(
-    endpoint ?? findDefaultServer() ?? DEFAULT_ENDPOINT,
-  );
-  return `${secure ? "https" : "http"}://${formatHostPort({ host: hostname.toLowerCase(), port })}`;
 }
 
 /** The saved login for a server. A CA file from the options overrides the saved CA. */

@@ -4,8 +4,7 @@
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import type { ImageOptions } from "../../resources/media/image_request.ts";
-import { createClient } from "../../rpc/client.ts";
-import { type ConnectOptions, withState } from "./connect.ts";
+import type { ConnectOptions } from "./connect.ts";
 import { serverCommand } from "./options.ts";
 
 type MediaOptions = ConnectOptions & ImageOptions & { readonly token?: string };
@@ -40,6 +39,8 @@ export function mediaCommand(): CommandUnknownOpts {
 }
 
 async function runMedia(talosVersion: string, options: MediaOptions): Promise<void> {
+  const { withState } = await import("./connect.ts");
+  const { createClient } = await import("../../rpc/client.ts");
   const { ManagementService } = await import("../../proto/gen/omni/management_pb.ts");
   const { resolveToken } = await import("./join_token/join_token.ts");
   const { requestImage } = await import("../../resources/media/image_request.ts");

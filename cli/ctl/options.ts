@@ -3,8 +3,9 @@
 /** Options and arguments that several `batuta ctl` commands share. @module */
 
 import { Argument, Command, type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
-import { type ConnectOptions, DEFAULT_ENDPOINT } from "./connect.ts";
-import { FORMATS } from "./resource/output.ts";
+import type { ConnectOptions } from "./connect.ts";
+import { DEFAULT_ENDPOINT } from "./endpoint.ts";
+import { FORMATS } from "./output/formats.ts";
 
 /** A command that connects to a server. */
 export function serverCommand(name: string, description: string): Command<[], ConnectOptions> {

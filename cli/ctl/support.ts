@@ -4,8 +4,7 @@
 
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { CodedError } from "../../base/errors.ts";
-import { createClient } from "../../rpc/client.ts";
-import { type ConnectOptions, withState } from "./connect.ts";
+import type { ConnectOptions } from "./connect.ts";
 import { replacePrivateFile } from "../replace_file.ts";
 import { serverCommand } from "./options.ts";
 
@@ -27,6 +26,8 @@ export function supportCommand(): CommandUnknownOpts {
 }
 
 async function runSupport(cluster: string, options: SupportOptions): Promise<void> {
+  const { withState } = await import("./connect.ts");
+  const { createClient } = await import("../../rpc/client.ts");
   const { ManagementService } = await import("../../proto/gen/omni/management_pb.ts");
   const { encryptFor: encryptionRecipients = [] } = options;
   const encrypt = encryptionRecipients.length > 0;

@@ -4,12 +4,14 @@
 
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { VERSION } from "../../base/version.ts";
-import { type ConnectOptions, serverOf, withState } from "./connect.ts";
+import type { ConnectOptions } from "./connect.ts";
+import { serverOf } from "./endpoint.ts";
 import { serverCommand } from "./options.ts";
 
 async function runVersion(options: ConnectOptions & { readonly client?: boolean }): Promise<void> {
   console.log(`Client: ${VERSION}`);
   if (options.client) return;
+  const { withState } = await import("./connect.ts");
   const { findResources } = await import("../../cosi/typed.ts");
   const { SysVersion } = await import("../../resources/system/sys_version.ts");
   const [found] = await withState(options, (state) => findResources(state, SysVersion));

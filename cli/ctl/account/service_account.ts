@@ -13,7 +13,8 @@ import { identityOf, isEmail } from "../../../resources/auth/names.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
-import { type ConnectOptions, loginOf, serverOf } from "../connect.ts";
+import { type ConnectOptions, loginOf } from "../connect.ts";
+import { serverOf } from "../endpoint.ts";
 import { findKeyCa } from "../login/credentials.ts";
 import { printRows } from "../output/rows.ts";
 import {

@@ -6,9 +6,9 @@ import { Option } from "@commander-js/extra-typings";
 import { parseDuration } from "../../../lang/duration.ts";
 import type { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import { findRole, type Role, ROLES } from "../../../resources/auth/roles.ts";
-import { type Client, createClient } from "../../../rpc/client.ts";
+import type { Client } from "../../../rpc/client.ts";
 import { usageError } from "../../usage.ts";
-import { type ConnectOptions, withState } from "../connect.ts";
+import type { ConnectOptions } from "../connect.ts";
 import type { Format } from "../resource/output.ts";
 
 /** A client of the management service. */
@@ -24,6 +24,8 @@ export async function withManagement<T>(
   options: ConnectOptions,
   work: (management: Management) => Promise<T>,
 ): Promise<T> {
+  const { withState } = await import("../connect.ts");
+  const { createClient } = await import("../../../rpc/client.ts");
   const { ManagementService } = await import("../../../proto/gen/omni/management_pb.ts");
   return await withState(
     options,

@@ -55,6 +55,8 @@ export function kubetokenCommand(): CommandUnknownOpts {
     serverCommand("get", "print your token as an ExecCredential; kubectl calls this")
       .argument("<cluster>", "cluster name")
       .requiredOption("--user <name>", "name of the user entry in the kubeconfig")
-      .action(async (cluster, options) => (await load()).runGet(cluster, options)),
+      .action(async (cluster, options) =>
+        (await import("./token_cache.ts")).runGet(cluster, options)
+      ),
   ]);
 }

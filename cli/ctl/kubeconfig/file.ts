@@ -3,12 +3,13 @@
 /** Merges a context into a kubeconfig file and preserves its other entries and comments. @module */
 
 import { existsSync } from "node:fs";
-import { delimiter, join } from "node:path";
+import { delimiter } from "node:path";
 import { type Document, isMap, isSeq, parseDocument, YAMLSeq } from "yaml";
 import { CodedError } from "../../../base/errors.ts";
 import { parseYaml } from "../../../lang/yaml/parse.ts";
 import { readText } from "../../input_file.ts";
 import { replacePrivateFile } from "../../replace_file.ts";
+import { inKubeHome } from "./home.ts";
 
 /** A kubeconfig as the server generates it. */
 export interface Kubeconfig {
@@ -25,16 +26,6 @@ export interface KubeconfigFile {
 }
 
 const LISTS = ["clusters", "users", "contexts"] as const;
-
-/** A path under `~/.kube`. */
-export function inKubeHome(...parts: string[]): string {
-  const home = Deno.env.get("HOME") || Deno.env.get("USERPROFILE");
-  if (home) return join(home, ".kube", ...parts);
-  throw new CodedError(
-    "failedPrecondition",
-    "Cannot find ~/.kube: set HOME, the environment variable with your home directory",
-  );
-}
 
 /** The file that `kubectl` would update: the first in `$KUBECONFIG` that exists, else the last. */
 export function chooseKubeconfig(list = ""): string {

@@ -12,9 +12,11 @@ import { writeOutput } from "../../output_write.ts";
 import { isPacked } from "../../packed.ts";
 import { permissionsOf } from "../../permissions.ts";
 import { usageError } from "../../usage.ts";
-import { type ConnectOptions, serverOf } from "../connect.ts";
+import type { ConnectOptions } from "../connect.ts";
+import { serverOf } from "../endpoint.ts";
 import { chooseKubeconfig, mergeKubeconfig, readKubeconfig } from "./file.ts";
-import { cacheToken, fetchKubeconfig } from "./kubetoken.ts";
+import { fetchKubeconfig } from "./kubetoken.ts";
+import { cacheToken } from "./token_cache.ts";
 
 interface KubeconfigOptions extends ConnectOptions {
   readonly serviceAccount?: string;
@@ -37,7 +39,7 @@ export async function runKubeconfig(
   const config = await fetchKubeconfig(cluster, options, request);
   if ("grantType" in request) {
     const [entry] = config.users;
-    cacheToken({ ...options, user: entry.name }, entry.user.token ?? "");
+    await cacheToken({ ...options, user: entry.name }, entry.user.token ?? "");
     entry.user = { exec: execOf(cluster, entry.name, options) };
   }
   if (present === undefined) {

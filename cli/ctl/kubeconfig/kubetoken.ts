@@ -1,13 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** `batuta ctl kubetoken`, and the local token cache for `kubectl`. @module */
+/** Fetches, lists and revokes the tokens of `kubectl`. @module */
 
-import { Buffer } from "node:buffer";
-import { createHash } from "node:crypto";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampDate } from "@bufbuild/protobuf/wkt";
-import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
 import { parseValues } from "../../../lang/yaml/value.ts";
 import { KubernetesTokenService } from "../../../proto/gen/batuta/kubernetes_pb.ts";
 import {
@@ -18,19 +14,9 @@ import { nameOf } from "../../../resources/auth/names.ts";
 import { createClient } from "../../../rpc/client.ts";
 import { isColorTerminal, writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
-import { type ConnectOptions, serverOf, withState } from "../connect.ts";
-import { inKubeHome, type Kubeconfig } from "./file.ts";
-import { readLogins } from "../login/credentials.ts";
+import { type ConnectOptions, withState } from "../connect.ts";
+import type { Kubeconfig } from "./file.ts";
 import { createTable } from "../output/table.ts";
-import { replacePrivateFile } from "../../replace_file.ts";
-
-/** The owner of a token. The kubeconfig user name contains the cluster and the identity. */
-interface TokenOwner extends ConnectOptions {
-  readonly user: string;
-}
-
-/** A cached token that expires sooner is replaced, because expiry closes open connections. */
-const MIN_LEFT_MS = 5 * 60_000;
 
 /** Asks the server for a kubeconfig. */
 export function fetchKubeconfig(
@@ -47,62 +33,6 @@ export function fetchKubeconfig(
     });
     return parseValues(new TextDecoder().decode(kubeconfig))[0] as Kubeconfig;
   });
-}
-
-/** Caches a token for the next calls of `kubectl`. */
-export function cacheToken(holder: TokenOwner, token: string): void {
-  replacePrivateFile(cachePath(holder), `${loginMark(holder)} ${token}`);
-}
-
-/** Identifies the current login. A token from an earlier login was revoked with that login's key. */
-function loginMark(holder: TokenOwner): string {
-  return String(readLogins().servers[serverOf(holder)]?.key?.untilMs ?? 0);
-}
-
-function cachePath(holder: TokenOwner): string {
-  const name = createHash("sha256").update(`${serverOf(holder)} ${holder.user}`).digest("hex");
-  return inKubeHome("cache", "batuta", name);
-}
-
-function expiryOf(token: string): number {
-  return JSON.parse(Buffer.from(token.split(".")[1] ?? "", "base64url").toString()).exp * 1_000;
-}
-
-function findCachedToken(holder: TokenOwner): string | undefined {
-  try {
-    const [mark, token = ""] = Deno.readTextFileSync(cachePath(holder)).split(" ");
-    return mark === loginMark(holder) && expiryOf(token) - Date.now() > MIN_LEFT_MS
-      ? token
-      : undefined;
-  } catch {
-    // The cache file is missing or corrupt, so the caller fetches a new token.
-    return undefined;
-  }
-}
-
-/** Prints the cached token, or fetches a new one. */
-export async function runGet(cluster: string, holder: TokenOwner): Promise<void> {
-  let token = findCachedToken(holder);
-  if (token === undefined) {
-    const { users: [{ name, user }] } = await fetchKubeconfig(cluster, holder, {
-      grantType: "token",
-    });
-    if (name !== holder.user) {
-      throw new CodedError(
-        "failedPrecondition",
-        `Cannot get a token for "${holder.user}": you are signed in as "${name}"; run "${sh`batuta ctl kubeconfig ${cluster}`}" again`,
-      );
-    }
-    cacheToken(holder, token = user.token ?? "");
-  }
-  const status = { token, expirationTimestamp: new Date(expiryOf(token)).toISOString() };
-  console.log(
-    JSON.stringify({
-      apiVersion: "client.authentication.k8s.io/v1",
-      kind: "ExecCredential",
-      status,
-    }),
-  );
 }
 
 /** Prints the tokens of one cluster, or of all. */

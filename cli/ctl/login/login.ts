@@ -17,7 +17,8 @@ import { dialTcp } from "../../../rpc/stream/tcp.ts";
 import { wrapTlsClient } from "../../../rpc/stream/tls.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
-import { type ConnectOptions, connectTo, loginOf, parseEndpoint, serverOf } from "../connect.ts";
+import { type ConnectOptions, connectTo, loginOf } from "../connect.ts";
+import { parseEndpoint, serverOf } from "../endpoint.ts";
 import { findKeyVariable, type Login, saveLogin } from "./credentials.ts";
 
 /** Options of `login`. */

@@ -7,7 +7,8 @@ import { sh } from "../../../base/shell.ts";
 import { isProviderId, PROVIDER_PREFIX } from "../../../resources/auth/names.ts";
 import { usageError } from "../../usage.ts";
 import { readTtl, withManagement } from "../account/shared.ts";
-import { type ConnectOptions, parseEndpoint, serverOf, withState } from "../connect.ts";
+import { type ConnectOptions, withState } from "../connect.ts";
+import { parseEndpoint, serverOf } from "../endpoint.ts";
 import { makeServiceKey } from "../../../access/signature/new_key.ts";
 
 interface KeyOptions extends ConnectOptions {

@@ -18,10 +18,8 @@ import {
   timeText,
   yamlDocument,
 } from "../../../resources/text/print.ts";
+import type { FORMATS } from "../output/formats.ts";
 import { createTable } from "../output/table.ts";
-
-/** The formats of `--output`. */
-export const FORMATS = ["table", "wide", "yaml", "json", "name"] as const;
 
 /** A format of `--output`. */
 export type Format = typeof FORMATS[number];

@@ -15,7 +15,8 @@ import { readText } from "../../input_file.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { getCluster } from "../cluster/list.ts";
-import { type ConnectOptions, serverOf, withState } from "../connect.ts";
+import { type ConnectOptions, withState } from "../connect.ts";
+import { serverOf } from "../endpoint.ts";
 import { replacePrivateFile } from "../../replace_file.ts";
 
 interface TalosconfigOptions extends ConnectOptions {

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, ok } from "node:assert/strict";
+import process from "node:process";
+import { withLazyBuiltins } from "./bundle_ctl.ts";
+import { type Edge, type EdgeKind, readEdges } from "./module_graph.ts";
+import { ROOT } from "./tree.ts";
+
+const MAIN = "cli/ctl/main.ts";
+const DECLARATIONS = "cli/ctl/command.ts";
+
+/** The modules and packages that loading `roots` loads through imports of these kinds. */
+function loadedBy(
+  edges: readonly Edge[],
+  kinds: readonly EdgeKind[],
+  ...roots: string[]
+): string[] {
+  const imports = Map.groupBy(edges.filter(({ kind }) => kinds.includes(kind)), ({ from }) => from);
+  const loaded = new Set(roots);
+  for (const module of loaded) for (const { to } of imports.get(module) ?? []) loaded.add(to);
+  return [...loaded];
+}
+
+Deno.test("the start of ctl imports no heavy modules", async (t) => {
+  const edges = await readEdges([MAIN], ROOT);
+  const findHeavy = (heavy: RegExp, ...roots: string[]): string[] =>
+    loadedBy(edges, ["value"], MAIN, DECLARATIONS, ...roots).filter((each) => heavy.test(each));
+
+  await t.step("help and a cached token need no client", () => {
+    const heavy = /^(?:rpc|cosi|proto|access|templates|talos)\/|^npm:(?!.*commander)/;
+    deepStrictEqual(findHeavy(heavy, "cli/ctl/kubeconfig/token_cache.ts"), []);
+  });
+
+  await t.step("listing needs no catalogue, templates or further packages", () => {
+    const heavy = /^(?:templates|talos)\/|^resources\/catalogue|^npm:(?!.*(?:commander|protobuf))/;
+    const lists = ["cluster/list.ts", "machine/list.ts", "resource/get.ts"];
+    deepStrictEqual(findHeavy(heavy, ...lists.map((each) => `cli/ctl/${each}`)), []);
+  });
+
+  await t.step("no module uses import.meta, which is empty in the bundle", () => {
+    const sources = loadedBy(edges, ["value", "dynamic"], MAIN).filter((each) =>
+      !each.includes(":")
+    );
+    ok(sources.includes("cli/ctl/connect.ts"));
+    const usesMeta = (file: string): boolean =>
+      Deno.readTextFileSync(`${ROOT}/${file}`).includes("import.meta");
+    deepStrictEqual(sources.filter(usesMeta), []);
+  });
+});
+
+Deno.test("a lazy module loads when it is used, also as a namespace and through createRequire", async () => {
+  const body = `
+    const unused = require("node:no_such_module");
+    const namespace = Object.create(Object.getPrototypeOf(require("node:net")));
+    const os = require("node:module").createRequire(undefined)("os");
+    require("node:process").batutaTest = [namespace.isIP("::1"), os.EOL, require("path").sep];`;
+  await import(`data:text/javascript,${encodeURIComponent(withLazyBuiltins(body))}`);
+  deepStrictEqual(Reflect.get(process, "batutaTest"), [6, "\n", "/"]);
+  Reflect.deleteProperty(process, "batutaTest");
+});
