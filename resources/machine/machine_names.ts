@@ -31,28 +31,43 @@ export function namesOfMachine({ network, managementAddress }: MachineStatusSpec
     .map(plainName).filter((name) => name !== "");
 }
 
-/**
- * The machine's addresses with prefix lengths, except loopback, link-local and tunnel addresses.
- */
-export function usableAddresses({ network, managementAddress }: MachineStatusSpec): string[][] {
-  return (network?.addresses ?? []).map((prefix) => prefix.split("/"))
-    .filter(([address = ""]) =>
-      address !== managementAddress && !/^(?:127\.|169\.254\.|fe80:|::1$)/.test(address)
-    );
-}
+const LOCAL_ADDRESS = /^(?:127\.|169\.254\.|fe80:|::1$)/;
 
 /**
- * The machine's main IP address. Prefers the address in a default gateway's subnet, because a
- * machine also reports loopback, pod and tunnel addresses.
+ * The machine's IP addresses, except loopback, link-local and tunnel addresses. The one in a
+ * default gateway's subnet comes first, because a machine also reports pod addresses.
  */
+export function listAddresses({ network, managementAddress }: MachineStatusSpec): string[] {
+  const usable = new Set<string>();
+  let main: string | undefined;
+  for (const prefix of network?.addresses ?? []) {
+    const slash = prefix.indexOf("/");
+    const address = slash < 0 ? prefix : prefix.slice(0, slash);
+    if (address === managementAddress || LOCAL_ADDRESS.test(address)) continue;
+    usable.add(address);
+    const length = prefix.slice(address.length + 1);
+    if (main !== undefined || !/^\d+$/.test(length)) continue;
+    if (network?.defaultGateways.some((gateway) => isInSubnet(gateway, address, Number(length)))) {
+      main = address;
+    }
+  }
+  return main !== undefined && usable.delete(main) ? [main, ...usable] : [...usable];
+}
+
+/** The machine's main IP address. */
 export function findMainAddress(spec: MachineStatusSpec): string | undefined {
-  const { network } = spec;
-  const usable = usableAddresses(spec);
-  const routed = usable.find(([address = "", length = ""]) =>
-    /^\d+$/.test(length) &&
-    network?.defaultGateways.some((gateway) => isInSubnet(gateway, address, Number(length)))
-  );
-  return (routed ?? usable[0])?.[0];
+  return listAddresses(spec)[0];
+}
+
+/** Converts a valid IPv4 address to a number. */
+function numberOf(address: string): number {
+  let value = 0;
+  let octet = 0;
+  for (const character of address) {
+    if (character === ".") value = 256 * value + octet;
+    octet = character === "." ? 0 : 10 * octet + Number(character);
+  }
+  return 256 * value + octet;
 }
 
 function isInSubnet(other: string, address: string, length: number): boolean {
@@ -60,11 +75,8 @@ function isInSubnet(other: string, address: string, length: number): boolean {
   if (family === 0 || family !== isIP(other) || length > (family === 4 ? 32 : 128)) return false;
   if (family === 4) {
     // Arithmetic for IPv4: a BlockList would double the time to compute a machine's table row.
-    const networkOf = (text: string): number =>
-      Math.floor(
-        text.split(".").reduce((sum, part) => sum * 256 + Number(part), 0) / 2 ** (32 - length),
-      );
-    return networkOf(other) === networkOf(address);
+    const size = 2 ** (32 - length);
+    return Math.floor(numberOf(other) / size) === Math.floor(numberOf(address) / size);
   }
   const subnet = new BlockList();
   subnet.addSubnet(address, length, "ipv6");

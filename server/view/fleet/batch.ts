@@ -7,10 +7,12 @@
  * @module
  */
 
+import { Buffer } from "node:buffer";
 import {
   BYTES,
   utf8Size,
   varintSize,
+  writeFieldHead,
   writeUtf8,
   writeVarint,
 } from "../../../cosi/state/proto_bytes.ts";
@@ -34,16 +36,24 @@ export function encodeBatch(rows: readonly Row[], removed: readonly string[]): U
   const texts = (of: (row: Row) => string): number[] => rows.map((row) => indexIn(plain, of(row)));
   const byKey = new Map<string, Map<string, number>>();
   const labels: number[] = [];
-  const labelCounts = rows.map(({ metadata }) => {
-    const before = labels.length;
-    for (const key in metadata.labels) {
+  // Neighboring rows have mostly equal labels, so most of them need no lookup.
+  const previous: { key: string; value: string; index: number }[] = [];
+  const labelCounts = rows.map(({ metadata: { labels: own } }) => {
+    let count = 0;
+    for (const key in own) {
       // Skip the address label: it is unique per machine, so it cannot be deduplicated.
       if (key === LABEL_MACHINE_ADDRESS) continue;
-      let values = byKey.get(key);
-      if (values === undefined) byKey.set(key, values = new Map());
-      labels.push(indexIn(values, metadata.labels[key] ?? "", key));
+      const value = own[key] ?? "";
+      let label = previous[count];
+      if (label?.key !== key || label.value !== value) {
+        let values = byKey.get(key);
+        if (values === undefined) byKey.set(key, values = new Map());
+        label = previous[count] = { key, value, index: indexIn(values, value, key) };
+      }
+      labels.push(label.index);
+      count++;
     }
-    return labels.length - before;
+    return count;
   });
   return encodeColumns({
     cluster: texts((row) => row.cluster),
@@ -67,31 +77,51 @@ export function encodeBatch(rows: readonly Row[], removed: readonly string[]): U
   });
 }
 
+/** The maximum size of a tag, a length or a number. */
+const VARINT_BYTES = 5;
+
 function encodeColumns(numbers: Columns<number>, texts: Columns<string>): Uint8Array {
-  const fields: { tag: number; size: number; value: string | readonly number[] }[] = [];
+  let most = 0;
+  for (const column of Object.values(numbers)) most += (column.length + 2) * VARINT_BYTES;
+  for (const column of Object.values(texts)) {
+    for (const text of column) most += 2 * VARINT_BYTES + 3 * text.length;
+  }
+  const bytes = Buffer.allocUnsafe(1 + VARINT_BYTES + most);
+  const start = 1 + VARINT_BYTES;
+  let at = start;
   for (const { localName, number } of FleetBatchSchema.fields) {
-    const [name, tag] = [localName as keyof typeof numbers, number << 3 | BYTES];
-    for (const value of texts[name] ?? []) fields.push({ tag, size: utf8Size(value), value });
-    const value = numbers[name];
-    if (value) {
-      fields.push({
-        tag,
-        size: value.reduce((sum, each) => sum + varintSize(each), 0),
-        value,
-      });
-    }
+    const name = localName as keyof typeof numbers;
+    at = writeTexts(bytes, at, number, texts[name] ?? []);
+    at = writeNumbers(bytes, at, number, numbers[name] ?? []);
   }
-  const total = fields.reduce(
-    (sum, { tag, size }) => sum + varintSize(tag) + varintSize(size) + size,
-    0,
-  );
-  const bytes = new Uint8Array(1 + varintSize(total) + total);
-  bytes[0] = UpdateSchema.field.fleet.number << 3 | BYTES;
-  let at = writeVarint(bytes, 1, total);
-  for (const { tag, size, value } of fields) {
-    at = writeVarint(bytes, writeVarint(bytes, at, tag), size);
-    if (typeof value === "string") at = writeUtf8(bytes, at, value);
-    else for (const each of value) at = writeVarint(bytes, at, each);
+  const head = start - 1 - varintSize(at - start);
+  writeFieldHead(bytes, head, UpdateSchema.field.fleet.number, at - start);
+  return bytes.subarray(head, at);
+}
+
+function writeTexts(
+  bytes: Uint8Array,
+  at: number,
+  field: number,
+  texts: readonly string[],
+): number {
+  for (const text of texts) {
+    at = writeVarint(bytes, at, field << 3 | BYTES);
+    at = writeUtf8(bytes, writeVarint(bytes, at, utf8Size(text)), text);
   }
-  return bytes;
+  return at;
+}
+
+function writeNumbers(
+  bytes: Uint8Array,
+  at: number,
+  field: number,
+  values: readonly number[],
+): number {
+  if (values.length === 0) return at;
+  let size = 0;
+  for (const value of values) size += varintSize(value);
+  at = writeVarint(bytes, writeVarint(bytes, at, field << 3 | BYTES), size);
+  for (const value of values) at = writeVarint(bytes, at, value);
+  return at;
 }

@@ -20,6 +20,17 @@ const ORDER = [
   MachineState.FREE,
 ];
 
+/** Keeps the members of a machine set together, because a batch has each of its texts once. */
+function inOrder(byState: readonly Row[][]): Row[] {
+  const rows: Row[] = [];
+  for (const ofState of byState) {
+    for (const members of Map.groupBy(ofState, ({ set }) => set).values()) {
+      for (const row of members) rows.push(row);
+    }
+  }
+  return rows;
+}
+
 /** Authorizes a fleet query and returns its feed. */
 export function fleetFeed(
   authorizer: Authorizer,
@@ -51,7 +62,7 @@ export function fleetFeed(
         byState[ORDER.indexOf(row.state)]?.push(row);
         return false;
       });
-      const rows = byState.flat();
+      const rows = inOrder(byState);
       while (rows.length > 0 || removed.length > 0) {
         await longLoops.pause();
         await subscription.send(

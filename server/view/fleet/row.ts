@@ -2,7 +2,6 @@
 
 /** Builds the row of one machine for the web UI's fleet map and machine table. @module */
 
-import { fromBinary } from "@bufbuild/protobuf";
 import {
   type Metadata,
   refOf,
@@ -11,7 +10,6 @@ import {
   type SpecOf,
   writtenMs,
 } from "../../../cosi/resource.ts";
-import { ProtoReader } from "../../../cosi/state/proto_bytes.ts";
 import { listResources, type StateView } from "../../../cosi/typed.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
@@ -29,12 +27,13 @@ import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { generalMessage, withHostNames } from "../../../resources/machine/host_names.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { findMainAddress, usableAddresses } from "../../../resources/machine/machine_names.ts";
+import { listAddresses } from "../../../resources/machine/machine_names.ts";
 import { conditionOf, type MachineCondition } from "../../../resources/machine/machine_state.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { TalosSystemInformation } from "../../../resources/mirror/system_information.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
+import { type Fields, partialDecoder } from "./partial_decoder.ts";
 
 /** A machine's table row. It contains only data that a Reader of the machine's cluster may see. */
 export interface Row extends MachineCondition {
@@ -72,51 +71,39 @@ export const MACHINE_TYPES: ReadonlySet<string> = new Set([
   MachineStatus.type,
 ]);
 
-/**
- * Creates a reader that decodes only some fields, because decoding the hardware of 10,000 machines
- * takes seconds.
- */
-function partOf<T extends ResourceType>(type: T, ...names: (keyof SpecOf<T> & string)[]) {
-  const numbers = new Set(names.map((name) => type.schema.field[name]?.number));
-  // Reusing the buffer is safe, because no decoded field has type bytes, which would point into it.
-  let kept = new Uint8Array();
+/** Creates a reader that decodes only some fields of a resource. */
+function partOf<T extends ResourceType>(type: T, fields: Fields<SpecOf<T>>) {
+  const decode = partialDecoder<T["schema"]>(type.schema, fields);
   return (state: StateView, id: string): Resource<T> | undefined => {
     const raw = state.peek(refOf(type, id));
-    if (raw === undefined) return undefined;
-    const { metadata, protoSpec } = raw;
-    const reader = new ProtoReader(protoSpec, 0, protoSpec.length);
-    if (kept.length < protoSpec.length) kept = new Uint8Array(protoSpec.length);
-    let size = 0;
-    for (let start = 0; start < protoSpec.length; start = reader.at) {
-      const tag = reader.tag();
-      reader.skip(tag);
-      if (!numbers.has(tag >>> 3)) continue;
-      for (let at = start; at < reader.at; at++) kept[size++] = protoSpec[at] ?? 0;
-    }
-    return { metadata, spec: fromBinary<T["schema"]>(type.schema, kept.subarray(0, size)) };
+    return raw && { metadata: raw.metadata, spec: decode(raw.protoSpec) };
   };
 }
 
-const readStatus = partOf(
-  MachineStatus,
-  "talosVersion",
-  "network",
-  "lastError",
-  "managementAddress",
-  "connected",
-  "maintenance",
-  "cluster",
-  "powerState",
-);
-const readMember = partOf(
-  ClusterMachineStatus,
-  "ready",
-  "stage",
-  "configUpToDate",
-  "lastConfigError",
-);
-const readUpgrade = partOf(MachineUpgrade, "standing", "step", "status", "obstacle", "error");
-const readFirmware = partOf(TalosSystemInformation, "serialNumber");
+const readStatus = partOf(MachineStatus, {
+  talosVersion: "word",
+  network: { hostname: true, addresses: true, defaultGateways: true },
+  lastError: true,
+  managementAddress: true,
+  connected: true,
+  maintenance: true,
+  cluster: "word",
+  powerState: true,
+});
+const readMember = partOf(ClusterMachineStatus, {
+  ready: true,
+  stage: true,
+  configUpToDate: true,
+  lastConfigError: true,
+});
+const readUpgrade = partOf(MachineUpgrade, {
+  standing: true,
+  step: true,
+  status: true,
+  obstacle: true,
+  error: true,
+});
+const readFirmware = partOf(TalosSystemInformation, { serialNumber: true });
 
 /** The machine that a resource of {@linkcode ROW_SOURCES} may be about. */
 export function machineOf({ type, id, labels }: Metadata): string {
@@ -175,7 +162,7 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
       (member?.spec.ready ? MachineFlag.READY : 0) |
       (LABEL_AVAILABLE in metadata.labels && node === undefined ? MachineFlag.AVAILABLE : 0),
     talos: spec.talosVersion.replace(/^v/, ""),
-    addresses: addressesOf(spec),
+    addresses: listAddresses(spec).join(" "),
     serial: readFirmware(state, `${id}/systeminformation`)?.spec.serialNumber ?? "",
   };
 }
@@ -183,9 +170,4 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
 function nameInCluster(state: StateView, id: string, cluster: string): string | undefined {
   const spec = readStatus(state, id)?.spec;
   return spec?.cluster === cluster ? spec.network?.hostname : undefined;
-}
-
-function addressesOf(spec: SpecOf<typeof MachineStatus>): string {
-  const usable = usableAddresses(spec).map(([address]) => address);
-  return (usable.length < 2 ? usable : [...new Set([findMainAddress(spec), ...usable])]).join(" ");
 }
