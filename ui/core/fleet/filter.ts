@@ -152,33 +152,27 @@ function ofField(key: string, value: string): Test | string {
   return (row) => matches(row[field]);
 }
 
-const TEXTS = new WeakMap<object, string>();
-
-/** Returns the searchable text of a machine, one value per line. Cached between keystrokes. */
-function textOf(row: MachineRow): string {
-  let text = TEXTS.get(row);
-  if (text !== undefined) return text;
-  const { name, cluster, role, stage, reason, addresses, serial, labels } = row;
-  const values = [name, cluster, role, stage, reason, addresses, serial];
-  for (const key in labels) {
-    values.push(key.startsWith(SYSTEM_LABEL_PREFIX) ? labels[key] ?? "" : `${key}=${labels[key]}`);
-  }
-  TEXTS.set(row, text = values.join("\n").toLowerCase());
-  return text;
-}
-
+/** Searches the values of a machine. A `*` matches within one value. */
 function ofWord(word: string): Test {
-  const matches = oneOf(word, { isPart: true, takesQuotedPart: true });
   const flags = alternatives(word).map((one) => FLAGS.get(squeeze(one)));
   if (flags.every(Boolean)) return (row) => flags.some((flag) => flag?.(row));
-  const plain = /[*",]/.test(word) ? undefined : word.toLowerCase();
-  return (row) => {
-    const text = textOf(row);
-    // A `*` matches within one value. Short words skip the UUID, where they often match by chance.
-    return (plain === undefined
-      ? matches(text) && text.split("\n").some(matches)
-      : text.includes(plain)) ||
-      word.length >= 6 && matches(row.id);
+  const plain = word.toLowerCase();
+  const matches = /[*",]/.test(word)
+    ? oneOf(word, { isPart: true, takesQuotedPart: true })
+    : (text: string) => text.toLowerCase().includes(plain);
+  const matchesShared = memoize(matches);
+  const ofLabel = memoize((key: string) =>
+    key.startsWith(SYSTEM_LABEL_PREFIX)
+      ? matchesShared
+      : memoize((value: string) => matches(`${key}=${value}`))
+  );
+  return ({ id, name, cluster, role, stage, reason, addresses, serial, labels }) => {
+    if (matches(name) || matches(addresses) || matches(serial)) return true;
+    if (matchesShared(cluster) || matchesShared(role)) return true;
+    if (matchesShared(stage) || matchesShared(reason)) return true;
+    for (const key in labels) if (ofLabel(key)(labels[key] ?? "")) return true;
+    // Short words skip the UUID, where they often match by chance.
+    return word.length >= 6 && matches(id);
   };
 }
 
@@ -202,7 +196,7 @@ function ofTerm(key: string | undefined, sign: string, value: string): Test | st
   };
 }
 
-/** Parses a filter. `matches` caches its result per row, because few rows change at a time. */
+/** Parses a filter. */
 export function parseFilter(text: string): { readonly matches: Test; readonly problem?: string } {
   if (text.length > MAX_LENGTH) {
     return { matches: () => false, problem: `A filter has at most ${MAX_LENGTH} characters` };
@@ -214,13 +208,22 @@ export function parseFilter(text: string): { readonly matches: Test; readonly pr
     if (typeof test === "string") return { matches: () => false, problem: test };
     tests.push((not === "!") === sign.includes("!") ? test : (row) => !test(row));
   }
-  const known = new WeakMap<MachineRow, boolean>();
-  return {
-    matches(row) {
-      let answer = known.get(row);
-      if (answer === undefined) known.set(row, answer = tests.every((test) => test(row)));
-      return answer;
-    },
+  return { matches: (row) => tests.every((test) => test(row)) };
+}
+
+/**
+ * Returns a function that filters successive versions of a list. It tests only the rows that differ
+ * from the last version, because few rows change at a time.
+ */
+export function createSelector(matches: Test): (rows: readonly MachineRow[]) => MachineRow[] {
+  let tested: readonly MachineRow[] = [];
+  const results: boolean[] = [];
+  return (rows) => {
+    const selected = rows.filter((row, at) =>
+      row === tested[at] ? results[at] : results[at] = matches(row)
+    );
+    tested = rows;
+    return selected;
   };
 }
 

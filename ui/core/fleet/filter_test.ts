@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { literal, parseFilter, termsOf } from "./filter.ts";
+import { createSelector, literal, parseFilter, termsOf } from "./filter.ts";
 import { awkwardText, forSeeds, rowOf } from "./testing.ts";
 
 const ROWS = [
@@ -117,6 +117,18 @@ Deno.test("parseFilter() reports an invalid term, and then matches nothing", () 
     deepStrictEqual(ROWS.filter(matches), []);
   }
 });
+
+Deno.test("createSelector() follows rows that change, move and disappear", () =>
+  forSeeds(20, (roll) => {
+    const { matches } = parseFilter("locked");
+    const select = createSelector(matches);
+    let rows = ROWS;
+    for (let turn = 0; turn < 30; turn++) {
+      const added = Array.from({ length: roll(3) }, () => rowOf("m", { isLocked: roll(2) === 0 }));
+      rows = rows.toSpliced(roll(rows.length + 1), roll(3), ...added);
+      deepStrictEqual(select(rows), rows.filter(matches));
+    }
+  }));
 
 Deno.test("literal() makes one term of any text, which finds exactly that text", () =>
   forSeeds(300, (roll) => {

@@ -44,6 +44,8 @@ export function reasonOf({ reason, name }: MachineRow): string {
   return reason.replaceAll("<machine>", () => name);
 }
 
+type Labels = Readonly<Record<string, string>>;
+
 /** One machine. Immutable: a change creates a new object. */
 export interface MachineRow {
   readonly id: string;
@@ -66,7 +68,7 @@ export interface MachineRow {
   readonly isReplacing: boolean;
   readonly isAvailable: boolean;
   /** Has no inherited properties, because a label may have any name. */
-  readonly labels: Readonly<Record<string, string>>;
+  readonly labels: Labels;
 }
 
 /**
@@ -82,76 +84,77 @@ export function machineRef({ id }: { readonly id: string }): Ref {
  */
 const NOTHING: object = Object.create(null);
 
-function readRows(batch: FleetBatch): MachineRow[] {
-  const shared = new Map<string, MachineRow["labels"]>();
-  const pairs = batch.strings.map((pair) => pair.split(/=(.*)/s));
+/** Returns a function that reads the next row's labels. Rows with equal labels share one object. */
+function labelReader({ strings, labels: indexes }: FleetBatch): (count: number) => Labels {
+  const shared = new Map<string, Labels>();
+  const keys = strings.map((pair) => pair.slice(0, pair.indexOf("=")));
+  const values = strings.map((pair) => pair.slice(pair.indexOf("=") + 1));
   let end = 0;
-  const readLabels = (count: number): MachineRow["labels"] => {
-    const indexes = batch.labels.slice(end, end += count);
-    const name = indexes.join();
+  return (count) => {
+    const own = indexes.slice(end, end += count);
+    const name = own.join();
     const known = shared.get(name);
     if (known !== undefined) return known;
     const labels: Record<string, string> = Object.create(NOTHING);
-    for (const index of indexes) labels[pairs[index]?.[0] ?? ""] = pairs[index]?.[1] ?? "";
+    for (const index of own) labels[keys[index] ?? ""] = values[index] ?? "";
     shared.set(name, labels);
     return labels;
   };
+}
+
+function readRows(batch: FleetBatch): MachineRow[] {
+  const readLabels = labelReader(batch);
+  const text = (index = 0): string => batch.strings[index] ?? "";
   return batch.ids.map((id, at) => {
-    const text = (column: readonly number[]): string => batch.strings[column[at] ?? 0] ?? "";
-    const has = (flag: MachineFlag): boolean => ((batch.flags[at] ?? 0) & flag) !== 0;
-    const cluster = text(batch.cluster);
+    const flags = batch.flags[at] ?? 0;
+    const cluster = text(batch.cluster[at]);
     return {
       id,
       name: batch.names[at] || id,
       cluster,
-      set: text(batch.set),
-      role: cluster === "" ? "" : has(MachineFlag.CONTROL_PLANE) ? "control plane" : "worker",
+      set: text(batch.set[at]),
+      role: cluster === "" ? "" : flags & MachineFlag.CONTROL_PLANE ? "control plane" : "worker",
       state: STATES[batch.state[at] ?? 0] ?? "changing",
-      stage: text(batch.stage),
-      reason: text(batch.reason),
+      stage: text(batch.stage[at]),
+      reason: text(batch.reason[at]),
       sinceMs: (batch.since[at] ?? 0) * 1000,
-      talos: text(batch.talos),
-      provider: text(batch.provider),
+      talos: text(batch.talos[at]),
+      provider: text(batch.provider[at]),
       addresses: batch.addresses[at] ?? "",
       serial: batch.serials[at] ?? "",
-      isConnected: has(MachineFlag.CONNECTED),
-      isLocked: has(MachineFlag.LOCKED),
-      isReplacing: has(MachineFlag.REPLACING),
-      isAvailable: has(MachineFlag.AVAILABLE),
+      isConnected: (flags & MachineFlag.CONNECTED) !== 0,
+      isLocked: (flags & MachineFlag.LOCKED) !== 0,
+      isReplacing: (flags & MachineFlag.REPLACING) !== 0,
+      isAvailable: (flags & MachineFlag.AVAILABLE) !== 0,
       labels: readLabels(batch.labelCounts[at] ?? 0),
     };
   });
 }
 
-/** Keeps the rows sorted by name. Sorts only when a machine is added or renamed. */
+/** Keeps the rows sorted by name. Sorts only when a machine is added, renamed or removed. */
 export function beginFleet(): Accumulator<readonly MachineRow[]> {
-  const places = new Map<string, { row: MachineRow }>();
-  let order: { row: MachineRow }[] = [];
+  const indexes = new Map<string, number>();
+  let rows: MachineRow[] = [];
   let isSorted = true;
   return {
     take(content) {
       if (content.case !== "fleet") return;
-      const { removed } = content.value;
-      for (const id of removed) places.delete(id);
-      if (removed.length > 0) order = order.filter(({ row }) => places.has(row.id));
+      for (const id of content.value.removed) if (indexes.delete(id)) isSorted = false;
       for (const row of readRows(content.value)) {
-        let place = places.get(row.id);
-        isSorted &&= place?.row.name === row.name;
-        if (place === undefined) {
-          order.push(place = { row });
-          places.set(row.id, place);
-        }
-        place.row = row;
+        const at = indexes.get(row.id) ?? rows.length;
+        isSorted &&= rows[at]?.name === row.name;
+        indexes.set(row.id, at);
+        rows[at] = row;
       }
     },
     value() {
       if (!isSorted) {
-        order.sort(({ row: a }, { row: b }) =>
-          compareNames(a.name, b.name) || (a.id < b.id ? -1 : 1)
-        );
+        if (rows.length > indexes.size) rows = rows.filter(({ id }, at) => indexes.get(id) === at);
+        rows.sort((a, b) => compareNames(a.name, b.name) || (a.id < b.id ? -1 : 1));
+        rows.forEach(({ id }, at) => indexes.set(id, at));
       }
       isSorted = true;
-      return order.map(({ row }) => row);
+      return rows.slice();
     },
   };
 }

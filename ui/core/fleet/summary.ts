@@ -11,11 +11,41 @@ import { SYSTEM_LABEL_PREFIX } from "./filter.ts";
 import { machineRef, type MachineRow, type MachineState, STATES_BY_SEVERITY } from "./row.ts";
 import { sortedBy } from "../text/order.ts";
 
-/** How many machines are in each state. */
-export function countStates(rows: readonly MachineRow[]): Record<MachineState, number> {
+/** What a page shows about a list of machines. */
+interface Summary {
+  /** How many machines are in each state. */
+  readonly counts: Readonly<Record<MachineState, number>>;
+  /** The number of clusters that the machines are in. */
+  readonly clusters: number;
+  /** The machines that are neither ready nor in maintenance mode. */
+  readonly unsettled: readonly MachineRow[];
+}
+
+const SUMMARIES = new WeakMap<readonly MachineRow[], Summary>();
+
+/** Reads a list once for all components, because a large one is replaced four times a second. */
+export function summarize(rows: readonly MachineRow[]): Summary {
+  const known = SUMMARIES.get(rows);
+  if (known !== undefined) return known;
   const counts = { running: 0, changing: 0, attention: 0, offline: 0, free: 0 };
-  for (const { state } of rows) counts[state]++;
-  return counts;
+  const clusters = new Set([""]);
+  const unsettled: MachineRow[] = [];
+  let lastCluster = "";
+  for (const row of rows) {
+    if (row.cluster !== lastCluster) clusters.add(lastCluster = row.cluster);
+    if (row.state === "running") counts.running++;
+    else if (row.state === "free") counts.free++;
+    else unsettled.push(row);
+  }
+  for (const { state } of unsettled) counts[state]++;
+  const summary = { counts, clusters: clusters.size - 1, unsettled };
+  SUMMARIES.set(rows, summary);
+  return summary;
+}
+
+/** How many machines are in each state. */
+export function countStates(rows: readonly MachineRow[]): Summary["counts"] {
+  return summarize(rows).counts;
 }
 
 /** Returns a sort key that is lower for more severe states. */
@@ -25,8 +55,7 @@ export function weightOf({ state }: MachineRow): number {
 
 /** Returns the machines that are neither ready nor in maintenance mode, most severe first. */
 export function unsettledMachineRefs(rows: readonly MachineRow[]): Ref[] {
-  const restless = rows.filter(({ state }) => state !== "running" && state !== "free");
-  return sortedBy(restless, weightOf).map(machineRef);
+  return sortedBy(summarize(rows).unsettled, weightOf).map(machineRef);
 }
 
 /** Machines that need attention for the same reason. */
@@ -43,8 +72,11 @@ export interface ProblemGroup {
  * Groups problems, most frequent first. A disconnected machine counts only if it is in a cluster.
  */
 export function groupProblems(all: readonly MachineRow[]): ProblemGroup[] {
+  const { unsettled } = summarize(all);
   return (["attention", "offline"] as const).flatMap((state) => {
-    const hit = all.filter((row) => row.state === state && (state === "attention" || row.cluster));
+    const hit = unsettled.filter((row) =>
+      row.state === state && (state === "attention" || row.cluster)
+    );
     return [...Map.groupBy(hit, ({ reason }) => reason)].map(([reason, rows]) => ({
       state,
       reason,

@@ -9,9 +9,9 @@
 
 import { type ReactNode, useMemo, useState } from "react";
 import { createCell } from "../connection/store.ts";
-import { parseFilter } from "../fleet/filter.ts";
+import { createSelector, parseFilter } from "../fleet/filter.ts";
 import { machineRef, type MachineRow } from "../fleet/row.ts";
-import { countStates, unsettledMachineRefs } from "../fleet/summary.ts";
+import { countStates, summarize, unsettledMachineRefs } from "../fleet/summary.ts";
 import { useFleet } from "../hooks/fleet.ts";
 import { path, useHost, useParam, useStore } from "../hooks/host.ts";
 import { useKeys } from "../hooks/keys.ts";
@@ -36,6 +36,13 @@ function idOf({ id }: MachineRow): string {
   return id;
 }
 
+function useFiltered(all: readonly MachineRow[], query: string) {
+  const { matches, problem } = useMemo(() => parseFilter(query), [query]);
+  const select = useMemo(() => createSelector(matches), [matches]);
+  const rows = useMemo(() => query === "" ? all : select(all), [all, select]);
+  return { rows, matches, problem };
+}
+
 /** Returns the machines with the current filter and selection. */
 export function useBrowsing() {
   const { navigate } = useHost();
@@ -46,8 +53,7 @@ export function useBrowsing() {
   const [listed, setListed] = useParam("selected");
   const [pointed, setPointed] = useState("");
   const large = useStore(largeSelection);
-  const { matches, problem } = useMemo(() => parseFilter(query), [query]);
-  const rows = useMemo(() => query === "" ? all : all.filter(matches), [all, matches]);
+  const { rows, matches, problem } = useFiltered(all, query);
   const selected = useMemo(
     () => listed === MANY ? large : new Set(listed.split(",").filter(Boolean)),
     [listed, large],
@@ -101,9 +107,7 @@ export function BrowsingPage(
   const targets = chosen.length > 0 || !under ? chosen : [under];
   const hidden = query === "" ? 0 : chosen.filter((row) => !matches(row)).length;
   const { actions, dialog } = useMachineActions(targets);
-  const clusters = useMemo(() => new Set(rows.map(({ cluster }) => cluster)).add("").size - 1, [
-    rows,
-  ]);
+  const { clusters } = summarize(rows);
   const clear = (): void => onSelect(new Set());
   useKeys({
     Escape: open
@@ -187,11 +191,9 @@ export function BrowsingPage(
 function Filters({ browsing }: { browsing: Browsing }) {
   const { all, query, setQuery, problem, choosing: { rows } } = browsing;
   const others = withoutStates(query);
-  const { matches } = useMemo(() => parseFilter(others), [others]);
-  const counts = useMemo(
-    () => countStates(others === query ? rows : others ? all.filter(matches) : all),
-    [all, matches],
-  );
+  const hasStates = others !== query;
+  const inAnyState = useFiltered(all, hasStates ? others : "").rows;
+  const counts = countStates(hasStates ? inAnyState : rows);
   return (
     <>
       <FilterField

@@ -93,14 +93,14 @@ function packBlocks(
   const line = BLOCK_LINES * pitch + BLOCK_GAP;
   let [x, y] = [PAD, top + HEAD];
   for (const [, members] of groups) {
-    for (const [at, index] of members.entries()) {
+    members.forEach((index, at) => {
       const columns = at === 0 ? Math.ceil(members.length / BLOCK_LINES) : 1;
       if (at % BLOCK_LINES === 0 && x > PAD && x + columns * pitch > width - PAD) {
         [x, y] = [PAD, y + line];
       }
       cells.push({ index, x, y: y + at % BLOCK_LINES * pitch, width: pitch, height: pitch });
       if ((at + 1) % BLOCK_LINES === 0 || at === members.length - 1) x += pitch;
-    }
+    });
     x += BLOCK_GAP;
   }
   const [names, members] = [groups.map(([name]) => name), groups.flatMap(([, all]) => all)];
@@ -158,14 +158,15 @@ export function layOut(
       const drawn = members.length <= most
         ? members
         : sortedBy(members, (at) => rows[at] ? weightOf(rows[at]) : 0).slice(0, most);
-      for (const [at, index] of drawn.entries()) {
+      drawn.forEach((index, at) =>
         cells.push({
           index,
           x: x + PAD + at % columns * size.width,
           y: y + HEAD + Math.floor(at / columns) * size.height,
-          ...size,
-        });
-      }
+          width: size.width,
+          height: size.height,
+        })
+      );
       height = Math.max(height, HEAD + Math.ceil(drawn.length / columns) * size.height + PAD);
       return { names: [name], members, rest: members.length - drawn.length, x, y, width };
     });

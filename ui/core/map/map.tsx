@@ -7,9 +7,10 @@
  * @module
  */
 
-import { useLayoutEffect, useMemo, useRef, useState } from "react";
+import { type ReactNode, useLayoutEffect, useMemo, useRef, useState } from "react";
 import { type MachineRow, reasonOf, stateWord } from "../fleet/row.ts";
 import { StateBadge } from "../fleet/state_badge.tsx";
+import { summarize } from "../fleet/summary.ts";
 import { useSize } from "../hooks/size.ts";
 import { Badge } from "../parts/badge.tsx";
 import { type SelectionProps, useCursor } from "../parts/cursor.ts";
@@ -55,6 +56,32 @@ function useLayout(rows: readonly MachineRow[], grouping: Grouping, width: numbe
     layOut(width > 0 ? rows : [], grouping.of, { width, height: innerHeight });
 }
 
+/** Renders the frames of the groups, again only when their numbers of problems change. */
+function useTiles(
+  { tiles }: Layout,
+  rows: readonly MachineRow[],
+  grouping: Grouping,
+  onGroup: MapProps["onGroup"],
+): ReactNode {
+  const latest = useRef(onGroup);
+  latest.current = onGroup;
+  const needy = summarize(rows).unsettled.filter(({ state }) => state === "attention");
+  const groups = Map.groupBy(needy, grouping.of);
+  const counts = tiles.map(({ names }) =>
+    names.reduce((sum, name) => sum + (groups.get(name)?.length ?? 0), 0)
+  );
+  return useMemo(() =>
+    tiles.map((tile, at) => (
+      <Frame
+        key={tile.names[0]}
+        tile={tile}
+        needy={counts[at] ?? 0}
+        noun={grouping.noun}
+        onGroup={(name) => latest.current(name)}
+      />
+    )), [tiles, counts.join()]);
+}
+
 /**
  * Renders the map. Screen readers announce only the machine under the cursor; the table lists all.
  */
@@ -85,13 +112,7 @@ export function FleetMap(props: MapProps) {
     };
   };
   const endDrag = (): void => setRegion(start.current = undefined);
-  const tiles = useMemo(
-    () =>
-      layout.tiles.map((tile) => (
-        <Frame key={tile.names[0]} {...{ tile, rows, onGroup }} noun={grouping.noun} />
-      )),
-    [layout, rows],
-  );
+  const tiles = useTiles(layout, rows, grouping, onGroup);
   const [under, tipped] = [placed[cursor.at], hovered >= 0 || props.current ? hovered : cursor.at];
   const [marked, tipCell, tipRow] = [cells[cursor.at], cells[tipped], placed[tipped]];
   return (
@@ -196,15 +217,15 @@ function Card({ row, group }: { row: MachineRow; group?: string }) {
 }
 
 function Frame(
-  { tile, rows, noun, onGroup }: {
+  { tile, needy, noun, onGroup }: {
     tile: Tile;
-    rows: readonly MachineRow[];
+    /** How many of its machines require action. */
+    needy: number;
     noun: string;
     onGroup(name: string): void;
   },
 ) {
   const { names, names: [name = ""], members, rest } = tile;
-  const needy = members.reduce((sum, at) => sum + Number(rows[at]?.state === "attention"), 0);
   return (
     <div className="map-tile" style={place(tile)}>
       {names.length > 1

@@ -17,6 +17,14 @@ export interface Painter {
 
 type Pen = CanvasRenderingContext2D;
 
+/** The contents of a canvas. */
+interface Picture {
+  readonly cells: readonly Cell[];
+  readonly rows: readonly MachineRow[];
+  readonly selected: ReadonlySet<string>;
+}
+
+const BLANK: Picture = { cells: [], rows: [], selected: new Set() };
 const FLASH_MS = 1_000;
 /** Mobile browsers reject a larger canvas. */
 const MAX_PIXELS = 16_000_000;
@@ -37,6 +45,14 @@ function drawShape(pen: Pen, state: MachineState, x: number, y: number, size: nu
   else pen.stroke();
 }
 
+/** Whether all cells that are drawn keep their positions. */
+function isInPlace(drawn: readonly Cell[], cells: readonly Cell[]): boolean {
+  return drawn === cells ||
+    drawn.every(({ x, y, width }, at) =>
+      x === cells[at]?.x && y === cells[at].y && width === cells[at].width
+    );
+}
+
 /** Creates a painter that owns the canvas. */
 export function createPainter(canvas: HTMLCanvasElement, width: number, height: number): Painter {
   const scale = Math.min(devicePixelRatio, Math.sqrt(MAX_PIXELS / (width * height)));
@@ -48,55 +64,57 @@ export function createPainter(canvas: HTMLCanvasElement, width: number, height: 
     return [token, getComputedStyle(canvas).color];
   }));
   const flashMs = matchMedia("(prefers-reduced-motion)").matches ? 0 : FLASH_MS;
-  let drawn: { cell: Cell; row: MachineRow; isSelected: boolean; untilMs: number }[] = [];
+  let drawn = BLANK;
+  /** When each highlighted cell returns to normal, by its index. */
+  const flashing = new Map<number, number>();
   let timer: ReturnType<typeof setTimeout> | undefined;
-  const draw = (
-    pen: Pen,
-    { cell, row: { state }, isSelected, untilMs }: typeof drawn[number],
-  ): void => {
-    const [x, y, whole] = [px(cell.x), px(cell.y), Math.floor(cell.width * scale)];
-    const gap = px(Math.floor(cell.width / 6));
-    pen.fillStyle = pen.strokeStyle = colours[isSelected ? "accent" : state] ?? "";
-    if (isSelected || untilMs > 0) {
+  // Setting a color costs more than drawing a cell.
+  let lastColour = "";
+  const draw = (pen: Pen, at: number, isOverOld: boolean): void => {
+    const cell = drawn.cells[at];
+    const row = drawn.rows[at];
+    if (cell === undefined || row === undefined) return;
+    const x = px(cell.x);
+    const y = px(cell.y);
+    const whole = Math.floor(cell.width * scale);
+    const size = whole - px(Math.floor(cell.width / 6));
+    const isSelected = drawn.selected.size > 0 && drawn.selected.has(row.id);
+    const colour = colours[isSelected ? "accent" : row.state] ?? "";
+    if (colour !== lastColour) pen.fillStyle = pen.strokeStyle = lastColour = colour;
+    if (isOverOld) pen.clearRect(x, y, whole, whole);
+    if (isSelected || flashing.has(at)) {
       pen.globalAlpha = 0.35;
-      pen.fillRect(x, y, whole - gap, whole - gap);
+      pen.fillRect(x, y, size, size);
     }
-    pen.globalAlpha = state === "running" && !isSelected ? 0.34 : 1;
-    drawShape(pen, state, x, y, whole - gap);
+    pen.globalAlpha = row.state === "running" && !isSelected ? 0.34 : 1;
+    drawShape(pen, row.state, x, y, size);
   };
   const paint: Painter["paint"] = (cells, rows, selected) => {
     clearTimeout(timer);
     if (pen === null) return;
-    if (
-      drawn.some(({ cell }, at) =>
-        cell.x !== cells[at]?.x || cell.y !== cells[at].y || cell.width !== cells[at].width
-      )
-    ) {
+    const before = isInPlace(drawn.cells, cells) ? drawn : BLANK;
+    if (before !== drawn) {
       pen.clearRect(0, 0, canvas.width, canvas.height);
-      drawn = [];
+      flashing.clear();
     }
+    drawn = { cells, rows, selected };
     const nowMs = performance.now();
-    let isFlashing = false;
-    cells.forEach((cell, at) => {
-      const [row, was] = [rows[at], drawn[at]];
-      if (row === undefined) return;
-      const isSelected = selected.size > 0 && selected.has(row.id);
-      const hasChanged = was?.row.state !== row.state && was?.row.id === row.id;
-      const endMs = hasChanged ? nowMs + flashMs : was?.untilMs ?? 0;
-      const untilMs = endMs > nowMs ? endMs : 0;
-      isFlashing ||= untilMs > 0;
-      if (was?.row === row && was.isSelected === isSelected && was.untilMs === untilMs) return;
-      if (was) {
-        pen.clearRect(
-          px(cell.x),
-          px(cell.y),
-          Math.floor(cell.width * scale),
-          Math.floor(cell.width * scale),
-        );
+    for (const [at, untilMs] of flashing) {
+      if (untilMs <= nowMs && flashing.delete(at)) draw(pen, at, true);
+    }
+    for (let at = 0; at < rows.length; at++) {
+      const was = before.rows[at];
+      const row = rows[at];
+      if (was === row && before.selected === selected || row === undefined) continue;
+      if (was?.id === row.id) {
+        if (was.state !== row.state && flashMs > 0) flashing.set(at, nowMs + flashMs);
+        if (was.state === row.state && before.selected.has(row.id) === selected.has(row.id)) {
+          continue;
+        }
       }
-      draw(pen, drawn[at] = { cell, row, isSelected, untilMs });
-    });
-    if (isFlashing) timer = setTimeout(() => paint(cells, rows, selected), FLASH_MS / 2);
+      draw(pen, at, was !== undefined);
+    }
+    if (flashing.size > 0) timer = setTimeout(() => paint(cells, rows, selected), FLASH_MS / 2);
   };
   return { paint, stop: () => clearTimeout(timer) };
 }
