@@ -54,4 +54,16 @@ export const OVERVIEW_STEPS: Steps = {
     await nodes.press("Enter");
     await page.getByRole("heading", { level: 1, name: name ?? "" }).waitFor();
   },
+
+  async "the palette downloads a cluster's client configurations"(_, page) {
+    await page.goto("/ui/machines");
+    await page.getByRole("grid").waitFor();
+    const files = { kubeconfig: /current-context: .*one/, talosconfig: /cluster: one/ };
+    for (const [file, content] of Object.entries(files)) {
+      await page.keyboard.press("Control+k");
+      await page.getByRole("combobox", { name: "Search and commands" }).fill(`${file} one`);
+      const entry = page.getByRole("option", { name: `Get the ${file} of one` });
+      match(await saved(page, () => entry.click()), content);
+    }
+  },
 };

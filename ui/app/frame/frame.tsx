@@ -38,12 +38,13 @@ export function Frame({ host }: { host: Host }) {
 
 function Layout() {
   const host = useHost();
+  const { identity } = usePermissions();
   return (
     <AppFrame
       product="Batuta"
       items={ITEMS}
       commands={useCommands()}
-      search={(text, signal) => searchServer(host, text, signal)}
+      search={(text, signal) => searchServer(host, identity, text, signal)}
       header={
         <>
           <Connection />
