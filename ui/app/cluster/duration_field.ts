@@ -2,16 +2,19 @@
 
 /** Parses durations that users type into forms. @module */
 
-import { parseDuration, printDuration } from "../../../lang/duration.ts";
+import { parseDuration, parseDurationOrDays, printDuration } from "../../../lang/duration.ts";
 
-/** Parses a duration. An empty field is 0 ms; `word` is the duration in the format of `ctl`. */
+/** Parses a duration. An empty field is 0 ms; `word` is in Go's syntax, which has no days. */
 export function parseDurationField(text: string): { ms: number; word: string; error: string } {
-  const word = text.replace(/\s/g, "").toLowerCase();
-  const ms = Math.round((parseDuration(word) ?? 0) * 1000);
+  const typed = text.replace(/\s/g, "").toLowerCase();
+  const seconds = parseDurationOrDays(typed);
+  const isInDays = seconds !== undefined && parseDuration(typed) === undefined;
+  const word = isInDays ? formatDurationField(seconds) : typed;
+  const ms = Math.round((seconds ?? 0) * 1000);
   return {
     ms,
     word,
-    error: word === "" || ms > 0 ? "" : "Enter a duration, such as 48h or 30m",
+    error: word === "" || ms > 0 ? "" : "Enter a duration, such as 30m, 12h or 2d",
   };
 }
 
