@@ -12,6 +12,7 @@ import { type LineProcess, startProgram } from "./line_process.ts";
 import { measureTabs } from "./ui_tabs.ts";
 
 const FRAMES_MS = sized(3_000, 2_000);
+const FURTHER_TABS = sized(5, 3);
 const MIB = 2 ** 20;
 const GRID = `document.querySelector("[role=grid]")`;
 
@@ -42,9 +43,11 @@ async function startBrowser(cleanup: AsyncDisposableStack): Promise<Browser> {
   ];
   const child = new Deno.Command("chromium", { args, stdout: "null", stderr: "null" }).spawn();
   cleanup.defer(async () => void await endChild(child, "SIGTERM"));
-  const port = await poll(() =>
-    Number.parseInt(Deno.readTextFileSync(`${home}/DevToolsActivePort`))
-  );
+  const port = await poll(() => {
+    const written = /^\d+(?=\n)/.exec(Deno.readTextFileSync(`${home}/DevToolsActivePort`));
+    if (written === null) throw new Error("Chromium has not written its debugging port");
+    return written[0];
+  });
   return cleanup.adopt(
     await chromium.connectOverCDP(`http://127.0.0.1:${port}`),
     (browser) => browser.close(),
@@ -184,15 +187,26 @@ try {
     const memory = Number(await server.ask(["memory"]));
     const first = await openFleet(browser, server, url);
     await first.page.close();
-    report("first content", first.firstMs, "ms");
     report("10,000 machines complete, the server's first tab", first.completeMs, "ms");
     report(
       "server, all tabs together: memory",
       (Number(await server.ask(["memory"])) - memory) / MIB,
       "MiB",
     );
-    const { page, completeMs } = await openFleet(browser, server, url);
-    report("10,000 machines complete, a further tab", completeMs, "ms");
+    const further = [];
+    while (further.length < FURTHER_TABS - 1) {
+      const load = await openFleet(browser, server, url);
+      await load.page.close();
+      further.push(load);
+    }
+    const { page, ...last } = await openFleet(browser, server, url);
+    further.push(last);
+    report("first content", median([first, ...further].map(({ firstMs }) => firstMs)), "ms");
+    report(
+      "10,000 machines complete, a further tab",
+      median(further.map(({ completeMs }) => completeMs)),
+      "ms",
+    );
     await measurePage(page, server);
     await page.close();
     await measureTabs(server, url);
