@@ -109,13 +109,14 @@ function oneOf(
     text !== undefined && patterns.some((parts) => hasParts(text.toLowerCase(), parts));
 }
 
-/** Memoizes a function: thousands of rows share a few versions and labels. */
+/** Memoizes a function: thousands of rows share a few versions and labels, often in a run. */
 function memoize<K, V>(find: (key: K) => V): (key: K) => V {
-  const known = new Map<K, V>();
+  const known = new Map<K, { key: K; value: V }>();
+  let last: { key: K; value: V } | undefined;
   return (key) => {
-    let value = known.get(key);
-    if (value === undefined) known.set(key, value = find(key));
-    return value;
+    if (last === undefined || last.key !== key) last = known.get(key);
+    if (last === undefined) known.set(key, last = { key, value: find(key) });
+    return last.value;
   };
 }
 
@@ -152,6 +153,26 @@ function ofField(key: string, value: string): Test | string {
   return (row) => matches(row[field]);
 }
 
+/** Searches the values of system labels, and the other labels as `key=value`. */
+function ofLabels(matches: (text: string) => boolean): Test {
+  const testOf = memoize((key: string) => {
+    const start = key.startsWith(SYSTEM_LABEL_PREFIX) ? "" : `${key}=`;
+    return { key, test: memoize((value: string) => matches(start + value)) };
+  });
+  // Neighboring rows mostly have the same keys in the same order.
+  const tests: ReturnType<typeof testOf>[] = [];
+  return ({ labels }) => {
+    let at = 0;
+    for (const key in labels) {
+      let known = tests[at];
+      if (known?.key !== key) known = tests[at] = testOf(key);
+      if (known.test(labels[key] ?? "")) return true;
+      at++;
+    }
+    return false;
+  };
+}
+
 /** Searches the values of a machine. A `*` matches within one value. */
 function ofWord(word: string): Test {
   const flags = alternatives(word).map((one) => FLAGS.get(squeeze(one)));
@@ -160,20 +181,14 @@ function ofWord(word: string): Test {
   const matches = /[*",]/.test(word)
     ? oneOf(word, { isPart: true, takesQuotedPart: true })
     : (text: string) => text.toLowerCase().includes(plain);
-  const matchesShared = memoize(matches);
-  const ofLabel = memoize((key: string) =>
-    key.startsWith(SYSTEM_LABEL_PREFIX)
-      ? matchesShared
-      : memoize((value: string) => matches(`${key}=${value}`))
-  );
-  return ({ id, name, cluster, role, stage, reason, addresses, serial, labels }) => {
-    if (matches(name) || matches(addresses) || matches(serial)) return true;
-    if (matchesShared(cluster) || matchesShared(role)) return true;
-    if (matchesShared(stage) || matchesShared(reason)) return true;
-    for (const key in labels) if (ofLabel(key)(labels[key] ?? "")) return true;
+  const [inCluster, inRole] = [memoize(matches), memoize(matches)];
+  const [inStage, inReason] = [memoize(matches), memoize(matches)];
+  const inLabels = ofLabels(matches);
+  return (row) =>
+    inCluster(row.cluster) || inRole(row.role) || inStage(row.stage) || inReason(row.reason) ||
+    matches(row.name) || matches(row.addresses) || matches(row.serial) || inLabels(row) ||
     // Short words skip the UUID, where they often match by chance.
-    return word.length >= 6 && matches(id);
-  };
+    word.length >= 6 && matches(row.id);
 }
 
 function ofTerm(key: string | undefined, sign: string, value: string): Test | string {

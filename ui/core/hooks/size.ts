@@ -10,8 +10,10 @@ export function useSize(
   useLayoutEffect(() => {
     const element = ref.current;
     if (element === null) return;
-    const measure = (): void =>
-      setSize({ width: element.clientWidth, height: element.clientHeight });
+    const measure = (): void => {
+      const { clientWidth: width, clientHeight: height } = element;
+      setSize((last) => last.width === width && last.height === height ? last : { width, height });
+    };
     let frame = 0;
     // Rendering inside the observer callback could resize again, which browsers report as an error.
     const observer = new ResizeObserver(() => frame = requestAnimationFrame(measure));

@@ -35,6 +35,8 @@ interface TableProps<R> extends SelectionProps<R> {
 
 /** Extra rows rendered beyond each edge, so that fast scrolling shows no gap. */
 const OVERSCAN_ROWS = 8;
+/** Fewer for the machine table, where each key of a filter replaces all rendered rows. */
+const MAIN_OVERSCAN_ROWS = 3;
 const TICK_PX = 36;
 const COLUMN_PX = 120;
 
@@ -85,9 +87,11 @@ export function Table<R>(props: TableProps<R>) {
       Math.max(scrollTop, (cursor.at + 2) * rowPx - clientHeight),
     );
   }, [cursor.id]);
-  const first = Math.max(0, Math.min(top, rows.length - inSight) - OVERSCAN_ROWS);
+  const isRecycled = main && selected !== undefined;
+  const overscan = isRecycled ? MAIN_OVERSCAN_ROWS : OVERSCAN_ROWS;
+  const first = Math.max(0, Math.min(top, rows.length - inSight) - overscan);
   const firstKey = useFirstKey(first);
-  const drawn = rows.slice(first, first + inSight + 2 * OVERSCAN_ROWS);
+  const drawn = rows.slice(first, first + inSight + 2 * overscan);
   return (
     <div
       ref={box}
@@ -124,7 +128,7 @@ export function Table<R>(props: TableProps<R>) {
           const [id, at] = [idOf(row), first + offset];
           return (
             <div
-              key={main && selected ? firstKey + offset : id}
+              key={isRecycled ? firstKey + offset : id}
               role="row"
               id={prefix + at}
               aria-rowindex={at + 2}
@@ -185,6 +189,10 @@ function tracksOf<R>(columns: readonly Column<R>[], hasTicks: boolean): Record<s
   };
 }
 
+function titleIfCut({ currentTarget: box }: { currentTarget: HTMLElement }): void {
+  box.title = box.scrollWidth > box.clientWidth ? box.textContent ?? "" : "";
+}
+
 function Cells<R>({ row, columns }: { row: R; columns: readonly Column<R>[] }) {
   return useMemo(() => (
     <>
@@ -193,9 +201,7 @@ function Cells<R>({ row, columns }: { row: R; columns: readonly Column<R>[] }) {
           key={index}
           role="gridcell"
           className={align}
-          onMouseEnter={({ currentTarget: box }) => {
-            box.title = box.scrollWidth > box.clientWidth ? box.textContent ?? "" : "";
-          }}
+          onMouseEnter={titleIfCut}
         >
           {shown(cell(row))}
         </div>

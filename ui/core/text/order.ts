@@ -31,10 +31,11 @@ function numberAt(text: string, at: number): number {
 
 /** Compares texts by their first difference. Returns 0 or NaN if that does not decide. */
 function compareFirstDifference(a: string, b: string): number {
-  let [at, numberStart] = [0, 0];
-  for (; at < a.length && codeAt(a, at) === codeAt(b, at); at++) {
-    if (!isDigit(codeAt(a, at))) numberStart = at + 1;
-  }
+  const length = Math.min(a.length, b.length);
+  let at = 0;
+  while (at < length && a.charCodeAt(at) === b.charCodeAt(at)) at++;
+  let numberStart = at;
+  while (numberStart > 0 && isDigit(a.charCodeAt(numberStart - 1))) numberStart--;
   const left = codeAt(a, at);
   const right = codeAt(b, at);
   if (!isPlain(left) || !isPlain(right)) return 0;
