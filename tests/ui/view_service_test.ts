@@ -50,6 +50,24 @@ const STEPS: Record<string, (server: Secured, fleet: LargeFleet) => Promise<void
     strictEqual(urgent.updates, 2);
   },
 
+  async "a fleet query can name one cluster or one machine"(server, { ids, clusters }) {
+    const [[own = "", other = ""], [machine = ""]] = [clusters, ids];
+    await using tab = await openTab(await server.as("reader", "Reader"));
+    const all = [...(await tab.subscribe(FLEET)).rows.values()];
+    const members = await tab.subscribe({ case: "fleet", value: { cluster: own } });
+    deepStrictEqual([...members.rows.values()], all.filter(({ cluster }) => cluster === own));
+    const one = await tab.subscribe({ case: "fleet", value: { machine } });
+    deepStrictEqual([[...one.rows.keys()], one.removed, members.removed], [[machine], [], []]);
+    await rejects(tab.subscribe({ case: "fleet", value: { cluster: "a".repeat(5_000) } }), {
+      code: "invalidArgument",
+    });
+    const tenant = await server.as("tenant", "None");
+    await grant(server.state, ["tenant@serviceaccount.omni.sidero.dev", "Reader", own]);
+    await using limited = await openTab(tenant);
+    const hidden = await limited.subscribe({ case: "fleet", value: { cluster: other } });
+    deepStrictEqual([hidden.rows.size, hidden.removed], [0, []]);
+  },
+
   async "every type has the same content as in the state service"(
     server,
     { clusters: [own = ""] },

@@ -2,6 +2,7 @@
 
 /** Streams the table rows of the machines that a caller may read to the web UI. @module */
 
+import { CodedError } from "../../../base/errors.ts";
 import { inSlices, longLoops } from "../../../cosi/state/slices.ts";
 import { type FleetQuery, MachineState } from "../../../proto/gen/batuta/view_pb.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
@@ -12,6 +13,7 @@ import type { Row } from "./row.ts";
 import type { Fleet } from "./table.ts";
 
 const BATCH_ROWS = 500;
+const MAX_NAMES = 4_096;
 const ORDER = [
   MachineState.NEEDS_YOU,
   MachineState.OFFLINE,
@@ -35,15 +37,26 @@ function inOrder(byState: readonly Row[][]): Row[] {
 export function fleetFeed(
   authorizer: Authorizer,
   fleet: Fleet,
-  { onlyNeedsYou }: FleetQuery,
+  { onlyNeedsYou, cluster, machine }: FleetQuery,
   subscription: Subscription,
 ): Feed {
   authorizer.allow(subscription.caller, "watch", MachineStatus);
+  if (cluster.length + machine.length > MAX_NAMES) {
+    throw new CodedError(
+      "invalidArgument",
+      `Cannot subscribe: the cluster and machine have ${
+        cluster.length + machine.length
+      } characters, the limit is ${MAX_NAMES}`,
+    );
+  }
   const isVisible = authorizer.filterOf(subscription.caller, MachineStatus);
-  const isWanted = ({ state, metadata }: Row): boolean =>
-    (!onlyNeedsYou || state === MachineState.NEEDS_YOU) && isVisible?.(metadata) !== false;
+  const isWanted = (row: Row): boolean =>
+    (!onlyNeedsYou || row.state === MachineState.NEEDS_YOU) &&
+    (cluster === "" || row.cluster === cluster) &&
+    (machine === "" || row.metadata.id === machine) && isVisible?.(row.metadata) !== false;
+  const isPartial = isVisible !== undefined || onlyNeedsYou || cluster !== "" || machine !== "";
   // A caller with access to some machines must not learn the IDs of the others from removals.
-  const shown = isVisible !== undefined || onlyNeedsYou ? new Set<string>() : undefined;
+  const shown = isPartial ? new Set<string>() : undefined;
   return async () => {
     const pacer = new UpdateThrottle();
     const changed = new Set<string>();

@@ -4,9 +4,12 @@ import { match, ok, strictEqual } from "node:assert/strict";
 import { peekResource, putResource, removeResource } from "../../../cosi/typed.ts";
 import { hardwareOf } from "../../../lab/hardware.ts";
 import { startMachine } from "../../../lab/machine.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
 import { MachineLabel } from "../../../resources/machine/machine_label.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { assertAccessible } from "../browser.ts";
 import {
   confirmPreview,
@@ -49,6 +52,21 @@ export const MACHINE_STEPS: Steps = {
     const [code, told] = await ui.ctl(...command, "absent");
     strictEqual(code, 1, told);
     match(told, /absent/);
+  },
+
+  async "a change that is no longer pending leaves the Configuration tab"({ state, ids }, page) {
+    await page.goto(`/ui/machines/${ids[0]}?tab=configuration`);
+    await putResource(state, ClusterMaintenance, { id: "one", spec: { pause: {} } });
+    await putResource(state, ConfigPatch, {
+      id: "held",
+      labels: { [LABEL_CLUSTER]: "one" },
+      spec: { data: "machine:\n  nodeLabels:\n    held: back\n" },
+    });
+    const pending = page.getByRole("region", { name: "Pending changes" });
+    await see(pending, "held: back");
+    await removeResource(state, ConfigPatch, "held");
+    await pending.waitFor({ state: "detached" });
+    await removeResource(state, ClusterMaintenance, "one");
   },
 
   async "text from a machine is escaped when shown, copied and saved"(ui, page) {

@@ -24,7 +24,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ANNOTATION_BACKUP_REQUEST } from "../../../resources/labels.ts";
 import type { Api } from "../../core/connection/api.ts";
 import { useParam } from "../../core/hooks/host.ts";
-import { useResource, useResources } from "../../core/hooks/resources.ts";
+import { useExisting, useResources } from "../../core/hooks/resources.ts";
 import { Badge, Notice } from "../../core/parts/badge.tsx";
 import { Card } from "../../core/parts/card.tsx";
 import { Dialog } from "../../core/parts/dialog.tsx";
@@ -62,7 +62,7 @@ export function backupRequest(id: string): Proposal {
 
 /** The state of the backup that was requested last. */
 function BackupProgress({ id }: { readonly id: string }) {
-  const [request, status] = [useResource(EtcdManualBackup, id), useResource(EtcdBackupStatus, id)];
+  const [request, status] = [useExisting(EtcdManualBackup, id), useExisting(EtcdBackupStatus, id)];
   const takenMs = Number(status.value?.metadata.annotations[ANNOTATION_BACKUP_REQUEST]);
   const spec = request.value && takenMs >= writtenMs(request.value.metadata)
     ? status.value?.spec

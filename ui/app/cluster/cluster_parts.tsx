@@ -8,7 +8,7 @@ import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findHold, type Hold } from "../../../resources/maintenance/hold.ts";
-import { useResource } from "../../core/hooks/resources.ts";
+import { useExisting } from "../../core/hooks/resources.ts";
 import { Badge, Notice } from "../../core/parts/badge.tsx";
 import { Empty } from "../../core/parts/load.tsx";
 import { Link, Text } from "../../core/parts/text.tsx";
@@ -40,11 +40,10 @@ export function Readiness({ isReady }: { readonly isReady: boolean | undefined }
  * without a resource update.
  */
 export function useDisruptionBlock(id: string): Hold | undefined {
-  const { value, status } = useResource(ClusterMaintenance, id);
+  const { value } = useExisting(ClusterMaintenance, id);
   const [round, setRound] = useState(0);
-  const hold = useMemo(() => findHold(status === "gone" ? undefined : value?.spec, Date.now()), [
+  const hold = useMemo(() => findHold(value?.spec, Date.now()), [
     value,
-    status,
     round,
   ]);
   useEffect(() => {

@@ -10,13 +10,13 @@
 import { useMemo } from "react";
 import type { LiveView, Resource, ResourceType } from "../../../cosi/resource.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import type { Remote } from "../../core/connection/remote.ts";
+import { mapRemote, type Remote } from "../../core/connection/remote.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";
-import { useFleet } from "../../core/hooks/fleet.ts";
+import { useClusterMachines } from "../../core/hooks/fleet.ts";
 import { path } from "../../core/hooks/host.ts";
-import { useResource, useResources } from "../../core/hooks/resources.ts";
+import { useExisting, useResources } from "../../core/hooks/resources.ts";
 import type { RequiredRole } from "../../core/hooks/permissions.ts";
-import { compareNames } from "../../core/text/order.ts";
+import { sortedBy } from "../../core/text/order.ts";
 
 /**
  * The types to watch: `named` ones use the cluster name as ID, `labelled` ones have the cluster
@@ -31,10 +31,10 @@ export interface ClusterTypes {
 export function useClusterView(id: string, { named, labelled }: ClusterTypes): Remote<LiveView> {
   const labels = { [LABEL_CLUSTER]: id };
   const parts: Remote<Resource<ResourceType> | readonly Resource<ResourceType>[]>[] = [
-    ...named.map((type) => useResource(type, id)),
+    ...named.map((type) => useExisting(type, id)),
     ...labelled.map((type) => useResources(type, { labels })),
   ];
-  const values = parts.map(({ status, value }) => status === "gone" ? undefined : value);
+  const values = parts.map(({ value }) => value);
   const view = useMemo(() => {
     const all = new Map([...named, ...labelled].map((type, at) => [
       type,
@@ -53,15 +53,8 @@ export function useClusterView(id: string, { named, labelled }: ClusterTypes): R
 
 /** The machines of a cluster, control planes first. */
 export function useMembers(cluster: string): Remote<readonly MachineRow[]> {
-  const fleet = useFleet();
-  const value = useMemo(
-    () =>
-      fleet.value?.filter((row) => row.cluster === cluster).sort((a, b) =>
-        compareNames(`${a.role} ${a.name}`, `${b.role} ${b.name}`)
-      ),
-    [fleet.value, cluster],
-  );
-  return { ...fleet, value };
+  const members = useClusterMachines(cluster);
+  return useMemo(() => mapRemote(members, (rows) => sortedBy(rows, ({ role }) => role)), [members]);
 }
 
 /** The permission that is required to change a cluster. */

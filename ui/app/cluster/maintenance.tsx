@@ -10,7 +10,7 @@ import { type ReactNode, useState } from "react";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
 import { useParam } from "../../core/hooks/host.ts";
-import { useResource } from "../../core/hooks/resources.ts";
+import { useExisting } from "../../core/hooks/resources.ts";
 import { type Action, Button } from "../../core/parts/button.tsx";
 import { Card } from "../../core/parts/card.tsx";
 import { Dialog } from "../../core/parts/dialog.tsx";
@@ -73,7 +73,7 @@ function PauseDialog({ id, onClose }: DialogProps) {
           value={length}
           onChange={setLength}
           error={error}
-          hint="For example 30m or 48h. Leave empty to pause until the cluster is resumed."
+          hint="For example 30m or 2d. Leave empty to pause until the cluster is resumed."
         />
       </Form>
     </Dialog>
@@ -114,7 +114,7 @@ function WindowDialog({ id, onClose }: DialogProps) {
 export function MaintenanceTab({ id }: { readonly id: string }) {
   const propose = usePropose();
   const [dialog, setDialog] = useParam("dialog");
-  const windows = mapRemote(useResource(ClusterMaintenance, id), ({ spec }) => spec.windows);
+  const windows = mapRemote(useExisting(ClusterMaintenance, id), ({ spec }) => spec.windows);
   const isClosed = useDisruptionBlock(id)?.kind === "window";
   const needs = clusterOperatorRole(id);
   const open = () => propose(windowOpening(id));

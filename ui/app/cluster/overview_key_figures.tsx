@@ -23,6 +23,8 @@ const TYPES = { named: [Cluster, ClusterStatus, KubernetesStatus, EtcdBackupStat
 interface FigureProps {
   readonly id: string;
   readonly members: readonly MachineRow[];
+  /** `members` is not complete yet. */
+  readonly isLoading: boolean;
   readonly etcd: Etcd | undefined;
 }
 
@@ -40,7 +42,7 @@ export function KeyFigures(props: FigureProps) {
   );
 }
 
-function Health({ id, members, etcd, view }: FigureProps & { readonly view: LiveView }) {
+function Health({ id, members, isLoading, etcd, view }: FigureProps & { readonly view: LiveView }) {
   const status = view(ClusterStatus).get(id)?.spec;
   const { healthy = 0, total = 0, requested = 0 } = status?.machines ?? {};
   const planes = members.filter(({ role }) => role === "control plane");
@@ -66,7 +68,9 @@ function Health({ id, members, etcd, view }: FigureProps & { readonly view: Live
         label="Healthy machines"
         value={formatHealthyCount(status?.machines)}
         tone={expected === 0 ? undefined : healthy < expected ? toneOf(members) : "running"}
-        note={members.length === expected ? roles : "The number of machines is changing"}
+        note={members.length === expected
+          ? roles
+          : !isLoading && "The number of machines is changing"}
         to={path`/clusters/${id}?tab=machines`}
       />
       <Stat

@@ -28,7 +28,12 @@ export function OverviewTab({ id }: { readonly id: string }) {
   return (
     <>
       <div className="key-figures">
-        <KeyFigures id={id} members={rows} etcd={usage.value?.etcd} />
+        <KeyFigures
+          id={id}
+          members={rows}
+          isLoading={members.status === "loading"}
+          etcd={usage.value?.etcd}
+        />
       </div>
       <UsageCharts
         of={usage}

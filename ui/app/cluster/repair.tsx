@@ -7,8 +7,8 @@ import { instantMs } from "../../../cosi/resource.ts";
 import type { RepairRule } from "../../../proto/gen/batuta/maintenance_pb.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repair_status.ts";
-import { useFleet } from "../../core/hooks/fleet.ts";
 import { useParam } from "../../core/hooks/host.ts";
+import { useNamesIn } from "../../core/hooks/host_names.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import { Card } from "../../core/parts/card.tsx";
 import { Dialog } from "../../core/parts/dialog.tsx";
@@ -89,10 +89,9 @@ export function RepairCard({ id }: { readonly id: string }) {
   const propose = usePropose();
   const [dialog, setDialog] = useParam("dialog");
   const remote = useClusterView(id, TYPES);
-  const fleet = useFleet().value;
   const rule = remote.value?.(ClusterMaintenance).get(id)?.spec.repair;
   const { events = [], reason = "" } = remote.value?.(ClusterRepairStatus).get(id)?.spec ?? {};
-  const nameOf = (machine: string) => fleet?.find((row) => row.id === machine)?.name ?? machine;
+  const nameOf = useNamesIn(events.map(({ machine }) => machine));
   const needs = clusterOperatorRole(id);
   const actions = [
     { label: rule ? "Edit the rule" : "Enable auto-repair", needs, run: () => setDialog("repair") },

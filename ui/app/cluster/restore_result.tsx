@@ -11,7 +11,7 @@ import {
 import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery_status.ts";
 import { useNamesIn } from "../../core/hooks/host_names.ts";
 import { useNow } from "../../core/hooks/now.ts";
-import { useResource } from "../../core/hooks/resources.ts";
+import { useExisting } from "../../core/hooks/resources.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import { Button } from "../../core/parts/button.tsx";
 import { Text, Time } from "../../core/parts/text.tsx";
@@ -20,7 +20,7 @@ import { Text, Time } from "../../core/parts/text.tsx";
 const SHOWN_MS = 3_600_000;
 
 function useLastRestore(id: string): EtcdRecoveryStatusSpec | undefined {
-  const run = useResource(EtcdRecoveryStatus, id).value?.spec;
+  const run = useExisting(EtcdRecoveryStatus, id).value?.spec;
   return run?.phase === Phase.DONE || run?.phase === Phase.ABANDONED ? run : undefined;
 }
 

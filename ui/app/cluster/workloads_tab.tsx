@@ -21,7 +21,7 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import type { Api } from "../../core/connection/api.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
 import { path } from "../../core/hooks/host.ts";
-import { useResource, useResources } from "../../core/hooks/resources.ts";
+import { useExisting, useResources } from "../../core/hooks/resources.ts";
 import { Badge, Notice } from "../../core/parts/badge.tsx";
 import { Diff } from "../../core/parts/diff.tsx";
 import { Card } from "../../core/parts/card.tsx";
@@ -37,7 +37,7 @@ import { clusterOperatorRole } from "./cluster_view.ts";
 /** Renders the Workloads tab. */
 export function WorkloadsTab({ id }: { readonly id: string }) {
   const services = useResources(ExposedService, { labels: { [LABEL_CLUSTER]: id } });
-  const manifests = useResource(ClusterKubernetesManifestsStatus, id);
+  const manifests = useExisting(ClusterKubernetesManifestsStatus, id);
   const objects = mapRemote(
     manifests,
     ({ spec }) =>
@@ -141,7 +141,7 @@ export function WorkloadsTab({ id }: { readonly id: string }) {
  * upgrade does not change.
  */
 export function BootstrapManifests({ id }: { readonly id: string }) {
-  const status = useResource(KubernetesUpgradeManifestStatus, id);
+  const status = useExisting(KubernetesUpgradeManifestStatus, id);
   const propose = usePropose();
   const sync = async (api: Api, dryRun: boolean) =>
     (await Array.fromAsync(

@@ -14,7 +14,7 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";
 import { useCall } from "../../core/hooks/call.ts";
 import { path, useParam } from "../../core/hooks/host.ts";
-import { useResource } from "../../core/hooks/resources.ts";
+import { useExisting } from "../../core/hooks/resources.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import { CopyButton } from "../../core/parts/button.tsx";
 import { Select } from "../../core/parts/form.tsx";
@@ -80,7 +80,7 @@ export function ResultSection(
 export function MachineResult(
   { machine, patch = "", draft, revision }: ResultProps & { readonly machine: string },
 ) {
-  const status = useResource(ClusterMachineStatus, machine).value?.metadata;
+  const status = useExisting(ClusterMachineStatus, machine).value?.metadata;
   const answer = useCall(
     (api, signal) =>
       api.client(PreviewService).machineConfig({

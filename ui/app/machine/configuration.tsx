@@ -11,7 +11,7 @@ import { writtenMs } from "../../../cosi/resource.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
 import { MachinePendingUpdate } from "../../../resources/config/machine_pending_update.ts";
 import { path, useHost } from "../../core/hooks/host.ts";
-import { useResource } from "../../core/hooks/resources.ts";
+import { useExisting } from "../../core/hooks/resources.ts";
 import { usePermissions } from "../../core/hooks/permissions.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import { Diff } from "../../core/parts/diff.tsx";
@@ -27,8 +27,8 @@ export function MachineConfiguration({ machine }: MachineProps) {
   const { navigate } = useHost();
   const needs = { role: "Operator", cluster } as const;
   const may = usePermissions().may(needs);
-  const error = useResource(ClusterMachineStatus, id).value?.spec.lastConfigError;
-  const pending = useResource(MachinePendingUpdate, may ? id : undefined).value?.spec;
+  const error = useExisting(ClusterMachineStatus, id).value?.spec.lastConfigError;
+  const pending = useExisting(MachinePendingUpdate, may ? id : undefined).value?.spec;
   const last = useAppliedDiffs(machine).value?.at(-1);
   if (cluster === "") {
     return (

@@ -6,7 +6,7 @@ import { useState } from "react";
 import { MachineInstallDiskConfig } from "../../../resources/machine/machine_install_disk_config.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
 import type { Api } from "../../core/connection/api.ts";
-import { useResource } from "../../core/hooks/resources.ts";
+import { useExisting } from "../../core/hooks/resources.ts";
 import { Badge } from "../../core/parts/badge.tsx";
 import type { Action } from "../../core/parts/button.tsx";
 import { Card } from "../../core/parts/card.tsx";
@@ -21,7 +21,7 @@ import type { MachineProps } from "./machine_hooks.ts";
 
 /** Renders the disk table and the "Choose install disk" action. */
 export function MachineDisks({ machine: { metadata: { id }, spec } }: MachineProps) {
-  const install = useResource(MachineInstallDiskStatus, id).value?.spec;
+  const install = useExisting(MachineInstallDiskStatus, id).value?.spec;
   const [isChoosing, setChoosing] = useState(false);
   const disks = spec.hardware?.blockdevices ?? [];
   const isInstalled = disks.some(({ systemDisk }) => systemDisk);
@@ -95,7 +95,7 @@ function InstallDiskDialog(
   },
 ) {
   const propose = usePropose();
-  const stored = useResource(MachineInstallDiskConfig, id).value?.spec;
+  const stored = useExisting(MachineInstallDiskConfig, id).value?.spec;
   const [disk = stored?.diskSelector ? BY_SELECTOR : stored?.disk ?? "", setDisk] = useState<
     string
   >();

@@ -7,7 +7,7 @@ import { refOf } from "../../../cosi/resource.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { StateBadge } from "../../core/fleet/state_badge.tsx";
-import { useFleet } from "../../core/hooks/fleet.ts";
+import { useMachine } from "../../core/hooks/fleet.ts";
 import { path, useHost } from "../../core/hooks/host.ts";
 import { useResource } from "../../core/hooks/resources.ts";
 import { useMachineActions } from "../../core/machines/actions.tsx";
@@ -31,7 +31,7 @@ export function MachineScreen({ params }: { params: readonly string[] }) {
   const id = params[0]?.toLowerCase() ?? "";
   const { navigate } = useHost();
   const status = useResource(MachineStatus, id);
-  const row = useFleet().value?.find((each) => each.id === id);
+  const row = useMachine(id).value;
   const { actions, dialog } = useMachineActions(row ? [row] : []);
   const spec = status.value?.spec;
   const why = useMemo(() => [refOf(MachineStatus, id)], [id]);

@@ -12,7 +12,7 @@ import { TalosSystemInformation } from "../../../resources/mirror/system_informa
 import { KernelArgsStatus } from "../../../resources/talos/kernel_args_status.ts";
 import { MachineExtensionsStatus } from "../../../resources/talos/machine_extensions_status.ts";
 import { path } from "../../core/hooks/host.ts";
-import { useResource } from "../../core/hooks/resources.ts";
+import { useExisting } from "../../core/hooks/resources.ts";
 import { usePermissions } from "../../core/hooks/permissions.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import { Card, Grid } from "../../core/parts/card.tsx";
@@ -131,7 +131,7 @@ function Hardware({ machine: { metadata, spec: { hardware, securityState } } }: 
 }
 
 function Network({ machine: { metadata, spec } }: MachineProps) {
-  const link = useResource(MachineLink, metadata.id).value?.spec;
+  const link = useExisting(MachineLink, metadata.id).value?.spec;
   const { hostname, domainname, addresses, defaultGateways } = spec.network ?? {};
   return (
     <Card title="Network">
@@ -157,8 +157,8 @@ function Network({ machine: { metadata, spec } }: MachineProps) {
 function SystemImage(
   { machine: { metadata: { id }, spec: { schematic, kernelCmdline } } }: MachineProps,
 ) {
-  const wanted = useResource(MachineExtensionsStatus, id).value?.spec.extensions;
-  const args = useResource(KernelArgsStatus, usePermissions().may("Operator") ? id : undefined)
+  const wanted = useExisting(MachineExtensionsStatus, id).value?.spec.extensions;
+  const args = useExisting(KernelArgsStatus, usePermissions().may("Operator") ? id : undefined)
     .value
     ?.spec;
   const extensions = wanted?.map(({ name, phase }) =>

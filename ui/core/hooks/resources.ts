@@ -73,13 +73,24 @@ export function useRawResources(
   return useTopic(kind && topicOf(kind, query, "raw", (raw) => raw));
 }
 
-/** Watches one resource. After its deletion the status is `gone`, and the last value is kept. */
-export function useResource<T extends ResourceType>(
+/** Watches one resource. It has no value while it does not exist. */
+export function useExisting<T extends ResourceType>(
   type: T,
   id: string | undefined,
 ): Remote<Resource<T>> {
   const all = useResources(id ? type : undefined, { id });
-  return useLastKnown({ ...all, value: all.value?.[0] }, `${type.type}/${id}`);
+  return { ...all, value: all.value?.[0] };
+}
+
+/**
+ * Watches the subject of a page. After its deletion the status is `gone` and the last value is kept,
+ * so the caller must show the status, as `Load` does.
+ */
+export function useResource<T extends ResourceType>(
+  type: T,
+  id: string | undefined,
+): Remote<Resource<T>> {
+  return useLastKnown(useExisting(type, id), `${type.type}/${id}`);
 }
 
 /** Keeps the last value after the item identified by `name` is deleted, with status `gone`. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { useFleet } from "../hooks/fleet.ts";
+import { useHostName } from "../hooks/fleet.ts";
 import { Text } from "../parts/text.tsx";
 
 const UUID_LENGTH = 36;
@@ -11,7 +11,7 @@ export function ResourceName({ id }: { id: string }) {
 }
 
 function MachineName({ id }: { id: string }) {
-  const name = useFleet().value?.find((row) => row.id === id)?.name;
+  const name = useHostName(id);
   return (
     <span title={name && id}>
       <Text value={name ?? id} />

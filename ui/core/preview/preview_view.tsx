@@ -12,7 +12,7 @@ import { HistoryService } from "../../../proto/gen/batuta/history_pb.ts";
 import { type Effect, Reboot } from "../../../proto/gen/batuta/preview_pb.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { useCall } from "../hooks/call.ts";
-import { useFleet } from "../hooks/fleet.ts";
+import { useHostName } from "../hooks/fleet.ts";
 import { useNamesIn } from "../hooks/host_names.ts";
 import { Badge, Notice } from "../parts/badge.tsx";
 import { Button } from "../parts/button.tsx";
@@ -162,7 +162,7 @@ function Request({ plan }: { plan: Plan }) {
 
 /** Names the machine by its host name instead of its UUID. */
 function NodeTitle({ step }: { step: Write }) {
-  const name = useFleet().value?.find(({ id }) => id === step.id)?.name;
+  const name = useHostName(step.id);
   return <Text value={titleOf(name ? { ...step, name } : step)} />;
 }
 
