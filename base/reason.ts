@@ -20,6 +20,9 @@ export type Severity = typeof SEVERITIES[number];
 /** From the least to the most urgent. */
 export const SEVERITIES = ["progress", "blocked", "actionRequired"] as const;
 
+/** Normal progress has many short waits, so a wait is shown only after it has lasted this long. */
+export const SHOW_WAIT_AFTER_MS = 60_000;
+
 /** One occurrence of a declared reason. */
 export interface Reason {
   /** Stable and published, in PascalCase: `DrainBlockedByPDB`. */

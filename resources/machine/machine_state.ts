@@ -66,9 +66,6 @@ export interface MachineCondition {
   readonly untilMs?: number;
 }
 
-/** Normal progress has many short waits, so a wait is shown only after it has lasted this long. */
-export const SHOW_WAIT_AFTER_MS = 60_000;
-
 /** Servers with much memory take ten minutes to boot. */
 export const BOOT_TIMEOUT_MS = 15 * 60_000;
 /** A running machine is briefly not ready whenever a service restarts. */

@@ -3,6 +3,7 @@
 /** Follows a cluster after it was created, scaled or deleted, and prints one line for each step. @module */
 
 import { CodedError } from "../../../base/errors.ts";
+import { SHOW_WAIT_AFTER_MS } from "../../../base/reason.ts";
 import { sh } from "../../../base/shell.ts";
 import { oneLine } from "../../../base/words.ts";
 import type { LiveView, Resource } from "../../../cosi/resource.ts";
@@ -17,11 +18,7 @@ import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { uuidsIn } from "../../../resources/machine/host_names.ts";
-import {
-  isInformative,
-  SHOW_WAIT_AFTER_MS,
-  stageOf,
-} from "../../../resources/machine/machine_state.ts";
+import { isInformative, stageOf } from "../../../resources/machine/machine_state.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { ControllerWait } from "../../../resources/system/controller_wait.ts";

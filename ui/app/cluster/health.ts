@@ -2,6 +2,7 @@
 
 /** Summarizes the health of a cluster as a status word and a badge color. @module */
 
+import { SHOW_WAIT_AFTER_MS } from "../../../base/reason.ts";
 import { wordsOf } from "../../../base/words.ts";
 import { type Resource, writtenMs } from "../../../cosi/resource.ts";
 import { EtcdRecoveryStatusSpec_Phase as RestorePhase } from "../../../proto/gen/batuta/recovery_pb.ts";
@@ -15,7 +16,6 @@ import {
   type EtcdRecoveryStatus,
   isRestoring,
 } from "../../../resources/backup/etcd_recovery_status.ts";
-import { SHOW_WAIT_AFTER_MS } from "../../../resources/machine/machine_state.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";
 import type { Tone } from "../../core/parts/badge.tsx";
 import { count } from "../../core/text/format.ts";

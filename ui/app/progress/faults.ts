@@ -3,10 +3,10 @@
 /** Separates real faults from normal waits, and assigns each fault to a step. @module */
 
 import { create } from "@bufbuild/protobuf";
+import { SHOW_WAIT_AFTER_MS } from "../../../base/reason.ts";
 import { writtenMs } from "../../../cosi/resource.ts";
 import { type Obstacle, ObstacleSchema } from "../../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { SHOW_WAIT_AFTER_MS } from "../../../resources/machine/machine_state.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";

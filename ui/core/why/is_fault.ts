@@ -2,8 +2,8 @@
 
 /** Tells a fault from the short waits of normal progress. @module */
 
+import { SHOW_WAIT_AFTER_MS } from "../../../base/reason.ts";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
-import { SHOW_WAIT_AFTER_MS } from "../../../resources/machine/machine_state.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 
