@@ -2,20 +2,24 @@
 
 /** Creates the external dependencies of the controllers, and starts the controllers. @module */
 
+import process from "node:process";
 import { createBalancers } from "../../balancer/balancer.ts";
 import { type Clock, systemClock } from "../../base/clock.ts";
 import { createNodePort } from "../../controllers/allocation/node_port.ts";
 import { controllerCatalogue } from "../../controllers/catalogue.ts";
 import { type Runtime, startRuntime } from "../../cosi/engine/runtime.ts";
 import { createTracer } from "../../cosi/engine/tracing.ts";
+import { selectionOf } from "../../cosi/typed.ts";
 import { installerTemplateOf } from "../../lang/template/installer.ts";
 import { secureRandom, SERVER_ADDRESS } from "../../link/addresses.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { ImportedClusterSecret } from "../../resources/cluster/imported_cluster_secret.ts";
 import { annotateCluster } from "./cluster_annotations.ts";
 import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
+import { LABEL_READY_TO_USE } from "../../resources/labels.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
 import { Link } from "../../resources/link/link.ts";
+import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { MaintenanceTask } from "../../resources/machine/maintenance_task.ts";
 import { Controller } from "../../resources/system/controller.ts";
 import {
@@ -60,12 +64,23 @@ const DESTROYED_TYPES = [
   .filter((type) => type !== JoinToken);
 
 function serviceAccountKeys(
-  { config, clock, cleanup }: Context,
+  { config, cleanup }: Context,
+  state: WatchedState["state"],
 ): Omit<ClusterSecretsPorts, "clock"> {
   const { serviceAccountKeyType } = config;
   if (serviceAccountKeyType !== "auto") return { serviceAccountKeyType };
   const stop = cleanup.adopt(new AbortController(), (controller) => controller.abort());
-  const takeRsaKey = keepSpareKeys(() => generateKey("rsa-4096"), clock, stop.signal);
+  const takeRsaKey = keepSpareKeys({
+    generate: () => generateKey("rsa-4096"),
+    // Each new cluster needs a free machine. Machines of a provider boot while the key is generated.
+    demand: () => state.snapshot(MachineStatus, selectionOf({ [LABEL_READY_TO_USE]: "" })).length,
+    cpuMs: () => {
+      const { user, system } = process.cpuUsage();
+      return (user + system) / 1000;
+    },
+    clock: systemClock,
+    signal: stop.signal,
+  });
   return { serviceAccountKeyType, takeRsaKey };
 }
 
@@ -109,7 +124,7 @@ export function startControllers(
     nodes: createNodePort(state),
     annotateCluster: (cluster, annotations) => annotateCluster(state, cluster, annotations),
     providers: startProviders(context, state),
-    ...serviceAccountKeys(context),
+    ...serviceAccountKeys(context, state),
     deleteDiskKey: (keyId, cluster) => deleteDiskKey(state, keyId, cluster),
     newUuid: () => crypto.randomUUID(),
     onTokenAssigned: assignmentMetrics(registry),
