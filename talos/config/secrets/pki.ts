@@ -13,8 +13,16 @@
 // @peculiar/x509 finds its implementations through decorators, which need this polyfill first.
 import "reflect-metadata";
 import * as x509 from "@peculiar/x509";
+import { limitConcurrency } from "../../../base/concurrency_limit.ts";
 import { CodedError } from "../../../base/errors.ts";
-import { generateKey, keyFromPem, type KeyKind, keyToPem, signingAlgorithm } from "./keys.ts";
+import {
+  generateKey,
+  keyFromPem,
+  type KeyKind,
+  keyToPem,
+  type PrivateKey,
+  signingAlgorithm,
+} from "./keys.ts";
 import { decodeFirstPem, encodePem } from "./pem.ts";
 
 /** Fills a buffer with random bytes; a parameter so that tests can fix it. */
@@ -31,6 +39,12 @@ export const CA_LIFETIME_MS = 87_600 * 3_600_000;
 
 const OID_SUBJECT_KEY_IDENTIFIER = "2.5.29.14";
 const OID_SUBJECT_ALTERNATIVE_NAME = "2.5.29.17";
+
+/**
+ * A certificate takes milliseconds of this thread between its WebCrypto calls, and hundreds of
+ * clusters may need one at once. Keys are generated outside the limit, because RSA takes seconds.
+ */
+const limited = limitConcurrency(4);
 
 /** The contents of a leaf certificate. */
 export interface LeafProfile {
@@ -63,23 +77,25 @@ export async function createCa(
 ): Promise<CertificateAndKey> {
   const key = await generateKey(kind);
   const notBefore = wholeSeconds(nowMs);
-  const certificate = await x509.X509CertificateGenerator.createSelfSigned({
-    serialNumber: randomSerial(random),
-    name: organization === undefined ? [] : [{ O: [organization] }],
-    notBefore,
-    notAfter: new Date(notBefore.getTime() + lifetimeMs),
-    signingAlgorithm: signingAlgorithm(kind),
-    keys: key,
-    extensions: [
-      new x509.KeyUsagesExtension(
-        x509.KeyUsageFlags.digitalSignature | x509.KeyUsageFlags.keyCertSign,
-        true,
-      ),
-      new x509.ExtendedKeyUsageExtension(["1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2"]),
-      new x509.BasicConstraintsExtension(true, undefined, true),
-      new x509.SubjectKeyIdentifierExtension(random(20).toHex()),
-    ],
-  }, crypto);
+  const certificate = await limited(() =>
+    x509.X509CertificateGenerator.createSelfSigned({
+      serialNumber: randomSerial(random),
+      name: organization === undefined ? [] : [{ O: [organization] }],
+      notBefore,
+      notAfter: new Date(notBefore.getTime() + lifetimeMs),
+      signingAlgorithm: signingAlgorithm(kind),
+      keys: key,
+      extensions: [
+        new x509.KeyUsagesExtension(
+          x509.KeyUsageFlags.digitalSignature | x509.KeyUsageFlags.keyCertSign,
+          true,
+        ),
+        new x509.ExtendedKeyUsageExtension(["1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2"]),
+        new x509.BasicConstraintsExtension(true, undefined, true),
+        new x509.SubjectKeyIdentifierExtension(random(20).toHex()),
+      ],
+    }, crypto)
+  );
   return { crt: certificateToPem(certificate), key: await keyToPem(key) };
 }
 
@@ -89,9 +105,9 @@ export async function issueCertificate(
   profile: LeafProfile,
   random: RandomBytes = systemRandom,
 ): Promise<CertificateAndKey> {
-  const signer = await keyFromPem(ca.key);
+  const signer = await limited(() => keyFromPem(ca.key));
   const key = await generateKey(signer.kind);
-  const crt = await sign(ca, profile, key.publicKey, random);
+  const crt = await limited(() => sign(ca.crt, signer, profile, key.publicKey, random));
   return { crt, key: await keyToPem(key) };
 }
 
@@ -105,7 +121,9 @@ export async function signRequest(
   profile: LeafProfile,
   random: RandomBytes = systemRandom,
 ): Promise<string> {
-  return await sign(ca, profile, request.publicKey, random);
+  return await limited(async () =>
+    sign(ca.crt, await keyFromPem(ca.key), profile, request.publicKey, random)
+  );
 }
 
 /** The contents of a certificate signing request. */
@@ -178,13 +196,13 @@ export function parseCertificate(pem: string): x509.X509Certificate {
 }
 
 async function sign(
-  ca: CertificateAndKey,
+  caCrt: string,
+  signer: PrivateKey,
   profile: LeafProfile,
   publicKey: x509.PublicKeyType,
   random: RandomBytes,
 ): Promise<string> {
-  const issuer = parseCertificate(ca.crt);
-  const signer = await keyFromPem(ca.key);
+  const issuer = parseCertificate(caCrt);
   const notBefore = wholeSeconds(profile.notBeforeMs);
   const certificate = await x509.X509CertificateGenerator.create({
     serialNumber: randomSerial(random),
