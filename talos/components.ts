@@ -79,6 +79,8 @@ const POD_CONFIGS: Readonly<Record<string, string>> = {
   "kube-scheduler": "SchedulerConfigs.kubernetes.talos.dev",
 };
 
+const PODS = Object.keys(POD_CONFIGS);
+
 /** Reads a service; `undefined` while it is not running. */
 export async function readService(
   state: State,
@@ -95,23 +97,25 @@ export async function readService(
   return { startedMs: msOf(service?.metadata?.created), isHealthy: healthy && !unknown };
 }
 
-/** Reads the components. The kubelet is read after its spec, so a restart in between is seen. */
+/**
+ * Reads the components in two round trips. The kubelet and the static pods are read after their
+ * configuration, so a change in between is seen.
+ */
 export async function readComponents(
   state: State,
   isControlPlane: boolean,
   deadline: Deadline,
 ): Promise<MachineComponents> {
-  const [name, kubeletSpec] = await Promise.all([
+  const [name, kubeletSpec, ...configs] = await Promise.all([
     findOnMachine(state, ["k8s", "Nodenames.kubernetes.talos.dev", "nodename"], deadline),
     readKubeletSpec(state, deadline),
+    ...(isControlPlane ? PODS : []).map((pod) => readPodConfig(state, pod, deadline)),
   ]);
   const { nodename, skipNodeRegistration } = specOf(NodenameSpecSchema, name);
-  const [kubelet, ...pods] = await Promise.all([
+  const [kubelet, staticPods] = await Promise.all([
     readService(state, "kubelet", deadline),
-    ...(isControlPlane ? Object.keys(POD_CONFIGS) : [])
-      .map((pod) => readStaticPod(state, pod, nodename, deadline)),
+    isControlPlane ? readStaticPods(state, configs, nodename, deadline) : [],
   ]);
-  const staticPods = pods.filter((pod) => pod !== undefined);
   return { nodename, registersNode: !skipNodeRegistration, kubelet, kubeletSpec, staticPods };
 }
 
@@ -138,23 +142,41 @@ async function readKubeletSpec(state: State, deadline: Deadline): Promise<Kubele
   };
 }
 
-async function readStaticPod(
+async function readPodConfig(
   state: State,
   name: string,
+  deadline: Deadline,
+): Promise<Resource | undefined> {
+  const kind = ["controlplane", POD_CONFIGS[name] ?? ""] as const;
+  const [final, plain] = await listOnMachine(state, kind, [`final-${name}`, name], deadline);
+  // Talos 1.14 renders the pod from a "final" configuration, which includes the defaults.
+  return final ?? plain;
+}
+
+/** @param configs The configuration of each of {@linkcode PODS}. */
+async function readStaticPods(
+  state: State,
+  configs: readonly (Resource | undefined)[],
   nodename: string,
   deadline: Deadline,
-): Promise<StaticPod | undefined> {
-  const configType = POD_CONFIGS[name] ?? "";
-  // Talos 1.14 renders the pod from a "final" configuration, which includes the defaults.
-  const config =
-    await findOnMachine(state, ["controlplane", configType, `final-${name}`], deadline) ??
-      await findOnMachine(state, ["controlplane", configType, name], deadline);
-  const statusId = `kube-system/${name}-${nodename}`;
-  const [definition, report] = await Promise.all([
-    findOnMachine(state, ["k8s", "StaticPods.kubernetes.talos.dev", name], deadline),
-    findOnMachine(state, ["k8s", "StaticPodStatuses.kubernetes.talos.dev", statusId], deadline),
+): Promise<StaticPod[]> {
+  const statusIds = PODS.map((name) => `kube-system/${name}-${nodename}`);
+  const [definitions, reports] = await Promise.all([
+    listOnMachine(state, ["k8s", "StaticPods.kubernetes.talos.dev"], PODS, deadline),
+    listOnMachine(state, ["k8s", "StaticPodStatuses.kubernetes.talos.dev"], statusIds, deadline),
   ]);
-  if (definition === undefined) return undefined;
+  return PODS.flatMap((name, at) => {
+    const definition = definitions[at];
+    return definition === undefined ? [] : staticPodOf(name, definition, configs[at], reports[at]);
+  });
+}
+
+function staticPodOf(
+  name: string,
+  definition: Resource,
+  config: Resource | undefined,
+  report: Resource | undefined,
+): StaticPod {
   const { pod } = specOf(StaticPodSpecSchema, definition);
   const versions = Object.fromEntries(
     Object.entries(valueAt(pod, "metadata", "annotations") ?? {})
@@ -189,12 +211,35 @@ export async function findOnMachine(
   try {
     return (await state.get({ namespace, type, id }, deadline)).resource;
   } catch (error) {
-    // Talos answers "permission denied" for a resource type that it does not have.
-    const isUnknownType = codeOf(error) === "permissionDenied" &&
-      // deno-lint-ignore batuta/no-message-matching -- Talos writes this text
-      /is not supported/.test(String(error));
-    if (codeOf(error) !== "notFound" && !isUnknownType) throw error;
+    if (!isAbsence(error)) throw error;
   }
+}
+
+/** Reads several resources of one type in one call, in the order of their IDs. */
+async function listOnMachine(
+  state: State,
+  [namespace, type]: readonly [string, string],
+  ids: readonly string[],
+  deadline: Deadline,
+): Promise<(Resource | undefined)[]> {
+  const found = new Map<string, Resource | undefined>();
+  try {
+    for await (const { resource } of state.list({ namespace, type }, deadline)) {
+      const id = resource?.metadata?.id ?? "";
+      if (ids.includes(id)) found.set(id, resource);
+    }
+  } catch (error) {
+    if (!isAbsence(error)) throw error;
+  }
+  return ids.map((id) => found.get(id));
+}
+
+function isAbsence(error: unknown): boolean {
+  // Talos answers "permission denied" for a resource type that it does not have.
+  const isUnknownType = codeOf(error) === "permissionDenied" &&
+    // deno-lint-ignore batuta/no-message-matching -- Talos writes this text
+    /is not supported/.test(String(error));
+  return codeOf(error) === "notFound" || isUnknownType;
 }
 
 /** Decodes the spec of a resource. A missing resource has an empty spec. */
