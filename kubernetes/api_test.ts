@@ -272,6 +272,41 @@ Deno.test("the connection of a finished stream is reused, and that of an interru
   server.close();
 });
 
+Deno.test("the connections of concurrent calls are reused until they fail or expire", async () => {
+  const authority = await createAuthority();
+  const server = await startServer(authority);
+  const dialled: ByteStream[] = [];
+  const dial = async (hostname: string, port: number) => {
+    const stream = await dialTcp({ hostname, port });
+    dialled.push(stream);
+    return stream;
+  };
+  let nowMs = Date.now();
+  const clock = { ...systemClock, nowMs: () => nowMs };
+  const options = { clock, issueClientCertificate, answerMs: 30_000 };
+  const caller = createKubernetesCaller({ net: { dial }, ...options });
+  using cleanup = new DisposableStack();
+  cleanup.defer(server.close);
+  cleanup.defer(caller.close);
+  const dialsOf = async (calls: number): Promise<number> => {
+    const before = dialled.length;
+    const replies = await Promise.all(Array.from(
+      { length: calls },
+      () => caller.call(targetOf(authority, server.endpoint), { method: "GET", target: "/readyz" }),
+    ));
+    ok(replies.every(({ status }) => status === 200));
+    return dialled.length - before;
+  };
+  deepStrictEqual([await dialsOf(3), await dialsOf(3)], [3, 0]);
+  deepStrictEqual([await dialsOf(6), await dialsOf(6)], [3, 2], "at most four are kept");
+  for (const stream of dialled) stream.close();
+  deepStrictEqual([await dialsOf(1), await dialsOf(2)], [1, 1]);
+  nowMs += 40_000;
+  strictEqual(await dialsOf(1), 0);
+  nowMs += 40_000;
+  strictEqual(await dialsOf(2), 1, "the unused connection has expired");
+});
+
 Deno.test("a connection in steady use does not outlive its certificate", async () => {
   const authority = await createAuthority();
   const server = await startServer(authority);

@@ -22,6 +22,7 @@ import {
   openHttpConnection,
   readText,
 } from "../rpc/http1/client.ts";
+import { IdleConnections } from "./idle_connections.ts";
 import type { IssueClientCertificate, KubernetesTarget } from "./target.ts";
 
 /** Opens streams to addresses inside the tunnel. */
@@ -83,9 +84,6 @@ export const SLOW_CALL_MS = 35_000;
 /** Lists are paginated, so every response is far smaller than this limit. */
 const MAX_REPLY_BYTES = 32 * 1024 * 1024;
 
-/** Idle connections are closed after this time. Health probes are more frequent. */
-const IDLE_MS = 60_000;
-
 /**
  * The maximum age of a reused connection. The API server checks the client certificate on each
  * request, and at the handshake the certificate was valid for at least 12 more hours.
@@ -94,12 +92,6 @@ const REUSED_FOR_MS = 6 * 3_600_000;
 
 /** Every API server certificate contains this name, while its IP addresses differ by machine. */
 const SERVER_NAME = "kubernetes";
-
-interface Idle {
-  readonly connection: HttpConnection;
-  readonly openedMs: number;
-  readonly sinceMs: number;
-}
 
 /** Creates a caller without connections. */
 export function createKubernetesCaller(options: KubernetesCallerOptions): KubernetesCaller {
@@ -207,22 +199,12 @@ interface Pool {
 function createPool(options: KubernetesCallerOptions): Pool {
   const { net, clock, issueClientCertificate, answerMs = REQUEST_TIMEOUT_MS } = options;
   const certificateOf = createClientCertificates(issueClientCertificate, clock);
-  // Ordered by idle time, longest first.
-  const idle = new Map<string, Idle>();
+  const idle = new IdleConnections();
   let isClosed = false;
-  const closeOld = (): void => {
-    for (const [key, { connection, sinceMs }] of idle) {
-      if (clock.nowMs() - sinceMs < IDLE_MS) return;
-      idle.delete(key);
-      connection.close();
-    }
-  };
   const keep = (key: string, connection: HttpConnection, openedMs: number): void => {
     const isOld = Math.abs(clock.nowMs() - openedMs) > REUSED_FOR_MS;
     if (isClosed || isOld || !connection.isReusable) return connection.close();
-    idle.get(key)?.connection.close();
-    idle.delete(key);
-    idle.set(key, { connection, openedMs, sinceMs: clock.nowMs() });
+    idle.put({ key, connection, openedMs, sinceMs: clock.nowMs() });
   };
   const dial: Pool["dial"] = async ({ authority, accepted = "" }, endpoint, signal) => {
     const client = await certificateOf(authority);
@@ -244,7 +226,6 @@ function createPool(options: KubernetesCallerOptions): Pool {
   return {
     dial,
     use: async (target, endpoint, purpose, signal, exchange) => {
-      closeOld();
       const key = `${endpoint} ${purpose} ${target.authority.crt}${target.accepted ?? ""}`;
       const run = async (connection: HttpConnection, openedMs = clock.nowMs()) => {
         const close = (): void => connection.close();
@@ -259,13 +240,13 @@ function createPool(options: KubernetesCallerOptions): Pool {
           throw error;
         }
       };
-      const free = idle.get(key);
-      idle.delete(key);
+      const free = idle.take(key, clock.nowMs());
       if (free !== undefined) {
         try {
           return await run(free.connection, free.openedMs);
         } catch (error) {
-          // The server may have closed the idle connection, so only a failure on a new one counts.
+          // The server may have closed its idle connections, so only a failure on a new one counts.
+          idle.close(key);
           if (signal.aborted) throw error;
         }
       }
@@ -275,8 +256,7 @@ function createPool(options: KubernetesCallerOptions): Pool {
     },
     close: () => {
       isClosed = true;
-      for (const { connection } of idle.values()) connection.close();
-      idle.clear();
+      idle.close();
     },
   };
 }
