@@ -8,8 +8,17 @@ import { type ConfigDocument, parseDocuments } from "../../../talos/config/docum
 import { networkPartsOf } from "../../../talos/config/network_parts.ts";
 import { redactConfig } from "../../../talos/config/redact.ts";
 
+/** Every reconcile of a machine with a pending change needs the same redacted text again. */
+const REDACTED = new WeakMap<Uint8Array, string>();
+
 /** Redacts the secrets of a configuration. Returns an empty string if it cannot be parsed. */
 export function redactedText(config: Uint8Array): string {
+  const text = REDACTED.get(config) ?? redact(config);
+  REDACTED.set(config, text);
+  return text;
+}
+
+function redact(config: Uint8Array): string {
   try {
     return redactConfig(new TextDecoder().decode(config));
   } catch (error) {
