@@ -12,6 +12,7 @@
 
 import { systemClock } from "../../base/clock.ts";
 import { findResources } from "../../cosi/typed.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
@@ -31,20 +32,36 @@ import { startProgram } from "./line_process.ts";
 const MAX_CLUSTERS = 500;
 const PHASE_MS = 15 * 60_000;
 
+/** The number of clusters that a user creates at once in ordinary use. */
+const HANDFUL = 5;
+
+/** The time without requests after which the server counts as idle. */
+const IDLE_MS = sized(45_000, 1_000);
+
+/** The threads that live as long as the server: the main thread, its workers, and V8's helpers. */
+const PERMANENT_THREAD = /^(worker-|V8 )/;
+
 /**
- * Runs a phase and returns the server's peak RSS. Polls one cluster at a time, to add little load.
+ * The CPU time of the runtime's pool of blocking threads, which generates the RSA keys. Idle threads
+ * of the pool exit, so it is the difference between the process and its other threads.
  */
-async function pass(
-  { state, pid }: ServerProcess,
-  lives: readonly Life[],
-  phase: Phase,
-): Promise<number> {
+async function poolCpuMs(pid: number): Promise<number> {
+  let otherMs = 0;
+  for await (const { name } of Deno.readDir(`/proc/${pid}/task`)) {
+    const read = (file: string) =>
+      Deno.readTextFile(`/proc/${pid}/task/${name}/${file}`).catch(() => "");
+    if (name !== String(pid) && !PERMANENT_THREAD.test(await read("comm"))) continue;
+    otherMs += Number((await read("schedstat")).split(" ")[0]) / 1e6;
+  }
+  return await cpuMs(pid) - otherMs;
+}
+
+/** Runs a phase. Polls one cluster at a time, to add little load. */
+async function pass({ state }: ServerProcess, lives: readonly Life[], phase: Phase): Promise<void> {
   const deadlineMs = Date.now() + PHASE_MS;
-  let mostKib = await residentKib(pid);
   for (const life of lives) await phase.begin(state, life);
   for (const life of lives) {
     while (!await hasPassed(state, life, phase)) {
-      mostKib = Math.max(mostKib, await residentKib(pid));
       await systemClock.sleep(200);
       if (Date.now() < deadlineMs) continue;
       const reasons = (await findResources(state, ControllerWait))
@@ -53,7 +70,6 @@ async function pass(
       throw new Error(`Cluster ${life.name} is not ${phase.name} in time: ${reasons.join("; ")}`);
     }
   }
-  return mostKib;
 }
 
 async function measure(clusters: number): Promise<void> {
@@ -77,23 +93,45 @@ async function measure(clusters: number): Promise<void> {
   }));
   const url = `http://127.0.0.1:${apiPort}/healthz`;
   await asker.ask(url);
-  const [serverMs, labMs] = [await cpuMs(pid), await cpuMs(lab.pid)];
-  let mostKib = 0;
+  const [serverMs, poolMs, labMs] = [await cpuMs(pid), await poolCpuMs(pid), await cpuMs(lab.pid)];
   for (const phase of PHASES) {
     const startMs = performance.now();
-    mostKib = Math.max(mostKib, await pass(server, lives, phase));
+    await pass(server, lives, phase);
     const seconds = (performance.now() - startMs) / 1000;
     report(`${name}: ${phase.name}`, seconds, "s");
     console.error(`${phase.name} after ${seconds.toFixed(0)} s`);
   }
-  report(`${name}: CPU for all of it`, (await cpuMs(pid) - serverMs) / 1000, "s", {
+  const [usedMs, keysMs] = [await cpuMs(pid) - serverMs, await poolCpuMs(pid) - poolMs];
+  const each = (ms: number): number => ms / 1000 / clusters;
+  report(`${name}: CPU per cluster`, each(usedMs), "s", {
     peer: "emulated machines",
-    peerValue: (await cpuMs(lab.pid) - labMs) / 1000,
+    peerValue: each(await cpuMs(lab.pid) - labMs),
   });
-  report(`${name}: peak RSS`, mostKib / 1024, "MiB");
+  report(`${name}: CPU per cluster without RSA keys`, each(usedMs - keysMs), "s");
   const times = (await asker.ask(url) as number[]).sort((a, b) => a - b);
   report(`${name}: p99 latency of /healthz`, times[Math.floor(times.length * 0.99)] ?? NaN, "ms");
-  report(`${name}: maximum latency of /healthz`, times.at(-1) ?? NaN, "ms");
+  report(`${name}: longest stall of /healthz`, times.at(-1) ?? NaN, "ms");
+  report(`${name}: peak RSS`, await residentKib(pid, "VmHWM") / 1024, "MiB");
+  await systemClock.sleep(IDLE_MS);
+  report(`${name}: idle RSS afterwards`, await residentKib(pid) / 1024, "MiB");
+  await createAgain(server, lives.slice(0, HANDFUL), name);
+}
+
+/** Creates clusters on a quiet server, and reports how long their machines wait to be configured. */
+async function createAgain(
+  { state }: ServerProcess,
+  lives: readonly Life[],
+  name: string,
+): Promise<void> {
+  const [creation] = PHASES;
+  if (creation === undefined) return;
+  const startMs = performance.now();
+  for (const life of lives) await creation.begin(state, life);
+  const configuring = { type: ClusterMachineConfigStatus, holds: () => true };
+  const count = lives.length * creation.members.length;
+  await untilAll(state, configuring, count, AbortSignal.timeout(PHASE_MS));
+  const label = `${name}: configurations of ${lives.length} more clusters`;
+  report(label, performance.now() - startMs, "ms");
 }
 
 if (import.meta.main) {
