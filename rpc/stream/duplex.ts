@@ -9,24 +9,34 @@ import { writeAll } from "./write_all.ts";
 
 // A TLS record has up to 16 KiB, but an idle connection should not hold a buffer that large.
 const READ_BYTES = 2048;
-const LARGE_READ_BYTES = 16 * 1024;
-// The runtime keeps a buffer as large as its largest chunk, so only bulk transfers use large reads.
-const BULK_BYTES = 32 * 1024;
+
+/**
+ * The size of a read after this many bytes without a short read. The runtime keeps a buffer as large
+ * as its largest chunk, so only bulk transfers use large reads.
+ */
+function readBytesAfter(bulkBytes: number): number {
+  if (bulkBytes < 32 * 1024) return READ_BYTES;
+  return bulkBytes < 512 * 1024 ? 16 * 1024 : 64 * 1024;
+}
 
 /** A `node:stream` over a byte stream. Destroying it closes the byte stream. */
 export function duplexOf(stream: ByteStream): Duplex {
   let bulkBytes = 0;
+  let readBytes = READ_BYTES;
   const pull = async (): Promise<void> => {
     let buffer: Uint8Array | undefined;
     try {
       if (stream.whenReadable !== undefined) await stream.whenReadable();
-      buffer = takeBuffer(bulkBytes < BULK_BYTES ? READ_BYTES : LARGE_READ_BYTES);
+      buffer = takeBuffer(readBytes);
       const count = await stream.read(buffer);
       if (count === null) {
         duplex.push(null);
         return;
       }
-      bulkBytes = count === buffer.length ? bulkBytes + count : 0;
+      bulkBytes = count < READ_BYTES ? 0 : bulkBytes + count;
+      // A stream that waits without a buffer gains nothing by returning to small reads.
+      const leastBytes = stream.whenReadable === undefined ? 0 : readBytes;
+      readBytes = Math.max(leastBytes, readBytesAfter(bulkBytes));
       // A copy, because the reader may keep what it gets.
       duplex.push(buffer.slice(0, count));
     } catch (error) {

@@ -65,11 +65,24 @@ const HANDSHAKE_TIMEOUT_MS = 10_000;
 // store in its handshake, which makes the message too large for some clients.
 const EMPTY_CA: string[] = [];
 
-let anonymous: tls.SecureContext | undefined;
+/** Enough for the clusters whose machines connect at the same time. */
+const MAX_CLIENT_CONTEXTS = 64;
 
-/** The TLS context shared by all clients that send no certificate and skip verification. */
-function anonymousContext(): tls.SecureContext {
-  return anonymous ??= tls.createSecureContext();
+/** The most recently used last. Creating a context parses the key, and a cluster has one key. */
+const clientContexts = new Map<string, tls.SecureContext>();
+
+function clientContextOf({ ca, cert, key }: TlsClientOptions): tls.SecureContext {
+  const id = JSON.stringify([ca, cert, key]);
+  const context = clientContexts.get(id) ?? tls.createSecureContext({
+    ...(ca === undefined ? {} : { ca }),
+    ...(cert === undefined ? {} : { cert }),
+    ...(key === undefined ? {} : { key: normalizeKey(key) }),
+  });
+  clientContexts.delete(id);
+  clientContexts.set(id, context);
+  const [oldest = ""] = clientContexts.keys();
+  if (clientContexts.size > MAX_CLIENT_CONTEXTS) clientContexts.delete(oldest);
+  return context;
 }
 
 /**
@@ -80,7 +93,7 @@ export async function wrapTlsClient(
   stream: ByteStream,
   options: TlsClientOptions,
 ): Promise<TlsStream> {
-  const { ca, cert, key, serverName, verifyAddress, insecure = false, alpn = ["h2"] } = options;
+  const { serverName, verifyAddress, insecure = false, alpn = ["h2"] } = options;
   const expected = verifyAddress ?? serverName;
   if (!insecure && expected === undefined) {
     stream.close();
@@ -96,10 +109,7 @@ export async function wrapTlsClient(
     rejectUnauthorized: !insecure,
     // Without a `servername`, `node:tls` would ask the adapter for a host name, which it lacks.
     servername: serverName ?? "",
-    ...(insecure && (ca ?? cert ?? key) === undefined ? { secureContext: anonymousContext() } : {}),
-    ...(ca === undefined ? {} : { ca }),
-    ...(cert === undefined ? {} : { cert }),
-    ...(key === undefined ? {} : { key: normalizeKey(key) }),
+    secureContext: clientContextOf(options),
     ...(expected === undefined ? {} : {
       checkServerIdentity: (_: string, certificate: tls.PeerCertificate) =>
         tls.checkServerIdentity(expected, certificate),
