@@ -13,7 +13,7 @@ import type { Clock } from "../base/clock.ts";
 import { CodedError, formatError } from "../base/errors.ts";
 import { readHostPort } from "../lang/host_port.ts";
 import type { ByteStream } from "../rpc/stream/stream.ts";
-import { wrapTlsClient } from "../rpc/stream/tls.ts";
+import { type TlsStream, wrapTlsClient } from "../rpc/stream/tls.ts";
 import { createClientCertificates } from "./client_certificates.ts";
 import {
   type HttpConnection,
@@ -71,8 +71,8 @@ export interface KubernetesCaller {
   /** Opens a dedicated TLS connection to the first control plane that accepts it. */
   connect(
     target: KubernetesTarget,
-    options: CallOptions,
-  ): Promise<{ readonly stream: ByteStream; readonly endpoint: string }>;
+    options: CallOptions & { readonly alpn?: readonly string[] },
+  ): Promise<{ readonly stream: TlsStream; readonly endpoint: string }>;
   close(): void;
 }
 
@@ -127,10 +127,10 @@ export function createKubernetesCaller(options: KubernetesCallerOptions): Kubern
           return { ...response, body: releasing(response.body, connection, release, signal) };
         });
       }),
-    connect: (target, { signal }) =>
+    connect: (target, { signal, alpn }) =>
       eachEndpoint(target, signal, async (endpoint) => ({
         endpoint,
-        stream: await pool.dial(target, endpoint, deadline(signal, answerMs)),
+        stream: await pool.dial(target, endpoint, deadline(signal, answerMs), alpn),
       })),
     close: () => pool.close(),
   };
@@ -192,7 +192,12 @@ interface Pool {
     signal: AbortSignal,
     exchange: (connection: HttpConnection, release: () => void) => Promise<T>,
   ): Promise<T>;
-  dial(target: KubernetesTarget, endpoint: string, signal: AbortSignal): Promise<ByteStream>;
+  dial(
+    target: KubernetesTarget,
+    endpoint: string,
+    signal: AbortSignal,
+    alpn?: readonly string[],
+  ): Promise<TlsStream>;
   close(): void;
 }
 
@@ -206,7 +211,7 @@ function createPool(options: KubernetesCallerOptions): Pool {
     if (isClosed || isOld || !connection.isReusable) return connection.close();
     idle.put({ key, connection, openedMs, sinceMs: clock.nowMs() });
   };
-  const dial: Pool["dial"] = async ({ authority, accepted = "" }, endpoint, signal) => {
+  const dial: Pool["dial"] = async ({ authority, accepted = "" }, endpoint, signal, alpn) => {
     const client = await certificateOf(authority);
     const { host, port } = readHostPort(endpoint, "endpoint");
     let stream: ByteStream | undefined;
@@ -219,7 +224,7 @@ function createPool(options: KubernetesCallerOptions): Pool {
         cert: client.crt,
         key: client.key.reveal(),
         verifyAddress: SERVER_NAME,
-        alpn: ["http/1.1"],
+        alpn: alpn ?? ["http/1.1"],
       });
     });
   };

@@ -158,6 +158,7 @@ export class Session implements ReceivingSession {
     events: StreamEvents,
     template: HeaderTemplate,
     fields: readonly string[] | undefined,
+    endStream = false,
   ): H2Stream | undefined {
     if (this.closed || this.draining || this.streams.size >= this.#settings.peerMaxStreams) {
       return undefined;
@@ -169,7 +170,8 @@ export class Session implements ReceivingSession {
     const id = this.#nextStreamId;
     this.#nextStreamId += 2;
     const stream = this.#addStream(id, events);
-    this.writer.headers(id, template, fields, false);
+    stream.localEnded = endStream;
+    this.writer.headers(id, template, fields, endStream);
     return stream;
   }
 

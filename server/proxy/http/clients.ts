@@ -30,6 +30,8 @@ export interface ProxyClient<P> {
   open: P | undefined;
   /** The upstream connection, which is closed together with this connection. */
   upstream: Peer | undefined;
+  /** Ends its request on an upstream connection that other clients share. */
+  cancel: (() => void) | undefined;
   isEnded: boolean;
 }
 
@@ -104,6 +106,7 @@ export class ProxyClients<P> {
       deadlineMs: this.#options.clock.nowMs() + FIRST_REQUEST_MS,
       open: undefined,
       upstream: undefined,
+      cancel: undefined,
       isEnded: false,
     };
     this.#unauthenticated.add(client);
@@ -120,6 +123,7 @@ export class ProxyClients<P> {
     this.#unauthenticated.delete(client);
     client.peer.stream.close();
     client.upstream?.stream.close();
+    client.cancel?.();
   }
 
   /** Closes idle connections, and ends requests that are no longer authorized. */

@@ -18,7 +18,7 @@ import {
 import type { Peer } from "./peer.ts";
 
 /** Applications behind `kubectl proxy` paths send large cookies and policies. */
-const MAX_REPLY_HEAD_BYTES = 256 * 1024;
+export const MAX_REPLY_HEAD_BYTES = 256 * 1024;
 
 const NOTHING = new Uint8Array();
 

@@ -4,8 +4,9 @@
  * Serves the Kubernetes API of every cluster on one port. The request's token identifies the
  * cluster.
  *
- * The proxy speaks only HTTP/1.1, to which clients fall back automatically. Headers are parsed and
- * rewritten; bodies and upgraded connections are forwarded as bytes.
+ * Clients speak HTTP/1.1, to which they fall back automatically. Headers are parsed and rewritten;
+ * bodies and upgraded connections are forwarded as bytes. Reads and watches share HTTP/2 connections
+ * to the API server. Writes and upgrades, which cannot be repeated, get an HTTP/1.1 connection each.
  *
  * @module
  */
@@ -21,6 +22,7 @@ import {
   malformed,
   type RequestHead,
 } from "../../../rpc/http1/head.ts";
+import type { Session } from "../../../rpc/http2/session.ts";
 import type { StreamListener } from "../../../rpc/stream/stream.ts";
 import { writeAll } from "../../../rpc/stream/write_all.ts";
 import type { FormerUrls } from "../../api/former_urls.ts";
@@ -28,6 +30,8 @@ import type { Authorizer } from "../../api/authorizer.ts";
 import type { Admission } from "./admission.ts";
 import { accessOf, callerOf, refusalOf } from "./audit_events.ts";
 import { exchange } from "../http/exchange.ts";
+import { http2Fields, type Outcome, relay } from "../http/http2_exchange.ts";
+import { hasRoom } from "../http/http2_session.ts";
 import { forwardedFields } from "./headers.ts";
 import { type ProxyClient, ProxyClients } from "../http/clients.ts";
 import { formatRefusal } from "./refusal.ts";
@@ -137,10 +141,18 @@ class KubernetesProxy {
 
   async #forward(client: Client, head: RequestHead, admission: Admission): Promise<boolean> {
     const fields = forwardedFields(head, admission, client.remoteAddress);
-    const forwarded = formatHead(`${head.method} ${head.target} HTTP/1.1`, fields);
     if (hasToken(head.fields, "expect", "100-continue")) {
       await writeAll(client.peer.stream, formatHead("HTTP/1.1 100 Continue", []));
     }
+    const isRead = head.method === "GET" && head.framing === 0 && !findField(fields, "upgrade");
+    const session = isRead ? this.#upstreams.findSession(admission) : undefined;
+    const mustDial = session === undefined && this.#upstreams.findIdle(admission) === undefined;
+    const request = isRead && (session || mustDial) && http2Fields(head, fields);
+    if (request) {
+      const outcome = await this.#multiplex(client, request, admission, session);
+      if (outcome !== "unanswered") return outcome === "complete";
+    }
+    const forwarded = formatHead(`${head.method} ${head.target} HTTP/1.1`, fields);
     const over = async (upstream: Upstream): Promise<boolean> => {
       let isClean = false;
       client.upstream = upstream.peer;
@@ -158,10 +170,24 @@ class KubernetesProxy {
       if (kept !== undefined) return await over(kept);
     } catch (error) {
       // The control plane may have rebooted unnoticed. Only read-only requests are retried.
-      const isRead = head.method === "GET" && head.framing === 0 && !findField(fields, "upgrade");
-      if (!isRead) throw error;
+      if (!isRead || mustDial) throw error;
     }
     return await over(await this.#upstreams.open(admission, this.#options.signal));
+  }
+
+  /** Sends a read over HTTP/2. If that leaves it unanswered, it is sent over HTTP/1.1. */
+  async #multiplex(
+    client: Client,
+    request: readonly string[],
+    admission: Admission,
+    session: Session | undefined,
+  ): Promise<Outcome> {
+    // Other requests that waited for the same connection may fill it first.
+    while (session === undefined || !hasRoom(session)) {
+      session = await this.#upstreams.openSession(admission, this.#options.signal);
+      if (session === undefined || session.draining) return "unanswered";
+    }
+    return await relay(client, session, request);
   }
 
   #admit(client: Client, head: RequestHead, tokenId: string): Admission {

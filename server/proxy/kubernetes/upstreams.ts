@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The Kubernetes proxy's connection pool to API servers. Each request impersonates its user, so
- * different clients can reuse a connection.
+ * The Kubernetes proxy's connections to API servers.
+ *
+ * Each request impersonates its user, so different clients can reuse an HTTP/1.1 connection. An
+ * HTTP/2 connection carries the requests of only one account, which therefore cannot delay or end
+ * those of another.
  *
  * @module
  */
@@ -11,15 +14,22 @@ import { CodedError } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";
 import type { KubernetesCaller } from "../../../kubernetes/caller.ts";
 import type { KubernetesTarget } from "../../../kubernetes/target.ts";
+import type { ByteStream } from "../../../rpc/stream/stream.ts";
+import type { Session } from "../../../rpc/http2/session.ts";
+import { hasRoom, startSession } from "../http/http2_session.ts";
 import type { Admission } from "./admission.ts";
 import { Peer } from "../http/peer.ts";
 
 /** A connection to one control plane. */
-export interface Upstream {
-  readonly peer: Peer;
+interface Connection {
   readonly endpoint: string;
-  readonly clusterUuid: string;
   readonly openedMs: number;
+}
+
+/** An HTTP/1.1 connection. */
+export interface Upstream extends Connection {
+  readonly peer: Peer;
+  readonly clusterUuid: string;
 }
 
 /** How control planes are found and reached. */
@@ -50,6 +60,10 @@ export class Upstreams {
   readonly #all = new Set<Upstream>();
   /** Idle connections by cluster UUID, each with the time at which it became idle. */
   readonly #idle = new Map<string, Map<Upstream, number>>();
+  /** HTTP/2 connections by cluster UUID and account. */
+  readonly #sessions = new Map<string, Map<Session, Connection>>();
+  /** The pending HTTP/2 dials, by the same key. */
+  readonly #dials = new Map<string, Promise<Session | undefined>>();
   #turn = 0;
 
   constructor(planes: ControlPlanes, nowMs: () => number) {
@@ -57,18 +71,68 @@ export class Upstreams {
     this.#nowMs = nowMs;
   }
 
-  /** Takes an idle connection to a healthy control plane. */
-  take({ clusterUuid }: Admission): Upstream | undefined {
-    for (const upstream of this.#idle.get(clusterUuid)?.keys() ?? []) {
-      if (this.#isFailing(upstream.endpoint)) continue;
-      this.#idle.get(clusterUuid)?.delete(upstream);
-      return upstream;
+  /** An idle HTTP/1.1 connection to a healthy control plane. */
+  findIdle({ clusterUuid }: Admission): Upstream | undefined {
+    return this.#idle.get(clusterUuid)?.keys().find(({ endpoint }) => !this.#isFailing(endpoint));
+  }
+
+  /** Takes the connection that {@linkcode findIdle} finds out of the pool. */
+  take(admission: Admission): Upstream | undefined {
+    const upstream = this.findIdle(admission);
+    if (upstream !== undefined) this.#idle.get(upstream.clusterUuid)?.delete(upstream);
+    return upstream;
+  }
+
+  /** An HTTP/2 connection to a healthy control plane that has room for another request. */
+  findSession(admission: Admission): Session | undefined {
+    for (const [session, { endpoint }] of this.#sessions.get(keyOf(admission)) ?? []) {
+      if (hasRoom(session) && !this.#isFailing(endpoint)) return session;
     }
     return undefined;
   }
 
-  /** Opens a connection, round-robin. Control planes that fail their probes are tried last. */
-  async open({ cluster, clusterUuid }: Admission, signal: AbortSignal): Promise<Upstream> {
+  /**
+   * Opens an HTTP/2 connection, or waits for the one that is being opened. Returns `undefined` if
+   * the server speaks only HTTP/1.1; that connection goes to the pool.
+   */
+  openSession(admission: Admission, signal: AbortSignal): Promise<Session | undefined> {
+    const key = keyOf(admission);
+    const dial = this.#dials.get(key) ??
+      this.#openSession(admission, signal).finally(() => this.#dials.delete(key));
+    this.#dials.set(key, dial);
+    return dial;
+  }
+
+  async #openSession(admission: Admission, signal: AbortSignal): Promise<Session | undefined> {
+    const { stream, endpoint } = await this.#connect(admission, signal, ["h2", "http/1.1"]);
+    if (stream.alpn !== "h2") {
+      this.give(this.#add(admission, stream, endpoint));
+      return undefined;
+    }
+    const key = keyOf(admission);
+    const sessions = this.#sessions.get(key) ?? new Map<Session, Connection>();
+    const session = startSession(stream, IDLE_MS, () => {
+      sessions.delete(session);
+      if (sessions.size === 0) this.#sessions.delete(key);
+    });
+    this.#sessions.set(key, sessions.set(session, { endpoint, openedMs: this.#nowMs() }));
+    return session;
+  }
+
+  /** Opens an HTTP/1.1 connection. */
+  async open(admission: Admission, signal: AbortSignal): Promise<Upstream> {
+    const { stream, endpoint } = await this.#connect(admission, signal, ["http/1.1"]);
+    return this.#add(admission, stream, endpoint);
+  }
+
+  #add({ clusterUuid }: Admission, stream: ByteStream, endpoint: string): Upstream {
+    const upstream = { peer: new Peer(stream), endpoint, clusterUuid, openedMs: this.#nowMs() };
+    this.#all.add(upstream);
+    return upstream;
+  }
+
+  /** Connects round-robin. Control planes that fail their probes are tried last. */
+  async #connect({ cluster }: Admission, signal: AbortSignal, alpn: readonly string[]) {
     const target = await this.#planes.findTarget(cluster);
     if (target === undefined) {
       throw new CodedError(
@@ -79,10 +143,7 @@ export class Upstreams {
     const first = this.#turn++ % target.endpoints.length;
     const endpoints = [...target.endpoints.slice(first), ...target.endpoints.slice(0, first)]
       .sort((a, b) => Number(this.#isFailing(a)) - Number(this.#isFailing(b)));
-    const { stream, endpoint } = await this.#planes.connect({ ...target, endpoints }, { signal });
-    const upstream = { peer: new Peer(stream), endpoint, clusterUuid, openedMs: this.#nowMs() };
-    this.#all.add(upstream);
-    return upstream;
+    return await this.#planes.connect({ ...target, endpoints }, { signal, alpn });
   }
 
   /** Returns a connection to the pool after a complete request. */
@@ -111,18 +172,35 @@ export class Upstreams {
     const nowMs = this.#nowMs();
     for (const upstream of this.#all) {
       const idleMs = nowMs - (this.#idle.get(upstream.clusterUuid)?.get(upstream) ?? nowMs);
-      const failingMs = nowMs -
-        Math.max(upstream.openedMs, this.#planes.failingSinceMs(upstream.endpoint) ?? nowMs);
-      if (idleMs > IDLE_MS || failingMs > GIVE_UP_AFTER_MS) this.drop(upstream);
+      if (idleMs > IDLE_MS || this.#hasFailed(upstream, nowMs)) this.drop(upstream);
+    }
+    for (const sessions of this.#sessions.values()) {
+      for (const [session, connection] of sessions) {
+        const isOld = nowMs - connection.openedMs > REUSED_FOR_MS;
+        if (this.#hasFailed(connection, nowMs)) session.close();
+        else if (isOld || this.#isFailing(connection.endpoint)) session.drain();
+      }
     }
   }
 
   /** Closes all connections. */
   close(): void {
     for (const upstream of this.#all) this.drop(upstream);
+    for (const sessions of this.#sessions.values()) {
+      for (const session of sessions.keys()) session.close();
+    }
+  }
+
+  #hasFailed({ endpoint, openedMs }: Connection, nowMs: number): boolean {
+    const sinceMs = Math.max(openedMs, this.#planes.failingSinceMs(endpoint) ?? nowMs);
+    return nowMs - sinceMs > GIVE_UP_AFTER_MS;
   }
 
   #isFailing(endpoint: string): boolean {
     return this.#planes.failingSinceMs(endpoint) !== undefined;
   }
+}
+
+function keyOf({ clusterUuid, principal }: Admission): string {
+  return `${clusterUuid} ${principal.identity}`;
 }
