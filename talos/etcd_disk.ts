@@ -164,7 +164,8 @@ async function* download(
     const messages = withStallTimeout("The machine", signal, (signal) => call(session, signal));
     for await (const { bytes, metadata } of messages) {
       if (metadata?.error) throw new CodedError("unavailable", metadata.error);
-      yield new Uint8Array(bytes);
+      // Each gRPC reply has a buffer of its own, which is never shared or reused.
+      yield bytes as Uint8Array<ArrayBuffer>;
     }
   } finally {
     session[Symbol.dispose]();

@@ -25,7 +25,9 @@ export interface MessageFault {
 }
 
 const PREFIX_BYTES = 5;
-const FIRST_BODY_BYTES = 32 * 1024;
+
+// Go programs stream files in chunks of 32 KiB. Such a message must fit with its other fields.
+const FIRST_BODY_BYTES = 33 * 1024;
 
 // Grow in large steps, because each step copies the buffer. Reserved memory costs nothing until it
 // is written.

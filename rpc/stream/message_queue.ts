@@ -17,14 +17,14 @@ export interface QueueOwner<T> {
   onReturn?(): void;
 }
 
-// Compact after this many reads: rarely enough to be cheap, but consumed messages are freed.
+// Compact after this many reads: rarely enough to be cheap, but the array stays short.
 const COMPACT_AFTER = 1024;
 
 /** A queue between a stream and one reader. */
 export class MessageQueue<T> implements AsyncIterableIterator<T> {
   readonly #owner: QueueOwner<T>;
   /** The unread messages start at `#first`, because `shift` would move a whole long array. */
-  #messages: T[] | undefined;
+  #messages: (T | undefined)[] | undefined;
   #first = 0;
   #waiting: ((result: IteratorResult<T, undefined>) => void) | undefined;
   #waitingReject: ((error: unknown) => void) | undefined;
@@ -71,7 +71,9 @@ export class MessageQueue<T> implements AsyncIterableIterator<T> {
   next(): Promise<IteratorResult<T, undefined>> {
     const messages = this.#messages;
     if (messages !== undefined) {
-      const message = messages[this.#first++] as T;
+      const message = messages[this.#first] as T;
+      // Release it now: a reader that lags behind a stream never empties the array.
+      messages[this.#first++] = undefined;
       if (this.#first === messages.length) {
         this.#messages = undefined;
         this.#first = 0;
