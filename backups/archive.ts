@@ -11,7 +11,7 @@ import type { Clock } from "../base/clock.ts";
 import { CodedError, codeOf } from "../base/errors.ts";
 import { type Chunks, readChunks } from "./chunks.ts";
 import { openFolderStore } from "./folder_store.ts";
-import { type Backup, type BackupHeader, openBackup, sealBackup } from "./format.ts";
+import { type Backup, type BackupHeader, decryptBackup, openBackup, sealBackup } from "./format.ts";
 import type { Bucket, S3Addressing } from "./s3_client.ts";
 import { openS3Store } from "./s3_store.ts";
 import type { Store, StoredFile } from "./store.ts";
@@ -108,7 +108,7 @@ export function createArchives(options: ArchiveOptions): FindArchive {
         saving.set(owner.uuid, saved.catch(() => {}).then(() => saving.delete(owner.uuid)));
         return await saved;
       },
-      verify: (owner, name, signal) => verify(store, owner, name, signal),
+      verify: (owner, name, signal) => drain(read(store, owner, name, signal)),
       read: (owner, name, signal) => read(store, owner, name, signal),
       remove: (uuid, name, signal) => store.remove(pathOf(uuid, name), signal),
     };
@@ -165,7 +165,7 @@ async function save(
     signal,
   );
   try {
-    await verify(store, owner, name, signal);
+    await drain(read(store, owner, name, signal, decryptBackup));
   } catch (error) {
     await store.remove(pathOf(uuid, name), signal).catch(() => {});
     throw error;
@@ -173,13 +173,7 @@ async function save(
   return { name, createdMs };
 }
 
-async function verify(
-  store: Store,
-  owner: ClusterBackupKey,
-  name: string,
-  signal: AbortSignal,
-): Promise<BackupHeader> {
-  const chunks = read(store, owner, name, signal);
+async function drain(chunks: AsyncGenerator<Uint8Array, BackupHeader>): Promise<BackupHeader> {
   for (;;) {
     const { done, value } = await chunks.next();
     if (done) return value;
@@ -191,11 +185,12 @@ async function* read(
   owner: ClusterBackupKey,
   name: string,
   signal: AbortSignal,
+  open = openBackup,
 ): AsyncGenerator<Uint8Array, BackupHeader> {
   const path = pathOf(owner.uuid, name);
   const file = readChunks(store.read(path, signal));
   try {
-    const { header, snapshot } = await openBackup(file, owner);
+    const { header, snapshot } = await open(file, owner);
     const own = `${header.uuid}/${nameOfBackup(header.createdMs)}`;
     if (own !== path) {
       throw new CodedError(

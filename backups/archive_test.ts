@@ -31,13 +31,14 @@ Deno.test("nameOfBackup() encodes the negated timestamp in hexadecimal", () => {
 
 Deno.test("a snapshot is read back unchanged, whatever its chunk size", async () => {
   using archive = openFolder();
-  // 476 bytes of secrets, their length and the checksum make the last case fill its frames exactly.
+  // 476 bytes of secrets, their length and the checksum make the last cases fill their frames, and
+  // a batch of eight frames, exactly.
   const secrets = { secretboxEncryptionSecret: "s".repeat(444) };
   for (
-    const [size, piece] of [[512, 1], [4096, 31], [4096, 33], [65_536, 1e6], [
+    const [size, piece] of [[512, 1], [4096, 31], [4096, 33], [65_536, 1e6], [1 << 20, 50_000], [
       130_560,
       4096,
-    ]] as const
+    ], [523_776, 32_768]] as const
   ) {
     const bytes = fakeSnapshot(size);
     const { name } = await archive.save(OWNER, { ...backupOf(bytes, piece), secrets }, signal);
@@ -88,6 +89,30 @@ Deno.test("any modification of a backup file is detected", async () => {
   match(await why(file, name, { uuid: "u", key: new Uint8Array(32) }), /cannot decrypt/);
   strictEqual(await why(file), "whole");
   await rejects(archive.verify(OWNER, `../u/${name}`, signal), /not a valid backup name/);
+});
+
+Deno.test("frames are bound to their place, also across batches", async () => {
+  using archive = openFolder();
+  const { name } = await archive.save(OWNER, backupOf(fakeSnapshot(1 << 20)), signal);
+  const path = `${archive.folder}/u/${name}`;
+  const file = Buffer.from(Deno.readFileSync(path));
+  const at = (frame: number): number => 16 + file.readUInt32BE(12) + frame * 65_552;
+  const copied = (from: number, to: number): Buffer => {
+    const bytes = Buffer.from(file);
+    file.copy(bytes, at(to), at(from), at(from + 1));
+    return bytes;
+  };
+  const cases = [
+    [copied(1, 9), 9],
+    [copied(2, 3), 3],
+    [file.subarray(0, at(8)), 8],
+    [Buffer.from(file).fill(0, at(10), at(14)), 10],
+  ] as const;
+  for (const [bytes, frame] of cases) {
+    Deno.writeFileSync(path, bytes);
+    const why = await archive.verify(OWNER, name, signal).then(() => "whole", formatError);
+    match(why, new RegExp(`truncated in frame ${frame}$`));
+  }
 });
 
 Deno.test("concurrent backups are all kept, and share the bandwidth limit", async () => {

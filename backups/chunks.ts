@@ -5,16 +5,22 @@
 /** A byte stream in chunks of any size. A chunk is never modified after it was yielded. */
 export type Chunks = AsyncIterable<Uint8Array>;
 
+/**
+ * A byte stream that reuses one buffer: a chunk is valid only until the next one is requested. New
+ * buffers at the speed of a disk would cause a full garbage collection every 30 MiB.
+ */
+export type BorrowedChunks = AsyncIterable<Uint8Array>;
+
 /** A reader of a byte stream. Disposing the reader closes the stream. */
 export interface ChunkReader extends AsyncDisposable {
   /** Fills a buffer and returns the filled part, which is shorter only at the end of the stream. */
   fill(buffer: Uint8Array<ArrayBuffer>): Promise<Uint8Array<ArrayBuffer>>;
-  /** The unread remainder of the stream. */
+  /** The unread remainder of the stream, in its own chunks. */
   rest(): Chunks;
 }
 
 /** Creates a reader for a byte stream. */
-export function readChunks(chunks: Chunks): ChunkReader {
+export function readChunks(chunks: Chunks | BorrowedChunks): ChunkReader {
   const iterator = chunks[Symbol.asyncIterator]();
   let left: Uint8Array = new Uint8Array();
   return {

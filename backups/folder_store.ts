@@ -4,7 +4,7 @@
 
 import { rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { type Chunks, readChunks } from "./chunks.ts";
+import { type BorrowedChunks, type Chunks, readChunks } from "./chunks.ts";
 import type { Store, StoredFile } from "./store.ts";
 
 const UNFINISHED = ".unfinished";
@@ -44,11 +44,11 @@ function unlessAbsent(error: unknown): undefined {
 }
 
 /** Streams the content of a file. */
-export async function* readFile(path: string, signal?: AbortSignal): Chunks {
+export async function* readFile(path: string, signal?: AbortSignal): BorrowedChunks {
   using file = await Deno.open(path);
+  const buffer = new Uint8Array(PIECE_BYTES);
   for (;;) {
     signal?.throwIfAborted();
-    const buffer = new Uint8Array(PIECE_BYTES);
     const count = await file.read(buffer);
     if (count === null) return;
     yield buffer.subarray(0, count);

@@ -11,7 +11,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { createHash, randomBytes } from "node:crypto";
+import { createHash } from "node:crypto";
 import { CodedError } from "../base/errors.ts";
 import { type ChunkReader, type Chunks, readChunks } from "./chunks.ts";
 import { checkedSnapshot } from "./snapshot.ts";
@@ -56,6 +56,8 @@ type Bytes = Uint8Array<ArrayBuffer>;
 const MAGIC = Buffer.from("BATUTA-ETCD");
 const VERSION = 1;
 const FRAME_BYTES = 65_536;
+/** Frames that are processed concurrently. One at a time, each would wake two threads. */
+const BATCH_FRAMES = 8;
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 const MAX_JSON_BYTES = 1 << 20;
@@ -66,7 +68,7 @@ export async function* sealBackup(
   clusterKey: Uint8Array,
   recoveryKeys: readonly string[],
 ): Chunks {
-  const raw = randomBytes(32);
+  const raw = crypto.getRandomValues(new Uint8Array(32));
   const key = await importKey(raw);
   const head = Buffer.from(
     JSON.stringify({
@@ -75,16 +77,15 @@ export async function* sealBackup(
     }),
   );
   yield Buffer.concat([MAGIC, Uint8Array.of(VERSION), withLength(head)]);
-  const bound = createHash("sha256").update(head).digest();
-  await using reader = readChunks(async function* () {
+  const bound = sha256(head);
+  const reader = readChunks(async function* () {
     yield withLength(Buffer.from(JSON.stringify(secrets)));
     yield* checkedSnapshot(snapshot);
   }());
-  const buffer = new Uint8Array(FRAME_BYTES);
-  for (let number = 0, isLast = false; !isLast; number++) {
-    const plain = await reader.fill(buffer);
-    isLast = plain.length < buffer.length;
-    yield await encrypt(key, nonceOf(number, isLast), bound, plain);
+  try {
+    yield* mapFrames(reader, FRAME_BYTES, (plain, nonce) => encrypt(key, nonce, bound, plain));
+  } finally {
+    await reader[Symbol.asyncDispose]();
   }
 }
 
@@ -93,6 +94,15 @@ export async function* sealBackup(
  * its end.
  */
 export async function openBackup(file: ChunkReader, opener: DecryptionKey): Promise<Backup> {
+  const backup = await decryptBackup(file, opener);
+  return { ...backup, snapshot: checkedSnapshot(backup.snapshot) };
+}
+
+/**
+ * Like {@linkcode openBackup}, but does not compute etcd's checksum again. The frames still prove
+ * that the snapshot is the one whose checksum {@linkcode sealBackup} verified.
+ */
+export async function decryptBackup(file: ChunkReader, opener: DecryptionKey): Promise<Backup> {
   const start = await file.fill(new Uint8Array(MAGIC.length + 1));
   if (!MAGIC.equals(start.subarray(0, -1))) {
     throw new CodedError("dataLoss", "The file is not an etcd backup written by Batuta");
@@ -108,20 +118,40 @@ export async function openBackup(file: ChunkReader, opener: DecryptionKey): Prom
   const head = await readWithLength(file);
   const { slots, ...header } = parseJson<BackupHeader & { slots?: Slots }>(head);
   const key = await importKey(await unwrap(slots, opener));
-  const plain = readChunks(openFrames(file, key, createHash("sha256").update(head).digest()));
+  const plain = readChunks(openFrames(file, key, sha256(head)));
   // Decrypting the first frame also authenticates the header.
   const secrets = parseJson<SecretsAtRest>(await readWithLength(plain));
-  return { header, secrets, snapshot: checkedSnapshot(plain.rest()) };
+  return { header, secrets, snapshot: plain.rest() };
 }
 
-async function* openFrames(file: ChunkReader, key: CryptoKey, bound: Bytes): Chunks {
-  const buffer = new Uint8Array(FRAME_BYTES + TAG_BYTES);
-  for (let number = 0, isLast = false; !isLast; number++) {
-    const sealed = await file.fill(buffer);
-    isLast = sealed.length < buffer.length;
-    const plain = await decrypt(key, nonceOf(number, isLast), bound, sealed);
+function openFrames(file: ChunkReader, key: CryptoKey, bound: Bytes): Chunks {
+  return mapFrames(file, FRAME_BYTES + TAG_BYTES, async (sealed, nonce, number) => {
+    const plain = await decrypt(key, nonce, bound, sealed);
     if (plain === undefined) throw damaged(`frame ${number}`);
-    yield plain;
+    return plain;
+  });
+}
+
+/** Splits a stream into frames and converts each. Only the last one is short, and may be empty. */
+async function* mapFrames(
+  reader: ChunkReader,
+  frameBytes: number,
+  convert: (frame: Bytes, nonce: Bytes, number: number) => Promise<Bytes>,
+): Chunks {
+  const buffer = new Uint8Array(BATCH_FRAMES * frameBytes);
+  for (let number = 0, isLast = false; !isLast;) {
+    const batch = await reader.fill(buffer);
+    const converted: Promise<Bytes>[] = [];
+    for (let at = 0; at < buffer.length && !isLast; at += frameBytes, number++) {
+      const frame = batch.subarray(at, at + frameBytes);
+      isLast = frame.length < frameBytes;
+      converted.push(convert(frame, nonceOf(number, isLast), number));
+    }
+    // In order, so that an error names the first damaged frame.
+    for (const result of await Promise.allSettled(converted)) {
+      if (result.status === "rejected") throw result.reason;
+      yield result.value;
+    }
   }
 }
 
@@ -130,7 +160,7 @@ async function wrap(
   clusterKey: CryptoKey,
   recoveryKeys: readonly string[],
 ): Promise<Slots> {
-  const nonce = randomBytes(NONCE_BYTES);
+  const nonce = crypto.getRandomValues(new Uint8Array(NONCE_BYTES));
   const cluster = Buffer.concat([nonce, await encrypt(clusterKey, nonce, MAGIC, key)]).toString(
     "base64",
   );
@@ -169,6 +199,10 @@ async function unwrap(slots: Slots | undefined, opener: DecryptionKey): Promise<
     // The library's error is dropped, because it can contain a malformed private key.
     throw new CodedError("permissionDenied", "None of these recovery keys can decrypt the backup");
   }
+}
+
+function sha256(bytes: Uint8Array): Bytes {
+  return new Uint8Array(createHash("sha256").update(bytes).digest());
 }
 
 function nonceOf(number: number, isLast: boolean): Bytes {

@@ -14,7 +14,7 @@ import { systemClock } from "../base/clock.ts";
 import { CodedError, codeOf } from "../base/errors.ts";
 import { withStallTimeout } from "../base/stall.ts";
 import type { EtcdBackupS3ConfSpec } from "../proto/gen/omni/specs_pb.ts";
-import type { Chunks } from "./chunks.ts";
+import type { BorrowedChunks } from "./chunks.ts";
 
 /** The location and credentials of an S3 bucket. */
 export type Bucket = Omit<EtcdBackupS3ConfSpec, "$typeName" | "$unknown"> & {
@@ -49,6 +49,7 @@ const REQUEST_TIMEOUT_MS = 30_000;
 const BYTES_PER_MS = 32;
 const ATTEMPTS = 3;
 const MAX_ANSWER_BYTES = 4 << 20;
+const READ_BYTES = 512 * 1024;
 
 /** Advice for common S3 error codes. */
 const ADVICE = new Map([
@@ -104,11 +105,18 @@ export async function callS3(
 }
 
 /** Streams the content of an S3 object. */
-export function downloadS3(bucket: Bucket, path: string, signal: AbortSignal): Chunks {
+export function downloadS3(bucket: Bucket, path: string, signal: AbortSignal): BorrowedChunks {
   return withStallTimeout(urlOfBucket(bucket), signal, async function* (signal) {
     const response = await send(bucket, { method: "GET", path }, signal);
     if (!response.ok) await readAnswer(bucket, response);
-    yield* response.body ?? [];
+    // If the caller stops early, the signal ends the download.
+    const reader = response.body?.getReader({ mode: "byob" });
+    for (let buffer = new ArrayBuffer(READ_BYTES); reader !== undefined;) {
+      const { done, value } = await reader.read(new Uint8Array(buffer));
+      if (done) return;
+      yield value;
+      buffer = value.buffer;
+    }
   });
 }
 

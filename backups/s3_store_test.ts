@@ -13,14 +13,14 @@ const OWNER = { uuid: "u", key: new Uint8Array(32) };
  * A mock S3 server, for responses that a real one cannot be made to send. Records the method and
  * first query parameter of each request.
  */
-function serve(answer: (call: string) => string | Response) {
+function serve(answer: (call: string, body: ArrayBuffer) => string | Response) {
   const calls: string[] = [];
   const server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, async (request) => {
-    await request.arrayBuffer();
+    const body = await request.arrayBuffer();
     const call = `${request.method} ${[...new URL(request.url).searchParams.keys()][0] ?? ""}`
       .trim();
     calls.push(call);
-    const given = answer(call);
+    const given = answer(call, body);
     return typeof given === "string" ? new Response(given) : given;
   });
   const endpoint = `http://127.0.0.1:${server.addr.port}`;
@@ -76,6 +76,26 @@ Deno.test("a failed upload is aborted, and a file that fails verification is rem
   deepStrictEqual(s3.calls.slice(-2), ["PUT partNumber", "DELETE uploadId"]);
   await rejects(archive.save(OWNER, backupOf(fakeSnapshot(512)), signal), /Cannot read backup/);
   deepStrictEqual(s3.calls.slice(-3), ["PUT", "GET", "DELETE"]);
+});
+
+Deno.test("a backup that the bucket returns changed or truncated is removed", async () => {
+  const faults = [
+    (file: Uint8Array<ArrayBuffer>) => file.fill(0, 600_000, 600_016),
+    (file: Uint8Array<ArrayBuffer>) => file.subarray(0, -1),
+  ];
+  for (const damage of faults) {
+    let stored = new Uint8Array();
+    await using s3 = serve((call, body) => {
+      if (call === "PUT") stored = damage(new Uint8Array(body));
+      return call === "GET" ? new Response(stored) : "<ListBucketResult/>";
+    });
+    const archive = createArchives({ clock: systemClock, recoveryKeys: [] })(s3.bucket);
+    ok(archive);
+    await rejects(archive.save(OWNER, backupOf(fakeSnapshot(1 << 20)), signal), {
+      code: "dataLoss",
+    });
+    deepStrictEqual(s3.calls.slice(-3), ["PUT", "GET", "DELETE"]);
+  }
 });
 
 Deno.test("a broken response body and a RequestTimeout are retried", async () => {

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Chunks } from "./chunks.ts";
+import type { BorrowedChunks, Chunks } from "./chunks.ts";
 
 /** A file in a backup location. */
 export interface StoredFile {
@@ -24,7 +24,7 @@ export interface Store {
   list(folder: string, signal: AbortSignal): Promise<StoredFile[]>;
   /** Writes a file atomically. */
   write(path: string, chunks: Chunks, signal: AbortSignal): Promise<void>;
-  read(path: string, signal: AbortSignal): Chunks;
+  read(path: string, signal: AbortSignal): BorrowedChunks;
   remove(path: string, signal: AbortSignal): Promise<void>;
   /** Removes the remains of interrupted writes. No write to the folder may run meanwhile. */
   sweep(folder: string, signal: AbortSignal): Promise<void>;
