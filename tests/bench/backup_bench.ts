@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Measures server memory during an etcd backup through the tunnel and its download. It uses MinIO
- * if installed, otherwise a directory. Arguments: sizes in MiB.
+ * Measures the server's CPU and memory for an etcd backup through the tunnel, which includes reading
+ * it back. It uses MinIO if installed, otherwise a directory. Arguments: sizes in MiB. The second
+ * default size is ten times the first, to show that memory does not grow with the size.
  *
  * @module
  */
@@ -25,7 +26,7 @@ if (minio) {
   await putResource(server.state, EtcdBackupS3Config, { id: S3_CONFIG_ID, spec: minio.bucket });
 }
 report("server RSS before a backup", await residentKib(server.pid) / 1024, "MiB");
-for (const mib of Deno.args.length > 0 ? Deno.args.map(Number) : sized([256, 1024], [16])) {
+for (const mib of Deno.args.length > 0 ? Deno.args.map(Number) : sized([64, 640], [16])) {
   cluster.content.sizeBytes = mib * 2 ** 20;
   let peakKib = 0;
   const timer = setInterval(
@@ -38,5 +39,6 @@ for (const mib of Deno.args.length > 0 ? Deno.args.map(Number) : sized([256, 102
   if (code !== 0) throw new Error(said);
   const what = `backup of ${mib} MiB to ${minio ? "S3" : "a folder"}`;
   report(`${what}: peak memory of the server`, peakKib / 1024, "MiB");
-  report(`${what}: CPU of the server`, (await cpuMs(server.pid) - beforeMs) / 1000, "s");
+  const seconds = (await cpuMs(server.pid) - beforeMs) / 1000;
+  report(`${what}: CPU of the server per GiB`, seconds * 1024 / mib, "s");
 }
