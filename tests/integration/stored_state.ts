@@ -8,6 +8,9 @@
  */
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { createArchives } from "../../backups/archive.ts";
 import { systemClock } from "../../base/clock.ts";
 import { Secret } from "../../base/redact.ts";
 import { yamlDocument } from "../../resources/text/print.ts";
@@ -18,9 +21,11 @@ import { openKvStore } from "../../cosi/store/kv/store.ts";
 import { openSqliteStore } from "../../cosi/store/sqlite/store.ts";
 import { findResources } from "../../cosi/typed.ts";
 import { openMachineStore } from "../../link/logs/machine_store.ts";
+import { EtcdBackupEncryption } from "../../resources/backup/etcd_backup_encryption.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterUUID } from "../../resources/cluster/cluster_uuid.ts";
 import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
 import { isPending, MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { createYamlSpecOf } from "../../server/api/yaml.ts";
@@ -115,6 +120,24 @@ async function checkMachineStore(
   ok(count > 0, "kernel logs are there");
 }
 
+async function checkBackups(state: State, stored: StoredState): Promise<void> {
+  const folder = fileURLToPath(new URL("backups", stored.folder));
+  if (!existsSync(folder)) return;
+  const archive = createArchives({ folder, clock: systemClock, recoveryKeys: [] })(undefined);
+  const { signal } = new AbortController();
+  const keys = await findResources(state, EtcdBackupEncryption);
+  let count = 0;
+  for (const { metadata: { id }, spec: { uuid } } of await findResources(state, ClusterUUID)) {
+    const key = keys.find(({ metadata }) => metadata.id === id)?.spec.encryptionKey;
+    for (const { name } of await archive?.list(uuid, signal) ?? []) {
+      ok(key, `${id} has a backup key`);
+      strictEqual((await archive?.verify({ uuid, key }, name, signal))?.cluster, id);
+      count++;
+    }
+  }
+  ok(count > 0, "etcd backups are there");
+}
+
 async function checkNoUpgrade(state: State): Promise<void> {
   const [machines, clusters] = [await state.list(ClusterMachine), await state.list(Cluster)];
   ok(machines.length > 0);
@@ -128,7 +151,7 @@ async function checkNoUpgrade(state: State): Promise<void> {
   }
 }
 
-/** Asserts that every resource and log reads the same as in the release that stored it. */
+/** Asserts that every resource, log and backup reads the same as in the release that stored it. */
 export async function checkOpensWithoutLoss(stored: StoredState): Promise<void> {
   const directory = await Deno.makeTempDir();
   try {
@@ -148,6 +171,7 @@ export async function checkOpensWithoutLoss(stored: StoredState): Promise<void> 
       stored.key,
       machines.map(({ metadata }) => metadata.id),
     );
+    await checkBackups(state, stored);
     await state.close();
   } finally {
     await Deno.remove(directory, { recursive: true });
