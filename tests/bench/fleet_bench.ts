@@ -4,14 +4,13 @@
  * Measures the server's resource usage for a fleet: while it joins, when idle, and after a restart.
  *
  * Usage: `fleet_bench.ts [SIZE…]`. Each size runs with a new compiled server on SQLite. A size is a
- * number of machines; `1000+4000` adds them in steps; `100:15` forms 15 clusters from them. The
+ * number of machines; `1000+4000` adds them in steps; `100:15` creates 15 clusters of them. The
  * emulated machines run in other processes, with real tunnels and sessions. `20:3x500` copies the
  * state of such a fleet 500 times, and simulates the connections.
  *
  * @module
  */
 
-import { once } from "node:events";
 import { writeFile } from "node:fs/promises";
 import { systemClock } from "../../base/clock.ts";
 import { formatError } from "../../base/errors.ts";
@@ -23,10 +22,9 @@ import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_st
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { MIRRORED } from "../../resources/mirror/mirrored.ts";
-import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
-import { compile } from "../../scripts/compile.ts";
 import { type ServerProcess, startServerProcess } from "../integration/server_process.ts";
-import { cpuMs, report, residentKib, sized } from "./figures.ts";
+import { writeExecutable } from "../program.ts";
+import { cpuMs, residentKib, sized } from "./figures.ts";
 import {
   countCopyWrites,
   createCluster,
@@ -36,40 +34,28 @@ import {
   untilAllHave,
   untilNamed,
 } from "./fleet_client.ts";
+import { measureMembers } from "./fleet_members.ts";
 import type { SimulationFigures } from "./fleet_simulation.ts";
+import {
+  cpuOf,
+  HAS_SESSION,
+  inTime,
+  labOf,
+  MACHINES_OF_A_PROCESS,
+  measureIdle,
+  secondsSince,
+  settle,
+  SETTLE_MS,
+  show,
+  type Site,
+  until,
+} from "./fleet_site.ts";
 import { type LineProcess, startProgram } from "./line_process.ts";
 
 const SIZES = sized(["100", "1000+4000", "20:3x500"], ["20", "7:1x5"]);
 
 /** The time limit for the default sizes, in ms. Results up to that point are kept. */
 const USUAL_MS = 520_000;
-
-/** Machines per process: limited by the heap, and extra processes compete for the CPU caches. */
-const MACHINES_OF_A_PROCESS = 5_000;
-
-/** The machines compete with the server for CPU but not for memory, so they run GC less often. */
-const LAB_ENVIRONMENT = {
-  DENO_V8_FLAGS: [
-    "--min-semi-space-size=64",
-    "--max-semi-space-size=64",
-    "--no-parallel-scavenge",
-    "--initial-old-space-size=4000",
-    "--max-old-space-size=6000",
-    "--fast-properties-soft-limit=64",
-  ].join(),
-  GLIBC_TUNABLES: "glibc.malloc.mxfast=0:glibc.malloc.tcache_count=1000",
-};
-
-/** The idle measurement lasts one WireGuard rekey interval, in ms. */
-const REST_MS = sized(125_000, 2_000);
-
-/**
- * After this time, machines have probed their connections and noticed those that a restart closed.
- */
-const PROBED_MS = sized(15_000, 0);
-
-/** After a burst, event connections close and garbage is collected within this time. */
-const SETTLE_MS = sized(45_000, 1_000);
 
 /** After a cluster is ready, its node and etcd member resources are written within this time. */
 const LAST_WRITES_MS = 5_000;
@@ -82,10 +68,6 @@ const READY: Goal = {
   holds: ({ metadata }) => LABEL_READY_TO_USE in metadata.labels,
 };
 const HAS_TOKEN: Goal = { type: NodeUniqueTokenStatus, holds: () => true };
-const HAS_SESSION: Goal = {
-  type: TalosSessionStatus,
-  holds: (raw) => raw.decode(TalosSessionStatus.schema).connected,
-};
 const IS_MEMBER: Goal = {
   type: ClusterMachineStatus,
   holds: (raw) => raw.decode(ClusterMachineStatus.schema).ready,
@@ -93,29 +75,6 @@ const IS_MEMBER: Goal = {
 
 const RUNS: Goal = { type: ClusterStatus, holds: (raw) => raw.decode(ClusterStatus.schema).ready };
 const IS_WATCHED: Goal = { type: KubernetesStatus, holds: () => true };
-
-/** A server with its machines. */
-interface Site {
-  readonly server: ServerProcess;
-  readonly labs: LineProcess[];
-  readonly signal: AbortSignal;
-  /** The idle RSS of a server without machines. */
-  readonly emptyKib: Promise<number>;
-  machines: number;
-}
-
-function until({ server, machines, signal }: Site, goal: Goal): Promise<void> {
-  return untilAll(server.state, goal, machines, signal);
-}
-
-async function inTime({ signal }: Site, answer: Promise<unknown>): Promise<unknown> {
-  const late = signal.aborted ? Promise.resolve() : once(signal, "abort");
-  return await Promise.race([answer, late.then(() => signal.throwIfAborted())]);
-}
-
-async function cpuOf(processes: readonly { readonly pid: number }[]): Promise<number> {
-  return (await Promise.all(processes.map(({ pid }) => cpuMs(pid)))).reduce((a, b) => a + b, 0);
-}
 
 /**
  * Starts processes for more machines. The returned function boots them and waits until they join.
@@ -125,7 +84,7 @@ async function prepareJoin(site: Site, added: number): Promise<() => Promise<unk
   const orders: { readonly lab: LineProcess; readonly count: number; readonly seed: string }[] = [];
   for (const total = site.machines + added; site.machines < total;) {
     const index = Math.floor(site.machines / MACHINES_OF_A_PROCESS);
-    const lab = site.labs[index] ??= startProgram("./fleet_machines.ts", LAB_ENVIRONMENT);
+    const lab = labOf(site, site.machines);
     const count = Math.min(total, (index + 1) * MACHINES_OF_A_PROCESS) - site.machines;
     orders.push({ lab, count, seed: `${site.machines += count}` });
   }
@@ -136,23 +95,22 @@ async function prepareJoin(site: Site, added: number): Promise<() => Promise<unk
   return () => Promise.all([powerOn(), until(site, READY), until(site, HAS_TOKEN)]);
 }
 
-async function measureJoin(site: Site, added: number): Promise<void> {
+/** Returns the server's peak RSS so far, in KiB. */
+async function measureJoin(site: Site, added: number): Promise<number> {
   const { server: { pid }, labs } = site;
   const who = site.machines === 0 ? "" : `the last ${added} `;
   const join = await prepareJoin(site, added);
   const name = `${site.machines} machines`;
   const [serverMs, labMs, startMs] = [await cpuMs(pid), await cpuOf(labs), performance.now()];
   await join();
-  report(`${name}: ${who}joined, with inventory and token`, secondsSince(startMs), "s");
-  report(`${name}: CPU of a join`, (await cpuMs(pid) - serverMs) / added, "ms", {
+  show(`${name}: ${who}joined, with inventory and token`, secondsSince(startMs), "s");
+  show(`${name}: CPU of a join`, (await cpuMs(pid) - serverMs) / added, "ms", {
     peer: "emulated machine",
     peerValue: (await cpuOf(labs) - labMs) / added,
   });
-  report(`${name}: peak RSS`, await residentKib(pid, "VmHWM") / 1024, "MiB");
-}
-
-function secondsSince(startMs: number): number {
-  return (performance.now() - startMs) / 1000;
+  const peakKib = await residentKib(pid, "VmHWM");
+  show(`${name}: peak RSS`, peakKib / 1024, "MiB");
+  return peakKib;
 }
 
 async function measureRestart(site: Site): Promise<void> {
@@ -165,22 +123,22 @@ async function measureRestart(site: Site): Promise<void> {
   const [labMs, startMs] = [await cpuOf(labs), performance.now()];
   await server.start();
   logUnexpectedExit(server);
-  report(`${name}: API ready after SIGKILL`, secondsSince(startMs), "s");
+  show(`${name}: API ready after SIGKILL`, secondsSince(startMs), "s");
   await until(site, HAS_SESSION);
   await untilAllHave(server.state, MachineStatus, LABEL_READY_TO_USE, site.signal);
   await untilNamed(server.state, renamed, rename, site.signal);
-  report(`${name}: reconnected after SIGKILL`, secondsSince(startMs), "s");
-  report(`${name}: CPU of reconnecting`, await cpuMs(server.pid) / 1000, "s", {
+  show(`${name}: reconnected after SIGKILL`, secondsSince(startMs), "s");
+  show(`${name}: CPU of reconnecting`, await cpuMs(server.pid) / 1000, "s", {
     peer: "emulated machines",
     peerValue: (await cpuOf(labs) - labMs) / 1000,
   });
   await inTime(site, Promise.all(labs.map((lab) => lab.ask({ watched: MIRRORED.length }))));
-  report(`${name}: deferred resources read`, secondsSince(startMs), "s");
+  show(`${name}: deferred resources read`, secondsSince(startMs), "s");
   // Checks that no machine is missing. Listing them all is not part of the measured restart.
   await until(site, READY);
   const again = await countCopyWrites(server.state) - renamed.length;
-  report(`${name}: unchanged resources rewritten`, again, "");
-  report(`${name}: RSS after reconnecting`, await residentKib(server.pid) / 1024, "MiB");
+  show(`${name}: unchanged resources rewritten`, again, "");
+  show(`${name}: RSS after reconnecting`, await residentKib(server.pid) / 1024, "MiB");
 }
 
 /** Stops the server and machines, then simulates `times` copies of their state. */
@@ -192,22 +150,6 @@ async function endForSimulation(site: Site, times: number) {
   labs.push(simulation);
   const { configPath, stateKey } = server;
   return await inTime(site, simulation.ask({ configPath, stateKey, times })) as SimulationFigures;
-}
-
-async function measureRest(site: Site, name: string): Promise<void> {
-  const { server: { pid }, labs, signal } = site;
-  // Reopen the kernel log connections: otherwise each idle machine has one connection, not two.
-  await systemClock.sleep(PROBED_MS, signal);
-  await Promise.all(labs.map((lab) => lab.ask({ log: "the server is back" })));
-  await systemClock.sleep(SETTLE_MS, signal);
-  const beforeMs = await cpuMs(pid);
-  await systemClock.sleep(REST_MS, signal);
-  signal.throwIfAborted();
-  report(`${name}: idle CPU`, (await cpuMs(pid) - beforeMs) / REST_MS * 100, "% of a core");
-  const kib = await residentKib(pid);
-  report(`${name}: idle RSS`, kib / 1024, "MiB");
-  const added = (kib - await site.emptyKib) * 1.024;
-  report(`${name}: idle RSS per machine`, added / site.machines, "KB");
 }
 
 async function makeClusters(site: Site, clusters: number): Promise<void> {
@@ -226,26 +168,28 @@ async function measureSimulated(site: Site, { steps, clusters, times }: Size): P
   await systemClock.sleep(LAST_WRITES_MS);
   const figures = await endForSimulation(site, times);
   const name = `${site.machines * times} machines in ${clusters * times} clusters, simulated`;
-  report(`${name}: resources`, figures.resources, "");
-  report(`${name}: CPU of first reconciles`, figures.startMs / 1000, "s");
-  report(`${name}: peak RSS`, figures.mostKib / 1024, "MiB");
-  report(`${name}: idle RSS`, figures.residentKib / 1024, "MiB");
-  report(`${name}: idle CPU`, figures.share * 100, "% of a core");
+  show(`${name}: resources`, figures.resources, "");
+  show(`${name}: CPU of first reconciles`, figures.startMs / 1000, "s");
+  show(`${name}: peak RSS`, figures.mostKib / 1024, "MiB");
+  show(`${name}: idle RSS`, figures.residentKib / 1024, "MiB");
+  show(`${name}: idle CPU`, figures.share * 100, "% of a core");
 }
 
 /** Runs the timed measurements. Returns the idle measurement, which does not depend on timing. */
-async function measureReal(site: Site, { steps, clusters }: Size): Promise<() => Promise<void>> {
-  for (const added of steps) await measureJoin(site, added);
-  await measureRestart(site);
-  if (clusters > 0) {
-    const name = `${site.machines} machines in ${clusters} clusters`;
-    const startMs = performance.now();
-    await makeClusters(site, clusters);
-    report(`${name}: ready`, secondsSince(startMs), "s");
-    return () => measureRest(site, name);
+async function measureReal(site: Site, { steps }: Size): Promise<() => Promise<void>> {
+  let beforeKib: number | undefined;
+  for (const added of steps) {
+    const peakKib = await measureJoin(site, added);
+    const name = `${site.machines} machines: peak RSS per added machine`;
+    if (beforeKib !== undefined) show(name, (peakKib - beforeKib) * 1.024 / added, "KB");
+    beforeKib = peakKib;
   }
+  await measureRestart(site);
   if (site.machines < RESTING_MACHINES) return () => Promise.resolve();
-  return () => measureRest(site, `${site.machines} machines`);
+  return async () => {
+    await settle(site);
+    await measureIdle(site, `${site.machines} machines`);
+  };
 }
 
 interface Size {
@@ -263,9 +207,8 @@ function parseSize(size: string): Size {
   }
   const [fleet = "", times = "0"] = size.split("x");
   const [machines = "", clusters = "0"] = fleet.split(":");
-  // The emulated members of a cluster share one in-memory etcd, so all must run in one process.
-  if (clusters !== "0" && Number(machines) > MACHINES_OF_A_PROCESS) {
-    throw new Error(`"${size}": clusters are made of at most ${MACHINES_OF_A_PROCESS} machines`);
+  if (Number(clusters) > Number(machines)) {
+    throw new Error(`"${size}" has more clusters than machines: write the machines first`);
   }
   const steps = machines.split("+").map(Number);
   return { steps, clusters: Number(clusters), times: Number(times) };
@@ -274,15 +217,15 @@ function parseSize(size: string): Size {
 /** Measures the idle RSS of a server without machines, in KiB. */
 async function measureEmpty(server: ServerProcess): Promise<number> {
   await using empty = server;
-  report(
+  show(
     "no machines: RSS after the first start",
     await residentKib(empty.pid) / 1024,
     "MiB",
   );
   await systemClock.sleep(2 * SETTLE_MS);
   const kib = await residentKib(empty.pid);
-  report("no machines: idle RSS", kib / 1024, "MiB");
-  report(
+  show("no machines: idle RSS", kib / 1024, "MiB");
+  show(
     "no machines: idle anonymous RSS",
     await residentKib(empty.pid, "RssAnon") / 1024,
     "MiB",
@@ -296,14 +239,23 @@ async function measure(
   { signal, emptyKib }: Pick<Site, "signal" | "emptyKib">,
 ): Promise<void> {
   let before: Promise<unknown> = Promise.resolve();
+  await using waiting = new AsyncDisposableStack();
+  const memberRests: (() => Promise<void>)[] = [];
   for (const size of sizes) {
     // Idle measurements and simulations count CPU time and bytes, so they can run concurrently.
     if (size.times === 0) await before;
+    const hasMembers = size.clusters > 0 && size.times === 0;
     await using cleanup = new AsyncDisposableStack();
     const server = cleanup.use(await startServerProcess({ program }));
     logUnexpectedExit(server);
     const site: Site = { server, labs: [], signal, emptyKib, machines: 0 };
     cleanup.defer(async () => void await Promise.all(site.labs.map((lab) => lab.stop("kill"))));
+    if (hasMembers) {
+      // These fleets idle together at the end, which saves minutes.
+      memberRests.push(await measureMembers(site, size.steps[0] ?? 0, size.clusters));
+      waiting.use(cleanup.move());
+      continue;
+    }
     const rest = size.times === 0
       ? (await measureReal(site, size))()
       : measureSimulated(site, size);
@@ -312,6 +264,7 @@ async function measure(
     before.catch(() => {});
   }
   await before;
+  await Promise.all(memberRests.map((rest) => rest()));
 }
 
 if (import.meta.main) {
@@ -320,7 +273,7 @@ if (import.meta.main) {
   await using cleanup = new AsyncDisposableStack();
   const program = await Deno.makeTempFile();
   cleanup.defer(() => Deno.remove(program));
-  await compile({ main: "main.ts", out: program, way: "pack" });
+  await writeExecutable(program);
   const signal = isUsual ? AbortSignal.timeout(USUAL_MS) : new AbortController().signal;
   // The empty server idles during the first sizes without affecting them. It gets its own copy of
   // the executable, as in production, because pages shared with another process are not released.

@@ -24,6 +24,11 @@ type MachinesRequest =
   | FleetOptions
   | { readonly log: string }
   | { readonly rename: string }
+  /** Crashes the kubelet of the machines with these UUIDs. */
+  | { readonly crash: readonly string[] }
+  | { readonly reboot: readonly string[] }
+  /** Returns how often the machines were called with these methods. */
+  | { readonly calls: readonly string[] }
   /** Waits until each machine has received this many watch requests since the last rename. */
   | { readonly watched: number };
 
@@ -71,6 +76,15 @@ async function untilWatched(kinds: number): Promise<void> {
   while (!machines.every(isWatched)) await systemClock.sleep(100);
 }
 
+function select(uuids: readonly string[]): EmulatedMachine[] {
+  return machines.filter(({ uuid }) => uuids.includes(uuid));
+}
+
+function countCalls(methods: readonly string[]): number {
+  return machines.flatMap(({ calls }) => methods.map((method) => calls.get(method) ?? 0))
+    .reduce((sum, count) => sum + count, 0);
+}
+
 if (import.meta.main) {
   // Capturing a stack trace would cost more than the error reply that a machine sends.
   Error.stackTraceLimit = 0;
@@ -79,6 +93,11 @@ if (import.meta.main) {
     const request = line as MachinesRequest;
     if ("log" in request) return await log(request.log);
     if ("rename" in request) return change(request.rename);
+    if ("crash" in request) {
+      return select(request.crash).forEach((one) => one.failService("kubelet"));
+    }
+    if ("reboot" in request) return select(request.reboot).forEach((one) => one.reboot());
+    if ("calls" in request) return countCalls(request.calls);
     if ("watched" in request) return await untilWatched(request.watched);
     return await powerOn({ ...request, bindAddress: "127.0.0.1", bindUdp });
   });
