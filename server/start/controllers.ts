@@ -44,6 +44,7 @@ import { startProviders } from "./providers.ts";
 import type { ClusterSecretsPorts } from "../../controllers/cluster/cluster_secrets.ts";
 import { generateKey } from "../../talos/config/secrets/keys.ts";
 import { keepSpareKeys } from "../../talos/config/secrets/spare_keys.ts";
+import { reconnectFirst } from "./reconnect_first.ts";
 import { channelWriter } from "./release_channel.ts";
 import { encodeToken } from "../seed/tokens.ts";
 import type { WatchedState } from "./store_health.ts";
@@ -142,6 +143,7 @@ export function startControllers(
       itemIdLabel: LABEL_ITEM_ID,
       openLabel: LABEL_OPEN_WAIT,
     },
+    startup: reconnectFirst(state.snapshot(Link).length, mirror.isBusy),
     destroys: DESTROYED_TYPES,
     logger: log,
     metrics,

@@ -46,7 +46,7 @@ export function simulateMachines(state: StateView): MachineChannel {
       net: { listen: () => Promise.resolve(nobody as never) },
     },
     talos: simulateEtcd(state),
-    mirror: { follow, observe: () => health },
+    mirror: { follow, observe: () => health, isBusy: () => false },
   };
   return channel as MachineChannel;
 }
