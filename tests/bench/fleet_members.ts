@@ -42,6 +42,9 @@ const SIZE_MIX = [1, 8, 2, 12, 4, 1, 10, 2, 6, 4];
 /** The clusters that are being created at a time. All machines share a thread, and would time out. */
 const CLUSTERS_AT_ONCE = 6;
 
+/** An emulated member needs more heap than a free machine. A cluster stays in one process. */
+const MEMBERS_OF_A_PROCESS = 2_500;
+
 /** No cluster is begun after this time, in ms. The fleet is then measured at the size that it has. */
 const CREATE_MS = Number(Deno.env.get("BATUTA_BENCH_CREATE_SECONDS") ?? Infinity) * 1000;
 
@@ -96,7 +99,7 @@ async function poll(signal: AbortSignal, holds: () => Promise<unknown>): Promise
 async function addCluster(site: Site, name: string, count: number): Promise<string[]> {
   const { state, kernelArgs } = site.server;
   const ids = Array.from({ length: count }, (_, at) => hardwareOf(name, at + 1).uuid);
-  const lab = labOf(site, site.machines);
+  const lab = labOf(site, site.machines, MEMBERS_OF_A_PROCESS);
   site.machines += count;
   await inTime(site, lab.ask({ kernelArgs, count, seed: name }));
   await step(site, `cluster ${name}`, async (signal) => {
@@ -115,7 +118,7 @@ async function addCluster(site: Site, name: string, count: number): Promise<stri
 }
 
 /** Creates clusters of mixed sizes. */
-export async function createMembers(
+async function createMembers(
   site: Site,
   machines: number,
   count: number,
@@ -188,7 +191,7 @@ async function untilTrue(
  * Kills and starts the server. Statuses are stored, so only changes made meanwhile prove that they
  * are current: one worker of each cluster loses its kubelet, and every 50th machine is renamed.
  */
-export async function measureRestart(site: Site, name: string, clusters: Clusters): Promise<void> {
+async function measureRestart(site: Site, name: string, clusters: Clusters): Promise<void> {
   const { server, labs } = site;
   await server.end("SIGKILL");
   const crash = [...clusters.values()].flatMap((ids) => ids.slice(3).slice(-1));

@@ -78,8 +78,12 @@ export function secondsSince(startMs: number): number {
 }
 
 /** The process with the machine of this number, counted from 0. Starts it on first use. */
-export function labOf({ labs }: Site, machine: number): LineProcess {
-  const index = Math.floor(machine / MACHINES_OF_A_PROCESS);
+export function labOf(
+  { labs }: Site,
+  machine: number,
+  perProcess = MACHINES_OF_A_PROCESS,
+): LineProcess {
+  const index = Math.floor(machine / perProcess);
   return labs[index] ??= startProgram("./fleet_machines.ts", LAB_ENVIRONMENT);
 }
 
