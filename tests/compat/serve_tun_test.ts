@@ -10,7 +10,7 @@
 import assert from "node:assert/strict";
 import { SERVER_ADDRESS } from "../../link/addresses.ts";
 import { generateKey } from "../../link/wireguard/keys.ts";
-import { writeExecutable } from "../program.ts";
+import { BATUTA, writeExecutable } from "../program.ts";
 import { DISCOVERY_PORT, EVENTS_PORT } from "../../server/config/tunnel_ports.ts";
 import { endChild } from "../child_process.ts";
 import { JOIN_TOKEN, within } from "../integration/server_process.ts";
@@ -90,10 +90,7 @@ async function outputOf(command: Deno.Command): Promise<string> {
 
 /** Runs `batuta ctl` in the server's namespace and returns its output. */
 function ctl(inServer: InNamespace, ...args: string[]): Promise<string> {
-  return outputOf(inServer(
-    ...[Deno.execPath(), "run", "-A", "--no-check", `${ROOT}/main.ts`, "ctl", ...args],
-    ...["--endpoint", `http://${API}`],
-  ));
+  return outputOf(inServer(...BATUTA, "ctl", ...args, "--endpoint", `http://${API}`));
 }
 
 /** Runs the server until the test is over; returns what it logged. */

@@ -11,6 +11,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { endChild } from "../child_process.ts";
 import { freeTcpPort } from "../integration/server_process.ts";
+import { batutaCommand } from "../program.ts";
 
 const ROOT = new URL("../..", import.meta.url).pathname;
 
@@ -73,8 +74,8 @@ async function startServerProcess(directory: string): Promise<ServerProcess> {
       machineStore: { path: join(directory, "machines.sqlite") },
     }),
   );
-  const child = new Deno.Command(Deno.execPath(), {
-    args: ["run", "--no-prompt", "-A", join(ROOT, "main.ts"), "serve", "--config", path],
+  const child = batutaCommand({
+    args: ["serve", "--config", path],
     stdout: "null",
     stderr: "inherit",
   }).spawn();

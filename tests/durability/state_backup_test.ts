@@ -16,10 +16,7 @@ import {
   startServerProcess,
   within,
 } from "../integration/server_process.ts";
-
-const ROOT = new URL("../..", import.meta.url).pathname;
-/** No more permissions than the packed executable has. */
-const PERMISSIONS = ["env", "read", "write", "sys=hostname"].map((name) => `--allow-${name}`);
+import { batutaCommand } from "../program.ts";
 
 interface Run {
   readonly code: number;
@@ -28,9 +25,8 @@ interface Run {
 }
 
 async function runState(args: readonly string[], env: Record<string, string> = {}): Promise<Run> {
-  const { code, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
-    args: ["run", "--no-check", "--no-prompt", ...PERMISSIONS, "main.ts", "state", ...args],
-    cwd: ROOT,
+  const { code, stdout, stderr } = await batutaCommand({
+    args: ["state", ...args],
     env: { NO_COLOR: "1", DENO_NO_UPDATE_CHECK: "1", ...env },
     stdin: "null",
   }).output();

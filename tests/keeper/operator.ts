@@ -10,10 +10,10 @@
 import assert from "node:assert/strict";
 import { Client } from "@modelcontextprotocol/sdk/client/index.js";
 import { StreamableHTTPClientTransport } from "@modelcontextprotocol/sdk/client/streamableHttp.js";
-import { ownArguments } from "../../cli/soul/agent_process.ts";
 import { soulctlCommand } from "../../cli/soulctl/command.ts";
 import { OPERATIONS } from "../../soulstack/keeper/operations/catalogue.ts";
 import type { Stack } from "./harness.ts";
+import { batutaCommand } from "../program.ts";
 
 /** Untyped JSON. The tests' assertions check its structure. */
 export type Reply = ReturnType<typeof JSON.parse>;
@@ -114,8 +114,8 @@ export async function batuta(
   expected = 0,
   env: Readonly<Record<string, string>> = {},
 ): Promise<string> {
-  const { code, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
-    args: [...ownArguments(), ...typeof words === "string" ? words.split(" ") : words],
+  const { code, stdout, stderr } = await batutaCommand({
+    args: typeof words === "string" ? words.split(" ") : words,
     cwd: folder,
     stdin: "null",
     env: { SOULCTL_CONFIG: `${folder}/credentials.yaml`, ...env },

@@ -3,7 +3,6 @@
 // Runs `batuta ctl` as a child process against an API server in the test process.
 
 import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
-import { fileURLToPath } from "node:url";
 import { readKey } from "openpgp";
 import { systemClock } from "../../base/clock.ts";
 import { silentLogger } from "../../base/log.ts";
@@ -25,11 +24,7 @@ import { createPolicy } from "../../server/api/policy.ts";
 import { createDryRunService } from "../../server/api/dry_run.ts";
 import { createYamlSpecOf } from "../../server/api/yaml.ts";
 import { createDecompressor } from "../../server/compression/dictionary.ts";
-
-const MAIN = fileURLToPath(new URL("../../main.ts", import.meta.url));
-const PERMISSIONS = ["--allow-net", "--allow-read", "--allow-env", "--no-prompt"];
-/** What `ctl edit` needs beyond that, and no other command may use. */
-const EDIT_PERMISSIONS = ["--allow-write", "--allow-run"];
+import { batutaCommand } from "../program.ts";
 
 /** What a run printed and how it ended. */
 interface Run {
@@ -42,9 +37,8 @@ interface Run {
 type Ctl = (args: string, input?: string, editor?: string) => Promise<Run>;
 
 async function runCtl(args: readonly string[], input: string, editor: string): Promise<Run> {
-  const permissions = [...PERMISSIONS, ...(args.includes("edit") ? EDIT_PERMISSIONS : [])];
-  const child = new Deno.Command(Deno.execPath(), {
-    args: ["run", ...permissions, MAIN, "ctl", ...args],
+  const child = batutaCommand({
+    args: ["ctl", ...args],
     env: {
       NO_COLOR: "1",
       DENO_NO_UPDATE_CHECK: "1",

@@ -29,6 +29,7 @@ import { Metadata } from "../../rpc/grpc/metadata.ts";
 import { buildManual, buildPage, buildUi, compress } from "../../scripts/build_ui.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { type Server, startServer } from "../../server/serve.ts";
+import { openUiSource } from "../../server/ui/builder.ts";
 import { PLUGIN_ARCHIVE, sourceOf, type UiSource } from "../../server/ui/files.ts";
 import {
   createCluster,
@@ -38,7 +39,7 @@ import {
 } from "../integration/emulated_cluster.ts";
 import { freeTcpPort, TALOS_VERSION, within } from "../integration/server_process.ts";
 import { HAS_BROWSER, launchBrowser, watchForFaults } from "./browser.ts";
-import { BATUTA_IN_SHELL } from "../program.ts";
+import { BATUTA_IN_SHELL, TEST_PROGRAM } from "../program.ts";
 
 /** The server and machines to start. */
 export interface UiOptions {
@@ -97,6 +98,11 @@ export interface Ui extends AsyncDisposable {
 let page = buildOnDemand();
 
 function buildOnDemand(): UiSource {
+  if (TEST_PROGRAM !== undefined) {
+    // In CI the sources do not change, so all test files share the cached build of the whole UI.
+    let cached: UiSource | undefined;
+    return (name) => (cached ??= openUiSource())(name);
+  }
   const alone = sourceOf(() => buildPage().then(compress));
   const all = sourceOf(() => buildUi().then(compress));
   const manual = sourceOf(() => buildManual().then(compress));
