@@ -20,6 +20,7 @@ import {
 } from "../../core/fleet/row.ts";
 import { useFleet } from "../../core/hooks/fleet.ts";
 import { useNamesIn } from "../../core/hooks/host_names.ts";
+import { useNow } from "../../core/hooks/now.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { stateTerm } from "../../core/machines/state_buttons.tsx";
 import { compareNames } from "../../core/text/order.ts";
@@ -83,11 +84,10 @@ export function useClusterRows(): Remote<readonly ClusterRow[]> {
   const named = useNamesIn(activitiesOf(tasks ?? []).map(({ text }) => text));
   // Only the machines tell a planned reboot from a fault.
   const fleet = useFleet(statuses.some(({ spec }) => !spec.ready)).value;
+  // A cluster counts as starting only for a while.
+  const nowMs = useNow(20_000);
   const value = useMemo(() => {
-    const notReady = Map.groupBy(
-      fleet?.filter(({ state }) => state !== "running") ?? [],
-      ({ cluster }) => cluster,
-    );
+    const membersOf = Map.groupBy(fleet ?? [], ({ cluster }) => cluster);
     const statusOf = new Map(statuses.map((one) => [one.metadata.id, one]));
     const tasksOf = Map.groupBy(tasks ?? [], ({ spec }) => spec.resourceId);
     const paused = new Set(
@@ -105,11 +105,11 @@ export function useClusterRows(): Remote<readonly ClusterRow[]> {
         cluster,
         statusOf.get(id),
         activities,
-        notReady.get(id) ?? [],
+        membersOf.get(id) ?? [],
         paused.has(id),
         outdated.has(id),
       );
     }).sort((a, b) => a.rank - b.rank || compareNames(a.id, b.id));
-  }, [clusters, statuses, tasks, maintenances, releases, named, fleet]);
+  }, [clusters, statuses, tasks, maintenances, releases, named, fleet, nowMs]);
   return { ...remote, value };
 }
