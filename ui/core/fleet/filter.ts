@@ -153,40 +153,36 @@ function ofField(key: string, value: string): Test | string {
   return (row) => matches(row[field]);
 }
 
-/** Searches the values of system labels, and the other labels as `key=value`. */
-function ofLabels(matches: (text: string) => boolean): Test {
-  const testOf = memoize((key: string) => {
-    const start = key.startsWith(SYSTEM_LABEL_PREFIX) ? "" : `${key}=`;
-    return { key, test: memoize((value: string) => matches(start + value)) };
-  });
-  // Neighboring rows mostly have the same keys in the same order.
-  const tests: ReturnType<typeof testOf>[] = [];
-  return ({ labels }) => {
-    let at = 0;
-    for (const key in labels) {
-      let known = tests[at];
-      if (known?.key !== key) known = tests[at] = testOf(key);
-      if (known.test(labels[key] ?? "")) return true;
-      at++;
-    }
-    return false;
-  };
+const LABEL_TEXTS = new WeakMap<object, string>();
+
+/** Returns the searchable text of labels, one per line. Rows share it, and keystrokes reuse it. */
+function textOf(labels: MachineRow["labels"]): string {
+  let text = LABEL_TEXTS.get(labels);
+  if (text !== undefined) return text;
+  const lines = [];
+  for (const key in labels) {
+    lines.push(key.startsWith(SYSTEM_LABEL_PREFIX) ? labels[key] : `${key}=${labels[key]}`);
+  }
+  LABEL_TEXTS.set(labels, text = lines.join("\n").toLowerCase());
+  return text;
 }
 
 /** Searches the values of a machine. A `*` matches within one value. */
 function ofWord(word: string): Test {
   const flags = alternatives(word).map((one) => FLAGS.get(squeeze(one)));
   if (flags.every(Boolean)) return (row) => flags.some((flag) => flag?.(row));
-  const plain = word.toLowerCase();
-  const matches = /[*",]/.test(word)
+  const plain = /[*",]/.test(word) ? undefined : word.toLowerCase();
+  const matches = plain === undefined
     ? oneOf(word, { isPart: true, takesQuotedPart: true })
     : (text: string) => text.toLowerCase().includes(plain);
   const [inCluster, inRole] = [memoize(matches), memoize(matches)];
   const [inStage, inReason] = [memoize(matches), memoize(matches)];
-  const inLabels = ofLabels(matches);
+  const inLabels = (text: string): boolean =>
+    plain === undefined ? matches(text) && text.split("\n").some(matches) : text.includes(plain);
   return (row) =>
     inCluster(row.cluster) || inRole(row.role) || inStage(row.stage) || inReason(row.reason) ||
-    matches(row.name) || matches(row.addresses) || matches(row.serial) || inLabels(row) ||
+    matches(row.name) || matches(row.addresses) || matches(row.serial) ||
+    inLabels(textOf(row.labels)) ||
     // Short words skip the UUID, where they often match by chance.
     word.length >= 6 && matches(row.id);
 }
