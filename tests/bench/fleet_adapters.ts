@@ -46,6 +46,8 @@ export function simulateMachines(state: StateView): MachineChannel {
       net: { listen: () => Promise.resolve(nobody as never) },
     },
     talos: simulateEtcd(state),
+    // No machine leaves its cluster, so no entry is removed.
+    discovery: { origins: ["https://discovery.invalid"] },
     mirror: { follow, observe: () => health, isBusy: () => false },
   };
   return channel as MachineChannel;
