@@ -217,7 +217,6 @@ export class H2Stream {
     const isLast = count === left && queue.length === 1;
     const ends = isLast && this.#end !== undefined && this.#end.fields === undefined &&
       this.#end.template === undefined;
-    if (count < left) this.#reserveFrames(left);
     this.#putFrame(piece, count, ends);
     this.blockedSinceMs = 0;
     if (count === left) queue.shift();
@@ -331,13 +330,6 @@ export class H2Stream {
   #settleReady(): void {
     this.#ready?.resolve();
     this.#ready = undefined;
-  }
-
-  /** Sizes the connection's buffer once for the next write. Growing it would copy the data again. */
-  #reserveFrames(bytes: number): void {
-    const { outbox, limits, sendWindow } = this.#session;
-    const room = limits.writeHighWaterBytes - outbox.pendingBytes;
-    outbox.reserve(Math.min(bytes, this.sendWindow, sendWindow, room));
   }
 
   #putFrame(piece: Piece, count: number, ends: boolean): void {

@@ -107,9 +107,8 @@ const DEFAULT_LIMITS: Limits = {
   // Four replies of the maximum size to a slow reader. Shared bytes count once for each reply.
   maxConnectionUnsentBytes: 128 * 1024 * 1024,
   maxTotalUnsentBytes: 512 * 1024 * 1024,
-  // Enough to keep a fast socket busy between two turns of the event loop. With the frame that
-  // crosses the limit, it fits a pooled buffer of 128 KiB.
-  writeHighWaterBytes: 112 * 1024,
+  // Enough to keep a fast socket busy between two turns of the event loop.
+  writeHighWaterBytes: 128 * 1024,
   // Allows a client to cancel all its streams twice.
   maxResetsPer10s: 2000,
   // Peers send one, and another one for each change of a window.
