@@ -105,7 +105,7 @@ async function measureFrames(page: Page, name: string, eachFrame = ""): Promise<
 /** Measures the time from each user action until the table's new rows are laid out. */
 async function measureActions(page: Page, name: string, actions: readonly string[]): Promise<void> {
   const times: number[][] = actions.map(() => []);
-  for (let round = 0; round < 3; round++) {
+  for (let round = 0; round < 7; round++) {
     for (const [at, action] of actions.entries()) {
       await systemClock.sleep(150);
       times[at]?.push(
