@@ -34,6 +34,7 @@ function require(id) {
   // The bundler copies the prototype of a module for "import * as".
   return modules[id.replace("node:", "")] ??= Object.create(new Proxy({}, {
     get: (_, key) => load()[key],
+    has: (_, key) => key in load(),
     set: (_, key, value) => Reflect.set(load(), key, value),
   }));
 }

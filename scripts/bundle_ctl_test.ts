@@ -53,8 +53,9 @@ Deno.test("a lazy module loads when it is used, also as a namespace and through 
     const unused = require("node:no_such_module");
     const namespace = Object.create(Object.getPrototypeOf(require("node:net")));
     const os = require("node:module").createRequire(undefined)("os");
-    require("node:process").batutaTest = [namespace.isIP("::1"), os.EOL, require("path").sep];`;
+    const has = ["isIP", "other"].map((name) => name in namespace);
+    require("node:process").batutaTest = [namespace.isIP("::1"), os.EOL, require("path").sep, has];`;
   await import(`data:text/javascript,${encodeURIComponent(withLazyBuiltins(body))}`);
-  deepStrictEqual(Reflect.get(process, "batutaTest"), [6, "\n", "/"]);
+  deepStrictEqual(Reflect.get(process, "batutaTest"), [6, "\n", "/", [true, false]]);
   Reflect.deleteProperty(process, "batutaTest");
 });
