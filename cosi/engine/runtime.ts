@@ -69,6 +69,8 @@ export interface Runtime extends AsyncDisposable {
   readonly waits: WaitRegistry;
   /** Whether no item is queued or being reconciled. Scheduled retries do not count. */
   readonly isIdle: boolean;
+  /** Whether the startup phase still holds back work. */
+  readonly isStarting: boolean;
   /** The number of queued keys, by controller. */
   queueDepths(): ReadonlyMap<string, number>;
   /** Queues every item that is neither running nor stopped, with low priority. */
@@ -128,6 +130,9 @@ export function startRuntime(options: RuntimeOptions): Runtime {
     waits: shared.waits,
     get isIdle() {
       return startup.isOver && runs.every((run) => run.isIdle);
+    },
+    get isStarting() {
+      return !startup.isOver;
     },
     queueDepths: () => new Map(runs.map((run) => [run.name, run.queueDepth])),
     resync,

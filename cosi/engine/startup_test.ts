@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { deepStrictEqual } from "node:assert/strict";
 import { virtualClock } from "../../base/testing_clock.ts";
 import { defineController } from "../controller.ts";
 import type { Plan } from "../plan.ts";
@@ -50,7 +50,7 @@ Deno.test("the startup phase defers stored items and whole controllers, and lose
   deepStrictEqual(await seenAfter(1_000), ["all old"]);
   await createResource(state, Source, "new", { spec: {} });
   deepStrictEqual(await seenAfter(1_000), ["all new", "all old", "changes new"]);
-  strictEqual(runtime.isIdle, false);
+  deepStrictEqual([runtime.isStarting, runtime.isIdle], [true, false]);
   outside.isBusy = false;
   deepStrictEqual(await seenAfter(1_000), [
     "all new",
@@ -60,7 +60,7 @@ Deno.test("the startup phase defers stored items and whole controllers, and lose
     "nothing new",
     "nothing old",
   ]);
-  strictEqual(runtime.isIdle, true);
+  deepStrictEqual([runtime.isStarting, runtime.isIdle], [false, true]);
 });
 
 Deno.test("the startup phase ends at its time limit, however busy the server is", async () => {

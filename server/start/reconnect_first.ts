@@ -3,8 +3,8 @@
 /**
  * Lets a large fleet reconnect after a server start, before the other controllers begin.
  *
- * Every controller that changes a machine or a cluster waits, so none decides on a stored status
- * that the status controllers have not checked yet.
+ * Every controller that changes a machine or a cluster waits. When they start, a machine without a
+ * session may still have its stored status, as right after the start of a small fleet.
  *
  * @module
  */

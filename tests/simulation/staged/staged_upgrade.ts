@@ -129,6 +129,7 @@ class World {
         return [];
       },
       authorizer,
+      isStarting: () => false,
       clock,
       log: silentLogger,
       signal: stop.signal,
