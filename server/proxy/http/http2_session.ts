@@ -15,7 +15,7 @@ const MAX_STREAMS = 100;
 const LIMITS = withLimits({
   maxHeaderListBytes: MAX_REPLY_HEAD_BYTES,
   maxHeaderBlockBytes: MAX_REPLY_HEAD_BYTES,
-  // As in client-go: a connection that died silently ends its watches within 45 seconds.
+  // As in client-go. Silent sessions are checked less often, so a dead one closes after about 65 s.
   keepaliveMs: 30_000,
   keepaliveTimeoutMs: 15_000,
 });
