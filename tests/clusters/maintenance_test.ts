@@ -99,7 +99,7 @@ async function holdChanges(site: Site): Promise<void> {
   const add = "cluster window add --cron";
   await expectOutput(
     site,
-    `${add} 0~25~*~*~* --for 2d --time-zone Mars`,
+    `${add} 0~25~*~*~* --for 32d --time-zone Mars`,
     /cron.*duration.*timeZone/,
     1,
   );
