@@ -6,6 +6,7 @@
  * @module
  */
 
+import { clearImmediate, setImmediate } from "node:timers";
 import { CodedError } from "../../base/errors.ts";
 import type { ByteStream, IncomingStream, StreamListener } from "./stream.ts";
 import { yieldIfBusy } from "./fair_scheduling.ts";
@@ -56,13 +57,32 @@ export async function dialTcp(
   options: TcpAddress & { readonly signal?: AbortSignal },
 ): Promise<ByteStream> {
   const { hostname, port, signal } = options;
-  const dialled = await dialing(
-    `${hostname}:${port}`,
-    signal,
-    Deno.connect({ hostname, port, ...(signal === undefined ? {} : { signal }) }),
-  );
+  const dialled = await dialing(`${hostname}:${port}`, signal, connectTcp(options, signal));
   dialled.setNoDelay(true);
   return new Socket(dialled);
+}
+
+/**
+ * The runtime loses a connection that it has established but not yet returned when the signal
+ * aborts. So the abort is passed on at the end of the tick, when such a connection has been returned.
+ */
+async function connectTcp(
+  { hostname, port }: TcpAddress,
+  signal: AbortSignal | undefined,
+): Promise<Deno.TcpConn> {
+  signal?.throwIfAborted();
+  const delayed = new AbortController();
+  let pending: ReturnType<typeof setImmediate> | undefined;
+  const passOn = (): void => {
+    pending = setImmediate(() => delayed.abort(signal?.reason));
+  };
+  signal?.addEventListener("abort", passOn);
+  try {
+    return await Deno.connect({ hostname, port, signal: delayed.signal });
+  } finally {
+    signal?.removeEventListener("abort", passOn);
+    clearImmediate(pending);
+  }
 }
 
 /** Dials a Unix socket. Throws a `CodedError` (`unavailable`, or `cancelled` by the signal). */

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { strictEqual } from "node:assert/strict";
+import { codeOf } from "../../base/errors.ts";
 import { dialTcp, listenTcp } from "./tcp.ts";
 
 Deno.test("streams of TCP may be closed twice, on both sides", async () => {
@@ -14,4 +15,21 @@ Deno.test("streams of TCP may be closed twice, on both sides", async () => {
   strictEqual(await dialled.read(new Uint8Array(1)), null);
   dialled.close();
   dialled.close();
+});
+
+// The resource sanitizer fails this test if a connection stays open.
+Deno.test("a dial that times out just as it connects leaves no connection open", async () => {
+  for (let round = 0; round < 10; round++) {
+    using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+    const signal = AbortSignal.timeout(1);
+    const dialing = dialTcp({
+      hostname: "127.0.0.1",
+      port: listener.addr.port,
+      signal,
+    })
+      .then((stream) => stream.close(), (error) => strictEqual(codeOf(error), "cancelled"));
+    // A busy thread finds the connection and the timer ready in the same tick.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3);
+    await dialing;
+  }
 });
