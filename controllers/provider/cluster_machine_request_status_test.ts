@@ -96,7 +96,7 @@ for (const lock of [ANNOTATION_CLUSTER_LOCKED, ANNOTATION_MACHINE_LOCKED]) {
     await harness.create(MachineSetNode, MACHINE, {}, { ...LABELS, annotations });
     await createRequest(harness);
     await harness.teardown(MachineRequest, "one");
-    match((await harness.eventuallyWaits(CONTROLLER, "one")).reason, /is locked/);
+    await harness.eventuallyWaits(CONTROLLER, "one", ({ reason }) => match(reason, /is locked/));
     strictEqual((await harness.find(MachineSetNode, MACHINE))?.metadata.phase, "running");
   });
 }
@@ -117,11 +117,10 @@ for (const [removed, provider, phase] of REMOVALS) {
     await harness.create(Link, MACHINE, {}, { labels });
     await harness.create(MachineSetNode, MACHINE, {}, { ...LABELS, finalizers: ["test"] });
     await harness.teardown(removed, "one");
-    const { reason } = await harness.eventuallyWaits(CONTROLLER, "one");
-    match(
-      reason,
-      phase === "running" ? /did not join with the token of provider "p"/ : /must leave/,
-    );
+    const expected = phase === "running"
+      ? /did not join with the token of provider "p"/
+      : /must leave/;
+    await harness.eventuallyWaits(CONTROLLER, "one", ({ reason }) => match(reason, expected));
     await harness.eventually(
       MachineSetNode,
       MACHINE,
