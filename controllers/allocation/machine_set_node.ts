@@ -93,8 +93,6 @@ const RECONNECT_MS = 60_000;
 export function machineSetNodeController(ports: AllocationPorts): Controller {
   const gate = createHealthGate(ports);
   const startedMs = ports.clock.nowMs();
-  // In a large fleet, the first reconcile waits for the end of the startup phase.
-  let deferredMs: number | undefined;
   return defineController({
     name: "cluster.MachineSetNodeController",
     primary: MachineSet,
@@ -105,9 +103,7 @@ export function machineSetNodeController(ports: AllocationPorts): Controller {
     gather: async (set, reader, { inputs, signal }) => {
       const isStarting = ports.clock.nowMs() - startedMs < RECONNECT_MS;
       const restartedMs = isStarting ? startedMs : undefined;
-      deferredMs ??= Math.max(0, ports.clock.nowMs() - startedMs);
-      const sources = { ...ports, restartedMs, deferredMs };
-      const facts = await gatherAllocationFacts(set, inputs, reader, sources);
+      const facts = await gatherAllocationFacts(set, inputs, reader, { ...ports, restartedMs });
       const hasEtcd = facts.hasEtcd && isControlPlane(set.metadata) &&
         set.metadata.phase === "running";
       const checking = { hasEtcd, isStarting, gate, reader, signal };
@@ -139,13 +135,12 @@ async function gatherAllocationFacts(
   set: Resource<typeof MachineSet>,
   inputs: FactsOf<typeof INPUTS>,
   reader: ReaderOf<typeof INPUTS>,
-  { clock, settleMs = SETTLE_MS, restartedMs, deferredMs }: AllocationPorts & {
+  { clock, settleMs = SETTLE_MS, restartedMs }: AllocationPorts & {
     readonly restartedMs: number | undefined;
-    readonly deferredMs: number;
   },
 ): Promise<AllocationFacts> {
   const { nodes, machines, statuses, cluster, bootstrap, current } = inputs;
-  const members = setMembersOf(nodes, machines, statuses, restartedMs, deferredMs);
+  const members = setMembersOf(nodes, machines, statuses, restartedMs);
   const lock = clusterLockOf(cluster?.metadata) ?? recoveryLockOf(inputs.recovery);
   const demand = await findDemand(set, reader);
   const count = lock === undefined ? countMissing(set, members) : 0;

@@ -38,7 +38,7 @@ export interface SetMember {
   readonly servesApi?: boolean;
 }
 
-/** The controllers record within this time of their start that a machine has no session, in ms. */
+/** After a restart, the server records within this time that a machine has no session, in ms. */
 const FIRST_STATUS_MS = 10_000;
 
 /** Joins the nodes of a set with their machines and statuses. */
@@ -48,8 +48,6 @@ export function setMembersOf(
   statuses: readonly Resource<typeof ClusterMachineStatus>[],
   /** The server's start time; set only while machines may still be reconnecting. */
   restartedMs?: number,
-  /** How long after the server the controllers started. */
-  deferredMs = 0,
 ): SetMember[] {
   const phases = new Map(machines.map(({ metadata }) => [metadata.id, metadata.phase]));
   const statusById = new Map(statuses.map((status) => [status.metadata.id, status]));
@@ -62,7 +60,7 @@ export function setMembersOf(
       node,
       membership: phase === "running" ? "staying" : mayLeave ? "leaving" : "removed",
       isConnected: status !== undefined && LABEL_CONNECTED in status.metadata.labels,
-      isReady: status?.spec.ready === true || isReconnecting(status, restartedMs, deferredMs),
+      isReady: status?.spec.ready === true || isReconnecting(status, restartedMs),
       isLocked: ANNOTATION_MACHINE_LOCKED in annotations,
       etcd: etcdOf(status),
     };
@@ -73,13 +71,11 @@ export function setMembersOf(
 function isReconnecting(
   status: Resource<typeof ClusterMachineStatus> | undefined,
   restartedMs: number | undefined,
-  deferredMs: number,
 ): boolean {
   if (status === undefined || restartedMs === undefined) return false;
   const { labels, annotations } = status.metadata;
-  const afterMs = Number(annotations[ANNOTATION_SILENT_SINCE]) - restartedMs;
   return LABEL_CONNECTED in labels && ANNOTATION_WAS_READY in annotations &&
-    afterMs > -FIRST_STATUS_MS && afterMs < deferredMs + FIRST_STATUS_MS &&
+    Math.abs(Number(annotations[ANNOTATION_SILENT_SINCE]) - restartedMs) < FIRST_STATUS_MS &&
     msOf(status.metadata.created) < restartedMs;
 }
 

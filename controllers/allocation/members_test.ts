@@ -19,11 +19,10 @@ const RECONNECTING = {
   silentSinceMs: RESTARTED_MS + 1_000 as number | undefined,
   createdMs: 1_000,
   restartedMs: RESTARTED_MS as number | undefined,
-  deferredMs: 0,
 };
 
 function countsAsReady(changes: Partial<typeof RECONNECTING>): boolean | undefined {
-  const { isConnected, wasReady, silentSinceMs, createdMs, restartedMs, deferredMs } = {
+  const { isConnected, wasReady, silentSinceMs, createdMs, restartedMs } = {
     ...RECONNECTING,
     ...changes,
   };
@@ -37,16 +36,12 @@ function countsAsReady(changes: Partial<typeof RECONNECTING>): boolean | undefin
   const created = { seconds: BigInt(createdMs / 1_000), nanos: 0 };
   const status = { metadata: { ...metadata, created }, spec };
   const nodes = [fakeResource(MachineSetNode, "a", {})];
-  const machines = [fakeResource(ClusterMachine, "a", {})];
-  return setMembersOf(nodes, machines, [status], restartedMs, deferredMs)[0]?.isReady;
+  return setMembersOf(nodes, [fakeResource(ClusterMachine, "a", {})], [status], restartedMs)[0]
+    ?.isReady;
 }
 
 Deno.test("setMembersOf() counts a machine as ready while it reconnects after a server restart", () => {
   deepStrictEqual(countsAsReady({}), true);
-  // In a large fleet, the missing session is recorded only when the controllers start.
-  for (const silentSinceMs of [RESTARTED_MS, RESTARTED_MS + 20_000]) {
-    deepStrictEqual(countsAsReady({ silentSinceMs, deferredMs: 20_000 }), true);
-  }
   const unready = {
     "it is disconnected": { isConnected: false },
     "it has never been ready": { wasReady: false },

@@ -17,7 +17,6 @@ import { Destroyer } from "./destroyer.ts";
 import { type KindSubscriber, watchKind } from "./kind_watch.ts";
 import { type EngineMetrics, noMetrics } from "./metrics.ts";
 import { Slicer } from "../../base/slicer.ts";
-import { type StartupOptions, StartupPhase } from "./startup.ts";
 import { StatusPublisher, type StatusTypes } from "./status_publisher.ts";
 import type { Subscription } from "./subscriptions.ts";
 import { TimerQueue } from "../../base/timers.ts";
@@ -44,8 +43,6 @@ export interface RuntimeOptions {
   readonly destroys?: readonly ResourceType[];
   /** The resource types for publishing controllers and their waits. Not published when absent. */
   readonly shows?: StatusTypes;
-  /** Lets some controllers work before the others start. By default, all start at once. */
-  readonly startup?: StartupOptions | undefined;
   /** The resync interval, in ms; ten minutes by default. Each resync covers up to 500 items. */
   readonly resyncMs?: number;
   /** The range of the backoff delay after a failed attempt; 100 ms to one minute by default. */
@@ -69,8 +66,6 @@ export interface Runtime extends AsyncDisposable {
   readonly waits: WaitRegistry;
   /** Whether no item is queued or being reconciled. Scheduled retries do not count. */
   readonly isIdle: boolean;
-  /** Whether the startup phase still holds back work. */
-  readonly isStarting: boolean;
   /** The number of queued keys, by controller. */
   queueDepths(): ReadonlyMap<string, number>;
   /** Queues every item that is neither running nor stopped, with low priority. */
@@ -110,9 +105,7 @@ export function startRuntime(options: RuntimeOptions): Runtime {
   );
   if (publisher !== undefined) runs.push(publisher);
   if (options.destroys !== undefined) runs.push(new Destroyer(options.destroys, shared));
-  const startup = new StartupPhase(options.startup);
-  const { ready, watching } = startWatches(runs, startup, shared);
-  startup.watch(ready, shared.timers, abort.signal);
+  const { ready, watching } = startWatches(runs, shared);
   const resync = async (): Promise<void> => {
     await Promise.all(runs.map((run) => run.resync()));
   };
@@ -129,10 +122,7 @@ export function startRuntime(options: RuntimeOptions): Runtime {
     ready,
     waits: shared.waits,
     get isIdle() {
-      return startup.isOver && runs.every((run) => run.isIdle);
-    },
-    get isStarting() {
-      return !startup.isOver;
+      return runs.every((run) => run.isIdle);
     },
     queueDepths: () => new Map(runs.map((run) => [run.name, run.queueDepth])),
     resync,
@@ -166,19 +156,18 @@ function createShared(
 /** Opens one watch for each kind, and starts each controller when its watches are established. */
 function startWatches(
   runs: readonly Run[],
-  startup: StartupPhase,
   shared: RunShared,
 ): { readonly ready: Promise<void>; readonly watching: readonly Promise<void>[] } {
   const kinds = new Map<string, { kind: Kind; parties: RunSubscriber[] }>();
   for (const run of runs) {
     const party: PendingRun = { run, missing: 0 };
     const { subscriptions } = run;
-    if (subscriptions.length === 0) startup.start(run);
+    if (subscriptions.length === 0) run.start();
     for (const { kind, subscriber } of subscriptions) {
       const key = `${kind.namespace}/${kind.type}`;
       const entry = kinds.get(key) ?? { kind, parties: [] };
       kinds.set(key, entry);
-      entry.parties.push({ of: party, subscriber: startup.subscriberOf(run.name, subscriber) });
+      entry.parties.push({ of: party, subscriber });
       party.missing += 1;
     }
   }
@@ -189,7 +178,7 @@ function startWatches(
     const onReady = (): void => {
       for (const { of } of parties) {
         of.missing -= 1;
-        if (of.missing === 0) startup.start(of.run);
+        if (of.missing === 0) of.run.start();
       }
       resolve();
     };

@@ -36,8 +36,6 @@ export interface TalosMirrorOptions {
 
 /** The mirror as the controllers and the server see it. */
 export interface TalosMirror extends MirrorPort, SessionHealthPort {
-  /** Whether sessions wait for their turn to start, or many are starting. */
-  readonly isBusy: () => boolean;
   close(): Promise<void>;
 }
 
@@ -109,7 +107,6 @@ export function createTalosMirror(options: TalosMirrorOptions): TalosMirror {
       await copies.removeMachine(machineId);
       health.remove(machineId);
     },
-    isBusy: starts.isBusy,
     observe: ({ signal }) => health.observe(signal),
     close: async () => {
       await Promise.all([...following.keys()].map(stopFollowing));

@@ -35,7 +35,7 @@ export interface ManifestProgress extends Progress {
 export interface Facts {
   readonly settings: StagedUpgradeSettings;
   readonly nowMs: number;
-  /** When the controllers started, if the staged upgrade is older; otherwise 0. */
+  /** When the server started, if the staged upgrade is older; otherwise 0. */
   readonly restartedMs: number;
   readonly observe: (cluster: string) => Observation | undefined;
   /** `undefined` if this process has not started the step. */

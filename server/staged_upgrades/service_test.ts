@@ -52,7 +52,7 @@ const START_MS = Date.UTC(2020, 0, 1, 12);
 const ALL = { name: "u", settings: { selector: "env", talosVersion: NEW } };
 
 /** A server with the ready clusters `a`, `b` and `c`. */
-async function startFleet(isStarting = () => false) {
+async function startFleet() {
   let nowMs = START_MS;
   let upgrades: StagedUpgrades | undefined;
   const server = startAuthTestServer({
@@ -60,7 +60,6 @@ async function startFleet(isStarting = () => false) {
       upgrades = new StagedUpgrades({
         ...parts,
         policy,
-        isStarting,
         applyManifests: () => Promise.resolve(["ConfigMap kube-system/coredns"]),
         clock: { nowMs: () => nowMs, sleep: () => Promise.resolve() },
         log: silentLogger,
@@ -365,16 +364,6 @@ Deno.test("a restore pauses a staged upgrade, and a later restart does not", asy
   await putResource(fleet.state, RestoreCheck, { id: "c", spec: {} });
   await fleet.recover();
   strictEqual(await fleet.settle(60_000), "running: upgrading pending pending");
-});
-
-Deno.test("a staged upgrade waits until the controllers have run for a minute", async () => {
-  let isStarting = true;
-  await using fleet = await startFleet(() => isStarting);
-  await (await fleet.clientOf("ops@example.com", "Operator")).create(ALL);
-  strictEqual(await fleet.settle(60_000), "running: pending pending pending");
-  isStarting = false;
-  strictEqual(await fleet.settle(59_000), "running: pending pending pending");
-  strictEqual(await fleet.settle(1_000), "running: upgrading pending pending");
 });
 
 Deno.test("a cluster that becomes unready during its health checks fails", async () => {

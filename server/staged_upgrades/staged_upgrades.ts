@@ -49,12 +49,6 @@ export interface NamedUpgrade {
   readonly spec: StagedUpgradeSpec;
 }
 
-export interface StagedUpgradesOptions extends StepOptions {
-  readonly log: Logger;
-  /** Whether controllers still wait for a large fleet to reconnect, so that statuses are stale. */
-  readonly isStarting: () => boolean;
-}
-
 const ROUND_MS = 1_000;
 const IDLE_MS = 3_600_000;
 const KEPT_ENDED = 50;
@@ -65,14 +59,14 @@ const REFUSALS = ["invalidArgument", "failedPrecondition", "permissionDenied", "
 
 /** The staged upgrades of a server. */
 export class StagedUpgrades {
-  readonly #options: StagedUpgradesOptions;
+  readonly #options: StepOptions & { readonly log: Logger };
   readonly #steps: StepRunner;
   readonly #turns = createTurns(1);
-  /** When the controllers started, for each staged upgrade that is older. */
+  /** When the server started, for each staged upgrade that it found. */
   readonly #restartedMs = new Map<string, number>();
   #wake = new AbortController();
 
-  constructor(options: StagedUpgradesOptions) {
+  constructor(options: StepOptions & { readonly log: Logger }) {
     this.#options = options;
     this.#steps = new StepRunner(options);
   }
@@ -219,11 +213,10 @@ export class StagedUpgrades {
   }
 
   async #advance(name: string): Promise<void> {
-    const { state, clock, log, signal, isStarting } = this.#options;
+    const { state, clock, log, signal } = this.#options;
     const stored = peekResource(state, StagedUpgrade, name)?.spec;
     if (stored === undefined || hasEnded(stored) || signal.aborted) return;
     const [nowMs, { settings = NO_SETTINGS }] = [clock.nowMs(), stored];
-    if (isStarting()) this.#restartedMs.set(name, nowMs);
     let findPath: FindPath | undefined;
     const { spec, due } = advanceUpgrade(stored, {
       settings,

@@ -44,7 +44,6 @@ import { startProviders } from "./providers.ts";
 import type { ClusterSecretsPorts } from "../../controllers/cluster/cluster_secrets.ts";
 import { generateKey } from "../../talos/config/secrets/keys.ts";
 import { keepSpareKeys } from "../../talos/config/secrets/spare_keys.ts";
-import { reconnectFirst } from "./reconnect_first.ts";
 import { channelWriter } from "./release_channel.ts";
 import { encodeToken } from "../seed/tokens.ts";
 import type { WatchedState } from "./store_health.ts";
@@ -92,7 +91,7 @@ export function startControllers(
   { tunnel, talos, mirror, logs, sessions, discovery }: MachineChannel,
   kubernetes: KubernetesAccess,
   clock: Clock = context.clock,
-): Pick<Runtime, "isIdle" | "isStarting" | "stop"> {
+): Pick<Runtime, "isIdle" | "stop"> {
   const { config, log, telemetry, cleanup, registry, fail } = context;
   const balancers = createBalancers({ net: tunnel.net, clock, log, check: kubernetes.check });
   cleanup.defer(() => balancers.close());
@@ -143,7 +142,6 @@ export function startControllers(
       itemIdLabel: LABEL_ITEM_ID,
       openLabel: LABEL_OPEN_WAIT,
     },
-    startup: reconnectFirst(state.snapshot(Link).length, mirror.isBusy),
     destroys: DESTROYED_TYPES,
     logger: log,
     metrics,

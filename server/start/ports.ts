@@ -163,7 +163,7 @@ export async function serveApi(
   state: StateCore,
   { logs, tunnel, sessions, talos: machines }: MachineChannel,
   planes: KubernetesAccess,
-  runtime: Pick<Runtime, "isIdle" | "isStarting">,
+  runtime: Pick<Runtime, "isIdle">,
   audit: AuditLog | undefined,
 ): Promise<Pick<SignInApis, "adminLink">> {
   const { config, log, decompressor } = context;
@@ -181,7 +181,6 @@ export async function serveApi(
   const common = { state, authorizer, clock: systemClock };
   const changeSets = openChangeSets(context, { ...checks, ...reading, talos: machines });
   const git = await startGitSources(context, apiPort, state, { changeSets, decompress });
-  const staging = { policy: reading.policy, isStarting: () => runtime.isStarting };
   await apiPort.handTo({
     divert: talos.divert,
     services: [
@@ -191,7 +190,7 @@ export async function serveApi(
       await startNotifications(context, apiPort, state),
       ...signIn.services,
       talos.operations,
-      await startStagedUpgrades(context, { ...common, ...staging }, planes, sessions),
+      await startStagedUpgrades(context, { ...common, policy: reading.policy }, planes, sessions),
       kubernetes.service,
       ...viewServices(context, { ...checks, ...reading, logs, talos: machines }, sessions, planes),
       createChangeSetService(changeSets),

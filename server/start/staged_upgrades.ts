@@ -10,16 +10,15 @@ import { createKubernetesCalls } from "../../talos/kubernetes_calls.ts";
 import type { TalosSessions } from "../../talos/session.ts";
 import { createManifestStep } from "../staged_upgrades/manifests.ts";
 import { createStagedUpgradeService } from "../staged_upgrades/service.ts";
-import { StagedUpgrades, type StagedUpgradesOptions } from "../staged_upgrades/staged_upgrades.ts";
+import { StagedUpgrades } from "../staged_upgrades/staged_upgrades.ts";
+import type { StepOptions } from "../staged_upgrades/steps.ts";
 import { type Context, inBackground } from "./context.ts";
 import type { KubernetesAccess } from "./kubernetes_access.ts";
 
 /** Must run after the checks of a restored state have begun, and before the API is served. */
 export async function startStagedUpgrades(
   context: Context,
-  parts: Pick<StagedUpgradesOptions, "authorizer" | "policy" | "clock" | "isStarting"> & {
-    readonly state: StateCore;
-  },
+  parts: Pick<StepOptions, "authorizer" | "policy" | "clock"> & { readonly state: StateCore },
   { manifests }: KubernetesAccess,
   sessions: Pick<TalosSessions, "open">,
 ): Promise<Service> {

@@ -48,7 +48,7 @@ export function simulateMachines(state: StateView): MachineChannel {
     talos: simulateEtcd(state),
     // No machine leaves its cluster, so no entry is removed.
     discovery: { origins: ["https://discovery.invalid"] },
-    mirror: { follow, observe: () => health, isBusy: () => false },
+    mirror: { follow, observe: () => health },
   };
   return channel as MachineChannel;
 }

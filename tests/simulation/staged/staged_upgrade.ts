@@ -129,7 +129,6 @@ class World {
         return [];
       },
       authorizer,
-      isStarting: () => false,
       clock,
       log: silentLogger,
       signal: stop.signal,
