@@ -38,11 +38,15 @@ export const OVERVIEW_STEPS: Steps = {
     }
     await see(region("Recent changes").getByRole("listitem").nth(1), /Updated one in Clusters/);
 
+    // A narrower window hides the last columns of the list.
+    const viewport = page.viewportSize();
+    await page.setViewportSize({ width: 1600, height: 900 });
     await page.getByRole("link", { name: "Clusters" }).first().click();
     const listed = page.getByRole("row", { name: /one.*running.*never/ });
     await listed.getByRole("progressbar", { name: "CPU of one" }).waitFor();
     await listed.getByRole("progressbar", { name: "Memory of one" }).waitFor();
     await assertAccessible(page);
+    if (viewport) await page.setViewportSize(viewport);
     await page.goBack();
 
     await openTab(page, "Control plane");

@@ -21,8 +21,8 @@ function Usage({ id, of }: { readonly id: string; readonly of: "cpu" | "memory" 
 }
 
 const USAGE: readonly Column<ClusterRow>[] = [
-  { title: "CPU", isSpare: true, cell: ({ id }) => <Usage id={id} of="cpu" />, width: 110 },
-  { title: "Memory", isSpare: true, cell: ({ id }) => <Usage id={id} of="memory" />, width: 110 },
+  { title: "CPU", isSpare: true, cell: ({ id }) => <Usage id={id} of="cpu" />, width: 100 },
+  { title: "Memory", isSpare: true, cell: ({ id }) => <Usage id={id} of="memory" />, width: 100 },
 ];
 
 const HEALTH: readonly Column<ClusterRow>[] = [
@@ -65,7 +65,7 @@ const HEALTH: readonly Column<ClusterRow>[] = [
     isSpare: true,
     cell: (row) => row.spec.talosVersion,
     sort: (row) => row.spec.talosVersion,
-    width: 90,
+    width: 80,
     grow: 0,
   },
   {
@@ -82,7 +82,7 @@ const DETAILS: Column<ClusterRow> = {
   title: "Details",
   isSpare: true,
   cell: (row) => row.remarks,
-  width: 200,
+  width: 160,
   grow: 2,
 };
 
