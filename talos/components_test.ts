@@ -69,6 +69,7 @@ function machineWith(failures: Readonly<Record<string, Error>> = {}) {
       for (const found of await read(type)) yield { resource: found };
     },
   };
+  // The cast is safe: the code under test calls only the methods above.
   return { log, state: state as unknown as TalosSession["state"] };
 }
 

@@ -35,7 +35,7 @@ interface TableProps<R> extends SelectionProps<R> {
 
 /** Extra rows rendered beyond each edge, so that fast scrolling shows no gap. */
 const OVERSCAN_ROWS = 8;
-/** Fewer for the machine table, where each key of a filter replaces all rendered rows. */
+/** Fewer for a main table with a selection, where each keystroke of a filter replaces all rows. */
 const MAIN_OVERSCAN_ROWS = 3;
 const TICK_PX = 36;
 const COLUMN_PX = 120;
