@@ -2,6 +2,7 @@
 
 /** Serves HTTP routes and gRPC-web over HTTP/1.1, one request at a time per connection. @module */
 
+import { Buffer } from "node:buffer";
 import { codeOf } from "../../base/errors.ts";
 import { Metadata } from "../grpc/metadata.ts";
 import { isGrpcWeb } from "../grpc/web.ts";
@@ -9,7 +10,7 @@ import type { FrameReader } from "../http2/frame_reader.ts";
 import type { Limits } from "../http2/limits.ts";
 import type { ByteStream, IncomingStream } from "../stream/stream.ts";
 import { coarseTimers } from "../stream/timers.ts";
-import { yieldIfBusy } from "../stream/fair_scheduling.ts";
+import { yieldIfBackToBack } from "../stream/fair_scheduling.ts";
 import { writeAll } from "../stream/write_all.ts";
 import { readBody } from "./body.ts";
 import {
@@ -33,7 +34,7 @@ export async function serveHttp1(
 ): Promise<void> {
   let timer = coarseTimers.after(limits.prefaceTimeoutMs, () => stream.close());
   try {
-    for (;;) {
+    for (let repliedMs: number | undefined = -Infinity; repliedMs !== undefined;) {
       const request = await readRequest(stream, reader, routes, limits, calls !== undefined);
       if (request === undefined) return;
       timer.clear();
@@ -42,11 +43,12 @@ export async function serveHttp1(
         await send(stream, plain(request), { method: "GET", keepAlive: false });
         return await lingerClose(stream, reader);
       }
+      const turn = yieldIfBackToBack(repliedMs);
+      if (turn !== undefined) await turn;
       if (calls !== undefined && isCall(request)) {
         timer.clear();
-        if (!await serveWebCall(stream, reader, request, calls)) return;
+        repliedMs = await serveWebCall(stream, reader, request, calls);
         timer = coarseTimers.after(limits.prefaceTimeoutMs, () => stream.close());
-        await yieldIfBusy();
         continue;
       }
       const { method, target, fields, body } = request;
@@ -62,8 +64,7 @@ export async function serveHttp1(
       });
       await send(stream, reply, request);
       if (!request.keepAlive) return await lingerClose(stream, reader);
-      const turn = yieldIfBusy();
-      if (turn !== undefined) await turn;
+      repliedMs = performance.now();
     }
   } catch {
     // The peer disconnected or timed out, so no error response can be sent.
@@ -124,9 +125,15 @@ async function send(
   { method, keepAlive }: Pick<RequestHead, "method" | "keepAlive">,
 ): Promise<void> {
   const all = keepAlive ? fields : [...fields, "connection", "close"];
-  await writeAll(stream, formatHead(`HTTP/1.1 ${status} ${REASONS[status] ?? ""}`, all));
-  if (method !== "HEAD") await writeAll(stream, body);
+  const head = formatHead(`HTTP/1.1 ${status} ${REASONS[status] ?? ""}`, all);
+  if (method === "HEAD") return await writeAll(stream, head);
+  if (body.length <= SHORT_BODY_BYTES) return await writeAll(stream, Buffer.concat([head, body]));
+  await writeAll(stream, head);
+  await writeAll(stream, body);
 }
+
+// A short body shares a write with its head, because each write can take an event-loop tick.
+const SHORT_BODY_BYTES = 16 * 1024;
 
 // Bytes that are read and dropped so that the reply is not lost to a reset connection.
 const LINGER_BYTES = 64 * 1024;

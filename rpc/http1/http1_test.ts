@@ -2,7 +2,10 @@
 
 import assert from "node:assert/strict";
 import { silentLogger } from "../../base/log.ts";
+import { busy } from "../../base/testing_ticks.ts";
+import { nextTick } from "../../base/tick.ts";
 import { createRpcServer } from "../server.ts";
+import { yieldIfBusy } from "../stream/fair_scheduling.ts";
 import { listenTcp } from "../stream/tcp.ts";
 import type { HttpRoutes } from "./routes.ts";
 
@@ -115,6 +118,43 @@ Deno.test("createRpcServer() reuses an HTTP/1.1 connection for consecutive reque
   );
   assert.equal(answer.match(/HTTP\/1.1 200 OK/g)?.length, 2);
   assert.equal(answer.match(/HTTP\/1.1 404 /g)?.length, 1);
+});
+
+Deno.test("requests on an established HTTP/1.1 connection overtake low-priority work", async () => {
+  const listener = listenTcp({ hostname: "127.0.0.1", port: 0 });
+  const server = createRpcServer({ services: [], log: silentLogger, http });
+  const serving = server.serve(listener);
+  using connection = await Deno.connect({ hostname: "127.0.0.1", port: listener.port });
+  const ask = async (): Promise<void> => {
+    await connection.write(new TextEncoder().encode(`GET /healthz HTTP/1.1${HOST}\r\n`));
+    const buffer = new Uint8Array(4096);
+    for (let reply = ""; !reply.endsWith("ok\n");) {
+      const count = await connection.read(buffer);
+      assert.ok(count !== null, "the server closed the connection");
+      reply += new TextDecoder().decode(buffer.subarray(0, count));
+    }
+  };
+  await ask();
+  // Uses up the time slice, so that further work is queued.
+  while (yieldIfBusy() === undefined) busy(0.05);
+  // By default, a busy runtime polls its sockets only every 61st tick.
+  let [left, workMs] = [4_000, 2.5];
+  const backlog = Array.from({ length: left }, async () => {
+    await yieldIfBusy();
+    busy(workMs);
+    left--;
+  });
+  for (let count = 0; count < 3; count++) {
+    // A request that directly follows a reply has low priority.
+    for (const before = left; left === before && left > 0;) await nextTick();
+    await ask();
+  }
+  const overtaken = left;
+  workMs = 0;
+  await Promise.all(backlog);
+  server.close();
+  await serving;
+  assert.ok(overtaken > 0, "the requests waited for all queued work");
 });
 
 Deno.test("createRpcServer() does not reply to bytes that are not HTTP", async () => {

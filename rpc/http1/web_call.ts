@@ -34,13 +34,16 @@ export interface WebCalls {
 
 const PREFIX_BYTES = 5;
 
-/** Serves a call. Resolves to whether the connection is reusable, and rejects if it fails. */
+/**
+ * Serves a call, and rejects if the connection fails. If the connection is reusable, resolves to the
+ * `performance.now()` at which the reply ended.
+ */
 export async function serveWebCall(
   stream: ByteStream,
   reader: FrameReader,
   head: RequestHead,
   calls: WebCalls,
-): Promise<boolean> {
+): Promise<number | undefined> {
   const { limits } = calls;
   if (hasToken(head.fields, "expect", "100-continue")) {
     await writeAll(stream, formatHead("HTTP/1.1 100 Continue", []));
@@ -62,7 +65,8 @@ export async function serveWebCall(
         throw malformed("its body is more than twice the gRPC message size limit");
       }
       session.protect(() => reply.events.onData(part, 0, part.length, false));
-      await yieldIfBusy();
+      // The body of an ordinary call is one part.
+      if (size > part.length) await yieldIfBusy();
     }
     timer.clear();
     session.protect(() => reply.events.onData(new Uint8Array(0), 0, 0, true));
@@ -74,7 +78,8 @@ export async function serveWebCall(
     ]);
     if (!head.keepAlive) stream.close();
     timer = closeAfter(limits.writeStallMs);
-    return await next !== null && head.keepAlive;
+    const repliedMs = performance.now();
+    return await next !== null && head.keepAlive ? repliedMs : undefined;
   } finally {
     timer.clear();
     reply.cancel();
@@ -181,7 +186,7 @@ class ChunkedReply implements WebCarrier {
           const timer = coarseTimers.after(writeStallMs, () => this.#stream.close());
           await writeAll(this.#stream, piece).finally(() => timer.clear());
           this.#noteUnsent(-piece.length);
-          await yieldIfBusy();
+          if (!this.#isOver || this.#unsentBytes > 0) await yieldIfBusy();
         }
       }
     } catch {

@@ -50,6 +50,17 @@ export function yieldIfBusy(nowMs = performance.now()): Promise<void> | undefine
     : undefined;
 }
 
+/**
+ * Like {@linkcode yieldIfBusy}, for the next request of an HTTP/1.1 connection. A request that the
+ * server had to wait for is an ordinary call, and starts at once.
+ *
+ * @param repliedMs When the previous reply ended.
+ */
+export function yieldIfBackToBack(repliedMs: number): Promise<void> | undefined {
+  const nowMs = performance.now();
+  return nowMs - repliedMs > STREAK_MS ? undefined : yieldIfBusy(nowMs);
+}
+
 /** Limits how long one direction of a connection may work without waiting for its peer. */
 export class TimeBudget {
   #newUntilMs = performance.now() + NEW_MS;

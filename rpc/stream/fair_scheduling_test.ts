@@ -3,7 +3,7 @@
 import assert, { strictEqual } from "node:assert/strict";
 import { countTicks } from "../../base/testing_ticks.ts";
 import { dialTcp, listenTcp } from "./tcp.ts";
-import { TimeBudget, yieldIfBusy } from "./fair_scheduling.ts";
+import { TimeBudget, yieldIfBackToBack, yieldIfBusy } from "./fair_scheduling.ts";
 
 const HALF_A_SECOND = 500;
 
@@ -99,6 +99,15 @@ testWithFakeTime("an established connection has priority over queued work", asyn
   strictEqual(settled.yieldAfterIo(100, later + 1, later + 2), undefined);
   assert.ok(new TimeBudget().yieldAfterIo(100, performance.now(), performance.now()) !== undefined);
   await Promise.all(waiting);
+});
+
+testWithFakeTime("an HTTP/1.1 request is queued only if it directly follows a reply", async () => {
+  let queued = yieldIfBusy();
+  for (; queued === undefined; queued = yieldIfBusy()) busy(0.05);
+  strictEqual(yieldIfBackToBack(performance.now() - 5), undefined);
+  const pipelined = yieldIfBackToBack(performance.now());
+  assert.ok(pipelined !== undefined);
+  await Promise.all([queued, pipelined]);
 });
 
 testWithFakeTime("a connection whose I/O never waits is eventually queued", async () => {
