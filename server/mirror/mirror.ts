@@ -36,6 +36,8 @@ export interface TalosMirrorOptions {
 
 /** The mirror as the controllers and the server see it. */
 export interface TalosMirror extends MirrorPort, SessionHealthPort {
+  /** Whether sessions wait for their turn to start, or many are starting. */
+  readonly isBusy: () => boolean;
   close(): Promise<void>;
 }
 
@@ -107,6 +109,7 @@ export function createTalosMirror(options: TalosMirrorOptions): TalosMirror {
       await copies.removeMachine(machineId);
       health.remove(machineId);
     },
+    isBusy: starts.isBusy,
     observe: ({ signal }) => health.observe(signal),
     close: async () => {
       await Promise.all([...following.keys()].map(stopFollowing));
@@ -127,7 +130,7 @@ async function followMachine(
   const { clock, log } = options;
   const { isNewBoot, stop: { signal } } = following;
   for (let attempt = 1; !signal.aborted; attempt++) {
-    const endStart = await starts.begin(signal);
+    const endStart = await starts.begin(signal, { group: following.target.credentials?.ca });
     const { target } = following;
     const { machineId } = target;
     try {

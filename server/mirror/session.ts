@@ -81,7 +81,7 @@ export async function followSession(
       if (signal.aborted) return;
       onCopied({ isAuthenticated: session.isAuthenticated(), architecture });
       if (later.length === 0) return;
-      void starts.begin(signal, true).then((end) => {
+      void starts.begin(signal, { isLater: true }).then((end) => {
         if (isOver) return end();
         [endTurn, missing] = [end, later.length];
         follow(later);

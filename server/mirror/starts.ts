@@ -22,15 +22,24 @@ export interface StartsOptions {
   readonly clock: Clock;
 }
 
+/** The place of a start in the queue. */
+export interface StartOrder {
+  /** Gives the start low priority. */
+  readonly isLater?: boolean;
+  /**
+   * Identifies the machine's cluster. The waiting starts of a cluster run together, so that its
+   * status is complete early, and is computed a few times instead of once for each member.
+   */
+  readonly group?: string | undefined;
+}
+
 /** The queue of session starts. */
 export interface SessionStartLimiter {
   /**
-   * Waits in FIFO order for a start slot, or until the signal aborts. Returns an idempotent
-   * function that releases the slot.
-   *
-   * @param isLater Gives the start low priority.
+   * Waits for a start slot, or until the signal aborts. Returns an idempotent function that
+   * releases the slot.
    */
-  begin(signal: AbortSignal, isLater?: boolean): Promise<() => void>;
+  begin(signal: AbortSignal, order?: StartOrder): Promise<() => void>;
   /** Whether a normal start is waiting, or a burst of normal starts is running. */
   isBusy(): boolean;
 }
@@ -39,14 +48,13 @@ export interface SessionStartLimiter {
 export function createSessionStartLimiter(
   { atOnce, burst, timeoutMs, laterMs, clock }: StartsOptions,
 ): SessionStartLimiter {
-  // The waiting starts of each priority, with the time at which they began to wait.
-  const [first, later] = [new Map<() => void, number>(), new Map<() => void, number>()];
+  const [first, later] = [new StartQueue(), new StartQueue()];
   let running = 0;
   let runningFirst = 0;
   // On a busy thread more starts may not have been requested yet; a burst indicates them.
-  const isBusy = (): boolean => first.size > 0 || runningFirst >= burst;
-  const serve = (waiting: typeof first, untilMs = Infinity): void => {
-    for (const [wake, sinceMs] of waiting) {
+  const isBusy = (): boolean => !first.isEmpty || runningFirst >= burst;
+  const serve = (waiting: StartQueue, untilMs = Infinity): void => {
+    for (const { wake, sinceMs } of waiting.inOrder()) {
       if (running >= atOnce || sinceMs > untilMs) return;
       wake();
     }
@@ -67,17 +75,57 @@ export function createSessionStartLimiter(
   };
   return {
     isBusy,
-    begin: (signal, isLater = false) =>
+    begin: (signal, { isLater = false, group } = {}) =>
       new Promise((resolve) => {
-        const waiting = isLater ? later : first;
+        let leave: (() => void) | undefined = undefined;
         const wake = (): void => {
-          waiting.delete(wake);
+          leave?.();
           signal.removeEventListener("abort", wake);
           resolve(signal.aborted ? () => {} : take(isLater));
         };
         if (signal.aborted || running < atOnce && !(isLater && isBusy())) return wake();
-        waiting.set(wake, clock.nowMs());
+        leave = (isLater ? later : first).add({ wake, sinceMs: clock.nowMs() }, group);
         signal.addEventListener("abort", wake);
       }),
   };
+}
+
+interface WaitingStart {
+  readonly wake: () => void;
+  readonly sinceMs: number;
+}
+
+/** A FIFO queue of batches. A start joins the batch of its group, unless that is being served. */
+class StartQueue {
+  readonly #batches = new Map<Set<WaitingStart>, string | undefined>();
+  readonly #open = new Map<string | undefined, Set<WaitingStart>>();
+
+  get isEmpty(): boolean {
+    return this.#batches.size === 0;
+  }
+
+  /** Returns a function that removes the start. */
+  add(start: WaitingStart, group: string | undefined): () => void {
+    const batch = this.#open.get(group) ?? new Set();
+    this.#batches.set(batch.add(start), group);
+    if (group !== undefined) this.#open.set(group, batch);
+    return () => {
+      batch.delete(start);
+      if (batch.size > 0) return;
+      this.#batches.delete(batch);
+      this.#close(batch, group);
+    };
+  }
+
+  *inOrder(): Generator<WaitingStart> {
+    for (const [batch, group] of this.#batches) {
+      // Otherwise the retries of an unreachable cluster would stay at the head of the queue.
+      this.#close(batch, group);
+      yield* batch;
+    }
+  }
+
+  #close(batch: Set<WaitingStart>, group: string | undefined): void {
+    if (this.#open.get(group) === batch) this.#open.delete(group);
+  }
 }

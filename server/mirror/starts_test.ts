@@ -35,7 +35,7 @@ Deno.test("a low-priority start goes after all others, and causes no burst", asy
   });
   const { signal } = new AbortController();
   await starts.begin(signal);
-  const later = starts.begin(signal, true).then(() => clock.nowMs());
+  const later = starts.begin(signal, { isLater: true }).then(() => clock.nowMs());
   strictEqual(starts.isBusy(), false);
   const first = starts.begin(signal).then(() => clock.nowMs());
   strictEqual(starts.isBusy(), true);
@@ -53,7 +53,7 @@ Deno.test("a low-priority start does not starve in an endless burst", async () =
   });
   const { signal } = new AbortController();
   await starts.begin(signal);
-  const later = starts.begin(signal, true).then(() => clock.nowMs());
+  const later = starts.begin(signal, { isLater: true }).then(() => clock.nowMs());
   const burst = Array.from({ length: 9 }, () => starts.begin(signal));
   strictEqual(await clock.until(later), 3_000);
   await clock.until(Promise.all(burst));
@@ -70,10 +70,43 @@ Deno.test("many running starts are a burst, although none waits", async () => {
   });
   const { signal } = new AbortController();
   await starts.begin(signal);
-  await starts.begin(signal, true);
+  await starts.begin(signal, { isLater: true });
   strictEqual(starts.isBusy(), false);
   clock.at(100, await starts.begin(signal));
   clock.at(200, await starts.begin(signal));
   strictEqual(starts.isBusy(), true);
-  strictEqual(await clock.until(starts.begin(signal, true).then(() => clock.nowMs())), 200);
+  strictEqual(
+    await clock.until(starts.begin(signal, { isLater: true }).then(() => clock.nowMs())),
+    200,
+  );
+});
+
+/** A limiter with one slot, which is taken. Each start ends after 1,000 ms. */
+async function startOneByOne() {
+  const clock = virtualClock(0);
+  const limits = { atOnce: 1, burst: 2, timeoutMs: 1_000, laterMs: 60_000 };
+  const starts = createSessionStartLimiter({ ...limits, clock });
+  const { signal } = new AbortController();
+  await starts.begin(signal);
+  const order: string[] = [];
+  const begin = async (name: string, group?: string): Promise<void> => {
+    await starts.begin(signal, { group });
+    order.push(name);
+  };
+  return { clock, starts, order, begin };
+}
+
+Deno.test("the waiting machines of a cluster start together", async () => {
+  const { clock, starts, order, begin } = await startOneByOne();
+  const names = ["a1", "free1", "b1", "a2", "free2", "b2", "a3"];
+  await clock.until(Promise.all(names.map((name) => begin(name, /^[ab]/.exec(name)?.[0]))));
+  deepStrictEqual(order, ["a1", "a2", "a3", "free1", "b1", "b2", "free2"]);
+  strictEqual(starts.isBusy(), false);
+});
+
+Deno.test("the retries of a cluster do not keep other clusters waiting", async () => {
+  const { clock, order, begin } = await startOneByOne();
+  const retried = ["a1", "a2"].map((name) => begin(name, "a").then(() => begin(name, "a")));
+  await clock.until(Promise.all([...retried, begin("b1", "b")]));
+  deepStrictEqual(order, ["a1", "a2", "b1", "a1", "a2"]);
 });
