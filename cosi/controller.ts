@@ -51,6 +51,12 @@ interface Declaration<
    */
   readonly plansTeardown?: boolean;
   /**
+   * Whether stored items are reconciled at once after a start, also while the initial resync of
+   * other controllers is postponed. Needed if a restart invalidates the output or undoes `act`. True
+   * by default only for ephemeral outputs.
+   */
+  readonly isEager?: boolean;
+  /**
    * Called at startup. Calls `wake` for each item whose `outside` inputs change, until the signal
    * aborts.
    */
@@ -169,6 +175,7 @@ export function defineController<
     concurrency: rest.concurrency ?? DEFAULT_CONCURRENCY,
     keepsPrimary: rest.keepsPrimary ?? true,
     plansTeardown: rest.plansTeardown ?? false,
+    isEager: rest.isEager ?? type.ephemeral,
     actTimeoutMs: rest.actTimeoutMs ?? ACT_TIMEOUT_MS,
   } as DerivingController;
 }

@@ -82,6 +82,8 @@ export function clusterMachineStatusController({ clock }: { readonly clock: Cloc
     output: ClusterMachineStatus,
     plansTeardown: true,
     keepsPrimary: false,
+    // A restart ends every session, and the grace period counts from then.
+    isEager: true,
     plan: (machine, facts) =>
       planClusterMachineStatus(machine, { ...facts, ...silenceOf(facts, facts.nowMs) }),
   });

@@ -47,6 +47,7 @@ export function loadBalancerStatusController(
   return defineController({
     name: "cluster.LoadBalancerStatusController",
     primary: LoadBalancerConfig,
+    isEager: true,
     inputs: inputsOf(balancers),
     listen: (wake, signal) => balancers.onChange(wake, signal),
     output: LoadBalancerStatus,

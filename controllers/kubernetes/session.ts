@@ -25,6 +25,7 @@ export function kubernetesSessionController(
   return defineController({
     name: "kubernetes.SessionController",
     primary: LoadBalancerConfig,
+    isEager: true,
     inputs: {
       cluster: one(Cluster),
       balancer: one(LoadBalancerStatus),

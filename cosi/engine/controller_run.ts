@@ -119,6 +119,17 @@ export class ControllerRun {
     return this.#queue.isIdle && this.#mappings.isIdle;
   }
 
+  /** Whether items wait for a worker, not counting a postponed resync. */
+  get hasBacklog(): boolean {
+    return this.#queue.hasBacklog;
+  }
+
+  /** Postpones the resync of unchanged items, or resumes it. An eager controller ignores this. */
+  postponeResync(isPostponed: boolean): void {
+    const controller = this.#controller;
+    if (controller.shape !== "collector" && !controller.isEager) this.#queue.holdLater(isPostponed);
+  }
+
   /** The kinds that this controller watches. */
   get subscriptions(): readonly Subscription[] {
     return subscriptionsOf(this.#controller, this.#wakes);

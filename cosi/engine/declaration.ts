@@ -32,6 +32,7 @@ export interface DerivingController {
   readonly concurrency: number;
   readonly keepsPrimary: boolean;
   readonly plansTeardown: boolean;
+  readonly isEager: boolean;
   readonly actTimeoutMs: number;
   readonly debounceMs?: number | undefined;
   readonly listen?: (wake: (id: string) => void, signal: AbortSignal) => void;

@@ -17,6 +17,7 @@ import { Destroyer } from "./destroyer.ts";
 import { type KindSubscriber, watchKind } from "./kind_watch.ts";
 import { type EngineMetrics, noMetrics } from "./metrics.ts";
 import { Slicer } from "../../base/slicer.ts";
+import { type StartupOptions, whenStartupEnds } from "./startup.ts";
 import { StatusPublisher, type StatusTypes } from "./status_publisher.ts";
 import type { Subscription } from "./subscriptions.ts";
 import { TimerQueue } from "../../base/timers.ts";
@@ -43,6 +44,8 @@ export interface RuntimeOptions {
   readonly destroys?: readonly ResourceType[];
   /** The resource types for publishing controllers and their waits. Not published when absent. */
   readonly shows?: StatusTypes;
+  /** Postpones the initial resync of all but the eager controllers. By default it starts at once. */
+  readonly startup?: StartupOptions | undefined;
   /** The resync interval, in ms; ten minutes by default. Each resync covers up to 500 items. */
   readonly resyncMs?: number;
   /** The range of the backoff delay after a failed attempt; 100 ms to one minute by default. */
@@ -100,12 +103,12 @@ export function startRuntime(options: RuntimeOptions): Runtime {
   const shared = createShared(options, abort.signal, (key) => publisher?.onWaitChanged(key));
   const publisher = options.shows &&
     new StatusPublisher(options.shows, options.controllers, shared);
-  const runs: Run[] = options.controllers.map((controller) =>
-    new ControllerRun(controller, shared)
-  );
+  const controllers = options.controllers.map((each) => new ControllerRun(each, shared));
+  const runs: Run[] = [...controllers];
   if (publisher !== undefined) runs.push(publisher);
   if (options.destroys !== undefined) runs.push(new Destroyer(options.destroys, shared));
   const { ready, watching } = startWatches(runs, shared);
+  if (options.startup) postponeResync(controllers, options.startup, ready, shared);
   const resync = async (): Promise<void> => {
     await Promise.all(runs.map((run) => run.resync()));
   };
@@ -151,6 +154,22 @@ function createShared(
     signal,
     onFatal: options.onFatal ?? throwUncaught,
   };
+}
+
+function postponeResync(
+  runs: readonly ControllerRun[],
+  { isBusy, maxMs }: StartupOptions,
+  ready: Promise<void>,
+  { timers }: RunShared,
+): void {
+  let isReady = false;
+  void ready.then(() => isReady = true);
+  for (const run of runs) run.postponeResync(true);
+  whenStartupEnds(
+    { isBusy: () => !isReady || isBusy() || runs.some((run) => run.hasBacklog), maxMs },
+    timers,
+    () => runs.forEach((run) => run.postponeResync(false)),
+  );
 }
 
 /** Opens one watch for each kind, and starts each controller when its watches are established. */

@@ -49,19 +49,19 @@ function onSnapshot(
   resources: readonly RawResource[],
   first: boolean,
 ): void {
-  if (isPrimary) { for (const { metadata } of resources) wakes.item(metadata.id, !first); }
+  if (isPrimary) { for (const { metadata } of resources) wakes.item(metadata.id, true); }
   if (isOutput) {
     // This includes outputs whose primary was deleted while no watch was open.
     for (const resource of resources) {
       const id = itemOf(output.primaryLabel, name, resource);
-      if (id !== undefined) wakes.item(id, !first);
+      if (id !== undefined) wakes.item(id, true);
     }
   }
   // Resources deleted while the watch was down are not in the snapshot, so requeue every item.
   if (!first) wakes.everything();
   if (!inputs.some(({ held }) => held)) return;
   for (const { metadata: { id, finalizers } } of resources) {
-    if (finalizers.includes(name)) wakes.item(id, !first);
+    if (finalizers.includes(name)) wakes.item(id, true);
   }
 }
 

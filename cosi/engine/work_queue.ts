@@ -39,6 +39,7 @@ export class WorkQueue {
   readonly #gathered = new Set<string>();
   #isBurst = false;
   #state: "paused" | "running" | "closed" = "paused";
+  #isLaterHeld = false;
   #isPumpPlanned = false;
   #idle: (() => void) | undefined;
 
@@ -54,6 +55,17 @@ export class WorkQueue {
   /** Whether no key is queued or being processed. Delayed keys do not count. */
   get isIdle(): boolean {
     return this.depth === 0 && this.#active.size === 0;
+  }
+
+  /** Whether keys wait that are not held back. */
+  get hasBacklog(): boolean {
+    return this.#pending.size > 0 || this.#pendingLater.size > 0 && !this.#isLaterHeld;
+  }
+
+  /** Holds back the keys with low priority, or releases them. */
+  holdLater(isHeld: boolean): void {
+    this.#isLaterHeld = isHeld;
+    this.#planPump();
   }
 
   /** Whether the key is being processed. */
@@ -135,7 +147,8 @@ export class WorkQueue {
 
   #pump(): void {
     while (this.#state === "running" && this.#active.size < this.#options.concurrency) {
-      const key = this.#pending.take() ?? this.#pendingLater.take();
+      const key = this.#pending.take() ??
+        (this.#isLaterHeld ? undefined : this.#pendingLater.take());
       if (key === undefined) return;
       this.#active.add(key);
       void this.#work(key);
@@ -147,6 +160,8 @@ export class WorkQueue {
     try {
       const pause = this.#options.slicer.pause();
       if (pause !== undefined) await pause;
+      // The run has not read anything yet, so it covers the changes made during the pause.
+      this.#dirty.delete(key);
       delayMs = await this.#options.run(key);
     } catch (error) {
       this.#options.onFault(error);

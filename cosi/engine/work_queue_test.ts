@@ -158,3 +158,23 @@ Deno.test("WorkQueue debounces keys in a burst, and only then", async () => {
   await queue.close();
   await timers.close();
 });
+
+Deno.test("a key that is added again while it waits for a time slice runs once", async () => {
+  const timers = new TimerQueue(systemClock);
+  const slice = Promise.withResolvers<void>();
+  const begun: string[] = [];
+  const queue = new WorkQueue({
+    concurrency: 1,
+    timers,
+    slicer: new Slicer({ sliceMs: 0, between: () => slice.promise }),
+    onFault: () => {},
+    run: (key) => Promise.resolve(void begun.push(key)),
+  });
+  queue.add("a");
+  queue.start();
+  queue.add("a");
+  slice.resolve();
+  while (!queue.isIdle) await nextTick();
+  deepStrictEqual(begun, ["a"]);
+  await timers.close();
+});

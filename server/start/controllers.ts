@@ -63,6 +63,12 @@ const DESTROYED_TYPES = [
 ]
   .filter((type) => type !== JoinToken);
 
+/** From this number of machines, sessions start before the initial resync. */
+const LARGE_FLEET = 100;
+
+/** Unreachable machines keep sessions waiting, and must not postpone the resync for long. */
+const MAX_RESYNC_DELAY_MS = 60_000;
+
 function serviceAccountKeys(
   { config, cleanup }: Context,
   state: WatchedState["state"],
@@ -142,6 +148,9 @@ export function startControllers(
       itemIdLabel: LABEL_ITEM_ID,
       openLabel: LABEL_OPEN_WAIT,
     },
+    startup: state.snapshot(Link).length < LARGE_FLEET
+      ? undefined
+      : { isBusy: mirror.isBusy, maxMs: MAX_RESYNC_DELAY_MS },
     destroys: DESTROYED_TYPES,
     logger: log,
     metrics,

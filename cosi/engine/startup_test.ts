@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { virtualClock } from "../../base/testing_clock.ts";
+import { defineController } from "../controller.ts";
+import { one } from "../inputs.ts";
+import type { Plan } from "../plan.ts";
+import { createState } from "../state/core.ts";
+import { openMemoryStore } from "../store/memory.ts";
+import { createResource } from "../typed.ts";
+import { startRuntime } from "./runtime.ts";
+import { Source, Target } from "./testing_types.ts";
+
+const MAX_MS = 10_000;
+
+const Setting = { ...Source, type: `setting.${Source.type}` };
+
+const DECLARED = {
+  eager: { isEager: true, output: { ...Target, type: `eager.${Target.type}` } },
+  ephemeral: { output: { ...Target, type: `ephemeral.${Target.type}`, ephemeral: true } },
+  plain: { output: Target },
+};
+
+const AT_ONCE = ["eager a", "eager b", "ephemeral a", "ephemeral b"];
+
+/** Runs three controllers on the stored items "a" and "b". */
+async function startFixture() {
+  const clock = virtualClock();
+  const state = createState({ store: openMemoryStore() }, []);
+  for (const id of ["a", "b"]) await createResource(state, Source, id, { spec: {} });
+  const seen: string[] = [];
+  const outside = { isBusy: true };
+  const controllers = Object.entries(DECLARED).map(([name, declared]) =>
+    defineController({
+      ...declared,
+      name: `${name}.TestController`,
+      primary: Source,
+      inputs: { setting: one(Setting) },
+      keepsPrimary: false,
+      plan: ({ metadata }): Plan<typeof Target> => {
+        seen.push(`${name} ${metadata.id}`);
+        return { kind: "write", spec: {} };
+      },
+    })
+  );
+  const startup = { isBusy: () => outside.isBusy, maxMs: MAX_MS };
+  const runtime = startRuntime({ state, clock, controllers, startup, sliceMs: Infinity });
+  await runtime.ready;
+  /** The reconciles since the last call. */
+  const seenWithin = async (ms: number): Promise<string[]> => {
+    await clock.pass(ms);
+    await clock.pass(0);
+    return seen.splice(0).sort();
+  };
+  return { state, runtime, outside, seenWithin, [Symbol.asyncDispose]: () => runtime.stop() };
+}
+
+Deno.test("the initial resync waits for urgent work, except in eager controllers", async () => {
+  await using fixture = await startFixture();
+  const { runtime, outside, seenWithin } = fixture;
+  deepStrictEqual(await seenWithin(1_000), AT_ONCE);
+  strictEqual(runtime.isIdle, false);
+  outside.isBusy = false;
+  deepStrictEqual(await seenWithin(1_000), ["plain a", "plain b"]);
+  strictEqual(runtime.isIdle, true);
+});
+
+Deno.test("a new or changed item does not wait for the initial resync, and skips it", async () => {
+  await using fixture = await startFixture();
+  const { state, outside, seenWithin } = fixture;
+  await seenWithin(1_000);
+  await createResource(state, Setting, "a", { spec: {} });
+  deepStrictEqual(await seenWithin(1), ["eager a", "ephemeral a", "plain a"]);
+  await createResource(state, Source, "c", { spec: {} });
+  deepStrictEqual(await seenWithin(1), ["eager c", "ephemeral c", "plain c"]);
+  outside.isBusy = false;
+  deepStrictEqual(await seenWithin(1_000), ["plain b"]);
+});
+
+Deno.test("the initial resync starts at its time limit, however busy the server is", async () => {
+  await using fixture = await startFixture();
+  deepStrictEqual(await fixture.seenWithin(MAX_MS - 1), AT_ONCE);
+  deepStrictEqual(await fixture.seenWithin(2), ["plain a", "plain b"]);
+});
+
+Deno.test("a stopped runtime does not start its postponed resync", async () => {
+  await using fixture = await startFixture();
+  await fixture.seenWithin(1_000);
+  await fixture.runtime.stop();
+  deepStrictEqual(await fixture.seenWithin(MAX_MS), []);
+});
