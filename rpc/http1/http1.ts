@@ -10,7 +10,7 @@ import type { FrameReader } from "../http2/frame_reader.ts";
 import type { Limits } from "../http2/limits.ts";
 import type { ByteStream, IncomingStream } from "../stream/stream.ts";
 import { coarseTimers } from "../stream/timers.ts";
-import { yieldIfBackToBack } from "../stream/fair_scheduling.ts";
+import { markReplyEnd, yieldIfBackToBack } from "../stream/fair_scheduling.ts";
 import { writeAll } from "../stream/write_all.ts";
 import { readBody } from "./body.ts";
 import {
@@ -64,7 +64,7 @@ export async function serveHttp1(
       });
       await send(stream, reply, request);
       if (!request.keepAlive) return await lingerClose(stream, reader);
-      repliedMs = performance.now();
+      repliedMs = markReplyEnd();
     }
   } catch {
     // The peer disconnected or timed out, so no error response can be sent.

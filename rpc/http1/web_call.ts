@@ -18,7 +18,7 @@ import { type HeaderBlock, Known } from "../http2/hpack_decoder.ts";
 import type { Limits } from "../http2/limits.ts";
 import type { ByteStream } from "../stream/stream.ts";
 import { coarseTimers } from "../stream/timers.ts";
-import { yieldIfBusy } from "../stream/fair_scheduling.ts";
+import { markReplyEnd, yieldIfBusy } from "../stream/fair_scheduling.ts";
 import { writeAll } from "../stream/write_all.ts";
 import { readBody } from "./body.ts";
 import { findField, formatHead, hasToken, malformed, type RequestHead } from "./head.ts";
@@ -36,7 +36,7 @@ const PREFIX_BYTES = 5;
 
 /**
  * Serves a call, and rejects if the connection fails. If the connection is reusable, resolves to the
- * `performance.now()` at which the reply ended.
+ * time at which the reply ended.
  */
 export async function serveWebCall(
   stream: ByteStream,
@@ -78,7 +78,7 @@ export async function serveWebCall(
     ]);
     if (!head.keepAlive) stream.close();
     timer = closeAfter(limits.writeStallMs);
-    const repliedMs = performance.now();
+    const repliedMs = markReplyEnd();
     return await next !== null && head.keepAlive ? repliedMs : undefined;
   } finally {
     timer.clear();

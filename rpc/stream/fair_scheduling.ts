@@ -11,6 +11,7 @@
  * @module
  */
 
+import { setImmediate } from "node:timers";
 import { Slicer } from "../../base/slicer.ts";
 
 // How long a connection counts as new. Most abusive connections are short-lived.
@@ -50,15 +51,25 @@ export function yieldIfBusy(nowMs = performance.now()): Promise<void> | undefine
     : undefined;
 }
 
+// When the first event-loop tick after a reply last began.
+let tickMs = 0;
+let isTickAwaited = false;
+
+/** Call when an HTTP/1.1 reply has ended. Returns the time for {@linkcode yieldIfBackToBack}. */
+export function markReplyEnd(): number {
+  if (!isTickAwaited) setImmediate(() => [tickMs, isTickAwaited] = [performance.now(), false]);
+  isTickAwaited = true;
+  return performance.now();
+}
+
 /**
  * Like {@linkcode yieldIfBusy}, for the next request of an HTTP/1.1 connection. A request that the
- * server had to wait for is an ordinary call, and starts at once.
- *
- * @param repliedMs When the previous reply ended.
+ * server had to wait for is an ordinary call, and starts at once. Elapsed time alone does not show a
+ * wait, because parsing and other connections use time without yielding.
  */
 export function yieldIfBackToBack(repliedMs: number): Promise<void> | undefined {
   const nowMs = performance.now();
-  return nowMs - repliedMs > STREAK_MS ? undefined : yieldIfBusy(nowMs);
+  return tickMs > repliedMs && nowMs - repliedMs > STREAK_MS ? undefined : yieldIfBusy(nowMs);
 }
 
 /** Limits how long one direction of a connection may work without waiting for its peer. */

@@ -2,8 +2,9 @@
 
 import assert, { strictEqual } from "node:assert/strict";
 import { countTicks } from "../../base/testing_ticks.ts";
+import { nextTick } from "../../base/tick.ts";
 import { dialTcp, listenTcp } from "./tcp.ts";
-import { TimeBudget, yieldIfBackToBack, yieldIfBusy } from "./fair_scheduling.ts";
+import { markReplyEnd, TimeBudget, yieldIfBackToBack, yieldIfBusy } from "./fair_scheduling.ts";
 
 const HALF_A_SECOND = 500;
 
@@ -101,13 +102,21 @@ testWithFakeTime("an established connection has priority over queued work", asyn
   await Promise.all(waiting);
 });
 
-testWithFakeTime("an HTTP/1.1 request is queued only if it directly follows a reply", async () => {
-  let queued = yieldIfBusy();
-  for (; queued === undefined; queued = yieldIfBusy()) busy(0.05);
-  strictEqual(yieldIfBackToBack(performance.now() - 5), undefined);
-  const pipelined = yieldIfBackToBack(performance.now());
-  assert.ok(pipelined !== undefined);
-  await Promise.all([queued, pipelined]);
+testWithFakeTime("an HTTP/1.1 request is queued unless the server waited for it", async () => {
+  const isQueued = async (gapMs: number, hasTick: boolean): Promise<boolean> => {
+    const repliedMs = markReplyEnd();
+    busy(gapMs);
+    if (hasTick) await nextTick();
+    let queued = yieldIfBusy();
+    for (; queued === undefined; queued = yieldIfBusy()) busy(0.05);
+    const request = yieldIfBackToBack(repliedMs);
+    await Promise.all([queued, request]);
+    return request !== undefined;
+  };
+  strictEqual(await isQueued(5, true), false);
+  strictEqual(await isQueued(0, false), true);
+  // A pipelined request that is slow to parse.
+  strictEqual(await isQueued(5, false), true);
 });
 
 testWithFakeTime("a connection whose I/O never waits is eventually queued", async () => {
