@@ -36,7 +36,7 @@ export interface Mapped<out T extends ResourceType = ResourceType> {
   /** Whether the engine keeps the input alive by a finalizer while the primary depends on it. */
   readonly held: boolean;
   /** See {@linkcode expected}. */
-  readonly isExpected?: (created: RawResource, output: Metadata) => boolean;
+  readonly isExpected?: (created: RawResource, output: RawResource) => boolean;
 }
 
 /** A primary or a collector's observed object, for inputs that need only the ID. */
@@ -94,13 +94,17 @@ export function one<T extends ResourceType>(type: T): Input<T, Found<T>, Identif
  * Like {@linkcode one}, but its creation causes no reconcile if the output with that ID already
  * matches. This saves work after a restart, when ephemeral resources are created again.
  */
-export function expected<T extends ResourceType>(
+export function expected<T extends ResourceType, O extends ResourceType>(
   type: T,
-  isExpected: (spec: Resource<T>["spec"], output: Metadata) => boolean,
+  outputType: O,
+  isExpected: (spec: Resource<T>["spec"], output: Resource<O>) => boolean,
 ): Input<T, Found<T>, Identified> {
   const { mapped, read } = one(type);
   const isSo: Mapped["isExpected"] = (raw, output) =>
-    isExpected(raw.decode<T["schema"]>(type.schema), output);
+    isExpected(raw.decode<T["schema"]>(type.schema), {
+      metadata: output.metadata,
+      spec: output.decode<O["schema"]>(outputType.schema),
+    });
   return { mapped: mapped.map((each) => ({ ...each, isExpected: isSo })), read };
 }
 

@@ -20,6 +20,7 @@ import {
   LABEL_ARCH,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
+  LABEL_INVALID_STATE,
 } from "../../resources/labels.ts";
 import { JoinRefusal } from "../../resources/link/join_refusal.ts";
 import { Machine } from "../../resources/machine/machine.ts";
@@ -41,8 +42,10 @@ const INPUTS = {
   clusterMachine: one(ClusterMachine),
   session: expected(
     TalosSessionStatus,
-    ({ lastError, credentialsRefused, architecture }, { labels }) =>
-      lastError === "" && !credentialsRefused && architecture === labels[LABEL_ARCH],
+    MachineStatus,
+    ({ lastError, credentialsRefused, architecture }, { spec, metadata: { labels } }) =>
+      lastError === spec.lastError && credentialsRefused === (LABEL_INVALID_STATE in labels) &&
+      architecture === labels[LABEL_ARCH],
   ),
   /** The last refused join request with this machine's UUID. */
   refusal: one(JoinRefusal),

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual } from "node:assert/strict";
+import { deepStrictEqual, ok } from "node:assert/strict";
+import type { Resource } from "../../cosi/resource.ts";
 import { startHarness } from "../../cosi/testing.ts";
 import { LABEL_INVALID_STATE, LABEL_MIRROR_MACHINE } from "../../resources/labels.ts";
 import { JoinRefusal } from "../../resources/link/join_refusal.ts";
@@ -79,6 +80,24 @@ Deno.test("the first status of a session shows its error, its refusal and its ar
     const { spec, metadata } = await harness.find(MachineStatus, ID) ?? {};
     const labels = metadata?.labels ?? {};
     deepStrictEqual([spec?.hardware?.arch, spec?.lastError, LABEL_INVALID_STATE in labels], shown);
+  }
+});
+
+Deno.test("a working session clears the error and the refusal from before a restart", async () => {
+  for (const fault of [{ lastError: "no answer" }, { credentialsRefused: true }]) {
+    await using harness = startHarness(machineStatusController(), {
+      startup: { isBusy: () => true, maxMs: 3_600_000 },
+    });
+    await harness.create(Machine, ID, { managementAddress: "fdae::2", connected: true });
+    await harness.create(TalosSessionStatus, ID, { architecture: "amd64", ...fault });
+    const shown = ({ spec, metadata }: Resource<typeof MachineStatus>) =>
+      spec.lastError !== "" || LABEL_INVALID_STATE in metadata.labels;
+    await harness.eventually(MachineStatus, ID, (status) => ok(shown(status)));
+    await harness.stop();
+    await harness.destroy(TalosSessionStatus, ID);
+    await harness.restart();
+    await harness.create(TalosSessionStatus, ID, { architecture: "amd64" });
+    await harness.eventually(MachineStatus, ID, (status) => ok(!shown(status)));
   }
 });
 

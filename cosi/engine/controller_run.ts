@@ -102,7 +102,7 @@ export class ControllerRun {
       },
       labelled: (label, value) => this.#mappings.add(`${label}\0${value}`),
       everything: () => this.#mappings.add(EVERYTHING),
-      outputOf: (id) => state.peek?.(refOf(controller.output.type, id))?.metadata,
+      outputOf: (id) => state.peek?.(refOf(controller.output.type, id)),
     };
   }
 

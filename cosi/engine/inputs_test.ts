@@ -86,7 +86,11 @@ Deno.test("every change of an expected input requeues, except a creation that ma
     name: "test.ExpectedController",
     primary: Source,
     inputs: {
-      extra: expected(Extra, ({ lastEndpoint }, { labels }) => lastEndpoint === labels.at),
+      extra: expected(
+        Extra,
+        Target,
+        (spec, { metadata }) => spec.lastEndpoint === metadata.labels.at,
+      ),
     },
     output: Target,
     plan: ({ metadata: { id } }, { extra }): Plan<typeof Target> => {

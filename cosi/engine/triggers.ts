@@ -21,7 +21,7 @@ export interface Requeuer {
   /**
    * The metadata of the controller's output with this ID, if the state supports synchronous reads.
    */
-  outputOf(id: string): Metadata | undefined;
+  outputOf(id: string): RawResource | undefined;
 }
 
 /**
