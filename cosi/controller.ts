@@ -52,8 +52,9 @@ interface Declaration<
   readonly plansTeardown?: boolean;
   /**
    * Whether stored items are reconciled at once after a start, also while the initial resync of
-   * other controllers is postponed. Needed if a restart invalidates the output or undoes `act`. True
-   * by default only for ephemeral outputs.
+   * other controllers is postponed. Needed if a restart invalidates the output, undoes `act`, or
+   * changes an input that comes from the server's config file. True by default only for ephemeral
+   * outputs.
    */
   readonly isEager?: boolean;
   /**

@@ -50,6 +50,8 @@ export function clusterConfigVersionController(): Controller {
     inputs: INPUTS,
     output: ClusterConfigVersion,
     plansTeardown: true,
+    // The server's config file may have changed.
+    isEager: true,
     plan: planClusterConfigVersion,
   });
 }

@@ -69,6 +69,8 @@ export function talosConfigController({ clock }: { readonly clock: Clock }): Con
     inputs: inputsOf(clock),
     output: TalosConfig,
     plansTeardown: true,
+    // No session starts with a certificate that expired while the server was down.
+    isEager: true,
     plan: planTalosConfig,
     act: async (_cluster, { bundle }) => {
       // Backdated, so that a machine whose clock is behind accepts it.

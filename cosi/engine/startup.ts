@@ -4,8 +4,8 @@
  * Postpones the initial resync of a runtime.
  *
  * At its start, every controller reconciles every stored item, and nearly all of them need no
- * change. On a large state that delays the few controllers that restore connections. A changed item
- * is never postponed.
+ * change. On a large state that delays the few controllers that restore connections. An item that
+ * changes after the start is never postponed.
  *
  * @module
  */

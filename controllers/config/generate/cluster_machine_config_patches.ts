@@ -49,6 +49,8 @@ export function clusterMachineConfigPatchesController(
     primary: ClusterMachine,
     inputs: INPUTS,
     output: ClusterMachineConfigPatch,
+    // A patch that was reverted just before the server stopped must not continue to roll out.
+    isEager: true,
     plan: (machine, facts) => planClusterMachineConfigPatches(machine, facts, textOf),
   });
 }

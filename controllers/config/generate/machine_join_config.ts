@@ -42,6 +42,8 @@ export function machineJoinConfigController(): Controller {
     primary: Machine,
     inputs: INPUTS,
     output: MachineJoinConfig,
+    // The advertised address may have changed.
+    isEager: true,
     plan: planMachineJoinConfig,
   });
 }

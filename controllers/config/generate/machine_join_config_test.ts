@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { strictEqual } from "node:assert/strict";
-import { fakeResource } from "../../../cosi/testing.ts";
+import { match, strictEqual } from "node:assert/strict";
+import { fakeResource, startHarness } from "../../../cosi/testing.ts";
 import { DefaultJoinToken } from "../../../resources/link/default_join_token.ts";
 import { GRPCTunnelConfig } from "../../../resources/link/grpc_tunnel_config.ts";
+import { MachineJoinConfig } from "../../../resources/link/machine_join_config.ts";
 import { SiderolinkAPIConfig } from "../../../resources/link/siderolink_api_config.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { planMachineJoinConfig } from "./machine_join_config.ts";
+import { machineJoinConfigController, planMachineJoinConfig } from "./machine_join_config.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 
@@ -31,4 +32,25 @@ Deno.test("planMachineJoinConfig() keeps a machine's transport unless the user s
   strictEqual(goesOverGrpc(true), true);
   strictEqual(goesOverGrpc(false, true), true);
   strictEqual(goesOverGrpc(true, false), false);
+});
+
+Deno.test("an address that changed while the server was down does not wait for the resync", async () => {
+  await using harness = startHarness(machineJoinConfigController(), {
+    startup: { isBusy: () => true, maxMs: 3_600_000 },
+  });
+  const advertised = (host: string) => ({
+    machineApiAdvertisedUrl: `grpc://${host}:8090`,
+    eventsPort: 8091,
+    logsPort: 8092,
+  });
+  const untilConfigMatches = (host: RegExp) =>
+    harness.eventually(MachineJoinConfig, ID, ({ spec }) => match(spec.config?.config ?? "", host));
+  await harness.create(SiderolinkAPIConfig, "siderolink-config", advertised("old.example.org"));
+  await harness.create(DefaultJoinToken, "default", { tokenId: "token" });
+  await harness.create(Machine, ID, {});
+  await untilConfigMatches(/old\.example/);
+  await harness.stop();
+  await harness.update(SiderolinkAPIConfig, "siderolink-config", advertised("new.example.org"));
+  await harness.restart();
+  await untilConfigMatches(/new\.example/);
 });
