@@ -23,6 +23,12 @@ import { peekResource, replaceResource } from "../../cosi/typed.ts";
  */
 export const PEER_SILENT_MS = 49_000;
 
+/**
+ * After a start, a peer without a handshake keeps its stored status for this long after another
+ * peer's first handshake: the handshakes of a large fleet can take longer than `PEER_SILENT_MS`.
+ */
+const RECONNECT_GRACE_MS = 30_000;
+
 /** The polling interval for all peers, in ms. It grows above 5,000 peers, to use 1% of a core. */
 const POLL_INTERVAL = { leastMs: 10_000, perPeerMs: 2 };
 
@@ -67,10 +73,15 @@ export function createLinkMonitor({ state, peers, clock }: LinkMonitorOptions): 
   const heard = new Map<string, PeerActivity>();
   let peerCount = 0;
   let isFirst = true;
+  // Talos redials only after 10 s, so silence since the server's start counts like any other.
+  let graceUntilMs = startMs + PEER_SILENT_MS;
   let nap = new AbortController();
   const everyMs = (): number =>
     Math.max(POLL_INTERVAL.leastMs, peerCount * POLL_INTERVAL.perPeerMs);
   const note = (id: string, peer: PeerStats, nowMs: number): Promise<void> | undefined => {
+    if (peer.lastHandshakeMs > 0 && !heard.get(id)?.lastHandshakeMs && !admitted.has(id)) {
+      graceUntilMs = Math.max(graceUntilMs, peer.lastHandshakeMs + RECONNECT_GRACE_MS);
+    }
     const last = listen(heard, id, peer, nowMs);
     const connected = isUp(peer, nowMs) && nowMs - last.atMs < PEER_SILENT_MS;
     // Keep fast polling until the Link is stored as connected: the next poll retries a conflicting
@@ -79,8 +90,7 @@ export function createLinkMonitor({ state, peers, clock }: LinkMonitorOptions): 
       const { spec } = peekResource(state, Link, id) ?? {};
       if (spec?.connected && spec.nodePublicKey === peer.publicKey) expected.delete(id);
     }
-    // Talos redials only after 10 s, so silence since the server's start counts like any other.
-    const isStarting = nowMs - startMs < PEER_SILENT_MS;
+    const isStarting = nowMs < Math.min(graceUntilMs, startMs + PEER_DOWN_MS);
     if (isStarting && peer.lastHandshakeMs === 0 && !admitted.has(id)) return undefined;
     const link = state.peek(refOf(Link, id));
     if (link === undefined) return undefined;

@@ -182,3 +182,27 @@ Deno.test("a machine stays connected after a server restart until it can have re
   strictEqual(await isConnectedAfter(48_999), true);
   strictEqual(await isConnectedAfter(49_000), false);
 });
+
+/** Polls every 10 s after a restart. Returns when a machine without a handshake is disconnected. */
+async function secondsUntilDisconnected(othersReconnectForS: number): Promise<number> {
+  await using fixture = await startFixture();
+  const { state, stats, time, look } = fixture;
+  await putResource(state, Link, { id: ID, spec: { nodePublicKey: "key-1", connected: true } });
+  stats.set(ID, peer("key-1", 0));
+  for (let seconds = 10;; seconds += 10) {
+    time.nowMs = START_MS + seconds * 1000;
+    if (seconds <= othersReconnectForS) {
+      const id = `other-${seconds}`;
+      await putResource(state, Link, { id, spec: { nodePublicKey: id, connected: true } });
+      stats.set(id, peer(id, time.nowMs));
+    }
+    await look();
+    if (peekResource(state, Link, ID)?.spec.connected === false) return seconds;
+  }
+}
+
+Deno.test("after a restart, a machine stays connected while others are still reconnecting", async () => {
+  strictEqual(await secondsUntilDisconnected(10), 50);
+  strictEqual(await secondsUntilDisconnected(100), 130);
+  strictEqual(await secondsUntilDisconnected(1_000), 280);
+});
