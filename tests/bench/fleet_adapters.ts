@@ -27,6 +27,10 @@ import type { TalosTarget } from "../../talos/target.ts";
 
 type Some<T> = { [K in keyof T]?: T[K] extends CallableFunction ? T[K] : Some<T[K]> };
 
+function unsupported(): never {
+  throw new Error("The simulated fleet is idle, so no session may be paused or ended");
+}
+
 /** Simulates the tunnel and the Talos API of every machine in a state. */
 export function simulateMachines(state: StateView): MachineChannel {
   const followed = new Map<string, TalosTarget>();
@@ -40,6 +44,15 @@ export function simulateMachines(state: StateView): MachineChannel {
     health.write({ kind: "observed", id, value });
   };
   const nobody = { [Symbol.asyncIterator]: () => ({ next: () => new Promise(() => {}) }) };
+  // Not partial, so that a member added to the mirror is a type error here.
+  const mirror: MachineChannel["mirror"] = {
+    follow,
+    observe: () => health,
+    isBusy: () => false,
+    pause: unsupported,
+    forget: unsupported,
+    close: unsupported,
+  };
   const channel: Some<MachineChannel> = {
     tunnel: {
       peers: { put: () => Promise.resolve() },
@@ -48,7 +61,7 @@ export function simulateMachines(state: StateView): MachineChannel {
     talos: simulateEtcd(state),
     // No machine leaves its cluster, so no entry is removed.
     discovery: { origins: ["https://discovery.invalid"] },
-    mirror: { follow, observe: () => health },
+    mirror,
   };
   return channel as MachineChannel;
 }
