@@ -8,6 +8,7 @@
  */
 
 import type { RandomBytes } from "../addresses.ts";
+import { MacVerifier } from "./mac_verifier.ts";
 import {
   COOKIE_LATENCY_MS,
   COOKIE_LIFETIME_MS,
@@ -85,7 +86,7 @@ export class MacWriter {
 
 /** Checks the MACs of messages to us, and makes cookies. */
 export class MacChecker {
-  readonly #mac1Key: Uint8Array;
+  readonly #mac1: MacVerifier;
   readonly #cookieKey: Uint8Array;
   readonly #random: RandomBytes;
   #secret: Uint8Array;
@@ -93,7 +94,7 @@ export class MacChecker {
 
   /** @param publicKey Our own public key. */
   constructor(publicKey: Uint8Array, random: RandomBytes) {
-    this.#mac1Key = hash(MAC1_LABEL, publicKey);
+    this.#mac1 = new MacVerifier(hash(MAC1_LABEL, publicKey));
     this.#cookieKey = hash(COOKIE_LABEL, publicKey);
     this.#random = random;
     this.#secret = new Uint8Array(0);
@@ -102,7 +103,7 @@ export class MacChecker {
   /** Whether the sender knows our public key. */
   isMac1Valid(message: Uint8Array): boolean {
     const at = message.length - MACS_SIZE;
-    return isMac(this.#mac1Key, message.subarray(0, at), message.subarray(at, at + TAG_SIZE));
+    return this.#mac1.verify(message.subarray(0, at), message.subarray(at, at + TAG_SIZE));
   }
 
   /** Whether the sender has received a cookie at its address lately. */
