@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { setTimeout as sleep } from "node:timers/promises";
 import { seededRandom } from "../../base/testing_random.ts";
 import { SEED } from "../../base/testing_seed.ts";
+import { nextTimerTick } from "../../base/tick.ts";
 import { MacVerifier } from "./mac_verifier.ts";
 import { mac } from "./primitives.ts";
 
@@ -27,6 +27,9 @@ Deno.test(`MacVerifier gives the same results with WebAssembly (BATUTA_SEED=${SE
   assert.equal(verifier.isAccelerated, false);
   verifyAllLengths();
   const deadline = AbortSignal.timeout(60_000);
-  while (!verifier.isAccelerated) await sleep(5, undefined, { signal: deadline });
+  while (!verifier.isAccelerated) {
+    deadline.throwIfAborted();
+    await nextTimerTick();
+  }
   verifyAllLengths();
 });
