@@ -263,13 +263,12 @@ export class WireguardCore implements PeerHost {
       this.counters.deferredHandshakes++;
       return;
     }
-    if (!this.#checker.isMac1Valid(message)) {
-      this.counters.refusedHandshakes++;
-      return;
-    }
+    if (!this.#checker.isMac1Valid(message)) return void this.counters.refusedHandshakes++;
     const isProven = isOverloaded && this.#checker.isMac2Valid(message, source, nowMs);
     if (isOverloaded && !isProven) {
       this.counters.deferredHandshakes++;
+      // A message with a second MAC skipped the rate limit above, and that MAC is invalid.
+      if (hasMac2(message) && !this.#queue.takeCookie(isKnownHost, nowMs)) return;
       const reply = this.#checker.createReply(message, readUint32(message, 4), source, nowMs);
       this.#options.send(reply, source);
       return;

@@ -4,8 +4,8 @@
  * Verifies many MACs under one key: the first MAC of every received handshake message.
  *
  * Anyone can make the device compute that MAC, and BLAKE2s in JavaScript is so slow that a flood
- * would starve the data packets. A busy verifier therefore switches to hash-wasm. That library
- * needs a WebAssembly instance per key, which a device with few handshakes does not pay for.
+ * would starve the data packets. The verifier therefore switches to hash-wasm, but not at once: that
+ * library needs a WebAssembly instance per key, and the lab runs thousands of devices.
  *
  * @module
  */
@@ -34,7 +34,7 @@ export class MacVerifier {
 
   /** Whether `expected` is the MAC of a message. */
   verify(message: Uint8Array, expected: Uint8Array): boolean {
-    // Without the instance, the results are the same, so a failure to create it is harmless.
+    // If the instance cannot be created, the results stay the same; only a flood costs more.
     if (++this.#count === SWITCH_AFTER) this.#accelerate().catch(() => {});
     const actual = this.#hasher?.init().update(message).digest("binary") ?? mac(this.#key, message);
     return equalBytes(actual, expected);

@@ -4,8 +4,8 @@
  * The cryptographic functions of the WireGuard protocol.
  *
  * X25519 comes from the runtime; BLAKE2s, HKDF and XChaCha20 (for cookies) come from the noble
- * libraries. `cipher.ts` encrypts the transport messages, and `mac_verifier.ts` has a faster BLAKE2s
- * for received handshake messages.
+ * libraries. `cipher.ts` encrypts the transport messages, and `mac_verifier.ts` has a faster
+ * BLAKE2s for received handshake messages.
  *
  * @module
  */

@@ -38,6 +38,23 @@ Deno.test("WireguardCore requires a cookie when it is overloaded, and accepts a 
     assert.equal(messageType(sent.pop() ?? assert.fail()), RESPONSE);
   }));
 
+Deno.test("WireguardCore limits its cookie replies to initiations with a forged second MAC", () =>
+  withLine((line) => {
+    const { a, b } = line;
+    const sent: Uint8Array[] = [];
+    line.filter = (datagram) => {
+      sent.push(Uint8Array.from(datagram));
+      return false;
+    };
+    line.isHeld = true;
+    a.core.sendInitiation(a.peer);
+    const flood = (sent.pop() ?? assert.fail()).fill(1, 132);
+    for (let i = 0; i < 8192 + 500; i++) b.core.receive(flood, { hostname: "flood", port: i });
+    // The clock stands still, so this is the burst for unknown hosts.
+    assert.equal(sent.length, 100);
+    return Promise.resolve();
+  }));
+
 const REMEMBERED: Readonly<Record<string, (line: Line) => void>> = {
   "reconnects to": ({ b }) => b.core.wakePeer(b.peer),
   "answered": ({ a, b }) => send(a, b),
