@@ -23,6 +23,8 @@ export interface StormRequest {
   /** Initiations per second. */
   readonly rate: number;
   readonly forMs: number;
+  /** Whether mac2 is random. Otherwise it is zero, as in every first initiation. */
+  readonly hasMac2: boolean;
 }
 
 /** A source address that no real peer uses. */
@@ -37,21 +39,20 @@ const PAUSE_MS = 2;
 // cheap.
 const sockets = Array.from({ length: SOCKETS }, () => bindUdpByLibrary(HOSTNAME, 0));
 
-function forge(publicKey: string): Uint8Array[] {
+function forge(publicKey: string, hasMac2: boolean): Uint8Array[] {
   const writer = new MacWriter(keyBytes(publicKey, "public key"));
   return Array.from({ length: MESSAGES }, (_, i) => {
     const message = secureRandom(INITIATION_SIZE);
     message.set([INITIATION, 0, 0, 0]);
-    // No cookie was received, so mac2 is zero, as in every first initiation.
-    message.fill(0, INITIATION_SIZE - 16);
+    if (!hasMac2) message.fill(0, INITIATION_SIZE - 16);
     if (i % 2 === 0) writer.write(message, 0);
     return message;
   });
 }
 
 /** Returns how many were sent. */
-async function storm({ publicKey, port, rate, forMs }: StormRequest): Promise<number> {
-  const messages = forge(publicKey);
+async function storm({ publicKey, port, rate, forMs, hasMac2 }: StormRequest): Promise<number> {
+  const messages = forge(publicKey, hasMac2);
   const to = { hostname: "127.0.0.1", port };
   const startMs = steadyClock.nowMs();
   let sent = 0;

@@ -5,7 +5,7 @@
  *
  * Server, peer and attacker share two cores. As a control, the same flood is sent to a socket that
  * discards it, which shows the loss caused by the attacker and the kernel alone. Each flood is
- * compared with the undisturbed transfers before and after it.
+ * compared with the undisturbed transfers before it and after the tunnel has recovered.
  *
  * @module
  */
@@ -21,6 +21,9 @@ import type { StormRequest } from "./tunnel_storm.ts";
 const RATE = 20_000;
 const ROUNDS = sized(3, 1);
 const WINDOW_MS = 2000;
+const FLOOD_MS = sized(6000, 1000);
+/** The server works on queued initiations for up to five seconds after a flood. */
+const RECOVERY_MS = sized(7000, 0);
 const PORT = 9000;
 
 const key = generateKey();
@@ -39,12 +42,16 @@ async function goodput(meanwhile: () => Promise<unknown>): Promise<number> {
   return (after.sunk - before.sunk) / (performance.now() - startMs) * 1000;
 }
 
-function storm(port: number): Promise<unknown> {
-  const request: StormRequest = { publicKey: key.publicKey, port, rate: RATE, forMs: WINDOW_MS };
+function storm(port: number, hasMac2 = false): Promise<unknown> {
+  const { publicKey } = key;
+  const request: StormRequest = { publicKey, port, rate: RATE, forMs: FLOOD_MS, hasMac2 };
   return attacker.ask(request);
 }
 
-const baseline = (): Promise<number> => goodput(() => steadyClock.sleep(WINDOW_MS));
+async function baseline(): Promise<number> {
+  await steadyClock.sleep(RECOVERY_MS);
+  return await goodput(() => steadyClock.sleep(WINDOW_MS));
+}
 
 const port = Number(await askServer({ kind: "start", privateKey: key.privateKey, port: 0 }));
 const peer = await askSender({ kind: "who" }) as KnownPeer;
@@ -66,18 +73,20 @@ const startKib = await residentKib(server.pid);
 let last = await baseline();
 const aside: number[] = [];
 const under: number[] = [];
+const underMac2: number[] = [];
+const floods = [[holePort, false, aside], [port, false, under], [port, true, underMac2]] as const;
 for (let round = 0; round < ROUNDS; round++) {
-  for (const [target, ratios] of [[holePort, aside], [port, under]] as const) {
-    const rate = await goodput(() => storm(target));
+  for (const [target, hasMac2, ratios] of floods) {
+    const rate = await goodput(() => storm(target, hasMac2));
     const next = await baseline();
     ratios.push(2 * rate / (last + next));
     last = next;
   }
 }
-report(`goodput left by ${RATE} forged initiations a second`, 100 * median(under), "%", {
-  peer: "at another socket",
-  peerValue: 100 * median(aside),
-});
+const control = { peer: "at another socket", peerValue: 100 * median(aside) };
+const name = `goodput left by ${RATE} forged initiations a second`;
+report(name, 100 * median(under), "%", control);
+report(`${name} with a forged cookie`, 100 * median(underMac2), "%", control);
 const grownKib = Math.max(0, await residentKib(server.pid) - startKib);
 report("RSS added by further floods", grownKib / 1024, "MiB");
 hole.close();
