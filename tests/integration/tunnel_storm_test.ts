@@ -43,7 +43,7 @@ Deno.test("forged initiations end no transfer and block no new machine", async (
     await askSender({ kind: "send", publicKey, endpoint, port: SINK_PORT });
     const before = await sunk();
 
-    const request: StormRequest = { publicKey, port, rate: RATE, forMs: STORM_MS };
+    const request: StormRequest = { publicKey, port, rate: RATE, forMs: STORM_MS, hasMac2: false };
     const storm = attacker.ask(request);
     await askMachines({ kind: "connect", publicKey, endpoint, spreadMs: 0 });
     const coming = askMachines({ kind: "await", limitMs: LIMIT_MS }) as Promise<Return>;
