@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The seed of every randomized test. It derives from the commit, so one commit always tests the same
- * inputs and the next commit tests new ones. `BATUTA_SEED` replays a run.
+ * The seed of every randomized test. It is fixed, so that a failure repeats until it is repaired.
+ * `BATUTA_SEED` sets another; `.ci/run --full` draws a fresh one.
  *
  * @module
  */
@@ -17,21 +17,7 @@ export function seeds(count: number): number[] {
 }
 
 function readSeed(text: string | undefined): number {
-  if (text === undefined) return seedOfCommit();
+  if (text === undefined) return 1;
   if (/^\d{1,10}$/.test(text)) return Number(text);
   throw new TypeError(`BATUTA_SEED must be a whole number of at most 10 digits, got "${text}"`);
-}
-
-/** The first 7 digits of the commit hash; 1 outside a Git checkout. */
-function seedOfCommit(): number {
-  try {
-    const { stdout } = new Deno.Command("git", {
-      args: ["rev-parse", "HEAD"],
-      cwd: new URL(".", import.meta.url),
-    }).outputSync();
-    return parseInt(new TextDecoder().decode(stdout).slice(0, 7), 16) || 1;
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return 1;
-    throw error;
-  }
 }

@@ -4,19 +4,9 @@
  * Runs the tests and ends with one plain line: `N passed, N failed`.
  *
  * Usage: `run_tests.ts [OPTIONS] [files, folders and options of deno test]`. Without a file or
- * folder it runs every test that needs no other toolchain and little time. The order of the tests
- * and their random inputs derive from the commit. The seed is printed, and `BATUTA_SEED` replays it.
- * Options:
+ * folder it runs the tier `quick`. Options:
  *
- * - `--acceptance` runs the acceptance suite and the manual's examples against the lab;
- * - `--access` runs the tests of authentication and authorization;
- * - `--clusters` runs the long tests of rollouts, removals and repair;
- * - `--compat` runs the tests that need other toolchains;
- * - `--durability` runs the tests that kill, replace and restore servers;
- * - `--hosts` runs the modules of the agent in containers, as root;
- * - `--install` runs those that install the program on this machine;
- * - `--ui` runs the web interface in a browser;
- * - `--upgrades` runs the tests that upgrade, back up and restore clusters;
+ * - `--tier=NAME,…` runs these tiers;
  * - `--count-skipped` adds `, N skipped` to the last line;
  * - `--slow` lists the slowest tests.
  *
@@ -27,29 +17,8 @@ import { SERVER_ENVIRONMENT } from "../base/environment.ts";
 import { SEED } from "../base/testing_seed.ts";
 import { writeGroups } from "./test_groups.ts";
 import { beginTestRun } from "./test_leftovers.ts";
+import { parseTier, type Tier, tierOf } from "./test_tiers.ts";
 import { listFiles, ROOT } from "./tree.ts";
-
-/** The suites that need other toolchains, install the program, or run whole clusters. */
-const APART = {
-  "--acceptance": [
-    "tests/acceptance/",
-    "tests/manual/lab_test.ts",
-    "tests/manual/everyday_test.ts",
-  ],
-  "--access": "tests/access/",
-  "--clusters": "tests/clusters/",
-  "--compat": "tests/compat/",
-  "--durability": "tests/durability/",
-  "--hosts": "tests/hosts/",
-  "--install": "tests/install/",
-  "--providers": "tests/providers/",
-  "--keeper": "tests/keeper/",
-  "--ui": "tests/ui/",
-  "--upgrades": "tests/upgrades/",
-} as const;
-
-/** The option that asks for one of these folders. */
-export type Apart = keyof typeof APART;
 
 /** Ends a run in which a test hangs; far above what all tests take on two busy cores, in ms. */
 const DEADLINE_MS = 1_800_000;
@@ -134,13 +103,10 @@ export function countTotals(cases: readonly TestCase[], exitCode: number): Total
 }
 
 /** Chooses the test modules of a run. */
-export function selectTests(files: readonly string[], apart?: Apart): string[] {
-  const folders = Object.values(APART).flat();
+function selectTests(files: readonly string[], tiers: readonly Tier[]): string[] {
   return files.filter((file) =>
     file.endsWith("_test.ts") &&
-    (apart === undefined
-      ? !folders.some((folder) => file.startsWith(folder))
-      : [APART[apart]].flat().some((prefix) => file.startsWith(prefix)))
+    tiers.includes(tierOf(file, Deno.readTextFileSync(`${ROOT}/${file}`)))
   );
 }
 
@@ -153,17 +119,18 @@ export function expandTarget(target: string, files: readonly string[]): readonly
 
 /** Splits the arguments into our own and those of `deno test`. */
 function parseArguments(args: readonly string[]): {
-  readonly apart: Apart | undefined;
+  readonly tiers: readonly Tier[];
   readonly countSkipped: boolean;
   readonly slow: boolean;
   readonly shuffle: string;
   readonly targets: readonly string[];
   readonly options: readonly string[];
 } {
-  const own = new Set([...Object.keys(APART), "--count-skipped", "--slow"]);
-  const rest = args.filter((arg) => !own.has(arg) && !arg.startsWith("--shuffle="));
+  const own = new Set(["--count-skipped", "--slow"]);
+  const rest = args.filter((arg) => !own.has(arg) && !/^--(?:shuffle|tier)=/.test(arg));
   return {
-    apart: (Object.keys(APART) as Apart[]).find((option) => args.includes(option)),
+    tiers: (args.find((arg) => arg.startsWith("--tier="))?.slice("--tier=".length) ?? "quick")
+      .split(",").map((name) => parseTier(name, "--tier")),
     countSkipped: args.includes("--count-skipped"),
     slow: args.includes("--slow"),
     shuffle: args.find((arg) => arg.startsWith("--shuffle="))?.slice("--shuffle=".length) ??
@@ -200,7 +167,7 @@ async function runOnce(
       DENO_NO_UPDATE_CHECK: "1",
       RUST_BACKTRACE: "0",
       BATUTA_SEED: String(SEED),
-      ...targets.some((file) => file.startsWith(APART["--install"])) ? {} : LAZY_IMPORTS,
+      ...targets.some((file) => file.startsWith("tests/install/")) ? {} : LAZY_IMPORTS,
       ...SERVER_ENVIRONMENT,
       ...run.env,
     },
@@ -223,11 +190,11 @@ function interrupted(): AbortSignal {
 }
 
 async function runTests(args: readonly string[]): Promise<number> {
-  const { apart, countSkipped, slow, shuffle, targets, options } = parseArguments(args);
+  const { tiers, countSkipped, slow, shuffle, targets, options } = parseArguments(args);
   const all = listFiles();
   const files = targets.length > 0
     ? targets.flatMap((target) => expandTarget(target, all))
-    : selectTests(all, apart);
+    : selectTests(all, tiers);
   if (files.length === 0) {
     console.log("No test modules were found");
     console.log(`0 passed, 1 failed${countSkipped ? ", 0 skipped" : ""}`);

@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, match, notStrictEqual, strictEqual } from "node:assert/strict";
 import { fileURLToPath } from "node:url";
-import { countTotals, expandTarget, parseReport, selectTests } from "./run_tests.ts";
+import { countTotals, expandTarget, parseReport } from "./run_tests.ts";
 
 const REPORT = `<testsuites><testsuite name="a_test.ts">
 <testcase name="a() does &lt;b&gt;" classname="./a_test.ts" time="0.250" line="1" col="6"></testcase>
@@ -35,12 +35,6 @@ Deno.test("countTotals() counts a run that broke without a failed test as a fail
 
 Deno.test("countTotals() counts a run without tests as a failure", () => {
   strictEqual(countTotals([], 0).failed, 1);
-});
-
-Deno.test("selectTests() leaves the tests of other toolchains to their own run", () => {
-  const files = ["base/a.ts", "base/a_test.ts", "tests/compat/b_test.ts", "tests/spec/c_test.ts"];
-  deepStrictEqual(selectTests(files), ["base/a_test.ts", "tests/spec/c_test.ts"]);
-  deepStrictEqual(selectTests(files, "--compat"), ["tests/compat/b_test.ts"]);
 });
 
 Deno.test("expandTarget() finds the tests of a folder, and leaves all else as it is", () => {

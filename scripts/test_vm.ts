@@ -18,8 +18,8 @@ import { listFiles, ROOT } from "./tree.ts";
 
 /** The tests that run in the VM by default. */
 const TESTS = [
-  "tests/integration/kernel_wireguard_test.ts",
-  "tests/integration/kernel_server_test.ts",
+  "tests/tunnel/kernel_wireguard_test.ts",
+  "tests/tunnel/kernel_server_test.ts",
 ];
 
 /** Host programs that are copied into the VM. */
@@ -239,7 +239,7 @@ async function testNetworkBoot({ folder, version }: Kernel): Promise<number> {
     );
   }
   const { code } = await new Deno.Command(Deno.execPath(), {
-    args: ["task", "test", "tests/integration/ipxe_test.ts"],
+    args: ["task", "test", "tests/machines/ipxe_test.ts"],
     cwd: ROOT,
     env: { BATUTA_IPXE_KERNEL: join(folder, `boot/vmlinuz-${version}`) },
   }).spawn().status;

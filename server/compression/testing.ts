@@ -16,7 +16,7 @@ export async function findClientModule(): Promise<string | undefined> {
   try {
     const { success, stdout } = await new Deno.Command("go", {
       args: ["mod", "download", "-json", "github.com/siderolabs/omni/client"],
-      cwd: new URL("../../tests/compat/omnictl/", import.meta.url),
+      cwd: new URL("../../tests/support/go/omnictl/", import.meta.url),
     }).output();
     return success ? JSON.parse(new TextDecoder().decode(stdout)).Dir : undefined;
   } catch (error) {

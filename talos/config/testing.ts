@@ -2,13 +2,13 @@
 
 /** Test helpers that load golden data stored outside the repository. @module */
 
-/** The folder of the golden data; `tests/compat/machinery/golden_test.ts` provides another one. */
+/** The folder of the golden data; `tests/configuration/golden_test.ts` provides another one. */
 const DATA = new URL(
   Deno.env.get("BATUTA_GOLDEN_DATA") ?? "../../../shared/data/",
   import.meta.url,
 );
 
-/** Declares a test only if Talos's golden files exist. `deno task test:compat` provides them. */
+/** Declares a test only if Talos's golden files exist. */
 export function goldenTest(name: string, fn: () => void | Promise<void>): void {
   if (isGolden("talos")) Deno.test(name, fn);
 }

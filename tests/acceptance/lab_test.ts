@@ -4,11 +4,11 @@
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { fileURLToPath } from "node:url";
-import { hasProgram, startLab } from "../compat/lab_server.ts";
+import { hasProgram, startLab } from "../support/lab_server.ts";
 import { createClients } from "./clients.ts";
 import { parseOptions } from "./options.ts";
 import { isFree, listMachines } from "./preflight.ts";
-import { TEST_PROGRAM } from "../program.ts";
+import { TEST_PROGRAM } from "../support/program.ts";
 
 const RUN = fileURLToPath(new URL("run.ts", import.meta.url));
 const ignore = !hasProgram("kubectl", "help") || !hasProgram("talosctl", "help");

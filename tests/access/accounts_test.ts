@@ -2,7 +2,7 @@
 
 import { deepEqual, doesNotMatch, equal, fail, match, ok, rejects } from "node:assert/strict";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { startSecured } from "./secured_server.ts";
+import { startSecured } from "../support/secured_server.ts";
 import { generateKey } from "../../access/signature/new_key.ts";
 import { decodeServiceKey, openSigner } from "../../access/signature/signer.ts";
 import { refOf } from "../../cosi/resource.ts";
@@ -13,7 +13,7 @@ import { PublicKey } from "../../resources/auth/public_key.ts";
 import { ServiceAccountStatus } from "../../resources/auth/service_account_status.ts";
 import { ProviderJoinConfig } from "../../resources/link/provider_join_config.ts";
 import { outcomeOf } from "../../server/api/testing_auth_server.ts";
-import { batutaCommand } from "../program.ts";
+import { batutaCommand } from "../support/program.ts";
 
 Deno.test("a server with accounts accepts only signed calls", async () => {
   await using server = await startSecured();

@@ -20,7 +20,7 @@ import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
 import { TalosConfig } from "../../resources/talos/talos_config.ts";
 import { type Channel, createChannel, createClient } from "../../rpc/client.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
-import { startLab } from "../compat/lab_server.ts";
+import { startLab } from "../support/lab_server.ts";
 import { describeRef } from "../../cosi/state/rules.ts";
 import { putResource } from "../../cosi/typed.ts";
 import type { Role } from "../../resources/auth/roles.ts";

@@ -9,8 +9,8 @@ import { PublicKey } from "../../resources/auth/public_key.ts";
 import { DefaultJoinToken } from "../../resources/link/default_join_token.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
 import { tokenFingerprint } from "../../resources/link/join_token_terms.ts";
-import { ctl, startServerProcess } from "../integration/server_process.ts";
-import { type Connection, startSecured } from "./secured_server.ts";
+import { ctl, startServerProcess } from "../support/server_process.ts";
+import { type Connection, startSecured } from "../support/secured_server.ts";
 
 const decoder = new TextDecoder();
 

@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, rejects } from "node:assert/strict";
 import { parse } from "yaml";
-import { startSecured } from "./secured_server.ts";
+import { startSecured } from "../support/secured_server.ts";
 
 Deno.test("an omniconfig names the server and the caller", async () => {
   await using server = await startSecured();

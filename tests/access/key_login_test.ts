@@ -10,7 +10,7 @@ import { peekResource } from "../../cosi/typed.ts";
 import { AuthService } from "../../proto/gen/omni/auth_pb.ts";
 import { PublicKey } from "../../resources/auth/public_key.ts";
 import { createClient } from "../../rpc/client.ts";
-import { ANN } from "./sign_in_server.ts";
+import { ANN } from "../support/sign_in_server.ts";
 import { startSite } from "./sign_in_site.ts";
 
 async function newKey(email = ANN, hours = 4) {

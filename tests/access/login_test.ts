@@ -4,7 +4,7 @@
 
 import { doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { PASSWORD, TestBrowser } from "../../access/sign_in/testing.ts";
-import { ANN, batutaIn, CONFIRM_URL, makeHome, type Program } from "./sign_in_server.ts";
+import { ANN, batutaIn, CONFIRM_URL, makeHome, type Program } from "../support/sign_in_server.ts";
 
 const LINK = /https:\S+#link=\S+(?=\n)/;
 const LOGIN = /login https:\S+ --fingerprint \w{64}/;

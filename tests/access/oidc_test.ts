@@ -5,8 +5,8 @@ import { createAccount, getAccount } from "../../access/accounts/users.ts";
 import { fieldsOf, PASSWORD, TestBrowser } from "../../access/sign_in/testing.ts";
 import { createResource } from "../../cosi/typed.ts";
 import { SamlLabelRule } from "../../resources/auth/saml_label_rule.ts";
-import { ANN_CLAIMS, startWithProvider } from "./oidc_provider.ts";
-import { ANN } from "./sign_in_server.ts";
+import { ANN_CLAIMS, startWithProvider } from "../support/oidc_provider.ts";
+import { ANN } from "../support/sign_in_server.ts";
 
 async function follow(visitor: TestBrowser, start: string, until: RegExp): Promise<string> {
   let address = start;

@@ -24,7 +24,7 @@ import {
   startAuthTestServer,
   type TestClient,
 } from "../../server/api/testing_auth_server.ts";
-import { type Connection, startSecured } from "./secured_server.ts";
+import { type Connection, startSecured } from "../support/secured_server.ts";
 import { MachineOperationService } from "../../proto/gen/batuta/operations_pb.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";

@@ -27,7 +27,7 @@ import { createChannel, createClient } from "../../rpc/client.ts";
 import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
 import { createAuthorizer } from "../../server/api/authorizer.ts";
 import { createAuthorizingServer } from "../../server/api/authorizing_server.ts";
-import { makeHome } from "./sign_in_server.ts";
+import { makeHome } from "../support/sign_in_server.ts";
 
 /** Starts the page and the services. Their clock advances only when `pass` is called. */
 export async function startSite(

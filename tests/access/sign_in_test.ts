@@ -18,7 +18,7 @@ import { createResource, listResources } from "../../cosi/typed.ts";
 import { SignIn } from "../../resources/auth/sign_in.ts";
 import { LABEL_USER_ID } from "../../resources/auth/user.ts";
 import { KubernetesToken } from "../../resources/kubernetes/kubernetes_token.ts";
-import { ANN, startWithTls } from "./sign_in_server.ts";
+import { ANN, startWithTls } from "../support/sign_in_server.ts";
 import { startSite } from "./sign_in_site.ts";
 
 const BOB = "bob@example.org";

@@ -9,7 +9,7 @@ import type { NewUsers } from "../../access/sign_in/role_rules.ts";
 import { createResource, listResources } from "../../cosi/typed.ts";
 import { PublicKey } from "../../resources/auth/public_key.ts";
 import { SamlLabelRule } from "../../resources/auth/saml_label_rule.ts";
-import { ANN } from "./sign_in_server.ts";
+import { ANN } from "../support/sign_in_server.ts";
 import { startSite } from "./sign_in_site.ts";
 
 const BOB = "bob@example.org";

@@ -10,9 +10,9 @@
 
 import { putResource } from "../../cosi/typed.ts";
 import { EtcdBackupS3Config, S3_CONFIG_ID } from "../../resources/backup/etcd_backup_s3_config.ts";
-import { CLUSTER } from "../integration/emulated_cluster.ts";
-import { ctl } from "../integration/server_process.ts";
-import { hasMinio, startBackupSite, startMinio } from "../upgrades/backup_site.ts";
+import { CLUSTER } from "../support/emulated_cluster.ts";
+import { ctl } from "../support/server_process.ts";
+import { hasMinio, startBackupSite, startMinio } from "../support/backup_site.ts";
 import { cpuMs, report, residentKib, sized } from "./figures.ts";
 
 await using cleanup = new AsyncDisposableStack();

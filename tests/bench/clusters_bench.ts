@@ -22,8 +22,8 @@ import {
   MACHINES_OF_A_CLUSTER,
   type Phase,
   PHASES,
-} from "../integration/cluster_life.ts";
-import { type ServerProcess, startServerProcess } from "../integration/server_process.ts";
+} from "../support/cluster_life.ts";
+import { type ServerProcess, startServerProcess } from "../support/server_process.ts";
 import { cpuMs, report, residentKib, sized } from "./figures.ts";
 import { logUnexpectedExit, untilAll } from "./fleet_client.ts";
 import { startProgram } from "./line_process.ts";

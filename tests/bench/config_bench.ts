@@ -20,7 +20,7 @@ import { generateConfig } from "../../talos/config/generate/generate.ts";
 import type { GenerateInput } from "../../talos/config/generate/input.ts";
 import { applyPatches } from "../../talos/config/patch/patch.ts";
 import { validateConfig } from "../../talos/config/validate/validate.ts";
-import { buildMachinery } from "../compat/machinery/machinery.ts";
+import { buildMachinery } from "../configuration/machinery.ts";
 import { report, sized } from "./figures.ts";
 
 /** How long each figure is measured; the Go program takes 2 s. */

@@ -2,9 +2,9 @@
 
 /** Times `ctl cluster list` of the executable beside `omnictl get clusters`. Needs Go. @module */
 
-import { buildGo } from "../compat/go_program.ts";
-import { startServerProcess } from "../integration/server_process.ts";
-import { writeExecutable } from "../program.ts";
+import { buildGo } from "../support/go_program.ts";
+import { startServerProcess } from "../support/server_process.ts";
+import { writeExecutable } from "../support/program.ts";
 import { median, report, sized } from "./figures.ts";
 
 await using cleanup = new AsyncDisposableStack();

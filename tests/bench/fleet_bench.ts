@@ -22,8 +22,8 @@ import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_st
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { MIRRORED } from "../../resources/mirror/mirrored.ts";
-import { type ServerProcess, startServerProcess } from "../integration/server_process.ts";
-import { writeExecutable } from "../program.ts";
+import { type ServerProcess, startServerProcess } from "../support/server_process.ts";
+import { writeExecutable } from "../support/program.ts";
 import { cpuMs, residentKib, sized } from "./figures.ts";
 import {
   countCopyWrites,

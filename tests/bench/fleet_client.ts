@@ -21,11 +21,7 @@ import {
 } from "../../resources/labels.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { MIRRORED } from "../../resources/mirror/mirrored.ts";
-import {
-  createResource,
-  type ServerProcess,
-  TALOS_VERSION,
-} from "../integration/server_process.ts";
+import { createResource, type ServerProcess, TALOS_VERSION } from "../support/server_process.ts";
 
 /** A resource type, and the condition that its resources must meet. */
 export interface Goal {

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { systemClock } from "../../base/clock.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import { formatValue } from "../../scripts/bench_table.ts";
-import type { ServerProcess } from "../integration/server_process.ts";
+import type { ServerProcess } from "../support/server_process.ts";
 import { cpuMs, type PeerValue, report, residentKib, sized } from "./figures.ts";
 import { type Goal, untilAll } from "./fleet_client.ts";
 import { type LineProcess, startProgram } from "./line_process.ts";

@@ -30,7 +30,7 @@ async function mostLeft(files: readonly string[], env: Record<string, string>): 
 
 const ofParsers = await mostLeft(PARSERS, { BATUTA_FUZZ_INPUTS: String(INPUTS) });
 report(`live memory left by ${INPUTS} damaged inputs, at most`, ofParsers / 2 ** 20, "MiB");
-const ofCalls = await mostLeft(["tests/integration/api_fuzz_test.ts"], {
+const ofCalls = await mostLeft(["tests/api/api_fuzz_test.ts"], {
   BATUTA_FUZZ_ROUNDS: String(ROUNDS),
 });
 report(`live memory left by ${ROUNDS} damaged requests to each method`, ofCalls / 2 ** 20, "MiB");

@@ -10,7 +10,7 @@ import { existsSync } from "node:fs";
 import { userInfo } from "node:os";
 import { freePort } from "../../base/child.ts";
 import { ROOT } from "../../scripts/tree.ts";
-import { runProgram } from "../install/run_program.ts";
+import { runProgram } from "../support/run_program.ts";
 import type { Stack } from "../keeper/harness.ts";
 import { startProcess } from "../keeper/processes.ts";
 import type { startSshd } from "../keeper/sshd.ts";

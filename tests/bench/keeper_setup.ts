@@ -13,7 +13,7 @@ import { ROOT } from "../../scripts/tree.ts";
 import { hashOfToken } from "../../soulstack/keeper/hosts/registry.ts";
 import { parseSoulConfig } from "../../soulstack/soul/daemon/config.ts";
 import { onboard } from "../../soulstack/soul/daemon/onboard.ts";
-import { runProgram } from "../install/run_program.ts";
+import { runProgram } from "../support/run_program.ts";
 import { serviceFiles, soulDocument, until } from "../keeper/agents.ts";
 import type { Stack } from "../keeper/harness.ts";
 import { postRun, startKeeperProcess } from "../keeper/processes.ts";

@@ -18,7 +18,7 @@ import {
   listResources,
   type ServerProcess,
   startServerProcess,
-} from "../integration/server_process.ts";
+} from "../support/server_process.ts";
 import { report, residentKib, sized } from "./figures.ts";
 import { createCluster } from "./fleet_client.ts";
 

@@ -6,8 +6,8 @@
  * @module
  */
 
-import { endChild } from "../child_process.ts";
-import { TextLineStream } from "../compat/line_stream.ts";
+import { endChild } from "../support/child_process.ts";
+import { TextLineStream } from "../support/line_stream.ts";
 
 const CONFIG = new URL("../../deno.json", import.meta.url).pathname;
 

@@ -21,8 +21,8 @@ import { changeMessageOf } from "../../templates/change_messages.ts";
 import { planSync } from "../../templates/change_set.ts";
 import { readExisting, TEMPLATE_TYPES } from "../../templates/existing.ts";
 import { loadTemplate } from "../../templates/load.ts";
-import { type Site, startSite } from "../clusters/gitops/site.ts";
-import { TALOS_VERSION } from "../integration/server_process.ts";
+import { type Site, startSite } from "../gitops/site.ts";
+import { TALOS_VERSION } from "../support/server_process.ts";
 import { median, report, sized } from "./figures.ts";
 
 const [MACHINES, CLUSTERS, ROUNDS] = [sized(200, 10), sized(200, 5), sized(3, 1)];

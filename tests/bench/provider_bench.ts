@@ -18,7 +18,7 @@ import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
 import { InfraProviderHealthStatus } from "../../resources/provider/infra_provider_health_status.ts";
 import { MachineRequestSet } from "../../resources/provider/machine_request_set.ts";
-import { startServerProcess, TALOS_VERSION } from "../integration/server_process.ts";
+import { startServerProcess, TALOS_VERSION } from "../support/server_process.ts";
 import { LabCloud } from "../providers/lab_cloud.ts";
 import { buildSdk, Program, serveAnswers } from "../providers/programs.ts";
 import { cpuMs, report, residentKib, sized } from "./figures.ts";

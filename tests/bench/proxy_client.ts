@@ -3,7 +3,7 @@
 /** The client of `proxy_bench.ts`: the same requests for every route to the API server. @module */
 
 import { ok } from "node:assert/strict";
-import { TextLineStream } from "../compat/line_stream.ts";
+import { TextLineStream } from "../support/line_stream.ts";
 import { cpuMs, median } from "./figures.ts";
 
 /** The number of concurrent clients. */

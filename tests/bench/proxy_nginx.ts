@@ -9,9 +9,9 @@
 
 import { SERVER_ADDRESS } from "../../link/addresses.ts";
 import { generateKey } from "../../link/wireguard/keys.ts";
-import { endChild } from "../child_process.ts";
-import { freeTcpPort, within } from "../integration/server_process.ts";
-import { MACHINE_ADDRESS, must, run, startWireguardGo } from "../integration/wireguard_go.ts";
+import { endChild } from "../support/child_process.ts";
+import { freeTcpPort, within } from "../support/server_process.ts";
+import { MACHINE_ADDRESS, must, run, startWireguardGo } from "../support/wireguard_go.ts";
 import type { Route } from "./proxy_client.ts";
 import { startProgram } from "./line_process.ts";
 import type { RelayRequest } from "./proxy_machine.ts";

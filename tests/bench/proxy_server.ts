@@ -8,7 +8,7 @@
  * @module
  */
 
-import { getToken, makeCluster, startSecuredSite } from "../access/secured_cluster.ts";
+import { getToken, makeCluster, startSecuredSite } from "../support/secured_cluster.ts";
 
 if (import.meta.main) {
   await using site = await startSecuredSite();

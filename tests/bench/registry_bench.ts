@@ -13,10 +13,10 @@ import { createWriteStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
 import { temporaryDirectory } from "../../registry/testing.ts";
-import { runProgram } from "../install/run_program.ts";
-import { freeTcpPort, startServerProcess, within } from "../integration/server_process.ts";
-import { BATUTA } from "../program.ts";
-import { startDockerRegistry } from "../registry/docker_registry.ts";
+import { runProgram } from "../support/run_program.ts";
+import { freeTcpPort, startServerProcess, within } from "../support/server_process.ts";
+import { BATUTA } from "../support/program.ts";
+import { startDockerRegistry } from "../support/docker_registry.ts";
 import { cpuMs, median, report, residentKib, sized } from "./figures.ts";
 
 const PULLS = 20;

@@ -12,9 +12,9 @@
  */
 
 import { SERVER_ENVIRONMENT } from "../../base/environment.ts";
-import { endChild } from "../child_process.ts";
-import { hasProgram } from "../compat/lab_server.ts";
-import { TextLineStream } from "../compat/line_stream.ts";
+import { endChild } from "../support/child_process.ts";
+import { hasProgram } from "../support/lab_server.ts";
+import { TextLineStream } from "../support/line_stream.ts";
 import { report, sized } from "./figures.ts";
 import type { Answer } from "./rpc_attack_client.ts";
 import type { ServerState } from "./rpc_attack_server.ts";

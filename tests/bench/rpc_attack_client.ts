@@ -11,7 +11,7 @@
 
 import { createChannel } from "../../rpc/client.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
-import { TextLineStream } from "../compat/line_stream.ts";
+import { TextLineStream } from "../support/line_stream.ts";
 
 /** The client's measurements. */
 export interface Answer {

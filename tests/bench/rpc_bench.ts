@@ -11,7 +11,7 @@
  */
 
 import { join } from "node:path";
-import { endChild } from "../child_process.ts";
+import { endChild } from "../support/child_process.ts";
 import { cpuMs, median, report, sized } from "./figures.ts";
 
 const ROUNDS = sized(3, 1);

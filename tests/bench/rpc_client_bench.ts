@@ -11,7 +11,7 @@ import { Buffer } from "node:buffer";
 import { join } from "node:path";
 import { type Channel, createChannel } from "../../rpc/client.ts";
 import { dialTcp, dialUnix } from "../../rpc/stream/tcp.ts";
-import { endChild } from "../child_process.ts";
+import { endChild } from "../support/child_process.ts";
 import { median, report, sized } from "./figures.ts";
 
 const SERVER = new URL("./rpc_bench_server.ts", import.meta.url).pathname;

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { endChild } from "../child_process.ts";
+import { endChild } from "../support/child_process.ts";
 import { report, sized } from "./figures.ts";
 import type { Growth } from "./rpc_memory_peer.ts";
 

@@ -16,8 +16,8 @@ import { join } from "node:path";
 import { compile } from "../../scripts/compile.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { MANIFEST, member, noop, play, scenario } from "../../soulstack/destiny/testing.ts";
-import { runProgram } from "../install/run_program.ts";
-import { writeFiles } from "../write_files.ts";
+import { runProgram } from "../support/run_program.ts";
+import { writeFiles } from "../support/write_files.ts";
 import { median, report, sized } from "./figures.ts";
 import { installPeer } from "./keeper_peers.ts";
 

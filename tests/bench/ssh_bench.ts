@@ -11,11 +11,11 @@
  */
 
 import { jsonb } from "../../soulstack/keeper/store/records.ts";
-import { runProgram } from "../install/run_program.ts";
+import { runProgram } from "../support/run_program.ts";
 import { until } from "../keeper/agents.ts";
 import { startStack } from "../keeper/harness.ts";
 import { startSshd } from "../keeper/sshd.ts";
-import { writeFiles } from "../write_files.ts";
+import { writeFiles } from "../support/write_files.ts";
 import { cpuMs, report, sized } from "./figures.ts";
 import { prepareAnsible } from "./keeper_peers.ts";
 import { fileTasks, namesOf, startBenchKeeper, timeFiles } from "./keeper_setup.ts";

@@ -22,8 +22,8 @@ import { StagedUpgrade } from "../../resources/staged_upgrade/staged_upgrade.ts"
 import { clustersIn, describeCounts } from "../../resources/staged_upgrade/summary.ts";
 import { createChannel, createClient } from "../../rpc/client.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
-import type { ServerProcess } from "../integration/server_process.ts";
-import { countReady, createLabeledCluster, startFleetServer } from "../upgrades/staged_fleet.ts";
+import type { ServerProcess } from "../support/server_process.ts";
+import { countReady, createLabeledCluster, startFleetServer } from "../support/staged_fleet.ts";
 import { cpuMs, report, residentKib, sized } from "./figures.ts";
 import { logUnexpectedExit, untilAll } from "./fleet_client.ts";
 import { startProgram } from "./line_process.ts";

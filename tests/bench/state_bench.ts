@@ -11,7 +11,7 @@
 import { report, sized } from "./figures.ts";
 
 const SUITES = new URL("../../../shared/conformance/", import.meta.url).pathname;
-const SERVER = new URL("../compat/state_server.ts", import.meta.url).pathname;
+const SERVER = new URL("../support/state_server.ts", import.meta.url).pathname;
 
 /** Seconds for each measurement and server. */
 const DURATION = sized("2s", "1s");

@@ -16,7 +16,7 @@ import type { LabelQuery } from "../../cosi/state/label_query.ts";
 import { openSqliteStore } from "../../cosi/store/sqlite/store.ts";
 import { createChannel } from "../../rpc/client.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
-import { TextLineStream } from "../compat/line_stream.ts";
+import { TextLineStream } from "../support/line_stream.ts";
 import { median, report, sized } from "./figures.ts";
 
 const COUNT = sized(300_000, 30_000);
@@ -26,7 +26,7 @@ const KEYS = { current: new Uint8Array(32).fill(7) };
 const SPEC_BYTES = 1000;
 /** Long enough for several major garbage collections in the server. */
 const UPDATE_MS = sized(15_000, 3000);
-const SERVER = "../compat/state_server.ts";
+const SERVER = "../support/state_server.ts";
 /** The server's log message that reports event loop delays. */
 const HELD_UP = "event loop held up, in ms";
 

@@ -15,7 +15,7 @@ import { SERVER_ADDRESS } from "../../link/addresses.ts";
 import { generateKey } from "../../link/wireguard/keys.ts";
 import { echo } from "../../link/testing.ts";
 import { startTunnel, type TunnelMode } from "../../link/tunnel/tunnel.ts";
-import { endChild } from "../child_process.ts";
+import { endChild } from "../support/child_process.ts";
 import {
   isPossible,
   MACHINE_ADDRESS,
@@ -24,7 +24,7 @@ import {
   type Peer,
   startWireguardGo,
   withPeer,
-} from "../integration/wireguard_go.ts";
+} from "../support/wireguard_go.ts";
 import { cpuMs, median, report, sized } from "./figures.ts";
 
 const SIZE = sized(64, 8) * 1024 * 1024;
@@ -32,7 +32,7 @@ const ROUNDS = sized(3, 1);
 const PEER = "wireguard-go";
 const PORT = 8091;
 const UDP_PORT = 50_187;
-const PROGRAM = new URL("../integration/wireguard_go_peer.ts", import.meta.url).pathname;
+const PROGRAM = new URL("../support/wireguard_go_peer.ts", import.meta.url).pathname;
 const CONFIG = new URL("../../deno.json", import.meta.url).pathname;
 
 const server = generateKey();

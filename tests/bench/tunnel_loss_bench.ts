@@ -13,8 +13,8 @@
 import { join } from "node:path";
 import type { NetworkFaults } from "../../link/testing_network.ts";
 import { LINE, transfer, withWorld } from "../../link/testing_world.ts";
-import { endChild } from "../child_process.ts";
-import { must, run } from "../integration/wireguard_go.ts";
+import { endChild } from "../support/child_process.ts";
+import { must, run } from "../support/wireguard_go.ts";
 import { median, report, sized } from "./figures.ts";
 
 const ROUNDS = sized(3, 1);

@@ -5,7 +5,7 @@
 import { type Browser, chromium, type Page } from "playwright-core";
 import { systemClock } from "../../base/clock.ts";
 import { poll } from "../../cosi/testing_until.ts";
-import { endChild } from "../child_process.ts";
+import { endChild } from "../support/child_process.ts";
 import { BROWSER_FLAGS } from "../ui/browser.ts";
 import { median, report, sized } from "./figures.ts";
 import { type LineProcess, startProgram } from "./line_process.ts";

@@ -25,8 +25,8 @@ import {
   isReady,
   startTestMachine,
   untilInventoried,
-} from "../integration/emulated_cluster.ts";
-import { ctl, startServerProcess, within } from "../integration/server_process.ts";
+} from "../support/emulated_cluster.ts";
+import { ctl, startServerProcess, within } from "../support/server_process.ts";
 
 async function startSite(cleanup: AsyncDisposableStack) {
   const server = cleanup.use(await startServerProcess());

@@ -24,14 +24,14 @@ import {
   isReady,
   startTestMachine,
   untilInventoried,
-} from "../integration/emulated_cluster.ts";
+} from "../support/emulated_cluster.ts";
 import {
   createResource,
   ctl,
   listResources,
   startServerProcess,
   within,
-} from "../integration/server_process.ts";
+} from "../support/server_process.ts";
 
 /** Starts a cluster and waits until it is ready. */
 async function startCluster(controlPlanes: number, workers: number, quirks: Partial<Quirks> = {}) {

@@ -32,7 +32,7 @@ import {
   startServerProcess,
   TALOS_VERSION,
   within,
-} from "../integration/server_process.ts";
+} from "../support/server_process.ts";
 
 const DEADLINE_MS = 120_000;
 const CLUSTER = "one";

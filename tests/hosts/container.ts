@@ -16,7 +16,7 @@ import {
 } from "../../proto/gen/soul/keeper_pb.ts";
 import { formatLine, readMessages } from "../../soulstack/destiny/modules/wire.ts";
 import { outputOf, type Target } from "../../soulstack/soul/testing.ts";
-import { endChild } from "../child_process.ts";
+import { endChild } from "../support/child_process.ts";
 import { prepareDebianPackages } from "./debian_root.ts";
 
 const BOOT = fileURLToPath(new URL("boot.sh", import.meta.url));

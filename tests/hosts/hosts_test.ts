@@ -7,7 +7,7 @@
  * @module
  */
 
-import { writeExecutable } from "../program.ts";
+import { writeExecutable } from "../support/program.ts";
 import { findProgram, runProgram } from "../../soulstack/soul/host/programs.ts";
 import { openFolder } from "../../soulstack/soul/testing.ts";
 import { startContainer } from "./container.ts";

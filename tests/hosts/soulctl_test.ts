@@ -11,11 +11,11 @@ import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:asse
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { LINK_NAMES } from "../../cli/run.ts";
-import { writeExecutable } from "../program.ts";
+import { writeExecutable } from "../support/program.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { MAIN, MANIFEST, noop, part, scenario } from "../../soulstack/destiny/testing.ts";
-import { hasProgram, runProgram } from "../install/run_program.ts";
-import { writeFiles } from "../write_files.ts";
+import { hasProgram, runProgram } from "../support/run_program.ts";
+import { writeFiles } from "../support/write_files.ts";
 
 const EXAMPLE = join(ROOT, "docs/examples/hello");
 const OFFLINE = ["--map-root-user", "--net"];

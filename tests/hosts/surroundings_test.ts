@@ -14,7 +14,7 @@ import { PERMISSIONS } from "../../cli/runtime_flags.js";
 import { ROOT } from "../../scripts/tree.ts";
 import { noop, scenario } from "../../soulstack/destiny/testing.ts";
 import { openFolder } from "../../soulstack/soul/testing.ts";
-import { writeFiles } from "../write_files.ts";
+import { writeFiles } from "../support/write_files.ts";
 
 const LOOPBACK = { hostname: "127.0.0.1", port: 0, onListen() {} };
 

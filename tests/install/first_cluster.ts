@@ -8,11 +8,11 @@ import { systemClock } from "../../base/clock.ts";
 import { DEFAULT_SEED } from "../../lab/fleet/fleet.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
 import { ROOT } from "../../scripts/tree.ts";
-import { ANN, CONFIRM_URL } from "../access/sign_in_server.ts";
-import { openTerminal, type Started } from "../compat/terminal.ts";
-import { DEADLINE_MS } from "../integration/emulated_cluster.ts";
-import { within } from "../integration/server_process.ts";
-import { readExample, replaceTexts, splitCommands } from "../manual/pages.ts";
+import { ANN, CONFIRM_URL } from "../support/sign_in_server.ts";
+import { openTerminal, type Started } from "../support/terminal.ts";
+import { DEADLINE_MS } from "../support/emulated_cluster.ts";
+import { within } from "../support/server_process.ts";
+import { readExample, replaceTexts, splitCommands } from "../support/manual_pages.ts";
 
 const PAGE = "docs/start/first-cluster.md";
 

@@ -8,7 +8,7 @@ import { VERSION } from "../../base/version.ts";
 import { packageImage } from "../../scripts/package_image.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
-import { runProgram } from "./run_program.ts";
+import { runProgram } from "../support/run_program.ts";
 
 /**
  * Mounts the root file system `$1` read-only, with a volume as the kubelet prepares it, and runs

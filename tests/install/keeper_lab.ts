@@ -8,9 +8,9 @@
  */
 
 import { deepStrictEqual, match } from "node:assert/strict";
-import { endChild } from "../child_process.ts";
+import { endChild } from "../support/child_process.ts";
 import { request } from "../keeper/operator.ts";
-import { runProgram } from "./run_program.ts";
+import { runProgram } from "../support/run_program.ts";
 
 /** Runs the lab. `bin` has the command symlinks. `folder` must be empty before and afterward. */
 export async function visitKeeperLab(bin: string, folder: string): Promise<void> {

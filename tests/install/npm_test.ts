@@ -3,7 +3,7 @@
 import { match } from "node:assert/strict";
 import { VERSION } from "../../base/version.ts";
 import { ROOT } from "../../scripts/tree.ts";
-import { hasProgram, runProgram } from "./run_program.ts";
+import { hasProgram, runProgram } from "../support/run_program.ts";
 import { visitLab } from "./web_interface.ts";
 
 /** A one-machine lab without downloads or fixed ports. */

@@ -6,9 +6,9 @@ import { compile, probe } from "../../scripts/compile.ts";
 import { PERMISSIONS } from "../../cli/runtime_flags.js";
 import { checkImage } from "./image.ts";
 import { checkRpm } from "./rpm.ts";
-import { hasProgram } from "./run_program.ts";
+import { hasProgram } from "../support/run_program.ts";
 import { visitLab } from "./web_interface.ts";
-import { writeExecutable } from "../program.ts";
+import { writeExecutable } from "../support/program.ts";
 
 const PROGRAM = fileURLToPath(new URL("packaging_program.ts", import.meta.url));
 

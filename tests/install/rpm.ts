@@ -6,7 +6,7 @@ import { match, ok, strictEqual } from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { packageRpm } from "../../scripts/package_rpm.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
-import { runProgram } from "./run_program.ts";
+import { runProgram } from "../support/run_program.ts";
 
 /** Copies the programs that the package's scripts run, with their libraries, to the folder `$1`. */
 const PREPARE_ROOT = `

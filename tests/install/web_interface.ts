@@ -5,7 +5,7 @@
 import { match, ok, strictEqual } from "node:assert/strict";
 import { gunzipSync } from "node:zlib";
 import { PLUGIN_ARCHIVE } from "../../server/ui/files.ts";
-import { startProgram } from "../access/sign_in_server.ts";
+import { startProgram } from "../support/sign_in_server.ts";
 import { HAS_BROWSER, launchBrowser } from "../ui/browser.ts";
 
 /** Loads the page at an address, its files, the plug-in and the manual. */

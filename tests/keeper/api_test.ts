@@ -5,7 +5,7 @@ import { Ajv2020 } from "ajv/dist/2020.js";
 import { parse } from "yaml";
 import { OPERATIONS } from "../../soulstack/keeper/operations/catalogue.ts";
 import { until } from "./agents.ts";
-import { checkDashboard, HAS_PROMETHEUS } from "../monitoring/prometheus.ts";
+import { checkDashboard, HAS_PROMETHEUS } from "../support/prometheus.ts";
 import { stackTest } from "./harness.ts";
 import { callAllOperations } from "./journey.ts";
 import { type Ask, byMcp, byRest, request } from "./operator.ts";

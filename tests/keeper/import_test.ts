@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { KeeperClient } from "../../cli/soulctl/client.ts";
 import { importInventory } from "../../cli/soulctl/import_inventory.ts";
-import { writeFiles } from "../write_files.ts";
+import { writeFiles } from "../support/write_files.ts";
 import { stackTest } from "./harness.ts";
 import { byRest } from "./operator.ts";
 

@@ -13,7 +13,7 @@ import { StreamableHTTPClientTransport } from "@modelcontextprotocol/sdk/client/
 import { soulctlCommand } from "../../cli/soulctl/command.ts";
 import { OPERATIONS } from "../../soulstack/keeper/operations/catalogue.ts";
 import type { Stack } from "./harness.ts";
-import { batutaCommand } from "../program.ts";
+import { batutaCommand } from "../support/program.ts";
 
 /** Untyped JSON. The tests' assertions check its structure. */
 export type Reply = ReturnType<typeof JSON.parse>;

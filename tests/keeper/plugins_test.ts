@@ -9,7 +9,7 @@ import { openFolder, statusesOf, task } from "../../soulstack/soul/testing.ts";
 import { ended, serviceFiles, startAgent, succeeds, until } from "./agents.ts";
 import { type Stack, stackTest } from "./harness.ts";
 import { byRest } from "./operator.ts";
-import { BATUTA_IN_SHELL } from "../program.ts";
+import { BATUTA_IN_SHELL } from "../support/program.ts";
 
 /** Plug-ins get an almost empty environment, so their scripts carry the runtime's settings. */
 const RUNTIME = Object.entries(Deno.env.toObject()).filter(([name]) =>

@@ -7,10 +7,10 @@
  */
 
 import { ok } from "node:assert";
-import { endChild } from "../child_process.ts";
+import { endChild } from "../support/child_process.ts";
 import { until } from "./agents.ts";
 import type { Stack } from "./harness.ts";
-import { BATUTA } from "../program.ts";
+import { BATUTA } from "../support/program.ts";
 
 /** Starts a process, which is killed with the stack unless the test ends it earlier. */
 export function startProcess(

@@ -3,7 +3,7 @@
 import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert";
 import { existsSync, readdirSync } from "node:fs";
 import { freePort, startChild } from "../../base/child.ts";
-import { writeExecutable } from "../program.ts";
+import { writeExecutable } from "../support/program.ts";
 import { parseKeeperConfig } from "../../soulstack/keeper/config/config.ts";
 import { registerHost } from "../../soulstack/keeper/hosts/registry.ts";
 import { createIncarnation } from "../../soulstack/keeper/incarnations/create.ts";
@@ -12,7 +12,7 @@ import { Ssh } from "../../soulstack/keeper/links/ssh.ts";
 import { pushDestiny } from "../../soulstack/keeper/push/apply.ts";
 import { jsonb } from "../../soulstack/keeper/store/records.ts";
 import { openVault } from "../../soulstack/keeper/vault/vault.ts";
-import { hasProgram, runProgram } from "../install/run_program.ts";
+import { hasProgram, runProgram } from "../support/run_program.ts";
 import {
   addHost,
   ADMIN,

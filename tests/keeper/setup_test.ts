@@ -15,7 +15,7 @@ import { stackTest } from "./harness.ts";
 import { batuta } from "./operator.ts";
 import { startProcess } from "./processes.ts";
 import { startEmptyVault } from "./real_vault.ts";
-import { BATUTA } from "../program.ts";
+import { BATUTA } from "../support/program.ts";
 
 const PACKAGED = Deno.readTextFileSync(`${ROOT}/scripts/deb/keeper/keeper.yml`);
 

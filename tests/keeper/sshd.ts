@@ -10,7 +10,7 @@
 import { existsSync } from "node:fs";
 import { userInfo } from "node:os";
 import { freePort } from "../../base/child.ts";
-import { runProgram } from "../install/run_program.ts";
+import { runProgram } from "../support/run_program.ts";
 import type { Stack } from "./harness.ts";
 import { startProcess } from "./processes.ts";
 

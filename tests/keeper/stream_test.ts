@@ -17,7 +17,7 @@ import { dialKeeper } from "../../soulstack/soul/daemon/dial.ts";
 import { onboard } from "../../soulstack/soul/daemon/onboard.ts";
 import { findSeed, type Seed } from "../../soulstack/soul/daemon/seed.ts";
 import { makeSigningRequest } from "../../soulstack/soul/daemon/signing_request.ts";
-import { runProgram } from "../install/run_program.ts";
+import { runProgram } from "../support/run_program.ts";
 import {
   addHost,
   ADMIN,
@@ -36,7 +36,7 @@ import {
 } from "./agents.ts";
 import { stackTest } from "./harness.ts";
 import { startProcess } from "./processes.ts";
-import { BATUTA } from "../program.ts";
+import { BATUTA } from "../support/program.ts";
 
 const QUIET = {
   timings: { lease: "1500ms", look: "100ms", offline: "2s" },

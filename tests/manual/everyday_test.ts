@@ -9,8 +9,8 @@ import { createRemoteState } from "../../cosi/remote/client.ts";
 import { planSync } from "../../templates/change_set.ts";
 import { readExisting } from "../../templates/existing.ts";
 import { loadTemplate } from "../../templates/load.ts";
-import { freeTcpPort, within } from "../integration/server_process.ts";
-import { openShell, type Shell } from "./shell.ts";
+import { freeTcpPort, within } from "../support/server_process.ts";
+import { openShell, type Shell } from "../support/manual_shell.ts";
 
 const UUID = /[\da-f]{8}-[\da-f-]{27}/;
 const MACHINES = 3;

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier quick
 
 import { deepStrictEqual, ok } from "node:assert/strict";
 import { join } from "node:path";
@@ -11,7 +12,13 @@ import { loadProgram } from "../../scripts/docs/cli.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { DOCUMENT } from "../../server/config/document.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
-import { type Block, codeSpans, hasResources, readPages, splitCommands } from "./pages.ts";
+import {
+  type Block,
+  codeSpans,
+  hasResources,
+  readPages,
+  splitCommands,
+} from "../support/manual_pages.ts";
 
 const ALL_PAGES = readPages();
 const PAGES = ALL_PAGES.filter(({ isGenerated }) => !isGenerated);

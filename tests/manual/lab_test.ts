@@ -6,9 +6,9 @@ import { ok } from "node:assert/strict";
 import { join } from "node:path";
 import { DEFAULT_SEED } from "../../lab/fleet/fleet.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
-import { freeTcpPort } from "../integration/server_process.ts";
-import { type Block, hasResources, type Page, readPages } from "./pages.ts";
-import { openShell, type Shell } from "./shell.ts";
+import { freeTcpPort } from "../support/server_process.ts";
+import { type Block, hasResources, type Page, readPages } from "../support/manual_pages.ts";
+import { openShell, type Shell } from "../support/manual_shell.ts";
 
 /**
  * These pages run first, because the other pages use the clusters that they create. Those that name

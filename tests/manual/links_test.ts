@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier quick
 
 import { deepStrictEqual, ok } from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { anchor } from "../../scripts/docs/markdown.ts";
 import { ROOT } from "../../scripts/tree.ts";
-import { type Page, readPages } from "./pages.ts";
+import { type Page, readPages } from "../support/manual_pages.ts";
 
 const PAGES = new Map(readPages().map((page) => [page.file, page]));
 

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier quick
 
 // Tests the alert rules with promtool, and their links to the manual and the Helm chart.
 
 import { deepStrictEqual, match, ok, rejects } from "node:assert/strict";
 import { parse, parseAllDocuments } from "yaml";
 import { ROOT } from "../../scripts/tree.ts";
-import { hasProgram, runProgram } from "../install/run_program.ts";
-import { HAS_PROMETHEUS, MONITORING } from "./prometheus.ts";
+import { hasProgram, runProgram } from "../support/run_program.ts";
+import { HAS_PROMETHEUS, MONITORING } from "../support/prometheus.ts";
 
 interface Rule {
   readonly alert: string;

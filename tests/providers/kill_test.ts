@@ -20,7 +20,7 @@ import {
   type ServerProcess,
   startServerProcess,
   TALOS_VERSION,
-} from "../integration/server_process.ts";
+} from "../support/server_process.ts";
 import { buildSdk, Program, providerTest, serveAnswers } from "./programs.ts";
 import { inSteps, until, untilNone } from "./site.ts";
 import { startVcenter } from "./vcenter.ts";

@@ -3,9 +3,9 @@
 /** The programs that these tests run: the Go program of `sdk/`, simulators, and the command line. @module */
 
 import { formatError } from "../../base/errors.ts";
-import { endChild } from "../child_process.ts";
-import { compileGo } from "../compat/go_program.ts";
-import { hasProgram } from "../compat/lab_server.ts";
+import { endChild } from "../support/child_process.ts";
+import { compileGo } from "../support/go_program.ts";
+import { hasProgram } from "../support/lab_server.ts";
 
 /** The module file for each release of the SDK. */
 export const SDKS = { "1.8": "sdk_1_8.mod", "1.9": "go.mod", main: "sdk_main.mod" } as const;

@@ -12,10 +12,10 @@ import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_st
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
-import { startSecured } from "../access/secured_server.ts";
-import { DEADLINE_MS } from "../integration/emulated_cluster.ts";
-import { freeTcpPort, freeUdpPort, TALOS_VERSION, within } from "../integration/server_process.ts";
-import { BATUTA } from "../program.ts";
+import { startSecured } from "../support/secured_server.ts";
+import { DEADLINE_MS } from "../support/emulated_cluster.ts";
+import { freeTcpPort, freeUdpPort, TALOS_VERSION, within } from "../support/server_process.ts";
+import { BATUTA } from "../support/program.ts";
 import { Program } from "./programs.ts";
 
 /** Starts the server on loopback. `cleanup` stops it. */

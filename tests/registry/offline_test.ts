@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier quick
 
 // Tests a cluster's life with only offline bundles: no factory, and no registry but the server's.
 
@@ -25,10 +26,10 @@ import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintena
 import { ExtensionsConfiguration } from "../../resources/talos/extensions_configuration.ts";
 import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
-import { kernelArgs, within } from "../integration/server_process.ts";
+import { kernelArgs, within } from "../support/server_process.ts";
 import { startOfflineSite } from "./offline_site.ts";
 import { REAL_CLIENTS_TEST } from "./real_clients.ts";
-import { makeBundle } from "./small_bundle.ts";
+import { makeBundle } from "../support/small_bundle.ts";
 
 const IN_CLUSTER = { [LABEL_CLUSTER]: "one" };
 const CONTROL_PLANE = { ...IN_CLUSTER, [LABEL_CONTROL_PLANE_ROLE]: "" };

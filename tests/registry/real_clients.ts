@@ -9,12 +9,12 @@ import { temporaryDirectory } from "../../registry/testing.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { DICTIONARY_PATH } from "../../server/compression/testing.ts";
 import { isDictionary } from "../../server/config/dictionary_file.ts";
-import { hasProgram, runProgram } from "../install/run_program.ts";
-import { within } from "../integration/server_process.ts";
-import { BATUTA } from "../program.ts";
-import { startDockerRegistry } from "./docker_registry.ts";
+import { hasProgram, runProgram } from "../support/run_program.ts";
+import { within } from "../support/server_process.ts";
+import { BATUTA } from "../support/program.ts";
+import { startDockerRegistry } from "../support/docker_registry.ts";
 import { startOfflineSite } from "./offline_site.ts";
-import { OFFLINE_FACTORY, startUpstream } from "./small_bundle.ts";
+import { OFFLINE_FACTORY, startUpstream } from "../support/small_bundle.ts";
 
 const DEADLINE_MS = 120_000;
 

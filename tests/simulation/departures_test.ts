@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier quick
 
 import { deepStrictEqual } from "node:assert/strict";
 import { seeds } from "../../base/testing_seed.ts";

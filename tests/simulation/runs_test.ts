@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier quick
 
 import { SEED } from "../../base/testing_seed.ts";
 import { tableInMemory } from "./run_table.ts";

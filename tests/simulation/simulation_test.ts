@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier quick
 
 import { deepStrictEqual, ok } from "node:assert/strict";
 import { simulateRollout } from "./rollout.ts";

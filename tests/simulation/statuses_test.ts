@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier quick
 
 /**
  * Compares the statuses of a cluster with its machines after everything that happens to them.

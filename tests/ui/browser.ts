@@ -35,7 +35,7 @@ export const BROWSER_FLAGS: string[] = [
 
 /**
  * Starts Chromium. It aborts its requests when an interface of the host changes, so no browser test
- * may be in `tests/compat/`, whose tests add interfaces.
+ * may be in `tests/tunnel/`, whose tests add interfaces.
  */
 export function launchBrowser(flags: readonly string[] = []): Promise<Browser> {
   if (PROGRAM === undefined) throw new Error('Cannot find "chromium" on the path: install it');

@@ -6,7 +6,7 @@ import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { PASSWORD } from "../../access/sign_in/testing.ts";
 import { PERMISSIONS } from "../../cli/runtime_flags.js";
 import { ROOT } from "../../scripts/tree.ts";
-import { startServerProcess } from "../integration/server_process.ts";
+import { startServerProcess } from "../support/server_process.ts";
 import { fetchInterface, visitLab } from "../install/web_interface.ts";
 import { startUi, uiTest } from "./harness.ts";
 

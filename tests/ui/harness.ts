@@ -36,10 +36,10 @@ import {
   DEADLINE_MS,
   isReady,
   untilInventoried,
-} from "../integration/emulated_cluster.ts";
-import { freeTcpPort, TALOS_VERSION, within } from "../integration/server_process.ts";
+} from "../support/emulated_cluster.ts";
+import { freeTcpPort, TALOS_VERSION, within } from "../support/server_process.ts";
 import { HAS_BROWSER, launchBrowser, watchForFaults } from "./browser.ts";
-import { BATUTA_IN_SHELL, TEST_PROGRAM } from "../program.ts";
+import { BATUTA_IN_SHELL, TEST_PROGRAM } from "../support/program.ts";
 
 /** The server and machines to start. */
 export interface UiOptions {

@@ -11,7 +11,7 @@ import { ANNOTATION_MACHINE_LOCKED } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { MachineLabel } from "../../resources/machine/machine_label.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { untilInventoried } from "../integration/emulated_cluster.ts";
+import { untilInventoried } from "../support/emulated_cluster.ts";
 import { runCluster, type Ui, uiTest } from "./harness.ts";
 
 function button(page: Page, name: string) {

@@ -11,7 +11,7 @@ import { GetRequestSchema, WatchRequestSchema } from "../../proto/gen/cosi/resou
 import { refOf } from "../../cosi/resource.ts";
 import { CURRENT_USER_ID, CurrentUser } from "../../resources/auth/current_user.ts";
 import { framed, readWebReply, WEB } from "../../rpc/grpc/testing_web.ts";
-import { startSecured } from "../access/secured_server.ts";
+import { startSecured } from "../support/secured_server.ts";
 import { cookieOf } from "./harness.ts";
 
 const FRIEND = "https://headlamp.test";

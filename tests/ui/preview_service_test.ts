@@ -47,7 +47,7 @@ import { createChannel, createClient } from "../../rpc/client.ts";
 import { Code } from "../../rpc/grpc/status.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
 import { grant } from "../../server/api/testing_auth_server.ts";
-import { TALOS_VERSION } from "../integration/server_process.ts";
+import { TALOS_VERSION } from "../support/server_process.ts";
 import { startUi, type Ui } from "./harness.ts";
 import { openTab } from "./view_client.ts";
 

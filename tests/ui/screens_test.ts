@@ -9,7 +9,7 @@ import type { Page, Request } from "playwright-core";
 import { SubscribeRequestSchema } from "../../proto/gen/batuta/view_pb.ts";
 import { framed, WEB } from "../../rpc/grpc/testing_web.ts";
 import { ROOT } from "../../scripts/tree.ts";
-import { untilInventoried } from "../integration/emulated_cluster.ts";
+import { untilInventoried } from "../support/emulated_cluster.ts";
 import { assertAccessible } from "./browser.ts";
 import { runCluster, uiTest } from "./harness.ts";
 import { addressOf, loadingParts, type Screen, SCREENS, untilLoaded } from "./screens.ts";

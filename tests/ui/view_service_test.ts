@@ -16,7 +16,7 @@ import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import { Code } from "../../rpc/grpc/status.ts";
 import { grant, outcomeOf } from "../../server/api/testing_auth_server.ts";
-import { type Secured, startSecured } from "../access/secured_server.ts";
+import { type Secured, startSecured } from "../support/secured_server.ts";
 import { fillFleet, type LargeFleet } from "./large_fleet.ts";
 import { openTab } from "./view_client.ts";
 

@@ -10,9 +10,9 @@ import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { ANNOTATION_IMAGE_SOURCES, LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ExtensionsConfiguration } from "../../resources/talos/extensions_configuration.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
-import { CLUSTER, DEADLINE_MS, isReady } from "../integration/emulated_cluster.ts";
-import { createResource, ctl, within } from "../integration/server_process.ts";
-import { bringUp, setVersion, type Site, startSite, untilStatus } from "./talos_site.ts";
+import { CLUSTER, DEADLINE_MS, isReady } from "../support/emulated_cluster.ts";
+import { createResource, ctl, within } from "../support/server_process.ts";
+import { bringUp, setVersion, type Site, startSite, untilStatus } from "../support/talos_site.ts";
 
 const IN_CLUSTER = { [LABEL_CLUSTER]: CLUSTER };
 const PASSWORD = "factory-password";

@@ -17,21 +17,21 @@ import { KubernetesUpgradeManifestStatus } from "../../resources/kubernetes/kube
 import { KubernetesUpgradeStatus } from "../../resources/kubernetes/kubernetes_upgrade_status.ts";
 import { ANNOTATION_MACHINE_LOCKED, LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { edit } from "../integration/edit.ts";
+import { edit } from "../support/edit.ts";
 import {
   CLUSTER,
   createCluster,
   DEADLINE_MS,
   isReady,
   startTestMachine,
-} from "../integration/emulated_cluster.ts";
+} from "../support/emulated_cluster.ts";
 import {
   createResource,
   ctl,
   startServerProcess,
   TALOS_VERSION,
   within,
-} from "../integration/server_process.ts";
+} from "../support/server_process.ts";
 
 const [OLD, NEW, BAD] = ["1.34.1", "1.35.0", "1.35.1"];
 const MIRRORED = `machine: {kubelet: {image: "mirror.example:5000/kubelet:v${OLD}-slim"}}`;

@@ -22,9 +22,9 @@ import {
   DEADLINE_MS,
   startTestMachine,
   untilInventoried,
-} from "../integration/emulated_cluster.ts";
-import { ctl, JOIN_TOKEN, listResources, within } from "../integration/server_process.ts";
-import { PACE, type Site, startSite } from "./talos_site.ts";
+} from "../support/emulated_cluster.ts";
+import { ctl, JOIN_TOKEN, listResources, within } from "../support/server_process.ts";
+import { PACE, type Site, startSite } from "../support/talos_site.ts";
 
 type Management = ReturnType<typeof createClient<typeof ManagementService>>;
 

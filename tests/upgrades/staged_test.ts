@@ -10,10 +10,10 @@ import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_hea
 import { KubernetesUpgradeManifestStatus } from "../../resources/kubernetes/kubernetes_upgrade_manifest_status.ts";
 import { ANNOTATION_COMPARED_AT, LABEL_CLUSTER } from "../../resources/labels.ts";
 import { StagedUpgrade } from "../../resources/staged_upgrade/staged_upgrade.ts";
-import { DEADLINE_MS, startTestMachine } from "../integration/emulated_cluster.ts";
-import { createResource, ctl, within } from "../integration/server_process.ts";
-import { countReady, createLabeledCluster, startFleetServer } from "./staged_fleet.ts";
-import { PACE } from "./talos_site.ts";
+import { DEADLINE_MS, startTestMachine } from "../support/emulated_cluster.ts";
+import { createResource, ctl, within } from "../support/server_process.ts";
+import { countReady, createLabeledCluster, startFleetServer } from "../support/staged_fleet.ts";
+import { PACE } from "../support/talos_site.ts";
 
 const JOB = "kind: Job\nspec: {template: {spec: {containers: [{name: a, image: a}]}}}";
 

@@ -22,9 +22,9 @@ import { ExtensionsConfiguration } from "../../resources/talos/extensions_config
 import { KernelArgs } from "../../resources/talos/kernel_args.ts";
 import { KernelArgsStatus } from "../../resources/talos/kernel_args_status.ts";
 import { MachineExtensionsStatus } from "../../resources/talos/machine_extensions_status.ts";
-import { CLUSTER, DEADLINE_MS, isReady } from "../integration/emulated_cluster.ts";
-import { createResource, ctl, JOIN_TOKEN, within } from "../integration/server_process.ts";
-import { bringUp, setVersion, type Site, startSite, untilStatus } from "./talos_site.ts";
+import { CLUSTER, DEADLINE_MS, isReady } from "../support/emulated_cluster.ts";
+import { createResource, ctl, JOIN_TOKEN, within } from "../support/server_process.ts";
+import { bringUp, setVersion, type Site, startSite, untilStatus } from "../support/talos_site.ts";
 
 const IN_CLUSTER = { [LABEL_CLUSTER]: CLUSTER };
 const JOB =

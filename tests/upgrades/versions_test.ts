@@ -15,7 +15,7 @@ import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { connectImageFactory } from "../../server/api/schematics.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { followFactoryVersions, seedTalosVersions } from "../../server/seed/versions.ts";
-import { within } from "../integration/server_process.ts";
+import { within } from "../support/server_process.ts";
 
 Deno.test("the factory's releases are offered with the configured ones, even while it is unreachable", async () => {
   await using cleanup = new AsyncDisposableStack();

@@ -8,7 +8,7 @@ import { instantMs } from "../../../cosi/resource.ts";
 import { peekResource } from "../../../cosi/typed.ts";
 import type { EmulatedMachine } from "../../../lab/machine.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { untilInventoried } from "../../integration/emulated_cluster.ts";
+import { untilInventoried } from "../../support/emulated_cluster.ts";
 import { assertAccessible } from "../browser.ts";
 import type { Ui } from "../harness.ts";
 import { button, region, tabTo } from "./page_actions.ts";

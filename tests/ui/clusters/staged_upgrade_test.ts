@@ -5,7 +5,7 @@ import { peekResource, putResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ANNOTATION_MANAGED_BY_GITOPS } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { countReady, createLabeledCluster } from "../../upgrades/staged_fleet.ts";
+import { countReady, createLabeledCluster } from "../../support/staged_fleet.ts";
 import { assertAccessible } from "../browser.ts";
 import { type Ui, uiTest } from "../harness.ts";
 import {

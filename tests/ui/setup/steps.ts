@@ -2,8 +2,8 @@
 
 /** Browser test steps that set up clusters with forms, templates, git and an adoption. @module */
 
-import { freeTcpPort } from "../../integration/server_process.ts";
-import { hasMinio, startMinio } from "../../upgrades/backup_site.ts";
+import { freeTcpPort } from "../../support/server_process.ts";
+import { hasMinio, startMinio } from "../../support/backup_site.ts";
 import type { Ui, UiOptions } from "../harness.ts";
 import { adoptionSteps } from "./adoption.ts";
 import { creationSteps } from "./creation.ts";

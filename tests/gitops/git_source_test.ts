@@ -1,0 +1,398 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// Tests git sources on a server with accounts, against the real `git http-backend`.
+
+import { deepEqual, doesNotMatch, equal, match, ok, rejects } from "node:assert/strict";
+import { createHmac } from "node:crypto";
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { enrol } from "../../access/accounts/testing.ts";
+import { formatStatus } from "../../cli/ctl/source/status.ts";
+import { refOf, type ResourceType } from "../../cosi/resource.ts";
+import { peekResource, putResource, removeResource } from "../../cosi/typed.ts";
+import { createRepository, GIT_PASSWORD, serveHttps, type TestFile } from "../../git/testing.ts";
+import { ChangeSetService } from "../../proto/gen/batuta/change_set_pb.ts";
+import {
+  GitSourceService,
+  type GitSourceSettingsSchema,
+  type GitSourceStatusSpec,
+} from "../../proto/gen/batuta/git_source_pb.ts";
+import { AccessPolicy } from "../../resources/auth/access_policy.ts";
+import { RestoreCheck } from "../../resources/backup/restore_check.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { ANNOTATION_MANAGED_BY_GITOPS } from "../../resources/labels.ts";
+import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { GitSource } from "../../resources/source/git_source.ts";
+import { GitSourceStatus } from "../../resources/source/git_source_status.ts";
+import { managerOf } from "../../resources/source/managed.ts";
+import { createClient } from "../../rpc/client.ts";
+import { grant } from "../../server/api/testing_auth_server.ts";
+import { put } from "../../server/changes/testing.ts";
+import { planSync } from "../../templates/change_set.ts";
+import { readExisting } from "../../templates/existing.ts";
+import { loadTemplate } from "../../templates/load.ts";
+import { within } from "../support/server_process.ts";
+import { startSecured } from "../support/secured_server.ts";
+
+type Settings = Omit<MessageInitShape<typeof GitSourceSettingsSchema>, "$typeName">;
+type Files = Readonly<Record<string, TestFile>>;
+
+const PATCH = "machine:\n  env: {A: b}\n";
+
+function template(name: string, patch = "../shared/env.yaml"): string {
+  return `kind: Cluster
+name: ${name}
+talos: {version: v1.12.9}
+kubernetes: {version: v1.34.1}
+patches:
+  - {name: env, file: ${patch}}
+---
+kind: ControlPlane
+machineClass: {name: small, size: 1}
+`;
+}
+
+function machineClass(id: string, label = "small"): string {
+  return `metadata: {type: MachineClasses.omni.sidero.dev, id: ${id}}\nspec: {matchlabels: [${label}]}\n`;
+}
+
+const FIRST: Files = {
+  "fleet/a.yaml": template("a"),
+  "fleet/classes.yml": machineClass("small"),
+  "fleet/manifest.yaml": "apiVersion: cluster.x-k8s.io/v1\nkind: Cluster\nmetadata: {name: x}\n",
+  "fleet/README.md": "{{",
+  "shared/env.yaml": PATCH,
+};
+
+function errorsOf({ errors }: GitSourceStatusSpec): string {
+  return errors.map(({ file, line, message }) => `${file}:${line}: ${message}`).join("\n");
+}
+
+/** A server, and a repository with the cluster "a" that is not yet a source. */
+async function start() {
+  await using stack = new AsyncDisposableStack();
+  const repository = stack.use(await createRepository());
+  const git = stack.use(await serveHttps(repository));
+  const talosVersions = [{ version: "1.12.9", kubernetes: ["1.34.1"] }];
+  const server = stack.use(await startSecured({ talosVersions }));
+  // Generating the secrets of clusters would take most of the time.
+  await server.stopControllers();
+  const admin = await server.as("admin@example.com", "Admin");
+  await enrol(server.state, "gitops", "Operator");
+  await repository.commit(FIRST);
+  const client = createClient(GitSourceService, admin.channel);
+  const sync = async (confirmation = "", name = "fleet"): Promise<GitSourceStatusSpec> => {
+    const { status } = await client.sync({ name, confirmation });
+    ok(status);
+    return status;
+  };
+  const request = (settings: Settings = {}, name = "fleet") => ({
+    name,
+    settings: {
+      ...git.remote,
+      hostKeys: [],
+      path: "fleet",
+      account: "gitops",
+      intervalSeconds: 3600,
+      ...settings,
+    },
+    credentials: { password: GIT_PASSWORD },
+  });
+  const metadataOf = (type: ResourceType, id: string) =>
+    server.state.peek(refOf(type, id))?.metadata;
+  const running = stack.move();
+  return {
+    repository,
+    git,
+    server,
+    admin,
+    client,
+    sync,
+    request,
+    metadataOf,
+    async add(settings: Settings = {}, name = "fleet") {
+      await client.add({ ...request(settings, name), replace: true });
+      return await sync("", name);
+    },
+    async push(files: Files) {
+      await repository.commit(files);
+      return await sync();
+    },
+    [Symbol.asyncDispose]: () => running.disposeAsync(),
+  };
+}
+
+Deno.test("a source applies its commit, marks the resources, corrects drift and is removed", async () => {
+  await using site = await start();
+  const { state } = site.server;
+  const first = await site.add();
+  deepEqual([first.code, errorsOf(first)], ["", ""]);
+  equal(first.appliedCommit, await site.repository.git("rev-parse", "HEAD"));
+  const patchId = "200-cluster-a-env";
+  const managers = () =>
+    ([[Cluster, "a"], [MachineClass, "small"], [ConfigPatch, patchId]] as const)
+      .map(([type, id]) =>
+        managerOf(
+          site.metadataOf(type, id) ?? { annotations: { [ANNOTATION_MANAGED_BY_GITOPS]: "gone" } },
+        )
+      );
+  deepEqual(managers(), Array(3).fill("git source fleet"));
+  const local = await loadTemplate({ file: "a.yaml", text: template("a"), readFile: () => PATCH });
+  deepEqual(planSync(local, await readExisting(state, local)).changes, []);
+
+  const version = site.metadataOf(GitSourceStatus, "fleet")?.version;
+  const methods: string[] = [];
+  site.git.intercept = ({ method }) => void methods.push(method);
+  deepEqual(await site.sync(), first);
+  deepEqual([site.metadataOf(GitSourceStatus, "fleet")?.version, methods], [version, ["GET"]]);
+
+  const changes = [put(MachineClass, "small", { spec: { matchLabels: ["edited"] } })];
+  const { plan } = await createClient(ChangeSetService, site.admin.channel).apply({ changes });
+  equal(plan?.resources[0]?.manager, "git source fleet");
+  deepEqual((await site.sync()).drift, ["update MachineClass small"]);
+  deepEqual(peekResource(state, MachineClass, "small")?.spec.matchLabels, ["small"]);
+
+  match((await site.sync()).driftDiffs.join(), /^-.*edited\n\+.*small$/m);
+
+  const kept = { credentials: {}, replace: true, keepCredentials: true };
+  const keeping = (settings: Settings) => site.client.add({ ...site.request(settings), ...kept });
+  await rejects(keeping({ url: `${site.git.remote.url}/other` }), /only with the same URL and CA/);
+  await rejects(keeping({ ca: "" }), /only with the same URL and CA/);
+  await keeping({ intervalSeconds: 7200 });
+  equal((await site.sync()).code, "");
+
+  await site.client.suspend({ name: "fleet", suspended: true });
+  await site.repository.commit({ "fleet/x.yaml": machineClass("x") });
+  // Replacing the settings does not resume the source.
+  const held = await site.add();
+  deepEqual([held.code, held.pending], ["GitSourceSuspended", ["create MachineClass x"]]);
+  match(held.pendingDiffs.join(), /^\+.*small$/m);
+  equal(site.metadataOf(MachineClass, "x"), undefined);
+  await site.client.suspend({ name: "fleet", suspended: false });
+  deepEqual((await site.sync()).pendingDiffs, []);
+  ok(site.metadataOf(MachineClass, "x"));
+
+  await site.push({
+    "shared/env.yaml": PATCH.replace("b", "c"),
+    "fleet/x.yaml": machineClass("x"),
+  });
+  match(peekResource(state, ConfigPatch, patchId)?.spec.data ?? "", /A: c/);
+  equal((await site.push({ "fleet/x.yaml": null })).code, "");
+  ok(site.metadataOf(MachineClass, "x")?.phase !== "running");
+
+  await site.client.remove({ name: "fleet" });
+  deepEqual(managers(), Array(3).fill(undefined));
+  deepEqual([state.snapshot(GitSource), state.snapshot(GitSourceStatus)], [[], []]);
+  equal((await site.add({}, "again")).code, "");
+  deepEqual(managers(), Array(3).fill("git source again"));
+});
+
+Deno.test("an empty, broken or unreachable checkout changes nothing", async () => {
+  await using site = await start();
+  const { appliedCommit } = await site.add({ allowDestructive: true });
+  const broken: [Files, RegExp][] = [
+    [{ "fleet/a.yaml": "kind: Cluster\nname: [a\n" }, /^fleet\/a.yaml:[23]: /],
+    [{ "fleet/a.yaml": template("a").replace("talos", "tallos") }, /fleet\/a.yaml:3: .*tallos/],
+    [{ "fleet/a.yaml": "" }, /^fleet\/a.yaml:1: the file no longer defines Cluster a/],
+    [{ "fleet/a.yaml": template("a", "../../env.yaml") }, /^fleet\/a.yaml:6: .*outside the repo/],
+    [{ "shared/env.yaml": { link: "/etc/hostname" } }, /^fleet\/a.yaml:6: .*outside the repo/],
+    [{ "shared/env.yaml": "machine:\n  envv: {}\n" }, /shared\/env.yaml:2: /],
+    [{ "fleet/b.yaml": template("a") }, /^fleet\/b.yaml:1: fleet\/a.yaml:1 already defines/],
+    [{ "fleet/b.yaml": machineClass("b").replace("matchl", "xl") }, /^fleet\/b.yaml:2: /],
+    [
+      { "fleet/b.yaml": "\nmetadata: {type: Users.omni.sidero.dev, id: u}" },
+      /^fleet\/b.yaml:2: .*not Users/,
+    ],
+  ];
+  for (const [files, pattern] of broken) {
+    const others = { "fleet/b.yaml": null, "fleet/new.yaml": machineClass("new") };
+    const status = await site.push({ ...FIRST, ...others, ...files });
+    deepEqual([status.code, status.appliedCommit], ["GitCommitInvalid", appliedCommit]);
+    match(errorsOf(status), pattern);
+  }
+  const refused = await site.push({ "fleet/b.yaml": template("b").replace("1.12.9", "1.12.8") });
+  equal(refused.code, "GitChangesRefused");
+  match(errorsOf(refused), /^fleet\/b.yaml:1: /);
+  await site.repository.git("rm", "fleet/*.y*ml");
+  match((await site.push({})).message, /has no cluster template/);
+  match((await site.push({ "fleet/README.md": null })).message, /"fleet" does not exist/);
+  site.git.intercept = () => new Response(null, { status: 502 });
+  equal((await site.sync()).code, "GitFetchFailed");
+  site.git.intercept = () => new Response(null, { status: 401 });
+  equal((await site.sync()).code, "GitAccessDenied");
+  match(await site.server.registry.metrics(), /batuta_git_source_synced\{source="fleet"\} 0/);
+  equal(site.metadataOf(Cluster, "a")?.phase, "running");
+  equal(site.metadataOf(MachineClass, "new"), undefined);
+});
+
+Deno.test("a cluster's deletion needs a confirmation of the exact commit, or the source's permission", async () => {
+  await using site = await start();
+  await site.repository.commit({ "fleet/b.yaml": template("b") });
+  await site.add();
+  const first = await site.push({ "fleet/a.yaml": null, "fleet/x.yaml": machineClass("x") });
+  deepEqual([first.code, first.destructive[0]], [
+    "GitConfirmationRequired",
+    "a: Deletes the cluster.",
+  ]);
+  deepEqual(first.pending, ["create MachineClass x", "delete Cluster a"]);
+  await site.repository.commit({});
+  const second = await site.sync(first.confirmation);
+  equal(second.code, "GitConfirmationRequired");
+  deepEqual([site.metadataOf(Cluster, "a")?.phase, site.metadataOf(MachineClass, "x")], [
+    "running",
+    undefined,
+  ]);
+  const [info] = (await site.client.list({})).sources;
+  ok(info && formatStatus(info).includes(`sync fleet --confirm ${second.confirmation}\n`));
+  equal((await site.sync(second.confirmation)).code, "");
+  ok(site.metadataOf(Cluster, "a")?.phase !== "running");
+
+  equal((await site.push({ "fleet/b.yaml": null })).code, "GitConfirmationRequired");
+  const allowed = await site.add({ allowDestructive: true });
+  deepEqual([allowed.code, allowed.inventory.map(({ id }) => id)], ["", ["small", "x"]]);
+  ok(site.metadataOf(Cluster, "b")?.phase !== "running");
+});
+
+Deno.test("one commit can delete a cluster and its class, but not a class that stays in use", async () => {
+  await using site = await start();
+  await site.repository.commit({ "fleet/x.yaml": machineClass("x") });
+  await site.add();
+  match(errorsOf(await site.push({ "fleet/classes.yml": null })), /is used by a-control-planes/);
+  const { code, confirmation } = await site.push({ "fleet/a.yaml": null });
+  equal(code, "GitConfirmationRequired");
+  equal((await site.sync(confirmation)).code, "GitWaitingForDeletion");
+  equal((await site.sync()).code, "GitWaitingForDeletion");
+  equal(site.metadataOf(MachineClass, "small")?.phase, "running");
+  await removeResource(site.server.state, MachineSet, "a-control-planes");
+  equal((await site.sync()).code, "");
+  ok(site.metadataOf(MachineClass, "small")?.phase !== "running");
+});
+
+Deno.test("a resource has one manager, and a source deletes only its own", async () => {
+  await using site = await start();
+  const { state } = site.server;
+  await site.repository.commit({
+    "other/a.yaml": template("a"),
+    "other/c.yaml": machineClass("small"),
+  });
+  await Promise.all(
+    ["fleet", "other"].map((path) => site.client.add(site.request({ path }, path))),
+  );
+  const statuses = [await site.sync(), await site.sync("", "other")];
+  deepEqual(statuses.map(({ code }) => code).sort(), ["", "GitOwnershipConflict"]);
+  match(statuses.map(errorsOf).join(""), /a.yaml:1: Cluster a is managed by the git source/);
+  await site.client.remove({ name: "other" });
+
+  const mark = (id: string, manager: string) =>
+    putResource(state, MachineClass, {
+      id,
+      spec: { matchLabels: ["a"] },
+      annotations: { [ANNOTATION_MANAGED_BY_GITOPS]: manager },
+    });
+  await mark("forged", "git source fleet");
+  await mark("foreign", "Terraform");
+  equal((await site.sync()).code, "");
+  equal(site.metadataOf(MachineClass, "forged")?.phase, "running");
+  match(errorsOf(await site.push({ "fleet/f.yaml": machineClass("foreign") })), /"Terraform"/);
+});
+
+Deno.test("each sync has the account's current permissions, and waits after a state restore", async () => {
+  await using site = await start();
+  const { state } = site.server;
+  await site.add();
+  const policy = "metadata: {type: AccessPolicies.omni.sidero.dev, id: access-policy}\nspec: {}\n";
+  const refused = await site.push({ "fleet/policy.yaml": policy });
+  equal(refused.code, "GitChangesRefused");
+  match(errorsOf(refused), /^fleet\/policy.yaml:1: .*Admin/);
+  const email = "gitops@serviceaccount.omni.sidero.dev";
+  await site.admin.management.destroyServiceAccount({ name: "gitops" });
+  await enrol(state, "gitops", "Admin");
+  equal((await site.sync()).code, "GitAccountMissing");
+
+  await putResource(state, RestoreCheck, { id: "a", spec: {} });
+  equal((await site.add({ account: email })).code, "GitHeldAfterRestore");
+  equal(site.metadataOf(AccessPolicy, "access-policy"), undefined);
+  await removeResource(state, RestoreCheck, "a");
+  equal((await site.sync()).code, "");
+  const renamed = await site.push({ "fleet/policy.yaml": null, "fleet/policy.yaml.old": policy });
+  match(renamed.destructive.join(), /Deletes the access policy/);
+  equal(site.metadataOf(AccessPolicy, "access-policy")?.phase, "running");
+  equal((await site.sync(renamed.confirmation)).code, "");
+  equal(site.metadataOf(AccessPolicy, "access-policy"), undefined);
+
+  await enrol(state, "team", "None");
+  await grant(state, ["team", "Operator", "b"]);
+  await site.repository.commit({ "team/b.yaml": template("b") });
+  equal(errorsOf(await site.add({ account: "team", path: "team" }, "team")), "");
+  await site.repository.commit({ "team/c.yaml": template("c") });
+  equal((await site.sync("", "team")).code, "GitChangesRefused");
+});
+
+Deno.test("only Admins manage sources, invalid settings are refused, and no reply has a secret", async () => {
+  await using site = await start();
+  const { client, request } = site;
+  const { webhookSecret } = await client.add({ ...request(), webhook: true });
+  equal((await client.add({ ...request(), webhook: true, replace: true })).webhookSecret, "");
+  await rejects(client.add(request()), { code: "alreadyExists" });
+  const shown = JSON.stringify([await client.sync({ name: "fleet" }), await client.list({})]);
+  doesNotMatch(shown, new RegExp(`${GIT_PASSWORD}|${webhookSecret}`));
+  await rejects(site.admin.state.list(GitSource), { code: "permissionDenied" });
+  const operator = await site.server.as("operator@example.com", "Operator");
+  for (const { localName } of GitSourceService.methods) {
+    const call = createClient(GitSourceService, operator.channel)[localName as "list"]({});
+    await rejects(call, { code: "permissionDenied" });
+  }
+  const invalid: [Settings, RegExp][] = [
+    [{ url: "http://127.0.0.1:1/a" }, /must be https/],
+    [{ url: "ssh://127.0.0.1:1/a" }, /need an HTTPS URL/],
+    [{ path: "a/../.." }, /must not contain "\.\."/],
+    [{ ref: "main~1" }, /the ref must/],
+    [{ account: "" }, /needs an account/],
+    [{ account: "nobody" }, /no user or service account "nobody"/],
+    [{ intervalSeconds: 1 }, /between 5s and 24h/],
+    [{ ca: "text" }, /PEM certificates/],
+    [{ hostKeys: [""] }, /must not be empty/],
+  ];
+  for (const [settings, message] of invalid) {
+    await rejects(client.add(request(settings, "x")), { code: "invalidArgument", message });
+  }
+  await rejects(client.add(request({}, "A/b")), { code: "invalidArgument" });
+  await rejects(client.sync({ name: "x" }), { code: "notFound" });
+});
+
+Deno.test("a signed webhook starts a sync, and any other request is refused", async () => {
+  await using site = await start();
+  const added = await site.client.add({ ...site.request(), webhook: true });
+  const secret = added.webhookSecret;
+  await site.add({ path: "none" }, "plain");
+  await site.sync();
+  const body = JSON.stringify({ commits: "x".repeat(100_000) });
+  const sign = (key: string) => createHmac("sha256", key).update(body).digest("hex");
+  const url = site.server.endpoint + new URL(added.webhookUrl).pathname;
+  for (const http2 of [false, true]) {
+    using client = Deno.createHttpClient({ http1: !http2, http2 });
+    const post = async (headers: Record<string, string>, to = url, text = body) => {
+      const reply = await fetch(to, { method: "POST", body: text, headers, client });
+      await reply.body?.cancel();
+      return reply.status;
+    };
+    equal(await post({}), 401);
+    equal(await post({ "x-hub-signature-256": `sha256=${sign("wrong")}` }), 401);
+    equal(await post({ "x-gitea-signature": sign(secret) }, url, `${body} `), 401);
+    equal(await post({ "x-gitlab-token": secret.slice(1) }), 401);
+    for (const name of ["plain", "missing"]) {
+      equal(await post({ "x-gitea-signature": sign("") }, url.replace(/\w+$/, name)), 401);
+    }
+    const id = http2 ? "second" : "first";
+    await site.repository.commit({ [`fleet/${id}.yaml`]: machineClass(id) });
+    equal(await post({ "x-hub-signature-256": `sha256=${sign(secret)}` }), 200);
+    equal(await post({ "x-gitea-signature": sign(secret) }), 200);
+    equal(await post({ "x-gitlab-token": secret }), 200);
+    await within(60_000, "the push is applied", () => !!site.metadataOf(MachineClass, id));
+  }
+  using connection = await Deno.connect({ hostname: "127.0.0.1", port: site.server.apiPort });
+  const head = "POST /webhooks/git/fleet HTTP/1.1\r\nhost: a\r\ncontent-length: 524289\r\n\r\n";
+  await connection.write(new TextEncoder().encode(head));
+  match(await new Response(connection.readable).text(), /^HTTP\/1.1 413/);
+});

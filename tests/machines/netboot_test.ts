@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// Network boot with files from the image factory. `air_gapped_test.ts` covers bundles.
+
+import {
+  deepStrictEqual,
+  doesNotMatch,
+  match,
+  notStrictEqual,
+  ok,
+  rejects,
+  strictEqual,
+} from "node:assert/strict";
+import { CodedError } from "../../base/errors.ts";
+import { openState } from "../../cosi/state/core.ts";
+import { dnsmasqConfig } from "../../cli/ctl/site/dnsmasq.ts";
+import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { listResources, peekResource, putResource, replaceResource } from "../../cosi/typed.ts";
+import { startImageFactory } from "../../lab/images/image_factory.ts";
+import { startMachine } from "../../lab/machine.ts";
+import {
+  ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN,
+  ANNOTATION_READMIT_FROM,
+} from "../../resources/labels.ts";
+import { JoinRefusal } from "../../resources/link/join_refusal.ts";
+import { JoinToken } from "../../resources/link/join_token.ts";
+import { Link } from "../../resources/link/link.ts";
+import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
+import { connectImageFactory } from "../../server/api/schematics.ts";
+import { tokenlessSchematic } from "../../server/netboot/schematic.ts";
+import { createBootTokens } from "../../server/netboot/tokens.ts";
+import { startSecuredSite } from "../support/secured_cluster.ts";
+import { DEADLINE_MS, untilInventoried } from "../support/emulated_cluster.ts";
+import { freeTcpPort, TALOS_VERSION, within } from "../support/server_process.ts";
+
+async function start(cleanup: AsyncDisposableStack, netboot: object = {}, more: object = {}) {
+  const bindAddress = `127.0.0.1:${freeTcpPort()}`;
+  const cacheDirectory = cleanup.adopt(
+    await Deno.makeTempDir(),
+    (path) => Deno.remove(path, { recursive: true }),
+  );
+  const { state } = cleanup.use(
+    await startSecuredSite({
+      api: { bindAddress: "127.0.0.1:0", tls: { enabled: false } },
+      site: { timeServers: ["ntp.example.org"], proxy: { url: "http://proxy.example.org:3128" } },
+      netboot: {
+        enabled: true,
+        bindAddress,
+        cacheDirectory,
+        allowedNetworks: ["127.0.0.0/8"],
+        talosVersion: TALOS_VERSION,
+        kernelArgs: ["console=ttyS0"],
+        maximumPendingTokens: 2,
+        ...netboot,
+      },
+      ...more,
+    }),
+  );
+  const get = async (path: string): Promise<string> =>
+    await (await fetch(`http://${bindAddress}${path}`, { headers: { connection: "close" } }))
+      .text();
+  return { state, get, url: `http://${bindAddress}/boot.ipxe` };
+}
+
+Deno.test("a machine boots from the network with a token of its own", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const { state, get, url } = await start(cleanup);
+  const boot = (options: Parameters<typeof startMachine>[0]) =>
+    cleanup.adopt(startMachine({ bindAddress: "127.0.0.1", ...options }), (each) => each.close());
+  const machine = boot({ kernelArgs: "", netbootUrl: url, talosVersion: "v1.9.0" });
+  await untilInventoried(state, machine.uuid);
+  strictEqual(machine.view().version, `v${TALOS_VERSION}`);
+  match(machine.config ?? "", /ntp\.example\.org/);
+
+  const script = await get(`/machine.ipxe?uuid=${machine.uuid.toUpperCase()}&arch=i386`);
+  match(
+    script,
+    /^kernel \S+amd64\/kernel .*pti=on.* talos.environment=https_proxy=.* console=ttyS0$/m,
+  );
+  strictEqual(script.split("siderolink.api=").length, 2);
+  match(await get(`/machine.ipxe?uuid=${machine.uuid}&arch=arm64`), /arm64\/initramfs/);
+  const initramfs = await get(`/files/v${TALOS_VERSION}/amd64/initramfs`);
+  match(initramfs, /^customization:/m);
+  doesNotMatch(initramfs, /jointoken/);
+
+  const other = boot({ kernelArgs: /siderolink\.api=\S+/.exec(script)?.[0] ?? "" });
+  await within(
+    DEADLINE_MS,
+    "another machine is refused",
+    () => listResources(state, JoinRefusal).length > 0,
+  );
+  strictEqual(peekResource(state, Link, other.uuid), undefined);
+
+  const ask = () => get(`/machine.ipxe?uuid=${crypto.randomUUID()}`);
+  const scripts = await Promise.all([ask(), ask(), ask()]);
+  deepStrictEqual(scripts.map((text) => text.includes("jointoken")).sort(), [false, true, true]);
+  match(scripts.join(""), /netboot.maximumPendingTokens\nsleep 30\nchain /);
+  for (const uuid of ["", "a%0Ashell", "${x}"]) {
+    match(await get(`/machine.ipxe?uuid=${uuid}`), /^#!ipxe\necho .* no UUID\nexit 1\n$/);
+  }
+  strictEqual(await get("/files/v1/amd64/../../../state"), "Not Found\n");
+});
+
+Deno.test("network boot gives a token only to the address of a readmission", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const { state, get } = await start(cleanup);
+  const askAfterReadmission = async (from: string): Promise<string> => {
+    const id = crypto.randomUUID();
+    const installed = { [ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN]: "" };
+    await putResource(state, Link, { id, annotations: installed, spec: {} });
+    match(await get(`/machine.ipxe?uuid=${id}`), /booting from disk\nexit 1\n$/);
+    const annotations = { [ANNOTATION_READMIT_FROM]: from };
+    await putResource(state, MachineReadmission, { id, annotations, spec: {} });
+    return await get(`/machine.ipxe?uuid=${id}`);
+  };
+  match(await askAfterReadmission("192.0.2.7"), /^#!ipxe\necho .* not from 127.0.0.1\nexit 1\n$/);
+  match(await askAfterReadmission("127.0.0.1"), /jointoken=/);
+});
+
+Deno.test("network boot does not serve the join token of netboot.schematic", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const { url: baseUrl } = cleanup.adopt(await startImageFactory(), (factory) => factory.close());
+  const media = `customization:
+  extraKernelArgs: ["siderolink.api=grpc://192.0.2.1:8090?jointoken=for-any-machine"]
+  systemExtensions: {officialExtensions: [siderolabs/iscsi-tools]}
+`;
+  const schematic = await connectImageFactory({ baseUrl })
+    .upload(new TextEncoder().encode(media), new AbortController().signal);
+  const imageFactory = { baseUrl, pxeBaseUrl: baseUrl };
+  const { get } = await start(cleanup, { schematic }, { imageFactory });
+  const initramfs = await get(`/files/v${TALOS_VERSION}/amd64/initramfs`);
+  match(initramfs, /iscsi-tools/);
+  doesNotMatch(initramfs, /for-any-machine/);
+});
+
+Deno.test("tokenlessSchematic() checks the command line if the schematic is unreadable", async () => {
+  const refuse = () => Promise.reject(new CodedError("invalidArgument", "status 404"));
+  const check = (cmdline: string) =>
+    tokenlessSchematic(
+      { read: refuse, upload: refuse, request: () => Promise.resolve(new Response(cmdline)) },
+      "id",
+      new AbortController().signal,
+    );
+  strictEqual(await check("siderolink.api=grpc://a:1"), "id");
+  await rejects(check("siderolink.api=grpc://a:1?jointoken=b"), { code: "failedPrecondition" });
+});
+
+Deno.test("network boot answers no other network", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const { get } = await start(cleanup, { allowedNetworks: ["192.0.2.0/24", "fd00::/8"] });
+  await rejects(get("/boot.ipxe"));
+});
+
+Deno.test("createBootTokens() renews, expires and limits tokens, also after a restart", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const state = cleanup.adopt(
+    await openState({ store: openMemoryStore() }),
+    (state) => state.close(),
+  );
+  let nowMs = 0;
+  const options = { state, clock: { nowMs: () => nowMs }, lifetimeMs: 1_000, maxPending: 1 };
+  const first = await createBootTokens(options)("a");
+  const issue = createBootTokens(options);
+  nowMs = 900;
+  strictEqual(await issue("a"), first);
+  nowMs = 1_500;
+  await rejects(issue("b"), { code: "resourceExhausted" });
+  await putResource(state, Link, { id: "joined", spec: {} });
+  const kept = await issue("joined");
+  nowMs = 5_000;
+  notStrictEqual(await issue("b"), first);
+  strictEqual(peekResource(state, JoinToken, first), undefined);
+  const token = peekResource(state, JoinToken, kept);
+  ok(token);
+  await replaceResource(state, JoinToken, token, { spec: { ...token.spec, revoked: true } });
+  await rejects(issue("joined"), { code: "permissionDenied" });
+});
+
+Deno.test("dnsmasqConfig() has a proxy range for each IPv4 network", () => {
+  const networks = ["192.0.2.77/26", "fd00::/8", "10.0.0.0/8"];
+  deepStrictEqual(dnsmasqConfig("http://a/b", networks, "/t").match(/^dhcp-range.*/gm), [
+    "dhcp-range=192.0.2.64,proxy,255.255.255.192",
+    "dhcp-range=10.0.0.0,proxy,255.0.0.0",
+  ]);
+});

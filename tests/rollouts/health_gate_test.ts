@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// Patches that break a component reach one machine only, and their revert reaches that machine.
+// The stabilization period is 0s throughout: evidence has to stop the rollout, not a timer.
+
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { findResource, putResource, removeResource } from "../../cosi/typed.ts";
+import { type EmulatedMachine, startMachine } from "../../lab/machine.ts";
+import type { MachineOptions } from "../../lab/machine_options.ts";
+import { createWorld } from "../../lab/world.ts";
+import { MachineSetSpec_UpdateStrategy as Strategy } from "../../proto/gen/omni/specs_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
+import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
+  LABEL_WORKER_ROLE,
+} from "../../resources/labels.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import {
+  listResources,
+  RECENT_TALOS_VERSION,
+  startServerProcess,
+  TALOS_VERSION,
+  within,
+} from "../support/server_process.ts";
+
+const DEADLINE_MS = 180_000;
+const CLUSTER = "one";
+const ROLES = { "control-planes": LABEL_CONTROL_PLANE_ROLE, "workers": LABEL_WORKER_ROLE };
+
+const BAD_FLAG = "no-such-flag";
+const BAD_API_SERVER = `cluster: {apiServer: {extraArgs: {${BAD_FLAG}: x}}}\n`;
+const BAD_KUBELET = `machine: {kubelet: {extraArgs: {${BAD_FLAG}: x}}}\n`;
+const NEEDS_REBOOT = "machine: {env: {REBOOT: please}}\n";
+const NO_DISCOVERY = "cluster: {discovery: {enabled: false}}\n";
+
+type SetName = keyof typeof ROLES;
+
+/** A server with a cluster that has no machines yet. */
+async function startSite(talosVersion = TALOS_VERSION) {
+  await using cleanup = new AsyncDisposableStack();
+  const server = cleanup.use(await startServerProcess());
+  const { state, kernelArgs } = server;
+  const world = createWorld();
+  const spec = { talosVersion, kubernetesVersion: "1.34.1" };
+  await putResource(state, Cluster, { id: CLUSTER, spec });
+  await putResource(state, ClusterMaintenance, { id: CLUSTER, spec: { controlPlaneWatch: "0s" } });
+  const owned = cleanup.move();
+  return {
+    server,
+    [Symbol.asyncDispose]: () => owned.disposeAsync(),
+    add: async (set: SetName, options: Partial<MachineOptions> = {}) => {
+      const machine = startMachine({
+        kernelArgs,
+        world,
+        talosVersion: `v${talosVersion}`,
+        ...options,
+      });
+      owned.defer(() => machine.close());
+      const [id, labels] = [`${CLUSTER}-${set}`, { [LABEL_CLUSTER]: CLUSTER, [ROLES[set]]: "" }];
+      if (await findResource(state, MachineSet, id) === undefined) {
+        await putResource(state, MachineSet, {
+          id,
+          labels,
+          spec: { updateStrategy: Strategy.Rolling },
+        });
+      }
+      await putResource(state, MachineSetNode, {
+        id: machine.uuid,
+        spec: {},
+        labels: { ...labels, [LABEL_MACHINE_SET]: id },
+      });
+      return machine;
+    },
+    patch: (id: string, data: string, set?: SetName) =>
+      putResource(state, ConfigPatch, {
+        id,
+        spec: { data },
+        labels: {
+          [LABEL_CLUSTER]: CLUSTER,
+          ...(set && { [LABEL_MACHINE_SET]: `${CLUSTER}-${set}` }),
+        },
+      }),
+    revert: (id: string) => removeResource(state, ConfigPatch, id),
+    /** Waits until the set reports an unhealthy machine, and returns the report. */
+    stopped: async (set: SetName, finding: RegExp) => {
+      let reason = "";
+      await within(DEADLINE_MS, `the rollout of the ${set} reports ${finding}`, async () => {
+        reason = (await findResource(state, MachineSetSlots, `${CLUSTER}-${set}`))?.spec.reason ??
+          "";
+        return /is unhealthy after/.test(reason) && finding.test(reason);
+      });
+      return reason;
+    },
+    /** Waits until the condition holds and no rollout is left. */
+    settled: (holds: () => boolean) =>
+      within(DEADLINE_MS, "the rollout has ended", async () => {
+        if (!holds()) return false;
+        const statuses = await listResources(state, ClusterMachineStatus);
+        const slots = await listResources(state, MachineSetSlots);
+        return statuses.every(({ spec }) => spec.configUpToDate) &&
+          slots.every(({ spec }) => spec.slots.length === 0);
+      }),
+  };
+}
+
+function has(text: string): (machine: EmulatedMachine) => boolean {
+  return ({ config }) => config?.includes(text) ?? false;
+}
+
+function servesApi(machine: EmulatedMachine): boolean {
+  return machine.view().servingPods.includes("kube-apiserver");
+}
+
+function isHealthy(machine: EmulatedMachine): boolean {
+  const { stage, isReady, isControlPlane } = machine.view();
+  return stage === "running" && isReady && (!isControlPlane || servesApi(machine)) &&
+    !has(BAD_FLAG)(machine);
+}
+
+/** Records every machine that ever runs the bad flag. */
+function watchSpread(machines: readonly EmulatedMachine[]) {
+  const reached = new Set<string>();
+  const stops = machines.map((machine) =>
+    machine.onChange(() => void (has(BAD_FLAG)(machine) && reached.add(machine.uuid)))
+  );
+  return { reached, [Symbol.dispose]: () => stops.forEach((stop) => stop()) };
+}
+
+Deno.test("a bad patch stops at one machine of each set, with discovery off", async (t) => {
+  await using site = await startSite();
+  await site.patch("100-no-discovery", NO_DISCOVERY);
+  const planes: EmulatedMachine[] = [];
+  const workers: EmulatedMachine[] = [];
+  for (let count = 0; count < 3; count++) planes.push(await site.add("control-planes"));
+  for (let count = 0; count < 2; count++) workers.push(await site.add("workers"));
+  const all = [...planes, ...workers];
+  await site.settled(() => all.every(isHealthy));
+
+  await t.step("misspelt flags, an unrelated patch, a killed server, and the revert", async () => {
+    using ofPlanes = watchSpread(planes);
+    using ofWorkers = watchSpread(workers);
+    await site.patch("500-api-server", BAD_API_SERVER, "control-planes");
+    await site.patch("500-kubelet", BAD_KUBELET, "workers");
+    const reasons = [
+      await site.stopped("control-planes", /kube-apiserver/),
+      await site.stopped("workers", /kubelet is not/),
+    ];
+    for (const [at, { reached }] of [ofPlanes, ofWorkers].entries()) {
+      match(reasons[at] ?? "", new RegExp(`${[...reached]} is unhealthy after .*${BAD_FLAG}`));
+    }
+    await site.server.end("SIGKILL");
+    await site.server.start();
+    await site.patch("600-unrelated", "machine: {nodeLabels: {unrelated: x}}\n");
+    await site.stopped("control-planes", /unrelated.*kube-apiserver/);
+    await site.stopped("workers", /unrelated.*kubelet is not/);
+    await site.revert("500-api-server");
+    await site.revert("500-kubelet");
+    await site.settled(() => all.every(isHealthy) && all.every(has("unrelated")));
+    deepStrictEqual([ofPlanes.reached.size, ofWorkers.reached.size], [1, 1]);
+  });
+
+  await t.step("a misspelt API server flag in a patch that needs a reboot", async () => {
+    using spread = watchSpread(planes);
+    const boots = planes.map(({ bootId }) => bootId);
+    await site.patch("500-reboot", NEEDS_REBOOT + BAD_API_SERVER, "control-planes");
+    await site.stopped("control-planes", /kube-apiserver/);
+    strictEqual(planes.filter(servesApi).length, 2);
+    await site.revert("500-reboot");
+    await site.settled(() => all.every(isHealthy));
+    strictEqual(spread.reached.size, 1);
+    strictEqual(planes.filter(({ bootId }) => !boots.includes(bootId)).length, 1);
+  });
+});
+
+Deno.test("the only control plane gets its fix, and its replacement keeps the API up", async () => {
+  await using site = await startSite();
+  await site.patch("100-no-discovery", NO_DISCOVERY);
+  await site.patch("500-api-server", BAD_API_SERVER);
+  const old = await site.add("control-planes");
+  await within(DEADLINE_MS, "etcd runs", () => old.view().services.etcd === "Running");
+  await site.revert("500-api-server");
+  await site.settled(() => isHealthy(old));
+
+  // On a slow machine, Talos reports ready long before the API server serves.
+  const successor = await site.add("control-planes", { pace: { speed: 5 } });
+  await within(DEADLINE_MS, "etcd runs", () => successor.view().services.etcd === "Running");
+  let outages = 0;
+  for (const machine of [old, successor]) {
+    machine.onChange(() => void (outages += Number(![old, successor].some(servesApi))));
+  }
+  await removeResource(site.server.state, MachineSetNode, old.uuid);
+  await within(DEADLINE_MS, "the old machine is wiped", () => old.view().stage === "maintenance");
+  strictEqual(outages, 0);
+});
+
+Deno.test("in a cluster without a CNI a bad patch stops and a good patch passes", async () => {
+  await using site = await startSite();
+  await site.patch("100-no-cni", "cluster: {network: {cni: {name: none}}}\n");
+  const plane = await site.add("control-planes");
+  const workers = [await site.add("workers"), await site.add("workers")];
+  await site.settled(() =>
+    servesApi(plane) && workers.every((worker) => worker.view().stage === "running")
+  );
+  using spread = watchSpread(workers);
+  await site.patch("500-kubelet", BAD_KUBELET, "workers");
+  await site.stopped("workers", /kubelet is not/);
+  await site.patch("500-kubelet", "machine: {kubelet: {extraArgs: {max-pods: '99'}}}\n", "workers");
+  await site.settled(() => workers.every(has("max-pods")));
+  strictEqual(spread.reached.size, 1);
+  strictEqual(workers.some((worker) => worker.view().isReady), false);
+});
+
+Deno.test("on Talos 1.14 the server reboots a machine for a file that is written at boot", async () => {
+  await using site = await startSite(RECENT_TALOS_VERSION);
+  const machine = await site.add("control-planes");
+  await site.settled(() => isHealthy(machine));
+  const file = "machine: {files: [{path: /var/a, op: create, permissions: 420, content: a}]}\n";
+  const reboots = machine.calls.get("Reboot") ?? 0;
+  await site.patch("500-file", file);
+  await site.settled(() => machine.files.has("/var/a") && isHealthy(machine));
+  strictEqual(machine.calls.get("Reboot"), reboots + 1);
+});

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Checks out the first release from git, creates a cluster with it, upgrades to this release and
+ * rolls back.
+ */
+
+import { match, ok, rejects } from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { readdirSync } from "node:fs";
+import { pathToFileURL } from "node:url";
+import { promisify } from "node:util";
+import { ROOT } from "../../scripts/tree.ts";
+import { endChild } from "../support/child_process.ts";
+import { freeTcpPort, startServerProcess, within } from "../support/server_process.ts";
+import { checkOpensWithoutLoss, checkServerStarts, USER_TYPES } from "../support/stored_state.ts";
+
+/** The build of 0.1.0 that wrote state format 1. */
+const RELEASE = "6ce3ff6";
+const MAIN = ["run", "-A", "--no-check", "main.ts"];
+
+async function run(cwd: string, program: string, ...args: string[]): Promise<string> {
+  return (await promisify(execFile)(program, args, { cwd, timeout: 300_000 })).stdout;
+}
+
+/** Runs the release's lab until its cluster is ready, and records the output of its CLI. */
+async function record(source: string, folder: string): Promise<void> {
+  const api = `127.0.0.1:${freeTcpPort()}`;
+  const list = (type: string) =>
+    run(
+      source,
+      Deno.execPath(),
+      ...MAIN,
+      "ctl",
+      "list",
+      type,
+      "-oyaml",
+      "--endpoint",
+      `http://${api}`,
+    );
+  const lab = new Deno.Command(Deno.execPath(), {
+    args: [...MAIN, "lab", "--state", folder, "--api-bind", api],
+    cwd: source,
+    stdout: "null",
+  }).spawn();
+  try {
+    const isReady = async () =>
+      (await list("clusterstatuses").catch(() => "")).includes(" ready: true");
+    await within(300_000, "the release's cluster is ready", isReady);
+    await Deno.mkdir(`${folder}/expected`);
+    for (const type of [...USER_TYPES, "clustermachines"]) {
+      await Deno.writeTextFile(`${folder}/expected/${type}.yaml`, await list(type));
+    }
+  } finally {
+    await endChild(lab, "SIGTERM");
+  }
+}
+
+async function goForthAndBack(source: string, folder: string, stateKey: string): Promise<void> {
+  const path = `${folder}/state.sqlite`;
+  await using server = await startServerProcess({
+    stateKey,
+    store: () => `sqlite: {path: ${path}}`,
+  });
+  await server.end("SIGTERM");
+  const lab = ["lab", "--once", "--no-cluster", "--state", folder, "--api-bind", "127.0.0.1:0"];
+  await rejects(
+    run(source, Deno.execPath(), ...MAIN, ...lab),
+    /its format is \d+, this program's 1/,
+  );
+  const backup = readdirSync(folder).find((name) => name.includes(".format-1-revision-"));
+  ok(backup !== undefined);
+  await Deno.copyFile(`${folder}/${backup}/state.sqlite`, path);
+  match(await run(source, Deno.execPath(), ...MAIN, ...lab), /machines/);
+}
+
+const ignore = await run(ROOT, "git", "cat-file", "-e", RELEASE).then(() => false, () => true);
+
+Deno.test({
+  name: `a state of release ${RELEASE}${ignore ? " (skipped: git does not have it)" : ""}`,
+  ignore,
+  async fn(t) {
+    const source = await Deno.makeTempDir();
+    const folder = `${source}/kept`;
+    try {
+      await run(ROOT, "git", "archive", "--output", `${source}/release.tar`, RELEASE);
+      await run(source, "tar", "-xf", "release.tar");
+      await record(source, folder);
+      const stateKey = (await Deno.readTextFile(`${folder}/state.key`)).trim();
+      const key = Uint8Array.fromBase64(stateKey);
+      const stored = { kind: "sqlite", folder: pathToFileURL(`${folder}/`), key } as const;
+      await t.step("opens without loss", () => checkOpensWithoutLoss(stored));
+      await t.step("is upgraded by a server", () => checkServerStarts(stored));
+      await t.step("rolls back only by backup", () => goForthAndBack(source, folder, stateKey));
+    } finally {
+      await Deno.remove(source, { recursive: true });
+    }
+  },
+});

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** A user's shell for the manual's examples, with its own home directory. @module */
+
+import { ok } from "node:assert/strict";
+import { join } from "node:path";
+import { ROOT } from "../../scripts/tree.ts";
+import { endChild } from "./child_process.ts";
+import { within } from "./server_process.ts";
+import { splitCommands } from "./manual_pages.ts";
+import { BATUTA_IN_SHELL } from "./program.ts";
+
+/** The longest that one command or script may take on a busy machine, in ms. */
+const TIMEOUT_MS = 300_000;
+
+/** A running program, with standard output and standard error in one text. */
+export interface Program {
+  readonly child: Deno.ChildProcess;
+  /** Waits for output that matches, and consumes the output up to the end of the match. */
+  expect(pattern: RegExp): Promise<RegExpExecArray>;
+}
+
+/** See {@linkcode openShell}. */
+export interface Shell {
+  readonly home: string;
+  /** Starts a shell command that runs until the cleanup. */
+  start(command: string): Program;
+  /** Runs a script, and throws with its output if a command fails. */
+  run(location: string, script: string): Promise<void>;
+  /** Runs the arguments of `batuta ctl`, and returns the output and whether the command succeeded. */
+  ctl(args: readonly string[]): Promise<{ output: string; isOk: boolean }>;
+}
+
+function startProgram(
+  command: string,
+  options: Deno.CommandOptions,
+  cleanup: AsyncDisposableStack,
+): Program {
+  const child = new Deno.Command("sh", {
+    ...options,
+    args: ["-c", `exec ${command} 2>&1`],
+    stdin: "piped",
+    stdout: "piped",
+  }).spawn();
+  let output = "";
+  let hasEnded = false;
+  const reading = child.stdout.pipeThrough(new TextDecoderStream())
+    .pipeTo(new WritableStream({ write: (text) => void (output += text) }))
+    .finally(() => hasEnded = true);
+  cleanup.defer(async () => {
+    await child.stdin.close().catch(() => {});
+    await Promise.all([endChild(child), reading]);
+  });
+  const expect = async (pattern: RegExp): Promise<RegExpExecArray> => {
+    await within(TIMEOUT_MS, command, () => hasEnded || pattern.test(output)).catch(() => {});
+    const match = pattern.exec(output);
+    ok(match, `"${command}" did not print ${pattern}:\n${output}`);
+    output = output.slice(match.index + match[0].length);
+    return match;
+  };
+  return { child, expect };
+}
+
+async function runInShell(options: Deno.CommandOptions, location: string, script: string) {
+  const { success, stdout, stderr } = await new Deno.Command("sh", {
+    ...options,
+    args: ["-exc", script],
+    stdin: "null",
+    signal: AbortSignal.timeout(TIMEOUT_MS),
+  }).output();
+  const decoder = new TextDecoder();
+  ok(success, `${location} failed:\n${decoder.decode(stderr)}${decoder.decode(stdout)}`);
+}
+
+async function runInRunner(runner: Program, args: readonly string[]) {
+  const writer = runner.child.stdin.getWriter();
+  await writer.write(new TextEncoder().encode(`${JSON.stringify(args)}\n`));
+  writer.releaseLock();
+  const [, output = "", code] = await runner.expect(new RegExp("^([^]*?)\n\0(\\d+)\n"));
+  return { output, isOk: code === "0" };
+}
+
+/** Opens a shell in which `batuta` is this checkout, `docs` exists, and `ctl` calls the endpoint. */
+export async function openShell(endpoint: string, cleanup: AsyncDisposableStack): Promise<Shell> {
+  const home = await Deno.makeTempDir();
+  cleanup.defer(() => Deno.remove(home, { recursive: true }));
+  const deno = `"$DENO" run -A --no-check --config "$ROOT/deno.json"`;
+  const batuta = `#!/bin/sh\nexec ${BATUTA_IN_SHELL} "$@"\n`;
+  await Deno.writeTextFile(join(home, "batuta"), batuta, { mode: 0o755 });
+  await Deno.symlink(join(ROOT, "docs"), join(home, "docs"));
+  const info = await new Deno.Command(Deno.execPath(), { args: ["info", "--json"] }).output();
+  const env = {
+    DENO: Deno.execPath(),
+    DENO_DIR: JSON.parse(new TextDecoder().decode(info.stdout)).denoDir,
+    ROOT,
+    PATH: `${home}:${Deno.env.get("PATH")}`,
+    HOME: home,
+    TMPDIR: home,
+    XDG_CONFIG_HOME: home,
+    KUBECONFIG: join(home, "kubeconfig"),
+    TALOSCONFIG: join(home, "talosconfig"),
+    BATUTA_ENDPOINT: endpoint,
+    OMNI_SERVICE_ACCOUNT_KEY: "",
+    SIDERO_SERVICE_ACCOUNT_KEY: "",
+  };
+  const start = (command: string): Program => startProgram(command, { cwd: home, env }, cleanup);
+  const runner = start(`${deno} "$ROOT/tests/support/ctl_runner.ts"`);
+  const run = async (location: string, script: string): Promise<void> => {
+    const commands = splitCommands(script);
+    const needsShell = /[$|<>;&(]/.test(script.replace(/#.*/g, "")) ||
+      commands.some(([program, subcommand]) => program !== "batuta" || subcommand !== "ctl");
+    if (needsShell) return await runInShell({ cwd: home, env }, location, script);
+    for (const words of commands) {
+      const { output, isOk } = await runInRunner(runner, words.slice(2));
+      ok(isOk, `${location}: "${words.join(" ")}" failed:\n${output}`);
+    }
+  };
+  return { home, start, run, ctl: (args) => runInRunner(runner, args) };
+}

@@ -1,0 +1,206 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Opens states that earlier releases have stored, and compares what is in them with what those
+ * releases showed. The format alone is tested in `cosi/store`.
+ *
+ * @module
+ */
+
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { createArchives } from "../../backups/archive.ts";
+import { systemClock } from "../../base/clock.ts";
+import { Secret } from "../../base/redact.ts";
+import { yamlDocument } from "../../resources/text/print.ts";
+import { RawResource } from "../../cosi/state/raw_resource.ts";
+import { openState } from "../../cosi/state/core.ts";
+import type { State } from "../../cosi/state/state.ts";
+import { openKvStore } from "../../cosi/store/kv/store.ts";
+import { openSqliteStore } from "../../cosi/store/sqlite/store.ts";
+import { findResources } from "../../cosi/typed.ts";
+import { openMachineStore } from "../../link/logs/machine_store.ts";
+import { EtcdBackupEncryption } from "../../resources/backup/etcd_backup_encryption.ts";
+import { CATALOGUE } from "../../resources/catalogue.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterUUID } from "../../resources/cluster/cluster_uuid.ts";
+import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
+import { isPending, MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
+import { createYamlSpecOf } from "../../server/api/yaml.ts";
+import { startServerProcess } from "./server_process.ts";
+import { batutaCommand } from "./program.ts";
+
+/** Intended differences in the output of later releases, by type. There are none so far. */
+const INTENDED_DIFFERENCES: Readonly<Record<string, (text: string) => string>> = {};
+
+/** Types whose resources users write, and a server leaves as they are. */
+export const USER_TYPES = [
+  "clusters",
+  "configpatches",
+  "machineclasses",
+  "machinesets",
+  "machinesetnodes",
+];
+
+const yamlSpecOf = createYamlSpecOf(CATALOGUE);
+
+/** A folder with `state.KIND`, `machines.sqlite` and what its release showed, `expected/TYPE.yaml`. */
+export interface StoredState {
+  readonly key: Uint8Array;
+  readonly kind: "sqlite" | "kv";
+  readonly folder: URL;
+}
+
+/** Copies the files of a state, which may be read-only; returns the path of the state. */
+async function copyState({ kind, folder }: StoredState, directory: string): Promise<string> {
+  for (const name of [`state.${kind}`, "machines.sqlite"]) {
+    await Deno.copyFile(new URL(name, folder), `${directory}/${name}`);
+    await Deno.chmod(`${directory}/${name}`, 0o600);
+  }
+  return `${directory}/state.${kind}`;
+}
+
+async function showAll(state: State, name: string): Promise<string> {
+  const type = CATALOGUE.find(({ type }) =>
+    [type, type.split(".", 1)[0] ?? ""].some((each) => each.toLowerCase() === name)
+  );
+  ok(type !== undefined, `${name} is still a type`);
+  const resources = await state.list({ namespace: type.namespace, type: type.type });
+  return resources.map((resource) => {
+    const text = yamlSpecOf(resource) ?? resource.yamlSpec;
+    return yamlDocument(new RawResource(resource.metadata, resource.protoSpec, text));
+  }).join("---\n");
+}
+
+/**
+ * Removes fields that may differ. The expected output may come from a later run than the stored
+ * state, in which connection status, ports, and those resources' versions and update times differ.
+ */
+function comparable(text: string): string {
+  if (!/^ +connected: |type: (ConnectionParams|ProviderJoinConfigs)\./m.test(text)) return text;
+  return text.replace(/^ +(connected|version|updated): .*\n/gm, "")
+    .replace(/127\.0\.0\.1:\d+/g, "127.0.0.1:PORT");
+}
+
+async function expectedOf({ folder }: StoredState): Promise<Map<string, string>> {
+  const found = new Map<string, string>();
+  for await (const { name } of Deno.readDir(new URL("expected/", folder))) {
+    const type = name.replace(/\.yaml$/, "");
+    const text = await Deno.readTextFile(new URL(`expected/${name}`, folder));
+    found.set(type, INTENDED_DIFFERENCES[type]?.(text) ?? text);
+  }
+  return found;
+}
+
+async function checkMachineStore(
+  path: string,
+  key: Uint8Array,
+  machines: readonly string[],
+): Promise<void> {
+  const store = openMachineStore({
+    path,
+    retentionMs: Number.MAX_SAFE_INTEGER,
+    bytesPerMachine: 1e9,
+    bytesInTotal: 1e9,
+    key: new Secret(key),
+    clock: systemClock,
+    onRemoved: () => {},
+  });
+  let count = 0;
+  const options = { tailLines: -1, follow: false, signal: new AbortController().signal };
+  for (const machine of machines) {
+    for await (const { text } of store.readLog(machine, options)) {
+      JSON.parse(text);
+      count++;
+    }
+  }
+  store.close();
+  ok(count > 0, "kernel logs are there");
+}
+
+async function checkBackups(state: State, stored: StoredState): Promise<void> {
+  const folder = fileURLToPath(new URL("backups", stored.folder));
+  if (!existsSync(folder)) return;
+  const archive = createArchives({ folder, clock: systemClock, recoveryKeys: [] })(undefined);
+  const { signal } = new AbortController();
+  const keys = await findResources(state, EtcdBackupEncryption);
+  let count = 0;
+  for (const { metadata: { id }, spec: { uuid } } of await findResources(state, ClusterUUID)) {
+    const key = keys.find(({ metadata }) => metadata.id === id)?.spec.encryptionKey;
+    for (const { name } of await archive?.list(uuid, signal) ?? []) {
+      ok(key, `${id} has a backup key`);
+      strictEqual((await archive?.verify({ uuid, key }, name, signal))?.cluster, id);
+      count++;
+    }
+  }
+  ok(count > 0, "etcd backups are there");
+}
+
+async function checkNoUpgrade(state: State): Promise<void> {
+  const [machines, clusters] = [await state.list(ClusterMachine), await state.list(Cluster)];
+  ok(machines.length > 0);
+  for (const endMs = Date.now() + 60_000;; await systemClock.sleep(50)) {
+    const upgrades = await findResources(state, MachineUpgrade);
+    const rollouts = await findResources(state, KubernetesRollout);
+    deepStrictEqual(upgrades.filter(({ spec }) => isPending(spec)), []);
+    deepStrictEqual(rollouts.filter(({ spec }) => spec.version !== spec.target), []);
+    if (upgrades.length === machines.length && rollouts.length === clusters.length) return;
+    ok(Date.now() < endMs, "every machine and every cluster is judged");
+  }
+}
+
+/** Asserts that every resource, log and backup reads the same as in the release that stored it. */
+export async function checkOpensWithoutLoss(stored: StoredState): Promise<void> {
+  const directory = await Deno.makeTempDir();
+  try {
+    const path = await copyState(stored, directory);
+    const keys = { current: stored.key };
+    const store = stored.kind === "sqlite"
+      ? await openSqliteStore({ path, keys })
+      : await openKvStore({ path, keys });
+    const state = await openState({ store });
+    const expected = await expectedOf(stored);
+    for (const [type, text] of expected) {
+      strictEqual(comparable(await showAll(state, type)), comparable(text), type);
+    }
+    const machines = await state.list({ namespace: "default", type: "Machines.omni.sidero.dev" });
+    await checkMachineStore(
+      `${directory}/machines.sqlite`,
+      stored.key,
+      machines.map(({ metadata }) => metadata.id),
+    );
+    await checkBackups(state, stored);
+    await state.close();
+  } finally {
+    await Deno.remove(directory, { recursive: true });
+  }
+}
+
+/** Asserts that a server starts on the state and leaves users' resources unchanged. */
+export async function checkServerStarts(stored: StoredState): Promise<void> {
+  await using server = await startServerProcess({
+    prepare: async (directory) => void await copyState(stored, directory),
+    store: (directory) =>
+      `kind: ${stored.kind}, ${stored.kind}: {path: ${directory}/state.${stored.kind}}`,
+    stateKey: stored.key.toBase64(),
+  });
+  const expected = await expectedOf(stored);
+  const specsOf = (text: string) => text.split("---\n").map((each) => each.split(/^spec:/m)[1]);
+  for (const type of USER_TYPES) {
+    const shown = specsOf(await showAll(server.state, type));
+    strictEqual(shown.join(), specsOf(expected.get(type) ?? "").join(), type);
+  }
+  await checkNoUpgrade(server.state);
+  ok(server.logLines.some((line) => line.includes("state backed up before its upgrade")));
+  const { stdout } = await batutaCommand({
+    args: ["state", "changes", "--config", server.configPath],
+    env: { BATUTA_STATE_KEY: server.stateKey },
+  }).output();
+  match(new TextDecoder().decode(stdout), /every record was read .*\n.* changes nothing/);
+  const metrics = await (await fetch(`http://127.0.0.1:${server.apiPort}/metrics`)).text();
+  const crashes = metrics.match(/^batuta_controller_crashes_total\b.* [1-9]\d*$/gm) ?? [];
+  deepStrictEqual(crashes, [], "what an earlier release stored crashes no controller");
+  deepStrictEqual(server.logLines.filter((line) => line.includes('"level":"error"')), []);
+}
