@@ -67,6 +67,7 @@ import {
   clusterDestroyStatusController,
   machineSetDestroyStatusController,
 } from "./cluster/destroy_statuses.ts";
+import { clusterRiskStatusController } from "./risk/cluster_risk_status.ts";
 import { clusterDiskKeyController, type DiskKeyPort } from "./encryption/cluster_disk_key.ts";
 import { etcdAuditResultController } from "./etcd/etcd_audit_result.ts";
 import { etcdRosterController } from "./etcd/etcd_roster.ts";
@@ -219,6 +220,7 @@ export function controllerCatalogue(adapters: Adapters): Controller[] {
     machineConfigDiffsController(adapters),
     ...upgradeControllers(adapters),
     machinePendingUpdatesController(),
+    clusterRiskStatusController(adapters),
     machineSetConfigStatusController(),
     clusterBootstrapStatusController(adapters),
     clusterMachineIdentityController(),

@@ -47,6 +47,7 @@ import { KubernetesStatus } from "./kubernetes/kubernetes_status.ts";
 import { KubernetesUpgradeManifestStatus } from "./kubernetes/kubernetes_upgrade_manifest_status.ts";
 import { KubernetesUpgradeStatus } from "./kubernetes/kubernetes_upgrade_status.ts";
 import { ClusterReleaseStatus } from "./release/cluster_release_status.ts";
+import { ClusterRiskStatus, RiskAcknowledgement, RiskPolicy } from "./risk/risk.ts";
 import { RotateTalosCA } from "./rotation/rotate_talos_ca.ts";
 import { RotateKubernetesCA } from "./rotation/rotate_kubernetes_ca.ts";
 import { SecretRotation } from "./rotation/secret_rotation.ts";
@@ -222,6 +223,9 @@ export const CATALOGUE: readonly ResourceType[] = [
   DeletedCluster,
   EtcdBackupKey,
   KMSStatus,
+  RiskAcknowledgement,
+  ClusterRiskStatus,
+  RiskPolicy,
   KMSRootKey,
   KMSRefusal,
   DeletedDiskKey,

@@ -41,6 +41,7 @@ import {
 } from "./provider/infra_machine_rules.ts";
 import { infraProviderRules } from "./provider/infra_provider_rules.ts";
 import { clusterSiteRules } from "./site/site_rules.ts";
+import { riskAcknowledgementRules } from "./risk/risk_rules.ts";
 import { rotationRules } from "./rotation/rotation_rules.ts";
 import { extensionsRules, healthCheckRules, kernelArgsRules } from "./talos/upgrade_rules.ts";
 
@@ -52,6 +53,7 @@ const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
   ...rotationRules,
   clusterMaintenanceRules,
   clusterSiteRules,
+  riskAcknowledgementRules,
   machineSetRules,
   machineSetNodeRules,
   nodeForceDestroyRequestRules,

@@ -109,6 +109,10 @@ machineStore:
 
 ${imagesText(settings)}
 
+# A change that may strand a machine or destroy data waits until someone acknowledges the risk.
+risks:
+  requireAcknowledgement: true
+
 # Backups of the clusters' etcd. Copy the folder to another host regularly.
 etcdBackup:
   folder: ${scalar(layout.backups)}

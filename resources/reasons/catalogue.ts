@@ -16,6 +16,7 @@ import { OperationReason } from "./operation.ts";
 import { ProviderReason } from "./provider.ts";
 import { RemovalReason } from "./removal.ts";
 import { ResourceReason } from "./resource.ts";
+import { RiskReason } from "./risk.ts";
 import { RolloutReason } from "./rollout.ts";
 import { SourceReason } from "./source.ts";
 import { StagedUpgradeReason } from "./staged_upgrade.ts";
@@ -33,6 +34,7 @@ export const REASON_AREAS: readonly ReasonArea[] = [
   area("Machines", MachineReason),
   area("Clusters and machine sets", ClusterReason),
   area("Machine configuration", ConfigReason),
+  area("Risky changes", RiskReason),
   area("Disk encryption", EncryptionReason),
   area("Rollouts, pauses and locks", RolloutReason),
   area("etcd", EtcdReason),

@@ -64,6 +64,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     RequestRejected ResourceNotFound SchematicUnavailable TalosUpgradeFailed TalosUpgradeStalled
     ClusterUnhealthyAfterUpgrade ClusterUpgradeFailed NoUpgradePath StagedUpgradeStopped
     TalosVersionNotOffered TargetStillUnreachable TooManyExposedServices UpgradeNotPossible
+    FirewallBlocksCluster ImmutableSettingChanged UnusableConfigValue VolumeLockout
     WireGuardKeyRevoked`,
 };
 

@@ -16,6 +16,7 @@ import {
   type ChangePlan,
 } from "../../proto/gen/batuta/change_set_pb.ts";
 import type { Change } from "../../proto/gen/batuta/preview_pb.ts";
+import { describeRisk, unacknowledgedOf } from "../../resources/risk/risk.ts";
 import { type DryRun, hasSameContent } from "../api/dry_run.ts";
 import { createConfigs } from "../view/preview/configs.ts";
 import { forecast } from "../view/preview/forecast.ts";
@@ -97,6 +98,12 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
         return { plan: planOf(trial, replyOf(trial, predicted)), steps, deletions };
       });
       if (plan.preview?.problems.length !== 0) return create(ApplyChangesReplySchema, { plan });
+      const risks = unacknowledgedOf(plan.preview).map(describeRisk);
+      if (risks.length > 0) {
+        const text = `Cannot apply the changes without an acknowledgement: ${risks.join("\n")}`;
+        const failure = problemOf(0, new CodedError("failedPrecondition", text));
+        return create(ApplyChangesReplySchema, { plan, failure });
+      }
       if (fingerprint !== "" && fingerprint !== plan.fingerprint && writes.steps.length > 0) {
         const text = "Cannot apply the changes: their plan has changed since it was reviewed; " +
           "nothing was written, so review the new plan";

@@ -10,6 +10,7 @@ import type { ResourceDraft } from "../../cosi/state/state.ts";
 import { type ChangePlan, ChangePlanSchema } from "../../proto/gen/batuta/change_set_pb.ts";
 import { ActionSchema, type PreviewReply, Weight } from "../../proto/gen/batuta/preview_pb.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { RiskAcknowledgement } from "../../resources/risk/risk.ts";
 import { managerOf } from "../../resources/source/managed.ts";
 import type { Trial } from "../view/preview/trial.ts";
 import { findLiteralReferences } from "./literal_references.ts";
@@ -61,6 +62,8 @@ function fingerprintOf({ steps }: Trial, { actions }: PreviewReply): string {
       draft.protoSpec.toBase64(),
     ];
   for (const { ref: { namespace, type, id }, replaced, draft } of steps) {
+    // A client adds the acknowledgements after it has shown the plan.
+    if (type === RiskAcknowledgement.type) continue;
     hash.update(JSON.stringify([namespace, type, id, contentOf(replaced), contentOf(draft)]));
   }
   for (const { weight, ref, count, machines } of actions) {

@@ -50,6 +50,7 @@ import {
 } from "../../lang/config/values.ts";
 import { bind, flag, keyPlace, optionalText } from "./keys.ts";
 import { REGISTRY } from "./registry_section.ts";
+import { RISKS } from "./risks_section.ts";
 import { SOURCE_URL_KEY } from "./source_url.ts";
 import { NETBOOT } from "./netboot_section.ts";
 import { SITE } from "./site_section.ts";
@@ -162,6 +163,7 @@ export const DOCUMENT = section({
     parse: parseOrigin,
   })),
   kms: KMS,
+  risks: RISKS,
   siderolink: section({
     bindAddress: bind("0.0.0.0:8090", "Listen address for join requests and WireGuard over gRPC."),
     initialJoinToken: key({

@@ -22,6 +22,7 @@ import {
 } from "../../resources/link/default_join_token.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
 import { SiderolinkAPIConfig } from "../../resources/link/siderolink_api_config.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
 import { FeaturesConfig } from "../../resources/system/features_config.ts";
 import { ANNOTATION_SOURCE_URL } from "../../resources/labels.ts";
 import { SysVersion } from "../../resources/system/sys_version.ts";
@@ -103,6 +104,7 @@ export async function seedState(
       backendApiVersion: config.api.clientApiVersion,
     },
   });
+  await putResource(state, RiskPolicy, { id: RISK_POLICY_ID, spec: config.risks });
   await seedTalosVersions(state, config);
   await seedMedia(state);
   await seedSite(state, config);

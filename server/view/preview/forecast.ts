@@ -20,10 +20,14 @@ import { dryRun, type DryRunResult } from "./dry_run.ts";
 import { predictMembershipEffects } from "./membership.ts";
 import { predictRequestEffects } from "./requests.ts";
 import { counted, type Effect, type Member, type PreviewContext } from "./context.ts";
+import { assessPredictions, type PredictedRisk } from "./risks.ts";
 import { predictRollout } from "./rollout.ts";
 import { predictMaintenanceEffects } from "./maintenance.ts";
 
 type Answered = Difference & DryRunResult;
+
+/** The risk checks of everything but machine configurations. */
+const RISK_PREDICTORS: readonly ((context: PreviewContext) => Promise<PredictedRisk[]>)[] = [];
 
 const MAX_LISTED = 100;
 const MAX_EFFECTS = 20;
@@ -60,6 +64,9 @@ export async function forecast(
     ...new Map(all.map((effect) => [`${effect.ref.id} ${effect.text}`, effect])).values(),
   ]
     .sort((a, b) => (b.weight ?? 0) - (a.weight ?? 0));
+  const predictedRisks: PredictedRisk[] = [];
+  for (const predict of RISK_PREDICTORS) predictedRisks.push(...await predict(context));
+  const { risks, problems: refusedRisks } = await assessPredictions(context, predictedRisks);
   const listed = (ids: readonly string[]) => ({
     count: ids.length,
     machines: ids.slice(0, MAX_LISTED).filter((id) =>
@@ -69,7 +76,9 @@ export async function forecast(
   return {
     complete: unseen.length === 0 && answered.length <= MAX_EFFECTS &&
       predicted.length <= MAX_LISTED,
+    risks,
     problems: [
+      ...refusedRisks,
       ...differences.flatMap(({ change, members, error }) =>
         error && !error.isOld
           ? { change, text: `${counted(members)} would get no configuration: ${error.text}` }

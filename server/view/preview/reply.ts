@@ -24,7 +24,13 @@ import { MAX_PROBLEMS, type Trial } from "./trial.ts";
 type Forecast = Awaited<ReturnType<typeof forecast>>;
 
 const MAX_FURTHER_VERSIONS = 1_000;
-const NO_FORECAST: Forecast = { complete: false, problems: [], effects: [], actions: [] };
+const NO_FORECAST: Forecast = {
+  complete: false,
+  problems: [],
+  effects: [],
+  actions: [],
+  risks: [],
+};
 
 /** Describes the error of the change with the given index. */
 export function problemOf(change: number, error: CodedError): Problem {

@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The `risks` section of the server configuration. @module */
+
+import { section } from "../../lang/config/schema.ts";
+import { flag } from "./keys.ts";
+
+/** The check of changes that could strand a machine or destroy data. */
+export const RISKS = section({
+  requireAcknowledgement: flag(
+    false,
+    "Holds back a change that may strand a machine or destroy data until someone acknowledges " +
+      "the risk. Otherwise such a risk is a warning. A certain loss is always refused.",
+  ),
+});
