@@ -1,27 +1,40 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Runs the tests and ends with one plain line: `N passed, N failed`.
+ * Runs tests, prints a line for each file or group, and ends with `N passed, N failed`.
  *
- * Usage: `run_tests.ts [OPTIONS] [files, folders and options of deno test]`. Without a file or
- * folder it runs the tier `quick`. Options:
+ * Usage: `run_tests.ts [OPTIONS] [files, folders and --options=of deno test]`. Without a file or
+ * folder it runs the tier `quick`.
  *
- * - `--tier=NAME,…` runs these tiers;
- * - `--count-skipped` adds `, N skipped` to the last line;
+ * - `--tier=NAME,…` runs these tiers. With `full`, randomized tests get a fresh seed and more cases.
+ * - `--jobs=N`, or `DENO_JOBS`, limits how many files run at once.
+ * - `--verbose` prints the output of passed tests too, as a run of one file does.
  * - `--slow` lists the slowest tests.
+ * - `--list` prints the files in place of running them.
+ * - `--count-skipped` adds `, N skipped` to the last line.
+ * - `--save-durations` records the durations by which later runs start the longest files first.
  *
  * @module
  */
 
+import { existsSync, statSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { pathToFileURL } from "node:url";
 import { SERVER_ENVIRONMENT } from "../base/environment.ts";
 import { SEED } from "../base/testing_seed.ts";
-import { writeGroups } from "./test_groups.ts";
+import { type Job, planJobs, runJobs } from "./test_jobs.ts";
 import { beginTestRun } from "./test_leftovers.ts";
-import { parseTier, type Tier, tierOf } from "./test_tiers.ts";
+import { countTotals, parseReport, type TestCase, type Totals } from "./test_report.ts";
+import { describeTestFile, isInTiers, parseTier, type TestFile, type Tier } from "./test_tiers.ts";
 import { listFiles, ROOT } from "./tree.ts";
 
-/** Ends a run in which a test hangs; far above what all tests take on two busy cores, in ms. */
-const DEADLINE_MS = 1_800_000;
+/** Ends a job in which a test hangs; far above what any job takes on two busy cores, in ms. */
+const DEADLINE_MS = 1_200_000;
+
+/** Two for each core, because most files spend half of their time waiting for timers and peers. */
+const WORKERS = Math.min(2 * navigator.hardwareConcurrency, 16);
+
+const DURATIONS = join(ROOT, "tests/durations.json");
 
 /**
  * Tests start the program hundreds of times. Without this variable each start analyzes the modules of
@@ -37,77 +50,42 @@ const V8_FLAGS = "--v8-flags=--min-semi-space-size=32,--max-semi-space-size=64,"
   "--single-threaded-gc,--initial-old-space-size=256";
 
 /** How many tests `--slow` lists. */
-const SLOW_COUNT = 15;
+const SLOW_COUNT = 40;
 
-/** One test of a report; steps count as tests. */
-export interface TestCase {
-  readonly name: string;
+interface Options {
+  readonly tiers: readonly Tier[] | undefined;
+  readonly workers: number;
+  readonly seed: number;
+  readonly flags: ReadonlySet<string>;
+  readonly targets: readonly string[];
+  /** The options of `deno test`. */
+  readonly forDeno: readonly string[];
+}
+
+interface JobResult extends Totals {
+  readonly job: Job;
+  readonly cases: readonly TestCase[];
   readonly seconds: number;
-  readonly outcome: "passed" | "failed" | "skipped";
 }
 
-/** Counts of a run. */
-export interface Totals {
-  readonly passed: number;
-  readonly failed: number;
-  readonly skipped: number;
-}
-
-const ENTITIES: Readonly<Record<string, string>> = {
-  "&lt;": "<",
-  "&gt;": ">",
-  "&quot;": '"',
-  "&apos;": "'",
-  "&amp;": "&",
-};
-
-/** Reads the JUnit report that `deno test` writes. */
-export function parseReport(xml: string): TestCase[] {
-  const cases: TestCase[] = [];
-  for (
-    const [, attributes, body] of xml.matchAll(
-      /<testcase\b([^>]*?)(?:\/>|>([\s\S]*?)<\/testcase>)/g,
-    )
-  ) {
-    const attribute = (name: string): string =>
-      attributes?.match(new RegExp(`\\b${name}="([^"]*)"`))?.[1] ?? "";
-    cases.push({
-      name: attribute("name").replace(/&\w+;/g, (entity) => ENTITIES[entity] ?? entity),
-      seconds: Number(attribute("time")) || 0,
-      outcome: /<(?:failure|error)\b/.test(body ?? "")
-        ? "failed"
-        : /<skipped\b/.test(body ?? "")
-        ? "skipped"
-        : "passed",
-    });
+function parseArguments(args: readonly string[]): Options {
+  const value = (name: string): string | undefined =>
+    args.findLast((arg) => arg.startsWith(`--${name}=`))?.slice(name.length + 3);
+  const own = /^--(?:(?:tier|jobs)=.*|verbose|slow|list|count-skipped|save-durations)$/;
+  const tiers = value("tier")?.split(",").map((name) => parseTier(name.trim(), "--tier"));
+  const workers = value("jobs") ?? Deno.env.get("DENO_JOBS") ?? String(WORKERS);
+  if (!/^[1-9]\d*$/.test(workers)) {
+    throw new Error(`--jobs and DENO_JOBS must be a number from 1, got "${workers}"`);
   }
-  return cases;
-}
-
-/**
- * Counts a run.
- *
- * A run that ends with an error but reports no failed test did not load a module, leaked, or was
- * killed: that counts as one failure. So does a run without any test.
- */
-export function countTotals(cases: readonly TestCase[], exitCode: number): Totals {
-  const count = (outcome: TestCase["outcome"]): number =>
-    cases.filter((test) => test.outcome === outcome).length;
-  const failed = count("failed");
-  const unreported = failed === 0 && (exitCode !== 0 || cases.length === 0);
+  const isFresh = tiers?.includes("full") && !Deno.env.has("BATUTA_SEED");
   return {
-    passed: count("passed"),
-    failed: unreported ? 1 : failed,
-    skipped: count("skipped"),
+    tiers,
+    workers: Number(workers),
+    seed: isFresh ? Math.floor(Math.random() * 2 ** 30) : SEED,
+    flags: new Set(args.filter((arg) => own.test(arg))),
+    targets: args.filter((arg) => !arg.startsWith("-")),
+    forDeno: args.filter((arg) => arg.startsWith("-") && !own.test(arg)),
   };
-}
-
-/** Chooses the test modules of a run. */
-function selectTests(files: readonly string[], tiers: readonly Tier[]): string[] {
-  return files.filter((file) =>
-    file.endsWith("_test.ts") &&
-    tiers.includes(tierOf(file, Deno.readTextFileSync(`${ROOT}/${file}`)))
-  );
 }
 
 /** The test modules of a folder; anything else is what it is. */
@@ -117,67 +95,91 @@ export function expandTarget(target: string, files: readonly string[]): readonly
   return inside.length > 0 ? inside : [path];
 }
 
-/** Splits the arguments into our own and those of `deno test`. */
-function parseArguments(args: readonly string[]): {
-  readonly tiers: readonly Tier[];
-  readonly countSkipped: boolean;
-  readonly slow: boolean;
-  readonly shuffle: string;
-  readonly targets: readonly string[];
-  readonly options: readonly string[];
-} {
-  const own = new Set(["--count-skipped", "--slow"]);
-  const rest = args.filter((arg) => !own.has(arg) && !/^--(?:shuffle|tier)=/.test(arg));
+function selectFiles({ targets, tiers }: Options): TestFile[] {
+  const all = listFiles().filter((file) => file.endsWith("_test.ts"));
+  const paths = targets.length === 0 ? all : targets.flatMap((it) => expandTarget(it, all));
+  const files = [...new Set(paths)].map((path) => {
+    const file = resolve(ROOT, path);
+    if (!statSync(file, { throwIfNoEntry: false })?.isFile()) {
+      throw new Error(`There is no test in "${path}"`);
+    }
+    return describeTestFile(path, Deno.readTextFileSync(file));
+  });
+  if (tiers === undefined && targets.length > 0) return files;
+  return files.filter((file) => isInTiers(file, tiers ?? ["quick"]));
+}
+
+/** The module that `deno test` runs for a job. For a group, it writes one that imports all files. */
+function moduleOf({ files }: Job, directory: string): string {
+  if (files.length === 1) return files.join();
+  const urls = files.map((file) => pathToFileURL(join(ROOT, file)).href);
+  const path = join(directory, "group_test.ts");
+  Deno.writeTextFileSync(path, urls.map((url) => `import ${JSON.stringify(url)};\n`).join(""));
+  return path;
+}
+
+function environmentOf({ files }: Job, { seed, tiers }: Options): Record<string, string> {
   return {
-    tiers: (args.find((arg) => arg.startsWith("--tier="))?.slice("--tier=".length) ?? "quick")
-      .split(",").map((name) => parseTier(name, "--tier")),
-    countSkipped: args.includes("--count-skipped"),
-    slow: args.includes("--slow"),
-    shuffle: args.find((arg) => arg.startsWith("--shuffle="))?.slice("--shuffle=".length) ??
-      String(SEED),
-    targets: rest.filter((arg) => !arg.startsWith("-")),
-    options: rest.filter((arg) => arg.startsWith("-")),
+    // An update check would reach for the network in the middle of the tests, and a backtrace of
+    // the runtime would change the standard error that tests compare.
+    DENO_NO_UPDATE_CHECK: "1",
+    RUST_BACKTRACE: "0",
+    BATUTA_SEED: String(seed),
+    ...tiers?.includes("full") ? { BATUTA_FULL: "1" } : {},
+    ...files.some((file) => file.startsWith("tests/install/")) ? {} : LAZY_IMPORTS,
+    ...SERVER_ENVIRONMENT,
   };
 }
 
-/** Runs `deno test` once. */
-async function runOnce(
-  targets: readonly string[],
-  isGrouped: boolean,
-  options: readonly string[],
+/** The CPU time of all child processes that have ended, in seconds; 0 without `/proc`. */
+function childrenCpuSeconds(): number {
+  if (!existsSync("/proc/self/stat")) return 0;
+  const fields = Deno.readTextFileSync("/proc/self/stat").replace(/.*\) /s, "").split(" ");
+  return (Number(fields[13]) + Number(fields[14])) / 100;
+}
+
+/** The CPU time that has been attributed to jobs. */
+let cpuCounted = 0;
+
+async function runJob(
+  job: Job,
+  options: Options,
+  isLive: boolean,
   stop: AbortSignal,
-): Promise<{ readonly cases: readonly TestCase[]; readonly code: number }> {
-  await using run = await beginTestRun((line) => console.log(line));
-  const report = `${run.env.TMPDIR}/report.xml`;
-  const { code } = await new Deno.Command(Deno.execPath(), {
-    args: [
-      "test",
-      "--allow-all",
-      "--no-prompt",
-      "--no-check", // `deno task ok` checks the types of all modules, once.
-      V8_FLAGS,
-      `--junit-path=${report}`,
-      ...options,
-      ...isGrouped ? writeGroups(targets, run.env.TMPDIR) : targets,
-    ],
+): Promise<JobResult> {
+  const start = performance.now();
+  await using run = await beginTestRun((line) => console.log(`${job.name}: ${line}`));
+  const [report, log] = [join(run.env.TMPDIR, "report.xml"), join(run.env.TMPDIR, "output.log")];
+  const command = [
+    ...[Deno.execPath(), "test", "--allow-all", "--no-prompt", V8_FLAGS, `--junit-path=${report}`],
+    "--no-check", // `deno task ok` checks the types of all modules, once.
+    `--shuffle=${options.seed}`,
+    ...options.forDeno,
+    moduleOf(job, run.env.TMPDIR),
+  ];
+  const deadline = AbortSignal.timeout(DEADLINE_MS);
+  // The output goes to a file, because a leftover process would keep a pipe open.
+  const { code } = await new Deno.Command("sh", {
+    args: ["-c", isLive ? 'exec "$@"' : 'exec "$@" >"$0" 2>&1', log, ...command],
     cwd: ROOT,
-    // An update check would reach for the network in the middle of the tests, and a backtrace of
-    // the runtime would change the standard error that tests compare.
-    env: {
-      DENO_NO_UPDATE_CHECK: "1",
-      RUST_BACKTRACE: "0",
-      BATUTA_SEED: String(SEED),
-      ...targets.some((file) => file.startsWith("tests/install/")) ? {} : LAZY_IMPORTS,
-      ...SERVER_ENVIRONMENT,
-      ...run.env,
-    },
+    env: { ...environmentOf(job, options), ...run.env },
     stdin: "null",
-    stdout: "inherit",
-    stderr: "inherit",
-    signal: AbortSignal.any([AbortSignal.timeout(DEADLINE_MS), stop]),
-  }).output();
-  const cases = parseReport(await Deno.readTextFile(report).catch(() => ""));
-  return { cases, code };
+    signal: AbortSignal.any([deadline, stop]),
+  }).spawn().status;
+  const cpu = childrenCpuSeconds() - cpuCounted;
+  cpuCounted += cpu;
+  const read = (path: string): Promise<string> => Deno.readTextFile(path).catch(() => "");
+  const [cases, output] = [parseReport(await read(report)), await read(log)];
+  const totals = countTotals(cases, code);
+  const seconds = (performance.now() - start) / 1000;
+  if (options.flags.has("--verbose")) console.log(output);
+  else if (totals.failed > 0) console.log(output.replace(/^.* \.\.\. \S*ok\S* \S+\n/gm, ""));
+  console.log(
+    `${totals.failed > 0 ? "FAIL" : "ok  "} ${seconds.toFixed(1).padStart(6)} s ` +
+      `${cpu.toFixed(1).padStart(6)} s CPU ${String(cases.length).padStart(4)} tests  ${job.name}` +
+      (deadline.aborted ? ` (stopped after ${DEADLINE_MS / 1000} s)` : ""),
+  );
+  return { job, cases, seconds, ...totals };
 }
 
 /** Aborts when this program is asked to end: what it started has to be cleared away first. */
@@ -189,36 +191,58 @@ function interrupted(): AbortSignal {
   return stop.signal;
 }
 
-async function runTests(args: readonly string[]): Promise<number> {
-  const { tiers, countSkipped, slow, shuffle, targets, options } = parseArguments(args);
-  const all = listFiles();
-  const files = targets.length > 0
-    ? targets.flatMap((target) => expandTarget(target, all))
-    : selectTests(all, tiers);
-  if (files.length === 0) {
-    console.log("No test modules were found");
-    console.log(`0 passed, 1 failed${countSkipped ? ", 0 skipped" : ""}`);
-    return 1;
-  }
-  const own = ["--parallel", `--shuffle=${shuffle}`];
-  const { cases, code } = await runOnce(
-    files,
-    targets.length === 0,
-    [...own, ...options],
-    interrupted(),
-  );
-  const { passed, failed, skipped } = countTotals(cases, code);
-  if (slow) {
+/** Keeps the durations of the files that still exist, and adds those of this run. */
+function saveDurations(known: Record<string, number>, results: readonly JobResult[]): void {
+  const measured = results.map(({ job, seconds }) => [job.name, Math.ceil(seconds)] as const);
+  const entries = [...Object.entries(known), ...measured]
+    .filter(([name]) => existsSync(resolve(ROOT, name)))
+    .sort(([a], [b]) => a.localeCompare(b, "en"));
+  Deno.writeTextFileSync(DURATIONS, `${JSON.stringify(Object.fromEntries(entries), null, 2)}\n`);
+}
+
+/** Prints the end of the output, and returns the number of failures. */
+function summarize(results: readonly JobResult[], isWhole: boolean, options: Options): number {
+  const { flags, seed, tiers } = options;
+  const cases = results.flatMap(({ cases }) => cases);
+  if (flags.has("--slow")) {
     for (const test of cases.toSorted((a, b) => b.seconds - a.seconds).slice(0, SLOW_COUNT)) {
       console.log(`${test.seconds.toFixed(2).padStart(8)} s  ${test.name}`);
     }
   }
-  for (const test of cases) {
-    if (test.outcome === "skipped") console.log(`skipped: ${test.name}`);
+  for (const test of cases) if (test.outcome === "skipped") console.log(`skipped: ${test.name}`);
+  for (const { job, cases } of results.filter(({ failed }) => failed > 0)) {
+    const names = cases.filter(({ outcome }) => outcome === "failed").map(({ name }) => name);
+    console.log(`failed: ${job.name}: ${names.join("; ") || "it did not load, or did not end"}`);
   }
-  console.log(`replay with BATUTA_SEED=${SEED} and --shuffle=${shuffle}`);
-  console.log(`${passed} passed, ${failed} failed${countSkipped ? `, ${skipped} skipped` : ""}`);
-  return failed > 0 ? code || 1 : code;
+  const sum = (key: keyof Totals): number => results.reduce((sum, it) => sum + it[key], 0);
+  if (cases.length === 0) console.log("No test has run");
+  const failed = sum("failed") || Number(cases.length === 0 || !isWhole);
+  console.log(
+    `${(performance.now() / 1000).toFixed(0)} s, ${cpuCounted.toFixed(0)} s CPU; ` +
+      `replay with BATUTA_SEED=${seed}${tiers?.includes("full") ? " BATUTA_FULL=1" : ""}`,
+  );
+  const skipped = flags.has("--count-skipped") ? `, ${sum("skipped")} skipped` : "";
+  console.log(`${sum("passed")} passed, ${failed} failed${skipped}`);
+  return failed;
+}
+
+async function runTests(args: readonly string[]): Promise<number> {
+  const options = parseArguments(args);
+  const files = selectFiles(options);
+  if (options.flags.has("--list")) {
+    for (const { path } of files) console.log(path);
+    return 0;
+  }
+  const durations = JSON.parse(Deno.readTextFileSync(DURATIONS));
+  const jobs = planJobs(files, durations);
+  const stop = interrupted();
+  const results = (await runJobs(
+    jobs,
+    options.workers,
+    async (job) => stop.aborted ? [] : [await runJob(job, options, jobs.length === 1, stop)],
+  )).flat();
+  if (options.flags.has("--save-durations")) saveDurations(durations, results);
+  return summarize(results, !stop.aborted, options) > 0 ? 1 : 0;
 }
 
 if (import.meta.main) Deno.exit(await runTests(Deno.args));

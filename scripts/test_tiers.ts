@@ -1,16 +1,26 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Decides when a test file runs. A file says so itself, in a line such as `// @tier full` below its
- * license.
+ * Decides when a test file runs. A file says so itself, in lines below its license: `// @tier NAME`,
+ * `// @lock NAME` for a part of the host that it changes, and `// @lock NAME shared` for one that must
+ * not change while it runs.
  *
  * @module
  */
 
 /** `deno task test` runs `quick`; `.ci/run` adds `ci`; `.ci/run --full` adds `full`. */
-export const TIERS = ["quick", "ci", "full"] as const;
+const TIERS = ["quick", "ci", "full"] as const;
 
 export type Tier = typeof TIERS[number];
+
+/** What a test file declares. */
+export interface TestFile {
+  readonly path: string;
+  readonly tier: Tier;
+  readonly locks: readonly string[];
+  /** Whether its inputs depend on the seed. */
+  readonly isRandomized: boolean;
+}
 
 /** Reads a tier's name; `where` names its origin for the error. */
 export function parseTier(name: string, where: string): Tier {
@@ -19,9 +29,20 @@ export function parseTier(name: string, where: string): Tier {
   throw new Error(`${where}: unknown tier "${name}"; use ${TIERS.join(", ")}`);
 }
 
-/** The tier of a test file. The default is `quick` beside the code, and `ci` in `tests/`. */
-export function tierOf(file: string, source: string): Tier {
-  const name = /^\/\/ @tier\b(.*)$/m.exec(source)?.[1]?.trim();
-  if (name !== undefined) return parseTier(name, file);
-  return file.startsWith("tests/") ? "ci" : "quick";
+/** Reads a file's declarations. The default tier is `quick` beside the code, and `ci` in `tests/`. */
+export function describeTestFile(path: string, source: string): TestFile {
+  const values = (key: string): string[] =>
+    [...source.matchAll(new RegExp(`^// @${key}\\b(.*)$`, "gm"))].map(([, it = ""]) => it.trim());
+  const [tier = path.startsWith("tests/") ? "ci" : "quick"] = values("tier");
+  return {
+    path,
+    tier: parseTier(tier, path),
+    locks: values("lock"),
+    isRandomized: /\/(?:testing_seed|testing_fuzz|simulate)\.ts"/.test(source),
+  };
+}
+
+/** Whether a run of these tiers includes a file. `full` repeats the randomized tests of all tiers. */
+export function isInTiers(file: TestFile, tiers: readonly Tier[]): boolean {
+  return tiers.includes(file.tier) || tiers.includes("full") && file.isRandomized;
 }

@@ -1,15 +1,29 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { strictEqual, throws } from "node:assert/strict";
-import { tierOf } from "./test_tiers.ts";
+import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
+import { describeTestFile, isInTiers } from "./test_tiers.ts";
 
-Deno.test("tierOf() reads the file's own line, and has a default for files without one", () => {
-  strictEqual(tierOf("rpc/a_test.ts", ""), "quick");
-  strictEqual(tierOf("tests/api/a_test.ts", ""), "ci");
-  strictEqual(tierOf("rpc/a_test.ts", "// license\n// @tier full\n"), "full");
-  strictEqual(tierOf("tests/api/a_test.ts", "// license\r\n// @tier quick\r\n"), "quick");
+Deno.test("describeTestFile() reads the file's own lines, and has a default tier", () => {
+  strictEqual(describeTestFile("rpc/a_test.ts", "").tier, "quick");
+  strictEqual(describeTestFile("tests/api/a_test.ts", "").tier, "ci");
+  deepStrictEqual(
+    describeTestFile("a_test.ts", "// x\r\n// @tier full\r\n// @lock a\n// @lock b"),
+    {
+      path: "a_test.ts",
+      tier: "full",
+      locks: ["a", "b"],
+      isRandomized: false,
+    },
+  );
 });
 
-Deno.test("tierOf() refuses an unknown tier, so that no file drops out of all runs", () => {
-  throws(() => tierOf("a_test.ts", "// @tier slow"), /a_test.ts: unknown tier "slow"/);
+Deno.test("describeTestFile() refuses an unknown tier, so that no file drops out of all runs", () => {
+  throws(() => describeTestFile("a_test.ts", "// @tier slow"), /a_test.ts: unknown tier "slow"/);
+});
+
+Deno.test("the full tier also has the randomized tests of the other tiers", () => {
+  const plain = describeTestFile("a_test.ts", "");
+  const random = describeTestFile("a_test.ts", `import "../base/${"testing_seed"}.ts";`);
+  deepStrictEqual([plain, random].map((file) => isInTiers(file, ["full"])), [false, true]);
+  deepStrictEqual([plain, random].map((file) => isInTiers(file, ["ci"])), [false, false]);
 });

@@ -2,11 +2,7 @@
 
 /** Locates the Omni client's Zstandard dictionary for tests. @module */
 
-import { existsSync } from "node:fs";
-import { fileURLToPath } from "node:url";
-
-/** A copy among the recordings beside the repository, which saves the download through Go. */
-const RECORDED_COPY = new URL("../../../shared/data/omni/config.1.zdict", import.meta.url);
+import { findRecording } from "../../base/testing_recordings.ts";
 
 /**
  * Returns the directory of the client's Go module, downloading it if needed; `undefined` on
@@ -26,7 +22,9 @@ export async function findClientModule(): Promise<string | undefined> {
 }
 
 async function findDictionary(): Promise<string> {
-  if (existsSync(RECORDED_COPY)) return fileURLToPath(RECORDED_COPY);
+  // A recorded copy saves the download through Go.
+  const recorded = findRecording("data/omni/config.1.zdict");
+  if (recorded !== undefined) return recorded;
   const module = await findClientModule();
   return module === undefined ? "" : `${module}/pkg/compression/data/config.1.zdict`;
 }

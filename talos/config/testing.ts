@@ -1,45 +1,36 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Test helpers that load golden data stored outside the repository. @module */
+/**
+ * Loads Talos's golden files from the recordings. `tests/configuration/golden_test.ts` takes them from
+ * Talos's Go module instead.
+ *
+ * @module
+ */
 
-/** The folder of the golden data; `tests/configuration/golden_test.ts` provides another one. */
-const DATA = new URL(
-  Deno.env.get("BATUTA_GOLDEN_DATA") ?? "../../../shared/data/",
-  import.meta.url,
-);
+import { findRecording, recordingTest } from "../../base/testing_recordings.ts";
 
-/** Declares a test only if Talos's golden files exist. */
+/** Declares a test of Talos's golden files. */
 export function goldenTest(name: string, fn: () => void | Promise<void>): void {
-  if (isGolden("talos")) Deno.test(name, fn);
+  recordingTest(name, "data/talos", fn);
 }
 
 /** Reads a golden file as text. */
 export function readGolden(path: string): string {
-  return Deno.readTextFileSync(new URL(path, DATA));
-}
-
-/** Whether a golden file is there. */
-export function isGolden(path: string): boolean {
-  return exists(new URL(path, DATA));
+  return Deno.readTextFileSync(pathOf(path));
 }
 
 /** Names of the folders under a golden folder, sorted. */
 export function goldenFolders(path: string): string[] {
-  return [...Deno.readDirSync(new URL(path, DATA))]
+  return [...Deno.readDirSync(pathOf(path))]
     .filter(({ isFile }) => !isFile).map(({ name }) => name).sort();
 }
 
 /** Names of the files in a golden folder, sorted. */
 export function goldenFiles(path: string): string[] {
-  return [...Deno.readDirSync(new URL(path, DATA))]
+  return [...Deno.readDirSync(pathOf(path))]
     .filter(({ isFile }) => isFile).map(({ name }) => name).sort();
 }
 
-function exists(url: URL): boolean {
-  try {
-    Deno.statSync(url);
-    return true;
-  } catch {
-    return false;
-  }
+function pathOf(path: string): string {
+  return `${findRecording("data")}/${path}`;
 }

@@ -12,7 +12,7 @@ import { CATALOGUE } from "../../resources/catalogue.ts";
 import { TALOS_MIRROR_NAMESPACE } from "../../resources/namespaces.ts";
 import { encodeYamlSpec } from "../../resources/yaml_spec.ts";
 import { namesOf } from "../../server/api/definitions.ts";
-import { recordingTest } from "../support/recording.ts";
+import { recordingTest } from "../../base/testing_recordings.ts";
 
 /** One row of the table of the public client's types. */
 interface Row {

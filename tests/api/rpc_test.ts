@@ -22,6 +22,7 @@ import { endChild } from "../support/child_process.ts";
 import { freeTcpPort } from "../support/server_process.ts";
 import { COMPRESSION_CASES, INTEROP_CASES } from "./interop/cases.ts";
 import { testService } from "./interop/test_service.ts";
+import { installGo } from "../support/go_program.ts";
 import { hasProgram } from "../support/lab_server.ts";
 
 // grpc-js keeps resources open briefly after it is closed, which the sanitizers would report.
@@ -32,8 +33,8 @@ const MISSING_CURL = hasProgram("curl", "--version") ? "" : " (skipped: curl is 
 
 const MISSING_H2LOAD = hasProgram("h2load", "--version") ? "" : " (skipped: h2load is missing)";
 
-const GO_CLIENT = "google.golang.org/grpc/interop/client@latest";
-const GO_SERVER = "google.golang.org/grpc/interop/server@latest";
+const GO_CLIENT = "google.golang.org/grpc/interop/client@v1.86.0";
+const GO_SERVER = "google.golang.org/grpc/interop/server@v1.86.0";
 
 interface Finished {
   readonly code: number;
@@ -45,17 +46,6 @@ async function run(command: string, ...args: string[]): Promise<Finished> {
   const { code, stdout, stderr } = await child.output();
   const decoder = new TextDecoder();
   return { code, output: decoder.decode(stdout) + decoder.decode(stderr) };
-}
-
-/** Installs a Go program into a folder of its own and returns its path. */
-async function install(folder: string, name: string, source: string): Promise<string> {
-  const { success, stderr } = await new Deno.Command("go", {
-    args: ["install", source],
-    env: { GOBIN: folder, GOFLAGS: "-buildvcs=false" },
-    stderr: "piped",
-  }).output();
-  assert.ok(success, `Cannot install ${source}: ${new TextDecoder().decode(stderr)}`);
-  return join(folder, name);
 }
 
 async function withServer(test: (port: number, channel: Channel) => Promise<void>): Promise<void> {
@@ -96,42 +86,35 @@ async function withFolder(test: (folder: string) => Promise<void>): Promise<void
 Deno.test({
   name: `createRpcServer() passes all of h2spec${MISSING_GO}`,
   ignore: MISSING_GO !== "",
-  fn: () =>
-    withFolder(async (folder) => {
-      const h2spec = await install(
-        folder,
-        "h2spec",
-        "github.com/summerwind/h2spec/cmd/h2spec@latest",
-      );
-      await withServer(async (port) => {
-        for (const mode of [[], ["--strict"]]) {
-          const { code, output } = await run(h2spec, "-p", String(port), "-o", "5", ...mode);
-          assert.equal(code, 0, output);
-          assert.match(output, /(145|146) tests, \1 passed, 0 skipped, 0 failed/);
-        }
-      });
-    }),
+  async fn() {
+    const h2spec = await installGo("github.com/summerwind/h2spec/cmd/h2spec@v2.2.1+incompatible");
+    await withServer(async (port) => {
+      for (const mode of [[], ["--strict"]]) {
+        const { code, output } = await run(h2spec, "-p", String(port), "-o", "5", ...mode);
+        assert.equal(code, 0, output);
+        assert.match(output, /(145|146) tests, \1 passed, 0 skipped, 0 failed/);
+      }
+    });
+  },
 });
 
 Deno.test({
   name: `createRpcServer() passes the Go interoperability client${MISSING_GO}`,
   ignore: MISSING_GO !== "",
   fn: async (t) => {
-    await withFolder(async (folder) => {
-      const client = await install(folder, "client", GO_CLIENT);
-      await withServer(async (port) => {
-        for (const name of Object.keys(INTEROP_CASES)) {
-          await t.step(name, async () => {
-            const { code, output } = await run(
-              client,
-              "-server_host=127.0.0.1",
-              `-server_port=${port}`,
-              `-test_case=${name}`,
-            );
-            assert.equal(code, 0, output);
-          });
-        }
-      });
+    const client = await installGo(GO_CLIENT);
+    await withServer(async (port) => {
+      for (const name of Object.keys(INTEROP_CASES)) {
+        await t.step(name, async () => {
+          const { code, output } = await run(
+            client,
+            "-server_host=127.0.0.1",
+            `-server_port=${port}`,
+            `-test_case=${name}`,
+          );
+          assert.equal(code, 0, output);
+        });
+      }
     });
   },
 });
@@ -140,25 +123,23 @@ Deno.test({
   name: `createChannel() passes against the Go interoperability server${MISSING_GO}`,
   ignore: MISSING_GO !== "",
   fn: async (t) => {
-    await withFolder(async (folder) => {
-      const binary = await install(folder, "server", GO_SERVER);
-      const port = freeTcpPort();
-      const child = new Deno.Command(binary, {
-        args: [`-port=${port}`],
-        stdout: "null",
-        stderr: "null",
-      }).spawn();
-      const channel = channelTo(port);
-      try {
-        await connected(channel);
-        for (const [name, run] of Object.entries(INTEROP_CASES)) {
-          await t.step(name, () => run(channel));
-        }
-      } finally {
-        channel.close();
-        await endChild(child);
+    const binary = await installGo(GO_SERVER);
+    const port = freeTcpPort();
+    const child = new Deno.Command(binary, {
+      args: [`-port=${port}`],
+      stdout: "null",
+      stderr: "null",
+    }).spawn();
+    const channel = channelTo(port);
+    try {
+      await connected(channel);
+      for (const [name, run] of Object.entries(INTEROP_CASES)) {
+        await t.step(name, () => run(channel));
       }
-    });
+    } finally {
+      channel.close();
+      await endChild(child);
+    }
   },
 });
 
@@ -192,7 +173,7 @@ Deno.test({
   ignore: MISSING_GO !== "",
   fn: () =>
     withFolder(async (folder) => {
-      const client = await install(folder, "client", GO_CLIENT);
+      const client = await installGo(GO_CLIENT);
       const files = await writeCertificates(folder);
       const listener = listenTls({ hostname: "127.0.0.1", port: 0, ...files });
       const server = createRpcServer({ services: [testService()], log: silentLogger });
@@ -223,7 +204,7 @@ Deno.test({
   ignore: MISSING_GO !== "",
   fn: () =>
     withFolder(async (folder) => {
-      const binary = await install(folder, "server", GO_SERVER);
+      const binary = await installGo(GO_SERVER);
       const { ca, certFile, keyFile } = await writeCertificates(folder);
       const port = freeTcpPort();
       const child = new Deno.Command(binary, {

@@ -7,9 +7,9 @@
  */
 
 import { deepStrictEqual } from "node:assert/strict";
+import { compileGoTests } from "../support/go_program.ts";
 import { hasProgram } from "../support/lab_server.ts";
 
-const SUITES = new URL("../support/go/conformance/", import.meta.url).pathname;
 const SERVER = new URL("../support/state_server.ts", import.meta.url).pathname;
 
 /** The number of tests in each suite. The controller suite runs with and without a cache. */
@@ -30,9 +30,8 @@ function isMissedSecond(text: string): boolean {
 /** Runs one suite on one store and returns how many of its tests passed. */
 async function runSuite(test: string, store: string, tries = 3): Promise<number> {
   const server = [Deno.execPath(), "run", "-A", "--no-check", SERVER, "--store", store];
-  const { code, stdout } = await new Deno.Command("go", {
-    args: ["test", ".", "-count=1", "-run", `^${test}$`, "-v"],
-    cwd: SUITES,
+  const { code, stdout } = await new Deno.Command(await compileGoTests("conformance"), {
+    args: ["-test.run", `^${test}$`, "-test.v", "-test.timeout=10m"],
     env: { BATUTA_SERVER: JSON.stringify(server) },
     stderr: "inherit",
   }).output();

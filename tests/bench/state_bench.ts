@@ -2,15 +2,16 @@
 
 /**
  * Benchmarks the state server against the COSI reference server, with the public Go client. Both of
- * those are in `../shared/conformance`. `BATUTA_BENCH_ONLY` selects measurements by a regular
+ * those are in the folder `conformance` of `BATUTA_RECORDINGS`. `BATUTA_BENCH_ONLY` selects measurements by a regular
  * expression.
  *
  * @module
  */
 
+import { findRecording } from "../../base/testing_recordings.ts";
 import { report, sized } from "./figures.ts";
 
-const SUITES = new URL("../../../shared/conformance/", import.meta.url).pathname;
+const SUITES = findRecording("conformance");
 const SERVER = new URL("../support/state_server.ts", import.meta.url).pathname;
 
 /** Seconds for each measurement and server. */
@@ -76,9 +77,8 @@ async function measure(store: string, only: string, directory: string): Promise<
   }
 }
 
-const isThere = await Deno.stat(SUITES).then(() => true, () => false);
-if (!isThere) {
-  console.error(`The benchmark needs Go and ${SUITES}`);
+if (SUITES === undefined) {
+  console.error('The benchmark needs Go, and the folder "conformance" in BATUTA_RECORDINGS');
   Deno.exit(1);
 }
 const directory = await Deno.makeTempDir();

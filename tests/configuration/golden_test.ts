@@ -2,12 +2,11 @@
 
 /**
  * Runs the machine configuration tests against the golden files in Talos's public Go module, for
- * checkouts that do not have these files next to the repository.
+ * checkouts that do not have the recordings.
  */
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 
 /** The release whose files are those that the tests were written for. */
 const MODULE = "github.com/siderolabs/talos/pkg/machinery@v1.14.1";
@@ -65,11 +64,11 @@ Deno.test({
   async fn() {
     const folder = await Deno.makeTempDir();
     try {
-      await layOut(folder, module ?? "");
+      await layOut(join(folder, "data"), module ?? "");
       const { success, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
         args: ["test", "--allow-all", "--no-check", "--filter=golden", "talos/config"],
         cwd: new URL("../..", import.meta.url),
-        env: { BATUTA_GOLDEN_DATA: `${pathToFileURL(folder)}/`, NO_COLOR: "1" },
+        env: { BATUTA_RECORDINGS: folder, NO_COLOR: "1" },
       }).output();
       const text = new TextDecoder().decode(stdout);
       assert.ok(success, text.slice(-4000) + new TextDecoder().decode(stderr));

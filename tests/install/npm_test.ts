@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @lock host-network shared
 
 import { match } from "node:assert/strict";
 import { VERSION } from "../../base/version.ts";

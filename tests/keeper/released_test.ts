@@ -10,7 +10,7 @@ import { type Database, openDatabase } from "../../soulstack/keeper/store/databa
 import { MIGRATIONS, readSchemaVersion } from "../../soulstack/keeper/store/migrations.ts";
 import { parseSoulConfig } from "../../soulstack/soul/daemon/config.ts";
 import { onboard } from "../../soulstack/soul/daemon/onboard.ts";
-import { type Recording, recordingTest } from "../support/recording.ts";
+import { type Recording, recordingTest } from "../../base/testing_recordings.ts";
 import { soulDocument, startAgent, succeeds, untilOnline } from "./agents.ts";
 import { type Stack, startStack } from "./harness.ts";
 import { byRest, type Reply } from "./operator.ts";

@@ -3,7 +3,7 @@
 
 import { ok } from "node:assert/strict";
 import { checkOpensWithoutLoss, checkServerStarts } from "../support/stored_state.ts";
-import { type Recording, recordingTest } from "../support/recording.ts";
+import { type Recording, recordingTest } from "../../base/testing_recordings.ts";
 
 /** The encryption key of all recorded states. It is used only for them. */
 const KEY = new TextEncoder().encode("batuta-state-of-a-released-main!");

@@ -5,7 +5,7 @@ import { strictEqual } from "node:assert";
 import { CodedError } from "../../base/errors.ts";
 import { parseTemplate } from "../../lang/template/template.ts";
 import type { Value } from "../../lang/template/values.ts";
-import { recordingTest } from "../support/recording.ts";
+import { recordingTest } from "../../base/testing_recordings.ts";
 
 interface Case {
   readonly name: string;

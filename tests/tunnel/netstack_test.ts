@@ -8,18 +8,16 @@
  */
 
 import assert from "node:assert/strict";
-import { fileURLToPath } from "node:url";
 import { silentLogger } from "../../base/log.ts";
 import { randomNodeAddress, SERVER_ADDRESS } from "../../link/addresses.ts";
 import { generateKey } from "../../link/wireguard/keys.ts";
 import { echo, exchange, pattern } from "../../link/testing.ts";
 import { startTunnel, type Tunnel } from "../../link/tunnel/tunnel.ts";
+import { compileGo } from "../support/go_program.ts";
 import { endChild } from "../support/child_process.ts";
 
-const FOLDER = fileURLToPath(new URL("../support/go/netstack", import.meta.url));
+const FOLDER = new URL("../support/go/netstack/", import.meta.url);
 const ignore = !await hasGo();
-
-if (ignore) console.warn("There is no Go 1.26: the tests against its WireGuard are left out");
 
 async function hasGo(): Promise<boolean> {
   try {
@@ -41,8 +39,7 @@ async function withMachines(
   count: number,
   use: (tunnel: Tunnel, machines: Machines) => Promise<void>,
 ): Promise<void> {
-  const directory = await Deno.makeTempDir();
-  const program = `${directory}/netstack`;
+  const program = await compileGo(FOLDER, "netstack");
   const key = generateKey();
   const tunnel = await startTunnel({
     privateKey: key.privateKey,
@@ -55,11 +52,6 @@ async function withMachines(
   let child: Deno.ChildProcess | undefined;
   let ask: ReturnType<typeof lineClient> | undefined;
   try {
-    const build = await new Deno.Command("go", {
-      args: ["build", "-o", program, "."],
-      cwd: FOLDER,
-    }).output();
-    assert.ok(build.success, new TextDecoder().decode(build.stderr));
     const configs = Array.from({ length: count }, () => ({
       ...generateKey(),
       address: randomNodeAddress(),
@@ -83,7 +75,6 @@ async function withMachines(
   } finally {
     await child?.status;
     await tunnel.close();
-    await Deno.remove(directory, { recursive: true });
   }
 }
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @lock host-network
 
 /**
  * The real program over a TUN interface: `main.ts serve` with the flags of its task, in a network

@@ -9,6 +9,7 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import { compileGoTests } from "../support/go_program.ts";
 import { endChild } from "../support/child_process.ts";
 import { freeTcpPort } from "../support/server_process.ts";
 import { batutaCommand } from "../support/program.ts";
@@ -116,9 +117,8 @@ Deno.test({
     try {
       const server = await startServerProcess(directory);
       try {
-        const { success, stdout } = await new Deno.Command("go", {
-          args: ["test", "-count=1", "-v", "./..."],
-          cwd: join(ROOT, "tests/support/go/siderolink"),
+        const { success, stdout } = await new Deno.Command(await compileGoTests("siderolink"), {
+          args: ["-test.v", "-test.timeout=10m"],
           env: {
             BATUTA_API: server.api,
             BATUTA_PROVISION: server.provision,

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @lock host-network
 
 /**
  * The tunnel against Debian's wireguard-go: a process in a network namespace of its own, joined by

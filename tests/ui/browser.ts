@@ -34,8 +34,8 @@ export const BROWSER_FLAGS: string[] = [
 ];
 
 /**
- * Starts Chromium. It aborts its requests when an interface of the host changes, so no browser test
- * may be in `tests/tunnel/`, whose tests add interfaces.
+ * Starts Chromium. It aborts its requests when an interface of the host changes, so a browser test
+ * declares `@lock host-network shared`.
  */
 export function launchBrowser(flags: readonly string[] = []): Promise<Browser> {
   if (PROGRAM === undefined) throw new Error('Cannot find "chromium" on the path: install it');

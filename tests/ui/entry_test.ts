@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @lock host-network shared
 
 // Tests sign-in, redirects and cross-site protection of the web interface in a real browser.
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @lock host-network shared
 
 import { deepStrictEqual } from "node:assert/strict";
 import { listMissingPrograms } from "../../lab/services/services.ts";

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @lock host-network shared
 
 import { uiTest } from "./harness.ts";
 import { ACCESS_STEPS } from "./operating/access.ts";

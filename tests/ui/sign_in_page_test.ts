@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @lock host-network shared
 
 // The sign-in page in Chromium. BATUTA_SCREENSHOTS names a directory for a picture of each screen.
 

@@ -24,8 +24,6 @@ const KEYS = { current: new Uint8Array(32).fill(1) };
 const ignore = (await new Deno.Command("sh", { args: ["-c", "command -v etcd"], stdout: "null" })
   .output()).code !== 0;
 
-if (ignore) console.warn("There is no etcd: its tests are left out");
-
 /** Runs with an etcd of its own. */
 async function withEtcd(run: (etcd: EtcdChild) => Promise<void>): Promise<void> {
   const directory = await Deno.makeTempDir();

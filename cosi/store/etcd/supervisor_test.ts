@@ -14,8 +14,6 @@ import { levelOfLine, startDelayMs, superviseEtcd } from "./supervisor.ts";
 const ignore = (await new Deno.Command("sh", { args: ["-c", "command -v etcd"], stdout: "null" })
   .output()).code !== 0;
 
-if (ignore) console.warn("There is no etcd: the tests of its supervision are left out");
-
 /** An etcd wrapper that writes its PID to a file, and fails to start if a marker file exists. */
 const PROGRAM = `#!/bin/sh
 if [ -e "$0.broken" ]; then echo "no luck" >&2; exit 3; fi

@@ -205,8 +205,6 @@ const canMount = await (async () => {
   return mounted;
 })();
 
-if (!canMount) console.warn("Mounting is not allowed: the tests of full disks are left out");
-
 Deno.test({
   name: "openSqliteStore() loses nothing on a full disk and refuses a read-only one",
   ignore: !canMount,

@@ -168,7 +168,7 @@ Deno.test("the traces of the runtime do not contain a target's URL", async () =>
     await (await fetch("${receiver.url}/other-path")).text();`;
   const { stdout, stderr } = await new Deno.Command(Deno.execPath(), {
     args: ["eval", program],
-    env: { OTEL_DENO: "true", OTEL_EXPORTER_OTLP_PROTOCOL: "console" },
+    env: { OTEL_DENO: "true", OTEL_EXPORTER_OTLP_PROTOCOL: "console", NO_COLOR: "1" },
   }).output();
   const traces = [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes)).join("");
   deepEqual(receiver.accepted.map(({ path }) => path), ["/secret-path", "/other-path"]);

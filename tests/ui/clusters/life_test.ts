@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @lock host-network shared
 
 import { deepStrictEqual, match, notStrictEqual, ok, strictEqual } from "node:assert";
 import type { Locator, Page } from "playwright-core";

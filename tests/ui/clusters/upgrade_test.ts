@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @lock host-network shared
 
 import { deepStrictEqual, match, ok } from "node:assert";
 import { createResource, peekResource } from "../../../cosi/typed.ts";

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Divides test files into jobs, and runs the jobs under one limit, the longest first. @module */
+
+import type { TestFile } from "./test_tiers.ts";
+
+/** The files that one `deno test` process runs. */
+export interface Job {
+  /** The file's path, or the range of a group. */
+  readonly name: string;
+  readonly files: readonly string[];
+  /** Jobs that name the same lock do not run at the same time, unless both add ` shared`. */
+  readonly locks: readonly string[];
+}
+
+/** Loading a package's imports takes longer than most of its tests, so its files share one load. */
+const FILES_PER_GROUP = 32;
+
+/** The assumed durations of files that have not been measured, in seconds. */
+const GUESS = { unit: 0.5, other: 15 };
+
+/**
+ * Groups the unit tests of each package; all other files stay on their own. `durations` has the
+ * seconds of an earlier run by job name.
+ */
+export function planJobs(
+  files: readonly TestFile[],
+  durations: Readonly<Record<string, number>>,
+): Job[] {
+  const isUnit = ({ path, locks }: TestFile): boolean =>
+    !/^(?:tests|\.\.)?\//.test(path) && locks.length === 0;
+  const packages = Map.groupBy(files, (file) => isUnit(file) ? file.path.split("/")[0] : file.path);
+  const jobs = [...packages.values()].flatMap((members) => {
+    const count = Math.ceil(members.length / FILES_PER_GROUP);
+    const end = (index: number): number => Math.round(index * members.length / count);
+    return Array.from({ length: count }, (_, index) => {
+      const group = members.slice(end(index), end(index + 1));
+      const files = group.map(({ path }) => path);
+      const name = files.length === 1 ? files.join() : `${files[0]} to ${files.at(-1)}`;
+      const guess = group.every(isUnit) ? GUESS.unit * files.length : GUESS.other;
+      const job = { name, files, locks: group.flatMap(({ locks }) => locks) };
+      return { job, seconds: durations[name] ?? guess };
+    });
+  });
+  // A job delays all jobs that have to wait for its locks.
+  const urgency = ({ job, seconds }: typeof jobs[number]): number =>
+    jobs.filter((other) => other.job !== job && isInConflict(job, other.job))
+      .reduce((sum, other) => sum + other.seconds, seconds);
+  return jobs.sort((a, b) => urgency(b) - urgency(a)).map(({ job }) => job);
+}
+
+function isInConflict(a: Job, b: Job): boolean {
+  const excludes = (one: Job, other: Job): boolean =>
+    one.locks.some((lock) =>
+      !lock.endsWith(" shared") && other.locks.some((it) => it.split(" ")[0] === lock)
+    );
+  return excludes(a, b) || excludes(b, a);
+}
+
+/** Runs the jobs in their order, at most `workers` at once. A job whose lock is held lets others pass. */
+export async function runJobs<Result>(
+  jobs: readonly Job[],
+  workers: number,
+  run: (job: Job) => Promise<Result>,
+): Promise<Result[]> {
+  const waiting = new Set(jobs);
+  const running = new Map<Job, Promise<void>>();
+  const results: Result[] = [];
+  while (waiting.size > 0 || running.size > 0) {
+    const next = [...waiting].find((job) => !running.keys().some((it) => isInConflict(job, it)));
+    if (next === undefined || running.size >= workers) {
+      await Promise.race(running.values());
+      continue;
+    }
+    waiting.delete(next);
+    running.set(
+      next,
+      run(next).then((result) => {
+        results.push(result);
+        running.delete(next);
+      }),
+    );
+  }
+  return results;
+}

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual } from "node:assert/strict";
+import { setImmediate } from "node:timers/promises";
+import { type Job, planJobs, runJobs } from "./test_jobs.ts";
+import type { TestFile } from "./test_tiers.ts";
+
+function file(path: string, ...locks: string[]): TestFile {
+  return { path, tier: "quick", locks, isRandomized: false };
+}
+
+Deno.test("planJobs() groups the unit tests of a package evenly, and loses no file", () => {
+  const many = Array.from({ length: 34 }, (_, index) => `base/${index}_test.ts`);
+  const others = [
+    "rpc/a_test.ts",
+    "tests/a_test.ts",
+    "tests/b_test.ts",
+    "/a_test.ts",
+    "/b_test.ts",
+  ];
+  const jobs = planJobs([...many, ...others].map((path) => file(path)), {});
+  deepStrictEqual(jobs.map(({ files }) => files.length), [1, 1, 1, 1, 17, 17, 1]);
+  deepStrictEqual(jobs.flatMap(({ files }) => files).sort(), [...many, ...others].sort());
+});
+
+Deno.test("planJobs() starts with the longest job, and counts jobs with one lock as one", () => {
+  const files = [file("tests/a"), file("tests/b"), file("tests/c", "x"), file("tests/d", "x")];
+  const jobs = planJobs(files, { "tests/a": 10, "tests/b": 50, "tests/c": 20, "tests/d": 20 });
+  deepStrictEqual(jobs.map(({ name }) => name), ["tests/b", "tests/c", "tests/d", "tests/a"]);
+});
+
+Deno.test("runJobs() keeps its limit, and runs two holders of a lock at once only if both share it", async () => {
+  const job = (name: string, ...locks: string[]): Job => ({ name, files: [], locks });
+  const running = new Set<string>();
+  const seen: string[] = [];
+  const jobs = [job("a", "x"), job("b", "x shared"), job("c"), job("d", "x shared")];
+  const results = await runJobs(jobs, 2, async ({ name }) => {
+    seen.push([...running.add(name)].join(""));
+    await setImmediate();
+    running.delete(name);
+    return name;
+  });
+  deepStrictEqual(seen, ["a", "ac", "cb", "bd"]);
+  deepStrictEqual(results, ["a", "c", "b", "d"]);
+});
