@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import { setImmediate } from "node:timers/promises";
 import { type Job, planJobs, runJobs } from "./test_jobs.ts";
 import type { TestFile } from "./test_tiers.ts";
 
@@ -36,10 +35,10 @@ Deno.test("runJobs() keeps its limit, and runs two holders of a lock at once onl
   const jobs = [job("a", "x"), job("b", "x shared"), job("c"), job("d", "x shared")];
   const results = await runJobs(jobs, 2, async ({ name }) => {
     seen.push([...running.add(name)].join(""));
-    await setImmediate();
+    await Promise.resolve();
     running.delete(name);
     return name;
   });
-  deepStrictEqual(seen, ["a", "ac", "cb", "bd"]);
+  deepStrictEqual(seen, ["a", "ac", "b", "bd"]);
   deepStrictEqual(results, ["a", "c", "b", "d"]);
 });

@@ -14,8 +14,6 @@ import { endChild } from "../support/child_process.ts";
 import { freeTcpPort } from "../support/server_process.ts";
 import { batutaCommand } from "../support/program.ts";
 
-const ROOT = new URL("../..", import.meta.url).pathname;
-
 /** The Go module asks for this release or a newer one. */
 const GO_MINOR = 26;
 
