@@ -6,6 +6,7 @@
  * @module
  */
 
+import { join } from "node:path";
 import { Command } from "commander";
 import { CodedError, codeOf, formatError } from "../base/errors.ts";
 import { shellWord } from "../base/shell.ts";
@@ -13,6 +14,7 @@ import { VERSION } from "../base/version.ts";
 import type { StateFiles } from "../cosi/store/backup/back_up.ts";
 import type { KeyAccess } from "../cosi/store/backup/check_state.ts";
 import type { Config } from "../server/config/parse_config.ts";
+import type { StateReader } from "../server/restore/revocations.ts";
 import { readConfig } from "./config_file.ts";
 
 interface StateOptions {
@@ -126,7 +128,9 @@ async function restoreState(directory: string, { config: path }: StateOptions): 
   const files = await filesOf(config, "restore");
   const { keys, note } = await readKeys(config.state);
   const { restore } = await import("../cosi/store/backup/restore.ts");
-  const { manifest, kept } = await restore({ files, keys, directory });
+  const access = await compareAccess(files, keys, directory);
+  const notes = access.revocations.map((each) => JSON.stringify(each));
+  const { manifest, kept } = await restore({ files, keys, directory, notes });
   const { resources, createdAt, version, machineStore } = manifest;
   const what = `${resources} resources${
     machineStore === undefined ? "" : " and the machine store"
@@ -143,6 +147,27 @@ async function restoreState(directory: string, { config: path }: StateOptions): 
     "At its next start the server pauses each cluster until it has compared the machines with " +
       'the restored state; see "batuta ctl get restorechecks"',
   );
+  if (access.kept.length > 0) console.log("These revocations from after the backup are kept:");
+  for (const item of access.kept) console.log(`- ${item}`);
+  console.log("Check what the restore undoes or cannot know:");
+  for (const item of [...access.warnings, ...UNDONE]) console.log(`- ${item}`);
+}
+
+const UNDONE = [
+  "passwords, passkeys, sessions, the access policy, secrets and node tokens are those of the backup",
+  "clusters, machines, accounts and CA rotations from after the backup are unknown",
+];
+
+async function compareAccess({ kind, path }: StateFiles, keys: KeyAccess, directory: string) {
+  const { readManifest } = await import("../cosi/store/backup/manifest.ts");
+  const { readStateCopy } = await import("../cosi/store/backup/read_copy.ts");
+  const { findAccessChanges } = await import("../server/restore/revocations.ts");
+  const reader = (path: string): StateReader => (visit) =>
+    keys === "unavailable"
+      ? Promise.resolve("the state key is not available")
+      : readStateCopy({ kind, path }, keys, visit);
+  const { state } = await readManifest(directory);
+  return await findAccessChanges(reader(join(directory, state.name)), reader(path));
 }
 
 /**

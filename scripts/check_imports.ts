@@ -86,6 +86,7 @@ const CLI_RULE: Rule = {
   dynamic: [
     "server/bundles/",
     "server/config/",
+    "server/restore/revocations.ts",
     "server/serve.ts",
     "server/ui/",
     "lab/",

@@ -16,7 +16,7 @@ import { guardStoredLocks } from "./api/cluster_lock.ts";
 import { publishDefinitions } from "./api/definitions.ts";
 import { createCallObserver } from "./api/call_observer.ts";
 import { openDecompressor } from "./compression/open_decompressor.ts";
-import { checkRestoredState } from "./start/after_restore.ts";
+import { checkRestoredState, keepRevocations } from "./start/after_restore.ts";
 import { startBackupRetention } from "./start/backups.ts";
 import { startAccess } from "./start/access.ts";
 import { startAcme } from "./start/acme.ts";
@@ -161,6 +161,7 @@ async function startParts(
     random: secureRandom,
     apiAnnotations: await checkDroppedUrls(state, config, log),
   });
+  await keepRevocations(context, state);
   await guardStoredLocks(state);
   warnOfOmittedCa(state, log);
   startAccess(context, apiPort.authorizer, state);

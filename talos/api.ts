@@ -23,6 +23,7 @@ import {
 } from "../proto/gen/talos/resource/network_pb.ts";
 import { type MachineComponents, readComponents, readService } from "./components.ts";
 import { type Installation, installSystem } from "./install.ts";
+import { readSchematicId } from "./schematic.ts";
 import type { TalosSession, TalosSessions } from "./session.ts";
 import type { TalosTarget } from "./target.ts";
 import { type UpgradeCalls, upgradeCalls } from "./upgrade.ts";
@@ -122,6 +123,8 @@ export interface TalosApi extends UpgradeCalls {
   etcdLeave(target: TalosTarget, options?: TalosCallOptions): Promise<void>;
   /** Removes another member. etcd refuses this if the quorum would be lost. */
   etcdRemoveMember(target: TalosTarget, id: bigint, options?: TalosCallOptions): Promise<void>;
+  /** The ID of the running schematic; empty if the image is not from an image factory. */
+  readSchematicId(target: TalosTarget, options?: TalosCallOptions): Promise<string>;
   /** The disks of a machine at this moment. */
   readDisks(
     target: TalosTarget,
@@ -319,6 +322,8 @@ export function createTalosApi(sessions: TalosSessions): TalosApi {
       );
     },
     ...upgradeCalls(sessions),
+    readSchematicId: (target, options) =>
+      readSchematicId(sessions.open(target).state, withTimeout(options)),
     readDisks: (target, options) =>
       readDisks(sessions.open(target).state, withTimeout(options), options?.withPartitions),
     install: (target, what, options) =>

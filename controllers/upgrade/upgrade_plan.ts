@@ -166,7 +166,9 @@ function observeImage(record: MachineUpgradeSpec, facts: UpgradeFacts): Changes 
     return { ...aim, installed: facts.first ?? wanted, adopted: true };
   }
   if (isRetried) return { ...aim, installed, adopted: false };
-  if (record.adopted) return aim;
+  // After a restore, the record may be older than the image, although no upgrade has failed.
+  const isRestored = facts.slotState.restoreHold !== undefined && record.installed !== undefined;
+  if (record.adopted || isRestored) return aim;
   if (!isSameImage(record.installed, wanted)) return { ...aim, installed };
   const failure = whyNewerThanDesired(installed, wanted) ?? describeFallback(installed, wanted);
   return { ...aim, installed, failure };

@@ -19,7 +19,13 @@ import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { caCertificatesOf } from "../../talos/config/documents.ts";
-import { type Difference, findNewerKubernetes, findNewerTalos } from "./newer_versions.ts";
+import {
+  type Difference,
+  findNewerKubernetes,
+  findNewerTalos,
+  findOlderTalos,
+} from "./newer_versions.ts";
+import { findOtherSchematic } from "./other_image.ts";
 import type { ReadBack } from "./read_back.ts";
 
 /** The differences of one machine, in the order in which they must be recorded. */
@@ -32,7 +38,9 @@ export function findDifferences(state: StateCore, cluster: string, read: ReadBac
   }
   const found = [
     ...findUnknownMembers(state, cluster, read),
+    ...findOtherSchematic(state, cluster, read),
     ...findNewerTalos(state, cluster, read),
+    ...findOlderTalos(state, cluster, read),
   ];
   const sha256 = createHash("sha256").update(config).digest("hex");
   const recorded = status.spec.redactedCurrentMachineConfig;

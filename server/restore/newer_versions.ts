@@ -9,6 +9,7 @@
  */
 
 import { clone, create } from "@bufbuild/protobuf";
+import { sh } from "../../base/shell.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { listResources, peekResource, replaceResource } from "../../cosi/typed.ts";
 import { versionOfImage } from "../../lang/version.ts";
@@ -77,6 +78,20 @@ export function findNewerTalos(
         record: () => raise(state, cluster, "talosVersion", version),
       },
   ];
+}
+
+/** Reports a machine that was rolled back after the backup. */
+export function findOlderTalos(
+  state: StateCore,
+  cluster: string,
+  { machine, talosVersion: running }: ReadBack,
+): Difference[] {
+  const { installed, target, adopted } = peekResource(state, MachineUpgrade, machine)?.spec ?? {};
+  const recorded = [installed, target].map((image) => image?.talos ?? "");
+  if (adopted || recorded.some((version) => compare(running, version) >= 0)) return [];
+  const text = `machine ${machine} was rolled back to Talos ${running} after the backup: ` +
+    `to stay at that version, run "${sh`batuta ctl cluster upgrade ${cluster} --talos ${running}`}"`;
+  return [{ text }];
 }
 
 /** Components whose images in the running configuration are newer than in the recorded one. */

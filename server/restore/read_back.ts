@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Reads the running configuration, Talos version and etcd members from a machine, without relying
- * on the restored state.
+ * Reads the running configuration, Talos version, schematic and etcd members from a machine,
+ * without relying on the restored state.
  *
  * @module
  */
@@ -21,7 +21,10 @@ import type { EtcdMember, TalosApi } from "../../talos/api.ts";
 
 /** The Talos API calls that `readBack` needs. */
 export interface ReadBackPorts {
-  readonly talos: Pick<TalosApi, "readConfiguration" | "etcdMembers" | "version">;
+  readonly talos: Pick<
+    TalosApi,
+    "readConfiguration" | "etcdMembers" | "readSchematicId" | "version"
+  >;
 }
 
 /** The actual state of a machine. */
@@ -31,6 +34,8 @@ export interface ReadBack {
   readonly config: string | undefined;
   /** The running Talos version, without the `v` prefix. */
   readonly talosVersion: string;
+  /** Empty if the image is not from an image factory. */
+  readonly schematic: string;
   /** Empty for a worker, and after the cluster was resumed. */
   readonly etcdMembers: readonly EtcdMember[];
 }
@@ -68,6 +73,7 @@ export async function readBack(
     machine: id,
     config,
     talosVersion: (await talos.version(target, { signal })).tag.replace(/^v/, ""),
+    schematic: await talos.readSchematicId(target, { signal }),
     etcdMembers: hasEtcd && isPaused ? await talos.etcdMembers(target, { signal }) : [],
   };
 }

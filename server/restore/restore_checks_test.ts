@@ -20,8 +20,10 @@ import {
 } from "../../resources/kubernetes/kubernetes_rollout.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
+import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findRestoreHold } from "../../resources/maintenance/hold.ts";
+import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import type { TalosVersionReply } from "../../talos/api.ts";
 import { beginRestoreChecks, runRestoreChecks } from "./restore_checks.ts";
@@ -45,6 +47,7 @@ cluster:
 interface Running {
   readonly config?: string;
   readonly talos?: string;
+  readonly schematic?: string;
   readonly members?: readonly bigint[];
   readonly connected?: boolean;
   readonly pausedFor?: string;
@@ -65,6 +68,9 @@ async function restore(running: Running) {
   await put(OfferedTalosVersion, "1.13.9", { version: "1.13.9" });
   await put(Machine, "m", { connected: running.connected ?? true });
   await put(ClusterMachine, "m", {});
+  const image = { version: "1.12.11", talos: "1.12.11", schematic: "a".repeat(64) };
+  await put(MachineUpgrade, "m", { installed: image, target: image });
+  await put(SchematicConfiguration, "m", { schematicId: image.schematic, talosVersion: "1.12.11" });
   await put(ClusterMachineIdentity, "m", { etcdMemberId: 1n });
   await put(ClusterMachineConfigStatus, "m", {
     clusterMachineConfigSha256: "stored",
@@ -86,6 +92,7 @@ async function restore(running: Running) {
       talos: {
         readConfiguration: () => Promise.resolve(config),
         version: () => Promise.resolve({ tag: `v${talos}` } as TalosVersionReply),
+        readSchematicId: () => Promise.resolve(running.schematic ?? image.schematic),
         etcdMembers: () =>
           Promise.resolve(
             members.map((id) => ({ id, hostname: "h", isLearner: false, peerUrls: [] })),
@@ -136,6 +143,20 @@ Deno.test("upgrades after the backup raise the desired versions", async () => {
   const rollout = peekResource(state, KubernetesRollout, "one")?.spec;
   strictEqual(rollout?.version, "1.36.0");
   strictEqual(rollout && desiredVersion(rollout, "kube-apiserver", "m"), "1.36.0");
+});
+
+Deno.test("an image from after the backup is reported, and becomes the desired image", async () => {
+  const schematic = "b".repeat(64);
+  const { state, pause, check } = await restore({ schematic });
+  match(pause ?? "", /machines differ/);
+  match(check?.differences.join() ?? "", /another image .*bbbbbbbb, not aaaaaaaa\) and keeps it/);
+  strictEqual(peekResource(state, SchematicConfiguration, "m")?.spec.schematicId, schematic);
+});
+
+Deno.test("a rollback after the backup keeps the cluster paused", async () => {
+  const { pause, check } = await restore({ talos: "1.12.9" });
+  match(pause ?? "", /machines differ/);
+  match(check?.differences.join() ?? "", /rolled back .* upgrade one --talos 1.12.9/);
 });
 
 Deno.test("a CA that was rotated after the backup is not treated as drift to undo", async () => {

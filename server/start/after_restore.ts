@@ -8,11 +8,19 @@
 
 import { existsSync } from "node:fs";
 import type { StateCore } from "../../cosi/state/core.ts";
-import { restoreMarkerOf } from "../../cosi/store/backup/restore.ts";
+import { readRestoreNotes, restoreMarkerOf } from "../../cosi/store/backup/restore.ts";
 import { beginRestoreChecks, runRestoreChecks } from "../restore/restore_checks.ts";
+import { applyRevocations } from "../restore/revocations.ts";
 import { type Context, inBackground } from "./context.ts";
 import type { MachineChannel } from "./machine_channel.ts";
 import { stateFileOf } from "./store.ts";
+
+/** Must finish before the server admits a machine or a client. */
+export async function keepRevocations({ config }: Context, state: StateCore): Promise<void> {
+  const file = stateFileOf(config);
+  const notes = file === undefined ? [] : readRestoreNotes(file.path);
+  if (notes.length > 0) await applyRevocations(state, notes.map((note) => JSON.parse(note)));
+}
 
 /**
  * Must finish before the controllers start. Checks that an earlier run began are continued.
@@ -34,6 +42,12 @@ export async function checkRestoredState(
       reason:
         "each cluster is paused until the server has checked its machines against the restored state",
     });
+    if (!isMarked) {
+      log.warn("revocations after the backup are unknown", {
+        reason: "revoke again the machines, join tokens, keys and accounts that were revoked " +
+          "or deleted after the backup",
+      });
+    }
     await beginRestoreChecks(state, clock.nowMs());
     if (isMarked) await Deno.remove(marker);
   }

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { linkSync, renameSync, statSync } from "node:fs";
+import { existsSync, linkSync, readFileSync, renameSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { CodedError } from "../../../base/errors.ts";
@@ -22,6 +22,8 @@ export interface RestoreOptions {
   readonly keys: KeyAccess;
   /** The backup directory. */
   readonly directory: string;
+  /** Lines for the server, which reads them from the marker at its next start. */
+  readonly notes?: readonly string[];
 }
 
 /** The result of a restore. */
@@ -75,7 +77,7 @@ export async function restore({ keys, directory, ...options }: RestoreOptions): 
     }
     if (caDirectory !== undefined) await prepareCa(directory, manifest, caDirectory, prepared);
     // Before the swap: a restored state must never start without its marker.
-    await Deno.writeTextFile(restoreMarkerOf(files.path), `${manifest.createdAt}\n`);
+    await writeMarker(files.path, manifest, options.notes ?? []);
     const suffix = `.replaced-${new Date().toISOString().replaceAll(/[-:]|\.\d+/g, "")}`;
     // The state file is swapped last, so a server sees either the old state or the complete new
     // one.
@@ -88,6 +90,21 @@ export async function restore({ keys, directory, ...options }: RestoreOptions): 
 /** The file beside a restored state that tells the server to compare it with the machines. */
 export function restoreMarkerOf(statePath: string): string {
   return `${realPathOf(statePath)}.restored`;
+}
+
+/** The notes of all restores since the server last started. */
+export function readRestoreNotes(statePath: string): string[] {
+  const marker = restoreMarkerOf(statePath);
+  return existsSync(marker) ? readFileSync(marker, "utf8").trimEnd().split("\n").slice(1) : [];
+}
+
+async function writeMarker(path: string, { createdAt }: Manifest, notes: readonly string[]) {
+  const marker = restoreMarkerOf(path);
+  const draft = `${marker}.restoring`;
+  const lines = [createdAt, ...readRestoreNotes(path), ...notes];
+  await Deno.writeTextFile(draft, `${lines.join("\n")}\n`, { mode: 0o600 });
+  await giveToOwner({ path, draft });
+  renameSync(draft, marker);
 }
 
 /** Stages the CA files of the backup. Skips a file that already has the backup's content. */

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { openState, type StateCore } from "../../cosi/state/core.ts";
+import { backUp } from "../../cosi/store/backup/back_up.ts";
+import { readStateCopy } from "../../cosi/store/backup/read_copy.ts";
+import { readRestoreNotes, restore } from "../../cosi/store/backup/restore.ts";
+import { openKvStore } from "../../cosi/store/kv/store.ts";
+import { openSqliteStore } from "../../cosi/store/sqlite/store.ts";
+import { listResources, putResource, removeResource } from "../../cosi/typed.ts";
+import { Identity } from "../../resources/auth/identity.ts";
+import { PublicKey } from "../../resources/auth/public_key.ts";
+import { User } from "../../resources/auth/user.ts";
+import { JoinToken } from "../../resources/link/join_token.ts";
+import { MachineRevocation } from "../../resources/link/machine_revocation.ts";
+import { Config as ServerIdentity } from "../../resources/link/config.ts";
+import { applyRevocations, findAccessChanges } from "./revocations.ts";
+
+const keys = { current: new Uint8Array(32).fill(7) };
+
+async function seed(state: StateCore): Promise<void> {
+  await putResource(state, ServerIdentity, { id: "server", spec: { publicKey: "one" } });
+  for (const name of ["kept", "revoked", "deleted"]) {
+    await putResource(state, JoinToken, { id: `secret-${name}`, spec: { name } });
+    await putResource(state, PublicKey, { id: name, spec: { identity: { email: name } } });
+    await putResource(state, Identity, { id: name, spec: { userId: name } });
+    await putResource(state, User, { id: name, spec: { role: "Admin" } });
+  }
+}
+
+async function revoke(state: StateCore): Promise<void> {
+  await removeResource(state, JoinToken, "secret-deleted");
+  await removeResource(state, PublicKey, "revoked");
+  await removeResource(state, Identity, "deleted");
+  await putResource(state, User, { id: "revoked", spec: { role: "Reader" } });
+  const spec = { name: "revoked", revoked: true };
+  await putResource(state, JoinToken, { id: "secret-revoked", spec });
+  await putResource(state, MachineRevocation, { id: "m", spec: { reason: "stolen" } });
+}
+
+/** Backs up, revokes, lets `disturb` change the state, and restores twice without a server start. */
+async function restoreAfter(
+  kind: "sqlite" | "kv",
+  disturb: (edit: (change: typeof seed) => Promise<void>, path: string) => Promise<void>,
+) {
+  const folder = await Deno.makeTempDir();
+  const [path, directory] = [`${folder}/state`, `${folder}/backup`];
+  const files = { kind, path, machineStore: undefined };
+  const edit = async <T>(change: (state: StateCore) => Promise<T>): Promise<T> => {
+    const store = await (kind === "sqlite" ? openSqliteStore : openKvStore)({ path, keys });
+    const state = await openState({ store });
+    return await change(state).finally(() => state.close());
+  };
+  try {
+    await edit(seed);
+    const manifest = await backUp({ files, keys, directory, version: "1.2.3" });
+    await edit(revoke);
+    await disturb(edit, path);
+    const changes = await findAccessChanges(
+      (visit) => readStateCopy({ kind, path: `${directory}/${manifest.state.name}` }, keys, visit),
+      (visit) => readStateCopy(files, keys, visit),
+    );
+    const notes = changes.revocations.map((each) => JSON.stringify(each));
+    await restore({ files, keys, directory, notes });
+    await restore({ files, keys, directory });
+    ok(!readRestoreNotes(path).join().includes("secret-"), "the marker has no join token");
+    return await edit(async (state) => {
+      await applyRevocations(state, readRestoreNotes(path).map((note) => JSON.parse(note)));
+      return {
+        warnings: changes.warnings,
+        machines: listResources(state, MachineRevocation).map(({ spec }) => spec.reason),
+        validKeys: listResources(state, PublicKey).map(({ metadata }) => metadata.id),
+        validTokens: listResources(state, JoinToken).filter(({ spec }) => !spec.revoked)
+          .map(({ spec }) => spec.name),
+      };
+    });
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+}
+
+for (const kind of ["sqlite", "kv"] as const) {
+  Deno.test(`a restore of a ${kind} state keeps later revocations, and names returning accounts`, async () => {
+    deepStrictEqual(await restoreAfter(kind, () => Promise.resolve()), {
+      machines: ["stolen"],
+      validKeys: ["deleted", "kept"],
+      validTokens: ["kept"],
+      warnings: [
+        "the deleted account deleted is back",
+        "revoked has the role Admin again, not Reader",
+      ],
+    });
+  });
+}
+
+Deno.test("what the state of another server lacks does not count as revoked", async () => {
+  const { validKeys, warnings } = await restoreAfter(
+    "sqlite",
+    (edit) =>
+      edit((state) =>
+        putResource(state, ServerIdentity, { id: "server", spec: { publicKey: "other" } })
+      ),
+  );
+  strictEqual(validKeys.length, 3);
+  match(warnings.join(), /another server\): revoke again/);
+});
+
+Deno.test("a restore over a destroyed state says that revocations are unknown", async () => {
+  const { validKeys, machines, warnings } = await restoreAfter(
+    "sqlite",
+    (_, path) => Deno.writeTextFile(path, "x".repeat(8192)),
+  );
+  deepStrictEqual([validKeys.length, machines], [3, []]);
+  match(warnings.join(), /cannot be compared with the backup .*revoke again/);
+});
