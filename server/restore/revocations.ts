@@ -10,8 +10,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { timestampMs } from "@bufbuild/protobuf/wkt";
-import type { Metadata, ResourceType } from "../../cosi/resource.ts";
+import { instantMs, type Metadata, type ResourceType } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import type { RawResource } from "../../cosi/state/raw_resource.ts";
 import {
@@ -68,7 +67,7 @@ async function load(read: StateReader) {
   let lastWriteMs = 0;
   const error = await read((resource) => {
     const { type, id, phase, updated } = resource.metadata;
-    lastWriteMs = Math.max(lastWriteMs, updated ? timestampMs(updated) : 0);
+    lastWriteMs = Math.max(lastWriteMs, instantMs(updated));
     if (phase === "running") all.get(type)?.set(id, resource);
   });
   return {
@@ -105,7 +104,7 @@ export async function findAccessChanges(
       ? []
       : backup.list(type).filter(({ metadata: { id, created } }) =>
         replaced.find(type, id) === undefined && created !== undefined &&
-        timestampMs(created) < replaced.lastWriteMs
+        instantMs(created) < replaced.lastWriteMs
       );
   const machines = replaced.list(MachineRevocation)
     .filter(({ metadata }) => backup.find(MachineRevocation, metadata.id) === undefined);
