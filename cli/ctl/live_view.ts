@@ -3,12 +3,23 @@
 /** Watches several resource types at once, for commands that show live progress. @module */
 
 import { systemClock } from "../../base/clock.ts";
-import { CodedError } from "../../base/errors.ts";
+import { codeOf } from "../../base/errors.ts";
+import { backoffMs } from "../../base/retry.ts";
 import type { LiveView, Resource, ResourceType } from "../../cosi/resource.ts";
 import type { Selection, State } from "../../cosi/state/state.ts";
 import { decoded } from "../../cosi/typed.ts";
 
-/** Calls back once all types are read, and after each change, until the signal aborts. */
+const BACKOFF = { initialMs: 100, maximumMs: 2_000 };
+
+/** Whether a call may have failed only because the server restarts. It then knows no services. */
+export function isServerAway(error: unknown): boolean {
+  return ["unavailable", "unimplemented", "internal", "unknown"].includes(codeOf(error) ?? "");
+}
+
+/**
+ * Calls back once all types are read, and after each change, until the signal aborts. A watch that
+ * ends, as some do when the server restarts, is opened again.
+ */
 export async function followTypes(
   state: State,
   types: readonly (readonly [ResourceType, Selection?])[],
@@ -19,22 +30,24 @@ export async function followTypes(
   // The cast is safe: each map holds only resources of the type that is its key.
   const view = ((type: ResourceType) => all.get(type) ?? new Map()) as LiveView;
   await Promise.all(types.map(async ([type, selection]) => {
-    const resources = new Map<string, Resource<ResourceType>>();
-    for await (
-      const events of await state.watchKind(type, { ...selection, bootstrapContents: true, signal })
-    ) {
-      for (const { type: event, resource, error } of events) {
-        if (event === "errored") {
-          throw new CodedError(
-            "unavailable",
-            `The watch ended: ${error}; this command no longer receives resource changes from the server`,
-          );
+    for (let attempt = 1; !signal.aborted; attempt++) {
+      const batches = await state.watchKind(type, { ...selection, bootstrapContents: true, signal })
+        .catch((error) => {
+          if (all.has(type) && (signal.aborted || isServerAway(error))) return [];
+          throw error;
+        });
+      const resources = new Map<string, Resource<ResourceType>>();
+      for await (const events of batches) {
+        for (const { type: event, resource } of events) {
+          if (event === "bootstrapped") all.set(type, resources);
+          else if (event === "destroyed") resources.delete(resource.metadata.id);
+          else if (event === "created" || event === "updated") {
+            resources.set(resource.metadata.id, decoded(type, resource));
+          }
         }
-        if (event === "bootstrapped") all.set(type, resources);
-        else if (event === "destroyed") resources.delete(resource.metadata.id);
-        else if (event !== "noop") resources.set(resource.metadata.id, decoded(type, resource));
+        if (all.size === types.length) changed(view);
       }
-      if (all.size === types.length) changed(view);
+      await systemClock.sleep(backoffMs(attempt, BACKOFF), signal);
     }
   }));
 }
@@ -53,14 +66,7 @@ export async function* liveFrames(
   followTypes(state, types, (view) => {
     changes++;
     first.resolve(view);
-  }, stop.signal).then(
-    () =>
-      new CodedError(
-        "unavailable",
-        "The server ended the watch, so this command no longer receives resource changes",
-      ),
-    (error) => error,
-  ).then((error) => {
+  }, stop.signal).catch((error) => {
     first.reject(error);
     stop.abort(error);
   });

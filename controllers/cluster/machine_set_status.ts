@@ -17,6 +17,7 @@ import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_st
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetAllocation } from "../../resources/cluster/machine_set_allocation.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import { MachineSetStatus } from "../../resources/cluster/machine_set_status.ts";
 import { MachinePendingUpdate } from "../../resources/config/machine_pending_update.ts";
 import {
@@ -31,6 +32,7 @@ import {
 } from "../../resources/labels.ts";
 import { isPending, MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
+import { awaitingGate } from "../rollout/awaiting_gate.ts";
 import { clusterLockOf, machineLockOf } from "../rollout/slot_state.ts";
 import { allocationOf, sizeOf } from "../../resources/cluster/set_allocation.ts";
 import { listed } from "./listed.ts";
@@ -46,6 +48,7 @@ const INPUTS = {
   upgrades: many(MachineUpgrade, LABEL_MACHINE_SET),
   cluster: parent(Cluster, LABEL_CLUSTER),
   allocation: one(MachineSetAllocation),
+  slots: one(MachineSetSlots),
 };
 
 /** The inputs of the status, besides the machine set. */
@@ -75,7 +78,7 @@ export function machineSetStatusController(
 
 function membersOf(
   { metadata: { id } }: Resource<typeof MachineSet>,
-  { nodes, clusterMachines, pending, upgrades, cluster }: FactsOf<typeof INPUTS>,
+  { nodes, clusterMachines, pending, upgrades, cluster, slots, applied }: FactsOf<typeof INPUTS>,
 ) {
   const isClusterLocked = clusterLockOf(cluster?.metadata) !== undefined;
   const locked = new Set(
@@ -90,13 +93,21 @@ function membersOf(
     metadata.labels[LABEL_MACHINE_SET] === id
   );
   const isUpgrading = upgrades.some(({ spec }) => isPending(spec, cluster?.spec.talosVersion));
-  return { nodes, machines, clusterMachines, lockedUpdates, ...(isUpgrading && { isUpgrading }) };
+  const isGated = awaitingGate(slots ? [slots] : [], applied).some((id) => !locked.has(id));
+  return {
+    nodes,
+    machines,
+    clusterMachines,
+    lockedUpdates,
+    ...(isUpgrading && { isUpgrading }),
+    ...(isGated && { isGated }),
+  };
 }
 
 /** Derives the status, and the nodes to delete if the set is being deleted. */
 export function planMachineSetStatus(
   set: Resource<typeof MachineSet>,
-  { nodes, machines, clusterMachines, lockedUpdates, allocation, isUpgrading, applied }:
+  { nodes, machines, clusterMachines, lockedUpdates, allocation, isUpgrading, isGated, applied }:
     MachineSetFacts,
 ): Plan<typeof MachineSetStatus, TearDownNodes> {
   const requested = nodes.filter(({ metadata }) => metadata.phase === "running");
@@ -144,7 +155,7 @@ export function planMachineSetStatus(
     ? MachineSetPhase.ScalingUp
     : nodes.length > wanted
     ? MachineSetPhase.ScalingDown
-    : phaseOf(wanted, machines, error !== "", lockedUpdates, isUpgrading);
+    : phaseOf(wanted, machines, error !== "", lockedUpdates, { isUpgrading, isGated });
   const shortage = isLacking ? allocation?.spec.reason ?? "" : "";
   const ready = phase === MachineSetPhase.Running && spec.machines.healthy === requested.length;
   return {
@@ -176,7 +187,7 @@ function phaseOf(
   machines: readonly Resource<typeof ClusterMachineStatus>[],
   hasError: boolean,
   lockedUpdates: ReadonlySet<string>,
-  isUpgrading = false,
+  { isUpgrading, isGated }: Record<"isUpgrading" | "isGated", boolean | undefined>,
 ): MachineSetPhase {
   const present = machines.filter(({ spec }) => !spec.isRemoved);
   if (present.length < requested) return MachineSetPhase.ScalingUp;
@@ -190,6 +201,7 @@ function phaseOf(
     return MachineSetPhase.ScalingUp;
   }
   if (isUpgrading) return MachineSetPhase.Upgrading;
+  if (isGated) return MachineSetPhase.Reconfiguring;
   // A locked machine counts as up to date.
   return present.every(({ metadata, spec }) =>
       spec.configUpToDate || lockedUpdates.has(metadata.id)

@@ -109,6 +109,14 @@ Deno.test("planMachineSetStatus() counts changes blocked by a lock, and stays in
   deepStrictEqual([lockedUpdates, phase, ready], [1, MachineSetPhase.Running, true]);
 });
 
+Deno.test("planMachineSetStatus() is not ready before the last machine has passed its gate", () => {
+  const machines = [machine("a")];
+  const facts = { nodes: [node("a")], machines, clusterMachines: machines, lockedUpdates: NONE };
+  const plan = planMachineSetStatus(SET, { ...facts, isGated: true });
+  const { phase, ready } = plan.kind === "write" ? plan.spec : {};
+  deepStrictEqual([phase, ready], [MachineSetPhase.Reconfiguring, false]);
+});
+
 Deno.test("planMachineSetStatus() accepts an empty set only for workers", () => {
   const labels = { [LABEL_CONTROL_PLANE_ROLE]: "" };
   const facts = { nodes: [], machines: [], clusterMachines: [], lockedUpdates: NONE };

@@ -73,7 +73,10 @@ export class ControllerRun {
   readonly #mappings: WorkQueue;
   readonly #attempts = new Map<string, number>();
   readonly #stopped = new Set<string>();
+  /** The items that are about to be retried after a write conflict. */
+  readonly #conflicted = new Set<string>();
   readonly #wakes: Requeuer;
+  #isStarted = false;
   #lastResynced = "";
   #background: Promise<void> = Promise.resolve();
 
@@ -119,6 +122,12 @@ export class ControllerRun {
     return this.#queue.isIdle && this.#mappings.isIdle;
   }
 
+  /** Whether the item's output may not reflect its inputs yet. */
+  isReconciling(id: string): boolean {
+    return !this.#isStarted || this.#queue.has(id) || !this.#mappings.isIdle ||
+      this.#conflicted.has(id);
+  }
+
   /** Whether items wait for a worker, not counting a postponed resync. */
   get hasBacklog(): boolean {
     return this.#queue.hasBacklog;
@@ -137,6 +146,7 @@ export class ControllerRun {
 
   /** Starts the queues. The watches must be established first. */
   start(): void {
+    this.#isStarted = true;
     this.#queue.start();
     this.#mappings.start();
     const controller = this.#controller;
@@ -201,6 +211,7 @@ export class ControllerRun {
 
   async #reconcile(id: string): Promise<number | undefined> {
     const { metrics, signal } = this.#shared;
+    this.#conflicted.delete(id);
     metrics.countWakeup(this.name);
     metrics.observeQueueDepth(this.name, this.#queue.depth);
     const startMs = performance.now();
@@ -248,6 +259,7 @@ export class ControllerRun {
     const failureClass = classifyFailure(error);
     const attempt = this.#countAttempt(id);
     if (failureClass === "stale" && attempt < STALE_ATTEMPTS_LOGGED) {
+      this.#conflicted.add(id);
       return this.#backoffMs(attempt, STALE_BACKOFF);
     }
     const stops = failureClass === "terminal" || failureClass === "broken";

@@ -23,7 +23,7 @@ import type { Subscription } from "./subscriptions.ts";
 import { TimerQueue } from "../../base/timers.ts";
 import { nextTimerTick } from "../../base/tick.ts";
 import { noTracer, type Tracer } from "./tracing.ts";
-import { WaitRegistry } from "./waits.ts";
+import { type ItemWait, WaitRegistry } from "./waits.ts";
 
 /** Leaves more than half of the main thread's budget for uninterrupted work (20 ms) to others. */
 const SLICE_MS = 8;
@@ -61,6 +61,13 @@ export interface RuntimeOptions {
   readonly onFatal?: (error: unknown) => void;
 }
 
+/** How far a controller is with one item. */
+export interface ItemProgress {
+  /** The item is queued or being reconciled, so its output may be outdated. */
+  readonly isReconciling: boolean;
+  readonly wait: ItemWait | undefined;
+}
+
 /** Running controllers. */
 export interface Runtime extends AsyncDisposable {
   /** Resolves when all watches are established and all items are queued. */
@@ -69,6 +76,8 @@ export interface Runtime extends AsyncDisposable {
   readonly waits: WaitRegistry;
   /** Whether no item is queued or being reconciled. Scheduled retries do not count. */
   readonly isIdle: boolean;
+  /** The progress of an item of the controller that writes `output`. */
+  progressOf(output: ResourceType, id: string): ItemProgress;
   /** The number of queued keys, by controller. */
   queueDepths(): ReadonlyMap<string, number>;
   /** Queues every item that is neither running nor stopped, with low priority. */
@@ -121,11 +130,19 @@ export function startRuntime(options: RuntimeOptions): Runtime {
     await shared.timers.close();
   };
   const stopOnce = (): Promise<void> => stopped ??= stop();
+  const writers = new Map(
+    options.controllers.map(({ output }, at) => [output.type, controllers[at]]),
+  );
   return {
     ready,
     waits: shared.waits,
     get isIdle() {
       return runs.every((run) => run.isIdle);
+    },
+    progressOf(output, id) {
+      const run = writers.get(output);
+      if (run === undefined) throw new TypeError(`No controller writes "${output.type}"`);
+      return { isReconciling: run.isReconciling(id), wait: shared.waits.find(run.name, id) };
     },
     queueDepths: () => new Map(runs.map((run) => [run.name, run.queueDepth])),
     resync,

@@ -73,6 +73,12 @@ export class WorkQueue {
     return this.#active.has(key);
   }
 
+  /** Whether the key is queued or being processed. A delayed key does not count. */
+  has(key: string): boolean {
+    return this.#active.has(key) || this.#pending.has(key) || this.#pendingLater.has(key) ||
+      this.#gathered.has(key);
+  }
+
   /** Adds a key and cancels its delay, if any. `later` gives the key low priority. */
   add(key: string, later = false): void {
     if (this.#state === "closed") return;

@@ -57,6 +57,7 @@ export const EVENTS = {
   BackupOverdue: event("problem", "warning", "an etcd backup is overdue", "etcd backups are overdue"),
   CredentialExpiring: event("problem", "warning", "a certificate or key is expiring", "certificates or keys are expiring"),
   GitDrift: event("occurrence", "warning", "drift from a git source was corrected", "git sources corrected drift"),
+  UpgradeAborted: event("notice", "warning", "an upgrade did not reach its target", "upgrades did not reach their target"),
   MachineJoined: event("occurrence", "info", "a machine joined", "machines joined"),
   UpgradeStarted: event("notice", "info", "an upgrade started", "upgrades started"),
   UpgradeFinished: event("notice", "info", "an upgrade finished", "upgrades finished"),
@@ -65,6 +66,9 @@ export const EVENTS = {
 
 /** The name of an event. */
 export type EventName = keyof typeof EVENTS;
+
+/** The events that end an UpgradeStarted alert. */
+export const UPGRADE_OUTCOMES: readonly string[] = ["UpgradeFinished", "UpgradeAborted"];
 
 /** The event of a test message, which no filter can name. */
 export const TEST_EVENT = "Test";

@@ -20,14 +20,25 @@ import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { MachineSetStatus } from "../../resources/cluster/machine_set_status.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { ConfigSecret } from "../../resources/config/config_secret.ts";
 import { ClusterReleaseStatus } from "../../resources/release/cluster_release_status.ts";
+import { ClusterSite } from "../../resources/site/site.ts";
 import { ExtensionsConfiguration } from "../../resources/talos/extensions_configuration.ts";
 import { KernelArgs } from "../../resources/talos/kernel_args.ts";
 import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
 
 /** The types whose changes affect a cluster's status. */
 const CAUSES = new Set<string>(
-  [Cluster, MachineSet, MachineSetNode, ConfigPatch, ExtensionsConfiguration, KernelArgs].map(
+  [
+    Cluster,
+    MachineSet,
+    MachineSetNode,
+    ConfigPatch,
+    ExtensionsConfiguration,
+    KernelArgs,
+    ClusterSite,
+    ConfigSecret,
+  ].map(
     typeOf,
   ),
 );

@@ -43,7 +43,7 @@ export interface Observation {
   readonly findings: ReadonlyMap<string, readonly Finding[]>;
   /** The labels that users gave a cluster. */
   labelsOf(cluster: string): Readonly<Record<string, string>>;
-  /** The UpgradeFinished finding for an UpgradeStarted alert that has ended, if it succeeded. */
+  /** The outcome of an UpgradeStarted alert that has ended. */
   outcomeOf(started: Alert): Finding | undefined;
 }
 

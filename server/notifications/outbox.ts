@@ -26,7 +26,11 @@ import {
   type NotificationTargetStatusSpec,
   NotificationTargetStatusSpecSchema,
 } from "../../proto/gen/batuta/notification_pb.ts";
-import { EVENT_SEVERITIES, urgencyOf } from "../../resources/notification/events.ts";
+import {
+  EVENT_SEVERITIES,
+  UPGRADE_OUTCOMES,
+  urgencyOf,
+} from "../../resources/notification/events.ts";
 import { NotificationAlert } from "../../resources/notification/notification_alert.ts";
 import { NotificationMessage } from "../../resources/notification/notification_message.ts";
 import { NotificationTargetStatus } from "../../resources/notification/notification_target_status.ts";
@@ -128,7 +132,7 @@ export class Outbox {
   async record(alerts: readonly Alert[]): Promise<void> {
     await Promise.all(alerts.map((spec) => {
       const id = `${this.#target}/${spec.key}`;
-      return spec.status === "resolved" || spec.event === "UpgradeFinished"
+      return spec.status === "resolved" || UPGRADE_OUTCOMES.includes(spec.event)
         ? removeResource(this.#state, NotificationAlert, id)
         : putResource(this.#state, NotificationAlert, { id, labels: this.#labels, spec });
     }));

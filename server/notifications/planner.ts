@@ -16,7 +16,11 @@ import {
   type NotificationSettings,
   type NotificationSilenceSpec,
 } from "../../proto/gen/batuta/notification_pb.ts";
-import { definitionOf, type EventDefinition } from "../../resources/notification/events.ts";
+import {
+  definitionOf,
+  type EventDefinition,
+  UPGRADE_OUTCOMES,
+} from "../../resources/notification/events.ts";
 import {
   type Alert,
   alertOf,
@@ -189,7 +193,7 @@ function delayMsOf({ settings }: PlanFacts): number {
 /** The start of an upgrade is also needed to report its end. */
 function isTracked(settings: NotificationSettings, event: string): boolean {
   return acceptsEvent(settings, event) ||
-    event === "UpgradeStarted" && acceptsEvent(settings, "UpgradeFinished");
+    event === "UpgradeStarted" && UPGRADE_OUTCOMES.some((each) => acceptsEvent(settings, each));
 }
 
 /**

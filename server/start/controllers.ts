@@ -97,7 +97,7 @@ export function startControllers(
   { tunnel, talos, mirror, logs, sessions, discovery }: MachineChannel,
   kubernetes: KubernetesAccess,
   clock: Clock = context.clock,
-): Pick<Runtime, "isIdle" | "stop"> {
+): Pick<Runtime, "isIdle" | "progressOf" | "stop"> {
   const { config, log, telemetry, cleanup, registry, fail } = context;
   const balancers = createBalancers({ net: tunnel.net, clock, log, check: kubernetes.check });
   cleanup.defer(() => balancers.close());

@@ -49,6 +49,7 @@ import { joinTokenHandlers } from "../management/join_tokens.ts";
 import { mediaHandlers } from "../management/media.ts";
 import { supportBundleHandlers } from "../management/support_bundle.ts";
 import { validationHandlers } from "../management/validation.ts";
+import { createRolloutStatusService } from "../rollout_status/service.ts";
 import { createSecretService } from "../secrets/service.ts";
 import type { ServerMaterial } from "../seed/seed.ts";
 import { acmeFilesOf } from "./acme.ts";
@@ -163,7 +164,7 @@ export async function serveApi(
   state: StateCore,
   { logs, tunnel, sessions, talos: machines }: MachineChannel,
   planes: KubernetesAccess,
-  runtime: Pick<Runtime, "isIdle">,
+  runtime: Pick<Runtime, "isIdle" | "progressOf">,
   audit: AuditLog | undefined,
 ): Promise<Pick<SignInApis, "adminLink">> {
   const { config, log, decompressor } = context;
@@ -194,6 +195,7 @@ export async function serveApi(
       kubernetes.service,
       ...viewServices(context, { ...checks, ...reading, logs, talos: machines }, sessions, planes),
       createChangeSetService(changeSets),
+      createRolloutStatusService({ ...common, runtime }),
       ...standaloneServices(context, apiPort, state),
       createDryRunService({ ...checks, clock: systemClock }),
       ...createManagementServices({

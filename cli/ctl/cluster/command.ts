@@ -31,7 +31,10 @@ function statusCommand(): CommandUnknownOpts {
       "keep printing changes of the cluster status (without this flag, a terminal shows them until the cluster is ready)",
     )
     .addOption(
-      new Option("--wait <duration>", "wait until the cluster is ready; fail after this timeout")
+      new Option(
+        "--wait <duration>",
+        "wait until the cluster is ready and its changes are rolled out; fail after this timeout",
+      )
         .conflicts("watch"),
     )
     .action(async (cluster, options) =>

@@ -3,7 +3,6 @@
 /** Follows a long-running operation on a cluster and prints its progress. @module */
 
 import { CodedError } from "../../../base/errors.ts";
-import { sh } from "../../../base/shell.ts";
 import type { LiveView, ResourceType } from "../../../cosi/resource.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { selectionOf } from "../../../cosi/typed.ts";
@@ -30,11 +29,6 @@ export async function followCluster<T>(
     if (line !== said) console.log(oneLine(line));
     said = line;
   };
-  const lost = (cause: unknown): void => {
-    const message =
-      `Lost the connection to the server; check the progress with "${sh`batuta ctl explain cluster ${cluster}`}"`;
-    reject(new CodedError("unavailable", message, { cause }));
-  };
   followTypes(state, [
     [Cluster],
     [ControllerWait, selectionOf({ [LABEL_ITEM_ID]: cluster })],
@@ -45,6 +39,6 @@ export async function followCluster<T>(
     }
     const result = look(view, say);
     if (result !== undefined) resolve(result);
-  }, stop.signal).then(lost, lost);
+  }, stop.signal).catch(reject);
   return await promise.finally(() => stop.abort());
 }

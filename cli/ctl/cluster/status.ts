@@ -6,12 +6,15 @@ import type { LiveView } from "../../../cosi/resource.ts";
 import { CodedError } from "../../../base/errors.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { findResource, selectionOf } from "../../../cosi/typed.ts";
+import type { RolloutBlocker } from "../../../proto/gen/batuta/rollout_status_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { withNames } from "../../../resources/cluster/upgrade_summary.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ControllerWait } from "../../../resources/system/controller_wait.ts";
 import { terminalCode, writeOutput } from "../../output_write.ts";
 import { getCluster } from "./list.ts";
+import { pollRollout } from "./rollout.ts";
 import { isSettled, LABELLED, renderCluster } from "./tree.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { liveFrames } from "../live_view.ts";
@@ -23,8 +26,8 @@ interface StatusOptions extends ConnectOptions {
 }
 
 /**
- * Prints the status of a cluster. Keeps updating it indefinitely with `watch`, or until the cluster
- * is ready on a terminal or with `wait`. Otherwise prints it once.
+ * Prints the status of a cluster. Keeps updating it indefinitely with `watch`, or until its rollout
+ * is complete on a terminal or with `wait`. Otherwise prints it once.
  */
 export async function runClusterStatus(
   word: string | undefined,
@@ -34,19 +37,29 @@ export async function runClusterStatus(
   const untilMs = wait === undefined ? Infinity : Date.now() + readWait("--wait", wait);
   const isTerminal = Deno.stdout.isTerminal();
   const isLive = watch || wait !== undefined || isTerminal;
-  await withState(options, async (state) => {
+  await withState(options, async (state, channel) => {
     const cluster = await getCluster(state, word);
     const show = isTerminal ? createRedrawing() : createAppending();
+    const poll = pollRollout({ state, channel }, cluster);
+    let shown: readonly RolloutBlocker[] | undefined;
     for await (const { view, isChanged } of frames(state, cluster)) {
+      const isLate = Date.now() >= untilMs;
+      const { blockers } = await poll(isLate);
       const isGone = !view(Cluster).has(cluster);
-      const isDone = !isLive || !watch && isSettled(view, cluster);
-      const isLast = isDone || isGone || Date.now() >= untilMs;
-      if (isChanged || isLast) show((isBrief) => renderCluster(view, cluster, isBrief), isLast);
+      const isDone = !isLive || !watch && blockers.length === 0 && isSettled(view, cluster);
+      const isLast = isDone || isGone || isLate;
+      if (isChanged || isLast || blockers !== shown) {
+        show((isBrief) => renderCluster(view, cluster, { isBrief, blockers }), isLast);
+      }
+      shown = blockers;
       if (!isLast) continue;
       if (isDone || wait === undefined) return;
-      throw isGone
-        ? new CodedError("notFound", `Cluster "${cluster}" was removed`)
-        : new CodedError("deadlineExceeded", `Cluster "${cluster}" is not ready after ${wait}`);
+      if (isGone) throw new CodedError("notFound", `Cluster "${cluster}" was removed`);
+      const cause = blockers[0] ? `: ${withNames(view, blockers[0].message)}` : "";
+      throw new CodedError(
+        "deadlineExceeded",
+        `Cluster "${cluster}" is not ready after ${wait}${cause}`,
+      );
     }
   });
 }

@@ -4,6 +4,10 @@
 
 import type { LiveView, Resource, ResourceType } from "../../../cosi/resource.ts";
 import {
+  type RolloutBlocker,
+  RolloutBlocker_Kind as Blocker,
+} from "../../../proto/gen/batuta/rollout_status_pb.ts";
+import {
   ClusterStatusSpec_Phase as Phase,
   ControlPlaneStatusSpec_Condition_Status as Condition,
   type Machines,
@@ -68,7 +72,15 @@ export function isUpToDate(member: Member | undefined): boolean {
 }
 
 /** The lines of the tree; `isBrief` leaves out the machines that are ready and up to date. */
-export function renderCluster(view: LiveView, cluster: string, isBrief = false): string[] {
+export function renderCluster(
+  view: LiveView,
+  cluster: string,
+  { isBrief, blockers }: {
+    readonly isBrief: boolean;
+    readonly blockers: readonly RolloutBlocker[];
+  },
+): string[] {
+  const blocked = new Set(blockers.map(({ id }) => id));
   const status = view(ClusterStatus).get(cluster);
   if (status === undefined) {
     return [`cluster ${cluster}: ${view(Cluster).has(cluster) ? "no status yet" : "removed"}`];
@@ -106,8 +118,10 @@ export function renderCluster(view: LiveView, cluster: string, isBrief = false):
           ...waitsOf(id, MachineSet),
         ],
         (machines.get(id) ?? []).map(({ metadata }) => metadata.id)
-          .filter((machine) => !isBrief || !isUpToDate(view(ClusterMachineStatus).get(machine)))
-          .map((machine) => machineBranch(view, machine, waitsOf(machine)))
+          .filter((machine) =>
+            !isBrief || blocked.has(machine) || !isUpToDate(view(ClusterMachineStatus).get(machine))
+          )
+          .map((machine) => machineBranch(view, machine, waitsOf(machine), blocked.has(machine)))
           .sort((a, b) => compareNames(a.text, b.text)),
       );
     });
@@ -123,6 +137,7 @@ export function renderCluster(view: LiveView, cluster: string, isBrief = false):
         !spec.kubernetesAPIReady && "the Kubernetes API is not ready",
         ...waitsOf(cluster, Cluster),
         manifestStepOf(upgrade) !== "none" && upgrade?.spec.status,
+        ...blockers.filter(({ kind }) => kind === Blocker.MANIFESTS).map(({ message }) => message),
       ],
       sets,
     ),
@@ -130,7 +145,12 @@ export function renderCluster(view: LiveView, cluster: string, isBrief = false):
   );
 }
 
-function machineBranch(view: LiveView, id: string, waits: readonly string[]): Branch {
+function machineBranch(
+  view: LiveView,
+  id: string,
+  waits: readonly string[],
+  isBlocked: boolean,
+): Branch {
   const member = view(ClusterMachineStatus).get(id);
   const status = view(MachineStatus).get(id);
   const hostname = status?.spec.network?.hostname;
@@ -138,7 +158,7 @@ function machineBranch(view: LiveView, id: string, waits: readonly string[]): Br
   if (member === undefined) return branch(`${name}: not in the cluster yet`, waits);
   const pending = member.spec.configUpToDate ? "" : ", configuration pending";
   const stage = stageOf({ status, member, upgrade: view(MachineUpgrade).get(id) });
-  const isIdle = isUpToDate(member) && stage !== "upgrading";
+  const isIdle = !isBlocked && isUpToDate(member) && stage !== "upgrading";
   return branch(
     `${name}: ${stage}${pending}`,
     isIdle ? [] : [...reasonsOfMember(member), ...waits],

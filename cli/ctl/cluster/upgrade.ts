@@ -3,17 +3,19 @@
 /** `batuta ctl cluster upgrade`: changes the versions of a cluster and follows its machines. @module */
 
 import { CodedError } from "../../../base/errors.ts";
+import { sh } from "../../../base/shell.ts";
 import type { LiveView, Resource } from "../../../cosi/resource.ts";
 import { RawResource } from "../../../cosi/state/raw_resource.ts";
 import { draftOf, replaceResource, selectionOf } from "../../../cosi/typed.ts";
 import type { State } from "../../../cosi/state/state.ts";
+import { RolloutBlocker_Kind as Blocker } from "../../../proto/gen/batuta/rollout_status_pb.ts";
 import { TrialService } from "../../../proto/gen/batuta/trial_pb.ts";
 import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { progressOf } from "../../../resources/cluster/upgrade_summary.ts";
+import { progressOf, withNames } from "../../../resources/cluster/upgrade_summary.ts";
 import {
   applyUpgradeRequest,
   preCheckEnforcement,
@@ -24,9 +26,11 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { hasChanged } from "../../../resources/rules.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_upgrade_status.ts";
+import { isSameVersions, type Versions } from "../../../resources/talos/upgrade_path.ts";
 import { type Channel, createClient } from "../../../rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
 import { getCluster } from "./list.ts";
+import { pollRollout, readRollout, type Server } from "./rollout.ts";
 import { renderLogs, renderPlan } from "./upgrade_view.ts";
 import { managerOf } from "../../../resources/source/managed.ts";
 import { warnOfManagers } from "../managed.ts";
@@ -48,6 +52,7 @@ export async function runClusterUpgrade(word: string, options: UpgradeOptions): 
   const waitMs = options.wait === undefined ? Infinity : readWait("--wait", options.wait);
   await withState(options, async (state, channel) => {
     const id = await getCluster(state, word);
+    let wanted: Versions | undefined;
     for await (const { view } of frames(state, id)) {
       const cluster = clusterIn(view, id);
       const next = applyUpgradeRequest(cluster, view, options, new Date());
@@ -55,15 +60,28 @@ export async function runClusterUpgrade(word: string, options: UpgradeOptions): 
         next.spec,
         next.annotations,
       ]);
+      if (!isSameVersions(cluster.spec, next.spec)) await refuseManaged({ state, channel }, id);
       if (isChange) await check(channel, cluster, next, view);
       writeOutput(renderPlan(view, id, next.spec));
       if (isChange) warnOfManagers([managerOf(cluster.metadata)]);
       if (options.dryRun) return writeOutput("nothing was changed (dry run)\n");
       if (isChange) await replaceResource(state, Cluster, cluster, next);
+      wanted = next.spec;
       break;
     }
-    if (waitMs > 0) await follow(state, id, Date.now() + waitMs);
+    if (waitMs > 0 && wanted) await follow({ state, channel }, id, wanted, Date.now() + waitMs);
   });
+}
+
+/** The source would set the versions back, and machines would reboot twice for nothing. */
+async function refuseManaged(server: Server, id: string): Promise<void> {
+  const { activeSource } = await readRollout(server, id);
+  if (activeSource === "") return;
+  throw new CodedError(
+    "failedPrecondition",
+    `Cannot change the versions of cluster "${id}": the git source "${activeSource}" manages it and would set them back; ` +
+      `change them in its repository, or first run "${sh`batuta ctl source suspend ${activeSource}`}"`,
+  );
 }
 
 function frames(state: State, id: string) {
@@ -116,10 +134,41 @@ async function check(
   );
 }
 
-async function follow(state: State, id: string, untilMs: number): Promise<void> {
+/** An upgrade is not held up by machines that it has not changed, or by manifest groups. */
+const AWAITED = [Blocker.RECONCILE, Blocker.UPGRADE, Blocker.HEALTH_GATE];
+
+/** The progress toward the versions, which ends only when the last machine has passed its gate. */
+async function progressToward(
+  wanted: Versions,
+  { view, id, poll }: { view: LiveView; id: string; poll: ReturnType<typeof pollRollout> },
+): Promise<{ text: string; error: string; isDone: boolean }> {
+  const cluster = clusterIn(view, id);
+  if (!isSameVersions(cluster.spec, wanted)) {
+    const { talosVersion, kubernetesVersion } = cluster.spec;
+    throw new CodedError(
+      "aborted",
+      `The upgrade of cluster "${id}" was aborted or replaced: someone else has set it to Talos ${talosVersion} and Kubernetes ${kubernetesVersion}`,
+    );
+  }
+  const progress = progressOf(view, cluster);
+  if (!progress.isDone) return progress;
+  const blocker = (await poll()).blockers.find(({ kind }) => AWAITED.includes(kind));
+  // The versions may have changed during the call.
+  if (blocker === undefined && isSameVersions(clusterIn(view, id).spec, wanted)) return progress;
+  const text = oneLine(withNames(view, blocker?.message ?? "the versions have changed"));
+  return { text, error: blocker?.isFailure ? text : "", isDone: false };
+}
+
+async function follow(
+  server: Server,
+  id: string,
+  wanted: Versions,
+  untilMs: number,
+): Promise<void> {
+  const poll = pollRollout(server, id);
   let [shown, lastOkMs] = ["", Date.now()];
-  for await (const { view } of frames(state, id)) {
-    const { text, error, isDone } = progressOf(view, clusterIn(view, id));
+  for await (const { view } of frames(server.state, id)) {
+    const { text, error, isDone } = await progressToward(wanted, { view, id, poll });
     if (text !== shown) writeOutput(`${new Date().toTimeString().slice(0, 8)} ${text}\n`);
     shown = text;
     if (isDone) return;

@@ -4,10 +4,11 @@
 
 import { create, toJson } from "@bufbuild/protobuf";
 import { systemClock } from "../../../base/clock.ts";
-import { CodedError, codeOf } from "../../../base/errors.ts";
+import { CodedError } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";
 import { writeYaml } from "../../../lang/yaml/write.ts";
 import {
+  StagedCluster_State as ClusterState,
   type StagedUpgradeInfo,
   StagedUpgradeInfoSchema,
   StagedUpgradeService,
@@ -16,12 +17,13 @@ import {
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
 import { hasEnded } from "../../../resources/staged_upgrade/staged_upgrade.ts";
-import { phaseWordOf, splitWaves } from "../../../resources/staged_upgrade/summary.ts";
+import { clustersIn, phaseWordOf, splitWaves } from "../../../resources/staged_upgrade/summary.ts";
 import { type Client, createClient } from "../../../rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
+import { isServerAway } from "../live_view.ts";
 import { printRows } from "../output/rows.ts";
 import type { Format } from "../resource/output.ts";
 import { readCount, readList, readWait } from "../usage.ts";
@@ -175,19 +177,23 @@ function print(info: StagedUpgradeInfo, output: string): void {
   writeOutput(output === "json" ? `${JSON.stringify(json, undefined, 2)}\n` : writeYaml(json));
 }
 
-/** Waits for the end of a staged upgrade, and fails unless it has completed. */
+/** Waits for the end of a staged upgrade, and fails unless it has completed without a failure. */
 async function follow(client: FleetClient, name: string, output: string): Promise<void> {
   for (let shown = "";; await systemClock.sleep(POLL_MS)) {
     // A staged upgrade outlasts a restart. A starting server does not know the service yet.
     const info = await find(client, name).catch((error) => {
-      if (codeOf(error) !== "unavailable" && codeOf(error) !== "unimplemented") throw error;
+      if (!isServerAway(error)) throw error;
       return create(StagedUpgradeInfoSchema, { spec: { message: "waiting for the server" } });
     });
     const { spec = NO_SPEC } = info;
     if (hasEnded(spec) || spec.phase === Phase.FAILED) {
       print(info, output);
-      if (spec.phase === Phase.COMPLETED) return;
-      throw new CodedError("failedPrecondition", `Staged upgrade "${name}" was ${spec.message}`);
+      const failed = clustersIn(spec, ClusterState.FAILED).map(({ name }) => name);
+      if (spec.phase === Phase.COMPLETED && failed.length === 0) return;
+      const end = spec.phase === Phase.COMPLETED
+        ? `has ended, but these clusters failed: ${failed.join(", ")}`
+        : `was ${spec.message}`;
+      throw new CodedError("failedPrecondition", `Staged upgrade "${name}" ${end}`);
     }
     if (output === "text" && spec.message !== shown) {
       writeOutput(`${new Date().toTimeString().slice(0, 8)} ${spec.message}\n`);

@@ -47,6 +47,10 @@ function syncCommands(): CommandUnknownOpts[] {
       .option("--force", "sync even if a machine would get an invalid configuration")
       .option("--no-wait", "do not wait for deletions; the sync may then have to be repeated")
       .addOption(timeoutOption(DELETION_TIMEOUT))
+      .option(
+        "--wait-ready <duration>",
+        "wait until the change is rolled out; fail after this timeout",
+      )
       .action(async (options) => (await import("./sync.ts")).runSync(options)),
   ];
 }
@@ -60,7 +64,10 @@ export function templateCommand(): CommandUnknownOpts {
       .option("--manifest <name>", "print only the Kubernetes objects of this manifest or chart")
       .action(async (options) => (await import("./render.ts")).runRender(options)),
     ...syncCommands(),
-    onTemplate("status", "wait until the cluster of a template is ready")
+    onTemplate(
+      "status",
+      "wait until the cluster of a template is ready and its changes are rolled out",
+    )
       .option("--wait <duration>", "fail if the cluster is not ready after this timeout", "5m")
       .action(async (options) => (await import("./cluster.ts")).runTemplateStatus(options)),
     serverCommand("export", "print a template that describes an existing cluster")

@@ -2,6 +2,7 @@
 
 /** `batuta ctl template diff` and `sync`, and the same for templates in `diff` and `apply`. @module */
 
+import { systemClock } from "../../../base/clock.ts";
 import { CodedError, codeOf, detailOf } from "../../../base/errors.ts";
 import { instantMs, type Metadata } from "../../../cosi/resource.ts";
 import type { State } from "../../../cosi/state/state.ts";
@@ -12,6 +13,7 @@ import type { ChangeSet, SyncOptions } from "../../../templates/change_set.ts";
 import { keyOf } from "../../../templates/existing.ts";
 import { confirm, willAsk } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
+import { isServerAway } from "../live_view.ts";
 import { applyChanges, canForce, hasChanges, refusalOf } from "../plan/change_set.ts";
 import { reportDiff } from "../plan/diff.ts";
 import type { PlanFormat } from "../plan/formats.ts";
@@ -19,6 +21,7 @@ import { formatEffects, printPlan } from "../plan/print.ts";
 import { readWait } from "../usage.ts";
 import { findTemplates, loadTemplates, type TemplateOptions } from "./files.ts";
 import { DELETION_TIMEOUT } from "./options.ts";
+import { reportRollouts } from "./rollouts.ts";
 import { isRecord, namesOf, planTemplates, type SyncPlan, type SyncRequest } from "./plan.ts";
 
 /** The options of a sync. */
@@ -30,6 +33,8 @@ export interface TemplateSyncOptions extends SyncOptions {
   /** Whether to wait for deletions. By default, only if further changes depend on them. */
   readonly wait?: boolean;
   readonly timeout?: string;
+  /** How long to wait for the rollouts. By default, they are only reported. */
+  readonly waitReady?: string;
 }
 
 /** How often a sync plans again because a controller changed a resource in the meantime. */
@@ -37,6 +42,8 @@ const MAX_RETRIES = 3;
 
 /** The most change sets of one sync. Two are enough unless something interferes. */
 const MAX_ROUNDS = 3;
+
+const POLL_MS = 250;
 
 /** The codes of a stale version, and of a plan that has changed. */
 const RETRIED = ["aborted", "failedPrecondition"];
@@ -89,25 +96,20 @@ async function untilGone(state: State, all: readonly Metadata[], timeoutMs: numb
   }
   if (refs.length === 0) return;
   console.error(`batuta: waiting for the deletion of ${namesOf(refs)}`);
-  const stop = new AbortController();
-  // A timer cannot be longer than a 32-bit number of milliseconds.
-  const timer = setTimeout(() => stop.abort(), Math.min(timeoutMs, 2 ** 31 - 1));
-  try {
-    for (const ref of refs) {
-      for await (const events of await state.watch(ref, { signal: stop.signal })) {
-        // A machine class may have taken the machine again before the watch started.
-        const isGone = events.some(({ type, resource }) =>
-          type === "destroyed" || instantMs(resource.metadata.created) !== instantMs(ref.created)
-        );
-        if (isGone) break;
-      }
+  const isGone = async (ref: Metadata): Promise<boolean> => {
+    try {
+      // A machine class may have taken the machine again.
+      return instantMs((await findRaw(state, ref))?.metadata.created) !== instantMs(ref.created);
+    } catch (error) {
+      if (isServerAway(error)) return false;
+      throw error;
     }
-  } catch (error) {
-    if (!stop.signal.aborted) throw error;
-  } finally {
-    clearTimeout(timer);
+  };
+  for (const untilMs = Date.now() + timeoutMs;; await systemClock.sleep(POLL_MS)) {
+    while (refs[0] !== undefined && await isGone(refs[0])) refs.shift();
+    if (refs.length === 0) return;
+    if (Date.now() >= untilMs) break;
   }
-  if (!stop.signal.aborted) return;
   throw new CodedError(
     "deadlineExceeded",
     "The sync is not finished, because the deletion takes longer than the timeout; the server continues it, so run the command again later",
@@ -149,22 +151,32 @@ export async function syncTemplates(
     printPlan(plan, options.output);
     return checkAccepted(plan, options);
   }
+  const { waitReady } = options;
+  const readyMs = waitReady === undefined ? undefined : readWait("--wait-ready", waitReady);
+  await reportRollouts(request, await syncInRounds(request, options, timeoutMs), readyMs);
+}
+
+/** Returns the comparisons of the first round. */
+async function syncInRounds(
+  request: SyncRequest,
+  options: TemplateSyncOptions,
+  timeoutMs: number,
+): Promise<readonly ChangeSet[]> {
   const approved = new Set<string>();
+  let first: readonly ChangeSet[] | undefined;
   for (let round = 1;; round++) {
     const sets = await syncOnce(
       round === 1 ? request : { ...request, drafts: [] },
       approved,
       options,
     );
-    for (const { cluster, isInSync } of round === 1 ? sets : []) {
-      if (isInSync) console.log(`cluster ${cluster} matches its template`);
-    }
+    first ??= sets;
     const waitsFor = sets.flatMap(({ waitsFor }) => waitsFor);
     const deleted = sets.flatMap(({ changes }) => changes)
       .flatMap(({ verb, resource }) => verb === "delete" && options.wait ? resource.metadata : []);
-    if (options.wait === false) return;
+    if (options.wait === false) return first;
     await untilGone(request.state, [...waitsFor, ...deleted], timeoutMs);
-    if (waitsFor.length === 0) return;
+    if (waitsFor.length === 0) return first;
     if (round < MAX_ROUNDS) continue;
     throw new CodedError(
       "aborted",

@@ -232,6 +232,30 @@ Deno.test("an upgrade starts, fails, and finishes only after its manifests", asy
   equal(lastDetails(site), "a: the cluster runs Kubernetes 1.34.0");
 });
 
+Deno.test("an upgrade that is rolled back is not reported as finished", async () => {
+  for (const isRollbackSeen of [true, false]) {
+    await using site = await start();
+    const versions = (talosVersion: string) =>
+      site.put(Cluster, "a", { talosVersion, kubernetesVersion: "1.34.0" });
+    const status = (phase: TalosPhase) =>
+      site.put(TalosUpgradeStatus, "a", { lastUpgradeVersion: "1.11.0", phase });
+    await status(TalosPhase.Upgrading);
+    deepEqual(await site.titlesAfter(10_000), ["[info] cluster a: an upgrade started"]);
+    await versions("1.11.0");
+    if (isRollbackSeen) {
+      await status(TalosPhase.Reverting);
+      await site.pass(MINUTE);
+      equal(lastDetails(site), "a: rollback to Talos 1.11.0");
+    }
+    await status(TalosPhase.Done);
+    deepEqual(await site.titlesAfter(MINUTE), [
+      "[warning] cluster a: an upgrade did not reach its target",
+    ]);
+    equal(lastDetails(site), "a: it was rolled back, and the cluster runs Talos 1.11.0");
+    deepEqual(await site.titlesAfter(10 * MINUTE), []);
+  }
+});
+
 Deno.test("a staged upgrade is reported instead of its clusters, to their targets", async () => {
   await using site = await start({ selector: "env=prod" });
   await site.add("dev", { selector: "env=dev" });
@@ -252,7 +276,7 @@ Deno.test("a staged upgrade is reported instead of its clusters, to their target
   deepEqual(await site.titlesAfter(3 * MINUTE), ["[critical] an upgrade failed"]);
   await site.put(TalosUpgradeStatus, "a", { lastUpgradeVersion: "1.12.0", phase: TalosPhase.Done });
   await staged(StagedPhase.COMPLETED, ClusterState.UPGRADED);
-  deepEqual(await site.titlesAfter(MINUTE), ["[info] an upgrade finished"]);
+  deepEqual(await site.titlesAfter(MINUTE), ["[warning] an upgrade did not reach its target"]);
   equal(
     lastDetails(site),
     "staged upgrade spring: completed; upgraded clusters: 1 of 2; failed: b",

@@ -19,7 +19,7 @@ import { manifestStepOf } from "../../../resources/kubernetes/manifest_step.ts";
 import { KubernetesReason } from "../../../resources/reasons/kubernetes.ts";
 import { hasEnded, StagedUpgrade } from "../../../resources/staged_upgrade/staged_upgrade.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_upgrade_status.ts";
-import type { Alert, Finding } from "../findings.ts";
+import { type Alert, type Finding, fingerprintOf } from "../findings.ts";
 import { aboutCluster } from "./clusters.ts";
 import { type ScanFacts, withNames } from "./machines.ts";
 
@@ -73,7 +73,7 @@ export function upgradeFindings(
       message: phase.isReverting
         ? `rollback to ${product} ${wanted}`
         : `${product} ${from} to ${wanted}`,
-      revision: wanted,
+      revision: phase.isReverting ? `rollback to ${wanted}` : wanted,
       isExpected: isStaged || !phase.isReverting && (from === "" || from === wanted),
     });
     if (phase.needsManifests) {
@@ -130,7 +130,8 @@ export function upgradeOutcome(facts: ScanFacts, started: Alert): Finding | unde
     const end = spec.phase === StagedPhase.ABORTED ? "aborted" : "completed";
     const message = `${end}; upgraded clusters: ${upgraded.length} of ${about.clusters.length}` +
       (failed.length > 0 ? `; failed: ${failed.join(", ")}` : "");
-    return { ...about, event: "UpgradeFinished", message };
+    const isReached = spec.phase !== StagedPhase.ABORTED && failed.length === 0;
+    return { ...about, event: isReached ? "UpgradeFinished" : "UpgradeAborted", message };
   }
   const cluster = peekResource(facts.state, Cluster, started.cluster);
   if (cluster?.metadata.phase !== "running") return undefined;
@@ -138,9 +139,14 @@ export function upgradeOutcome(facts: ScanFacts, started: Alert): Finding | unde
   if (!progress?.isDone || progress.status?.lastUpgradeVersion !== progress.wanted) {
     return undefined;
   }
+  const about = { ...aboutCluster(started.cluster), group };
+  const reached = { ...about, event, message: "", revision: progress.wanted } as const;
+  if (started.fingerprint !== fingerprintOf([reached])) {
+    const message = `it was rolled back, and the cluster runs ${group} ${progress.wanted}`;
+    return { ...about, event: "UpgradeAborted", message };
+  }
   // The status of a finished upgrade names the machines that it left out.
   const message = [`the cluster runs ${group} ${progress.wanted}`, progress.status.status]
     .filter(Boolean).join("; ");
-  const about = aboutCluster(started.cluster);
-  return { ...about, group, event: "UpgradeFinished", message: withNames(facts, message) };
+  return { ...about, event: "UpgradeFinished", message: withNames(facts, message) };
 }
