@@ -244,7 +244,7 @@ Deno.test("an upgrade that is rolled back is not reported as finished", async ()
     await versions("1.11.0");
     if (isRollbackSeen) {
       await status(TalosPhase.Reverting);
-      await site.pass(MINUTE);
+      deepEqual(await site.titlesAfter(MINUTE), ["[info] cluster a: an upgrade started"]);
       equal(lastDetails(site), "a: rollback to Talos 1.11.0");
     }
     await status(TalosPhase.Done);

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// Commands that wait exit with 0 only when the change that they follow has really happened.
+
+import { equal, match } from "node:assert/strict";
+import { findResource, putResource, removeResource } from "../../cosi/typed.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { KubernetesManifestGroup } from "../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import {
+  CLUSTER,
+  DEADLINE_MS,
+  isReady,
+  startTestMachine,
+  untilInventoried,
+} from "../support/emulated_cluster.ts";
+import { ctl, startServerProcess, TALOS_VERSION, within } from "../support/server_process.ts";
+
+const NEXT = "1.12.12";
+const labels = { [LABEL_CLUSTER]: CLUSTER };
+
+Deno.test("commands that wait report what happened", async (test) => {
+  const versions = { [TALOS_VERSION]: ["1.34.1"], [NEXT]: ["1.34.1"] };
+  await using server = await startServerProcess({ versions });
+  await using machine = startTestMachine(server);
+  const { state } = server;
+  const expect = async (code: number, line: string, output: RegExp): Promise<void> => {
+    const [actual, text] = await ctl(server, ...line.split(" "));
+    match(text, output);
+    equal(actual, code, text);
+  };
+  const until = (what: string, holds: () => Promise<unknown>) =>
+    within(DEADLINE_MS, what, async () => Boolean(await holds()));
+  const member = () => findResource(state, ClusterMachineStatus, machine.uuid);
+  const completes = () => expect(0, "cluster status --wait 3m", /running, ready/);
+  await untilInventoried(state, machine.uuid);
+
+  await test.step("a creation is followed across a restart of the server", async () => {
+    const line = `cluster create ${CLUSTER} --control-planes 1 --talos ${TALOS_VERSION}`;
+    const creating = expect(0, line, /is ready; to use it/);
+    await until("the machine is configured", async () => (await member())?.spec.configUpToDate);
+    await server.end("SIGKILL");
+    await server.start();
+    await creating;
+    await putResource(state, ClusterMaintenance, {
+      id: CLUSTER,
+      spec: { controlPlaneWatch: "0s" },
+    });
+  });
+
+  await test.step("a patch that stops the API server is never ready", async () => {
+    const data = "cluster: {apiServer: {extraArgs: {no-such-flag: x}}}";
+    await putResource(state, ConfigPatch, { id: "bad", labels, spec: { data } });
+    await until(
+      "the patch is applied",
+      async () =>
+        machine.disk.config?.includes("no-such-flag") && (await member())?.spec.configUpToDate,
+    );
+    equal(await isReady(state), false);
+    await expect(1, "cluster status --wait 1s", /not ready after 1s: .*health gate/);
+    await removeResource(state, ConfigPatch, "bad");
+    await completes();
+    equal(machine.disk.config?.includes("no-such-flag"), false);
+  });
+
+  await test.step("a manifest group that the cluster refuses is not success", async () => {
+    const data = "{apiVersion: example.com/v1, kind: Unknown, metadata: {name: x}}";
+    await putResource(state, KubernetesManifestGroup, { id: "g", labels, spec: { mode: 1, data } });
+    await expect(1, "cluster status --wait 2s", /not ready after 2s: manifest group g/);
+    await removeResource(state, KubernetesManifestGroup, "g");
+    await completes();
+  });
+
+  await test.step("an upgrade that someone aborts fails", async () => {
+    await expect(0, `cluster pause ${CLUSTER}`, /paused/);
+    const upgrading = expect(1, `cluster upgrade ${CLUSTER} --talos ${NEXT}`, /was aborted/);
+    await until(
+      "the upgrade has started",
+      async () => (await findResource(state, Cluster, CLUSTER))?.spec.talosVersion === NEXT,
+    );
+    await expect(0, `cluster upgrade ${CLUSTER} --abort`, /is at Talos 1.12.11/);
+    await upgrading;
+  });
+});
