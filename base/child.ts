@@ -6,6 +6,7 @@
  * @module
  */
 
+import { childEnvironment } from "./child_environment.ts";
 import { CodedError } from "./errors.ts";
 
 /** A running program. */
@@ -100,7 +101,7 @@ function spawn(
     // The server's environment contains the state key, and its ETCD_* variables may be for another
     // etcd.
     clearEnv: true,
-    env: { PATH: Deno.env.get("PATH") ?? "/usr/local/bin:/usr/bin:/bin", ...env },
+    env: { PATH: "/usr/local/bin:/usr/bin:/bin", ...childEnvironment(/^PATH$/), ...env },
     // Otherwise Ctrl-C would stop the child before the server has finished its last writes.
     detached: true,
     stdin: "piped",

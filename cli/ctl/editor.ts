@@ -2,6 +2,7 @@
 
 /** Lets the user edit a text in `$VISUAL` or `$EDITOR`. @module */
 
+import { childEnvironment } from "../../base/child_environment.ts";
 import { CodedError, formatError } from "../../base/errors.ts";
 import { readText } from "../input_file.ts";
 import { usageError } from "../usage.ts";
@@ -13,6 +14,8 @@ async function runEditor(path: string): Promise<void> {
   try {
     const child = new Deno.Command(program, {
       args: [...args, path],
+      clearEnv: true,
+      env: childEnvironment(),
       stdin: "inherit",
       stdout: "inherit",
       stderr: "inherit",

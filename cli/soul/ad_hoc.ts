@@ -17,6 +17,7 @@ import {
 import { suggest } from "../../soulstack/destiny/finding.ts";
 import { MODULE_STATES } from "../../soulstack/destiny/modules/catalogue.ts";
 import type { ParamType } from "../../soulstack/destiny/modules/module_state.ts";
+import { STREAMS, tailOf } from "../../soulstack/destiny/modules/output_streams.ts";
 import type { Status } from "../../soulstack/destiny/plan/results.ts";
 import { toJson } from "../../soulstack/destiny/value.ts";
 import type { HostSettings } from "../../soulstack/hosts/host_settings.ts";
@@ -79,7 +80,8 @@ function taskOf(words: readonly string[], { module, timeout = "" }: AdHocOptions
 }
 
 function resultOf(sid: string, event: TaskEvent | undefined, loss = ""): AdHocResult {
-  const { stdout = "", stderr = "", exit_code = null, output_tail } = event?.registerData ?? {};
+  const fields = event?.registerData ?? {};
+  const { stdout = "", stderr = "", exit_code = null } = fields;
   const status = event?.unpredictable ? "unknown" : STATUSES[event?.status ?? 0] ?? "failed";
   return {
     sid,
@@ -91,7 +93,10 @@ function resultOf(sid: string, event: TaskEvent | undefined, loss = ""): AdHocRe
     notes: [
       ...exit_code === null ? event?.changes ?? [] : [],
       ...event?.warnings ?? [],
-      output_tail === undefined ? "" : `the output ends with: ${output_tail}`,
+      ...STREAMS.map((stream) => {
+        const tail = tailOf(fields, stream);
+        return tail && `${stream} ends with: ${tail}`;
+      }),
       event?.unpredictable,
       event?.error?.message,
       event?.status === TaskStatus.CANCELLED ? "cancelled" : "",

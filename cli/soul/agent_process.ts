@@ -8,6 +8,7 @@
  */
 
 import { fileURLToPath } from "node:url";
+import { childEnvironment } from "../../base/child_environment.ts";
 import { PERMISSIONS } from "../runtime_flags.js";
 
 /** Environment variables needed to find programs, proxies, CAs and the runtime's libraries. */
@@ -26,9 +27,7 @@ export function ownArguments(): string[] {
 /** Returns the environment that a child process of this program needs. */
 export function ownEnvironment(): Record<string, string> {
   return {
-    ...Object.fromEntries(
-      Object.entries(Deno.env.toObject()).filter(([name]) => INHERITED.test(name)),
-    ),
+    ...childEnvironment(INHERITED),
     DENO_NO_UPDATE_CHECK: "1",
     NO_COLOR: "1",
   };

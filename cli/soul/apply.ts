@@ -47,6 +47,10 @@ export async function apply(
   const isJson = options.output === "json";
   const progress = new Progress({ isDry, isJson, showsDiff: options.diff });
   checkStandardInput(options);
+  // An unset shell variable must not select every task.
+  if (options.tags && !parseTags(options.tags)) {
+    throw usageError("--tags must name at least one tag");
+  }
   const targets = local ? [] : readTargets(options);
   if (options.listHosts) return listHosts(targets, progress);
   using _lock = options.state === undefined || isDry ? undefined : lockState(options.state);

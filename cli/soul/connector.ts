@@ -8,6 +8,7 @@
  */
 
 import { fileURLToPath } from "node:url";
+import { childEnvironment } from "../../base/child_environment.ts";
 import { CodedError, detailOf, formatError } from "../../base/errors.ts";
 import { VERSION } from "../../base/version.ts";
 import type { HostSettings } from "../../soulstack/hosts/host_settings.ts";
@@ -37,7 +38,8 @@ function spawn(program: string, args: string[]): AgentProcess {
   try {
     // In its own session, Ctrl-C does not end `ssh` before it has delivered the cancellation.
     const streams = { stdin: "piped", stdout: "piped", stderr: "piped" } as const;
-    return processOf(new Deno.Command(program, { args, detached: true, ...streams }).spawn());
+    const options = { args, clearEnv: true, env: childEnvironment(), detached: true, ...streams };
+    return processOf(new Deno.Command(program, options).spawn());
   } catch (cause) {
     const advice = cause instanceof Deno.errors.NotFound ? " (install the OpenSSH client)" : "";
     throw new CodedError("failedPrecondition", `Cannot start "${program}"${advice}`, { cause });

@@ -42,6 +42,10 @@ function zeroCounts() {
   return { changed: 0, ok: 0, failed: 0, skipped: 0, unknown: 0 };
 }
 
+function noteLines(notes: readonly string[]): string[] {
+  return notes.flatMap((note) => note.trimEnd().split(/\r?\n/)).map(plain);
+}
+
 function diffLines(diff: string): string[] {
   return diff.split("\n").filter(Boolean).map((line) =>
     paint(line[0] === "+" ? "green" : line[0] === "-" ? "red" : undefined, plain(line))
@@ -126,7 +130,7 @@ export class Progress {
   task(report: TaskReport): void {
     const { sid, name, notes, faults, attempts } = report;
     const diff = this.options.showsDiff ? report.diff : "";
-    const details = [...faults.map(formatFinding), ...notes.map(plain), ...diffLines(diff)];
+    const details = [...faults.map(formatFinding), ...noteLines(notes), ...diffLines(diff)];
     this.#write({ type: "task", ...report, diff }, [
       this.#count(report) + this.#hostOf(sid) + plain(name) +
       (attempts > 1 ? ` (${attempts} attempts)` : ""),
@@ -144,7 +148,7 @@ export class Progress {
       this.#count(result) + sid + (exit_code ? ` (exit code ${exit_code})` : ""),
       ...linesOf(stdout, "|"),
       ...linesOf(stderr, "!"),
-      ...[...notes.map(plain), ...diffLines(diff)].map((line) => " ".repeat(WIDTH + 2) + line),
+      ...[...noteLines(notes), ...diffLines(diff)].map((line) => " ".repeat(WIDTH + 2) + line),
     ]);
   }
 

@@ -12,6 +12,7 @@
 import { createHash } from "node:crypto";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { childEnvironment } from "../../base/child_environment.ts";
 import { CodedError, formatError } from "../../base/errors.ts";
 import { filesIn, findOwnFiles, sourceOf, type UiFiles, type UiSource } from "./files.ts";
 import { UI_SOURCES } from "./sources.ts";
@@ -98,14 +99,12 @@ function writeCache(file: string, text: string): void {
 }
 
 async function runBuild([program, ...args]: UiBuild["command"]): Promise<string> {
-  const inherited = Object.entries(Deno.env.toObject())
-    .filter(([name]) => INHERITED_VARIABLES.test(name));
   let details: string;
   try {
     const child = new Deno.Command(program, {
       args,
       clearEnv: true,
-      env: { ...Object.fromEntries(inherited), NO_COLOR: "1", DENO_NO_UPDATE_CHECK: "1" },
+      env: { ...childEnvironment(INHERITED_VARIABLES), NO_COLOR: "1", DENO_NO_UPDATE_CHECK: "1" },
       // The build stops when this pipe closes, so it does not outlive a killed server.
       stdin: "piped",
       stdout: "piped",

@@ -30,16 +30,71 @@ const NAME =
 /** A password hash in the format of crypt(3), as in `/etc/shadow`. */
 const PASSWORD_HASH = /\$(?:[1567y]|2[abxy]|gy|apr1|argon2(?:id?|d))\$[\w./=,+$-]{12,}/g;
 
+/**
+ * Text in which `passwd` names no secret: a tag of sudoers, the file, the line of nsswitch.conf,
+ * and a message of the program.
+ */
+const NOT_A_SETTING =
+  /(?:(?:NO)?PASSWD:\s*(?:[A-Z_]+\b|[/!])|(?<=\/)passwd:|(?<=^|\n|^std\w+: )(?:ch|g)?passwd:[ \t]+(?:(?:files|compat|systemd)\b|\w+ \S))/y;
+/** One word of a shell, with its quoted parts and substitutions. */
+const SHELL_WORD =
+  /(?:'[^']*'?|"(?:\\[^]|[^"\\])*"?|\\[^]?|\$\([^)]*\)?|`[^`]*`?|[^\s;&|<>'"\\`])+/g;
+
 function isSecretName(name: string): boolean {
   return Object.values(mask({ [name]: "value" }) as object)[0] === REDACTED;
 }
 
+/** Finds the names of secrets, each up to the start of its value. */
+function findSecretNames(text: string): IteratorObject<RegExpExecArray, undefined> {
+  return text.matchAll(NAME).filter(({ 1: name, 2: option, index }) => {
+    NOT_A_SETTING.lastIndex = index;
+    return isSecretName(name ?? option ?? "") && !NOT_A_SETTING.test(text);
+  });
+}
+
+function maskValues(line: string): string {
+  return String(mask(line)).replace(PASSWORD_HASH, REDACTED);
+}
+
+function withoutKeys(text: string): string {
+  return text.replace(KEY_START, "$1\n").replace(KEY_END, "");
+}
+
 /** A value may contain spaces and quotes, so the rest of the line is masked. */
 function maskLine(line: string): string {
-  const found = line.matchAll(NAME).find(([, name, option]) => isSecretName(name ?? option ?? ""));
+  const [found] = findSecretNames(line);
   const end = found ? found.index + found[0].length : line.length;
-  return String(mask(line.slice(0, end))).replace(PASSWORD_HASH, REDACTED) +
-    (end < line.length ? REDACTED : "");
+  return maskValues(line.slice(0, end)) + (end < line.length ? REDACTED : "");
+}
+
+/**
+ * Masks the same secrets as `maskText` in a shell command, and keeps the program and its other
+ * arguments. A value ends with its shell word, unless it is prose or in a here-document.
+ */
+export function maskCommand(command: string, maskKnown = (text: string) => text): string {
+  const text = maskKnown(withoutKeys(command));
+  const words = text.matchAll(SHELL_WORD);
+  const nextWordEnd = () => {
+    const { value: word } = words.next();
+    return word ? word.index + word[0].length : text.length;
+  };
+  const document = `${text}<<`.indexOf("<<");
+  let [masked, done, wordEnd] = ["", 0, 0];
+  for (const { 0: name, 2: option, index } of findSecretNames(text)) {
+    if (index < done) continue;
+    const start = index + name.length;
+    while (wordEnd <= index) wordEnd = nextWordEnd();
+    const isInWord = start < wordEnd || name.endsWith("=");
+    const isEmptyVariable = !isInWord && /^\w+=\s/.test(name) && index < document;
+    if (isEmptyVariable) continue;
+    if (!isInWord && option) wordEnd = nextWordEnd();
+    const lineEnd = (text.indexOf("\n", start) + 1 || text.length + 1) - 1;
+    const isWord = (isInWord || option) && index < document;
+    masked += text.slice(done, start);
+    done = Math.max(start, isWord ? wordEnd : lineEnd);
+    if (done > start) masked += REDACTED;
+  }
+  return (masked + text.slice(done)).replace(/\S+/g, maskValues);
 }
 
 /**
@@ -47,6 +102,5 @@ function maskLine(line: string): string {
  * in a program's output. `maskKnown` gets the text before its lines are changed.
  */
 export function maskText(text: string, maskKnown = (text: string) => text): string {
-  return maskKnown(text.replace(KEY_START, "$1\n").replace(KEY_END, "")).split("\n").map(maskLine)
-    .join("\n");
+  return maskKnown(withoutKeys(text)).split("\n").map(maskLine).join("\n");
 }

@@ -16,16 +16,22 @@ import { DURATION, parseDurationMs } from "../destiny/modules/forms.ts";
 import { checkParams, completeParams } from "../destiny/modules/params.ts";
 import { deadline } from "./host/deadline.ts";
 import { failure, unpredictable } from "./host/failure.ts";
-import type { Host } from "./host/host.ts";
+import { type Host, withoutCredentials } from "./host/host.ts";
+import { Interruption } from "./host/interruption.ts";
 import type { Plan } from "./host/plan.ts";
+import { ProgramStopped } from "./host/programs.ts";
 import { findPlanner } from "./modules/catalogue.ts";
 
 /** The timeout of a task that does not set one. */
 const DEFAULT_TIMEOUT = "1h";
 
+const AGENT_STOPPED = "The task was cancelled, because the agent was stopped or restarted";
+
 /** The context that the tasks of one request share. */
 export type Run = Pick<Host, "os" | "isDryRun" | "memory" | "signal"> & {
   readonly findPlanner?: typeof findPlanner | undefined;
+  /** Aborts when the agent is stopped, which also aborts `signal`. */
+  readonly shutdown?: AbortSignal;
 };
 
 /** The result of a task. A task that failed halfway still lists the changes that it made. */
@@ -121,7 +127,12 @@ export function recordUnknownEffects(task: RenderedTask, { memory }: Run): void 
   memory.unforeseenTask = task.name || task.module;
 }
 
-async function executeTask(task: RenderedTask, host: Host & Run, outcome: Outcome): Promise<void> {
+async function executeTask(
+  task: RenderedTask,
+  host: Host & Run,
+  outcome: Outcome,
+  interruption: Interruption,
+): Promise<void> {
   const makePlan = await prepare(task, host);
   const plan = await makePlan(host);
   if (host.isDryRun) checkPredictable(task, plan, host);
@@ -134,10 +145,17 @@ async function executeTask(task: RenderedTask, host: Host & Run, outcome: Outcom
   for (const step of plan.steps) {
     host.signal.throwIfAborted();
     const diff = task.noDiff || task.noLog ? undefined : await step.diff?.();
-    await (host.isDryRun ? step.foresee?.() : step.act());
+    if (host.isDryRun) await step.foresee?.();
+    else await (step.mustFinish ? interruption.delayFor(step.act) : step.act());
     if (host.isDryRun && step.hasSideEffects) recordUnknownEffects(task, host);
     outcome.changes.push(step.summary);
     outcome.diff += diff ?? "";
+    if (step.mustFinish && host.signal.aborted) {
+      host.warnings.add(
+        `The step "${step.summary}" was completed first: it cannot be stopped safely`,
+      );
+      host.signal.throwIfAborted();
+    }
   }
   const hasActed = plan.steps.length > 0 && !host.isDryRun;
   const left = hasActed && plan.subject !== undefined ? (await makePlan(host)).steps : [];
@@ -175,6 +193,7 @@ function explain(error: unknown, task: RenderedTask): [what: string, message: st
 export async function attempt(task: RenderedTask, run: Run): Promise<Outcome> {
   const timeout = DURATION.fits(task.timeout) ? task.timeout : DEFAULT_TIMEOUT;
   using limit = deadline(parseDurationMs(timeout) ?? 0, run.signal);
+  using interruption = new Interruption(limit.signal);
   const outcome = outcomeOf(TaskStatus.FAILED);
   const warnings = new Set<string>();
   const end = (status: TaskStatus, what: string, message: string) => {
@@ -183,12 +202,22 @@ export async function attempt(task: RenderedTask, run: Run): Promise<Outcome> {
   };
   try {
     const cleanup = new DisposableStack();
-    const host = { ...run, files: run.memory.files, signal: limit.signal, cleanup, warnings };
-    await executeTask(task, host, outcome).finally(() => cleanup.dispose());
+    const { signal } = interruption;
+    const host = { ...run, files: run.memory.files, signal, cleanup, warnings };
+    await executeTask(task, host, outcome, interruption).finally(() => cleanup.dispose());
   } catch (error) {
     const code = codeOf(error);
     const earlier = code === "notFound" ? run.memory.unforeseenTask : undefined;
-    if (run.signal.aborted) end(TaskStatus.CANCELLED, "cancelled", "The run was cancelled");
+    if (error instanceof ProgramStopped) {
+      const { stdout, stderr } = error.tails;
+      outcome.result = { stdout: withoutCredentials(stdout), stderr: withoutCredentials(stderr) };
+    } else if (
+      limit.signal.aborted && error instanceof CodedError && error.details.what === "program_failed"
+    ) {
+      warnings.add(error.message);
+    }
+    if (run.shutdown?.aborted) end(TaskStatus.CANCELLED, "agent_stopped", AGENT_STOPPED);
+    else if (run.signal.aborted) end(TaskStatus.CANCELLED, "cancelled", "The run was cancelled");
     else if (limit.signal.aborted) {
       end(TaskStatus.TIMED_OUT, "timed_out", `The task did not end within ${timeout}`);
     } else if (code === "unsupported" || earlier !== undefined) {

@@ -67,6 +67,7 @@ export async function runSession(
         isDryRun,
         findPlanner,
         memory: run.memory,
+        shutdown: signal,
         signal: AbortSignal.any([signal, run.cancel.signal]),
       },
       (value) => send({ payload: { case: "taskEvent", value } }),

@@ -13,7 +13,7 @@ import { CodedError } from "../../base/errors.ts";
 import { FromKeeperSchema, type FromSoul, FromSoulSchema } from "../../proto/gen/soul/keeper_pb.ts";
 import { formatLine, readMessages } from "../destiny/modules/wire.ts";
 import type { AgentExecutable } from "./executable.ts";
-import { type AgentStart, formatStart, MARK } from "./remote_command.ts";
+import { type AgentStart, ASKS_PASSWORD, formatStart, MARK } from "./remote_command.ts";
 
 const MAX_BANNER_BYTES = 64 << 10;
 const CHUNK_BYTES = 1 << 20;
@@ -82,7 +82,12 @@ export async function startRemoteAgent(
   const limit = setTimeout(kill, options.timeoutMs);
   options.signal.addEventListener("abort", kill);
   try {
-    void write(writer, formatStart(options));
+    const { user, password, agent } = formatStart(options);
+    void write(writer, user);
+    if (password && (await readAnswer(process, options)).answer === ASKS_PASSWORD) {
+      void write(writer, password);
+    }
+    void write(writer, agent);
     const { answer, rest } = await readAnswer(process, options);
     if (answer !== "present") {
       const unpack = answer.endsWith(" zstd") ? "zstd" : "gzip";

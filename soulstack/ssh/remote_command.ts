@@ -27,16 +27,25 @@ export interface AgentStart {
   readonly sudo?: { readonly user: string; readonly password?: string | undefined } | undefined;
 }
 
+/** The command's reply if sudo needs a password, which it then reads twice. */
+export const ASKS_PASSWORD = "password";
+
 /**
- * Runs its argument, with sudo if the first line names a user. The password is checked separately,
- * because after a wrong one sudo would take the following lines for further attempts.
+ * Runs its argument, with sudo if the first line names a user. If the client has a password, the
+ * command replies whether sudo needs it, because sudo can log the input of what it runs. The
+ * password is checked separately: after a wrong one, sudo would take the next lines for attempts.
  */
 const SWITCH_USER = [
   "read -r user",
-  "IFS= read -r password",
+  "read -r offered",
   '[ -n "$user" ] || exec sh -c "$1" soul',
-  '[ -n "$password" ] || exec sudo -n -H -u "$user" -- sh -c "$1" soul',
-  'printf "%s\\n" "$password" | sudo -k -S -p "" -u "$user" -- true || exit',
+  '[ -n "$offered" ] || exec sudo -n -H -u "$user" -- sh -c "$1" soul',
+  'if sudo -k -n -u "$user" -- sh -c : </dev/null >/dev/null 2>&1',
+  `then echo; echo ${MARK} trusted; exec sudo -n -H -u "$user" -- sh -c "$1" soul`,
+  "fi",
+  `echo; echo ${MARK} ${ASKS_PASSWORD}`,
+  "IFS= read -r password",
+  'printf "%s\\n" "$password" | sudo -k -S -p "" -u "$user" -- sh -c : || exit',
   'exec sudo -k -S -p "" -H -u "$user" -- sh -c "$1" soul',
 ];
 
@@ -87,7 +96,7 @@ const UPLOAD = [
 
 const START_AGENT = [
   "set -e",
-  // Skips the password if sudo did not ask for it.
+  // Skips the password if sudo asked for it only the first time.
   `until [ "$line" = ${MARK} ]; do read -r line; done`,
   "read -r id install",
   "IFS= read -r p",
@@ -112,15 +121,24 @@ export const REMOTE_COMMAND: string = `exec sh -c '${SWITCH_USER.join("; ")}' so
   START_AGENT.join("; ")
 }'`;
 
-/** Returns the lines that {@linkcode REMOTE_COMMAND} reads first. */
-export function formatStart({ soulPath, installs, cacheId = "-", sudo }: AgentStart): string {
+/**
+ * Returns the parts of the input of {@linkcode REMOTE_COMMAND}, in order. `password` is empty if
+ * there is none, and is sent only after the reply {@linkcode ASKS_PASSWORD}.
+ */
+export function formatStart(
+  { soulPath, installs, cacheId = "-", sudo }: AgentStart,
+): Record<"user" | "password" | "agent", string> {
   const { user = "", password = "" } = sudo ?? {};
-  const lines = [user, password, password, MARK, `${cacheId} ${installs ? "yes" : "no"}`, soulPath];
-  if (lines.some((line) => /[\n\0]/.test(line))) {
+  if (/[\n\0]/.test(user + password + soulPath)) {
     throw new CodedError(
       "invalidArgument",
       "The sudo user, the sudo password and the agent's path must not contain a line break",
     );
   }
-  return lines.filter((line, index) => index !== 2 || line !== "").join("\n") + "\n";
+  const isOffered = user !== "" && password !== "";
+  return {
+    user: `${user}\n${isOffered ? "yes" : ""}\n`,
+    password: isOffered ? `${password}\n${password}\n` : "",
+    agent: `${MARK}\n${cacheId} ${installs ? "yes" : "no"}\n${soulPath}\n`,
+  };
 }

@@ -7,6 +7,7 @@ import { USER_KEY_LIFETIME_MS } from "../../../access/signature/public_key.ts";
 import { generateKey } from "../../../access/signature/new_key.ts";
 import { LOGOUT_ENTRY } from "../../../access/signature/signed_call.ts";
 import { openSigner } from "../../../access/signature/signer.ts";
+import { childEnvironment } from "../../../base/child_environment.ts";
 import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
 import { VERSION } from "../../../base/version.ts";
 import { SignInService } from "../../../proto/gen/batuta/sign_in_pb.ts";
@@ -64,7 +65,8 @@ async function fetchCa(server: string, given: string): Promise<string> {
 function openBrowser(url: string): void {
   const program = Deno.env.get("BROWSER") || (Deno.build.os === "darwin" ? "open" : "xdg-open");
   try {
-    new Deno.Command(program, { args: [url], stdin: "null", stdout: "null", stderr: "null" })
+    const streams = { stdin: "null", stdout: "null", stderr: "null" } as const;
+    new Deno.Command(program, { args: [url], clearEnv: true, env: childEnvironment(), ...streams })
       .spawn().unref();
   } catch {
     // No browser could be started. The user can still open the printed URL.

@@ -4,6 +4,7 @@
 
 import { createHash } from "node:crypto";
 import { join } from "node:path";
+import { childEnvironment } from "../../../base/child_environment.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { oneLine } from "../../../base/words.ts";
 import { manifestsOfChart } from "../../../templates/chart_output.ts";
@@ -16,7 +17,13 @@ async function runHelm(...args: readonly string[]): Promise<string> {
   const signal = AbortSignal.timeout(TIMEOUT_MS);
   let result: Deno.CommandOutput;
   try {
-    result = await new Deno.Command("helm", { args: [...args], stdin: "null", signal }).output();
+    result = await new Deno.Command("helm", {
+      args: [...args],
+      clearEnv: true,
+      env: childEnvironment(),
+      stdin: "null",
+      signal,
+    }).output();
   } catch (cause) {
     throw new CodedError("unavailable", 'Cannot run "helm"; install it on the PATH', { cause });
   }

@@ -28,12 +28,20 @@ const validate = optional(
   { form: matching(/^(?=.*%s)[^\0]+$/s, 'a command with "%s" in place of the file') },
 );
 const INSERTION = {
-  insertafter: optional("string", "Insert after this line, or `EOF`. If not found, append.", {
-    form: LINE,
-  }),
-  insertbefore: optional("string", "Insert before this line, or `BOF`. If not found, append.", {
-    form: LINE,
-  }),
+  insertafter: optional(
+    "string",
+    "Insert after this line, the first match of a pattern such as `^Port`, or `EOF`. If not found, append.",
+    {
+      form: LINE,
+    },
+  ),
+  insertbefore: optional(
+    "string",
+    "Insert before this line, the first match of a pattern such as `^Match`, or `BOF`. If not found, append.",
+    {
+      form: LINE,
+    },
+  ),
   create: preset("boolean", false, "Create a missing file."),
 };
 const marker = preset(

@@ -19,6 +19,7 @@ import { extend, type Scope, valueIn } from "../expression/scope.ts";
 import { findingsOf, sourceError, type SourcePosition } from "../finding.ts";
 import { checkInput } from "../input/check.ts";
 import type { Contract } from "../input/field.ts";
+import { lastLines, OUTPUT_FIELDS } from "../modules/output_streams.ts";
 import type { ModuleAction } from "../source/task.ts";
 import { fromJson, mapOf } from "../value.ts";
 import { hasFailed, registerOf, type Result, type Status } from "./results.ts";
@@ -62,8 +63,15 @@ export function evaluateResult(
     };
   }
   const reported = resultOf(event, sent);
-  if (reported.status === "skipped" || event.status === TaskStatus.CANCELLED) return reported;
-  if (reported.status === "timed_out") return { ...reported, wantsRetry: true };
+  if (reported.status === "skipped") return reported;
+  if (reported.status === "timed_out" || event.status === TaskStatus.CANCELLED) {
+    return {
+      ...reported,
+      isStopped: true,
+      notes: [...reported.notes ?? [], ...getOutputTail(reported, sent)],
+      wantsRetry: reported.status === "timed_out",
+    };
+  }
   try {
     // `creates`, `unless` or `onlyif` skipped the command, so there is no exit code to evaluate.
     if (reported.fields?.["skipped"] === true) return reported;
@@ -79,6 +87,9 @@ export function evaluateResult(
       return {
         ...result,
         status: "failed",
+        notes: hasFailed(result)
+          ? result.notes ?? []
+          : [...result.notes ?? [], ...getOutputTail(result, sent)],
         faults: [...findings, ...result.faults ?? []],
         wantsRetry: true,
       };
@@ -102,7 +113,7 @@ function resultOf(event: TaskEvent, { action, task, place, scope }: SentTask): R
   // A program can print a secret in any form.
   if (task.noDiff) {
     scope.secrets.hideDerived(
-      ["stdout", "stderr", "output_tail", "body"].map((key) => fields[key] ?? null),
+      [...OUTPUT_FIELDS, "body"].map((key) => fields[key] ?? null),
     );
   }
   if (action.module === "core.vault.kv-read") scope.secrets.hide(fields["data"] ?? null);
@@ -124,10 +135,10 @@ function withSelf(result: Result, { scope }: SentTask): Scope {
 }
 
 function getOutputTail({ fields = {} }: Result, { task }: SentTask): string[] {
-  const printed = task.noDiff
-    ? ""
-    : String(fields["output_tail"] || fields["stderr"] || fields["stdout"] || "");
-  return printed.split("\n").filter(Boolean).slice(-SHOWN_LINES);
+  const lines = lastLines(fields, SHOWN_LINES);
+  return task.noDiff && lines.length > 0
+    ? ["the output is not shown, because the task received a secret"]
+    : lines;
 }
 
 /** Whether a command exited with a non-zero code and the task has no condition that checks it. */

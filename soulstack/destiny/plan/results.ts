@@ -28,6 +28,8 @@ export interface Result {
   readonly diff?: string;
   /** Set when a dry run cannot predict the result's fields. */
   readonly isBlind?: boolean;
+  /** Set when a timeout or a cancellation ended the task. */
+  readonly isStopped?: boolean;
 }
 
 /** Whether a task failed or timed out. */

@@ -197,9 +197,7 @@ function readBindings(
   const free = readOwn({ names: withItem({}).names, findings: new Findings() })
     .filter(([, { reads }]) => !reads.some(({ path }) => bound.includes(path[0])));
   const outside = withVars(setting, free);
-  const soulprint = soulprintOfRun(unit);
-  const items = list &&
-    readTraced(list, overHosts({ ...outside, names: { ...outside.names, soulprint } }));
+  const items = list && readTraced(list, overHosts(outside));
   if (items?.cell.kind === "constant" && list?.text !== undefined) {
     findings.error(
       list.place,

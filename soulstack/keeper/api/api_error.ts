@@ -37,9 +37,15 @@ export async function toApiError(error: unknown, backends: Backends): Promise<Ap
       message: `${code}: ${message}`,
       input: describeViolation(inputPath, message),
     }));
+    const isOfInput = error.findings.every(({ code, message, inputPath }) =>
+      inputPath !== undefined || code === "validate_failed" || message.startsWith("$.")
+    );
+    const codes = [...new Set(error.findings.map(({ code }) => code))].slice(0, 5).join(", ");
     return {
       code: "validation-failed",
-      message: "The service or destiny (task list) cannot be run: its source files have errors",
+      message: isOfInput
+        ? "The input is not valid"
+        : `The service or destiny (task list) cannot be run: ${codes}`,
       errors,
     };
   }

@@ -35,7 +35,7 @@ export const ERRAND_OUTPUT = z.object({
   stderr: TEXT,
   stdout_truncated: z.boolean(),
   stderr_truncated: z.boolean(),
-  output_tail: TEXT.describe("If an output was cut: the end of stderr, or else of stdout."),
+  output_tail: TEXT.describe("The end of each output that was cut, stdout first."),
   output: VALUES.describe("The result fields of a module that runs no command."),
   notes: TEXTS,
   diff: TEXT,

@@ -14,7 +14,7 @@ import type { Contract, Field } from "../../destiny/input/field.ts";
 import { FORMATS } from "../../destiny/input/formats.ts";
 import { fileName } from "../../destiny/source/migrations.ts";
 import type { Scenario } from "../../destiny/source/scenario.ts";
-import { toJson } from "../../destiny/value.ts";
+import { textsOf, toJson } from "../../destiny/value.ts";
 import { problem } from "../problem.ts";
 import type { Pin, Registration } from "../sources/catalogue.ts";
 import { writeAudit } from "../store/audit.ts";
@@ -75,7 +75,9 @@ function describeField(field: Field): object {
     required: field.isRequired,
     required_when: field.requiredWhen?.text,
     secret: field.isSecret,
-    default: field.default === undefined || holdsSecret(field) ? undefined : toJson(field.default),
+    default: field.default === undefined || holdsSecret(field) && textsOf(field.default).length > 0
+      ? undefined
+      : toJson(field.default),
     has_default: field.default !== undefined,
     prefill_from_state: field.prefillFromState,
     enum: field.choices?.map(toJson),

@@ -31,7 +31,15 @@ import {
 import { type Call, found, operation } from "./operation.ts";
 import { contains, filters, pageOf, PAGING, readPage, SEARCH } from "./page.ts";
 
-export const SOUL_STATUS = z.enum(["pending", "connected", "disconnected", "revoked", "expired"]);
+export const SOUL_STATUS = z.enum([
+  "pending",
+  "connected",
+  "disconnected",
+  "revoked",
+  "expired",
+  "ssh",
+])
+  .describe("A host without an agent is pending until a run has reached it, and then ssh.");
 const TRANSPORT = z.enum(["agent", "ssh"]);
 const SOUL = z.object({
   sid: TEXT,
@@ -51,6 +59,10 @@ const SOUL = z.object({
 const TOKEN = z.object({ bootstrap_token: TEXT.describe("Shown only here."), expires_at: TIME });
 const ONBOARDED = ["connected", "disconnected"];
 
+/** A host without an agent reports its facts whenever a run reaches it. */
+const SHOWN_STATUS =
+  "case when transport = 'ssh' and status <> 'revoked' and facts is not null then 'ssh' else status end";
+
 function formatted({ pattern, wanted }: Format) {
   return TEXT.max(1000).regex(pattern, `must be ${wanted}`);
 }
@@ -63,7 +75,8 @@ function clearable(format: Format) {
 
 function selectSouls({ sql, grant }: Call, withFacts = false) {
   const facts = withFacts ? sql`, facts #- '{network,interfaces}' as typed_facts` : sql``;
-  return sql`select sid, transport, status, covens, traits, note, ssh_target, last_seen_at,
+  return sql`select sid, transport, ${sql.unsafe(SHOWN_STATUS)} as status, covens, traits, note,
+    ssh_target, greatest(last_seen_at, case when transport = 'ssh' then facts_received_at end) as last_seen_at,
     last_seen_by as last_seen_by_kid, created_at as registered_at, created_by as created_by_aid,
     created_at as requested_at ${facts}
     from souls s where ${grant.coversHost()}`;
@@ -84,7 +97,8 @@ async function withPresence(
       ...row,
       online,
       ...isCopy && { status: online ? "connected" : "disconnected" },
-      ...last && { last_seen_at: new Date(last.atMs), last_seen_by_kid: last.kid },
+      ...last && row.status !== "ssh" &&
+        { last_seen_at: new Date(last.atMs), last_seen_by_kid: last.kid },
     };
   });
 }
@@ -102,12 +116,11 @@ async function showSoul(call: Call, sid: string): Promise<object | undefined> {
  * awaiting a bare fragment would execute it.
  */
 export async function buildStatusFilter({ sql, fleet }: Call, status: string | undefined) {
-  if (status === undefined || !ONBOARDED.includes(status)) {
-    return { hasStatus: filters(sql, { status }) };
-  }
-  const sids = (await sql`select sid from souls where status = any(${ONBOARDED})`).map(({ sid }) =>
-    String(sid)
-  );
+  const shown = sql.unsafe(SHOWN_STATUS);
+  if (status === undefined) return { hasStatus: sql`true` };
+  if (!ONBOARDED.includes(status)) return { hasStatus: sql`${shown} = ${status}` };
+  const sids = (await sql`select sid from souls where ${shown} = any(${ONBOARDED})`)
+    .map(({ sid }) => String(sid));
   const online = await fleet.presence.online(sids);
   const chosen = sids.filter((sid) => online.has(sid) === (status === "connected"));
   return { hasStatus: sql`sid = any(${chosen})` };

@@ -7,6 +7,7 @@
  * @module
  */
 
+import { childEnvironment } from "../../../base/child_environment.ts";
 import { formatError } from "../../../base/errors.ts";
 import { WORKER_READY } from "../../../base/worker.ts";
 import { exitOf } from "../../ssh/child_exit.ts";
@@ -23,11 +24,10 @@ const running = new Map<
 const outputs = new Map<number, ReadableStreamDefaultReader<Uint8Array>>();
 
 async function run({ child, name, args, env }: WorkerRequest & { kind: "run" }): Promise<Exit> {
-  const inherited = Object.entries(Deno.env.toObject()).filter(([key]) => INHERITED.test(key));
   const process = new Deno.Command(name, {
     args: [...args],
     clearEnv: true,
-    env: { ...Object.fromEntries(inherited), ...env },
+    env: { ...childEnvironment(INHERITED), ...env },
     stdin: "piped",
     stdout: "piped",
     stderr: "piped",

@@ -5,6 +5,7 @@
 import { fromBinary, type JsonObject } from "@bufbuild/protobuf";
 import { codeOf } from "../../../base/errors.ts";
 import { TaskEventSchema, TaskStatus } from "../../../proto/gen/soul/keeper_pb.ts";
+import { isCut, STREAMS, tailOf } from "../../destiny/modules/output_streams.ts";
 import { END, nameOf } from "../ledger/ledger.ts";
 import type { Seal } from "../ledger/seal.ts";
 import { mask } from "../mask.ts";
@@ -16,13 +17,6 @@ import { maskerOf } from "../errands/output_mask.ts";
 
 export type ErrandResult = JsonObject & { readonly error_message?: string };
 
-/** The size at which agents cut each output. */
-const OUTPUT_BYTES = 64 << 10;
-
-function isCut(output: unknown): boolean {
-  return new TextEncoder().encode(String(output ?? "")).length >= OUTPUT_BYTES;
-}
-
 /** An agent may send any value, and a stored result must always fit the API's schema. */
 function countOf(value: unknown): number {
   return Math.trunc(Number(value)) | 0;
@@ -31,7 +25,8 @@ function countOf(value: unknown): number {
 function resultOf(body: Uint8Array, hide: (text: string) => string): ErrandResult {
   const event = fromBinary(TaskEventSchema, body);
   const fields = event.registerData ?? {};
-  const { stdout, stderr, output_tail, exit_code } = fields;
+  const { stdout, stderr, exit_code } = fields;
+  const tail = STREAMS.map((stream) => tailOf(fields, stream)).filter(Boolean).join("\n");
   const error = event.error?.message ??
     (exit_code ? `The command exited with code ${exit_code}` : undefined);
   return {
@@ -45,14 +40,16 @@ function resultOf(body: Uint8Array, hide: (text: string) => string): ErrandResul
     diff: hide(event.diff),
     duration_ms: countOf(event.durationMs),
     ...error !== undefined && { error_message: hide(error) },
-    ...exit_code === undefined ? { output: mapTexts(mask(fields) as JsonObject, hide) } : {
-      exit_code: countOf(exit_code),
-      stdout: hide(String(stdout ?? "")),
-      stderr: hide(String(stderr ?? "")),
-      stdout_truncated: isCut(stdout),
-      stderr_truncated: isCut(stderr),
-      ...output_tail !== undefined && { output_tail: hide(String(output_tail)) },
-    },
+    ...exit_code !== undefined && { exit_code: countOf(exit_code) },
+    ...(exit_code ?? stdout) === undefined
+      ? { output: mapTexts(mask(fields) as JsonObject, hide) }
+      : {
+        stdout: hide(String(stdout ?? "")),
+        stderr: hide(String(stderr ?? "")),
+        stdout_truncated: isCut(fields, "stdout"),
+        stderr_truncated: isCut(fields, "stderr"),
+        ...tail !== "" && { output_tail: hide(tail) },
+      },
   };
 }
 

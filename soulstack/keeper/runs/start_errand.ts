@@ -7,7 +7,7 @@ import { type Alongside, startRun } from "./start.ts";
 import { type Actor, writeAudit } from "../store/audit.ts";
 import type { MemberRow } from "../store/runs.ts";
 import type { Errand } from "../errands/errand.ts";
-import { maskerOf } from "../errands/output_mask.ts";
+import { subjectOf } from "../errands/output_mask.ts";
 
 const NO_SOURCES = { name: "", git: "", ref: "", commit: "", destinies: [] };
 const MAX_AUDITED_LENGTH = 1000;
@@ -20,15 +20,12 @@ export function startErrand(
   alongside?: Alongside,
 ): Promise<string> {
   const order = { pin: NO_SOURCES, errand, input: {}, hosts: [host], isDry, nowMs: Date.now() };
-  // Other parameters, such as `stdin` and `content`, are where secrets belong.
-  const { cmd, args, name, path } = errand.params;
-  const subject = [cmd, args, name, path].flat().filter((word) => word !== undefined).join(" ");
   return startRun(fleet, actor, "errand", order, async (sql, run) => {
     await alongside?.(sql, run);
     await writeAudit(sql, actor, "errand.started", {
       sid: host.sid,
       module: errand.module,
-      subject: maskerOf(errand)(subject).slice(0, MAX_AUDITED_LENGTH).toWellFormed(),
+      subject: subjectOf(errand).slice(0, MAX_AUDITED_LENGTH).toWellFormed(),
       dry_run: isDry,
     }, run);
   });

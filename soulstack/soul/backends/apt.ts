@@ -84,6 +84,10 @@ export function apt(host: Host): PackageTool {
     ...aptQueries(host, CACHE),
     options,
     refresh: [...GET, "-o", "APT::Update::Error-Mode=any", "update"],
+    repairFor: ({ stderr }) =>
+      stderr.includes("dpkg was interrupted")
+        ? ["dpkg", "--force-confold", "--configure", "--pending"]
+        : undefined,
     holds: {
       async list() {
         const selections = await runChecked(host, [

@@ -13,8 +13,11 @@ import { findProgram } from "../host/programs.ts";
 export interface Unit {
   /** `changing` means starting, stopping or crashed. */
   readonly activity: "running" | "stopped" | "changing";
-  /** `fixed` means that the unit cannot be enabled or disabled: other units start it. */
-  readonly boot: "enabled" | "disabled" | "fixed" | "masked";
+  /**
+   * `fixed` means that the unit cannot be enabled or disabled: other units start it. `partial`
+   * means that only some of the units that it names with `Also=` are enabled.
+   */
+  readonly boot: "enabled" | "disabled" | "partial" | "fixed" | "masked";
   /** The path of the unit file or init script. */
   readonly path: string;
 }
@@ -46,7 +49,6 @@ const BOOTS: Readonly<Record<string, Unit["boot"]>> = {
   masked: "masked",
   "masked-runtime": "masked",
   static: "fixed",
-  indirect: "fixed",
   generated: "fixed",
   transient: "fixed",
 };
@@ -55,6 +57,19 @@ function systemd(host: Host): InitSystem {
   const systemctl = ["systemctl", "--no-ask-password"];
   // systemctl enables a unit only by its real name, not by an alias such as sshd.
   const ids = new Map<string, string>();
+  // Unlike `show`, `is-enabled` reads the files on disk and supports System V scripts.
+  const readBoot = async (id: string) =>
+    (await runUnchecked(host, [...systemctl, "is-enabled", "--", id])).stdout.trim();
+  /** Enabling a unit whose [Install] section has only `Also=` enables the units named there. */
+  const readIndirectBoot = async (id: string): Promise<Unit["boot"]> => {
+    const text = await runChecked(host, [...systemctl, "cat", "--", id]);
+    const instance = /@(.*)\.\w+$/.exec(id)?.[1] ?? "";
+    const others = (text.match(/(?<=^[ \t]*Also[ \t]*=).*/gm) ?? [])
+      .flatMap((line) => line.replaceAll("%i", instance).match(/\S+/g) ?? []);
+    const boots = await Array.fromAsync(others, readBoot);
+    if (!boots.includes("enabled")) return boots.includes("disabled") ? "disabled" : "fixed";
+    return boots.includes("disabled") ? "partial" : "enabled";
+  };
   return {
     async find(name, reload) {
       const shown = await runChecked(host, [
@@ -73,12 +88,14 @@ function systemd(host: Host): InitSystem {
         return await this.find(name, "never");
       }
       const activity = ACTIVITIES[field("ActiveState")] ?? "changing";
-      // Unlike `show`, `is-enabled` reads the files on disk and supports System V scripts.
-      const boot = (await runUnchecked(host, [...systemctl, "is-enabled", "--", field("Id")]))
-        .stdout.trim();
+      const boot = await readBoot(field("Id"));
       if (isUnknown && activity === "stopped" && ["", "not-found"].includes(boot)) return undefined;
       ids.set(name, field("Id"));
-      return { activity, boot: BOOTS[boot] ?? "disabled", path: field("FragmentPath") };
+      return {
+        activity,
+        boot: boot === "indirect" ? await readIndirectBoot(field("Id")) : BOOTS[boot] ?? "disabled",
+        path: field("FragmentPath"),
+      };
     },
     commands: (verb, name) =>
       (verb === "unmask" ? [[verb], [verb, "--runtime"]] : [[verb]]).map((

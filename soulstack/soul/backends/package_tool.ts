@@ -27,6 +27,8 @@ export interface PackageTool {
   readonly options: RunOptions;
   /** The command that updates the package index. */
   readonly refresh: readonly string[];
+  /** Returns the command that completes an interrupted transaction, if that is why one failed. */
+  readonly repairFor?: (failed: Exit) => readonly string[] | undefined;
   /** The holds, or the reason why this host has none. */
   readonly holds: Holds | string;
   /** Returns the installed version. `isWhole` is false if the installation was interrupted. */

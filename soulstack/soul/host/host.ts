@@ -8,6 +8,7 @@
  */
 
 import type { OsFacts } from "../../../proto/gen/soul/keeper_pb.ts";
+import { lastLines } from "../../destiny/modules/output_streams.ts";
 import { failure } from "./failure.ts";
 import { Files } from "./files.ts";
 import { type Exit, type RunOptions, runProgram } from "./programs.ts";
@@ -61,8 +62,8 @@ export async function runChecked(
 }
 
 /** Describes a failed program with the end of its output, with credentials removed from URLs. */
-export function describeExit(program: string | undefined, { code, tail }: Exit): string {
-  const words = tail.trim().split("\n").slice(-12).join("\n");
+export function describeExit(program: string | undefined, { code, tails }: Exit): string {
+  const words = lastLines(tails, 12).join("\n");
   return `Program "${program}" exited with code ${code}: ${withoutCredentials(words)}`;
 }
 

@@ -22,6 +22,8 @@ export interface Step {
   readonly needsRoot?: boolean;
   /** Whether the step runs programs whose effects `foresee` does not fully simulate. */
   readonly hasSideEffects?: boolean;
+  /** Whether stopping the step would damage the host, so that a timeout or cancellation waits. */
+  readonly mustFinish?: boolean;
   readonly act: () => unknown;
   /** Replaces `act` in a dry run: fails if `act` would fail, and records the simulated changes. */
   readonly foresee?: () => unknown;

@@ -10,6 +10,8 @@
 import type { ChildProcess } from "node:child_process";
 import { resolve } from "node:path";
 import type { Readable } from "node:stream";
+import { childEnvironment } from "../../../base/child_environment.ts";
+import { type Stream, STREAMS } from "../../destiny/modules/output_streams.ts";
 import { missing } from "./failure.ts";
 import { CapturedOutput } from "./output.ts";
 
@@ -47,35 +49,30 @@ export interface Exit {
   readonly code: number;
   readonly stdout: string;
   readonly stderr: string;
-  /** Whether `stdout` or `stderr` has only the beginning of the output. */
-  readonly isTruncated: boolean;
-  /** The end of stderr, or of stdout if stderr is blank, however long the output was. */
-  readonly tail: string;
+  /** The streams of which `stdout` or `stderr` has only the beginning. */
+  readonly cut: readonly Stream[];
+  /** The end of each stream, however long it was. */
+  readonly tails: Readonly<Record<Stream, string>>;
 }
 
-/** Returns those of the named variables that are set in the agent's environment. */
-function inherited(names: readonly string[]): Record<string, string> {
-  return Object.fromEntries(
-    names.map((name) => [name, Deno.env.get(name)]).filter(([, value]) => value),
-  );
+/** The error of a program that was stopped by a timeout or a cancellation, with its output. */
+export class ProgramStopped extends Error {
+  constructor(readonly tails: Exit["tails"]) {
+    super("The program was stopped");
+  }
 }
 
 /** Returns the environment variables for programs that use the network: proxies, CAs, SSH agent. */
 export function networkEnvironment(): Record<string, string> {
-  const proxies = ["http_proxy", "https_proxy", "all_proxy", "no_proxy"];
-  return inherited([
-    ...proxies,
-    ...proxies.map((name) => name.toUpperCase()),
-    "SSL_CERT_FILE",
-    "SSH_AUTH_SOCK",
-  ]);
+  return childEnvironment(
+    /^(?:(?:https?|all|no)_proxy|(?:HTTPS?|ALL|NO)_PROXY|SSL_CERT_FILE|SSH_AUTH_SOCK)$/,
+  );
 }
 
 function environmentOf({ env, user }: RunOptions): Record<string, string> & { PATH: string } {
-  const folders = `${Deno.env.get("PATH") ?? ""}:${SYSTEM_PATH}`.split(":").filter((folder) =>
-    folder.startsWith("/")
-  );
-  const own = user ? { HOME: user.home, USER: user.name, LOGNAME: user.name } : inherited(["HOME"]);
+  const { PATH = "", ...home } = childEnvironment(/^(?:PATH|HOME)$/);
+  const folders = `${PATH}:${SYSTEM_PATH}`.split(":").filter((folder) => folder.startsWith("/"));
+  const own = user ? { HOME: user.home, USER: user.name, LOGNAME: user.name } : home;
   return { PATH: [...new Set(folders)].join(":"), LC_ALL: "C", ...own, ...env };
 }
 
@@ -179,7 +176,7 @@ async function waitForExit(child: ChildProcess): Promise<number> {
   return 128 + (new Map(Object.entries(constants.signals)).get(signal ?? "") ?? 0);
 }
 
-/** Runs a program until it exits. On abort, stops the program, waits for it, and then throws. */
+/** Runs a program until it exits. On abort, stops the program, waits for it, and throws `ProgramStopped`. */
 export async function runProgram(
   command: readonly string[],
   options: RunOptions = {},
@@ -209,13 +206,17 @@ export async function runProgram(
   ]);
   child.stdin?.destroy();
   await Promise.all([handOver(child.stdout), handOver(child.stderr)]);
-  if (signal?.aborted) signalGroup(child, "SIGKILL");
-  signal?.throwIfAborted();
+  const outputs = { stdout: out, stderr: err };
+  const tails = { stdout: out.tail, stderr: err.tail };
+  if (signal?.aborted) {
+    signalGroup(child, "SIGKILL");
+    throw new ProgramStopped(tails);
+  }
   return {
     code,
     stdout: out.head,
     stderr: err.head,
-    isTruncated: out.isTruncated || err.isTruncated,
-    tail: err.tail.trim() ? err.tail : out.tail,
+    cut: STREAMS.filter((stream) => outputs[stream].isTruncated),
+    tails,
   };
 }

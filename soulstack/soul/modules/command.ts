@@ -7,13 +7,12 @@
  * @module
  */
 
+import { STREAM_BYTES } from "../../destiny/modules/output_streams.ts";
 import { getIdentity } from "../host/accounts.ts";
 import { unpredictable } from "../host/failure.ts";
 import { type Host, runUnchecked } from "../host/host.ts";
 import type { Module, Params, Plan } from "../host/plan.ts";
 import type { Identity } from "../host/programs.ts";
-
-const OUTPUT_KIB = 64;
 
 type Setting = Params<"core.cmd.shell">;
 
@@ -65,16 +64,16 @@ async function planCommand(
       result: { stdout: "", stderr: "", exit_code: 0, reason: "" },
     };
   }
-  const { code, stdout, stderr, isTruncated, tail } = await runUnchecked(host, command, {
+  const { code, stdout, stderr, cut, tails } = await runUnchecked(host, command, {
     cwd,
     env,
     stdin,
     user,
-    outputBytes: OUTPUT_KIB * 1024,
+    outputBytes: STREAM_BYTES,
   });
-  if (isTruncated) {
+  if (cut.length > 0) {
     host.warnings.add(
-      `Only the first ${OUTPUT_KIB} KiB of each output are kept in stdout and stderr`,
+      `Only the first ${STREAM_BYTES >> 10} KiB of each output are kept in stdout and stderr`,
     );
   }
   if (creates !== undefined && !host.files.find(creates)) {
@@ -88,7 +87,7 @@ async function planCommand(
       stderr,
       exit_code: code,
       reason: "",
-      ...isTruncated && { output_tail: tail },
+      ...Object.fromEntries(cut.map((stream) => [`${stream}_tail`, tails[stream]])),
     },
   };
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { Verdict } from "../../../proto/gen/soul/keeper_pb.ts";
 import { describeExit } from "../host/host.ts";
 import { runProgram } from "../host/programs.ts";
@@ -65,11 +65,24 @@ Deno.test("the true end of a long output is reported", async () => {
     task("cmd.shell", { cmd: "head -c 100000 /dev/zero | tr '\\0' x; echo end; exit 7" }),
     task("cmd.shell", { cmd: "kill -9 $$" }),
   ]);
-  match(String(lines?.registerData?.output_tail), /^\d{5}\n[^]*\n100000\ntable is locked\n$/);
-  match(String(line?.registerData?.output_tail), /^x+end\n$/);
+  match(String(lines?.registerData?.stderr_tail), /^\d{5}\n[^]*\n100000\ntable is locked\n$/);
+  match(String(line?.registerData?.stdout_tail), /^x+end\n$/);
   strictEqual(killed?.registerData?.exit_code, 137);
   const exit = await runProgram(["sh", "-c", "seq 100000; exit 1"], { outputBytes: 100 });
   match(describeExit("sh", exit), /\n100000$/);
+  const both = await runProgram(["sh", "-c", "echo old option >&2; echo step failed; exit 1"]);
+  match(describeExit("sh", both), /stdout: step failed\nstderr: old option$/);
+});
+
+Deno.test("a program that is stopped keeps the end of both streams", async () => {
+  using host = openFolder();
+  const stop = new AbortController();
+  await host.sh("mkfifo began");
+  const script = "echo out; echo waiting >&2; echo >began; sleep 1000";
+  const running = runProgram(["sh", "-c", script], { cwd: host.at(""), signal: stop.signal });
+  await host.sh("cat began");
+  stop.abort();
+  await rejects(running, { tails: { stdout: "out\n", stderr: "waiting\n" } });
 });
 
 Deno.test("with dry_run_guards, a dry run runs the guards but not the command", async () => {

@@ -14,10 +14,13 @@ import type { Host } from "../host/host.ts";
 import { editLines, type Line } from "../host/lines.ts";
 import type { Module, Params } from "../host/plan.ts";
 
-async function matcherOf(
-  { line, regexp }: Pick<Params<"core.line.absent">, "line" | "regexp">,
-): Promise<(line: Line) => boolean> {
-  if (regexp === undefined) return ({ text }) => text === line;
+type Matcher = (line: Line) => boolean;
+type Insertion = Params<"core.line.present" | "core.block.present">;
+
+/** The signs by which an anchor is a pattern. Others, as in `[section]`, are common in plain lines. */
+const PATTERN_SIGNS = /^\^|\$$|\.[*+]|\\[^\s]/;
+
+async function compile(name: string, regexp: string): Promise<Matcher> {
   const { RE2JS } = await import("re2js");
   try {
     const pattern = RE2JS.compile(regexp);
@@ -25,9 +28,15 @@ async function matcherOf(
   } catch (error) {
     throw failure(
       "regexp_invalid",
-      `Parameter "regexp" must be an RE2 pattern: ${formatError(error)}`,
+      `Parameter "${name}" must be an RE2 pattern: ${formatError(error)}`,
     );
   }
+}
+
+async function matcherOf(
+  { line, regexp }: Pick<Params<"core.line.absent">, "line" | "regexp">,
+): Promise<Matcher> {
+  return regexp === undefined ? ({ text }) => text === line : await compile("regexp", regexp);
 }
 
 function readText(host: Host, path: string, mayBeMissing = true): Uint8Array | undefined {
@@ -41,18 +50,35 @@ function readText(host: Host, path: string, mayBeMissing = true): Uint8Array | u
   return bytes;
 }
 
-function placeOfNew(
-  lines: readonly Line[],
-  { insertafter, insertbefore }: Params<"core.line.present" | "core.block.present">,
+/** Returns a function that finds the position for new lines. An equal line wins over a pattern. */
+async function placerOf(
+  { path, insertafter, insertbefore }: Insertion,
   host: Host,
-): number {
+): Promise<(lines: readonly Line[]) => number> {
   const anchor = insertafter ?? insertbefore;
-  if (insertbefore === "BOF") return 0;
-  if (anchor === undefined || insertafter === "EOF") return lines.length;
-  const index = lines.findIndex(({ text }) => text === anchor);
-  if (index >= 0) return insertafter === undefined ? index : index + 1;
-  host.warnings.add(`The line "${anchor}" was not found: the new line is appended to the file`);
-  return lines.length;
+  if (insertbefore === "BOF") return () => 0;
+  if (anchor === undefined || insertafter === "EOF") return (lines) => lines.length;
+  const name = insertafter === undefined ? "insertbefore" : "insertafter";
+  const pattern = PATTERN_SIGNS.test(anchor)
+    ? await compile(name, anchor).catch((error: Error) => error)
+    : undefined;
+  return (lines) => {
+    let index = lines.findIndex(({ text }) => text === anchor);
+    if (index < 0 && pattern instanceof Error) throw pattern;
+    if (index < 0 && typeof pattern === "function") index = lines.findIndex(pattern);
+    if (index >= 0) return insertafter === undefined ? index : index + 1;
+    const partial = lines.findIndex(({ text }) => anchor && text.trimStart().startsWith(anchor));
+    if (partial >= 0) {
+      throw failure(
+        "anchor_partial",
+        `Parameter "${name}" is only a part of line ${
+          partial + 1
+        } of "${path}": give the whole line, or a pattern that begins with "^"`,
+      );
+    }
+    host.warnings.add(`The line "${anchor}" was not found: the new line is appended to the file`);
+    return lines.length;
+  };
 }
 
 function markersOf(marker: string): [begin: string, end: string] {
@@ -85,9 +111,10 @@ export const lineModule: Module<"line" | "block"> = {
     if (inner.some((text) => [begin.trim(), end.trim()].includes(text.trim()))) {
       throw failure("invalid_params", 'Parameter "block" must not contain its own marker lines');
     }
+    const placeOfNew = await placerOf(params, host);
     const content = editLines(readText(host, path, params.create), (lines) => {
       const { start, length } = findBlock(lines, params) ??
-        { start: placeOfNew(lines, params, host), length: 0 };
+        { start: placeOfNew(lines), length: 0 };
       const wanted = [begin, ...inner, end].map((text, index) => {
         const old = index < length ? lines[start + index] : undefined;
         return old?.text === text ? old : { text };
@@ -117,13 +144,14 @@ export const lineModule: Module<"line" | "block"> = {
   async "core.line.present"(params, host) {
     const { path, line: text } = params;
     const matches = await matcherOf(params);
+    const placeOfNew = await placerOf(params, host);
     const bytes = readText(host, path, params.create);
     const result = { path, matched: 0, replaced: 0, warning: "" };
     const content = editLines(bytes, (lines) => {
       result.matched = lines.filter(matches).length;
       // Also stop at the desired line itself; otherwise each run would replace one more match.
       const first = lines.findIndex((line) => line.text === text || matches(line));
-      if (first < 0) return lines.toSpliced(placeOfNew(lines, params, host), 0, { text });
+      if (first < 0) return lines.toSpliced(placeOfNew(lines), 0, { text });
       if (lines.slice(first + 1).some((line) => line.text !== text && matches(line))) {
         result.warning = `More lines of "${path}" match after line ${
           first + 1

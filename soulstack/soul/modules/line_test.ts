@@ -9,6 +9,10 @@ const CASES: [state: string, before: string, params: Record<string, string>, aft
   ["present", "a", { line: "x" }, "a\nx\n"],
   ["present", "a\nb\n", { line: "x", insertafter: "a" }, "a\nx\nb\n"],
   ["present", "a\nb\n", { line: "x", insertbefore: "b" }, "a\nx\nb\n"],
+  ["present", "a\nM 1\nM 2\n", { line: "x", insertbefore: "^M" }, "a\nx\nM 1\nM 2\n"],
+  ["present", "a 1\nb\n", { line: "x", insertafter: "a\\s+1" }, "a 1\nx\nb\n"],
+  ["present", "a\n(^.*\nb\n", { line: "x", insertafter: "(^.*" }, "a\n(^.*\nx\nb\n"],
+  ["present", "a\nb\n", { line: "x", insertafter: "[main]" }, "a\nb\nx\n"],
   ["present", "a\n", { line: "x", insertbefore: "nowhere" }, "a\nx\n"],
   ["present", "\xef\xbb\xbfa\r\n", { line: "x", insertbefore: "BOF" }, "\xef\xbb\xbfx\r\na\r\n"],
   [
@@ -39,6 +43,10 @@ Deno.test("core.line reports why it cannot edit a file", async () => {
   await expect(host, "ok", [task("line.absent", { path, line: "x" })]);
   await refuse(host, task("line.present", { path, line: "x" }), /set create/);
   await refuse(host, task("line.absent", { path, regexp: "(?=x)" }), /regexp_invalid/);
+  writeFileSync(path, "a\nMatch User b\n");
+  const before = (insertbefore: string) => task("line.present", { path, line: "x", insertbefore });
+  await refuse(host, before("Match User"), /only a part of line 2/);
+  await refuse(host, before("^(Match"), /"insertbefore" must be an RE2 pattern/);
   writeFileSync(path, "text", "utf16le");
   await refuse(host, task("line.present", { path, line: "x" }), /UTF-16/);
 });

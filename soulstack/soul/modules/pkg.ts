@@ -43,6 +43,21 @@ interface Choice extends Package {
   readonly before?: string | undefined;
 }
 
+/** Runs a command that changes packages. Completes a transaction first that a crash has left. */
+async function transact(
+  host: Host,
+  tool: PackageTool,
+  command: readonly string[],
+): Promise<string> {
+  const exit = await runUnchecked(host, command, tool.options);
+  if (exit.code === 0) return exit.stdout;
+  const repair = tool.repairFor?.(exit);
+  if (repair === undefined) throw failure("program_failed", describeExit(command[0], exit));
+  await runChecked(host, repair, tool.options);
+  host.warnings.add(`An interrupted transaction was completed with "${repair.join(" ")}"`);
+  return await runChecked(host, command, tool.options);
+}
+
 function packageStep(
   host: Host,
   tool: PackageTool,
@@ -62,7 +77,8 @@ function packageStep(
     summary,
     needsRoot: true,
     hasSideEffects: true,
-    act: async () => noteRemovals(await runChecked(host, command, tool.options)),
+    mustFinish: true,
+    act: async () => noteRemovals(await transact(host, tool, command)),
     async foresee() {
       const exit = await tool.simulate(command);
       if (exit.code === 0) return noteRemovals(exit.stdout);
@@ -173,6 +189,7 @@ async function withHolds(
     names.length === 0 ? [] : [{
       summary: `${isHeld ? "hold" : "release"} ${names.join(", ")}`,
       needsRoot: true,
+      mustFinish: true,
       act: () => holds.set(names, isHeld),
     }];
   // A simulation would fail on the hold, which a dry run does not release.

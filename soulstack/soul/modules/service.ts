@@ -50,8 +50,8 @@ function chooseVerbs(desired: DesiredUnit, { activity, boot, path }: Unit): Verb
     run === "stop" && activity !== "stopped"
   ) verbs.push(run);
   if (run === "reload") verbs.push(activity === "running" ? "reload" : "start");
-  if (enabled && boot === "disabled") verbs.push("enable");
-  if ((enabled === false || masked) && boot === "enabled") verbs.push("disable");
+  if (enabled && ["disabled", "partial"].includes(boot)) verbs.push("enable");
+  if ((enabled === false || masked) && ["enabled", "partial"].includes(boot)) verbs.push("disable");
   if (masked && boot !== "masked") verbs.push("mask");
   if (masked === false && boot === "masked") verbs.push("unmask");
   return verbs;

@@ -63,19 +63,19 @@ async function passwordSteps({ name, password_hash }: User, host: Host): Promise
   return [programStep(host, `set the password of ${name}`, ["chpasswd", "-e"], { stdin })];
 }
 
-/** Returns the lines with each wanted key once. A key keeps its position if its options change. */
+/** Returns the lines with each wanted line once. The lines of a key replace its first old line. */
 function mergeKeys(
   lines: readonly string[],
   { ssh_keys = [], ssh_keys_exclusive }: User,
 ): string[] {
-  const wanted = new Map(ssh_keys.map((line) => [keyOf(line), line.trim()]));
+  const wanted = Map.groupBy(new Set(ssh_keys.map((line) => line.trim())), keyOf);
   const missing = new Map(wanted);
   const kept = lines.flatMap((line) => {
     const key = keyOf(line);
     if (wanted.has(key)) return missing.delete(key) ? wanted.get(key) ?? [] : [];
     return ssh_keys_exclusive && !/^\s*(?:#|$)/.test(line) ? [] : [line];
   });
-  return [...kept, ...missing.values()];
+  return [...kept, ...[...missing.values()].flat()];
 }
 
 async function keySteps(user: User, hasHome: boolean, host: Host): Promise<Step[]> {

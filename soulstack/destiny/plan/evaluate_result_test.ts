@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual } from "node:assert/strict";
+import type { JsonObject } from "@bufbuild/protobuf";
+import { TaskStatus } from "../../../proto/gen/soul/keeper_pb.ts";
+import { exec, member, noop, play, scenario } from "../testing.ts";
+
+const FAILS = "failed_when: register.self.exit_code != 0";
+const OUTPUT = { stdout: "step failed\n", stderr: "old option\n" };
+const BOTH = ["stdout: step failed", "stderr: old option"];
+
+function notesOf(task: string, registerData: JsonObject, status = TaskStatus.CHANGED) {
+  const vault = { "secret/app/db": { password: "sesame" } };
+  return play(scenario([task]), { vault, answer: () => ({ status, registerData }) }).reports[0]
+    ?.notes;
+}
+
+Deno.test("every kind of failure shows the end of both streams", () => {
+  deepStrictEqual(notesOf(exec("x", FAILS), { ...OUTPUT, exit_code: 1 }), BOTH);
+  deepStrictEqual(notesOf(exec("x"), OUTPUT, TaskStatus.TIMED_OUT), BOTH);
+  deepStrictEqual(notesOf(exec("x"), OUTPUT, TaskStatus.CANCELLED), BOTH);
+  const until = "retry: {until: register.self.exit_code == 0}";
+  deepStrictEqual(notesOf(exec("x", until), { ...OUTPUT, exit_code: 1 }), BOTH);
+  const long = { ...OUTPUT, stdout: "x".repeat(64 << 10), stdout_tail: OUTPUT.stdout };
+  deepStrictEqual(notesOf(exec("x", FAILS), { ...long, exit_code: 1 }), BOTH);
+});
+
+Deno.test("a failed command that received a secret says why it shows no output", () => {
+  const params = "{cmd: x, stdin: 'vault:secret/app/db#password'}";
+  deepStrictEqual(
+    notesOf(`{module: core.exec.run, params: ${params}, ${FAILS}}`, { ...OUTPUT, exit_code: 1 }),
+    ["the output is not shown, because the task received a secret"],
+  );
+});
+
+Deno.test("a loop runs over the host's own result or traits", () => {
+  const over = (items: string) => noop("y", `loop: {items: "\${ ${items} }"}`, "v: '${ item }'");
+  const { params } = play(
+    scenario([
+      exec("x", "register: found"),
+      over("registers.found[soulprint.self.sid].stdout.split(' ')"),
+      over("soulprint.self.traits.pkgs"),
+    ]),
+    {
+      hosts: ["a", "b"].map((sid) => ({ ...member(sid), traits: { pkgs: [`${sid}3`] } })),
+      answer: (_, sid) => ({ registerData: { stdout: `${sid}1 ${sid}2` } }),
+    },
+  );
+  deepStrictEqual(params.flatMap((each) => each?.v ?? []), ["a1", "a2", "a3", "b1", "b2", "b3"]);
+});
