@@ -195,7 +195,7 @@ export const BATCH_VERBS: readonly Verb[] = [
     about: "list batch jobs",
     options: [option("--status <status>", "filter by status"), NEWEST],
     ask: "GET /voyages",
-    columns: "voyage_id kind status scope_size started_by_aid created_at",
+    columns: "voyage_id kind status drift scope_size started_by_aid created_at",
   },
   {
     usage: "batch get <voyage-id>",
@@ -244,7 +244,7 @@ export const BATCH_VERBS: readonly Verb[] = [
     about: "list schedules",
     options: [LIMIT],
     ask: "GET /cadences",
-    columns: "name kind enabled next_run_at last_status last_error",
+    columns: "name kind enabled next_run_at last_status last_drift last_error",
   },
   ...([
     ["get", "show a schedule", "GET /cadences/{cadence_id}"],
@@ -264,6 +264,6 @@ export const BATCH_VERBS: readonly Verb[] = [
     options: [NEWEST],
     rename: { name: "cadence_id" },
     ask: "GET /cadences/{cadence_id}/runs",
-    columns: "voyage_id status scope_size created_at finished_at",
+    columns: "voyage_id status drift scope_size created_at finished_at",
   },
 ];

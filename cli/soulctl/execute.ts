@@ -8,6 +8,7 @@
  */
 
 import { codeOf, formatError } from "../../base/errors.ts";
+import { sh } from "../../base/shell.ts";
 import type { Value } from "../../lang/template/values.ts";
 import { SourceError } from "../../soulstack/destiny/finding.ts";
 import { fitsJson, type Json, toJson } from "../../soulstack/destiny/value.ts";
@@ -67,8 +68,15 @@ async function gather(
 function printDrift(report: Fields, format: string): number {
   const hosts = report.hosts as (Fields & { tasks: Fields[] })[];
   if (format === "table") printDifferences(hosts.flatMap(({ tasks }) => tasks));
-  printReply(format === "table" ? { items: hosts } : report, format, "sid status error");
+  const items = hosts.map((host) =>
+    host.status === "unsupported" ? { ...host, status: "unchecked" } : host
+  );
+  printReply(format === "table" ? { items } : report, format, "sid status error");
   const has = (status: string) => hosts.some((host) => host.status === status);
+  if (format === "table" && has("drifted")) {
+    const name = String(report.incarnation);
+    printLines(`Repair it with: ${sh`soulctl incarnation run ${name} converge --reuse-input`}`);
+  }
   return has("failed") ? 1 : has("drifted") ? 3 : has("unsupported") ? 4 : 0;
 }
 

@@ -9,19 +9,30 @@ import type { Fields, KeeperClient } from "./client.ts";
 import { printLines, printReply } from "./output.ts";
 
 const MAX_PAUSE_MS = 1000;
+const EXIT_CODES: Readonly<Record<string, number>> = {
+  succeeded: 0,
+  clean: 0,
+  drifted: 3,
+  unchecked: 4,
+};
 
 /** The command that follows a batch job. */
 export function watchBatchCommand(id: unknown): string {
   return sh`soulctl batch watch ${String(id)}`;
 }
 
+/** A drift check that ran to its end is clean, drifted or unchecked. */
+function resultOf({ status, drift }: Fields): string {
+  return String(status === "succeeded" ? drift ?? status : status);
+}
+
 function printTarget(target: Fields): void {
-  const { target_id, status, stdout, stderr, output_tail, notes, diff, message, apply_id } = target;
+  const { target_id, stdout, stderr, output_tail, notes, diff, message, apply_id } = target;
   const isCut = target.stdout_truncated || target.stderr_truncated;
   const details = [stdout, stderr, isCut && "[…]", output_tail, notes, diff, message].flat()
     .filter(Boolean).map((text) => String(text).trimEnd().replace(/^/gm, "    "));
   const run = apply_id ? `  (run ${apply_id})` : "";
-  printLines([`${String(status).padEnd(9)} ${target_id}${run}`, ...details].join("\n"));
+  printLines([`${resultOf(target).padEnd(9)} ${target_id}${run}`, ...details].join("\n"));
 }
 
 /** Yields each target when it and all earlier targets have ended. Returns the ended job. */
@@ -62,7 +73,7 @@ async function* readResults(
   );
 }
 
-/** Follows a batch job and returns the exit code: 1 if it failed, 3 if it found drift. */
+/** Follows a batch job and returns the exit code: 1 failed, 3 drifted, 4 unchecked. */
 export async function followBatch(
   client: KeeperClient,
   id: unknown,
@@ -70,20 +81,19 @@ export async function followBatch(
   signal: AbortSignal,
 ): Promise<number> {
   const [results, targets] = [readResults(client, id, signal), [] as Fields[]];
-  let [next, hasDrift] = [await results.next(), false];
+  let next = await results.next();
+  const counts = new Map<unknown, number>();
   for (; !next.done; next = await results.next()) {
-    hasDrift ||= next.value.drifted === true;
+    const result = resultOf(next.value);
+    counts.set(result, (counts.get(result) ?? 0) + 1);
     if (format === "table") printTarget(next.value);
     else targets.push(next.value);
   }
-  const { status, summary } = next.value;
+  const result = resultOf(next.value);
   if (format === "table") {
-    const counts = Object.entries(summary as Fields).filter(([key, count]) =>
-      key !== "total" && count
-    );
-    printLines(
-      `Batch job ${id}: ${status} (${counts.map(([key, count]) => `${count} ${key}`).join(", ")})`,
-    );
+    const summary = [...counts].map(([each, count]) => [each, `${count} ${each}`]).sort()
+      .map(([, text]) => text);
+    printLines(`Batch job ${id}: ${result} (${summary.join(", ")})`);
   } else printReply({ ...next.value, targets }, format);
-  return status !== "succeeded" ? 1 : hasDrift ? 3 : 0;
+  return EXIT_CODES[result] ?? 1;
 }

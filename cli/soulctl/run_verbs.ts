@@ -30,6 +30,10 @@ const RUN_OPTIONS = [
   SKIP_OFFLINE,
   ...BATCH_OPTIONS,
 ];
+const REUSE_INPUT = option(
+  "--reuse-input",
+  "take missing input from the state or the last applied input, as a drift check does",
+);
 const RUN_NAMES = { limit: "limit_hosts", batch_size: "batch" };
 const STATUS = option("--status <status>", "filter by status");
 const SERVICE = option("--service <name>", "filter by service");
@@ -131,11 +135,15 @@ export const RUN_VERBS: readonly Verb[] = [
     options: [
       SERVICE,
       STATUS,
+      option(
+        "--drift-check <result>",
+        "filter by the last drift check: clean, drifted or unchecked",
+      ),
       listOption("--coven <labels>", "only incarnations with all of these covens"),
       LIMIT,
     ],
     ask: "GET /incarnations",
-    columns: "name service service_version status covens updated_at",
+    columns: "name service service_version status drift_check covens updated_at",
   },
   {
     usage: "incarnation get <name>",
@@ -168,7 +176,7 @@ export const RUN_VERBS: readonly Verb[] = [
   {
     usage: "incarnation run <name> <scenario>",
     about: "run a scenario",
-    options: RUN_OPTIONS,
+    options: [REUSE_INPUT, ...RUN_OPTIONS],
     rename: RUN_NAMES,
     ask: RUN,
     contract: contractOf,
@@ -274,6 +282,7 @@ export const RUN_VERBS: readonly Verb[] = [
         "--incarnation <name>",
         "incarnation (service instance) to use, if the service has several",
       ),
+      REUSE_INPUT,
       ...RUN_OPTIONS,
     ],
     rename: RUN_NAMES,

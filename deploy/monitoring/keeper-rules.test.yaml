@@ -139,3 +139,28 @@ tests:
             exp_annotations:
               summary: "2 incarnations have the status error_locked."
               runbook_url: docs/operate/alerts.md#keeperincarnationsfailed
+  - interval: 1m
+    input_series:
+      - series: keeper_incarnation_drift_checks{job="keeper",status="clean"}
+        values: 5x30
+      - series: keeper_incarnation_drift_checks{job="keeper",status="drifted"}
+        values: 0 2x30
+      - series: keeper_incarnation_drift_checks{job="keeper",status="unchecked"}
+        values: 0 3x30
+    alert_rule_test:
+      - { alertname: KeeperDriftFound, eval_time: 14m, exp_alerts: [] }
+      - { alertname: KeeperDriftUnchecked, eval_time: 14m, exp_alerts: [] }
+      - alertname: KeeperDriftFound
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: { job: keeper, severity: warning }
+            exp_annotations:
+              summary: "The hosts of 2 incarnations have drifted."
+              runbook_url: docs/operate/alerts.md#keeperdriftfound
+      - alertname: KeeperDriftUnchecked
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: { job: keeper, severity: warning }
+            exp_annotations:
+              summary: "The last drift check of 3 incarnations was incomplete."
+              runbook_url: docs/operate/alerts.md#keeperdriftunchecked

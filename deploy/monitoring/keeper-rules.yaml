@@ -62,3 +62,17 @@ groups:
         annotations:
           summary: "{{ $value }} incarnations have the status {{ $labels.status }}."
           runbook_url: docs/operate/alerts.md#keeperincarnationsfailed
+      - alert: KeeperDriftFound
+        expr: max by (job) (keeper_incarnation_drift_checks{status="drifted"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The hosts of {{ $value }} incarnations have drifted."
+          runbook_url: docs/operate/alerts.md#keeperdriftfound
+      - alert: KeeperDriftUnchecked
+        expr: max by (job) (keeper_incarnation_drift_checks{status="unchecked"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The last drift check of {{ $value }} incarnations was incomplete."
+          runbook_url: docs/operate/alerts.md#keeperdriftunchecked

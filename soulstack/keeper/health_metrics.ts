@@ -10,6 +10,7 @@
 import { X509Certificate } from "node:crypto";
 import { Gauge } from "prom-client";
 import { type Backends, listUnreachable, PROBE_MS } from "./backends.ts";
+import { DRIFT_RESULTS } from "./store/incarnations.ts";
 
 const BACKENDS = ["PostgreSQL", "Redis", "Vault"];
 
@@ -33,6 +34,7 @@ async function readCounts({ sql }: Backends): Promise<ReadonlyMap<string, number
     select 'agents ' || case when status in ('connected', 'disconnected') then 'active'
       else status end as key, count(*) from souls where transport = 'agent' group by 1
     union all select 'incarnations ' || status, count(*) from incarnations group by 1
+    union all select 'drift ' || drift_check, count(*) from incarnations group by 1
     union all select 'runs', count(*) from runs where status = 'applying'
     union all select 'expiring', count(*) from soul_seeds
       where status = 'active' and expires_at between now() and now() + interval '12 hours'`;
@@ -77,6 +79,13 @@ function countMetrics(backends: Backends): void {
     labelNames: ["status"],
     registers,
     collect: () => report(incarnations, "incarnations", STATUSES.incarnations),
+  });
+  const drift: Gauge = new Gauge({
+    name: "keeper_incarnation_drift_checks",
+    help: "Incarnations by the result of their last drift check: clean, drifted or unchecked.",
+    labelNames: ["status"],
+    registers,
+    collect: () => report(drift, "drift", DRIFT_RESULTS),
   });
   const runs: Gauge = new Gauge({
     name: "keeper_runs_active",

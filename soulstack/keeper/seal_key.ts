@@ -26,6 +26,7 @@ const REQUEST_OWNER = "concat_ws(' ', run, sid, passage)";
 /** Every encrypted column, with the SQL expression for the owner that its values are bound to. */
 const OWNERS: Readonly<Record<string, string>> = {
   "cadences.sealed_input": "cadence_id || ' input'",
+  "incarnations.sealed_input": "name || ' applied input'",
   "incarnations.sealed_spec": "name || ' spec'",
   "incarnations.sealed_state": "name || ' state'",
   "run_answers.sealed_body": REQUEST_OWNER,

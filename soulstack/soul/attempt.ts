@@ -122,6 +122,7 @@ function checkPredictable(task: RenderedTask, { subject, steps }: Plan, { memory
 export function recordUnknownEffects(task: RenderedTask, { memory }: Run): void {
   if (
     task.changedVerdict === Verdict.NEVER || task.module === "core.http.probe" ||
+    task.params?.read_only === true ||
     task.module.endsWith(".absent")
   ) return;
   memory.unforeseenTask = task.name || task.module;
@@ -157,6 +158,7 @@ async function executeTask(
       host.signal.throwIfAborted();
     }
   }
+  if (host.isDryRun && plan.steps.length > 0) host.memory.changingTask = task.name || task.module;
   const hasActed = plan.steps.length > 0 && !host.isDryRun;
   const left = hasActed && plan.subject !== undefined ? (await makePlan(host)).steps : [];
   if (left.length > 0) {

@@ -109,6 +109,23 @@ export const PACKAGE_CASES: Cases = {
     );
   },
 
+  async "core.pkg lets dpkg finish after a timeout, and completes what a crash has left"(host) {
+    const build = (name: string, postinst: string) =>
+      host.sh(String.raw`mkdir -p /tmp/${name}/DEBIAN; cd /tmp/${name}/DEBIAN
+        printf 'Package: ${name}\nVersion: 1\nArchitecture: all\nMaintainer: t\nDescription: t\n' >control
+        printf '#!/bin/sh\n%s\n' '${postinst}' >postinst; chmod 755 postinst
+        dpkg-deb -Znone -b .. /opt/${name}.deb`);
+    const install = (name: string, timeout = "") =>
+      task("pkg.installed", { path: `/opt/${name}.deb` }, { timeout });
+    await build("crash", "[ -e /run/once ] || { touch /run/once; kill -9 $PPID; }");
+    await host.sh("! dpkg -i /opt/crash.deb");
+    await build("slow", "sleep 6");
+    const [late] = await expect(host, "timed_out", [install("slow", "5s")]);
+    match(String(late?.warnings), /interrupted transaction was completed.*was completed first/);
+    await expect(host, "ok ok", [install("slow"), install("crash")]);
+    strictEqual(await host.sh("dpkg --audit"), "");
+  },
+
   async "core.pkg reads the RPM database and sets holds on ALT Linux"(host) {
     await host.sh(
       `${MAKE_DNF_REPOSITORY}; echo ID=altlinux >/etc/os-release; rpm -i /opt/repo/noarch/demo-1*`,

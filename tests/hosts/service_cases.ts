@@ -83,6 +83,13 @@ export const SERVICE_CASES: Cases = {
     strictEqual(events.map(({ changes }) => changes).join(), "start app,reload app");
     await host.sh("test -e /run/reloaded");
     await refuse(host, task("service.disabled", { name: "dbus" }), /mask it instead/);
+    await host.sh(String.raw`cd /usr/lib/systemd/system
+      printf '[Service]\nExecStart=/bin/true\n[Install]\nAlso=lazy.socket\n' >lazy.service
+      printf '[Socket]\nListenStream=/run/lazy\n[Install]\nWantedBy=sockets.target\n' >lazy.socket`);
+    for (const moduleState of ["enabled", "disabled"]) {
+      await converge(host, task(`service.${moduleState}`, { name: "lazy" }));
+      strictEqual(await host.sh("systemctl is-enabled lazy.socket || :"), moduleState);
+    }
   },
 
   async "core.service fails if systemctl succeeds but the service does not run"(host) {

@@ -93,6 +93,7 @@ function soulctlIn(host: Container): (code: number, line: string) => Promise<str
 async function checkApply(host: Container): Promise<void> {
   const soulctl = soulctlIn(host);
   match(await soulctl(2, "apply motd --sudo"), /--sudo needs --host or --inventory/);
+  match(await soulctl(2, "apply motd --tags ''"), /--tags must name at least one tag/);
   match(await soulctl(5, "apply motd --host web1"), /Host key verification failed.*--accept-new/);
   await soulctl(0, "ssh --host web1 --sudo --accept-new-host-keys true");
   await host.sh("ssh-keyscan -p 2222 -t ed25519 127.0.0.1 >>~/.ssh/known_hosts");
@@ -138,10 +139,13 @@ async function checkAdHoc(host: Container): Promise<void> {
   const refused = await soulctl(1, `${asks} --sudo-password-file motd/destiny.yml id`);
   match(refused, /incorrect password/);
   doesNotMatch(refused, /name: motd/);
+  await host.sh("echo 'Defaults log_input, !compress_io' >/etc/sudoers.d/log");
   match(
     await soulctl(0, `${asks} --host ops@web2 --sudo-password-file password -- id -un`),
     /(?:\| root\n[^]*){2}/,
   );
+  await host.sh(`rm /etc/sudoers.d/log; cd /var/log/sudo-io
+    grep -rq apply_request . && ! grep -rFf /srv/work/password .`);
 
   // Another user could replace an agent in this cache.
   await host.sh("install -d -o ops -m 777 ~ops/.cache");

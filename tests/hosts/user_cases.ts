@@ -13,6 +13,11 @@ function key(letter: string): string {
 }
 
 export const USER_CASES: Cases = {
+  async "a task on a host without Node.js finds no program named node"(host) {
+    const [found] = await expect(host, "changed", [task("cmd.shell", { cmd: "command -v node" })]);
+    strictEqual(found?.registerData?.stdout, "");
+  },
+
   async "core.user manages the home, comment, password and SSH keys"(host) {
     const user = (more = {}) => task("user.present", { name, ...more });
     const keys = () => host.sh("cat ~app/.ssh/authorized_keys");
@@ -31,6 +36,9 @@ export const USER_CASES: Cases = {
       user({ ssh_keys: [key("c"), `restrict ${key("a")}`], comment: "", password_hash: "!" }),
     );
     strictEqual(await keys(), `restrict ${key("a")}\n# kept\n${key("b")}\n${key("c")}`);
+    const twice = ["192.0.2.1", "192.0.2.2"].map((from) => `from="${from}" ${key("a")}`);
+    await converge(host, user({ ssh_keys: twice }));
+    strictEqual(await keys(), `${twice.join("\n")}\n# kept\n${key("b")}\n${key("c")}`);
     await converge(host, user({ ssh_keys: [key("c")], ssh_keys_exclusive: true }));
     strictEqual(await keys(), `# kept\n${key("c")}`);
     await refuse(host, user({ password_hash: "marked" }), /must be a hash[^:]*$/);

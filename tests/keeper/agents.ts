@@ -38,7 +38,8 @@ export function factsOf(sid: string): Promise<SoulprintFacts> {
     create(SoulprintFactsSchema, {
       sid,
       hostname: sid.replace(/\..*/, ""),
-      os: { family: "debian" },
+      os: { family: "debian", arch: "amd64" },
+      cpu: { count: 2 },
       memory: { totalMb: 4096n, availableMb: BigInt(Date.now() % 4096) },
     }),
   );

@@ -119,7 +119,7 @@ async function testSchedules(site: Site, t: Deno.TestContext): Promise<void> {
     await soulctl("schedule update drift --time-zone Asia/Tokyo --cron", 0, "30 9 29 2 *");
     assert.match(
       await soulctl("schedule list"),
-      /drift +drift +true +\d+-02-29T00:30:00Z +succeeded/,
+      /drift +drift +true +\d+-02-29T00:30:00Z +succeeded +drifted/,
     );
     await assert.rejects(
       soulctl("schedule update drift --cron 61"),

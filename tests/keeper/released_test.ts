@@ -7,13 +7,14 @@ import { listMissingPrograms } from "../../lab/services/services.ts";
 import { openTokens } from "../../soulstack/keeper/access/tokens.ts";
 import { parseKeeperConfig } from "../../soulstack/keeper/config/config.ts";
 import { type Database, openDatabase } from "../../soulstack/keeper/store/database.ts";
+import { ANY_STATUS, getIncarnation } from "../../soulstack/keeper/store/incarnations.ts";
 import { MIGRATIONS, readSchemaVersion } from "../../soulstack/keeper/store/migrations.ts";
 import { parseSoulConfig } from "../../soulstack/soul/daemon/config.ts";
 import { onboard } from "../../soulstack/soul/daemon/onboard.ts";
 import { type Recording, recordingTest } from "../../base/testing_recordings.ts";
 import { soulDocument, startAgent, succeeds, untilOnline } from "./agents.ts";
 import { type Stack, startStack } from "./harness.ts";
-import { byRest, type Reply } from "./operator.ts";
+import { type Ask, byRest, type Reply } from "./operator.ts";
 
 /** The recorded replies of the release, by the operation that returns them now. */
 const REPLIES = {
@@ -79,6 +80,34 @@ function project(actual: Reply, expected: Reply): unknown {
   );
 }
 
+/** Starts a Keeper on a dump, and asserts that its migrations keep every stored value. */
+async function openRelease(stack: Stack, recording: Recording) {
+  const sql = await restore(stack, recording);
+  const readRows = await readerOf(sql);
+  const before = await readRows();
+  const { url, fleet } = await stack.startKeeper("a", { reaper: { enabled: false } });
+  assert.equal(await readSchemaVersion(sql), MIGRATIONS.length);
+  assert.ok(before.length > 50);
+  assert.deepEqual(await readRows(), before);
+  const tokens = await openTokens(fleet.config, fleet.vault);
+  return { sql, url, fleet, tokens, admin: byRest(url, (await tokens.issue("admin")).jwt) };
+}
+
+async function compareReply(
+  admin: Ask,
+  recording: Recording,
+  file: string,
+  name: string,
+  input = {},
+) {
+  const expected = parse(recording.read(`expected/${file}.yaml`));
+  // These fields came from Redis, which needs no backup.
+  for (const host of name === "soul.list" ? expected.items : []) {
+    for (const key of ["status", "online", "last_seen_at", "last_seen_by_kid"]) delete host[key];
+  }
+  assert.deepEqual(project(await admin(name, input), expected), expected, name);
+}
+
 recordingTest(
   "the Keeper's database of 0.1.0 opens whole",
   "data/released/77459a4/keeper",
@@ -86,36 +115,15 @@ recordingTest(
     const missing = listMissingPrograms().join(", ");
     if (missing) return void await t.step({ name: `needs ${missing}`, ignore: true, fn() {} });
     await using stack = await startStack();
-    const sql = await restore(stack, recording);
-    const readRows = await readerOf(sql);
-    const before = await readRows();
-    const { url, fleet } = await stack.startKeeper("a", { reaper: { enabled: false } });
-    const tokens = await openTokens(fleet.config, fleet.vault);
-    const admin = byRest(url, (await tokens.issue("admin")).jwt);
-
-    await t.step("the migrations keep every stored value", async () => {
-      assert.equal(await readSchemaVersion(sql), MIGRATIONS.length);
-      assert.ok(before.length > 50);
-      assert.deepEqual(await readRows(), before);
-    });
+    const { sql, admin, fleet, url, tokens } = await openRelease(stack, recording);
 
     await t.step("the API returns what the release returned", async () => {
-      for (
-        const [file, name] of Object.entries({
-          ...REPLIES,
-          "incarnation-get-demo": "incarnation.get",
-        })
-      ) {
-        const expected = parse(recording.read(`expected/${file}.yaml`));
-        // These fields came from Redis, which needs no backup.
-        for (const host of name === "soul.list" ? expected.items : []) {
-          for (
-            const key of ["status", "online", "last_seen_at", "last_seen_by_kid"]
-          ) delete host[key];
-        }
-        const actual = await admin(name, name === "incarnation.get" ? { name: "demo" } : {});
-        assert.deepEqual(project(actual, expected), expected, name);
+      for (const [file, name] of Object.entries(REPLIES)) {
+        await compareReply(admin, recording, file, name);
       }
+      await compareReply(admin, recording, "incarnation-get-demo", "incarnation.get", {
+        name: "demo",
+      });
       const scoped = byRest(url, (await tokens.issue("ci")).jwt);
       assert.equal((await scoped("incarnation.list")).total, 0);
     });
@@ -142,5 +150,36 @@ recordingTest(
       const { apply_id } = await admin("incarnation.run", { ...run, skip_offline: true });
       assert.equal((await succeeds({ sql }, apply_id)).hosts, "success skipped skipped");
     });
+  },
+);
+
+recordingTest(
+  "the Keeper's database of 0.2.0 opens whole",
+  "data/released/23b901b7/keeper",
+  async (recording, t) => {
+    const missing = listMissingPrograms().join(", ");
+    if (missing) return void await t.step({ name: `needs ${missing}`, ignore: true, fn() {} });
+    await using stack = await startStack();
+    const { admin, fleet } = await openRelease(stack, recording);
+    const calls: [file: string, operation: string, input?: object][] = [
+      ...Object.entries(REPLIES),
+      ["batch-list", "voyage.list"],
+      ["errand-list", "errand.list"],
+      ["schedule-list", "cadence.list"],
+      ["schedule-runs-drift", "cadence.runs", { cadence_id: "drift" }],
+      ["incarnation-get-demo", "incarnation.get", { name: "demo" }],
+      ["incarnation-get-locked", "incarnation.get", { name: "locked" }],
+      ["incarnation-history-demo", "incarnation.history", { name: "demo" }],
+    ];
+    for (const [file, name, input] of calls) {
+      await compareReply(admin, recording, file, name, input);
+    }
+    const tasks = JSON.parse(recording.read("expected/tasks-with-output.json"));
+    const run = { name: "demo", apply_id: "01MAXPWYY88N0RXQVRNNWK3T8P", with_output: true };
+    assert.deepEqual(project(await admin("run.tasks", run), tasks), tasks);
+    const { items } = await admin("soul.list", { status: "ssh" });
+    assert.deepEqual(items.map((host: Reply) => host.last_seen_at !== null), [true]);
+    const { appliedInput, spec } = await getIncarnation(fleet.sql, fleet.seal, "demo", ANY_STATUS);
+    assert.deepEqual(appliedInput, spec.input);
   },
 );

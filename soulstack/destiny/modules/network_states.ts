@@ -91,6 +91,7 @@ export const NETWORK_STATES = {
         { min: 100, max: 599 },
       ),
       timeout: preset("string", "30s", "Timeout for the whole request.", { form: DURATION }),
+      read_only: preset("boolean", false, "The request changes nothing: send it in a dry run too."),
     },
     result: ["status", "body", "truncated", "elapsed_ms"],
   },

@@ -67,6 +67,11 @@ const SETTING = {
     false,
     "Run `unless` and `onlyif` in a dry run too. They must change nothing.",
   ),
+  read_only: preset(
+    "boolean",
+    false,
+    "The command changes nothing: it runs in a dry run too, with its guards, and reports no change.",
+  ),
 };
 const EXIT = ["stdout", "stderr", "exit_code", "reason"] as const;
 
@@ -196,7 +201,7 @@ export const SOFTWARE_STATES = {
   },
   "core.exec.run": {
     description:
-      "Runs a program without a shell. Reports a change unless `creates`, `unless` or `onlyif` skips it. A non-zero exit code fails the task only through `failed_when`.",
+      "Runs a program without a shell. Reports a change unless it is `read_only`, or `creates`, `unless` or `onlyif` skips it. A non-zero exit code fails the task only through `failed_when`.",
     params: {
       cmd: required("scalar", "Name or path of the program.", COMMAND),
       args: optional("strings", "Its arguments.", { form: TEXT }),

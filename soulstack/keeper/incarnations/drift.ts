@@ -11,27 +11,21 @@ import { CodedError } from "../../../base/errors.ts";
 import type { Fleet } from "../fleet.ts";
 import { problem } from "../problem.ts";
 import { awaitRunEnd } from "../runs/await_end.ts";
-import { getScenario, type StoredRunSpec } from "../runs/run_spec.ts";
+import type { StoredRunSpec } from "../runs/run_spec.ts";
 import { type Alongside, startRun } from "../runs/start.ts";
 import type { Actor } from "../store/audit.ts";
-import { FREE, getIncarnation, type Incarnation, LOCKED } from "../store/incarnations.ts";
+import { CONVERGE, FREE, getIncarnation, type Incarnation, LOCKED } from "../store/incarnations.ts";
 import { type DriftReport, readDriftReport } from "../runs/drift_report.ts";
-import { buildRunSpec } from "./operate.ts";
+import { buildRunSpec, withReusedInput } from "./operate.ts";
 
-const SCENARIO = "converge";
-
-/** Each input field comes from `input`, else the state, else its default. */
+/** Each input field comes from `input`, else the state, the last applied input or its default. */
 export async function buildDriftSpec(
   fleet: Fleet,
   incarnation: Incarnation,
   input: object,
 ): Promise<StoredRunSpec> {
-  const order = await buildRunSpec(fleet, incarnation, SCENARIO, input, true);
-  const contract = getScenario(await fleet.catalogue.service(order.pin), SCENARIO).input;
-  const reached = Object.fromEntries(
-    Object.entries(incarnation.state).filter(([key]) => contract.has(key)),
-  );
-  return { ...order, input: { ...reached, ...order.input } };
+  const order = await buildRunSpec(fleet, incarnation, CONVERGE, input, true);
+  return await withReusedInput(fleet, incarnation, order);
 }
 
 /** Starts a drift check and returns the ID of its run. */

@@ -7,7 +7,10 @@
  * @module
  */
 
-import type { JsonObject } from "@bufbuild/protobuf";
+import type { JsonObject, JsonValue } from "@bufbuild/protobuf";
+import { violationsOf } from "../../destiny/input/check.ts";
+import type { Contract } from "../../destiny/input/field.ts";
+import { fromJson } from "../../destiny/value.ts";
 import { CHANNELS } from "../cluster/channels.ts";
 import type { Fleet } from "../fleet.ts";
 import { listMembers } from "../hosts/members.ts";
@@ -17,10 +20,12 @@ import { narrowRun } from "../runs/selection.ts";
 import { type Alongside, startRun } from "../runs/start.ts";
 import { type Actor, writeAudit } from "../store/audit.ts";
 import {
+  CONVERGE,
   FREE,
   getIncarnation,
   type Incarnation,
   LOCKED,
+  releaseIncarnation,
   takeIncarnation,
 } from "../store/incarnations.ts";
 import type { RunOptions, Selection } from "../store/runs.ts";
@@ -54,21 +59,59 @@ export async function buildRunSpec(
 
 interface ScenarioOptions extends Selection {
   readonly input?: object | undefined;
+  readonly reuse_input?: boolean | undefined;
   readonly dry_run?: boolean | undefined;
 }
 
 /**
- * A partial run stores no state. Its hosts then differ from the state if the scenario would have
- * changed the state, and it does not prove that earlier drift is gone.
+ * Returns the values that an incarnation has for the fields of a scenario: those of the state, else
+ * of the last applied input. A state may keep something else under a field's name, such as the
+ * names of a list of users, so a value that does not fit the field is the last choice.
+ */
+export function reusableInput(
+  { state, appliedInput }: Incarnation,
+  contract: Contract,
+): JsonObject {
+  const declared = (values: JsonObject) =>
+    Object.entries(values).filter(([name]) => contract.has(name));
+  const fits = ([name, value]: [string, JsonValue]) => {
+    const field = contract.get(name);
+    return field !== undefined && violationsOf(field, fromJson(value), name).length === 0;
+  };
+  const reached = declared(state);
+  return Object.fromEntries([...reached, ...declared(appliedInput), ...reached.filter(fits)]);
+}
+
+/** Takes the fields that the input of a run leaves out from the incarnation. */
+export async function withReusedInput(
+  { catalogue }: Fleet,
+  incarnation: Incarnation,
+  order: StoredRunSpec,
+): Promise<StoredRunSpec> {
+  const { input } = getScenario(
+    await catalogue.service(order.pin),
+    order.operation?.scenario ?? "",
+  );
+  return { ...order, input: { ...reusableInput(incarnation, input), ...order.input } };
+}
+
+/**
+ * A partial run stores no state, so its hosts differ from the state if the scenario would have
+ * changed it. In a service without `converge`, nothing but its other scenarios can end drift.
  */
 async function optionsOf(
   { catalogue }: Fleet,
   { pin }: StoredRunSpec,
-  { status }: Incarnation,
   scenario: string,
 ): Promise<RunOptions> {
-  const { stateChanges } = getScenario(await catalogue.service(pin), scenario);
-  return { statusIfPartial: status === "ready" && stateChanges.length === 0 ? "ready" : "drift" };
+  const service = await catalogue.service(pin);
+  const { stateChanges, creates } = getScenario(service, scenario);
+  const keepsInput = creates || scenario === CONVERGE;
+  return {
+    keepsInput,
+    converges: keepsInput || !service.scenarios.has(CONVERGE),
+    statusIfPartial: stateChanges.length === 0 ? "ready" : "drift",
+  };
 }
 
 /** A dry run changes nothing, so it does not lock the incarnation and may run on a locked one. */
@@ -77,7 +120,7 @@ export async function runScenario(
   actor: Actor,
   name: string,
   scenario: string,
-  { input = {}, dry_run = false, ...selection }: ScenarioOptions = {},
+  { input = {}, reuse_input = false, dry_run = false, ...selection }: ScenarioOptions = {},
   alongside?: Alongside,
 ): Promise<string> {
   const incarnation = await getIncarnation(
@@ -86,9 +129,10 @@ export async function runScenario(
     name,
     dry_run ? [...FREE, ...LOCKED] : FREE,
   );
+  const given = await buildRunSpec(fleet, incarnation, scenario, input, dry_run);
   const order = await narrowRun(
     fleet,
-    await buildRunSpec(fleet, incarnation, scenario, input, dry_run),
+    reuse_input ? await withReusedInput(fleet, incarnation, given) : given,
     selection,
   );
   return await startRun(fleet, actor, "scenario", order, async (sql, run) => {
@@ -100,7 +144,7 @@ export async function runScenario(
       dry_run,
       ...order.selection,
     }, run);
-  }, await optionsOf(fleet, order, incarnation, scenario));
+  }, await optionsOf(fleet, order, scenario));
 }
 
 /**
@@ -140,7 +184,7 @@ export async function rerunLast(
       scenario: last.scenario,
       reason,
     }, run);
-  });
+  }, await optionsOf(fleet, order, last.scenario));
 }
 
 export function unlock(
@@ -149,7 +193,7 @@ export function unlock(
   name: string,
   reason: string,
 ): Promise<
-  { previous_status: string; status: "ready"; unlocked_by_aid: string | null; unlocked_at: Date }
+  { previous_status: string; status: string; unlocked_by_aid: string | null; unlocked_at: Date }
 > {
   return fleet.sql.begin(async (sql) => {
     const { status: previous_status, last_run } = await getIncarnation(
@@ -158,9 +202,7 @@ export function unlock(
       name,
       LOCKED,
     );
-    await sql`
-      update incarnations set status = 'ready', status_details = null, updated_at = now()
-      where name = ${name}`;
+    const status = await releaseIncarnation(sql, name);
     await sql`update runs set sealed_order = null where apply_id = ${last_run}`;
     await writeAudit(sql, actor, "incarnation.unlocked", {
       incarnation: name,
@@ -169,7 +211,7 @@ export function unlock(
     }, last_run ?? undefined);
     return {
       previous_status,
-      status: "ready" as const,
+      status,
       unlocked_by_aid: actor.aid,
       unlocked_at: new Date(),
     };

@@ -21,7 +21,7 @@ import { APPLY_ID, TEXT, TIME, VALUES } from "./fields.ts";
 import { type Call, found, inserted, operation } from "./operation.ts";
 import { pageOf, PAGING, readPage } from "./page.ts";
 import { ALIASES, KIND, RECIPE, resolveAliases, toRecipe } from "./recipe.ts";
-import { flatten, listVoyages, VOYAGE, VOYAGE_FILTERS } from "./voyages.ts";
+import { flatten, listVoyages, VOYAGE, VOYAGE_FILTERS, voyageDrift } from "./voyages.ts";
 
 const SETTINGS = z.object({
   name: TEXT.trim().min(1).max(200),
@@ -41,6 +41,7 @@ const CADENCE = z.object({
   next_run_at: TIME,
   last_run_at: TIME.optional(),
   last_status: VOYAGE.shape.status.optional().describe("Of the newest voyage."),
+  last_drift: VOYAGE.shape.drift.describe("The drift result of the newest voyage."),
   last_error: TEXT.optional().describe("Why the last due time started no voyage."),
   run_as_aid: TEXT,
   created_by_aid: TEXT,
@@ -60,7 +61,9 @@ function selectCadences({ sql }: Call) {
   return sql`select *, now(), run_as as run_as_aid, created_by as created_by_aid,
       '/v1/cadences/' || cadence_id as location,
       (select status from voyages where cadence_id = c.cadence_id
-        order by created_at desc limit 1) as last_status
+        order by created_at desc limit 1) as last_status,
+      (select ${voyageDrift(sql)} from voyages v where cadence_id = c.cadence_id
+        order by created_at desc limit 1) as last_drift
     from cadences c`;
 }
 

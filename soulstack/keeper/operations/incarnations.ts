@@ -8,13 +8,28 @@
  */
 
 import * as z from "zod";
+import { Secrets } from "../../destiny/secrets.ts";
 import { chooseMembers } from "../hosts/members.ts";
 import { createIncarnation } from "../incarnations/create.ts";
-import { destroyIncarnation, rerunLast, runScenario, unlock } from "../incarnations/operate.ts";
+import {
+  destroyIncarnation,
+  rerunLast,
+  reusableInput,
+  runScenario,
+  unlock,
+} from "../incarnations/operate.ts";
 import { upgradeIncarnation } from "../incarnations/upgrade.ts";
 import { writeAudit } from "../store/audit.ts";
 import { json } from "../store/database.ts";
-import { FREE, getIncarnation, LOCKED } from "../store/incarnations.ts";
+import {
+  ANY_STATUS,
+  CONVERGE,
+  DRIFT_RESULTS,
+  FREE,
+  getIncarnation,
+  LOCKED,
+  maskedCopy,
+} from "../store/incarnations.ts";
 import {
   APPLY_ID,
   COVENS,
@@ -61,6 +76,9 @@ export const INCARNATION = z.object({
   state_schema_version: z.int(),
   status: STATUS,
   status_details: VALUES.nullable(),
+  drift_check: z.enum(DRIFT_RESULTS).nullable().describe(
+    "The result of the last drift check. Null before the first, and after a repair.",
+  ),
   last_run: MAYBE_TEXT,
   covens: TEXTS,
   traits: VALUES,
@@ -138,6 +156,7 @@ export const INCARNATION_OPERATIONS = [
     input: {
       service: NAME.optional(),
       status: STATUS.optional(),
+      drift_check: z.enum(DRIFT_RESULTS).optional(),
       coven: COVENS.default([]),
       q: SEARCH.optional(),
       sort: SORT.default("name"),
@@ -145,11 +164,13 @@ export const INCARNATION_OPERATIONS = [
       ...PAGING,
     },
     reply: pageOf(INCARNATION),
-    run: (call, { service, status, coven, q = "", sort, sort_dir, ...paging }) =>
+    run: (call, { service, status, drift_check, coven, q = "", sort, sort_dir, ...paging }) =>
       readPage(
         call.sql,
         paging,
-        call.sql`${selectIncarnations(call)} and ${filters(call.sql, { service, status })}
+        call.sql`${selectIncarnations(call)} and ${
+          filters(call.sql, { service, status, drift_check })
+        }
           and ${contains(call.sql, ["name", "service"], q)}
           and covens @> ${coven} order by ${
           sort.startsWith("state.")
@@ -175,12 +196,25 @@ export const INCARNATION_OPERATIONS = [
     name: "incarnation.scenarios",
     summary: "List the scenarios that an incarnation (service instance) can run, with their input",
     input: { name: NAME },
-    reply: z.object({ commit: TEXT, items: z.array(DESCRIBED_SCENARIO) }),
+    reply: z.object({
+      commit: TEXT,
+      items: z.array(DESCRIBED_SCENARIO),
+      reusable_input: MASKED.describe("What reuse_input gives converge. Secrets are masked."),
+    }),
     async run(call, { name }) {
-      const [{ catalogue }, { service, ref }] = [call.fleet, await requireIncarnation(call, name)];
-      const pin = await catalogue.pinService(service, ref);
+      await requireIncarnation(call, name);
+      const { catalogue, seal } = call.fleet;
+      const incarnation = await getIncarnation(call.sql, seal, name, ANY_STATUS);
+      const pin = await catalogue.pinService(incarnation.service, incarnation.ref);
       const { scenarios } = await catalogue.service(pin);
-      return { commit: pin.commit, items: [...scenarios.values()].map(describeScenario) };
+      const secrets = new Secrets(() => undefined);
+      secrets.hide(incarnation.hidden);
+      const reusable = reusableInput(incarnation, scenarios.get(CONVERGE)?.input ?? new Map());
+      return {
+        commit: pin.commit,
+        items: [...scenarios.values()].map(describeScenario),
+        reusable_input: maskedCopy(reusable, secrets),
+      };
     },
   }),
   operation({
@@ -191,6 +225,9 @@ export const INCARNATION_OPERATIONS = [
       name: NAME,
       scenario: SCENARIO,
       input: VALUES.optional(),
+      reuse_input: z.boolean().optional().describe(
+        "Takes the fields that the input leaves out from the state or the last applied input, as a drift check does. Null stands for a field's default.",
+      ),
       dry_run: z.boolean().optional(),
       ...SELECTION,
     },

@@ -11,6 +11,7 @@ import * as z from "zod";
 import { CHANNELS } from "../cluster/channels.ts";
 import { problem } from "../problem.ts";
 import { writeAudit } from "../store/audit.ts";
+import { DRIFT_RESULTS } from "../store/incarnations.ts";
 import { checkAction, pinAction } from "../voyages/actions.ts";
 import { batchSizeOf, insertVoyage } from "../voyages/create.ts";
 import { MAX_TARGETS, targetsHosts } from "../voyages/recipe.ts";
@@ -30,6 +31,7 @@ const STATUS = z.enum([
   "partial_failed",
   "cancelled",
 ]);
+const DRIFT = z.enum(DRIFT_RESULTS);
 const COUNT = z.int();
 
 export const VOYAGE = z.object({
@@ -38,6 +40,9 @@ export const VOYAGE = z.object({
   ...RECIPE.shape,
   dry_run: z.boolean().default(false),
   status: STATUS,
+  drift: DRIFT.optional().describe(
+    "Of an ended drift check: drifted if any target is, else unchecked if any is.",
+  ),
   scope_size: COUNT,
   batch_size: COUNT,
   total_batches: COUNT,
@@ -67,6 +72,7 @@ const TARGET = z.object({
   apply_id: TEXT.optional(),
   errand_id: TEXT.optional(),
   message: TEXT.optional(),
+  drift: DRIFT.optional().describe("The result of a drift check."),
   drifted: z.boolean().optional().describe("Whether a drift check found drift."),
   finished_at: TIME.optional(),
   ...ERRAND_OUTPUT.shape,
@@ -87,9 +93,15 @@ export function flatten({ recipe, ...row }: Record<string, unknown>): Record<str
   };
 }
 
+/** Selects the drift result of the voyage `v`. */
+export function voyageDrift(sql: Call["sql"]) {
+  return sql`(select drift from voyage_targets where voyage = v.voyage_id and v.finished_at is not null
+    order by array_position('{drifted,unchecked,clean}', drift) limit 1)`;
+}
+
 function selectVoyages({ sql, caller }: Call, action: "read" | "cancel" = "read") {
   const count = (status: string) => sql`count(*) filter (where status = ${status})`;
-  return sql`select *, started_by as started_by_aid,
+  return sql`select *, started_by as started_by_aid, ${voyageDrift(sql)} as drift,
       (scope_size + batch_size - 1) / batch_size as total_batches,
       (select coalesce(min(position), scope_size - 1) / batch_size from voyage_targets
         where voyage = voyage_id and status in ('pending', 'running')) as current_batch_index,

@@ -5,7 +5,7 @@
 import type { TaskResult } from "../ledger/ledger.ts";
 import { writeAudit } from "../store/audit.ts";
 import type { Queries } from "../store/database.ts";
-import { FREE } from "../store/incarnations.ts";
+import { type DriftResult, FREE, releaseIncarnation } from "../store/incarnations.ts";
 import { jsonb } from "../store/records.ts";
 import type { RunHost, RunRow } from "../store/runs.ts";
 
@@ -49,21 +49,35 @@ export async function readDriftReport(sql: Queries, run: string): Promise<DriftR
   return { apply_id: run, checked_at: new Date(), hosts, summary };
 }
 
-/** Sets the status of the incarnation, unless another run has used it since the check began. */
+/** Records that a drift check could not be made. Drift that is already known stays. */
+export async function markUnchecked(sql: Queries, incarnation: string): Promise<void> {
+  await sql`update incarnations set drift_check = 'unchecked' where name = ${incarnation}`;
+}
+
+/** Stores the result in the incarnation, unless another run has used it since the check began. */
 export async function recordDrift(
   sql: Queries,
   { apply_id, incarnation, started_by, options: { drift } }: RunRow,
+  hasSucceeded: boolean,
 ): Promise<void> {
   const { summary, hosts } = await readDriftReport(sql, apply_id);
   await sql`update runs set result = ${jsonb(sql, summary)} where apply_id = ${apply_id}`;
-  // A host that could not be checked does not count as clean.
-  if (drift && (summary.drifted > 0 || summary.clean === hosts.length)) {
-    await sql`
-      update incarnations set status = ${summary.drifted > 0 ? "drift" : "ready"},
-        status_details = ${summary.drifted > 0 ? jsonb(sql, { apply_id, summary }) : null}
-      where name = ${incarnation} and status = any(${[...FREE]})
-        and last_run is not distinct from ${drift.lastRun}`;
+  const isClean = hasSucceeded && summary.clean === hosts.length;
+  const result: DriftResult = summary.drifted > 0 ? "drifted" : isClean ? "clean" : "unchecked";
+  const [row] = await sql`
+    update incarnations set drift_check = ${result}, drift = case ${result}::text
+      when 'drifted' then ${jsonb(sql, { apply_id, summary })} when 'unchecked' then drift end
+    where name = ${incarnation} and last_run is not distinct from ${drift?.lastRun ?? null}
+    returning name, status, drift`;
+  if (FREE.includes(row?.status) && (row?.drift !== null || row.status !== "ready")) {
+    await releaseIncarnation(sql, row?.name);
   }
   const actor = { aid: started_by, source: drift?.source ?? "keeper_internal" };
-  await writeAudit(sql, actor, "incarnation.drift_checked", { incarnation, summary }, apply_id);
+  await writeAudit(
+    sql,
+    actor,
+    "incarnation.drift_checked",
+    { incarnation, summary, result },
+    apply_id,
+  );
 }

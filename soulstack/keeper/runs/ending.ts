@@ -14,15 +14,16 @@ import { formatFinding } from "../../destiny/finding.ts";
 import type { Secrets } from "../../destiny/secrets.ts";
 import { toJson } from "../../destiny/value.ts";
 import { readErrandResult } from "./errand_result.ts";
-import { recordDrift } from "./drift_report.ts";
+import { markUnchecked, recordDrift } from "./drift_report.ts";
 import { writeAudit } from "../store/audit.ts";
 import type { Database, Queries } from "../store/database.ts";
-import { conceal } from "../store/incarnations.ts";
+import { conceal, releaseIncarnation } from "../store/incarnations.ts";
 import { jsonb, storableText } from "../store/records.ts";
 import { underLease } from "../store/run_ledger.ts";
 import { closeRunHosts, type RunHost, type RunRow } from "../store/runs.ts";
 import type { RunOutcome } from "../ledger/driver.ts";
 import type { Seal } from "../ledger/seal.ts";
+import type { StoredRunSpec } from "./run_spec.ts";
 
 export type Ending = RunOutcome | { readonly kind: "fault"; readonly reason: string };
 
@@ -58,8 +59,9 @@ export async function commitState(
       from incarnations where name = ${run.incarnation} and last_run = ${run.apply_id}
       returning incarnation, state_after)
     update incarnations set state = state_after, sealed_state = ${sealed}, commit = ${run.commit},
-      status = ${isMigration ? "drift" : "ready"}, updated_at = now()
+      drift = case when ${isMigration} then '{}' else drift end
     from noted where name = incarnation`;
+  await releaseIncarnation(sql, run.incarnation ?? "");
 }
 
 async function reasonOf(
@@ -81,14 +83,31 @@ async function reasonOf(
 }
 
 /** Releases the incarnation after a run that left out hosts or tasks, and keeps its state. */
-async function endPartialRun(sql: Queries, { apply_id, incarnation, options }: RunRow) {
-  const status = options.statusIfPartial ?? "drift";
-  const details = { apply_id, reason: "The run left out hosts or tasks" };
+async function endPartialRun(sql: Queries, { apply_id, incarnation, scenario, options }: RunRow) {
+  const details = { apply_id, scenario, reason: "The run left out hosts or tasks" };
   await sql`update runs set is_partial = true where apply_id = ${apply_id}`;
+  if (options.statusIfPartial !== "ready") {
+    // With drift of several causes, no single scenario but a converging one repairs all of it.
+    await sql`
+      update incarnations set drift = case when drift is null or drift ->> 'scenario' = ${scenario}
+        then ${jsonb(sql, details)} else drift - 'scenario' end
+      where name = ${incarnation}`;
+  }
+  await releaseIncarnation(sql, incarnation ?? "");
+}
+
+/** Ends the drift that a complete run has repaired, and keeps the input for later checks. */
+async function recordConvergence(sql: Queries, seal: Seal, row: RunRow, secrets: Secrets) {
+  const { apply_id, incarnation, scenario, options: { converges = false, keepsInput } } = row;
   await sql`
-    update incarnations set status = ${status}, updated_at = now(),
-      status_details = ${status === "drift" ? jsonb(sql, details) : null}
-    where name = ${incarnation} and last_run = ${apply_id}`;
+    update incarnations set drift = null, drift_check = nullif(drift_check, 'drifted')
+    where name = ${incarnation} and (${converges} or drift ->> 'scenario' = ${scenario})`;
+  if (!keepsInput) return;
+  const { input } = seal.openJson<StoredRunSpec>(`${apply_id} order`, row.sealed_order);
+  const { shown, sealed } = conceal(seal, `${incarnation} applied input`, input, secrets);
+  await sql`
+    update incarnations set applied_input = ${jsonb(sql, shown)}, sealed_input = ${sealed}
+    where name = ${incarnation}`;
 }
 
 /** Ends a run and returns the `result` label for its metrics. */
@@ -130,10 +149,12 @@ export function endRun(
     } else if (kind === "destroy") {
       await sql`delete from incarnations where name = ${incarnation} and last_run = ${run}`;
     } else if (ending.kind === "commit" && ending.state !== undefined) {
+      await recordConvergence(sql, seal, row, ending.secrets);
       await commitState(sql, seal, row, ending.state, ending.secrets);
     } else if (holds) await endPartialRun(sql, row);
-    else if (kind === "drift" && (reason === null || failed.length > 0)) {
-      await recordDrift(sql, row);
+    else if (kind === "drift") {
+      if (reason === null || failed.length > 0) await recordDrift(sql, row, reason === null);
+      else await markUnchecked(sql, incarnation ?? "");
     } else if (kind === "errand") {
       // Only the errand's own result is masked, and these rows can quote a program's output.
       await sql`delete from task_results where run = ${run}`;

@@ -24,6 +24,14 @@ export type IncarnationStatus =
   | "destroying"
   | "destroy_failed";
 
+/** The results of a drift check. It is `unchecked` if it found no drift, but was not complete. */
+export const DRIFT_RESULTS = ["clean", "drifted", "unchecked"] as const;
+
+export type DriftResult = (typeof DRIFT_RESULTS)[number];
+
+/** The scenario that brings the hosts into the stored state, and whose dry run checks for drift. */
+export const CONVERGE = "converge";
+
 /** The statuses from which a run may begin. */
 export const FREE: readonly IncarnationStatus[] = ["ready", "drift"];
 
@@ -32,6 +40,13 @@ export const LOCKED: readonly IncarnationStatus[] = [
   "error_locked",
   "migration_failed",
   "destroy_failed",
+];
+
+export const ANY_STATUS: readonly IncarnationStatus[] = [
+  ...FREE,
+  ...LOCKED,
+  "applying",
+  "destroying",
 ];
 
 export interface Incarnation {
@@ -44,9 +59,15 @@ export interface Incarnation {
   readonly created_at: Date;
   readonly spec: JsonObject;
   readonly state: JsonObject;
-  /** The secrets that occur in `spec` and `state`. */
+  /** The input of the last run that converged the hosts. */
+  readonly appliedInput: JsonObject;
+  /** The secrets that occur in `spec`, `state` and `appliedInput`. */
   readonly hidden: string[];
 }
+
+type Row = Omit<Incarnation, "appliedInput" | "hidden"> & {
+  readonly applied_input: JsonObject | null;
+} & Record<`sealed_${"spec" | "state" | "input"}`, string | null>;
 
 type Concealed = { value: JsonObject; hidden: string[] };
 
@@ -59,7 +80,7 @@ export function maskedCopy(value: JsonObject, secrets: Secrets): JsonObject {
 /** Returns the masked and the encrypted column of a value. Without secrets, `sealed` is `null`. */
 export function conceal(
   seal: Seal,
-  owner: `${string} ${"spec" | "state"}`,
+  owner: `${string} ${"spec" | "state" | "applied input"}`,
   value: JsonObject,
   secrets: Secrets,
 ): { shown: JsonObject; sealed: string | null } {
@@ -84,7 +105,7 @@ export async function getIncarnation(
   name: string,
   allowed: readonly IncarnationStatus[],
 ): Promise<Incarnation> {
-  const [row] = await sql<(Incarnation & Record<"sealed_spec" | "sealed_state", string | null>)[]>`
+  const [row] = await sql<Row[]>`
     select * from incarnations where name = ${name} for no key update`;
   if (row === undefined) throw problem("not-found", `There is no incarnation "${name}"`);
   const { status, last_run } = row;
@@ -99,19 +120,28 @@ export async function getIncarnation(
       `Incarnation "${name}" has status ${status}: ${advice}`,
     );
   }
-  const reveal = (key: "spec" | "state"): Concealed => {
-    const sealed = row[`sealed_${key}`];
-    return sealed === null
-      ? { value: row[key], hidden: [] }
-      : seal.openJson(`${name} ${key}`, sealed);
-  };
-  const [spec, state] = [reveal("spec"), reveal("state")];
+  const reveal = (key: string, value: JsonObject, sealed: string | null): Concealed =>
+    sealed === null ? { value, hidden: [] } : seal.openJson(`${name} ${key}`, sealed);
+  const spec = reveal("spec", row.spec, row.sealed_spec);
+  const state = reveal("state", row.state, row.sealed_state);
+  const shownInput = row.applied_input ?? (spec.value.input ?? {}) as JsonObject;
+  const input = reveal("applied input", shownInput, row.sealed_input);
   return {
     ...row,
     spec: spec.value,
     state: state.value,
-    hidden: [...spec.hidden, ...state.hidden],
+    appliedInput: input.value,
+    hidden: [...spec.hidden, ...state.hidden, ...input.hidden],
   };
+}
+
+/** Frees an incarnation for the next run. It has the status `drift` while its drift lasts. */
+export async function releaseIncarnation(sql: Queries, name: string): Promise<IncarnationStatus> {
+  const [row] = await sql`
+    update incarnations set status = case when drift is null then 'ready' else 'drift' end,
+      status_details = nullif(drift, '{}'), updated_at = now()
+    where name = ${name} returning status`;
+  return row?.status;
 }
 
 /** Assigns the incarnation to a run, unless another run has used it since it was read. */

@@ -15,6 +15,7 @@ import voyages from "./005_voyages.sql" with { type: "text" };
 import roleScopes from "./006_role_scopes.sql" with { type: "text" };
 import cloud from "./007_cloud.sql" with { type: "text" };
 import taskOutput from "./008_task_output.sql" with { type: "text" };
+import drift from "./009_drift.sql" with { type: "text" };
 import type { Database, Queries } from "./database.ts";
 
 /** The migrations in order. Schema version N is the result of the first N. */
@@ -27,6 +28,7 @@ export const MIGRATIONS: readonly string[] = [
   roleScopes,
   cloud,
   taskOutput,
+  drift,
 ];
 
 /** Returns the schema version, or 0 for an empty database. Throws if it is newer than `known`. */

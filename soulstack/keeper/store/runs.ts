@@ -43,8 +43,12 @@ export interface Selection {
 /** The settings of a run that contain no secret, and are needed to show it or to end it. */
 export interface RunOptions {
   readonly selection?: Selection | undefined;
-  /** The status of the incarnation after a successful run that leaves out hosts or tasks. */
+  /** `drift` if a successful run that leaves out hosts or tasks makes them differ from the state. */
   readonly statusIfPartial?: "ready" | "drift";
+  /** Whether a complete run brings the hosts into the state, and so ends their drift. */
+  readonly converges?: boolean;
+  /** Whether later drift checks use the input of a complete run. */
+  readonly keepsInput?: boolean;
   /** Of a drift check: who asked for it, and the incarnation's last run at that time. */
   readonly drift?: { readonly source: Actor["source"]; readonly lastRun: string | null };
 }

@@ -13,7 +13,7 @@ import type { StoredRunSpec } from "../runs/run_spec.ts";
 import { type Alongside, startRun, validateStoredRunSpec } from "../runs/start.ts";
 import type { Pin } from "../sources/catalogue.ts";
 import { type Actor, writeAudit } from "../store/audit.ts";
-import { FREE, getIncarnation, LOCKED } from "../store/incarnations.ts";
+import { ANY_STATUS, getIncarnation } from "../store/incarnations.ts";
 import type { MemberRow } from "../store/runs.ts";
 import type { Recipe } from "./recipe.ts";
 
@@ -52,8 +52,7 @@ export async function checkAction(
   const { recipe: { kind, scenario_name = "" }, input, pin } = action;
   if (kind === "command") return checkErrand(errandOf(action));
   if (pin) return void await validateStoredRunSpec(fleet, actor, pushOf(action, pin, []), true);
-  const anyStatus = [...FREE, ...LOCKED, "applying", "destroying"] as const;
-  const incarnation = await getIncarnation(fleet.sql, fleet.seal, target, anyStatus);
+  const incarnation = await getIncarnation(fleet.sql, fleet.seal, target, ANY_STATUS);
   const order = kind === "drift"
     ? await buildDriftSpec(fleet, incarnation, input)
     : await buildRunSpec(fleet, incarnation, scenario_name, input);

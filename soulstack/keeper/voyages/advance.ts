@@ -12,8 +12,10 @@
 import { CodedError } from "../../../base/errors.ts";
 import { CHANNELS } from "../cluster/channels.ts";
 import type { Fleet } from "../fleet.ts";
+import { markUnchecked } from "../runs/drift_report.ts";
 import { writeAudit } from "../store/audit.ts";
 import type { Queries } from "../store/database.ts";
+import type { DriftResult } from "../store/incarnations.ts";
 import { type Action, startAction } from "./actions.ts";
 import { nextStep, type Progress } from "./next_step.ts";
 import { DEFAULT_CONCURRENCY, targetsHosts } from "./recipe.ts";
@@ -34,6 +36,10 @@ type Counts = Pick<Progress, "running" | "succeeded" | "failed" | "cancelled" | 
 /** Runs are started in small groups, so that the database pool stays free for API requests. */
 const STARTS_AT_ONCE = 4;
 
+function driftWithoutRun({ kind }: Voyage["recipe"]): DriftResult | null {
+  return kind === "drift" ? "unchecked" : null;
+}
+
 async function collectResults(sql: Queries, { voyage_id, recipe }: Voyage): Promise<void> {
   // A host was unreachable if it gave no facts, or if its first request was never sent.
   const mayBeSkipped = recipe.require_alive === true && targetsHosts(recipe.kind);
@@ -45,10 +51,16 @@ async function collectResults(sql: Queries, { voyage_id, recipe }: Voyage): Prom
           where run = apply_id and status = 'failed' and (
             passage is null and failed_plan_index is null or passage = 0 and attempt = 0)) then 'skipped'
         else 'failed' end,
+      drift = case when r.kind <> 'drift' then null
+        when result ->> 'drifted' <> '0' then 'drifted'
+        when r.status = 'success' and result ->> 'unsupported' = '0' then 'clean'
+        else 'unchecked' end,
       message = case when r.error is not null then r.error
         when r.is_partial then 'The run left out hosts or tasks, so the state was not changed'
         when r.kind = 'drift' and result ->> 'drifted' <> '0'
-          then 'Hosts that have drifted: ' || (result ->> 'drifted') end
+          then 'Hosts that have drifted: ' || (result ->> 'drifted')
+        when r.kind = 'drift' and result ->> 'unsupported' <> '0'
+          then 'Hosts with tasks that cannot be checked: ' || (result ->> 'unsupported') end
     from runs r
     where voyage = ${voyage_id} and t.status = 'running' and apply_id = t.run
       and r.status <> 'applying'`;
@@ -83,7 +95,8 @@ async function startTarget(fleet: Fleet, voyage: Voyage, position: number, name:
     .sql`voyage = ${voyage_id} and position = ${position} and status = 'pending'`;
   const end = (status: string, message: string) =>
     fleet
-      .sql`update voyage_targets set status = ${status}, message = ${message}, finished_at = now()
+      .sql`update voyage_targets set status = ${status}, message = ${message}, finished_at = now(),
+        drift = ${driftWithoutRun(recipe)}
       where ${isPending}`;
   try {
     // The operator's permissions may have changed since the voyage was created.
@@ -98,13 +111,15 @@ async function startTarget(fleet: Fleet, voyage: Voyage, position: number, name:
     });
     if (!run) await end(recipe.require_alive ? "skipped" : "failed", "The agent is offline");
   } catch (error) {
-    await end("failed", describeRefusal(fleet, error));
+    const { count } = await end("failed", describeRefusal(fleet, error));
+    if (count > 0 && recipe.kind === "drift") await markUnchecked(fleet.sql, name);
   }
 }
 
 async function stop({ sql, signals }: Fleet, voyage: Voyage, reason: string): Promise<boolean> {
   const { count } = await sql`
-    update voyage_targets set status = 'cancelled', message = ${reason}, finished_at = now()
+    update voyage_targets set status = 'cancelled', message = ${reason}, finished_at = now(),
+      drift = ${driftWithoutRun(voyage.recipe)}
     where voyage = ${voyage.voyage_id} and status = 'pending'`;
   if (voyage.cancel_requested) {
     const runs = await sql`

@@ -9,7 +9,7 @@
 
 import type { OsFacts } from "../../../proto/gen/soul/keeper_pb.ts";
 import { lastLines } from "../../destiny/modules/output_streams.ts";
-import { failure } from "./failure.ts";
+import { failure, unpredictable } from "./failure.ts";
 import { Files } from "./files.ts";
 import { type Exit, type RunOptions, runProgram } from "./programs.ts";
 
@@ -26,6 +26,8 @@ export class RunMemory {
   readonly writable = new Set<string>();
   /** The last task of a dry run whose effects on the host are not all known. */
   unforeseenTask: string | undefined;
+  /** The last task that a dry run would have changed the host with. */
+  changingTask: string | undefined;
   hasFreshPackageLists = false;
 }
 
@@ -39,6 +41,13 @@ export interface Host {
   /** Resources that are released when the attempt ends. */
   readonly cleanup: DisposableStack;
   readonly warnings: Set<string>;
+}
+
+/** Throws if a read-only task may fail in a dry run only because an earlier change was not made. */
+export function checkFailureIsReal({ isDryRun, memory }: Host, fault: string): void {
+  const earlier = memory.changingTask ?? memory.unforeseenTask;
+  if (!isDryRun || earlier === undefined) return;
+  throw unpredictable(`${fault} as the host is now, but "${earlier}" may change that`);
 }
 
 /** Runs a program and returns its exit code and output. A non-zero exit code is not an error. */

@@ -45,7 +45,7 @@ const DISABLED_CHECK_WARNINGS = {
 } as const;
 
 type Probe = Params<"core.http.probe">;
-type Request = Omit<Probe, "method" | "status_codes"> & Partial<Probe>;
+type Request = Omit<Probe, "method" | "status_codes" | "read_only"> & Partial<Probe>;
 
 /** Whether an IP address is outside the public Internet. */
 export function isPrivateAddress(address: string): boolean {

@@ -8,11 +8,12 @@
  */
 
 import { STREAM_BYTES } from "../../destiny/modules/output_streams.ts";
+import { existsSync } from "node:fs";
 import { getIdentity } from "../host/accounts.ts";
 import { unpredictable } from "../host/failure.ts";
-import { type Host, runUnchecked } from "../host/host.ts";
+import { checkFailureIsReal, type Host, runUnchecked } from "../host/host.ts";
 import type { Module, Params, Plan } from "../host/plan.ts";
-import type { Identity } from "../host/programs.ts";
+import { findProgram, type Identity } from "../host/programs.ts";
 
 type Setting = Params<"core.cmd.shell">;
 
@@ -22,23 +23,31 @@ function byShell(line: string): string[] {
 
 /** Returns the first of `creates`, `unless` and `onlyif` that skips the command, if any. */
 async function findGuard(
-  { creates, unless, onlyif, dry_run_guards, cwd, env }: Setting,
+  { creates, unless, onlyif, dry_run_guards, read_only, cwd, env }: Setting,
   user: Identity | undefined,
   host: Host,
 ): Promise<string | undefined> {
   if (creates !== undefined && host.files.find(creates)) return "creates";
-  if (host.isDryRun && !dry_run_guards) {
-    throw unpredictable("A dry run does not run commands, including unless and onlyif");
+  if (host.isDryRun && !dry_run_guards && !read_only) {
+    throw unpredictable(
+      'A dry run does not run commands, including unless and onlyif: set "read_only: true" on one that changes nothing',
+    );
   }
+  const isUnguardedRead = read_only && (unless ?? onlyif) === undefined;
   const earlier = user && host.memory.accounts.has(`user ${user.name}`)
     ? "a new user"
+    : isUnguardedRead
+    ? undefined
     : host.memory.unforeseenTask;
   if (host.isDryRun && earlier !== undefined) {
     throw unpredictable(
-      `The result of unless and onlyif may depend on an earlier change: ${earlier}`,
+      `The result of ${
+        read_only ? "the command" : "unless and onlyif"
+      } may depend on an earlier change: ${earlier}`,
     );
   }
   if (cwd !== undefined) host.files.get(cwd, "directory");
+  if (cwd !== undefined && !existsSync(cwd)) checkFailureIsReal(host, `"${cwd}" is missing`);
   const succeeds = async (line: string) =>
     (await runUnchecked(host, byShell(line), { cwd, env, user, outputBytes: 0 })).code === 0;
   if (unless !== undefined && await succeeds(unless)) return "unless";
@@ -50,7 +59,7 @@ async function planCommand(
   setting: Setting,
   host: Host,
 ): Promise<Plan> {
-  const { cwd, env, stdin, creates } = setting;
+  const { cwd, env, stdin, creates, read_only } = setting;
   const user = setting.user === undefined ? undefined : await getIdentity(host, setting.user);
   const reason = await findGuard(setting, user, host);
   // A skipped command also returns these fields, so that conditions on the exit code can be
@@ -58,11 +67,14 @@ async function planCommand(
   if (reason) {
     return { steps: [], result: { stdout: "", stderr: "", exit_code: 0, skipped: true, reason } };
   }
-  if (host.isDryRun) {
+  if (host.isDryRun && !read_only) {
     return {
       steps: [{ summary: `run ${command[0]}`, hasSideEffects: true, act() {} }],
       result: { stdout: "", stderr: "", exit_code: 0, reason: "" },
     };
+  }
+  if (!findProgram(command[0] ?? "", { cwd, env })) {
+    checkFailureIsReal(host, `The program "${command[0]}" is missing`);
   }
   const { code, stdout, stderr, cut, tails } = await runUnchecked(host, command, {
     cwd,
@@ -71,6 +83,7 @@ async function planCommand(
     user,
     outputBytes: STREAM_BYTES,
   });
+  if (code !== 0) checkFailureIsReal(host, `The command exits with code ${code}`);
   if (cut.length > 0) {
     host.warnings.add(
       `Only the first ${STREAM_BYTES >> 10} KiB of each output are kept in stdout and stderr`,
@@ -81,7 +94,7 @@ async function planCommand(
   }
   return {
     // The command already ran during planning, to get its result, so the step does nothing.
-    steps: [{ summary: `run ${command[0]}: exit code ${code}`, act() {} }],
+    steps: read_only ? [] : [{ summary: `run ${command[0]}: exit code ${code}`, act() {} }],
     result: {
       stdout,
       stderr,

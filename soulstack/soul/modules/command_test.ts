@@ -93,3 +93,20 @@ Deno.test("with dry_run_guards, a dry run runs the guards but not the command", 
   await expect(host, "changed ok", [guarded, guarded]);
   await expect(host, "ok ok", [guarded, guarded], true);
 });
+
+Deno.test("a read-only command runs in a dry run, and its failure counts unless a change precedes it", async () => {
+  using host = openFolder();
+  const read = task("exec.run", { cmd: "cat", args: [host.at("v")], read_only: true });
+  const write = task("file.present", { path: host.at("v"), content: "10.11" });
+  const [missing] = await expect(host, "ok", [read], true);
+  strictEqual(missing?.registerData?.exit_code, 1);
+  await expect(host, "changed unknown", [write, read], true);
+  await expect(host, "changed ok", [write, read]);
+  const [, found] = await expect(
+    host,
+    "unknown ok",
+    [task("cmd.shell", { cmd: "id" }), read],
+    true,
+  );
+  strictEqual(found?.registerData?.stdout, "10.11");
+});

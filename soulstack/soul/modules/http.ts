@@ -8,17 +8,20 @@
 
 import { redactUrl } from "../../../base/redact.ts";
 import { failure, unpredictable } from "../host/failure.ts";
+import { checkFailureIsReal } from "../host/host.ts";
 import { checkRequest, exchange } from "../host/http.ts";
 import type { Module } from "../host/plan.ts";
 
 const BODY_BYTES = 65_536;
 
 export const httpModule: Module<"http"> = {
-  "core.http.probe"(params, host) {
+  async "core.http.probe"(params, host) {
     checkRequest(host, params);
-    if (host.isDryRun) throw unpredictable("A dry run sends no request");
+    if (host.isDryRun && !params.read_only) {
+      throw unpredictable('A dry run sends no request without "read_only: true"');
+    }
     const startMs = performance.now();
-    return exchange(host, params, async (status, chunks) => {
+    const plan = await exchange(host, params, async (status, chunks) => {
       const decoder = new TextDecoder();
       let body = "";
       let size = 0;
@@ -40,6 +43,11 @@ export const httpModule: Module<"http"> = {
           `"${redactUrl(params.url)}" answered ${status}, not ${params.status_codes.join(" or ")}`,
         ),
       };
+    }).catch((error) => {
+      checkFailureIsReal(host, "The request fails");
+      throw error;
     });
+    if (plan.failure) checkFailureIsReal(host, plan.failure.message);
+    return plan;
   },
 };

@@ -51,6 +51,7 @@ export interface Incarnation {
   readonly commit: string;
   readonly status: string;
   readonly status_details: { readonly apply_id?: string; readonly reason?: string } | null;
+  readonly drift_check: string | null;
   readonly last_run: string | null;
   readonly covens: readonly string[];
   readonly traits: JsonObject;
@@ -212,6 +213,7 @@ export interface Cadence extends Timing {
   readonly next_run_at: string;
   readonly last_run_at?: string;
   readonly last_status?: string;
+  readonly last_drift?: string;
   readonly last_error?: string;
   readonly run_as_aid: string;
 }

@@ -17,13 +17,17 @@ import { runPath } from "../runs/runs_table.tsx";
 const MAX_SHOWN = 5;
 
 /** `runDenial` says why the operator cannot start a run now. */
-export function DriftCard({ route, runDenial }: { route: string; runDenial: string | undefined }) {
+export function DriftCard(
+  { route, isRepaired, runDenial }: {
+    route: string;
+    isRepaired: boolean;
+    runDenial: string | undefined;
+  },
+) {
   const { navigate } = useShell();
   const checks = useQuery<Listing<Run>>(withQuery(`${route}/runs`, { kind: "drift", limit: 1 }));
-  const changes = useQuery<Listing<{ created_at: string }>>(`${route}/history?limit=1`);
   const [check] = checks.value?.items ?? [];
-  const changedAt = changes.value?.items[0]?.created_at ?? "";
-  const isOutdated = check !== undefined && changedAt > check.started_at;
+  const isOutdated = isRepaired && Boolean(check?.drift_summary?.drifted);
   const hasDrift = !isOutdated && Boolean(check?.drift_summary?.drifted);
   const fix = () => navigate(withQuery(`${route}/run`, { from: check?.apply_id }));
   return (
@@ -59,7 +63,7 @@ function describeCheck({ status, error, drift_summary: summary }: Run): string {
     drifted > 0 && `${count(drifted, "host has", "hosts have")} drifted`,
     clean > 0 && `${count(clean, "host matches", "hosts match")} the state`,
     unsupported > 0 &&
-    `${count(unsupported, "host has", "hosts have")} tasks that cannot be predicted`,
+    `${count(unsupported, "host has", "hosts have")} tasks that cannot be checked`,
     failed > 0 && `${count(failed, "host")} could not be checked`,
   ].filter(Boolean).join(", ") + ".";
 }
@@ -77,7 +81,7 @@ function Report(
       <p>
         <Text
           value={isOutdated
-            ? "A scenario has succeeded since the last check."
+            ? "A run has changed the hosts since the last check."
             : describeCheck(check)}
         />{" "}
         <Link to={route}>Open the check</Link>

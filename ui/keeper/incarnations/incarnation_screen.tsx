@@ -15,7 +15,7 @@ import { Link, Text } from "../../core/parts/text.tsx";
 import type { IncarnationWithHosts, Json, Listing, RunStarted } from "../api/replies.ts";
 import { useDenial, useQuery } from "../api/session.ts";
 import { Fetched } from "../parts/fetched.tsx";
-import { Status, toneOf } from "../parts/status.tsx";
+import { incarnationStatusOf, Status, toneOf } from "../parts/status.tsx";
 import { Refusal, useSubmission } from "../parts/submit.tsx";
 import { Chips, Values, When } from "../parts/values.tsx";
 import { findBlocker, isLocked, useRecovery } from "../runs/recovery.tsx";
@@ -29,7 +29,8 @@ const HEADLINES: Readonly<Record<string, string>> = {
   error_locked: "A failed run has locked this incarnation",
   migration_failed: "A failed migration of the state has locked this incarnation",
   destroy_failed: "A failed destroy run has locked this incarnation",
-  drift: "The hosts may differ from the state: run a scenario on all hosts to bring them in line",
+  drift: "The hosts may differ from the state: run converge on all hosts to bring them in line",
+  unchecked: "The last drift check was incomplete, so the hosts may differ from the state",
 };
 
 export function IncarnationScreen({ params: [name = ""] }: { params: readonly string[] }) {
@@ -68,7 +69,7 @@ export function IncarnationScreen({ params: [name = ""] }: { params: readonly st
     <Page
       title={name}
       crumbs={[{ label: "Incarnations", to: "/incarnations" }]}
-      badge={incarnation && <Status pill value={incarnation.status} />}
+      badge={incarnation && <Status pill value={incarnationStatusOf(incarnation)} />}
       summary={incarnation && `${incarnation.service} at ${incarnation.service_version}`}
       actions={actions}
     >
@@ -80,7 +81,12 @@ export function IncarnationScreen({ params: [name = ""] }: { params: readonly st
             <Columns aside={<Aside incarnation={incarnation} />}>
               <StateCard route={route} incarnation={incarnation} historyDenial={historyDenial} />
               {!historyDenial && (
-                <DriftCard key={incarnation.status} route={route} runDenial={runDenial} />
+                <DriftCard
+                  key={incarnation.status}
+                  route={route}
+                  isRepaired={incarnation.drift_check === null}
+                  runDenial={runDenial}
+                />
               )}
               <Card title="Runs" flush>
                 {historyDenial ? <p className="muted">{historyDenial}.</p> : (
@@ -100,8 +106,10 @@ export function IncarnationScreen({ params: [name = ""] }: { params: readonly st
 }
 
 function StatusNotice({ incarnation }: { incarnation: IncarnationWithHosts }) {
-  const { name, status, status_details: details, last_run } = incarnation;
-  const [title, run] = [HEADLINES[status], details?.apply_id ?? last_run];
+  const { name, status_details: details, last_run } = incarnation;
+  const status = incarnationStatusOf(incarnation);
+  const title = HEADLINES[status];
+  const run = status !== "unchecked" && (details?.apply_id ?? last_run);
   if (title === undefined) return null;
   return (
     <Notice tone={toneOf(status)} title={title}>

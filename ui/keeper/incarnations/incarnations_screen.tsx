@@ -12,7 +12,7 @@ import { withQuery } from "../api/client.ts";
 import type { Incarnation } from "../api/replies.ts";
 import { useDenial } from "../api/session.ts";
 import { PagedTable } from "../parts/fetched.tsx";
-import { Status, statusOptions } from "../parts/status.tsx";
+import { incarnationStatusOf, Status, statusOptions } from "../parts/status.tsx";
 import { StatusCounts } from "../parts/status_counts.tsx";
 import { Chips, When } from "../parts/values.tsx";
 import { runPath } from "../runs/runs_table.tsx";
@@ -22,6 +22,7 @@ const STATUSES = statusOptions([
   "ready",
   "applying",
   "drift",
+  "unchecked",
   "error_locked",
   "migration_failed",
   "destroying",
@@ -34,7 +35,7 @@ const COLUMNS: readonly Column<Incarnation>[] = [
     grow: 2,
     cell: ({ name }) => <Link to={path`/incarnations/${name}`}>{name}</Link>,
   },
-  { title: "Status", cell: ({ status }) => <Status value={status} /> },
+  { title: "Status", cell: (row) => <Status value={incarnationStatusOf(row)} /> },
   { title: "Service", width: 100, isSpare: true, cell: ({ service }) => service },
   { title: "Version", width: 100, isSpare: true, cell: ({ service_version }) => service_version },
   {
@@ -53,6 +54,10 @@ const COLUMNS: readonly Column<Incarnation>[] = [
     cell: ({ name, last_run }) => last_run && <Link to={runPath(name, last_run)}>Open</Link>,
   },
 ];
+
+function filterOf(status: string): Record<string, string> {
+  return status === "unchecked" ? { drift_check: status } : { status };
+}
 
 /** Lists incarnations with their status. */
 export function IncarnationsScreen() {
@@ -81,8 +86,8 @@ export function IncarnationsScreen() {
           <>
             <StatusCounts
               page="/incarnations"
-              statuses={["ready", "applying", "drift", "error_locked"]}
-              routeOf={(status) => withQuery("/incarnations", { status })}
+              statuses={["ready", "applying", "drift", "unchecked", "error_locked"]}
+              routeOf={(status) => withQuery("/incarnations", filterOf(status))}
             />
             <div className="row">
               <FilterField label="Filter by name or service" value={text} onChange={setText} />
@@ -96,7 +101,7 @@ export function IncarnationsScreen() {
             </div>
           </>
         }
-        path={withQuery("/incarnations", { q, status })}
+        path={withQuery("/incarnations", { q, ...filterOf(status) })}
         label="Incarnations"
         columns={COLUMNS}
         idOf={({ name }) => name}

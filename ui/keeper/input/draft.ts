@@ -146,3 +146,20 @@ export function draftOf(
 export function inputOf(contract: Contract, draft: ObjectDraft): JsonObject {
   return toObject({ type: "object", properties: contract }, draft);
 }
+
+/**
+ * Returns the input of a run that reuses earlier values. A field that still shows its earlier value
+ * is left out, which keeps its secrets. Null asks for the default in place of the earlier value.
+ */
+export function inputOver(contract: Contract, draft: ObjectDraft, reused: JsonObject): JsonObject {
+  const [input, earlier] = [inputOf(contract, draft), draftOf(contract, reused)];
+  const shown = (of: ObjectDraft, name: string) =>
+    JSON.stringify(propertyOf(of.properties, name) ?? "");
+  return Object.fromEntries(
+    Object.keys(contract).flatMap((name) => {
+      const value = propertyOf(input, name);
+      if (!Object.hasOwn(reused, name)) return value === undefined ? [] : [[name, value]];
+      return shown(draft, name) === shown(earlier, name) ? [] : [[name, value ?? null]];
+    }),
+  );
+}

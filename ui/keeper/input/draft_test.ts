@@ -2,7 +2,7 @@
 
 import { deepStrictEqual } from "node:assert/strict";
 import type { Contract } from "../api/replies.ts";
-import { draftOf, inputOf } from "./draft.ts";
+import { draftOf, inputOf, inputOver } from "./draft.ts";
 
 const TEXT = { type: "string" };
 const CONTRACT: Contract = {
@@ -53,4 +53,16 @@ Deno.test("text that is no decimal number is sent as text, for the Keeper to ref
   ) {
     deepStrictEqual(inputOf(CONTRACT, { properties: { port: text }, entries: [] }), { port });
   }
+});
+
+Deno.test("a form that reuses earlier values sends only what was changed", () => {
+  const reused = { port: 8443, password: "REDACTED", users: [{ name: "a", key: "REDACTED" }] };
+  const draft = draftOf(CONTRACT, reused);
+  deepStrictEqual(inputOver(CONTRACT, draft, reused), {});
+  const properties = { ...draft.properties, port: "80", password: "new", ratio: "2" };
+  deepStrictEqual(inputOver(CONTRACT, { ...draft, properties }, reused), {
+    port: null,
+    ratio: 2,
+    password: "new",
+  });
 });

@@ -8,13 +8,17 @@ import { path } from "../../core/hooks/shell.ts";
 import { withQuery } from "../api/client.ts";
 import type { Contract, JsonObject, Listing, Scenario } from "../api/replies.ts";
 import { useQuery } from "../api/session.ts";
-import { draftOf, inputOf, type ObjectDraft } from "./draft.ts";
+import { draftOf, inputOf, inputOver, type ObjectDraft } from "./draft.ts";
 
 /** The properties of `InputFields`, and the input that they currently give. */
 interface InputState {
   readonly fields: { contract: Contract; draft: ObjectDraft; onChange(draft: ObjectDraft): void };
-  value(): JsonObject;
+  /** With `reused`, the input for a run with `reuse_input`. */
+  value(reused?: JsonObject): JsonObject;
 }
+
+/** `reusable_input` has the values of an incarnation for `converge`. */
+type Scenarios = Listing<Scenario> & { readonly reusable_input?: JsonObject };
 
 const NO_FIELDS: Contract = {};
 
@@ -23,9 +27,9 @@ export function useScenarios(
   of: "services" | "incarnations",
   name: string | undefined,
   ref?: string,
-): Remote<Listing<Scenario>> {
+): Remote<Scenarios> {
   const route = name ? withQuery(path`/${of}/${name}/scenarios`, { ref }) : undefined;
-  return mapRemote(useQuery<Listing<Scenario>>(route, false), (listing) => ({
+  return mapRemote(useQuery<Scenarios>(route, false), (listing) => ({
     ...listing,
     items: listing.items.filter(({ kind }) => kind !== "destroy"),
   }));
@@ -43,6 +47,6 @@ export function useInput(contract = NO_FIELDS, given?: JsonObject, state?: JsonO
   const draft = edited.get(contract) ?? initial;
   return {
     fields: { contract, draft, onChange: (next) => setEdited(new Map(edited).set(contract, next)) },
-    value: () => inputOf(contract, draft),
+    value: (reused) => reused ? inputOver(contract, draft, reused) : inputOf(contract, draft),
   };
 }

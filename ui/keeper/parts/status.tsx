@@ -4,6 +4,7 @@
 
 import { Badge, type Tone } from "../../core/parts/badge.tsx";
 import { capitalize } from "../../core/text/format.ts";
+import type { Incarnation } from "../api/replies.ts";
 
 const STATUSES: ReadonlyMap<string, readonly [Tone, string?]> = new Map(
   Object.entries<readonly [Tone, string?]>({
@@ -17,6 +18,9 @@ const STATUSES: ReadonlyMap<string, readonly [Tone, string?]> = new Map(
     error_locked: ["attention", "Locked"],
     migration_failed: ["attention"],
     drift: ["changing", "Drifted"],
+    drifted: ["changing"],
+    clean: ["running"],
+    unchecked: ["attention"],
     destroying: ["free"],
     destroy_failed: ["attention"],
     success: ["running", "Succeeded"],
@@ -40,6 +44,18 @@ export function toneOf(status: string): Tone {
 
 export function labelOf(status: string): string {
   return STATUSES.get(status)?.[1] ?? capitalize(status.replaceAll("_", " "));
+}
+
+/** A batch job or a target that checked for drift has succeeded only if it is clean. */
+export function jobStatusOf(
+  { status, drift }: { status: string; drift?: string | undefined },
+): string {
+  return status === "succeeded" ? drift ?? status : status;
+}
+
+/** An incarnation whose last drift check was incomplete is not known to be ready. */
+export function incarnationStatusOf({ status, drift_check }: Incarnation): string {
+  return status === "ready" && drift_check === "unchecked" ? drift_check : status;
 }
 
 /** The options of a filter by status. */

@@ -11,7 +11,14 @@ import { Checkbox, Form, Select, TextField } from "../../core/parts/form.tsx";
 import { Empty } from "../../core/parts/load.tsx";
 import { Page } from "../../core/parts/page.tsx";
 import { count } from "../../core/text/format.ts";
-import type { Contract, IncarnationWithHosts, Run, RunStarted, Scenario } from "../api/replies.ts";
+import {
+  type Contract,
+  type IncarnationWithHosts,
+  type JsonObject,
+  type Run,
+  type RunStarted,
+  type Scenario,
+} from "../api/replies.ts";
 import { useDenial, useQuery } from "../api/session.ts";
 import { isMasked } from "../input/draft.ts";
 import { InputFields } from "../input/fields.tsx";
@@ -49,13 +56,18 @@ function RunPage({ name, isDrift }: { name: string; isDrift: boolean }) {
       help="soul-stack/web-interface#run-a-scenario"
     >
       <Fetched of={both(incarnation, scenarios)} what="the scenarios">
-        {([incarnation, { items }]) => {
-          if (isDrift) return <DriftForm incarnation={incarnation} scenarios={items} />;
+        {([incarnation, { items, reusable_input }]) => {
+          const props = {
+            incarnation,
+            scenarios: items,
+            reusable: reusable_input ?? incarnation.state,
+          };
+          if (isDrift) return <DriftForm {...props} />;
           if (items.length === 0) return <Empty title="This service has no scenario to run" />;
-          if (!from) return <RunForm incarnation={incarnation} scenarios={items} />;
+          if (!from) return <RunForm {...props} />;
           return (
             <Fetched of={earlier} what="the earlier run">
-              {(run) => <RunForm incarnation={incarnation} scenarios={items} earlier={run} />}
+              {(run) => <RunForm {...props} earlier={run} />}
             </Fetched>
           );
         }}
@@ -75,11 +87,13 @@ export function DriftFormScreen({ params: [name = ""] }: { params: readonly stri
 interface FormProps {
   incarnation: IncarnationWithHosts;
   scenarios: readonly Scenario[];
+  /** The values that the Keeper has for the input of `converge`. */
+  reusable: JsonObject;
   /** The run whose scenario, input and options the form starts with. */
   earlier?: Run;
 }
 
-function RunForm({ incarnation, scenarios, earlier }: FormProps) {
+function RunForm({ incarnation, scenarios, reusable, earlier }: FormProps) {
   const { name } = incarnation;
   const [denial, submission] = [useDenial(name), useSubmission()];
   const showRun = useShowRun(name, denial);
@@ -87,8 +101,9 @@ function RunForm({ incarnation, scenarios, earlier }: FormProps) {
   const [check, setCheck] = useParam("check");
   const scenario = chooseScenario(scenarios, wanted);
   const given = earlier && earlier.scenario === scenario?.name ? earlier.input : undefined;
+  const reused = scenario?.name === "converge" ? reusable : undefined;
   // A field that the earlier run left out had its default, not the value of the state.
-  const input = useInput(scenario?.input_schema, given, given ? {} : incarnation.state);
+  const input = useInput(scenario?.input_schema, given ?? reused, given ? {} : incarnation.state);
   const selection = earlier?.selection ?? {};
   const [skipsOffline, setSkipsOffline] = useState(selection.skip_offline ?? false);
   const [options, setOptions] = useState<Record<string, string>>(
@@ -100,7 +115,8 @@ function RunForm({ incarnation, scenarios, earlier }: FormProps) {
     submission.send(async (client) => {
       const route = path`/incarnations/${name}/scenarios/${scenario?.name ?? ""}`;
       const { apply_id = "" } = await client.send<RunStarted>("POST", route, {
-        input: input.value(),
+        input: input.value(reused),
+        reuse_input: reused && true,
         dry_run: isDry,
         skip_offline: skipsOffline || undefined,
         ...Object.fromEntries(
@@ -151,9 +167,15 @@ function RunForm({ incarnation, scenarios, earlier }: FormProps) {
           />
         </Card>
         <Card title="Input">
-          {given && isMasked(given) && (
-            <Notice>Secrets are not copied from the earlier run: enter them again.</Notice>
-          )}
+          {reused && isMasked(reused)
+            ? (
+              <Notice>
+                A field with secrets that you leave as it is keeps its last applied value.
+              </Notice>
+            )
+            : given && isMasked(given) && (
+              <Notice>Secrets are not copied from the earlier run: enter them again.</Notice>
+            )}
           <InputFields key={scenario?.name} {...input.fields} submission={submission} />
         </Card>
       </Columns>
@@ -162,15 +184,15 @@ function RunForm({ incarnation, scenarios, earlier }: FormProps) {
   );
 }
 
-function DriftForm({ incarnation, scenarios }: FormProps) {
+function DriftForm({ incarnation, scenarios, reusable }: FormProps) {
   const { name, state } = incarnation;
   const [denial, submission] = [useDenial(name), useSubmission()];
   const showRun = useShowRun(name, denial);
   const converge = scenarios.find(({ name }) => name === "converge");
-  // The Keeper takes the other fields from the state, in which secrets are not masked.
+  // The Keeper takes the other fields from the state and the last applied input, with their secrets.
   const missing = useMemo<Contract>(() =>
     Object.fromEntries(
-      Object.entries(converge?.input_schema ?? {}).filter(([key]) => !Object.hasOwn(state, key)),
+      Object.entries(converge?.input_schema ?? {}).filter(([key]) => !Object.hasOwn(reusable, key)),
     ), [converge]);
   const input = useInput(missing, {}, state);
   if (converge === undefined) {
@@ -193,7 +215,7 @@ function DriftForm({ incarnation, scenarios }: FormProps) {
           showRun(started.apply_id ?? "");
         })}
     >
-      <Card title="Input" summary="The fields of converge that the state does not have">
+      <Card title="Input" summary="The fields of converge that have no stored value">
         <InputFields {...input.fields} submission={submission} />
       </Card>
       <Refusal what="check for drift" error={submission.error} />

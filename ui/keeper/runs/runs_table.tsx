@@ -34,9 +34,10 @@ export function titleOf({ kind, scenario, dry_run }: Pick<Run, "kind" | "scenari
   return `${scenario || kind}${dry_run ? " (check mode)" : ""}`;
 }
 
-/** A drift check that found drift has succeeded as a run, but the drift is its result. */
+/** A drift check that found drift or left tasks unchecked has succeeded only as a run. */
 export function statusOf({ status, drift_summary }: Run): string {
-  return status === "success" && drift_summary?.drifted ? "drift" : status;
+  if (status !== "success") return status;
+  return drift_summary?.drifted ? "drift" : drift_summary?.unsupported ? "unchecked" : status;
 }
 
 export function durationOf({ started_at, finished_at }: Run): string {

@@ -15,7 +15,7 @@ import { withQuery } from "../api/client.ts";
 import type { Cadence } from "../api/replies.ts";
 import { useDenial, useQuery } from "../api/session.ts";
 import { Fetched, PagedTable, Pager } from "../parts/fetched.tsx";
-import { Status } from "../parts/status.tsx";
+import { jobStatusOf, Status } from "../parts/status.tsx";
 import { Refusal, RequestDialog, useSubmission } from "../parts/submit.tsx";
 import { When } from "../parts/values.tsx";
 import { runPath } from "../runs/runs_table.tsx";
@@ -25,6 +25,7 @@ import { OVERLAP, useTiming } from "./timing_fields.tsx";
 interface Job {
   readonly voyage_id: string;
   readonly status: string;
+  readonly drift?: string;
   readonly created_at: string;
   readonly summary: Record<"total" | "succeeded" | "failed", number>;
 }
@@ -35,19 +36,19 @@ interface Target {
   readonly status: string;
   readonly apply_id?: string;
   readonly message?: string;
-  readonly drifted?: boolean;
+  readonly drift?: string;
   readonly stdout?: string;
   readonly stderr?: string;
 }
 
 const COLUMNS: readonly Column<Job>[] = [
   { title: "Started", width: 100, cell: (job) => <When time={job.created_at} /> },
-  { title: "Status", cell: ({ status }) => <Status value={status} /> },
+  { title: "Status", cell: (job) => <Status value={jobStatusOf(job)} /> },
   {
     title: "Targets",
     grow: 2,
-    cell: ({ summary: { succeeded, failed, total } }) =>
-      `${formatNumber(succeeded)} of ${formatNumber(total)} succeeded${
+    cell: ({ drift, summary: { succeeded, failed, total } }) =>
+      `${formatNumber(succeeded)} of ${formatNumber(total)} ${drift ? "ran" : "succeeded"}${
         failed > 0 ? `, ${formatNumber(failed)} failed` : ""
       }`,
   },
@@ -197,7 +198,7 @@ function TargetResult({ target }: { target: Target }) {
             ? <Link to={runPath(name, apply_id)}>{name}</Link>
             : <Text value={name} />}
         </span>
-        <Status value={target.drifted ? "drift" : target.status} />
+        <Status value={jobStatusOf(target)} />
       </div>
       {message && <Text lines value={message} />}
       {stdout + stderr !== "" && <Code label={`Output of ${name}`} text={stdout + stderr} />}

@@ -9,7 +9,7 @@ import { Link } from "../../core/parts/text.tsx";
 import type { Cadence } from "../api/replies.ts";
 import { useDenial } from "../api/session.ts";
 import { PagedTable } from "../parts/fetched.tsx";
-import { Status } from "../parts/status.tsx";
+import { jobStatusOf, Status } from "../parts/status.tsx";
 import { When } from "../parts/values.tsx";
 import { describeAction, describeTarget, describeTiming } from "./describe.ts";
 
@@ -28,9 +28,9 @@ const COLUMNS: readonly Column<Cadence>[] = [
   {
     title: "Last job",
     width: 112,
-    cell: ({ last_error, last_status }) =>
-      last_error || last_status
-        ? <Status value={last_error ? "failed" : last_status ?? ""} />
+    cell: ({ last_error, last_status: status = "", last_drift: drift }) =>
+      last_error || status
+        ? <Status value={last_error ? "failed" : jobStatusOf({ status, drift })} />
         : <When time={null} />,
   },
   { title: "Action", width: 160, grow: 2, isSpare: true, cell: describeAction },
