@@ -10,13 +10,15 @@
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import type { ChangePlan } from "./change_set_pb.ts";
+import { file_batuta_change_set } from "./change_set_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file batuta/secret.proto.
  */
 export const file_batuta_secret: GenFile = /*@__PURE__*/
-  fileDesc("ChNiYXR1dGEvc2VjcmV0LnByb3RvEgZiYXR1dGEiQAoQU2V0U2VjcmV0UmVxdWVzdBIPCgdjbHVzdGVyGAEgASgJEgwKBG5hbWUYAiABKAkSDQoFdmFsdWUYAyABKAkiYQoKU2VjcmV0SW5mbxIPCgdjbHVzdGVyGAEgASgJEgwKBG5hbWUYAiABKAkSDwoHdmVyc2lvbhgDIAEoDRISCgp1cGRhdGVkX21zGAQgASgBEg8KB3VzZWRfYnkYBSADKAkiJQoSTGlzdFNlY3JldHNSZXF1ZXN0Eg8KB2NsdXN0ZXIYASABKAkiNwoQTGlzdFNlY3JldHNSZXBseRIjCgdzZWNyZXRzGAEgAygLMhIuYmF0dXRhLlNlY3JldEluZm8iNAoTRGVsZXRlU2VjcmV0UmVxdWVzdBIPCgdjbHVzdGVyGAEgASgJEgwKBG5hbWUYAiABKAkiEwoRRGVsZXRlU2VjcmV0UmVwbHkiOgoQQ29uZmlnU2VjcmV0U3BlYxINCgV2YWx1ZRgBIAEoCRIXCg9wcmV2aW91c192YWx1ZXMYAiADKAkyxAEKDVNlY3JldFNlcnZpY2USMwoDU2V0EhguYmF0dXRhLlNldFNlY3JldFJlcXVlc3QaEi5iYXR1dGEuU2VjcmV0SW5mbxI8CgRMaXN0EhouYmF0dXRhLkxpc3RTZWNyZXRzUmVxdWVzdBoYLmJhdHV0YS5MaXN0U2VjcmV0c1JlcGx5EkAKBkRlbGV0ZRIbLmJhdHV0YS5EZWxldGVTZWNyZXRSZXF1ZXN0GhkuYmF0dXRhLkRlbGV0ZVNlY3JldFJlcGx5YgZwcm90bzM");
+  fileDesc("ChNiYXR1dGEvc2VjcmV0LnByb3RvEgZiYXR1dGEieQoQU2V0U2VjcmV0UmVxdWVzdBIPCgdjbHVzdGVyGAEgASgJEgwKBG5hbWUYAiABKAkSDQoFdmFsdWUYAyABKAkSDwoHZHJ5X3J1bhgEIAEoCBINCgVmb3JjZRgFIAEoCBIXCg9yZXN0b3JlX3ZlcnNpb24YBiABKA0igwEKClNlY3JldEluZm8SDwoHY2x1c3RlchgBIAEoCRIMCgRuYW1lGAIgASgJEg8KB3ZlcnNpb24YAyABKA0SEgoKdXBkYXRlZF9tcxgEIAEoARIPCgd1c2VkX2J5GAUgAygJEiAKBHBsYW4YBiABKAsyEi5iYXR1dGEuQ2hhbmdlUGxhbiIlChJMaXN0U2VjcmV0c1JlcXVlc3QSDwoHY2x1c3RlchgBIAEoCSI3ChBMaXN0U2VjcmV0c1JlcGx5EiMKB3NlY3JldHMYASADKAsyEi5iYXR1dGEuU2VjcmV0SW5mbyI0ChNEZWxldGVTZWNyZXRSZXF1ZXN0Eg8KB2NsdXN0ZXIYASABKAkSDAoEbmFtZRgCIAEoCSITChFEZWxldGVTZWNyZXRSZXBseSI6ChBDb25maWdTZWNyZXRTcGVjEg0KBXZhbHVlGAEgASgJEhcKD3ByZXZpb3VzX3ZhbHVlcxgCIAMoCTLEAQoNU2VjcmV0U2VydmljZRIzCgNTZXQSGC5iYXR1dGEuU2V0U2VjcmV0UmVxdWVzdBoSLmJhdHV0YS5TZWNyZXRJbmZvEjwKBExpc3QSGi5iYXR1dGEuTGlzdFNlY3JldHNSZXF1ZXN0GhguYmF0dXRhLkxpc3RTZWNyZXRzUmVwbHkSQAoGRGVsZXRlEhsuYmF0dXRhLkRlbGV0ZVNlY3JldFJlcXVlc3QaGS5iYXR1dGEuRGVsZXRlU2VjcmV0UmVwbHliBnByb3RvMw", [file_batuta_change_set]);
 
 /**
  * @generated from message batuta.SetSecretRequest
@@ -40,6 +42,27 @@ export type SetSecretRequest = Message<"batuta.SetSecretRequest"> & {
    * @generated from field: string value = 3;
    */
   value: string;
+
+  /**
+   * Only returns the plan, with its problems.
+   *
+   * @generated from field: bool dry_run = 4;
+   */
+  dryRun: boolean;
+
+  /**
+   * Stores the value even if a machine would get an invalid configuration.
+   *
+   * @generated from field: bool force = 5;
+   */
+  force: boolean;
+
+  /**
+   * Instead of `value`: the earlier version whose value becomes the next version.
+   *
+   * @generated from field: uint32 restore_version = 6;
+   */
+  restoreVersion: number;
 };
 
 /**
@@ -83,6 +106,13 @@ export type SecretInfo = Message<"batuta.SecretInfo"> & {
    * @generated from field: repeated string used_by = 5;
    */
   usedBy: string[];
+
+  /**
+   * Only in the reply of Set.
+   *
+   * @generated from field: batuta.ChangePlan plan = 6;
+   */
+  plan?: ChangePlan | undefined;
 };
 
 /**
@@ -173,7 +203,8 @@ export type ConfigSecretSpec = Message<"batuta.ConfigSecretSpec"> & {
   value: string;
 
   /**
-   * The most recent earlier values, newest first. They are kept to be masked in machine logs.
+   * The most recent earlier values, newest first. They are kept for a revert, and to be masked in
+   * machine logs.
    *
    * @generated from field: repeated string previous_values = 2;
    */
@@ -195,7 +226,8 @@ export const ConfigSecretSpecSchema: GenMessage<ConfigSecretSpec> = /*@__PURE__*
  */
 export const SecretService: GenService<{
   /**
-   * Creates a secret or replaces its value.
+   * Creates a secret or replaces its value. Fails if the plan has a problem, or a risk that needs an
+   * acknowledgement.
    *
    * @generated from rpc batuta.SecretService.Set
    */
