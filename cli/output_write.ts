@@ -19,7 +19,8 @@ export function terminalCode(sequence: string): string {
   return `${MARK}${sequence}${MARK}`;
 }
 
-function sanitize(text: string): string {
+/** Escapes the control characters of a text, except those marked by {@linkcode terminalCode}. */
+export function sanitize(text: string): string {
   return text.split(MARK).map((part, index) => index % 2 === 0 ? escapeControls(part) : part)
     .join("");
 }

@@ -12,6 +12,7 @@ import { formatError } from "../base/errors.ts";
 import { moveLeadingOptions } from "./leading_options.ts";
 import { sanitizeConsole } from "./output_write.ts";
 import { keepPermissions, permissionsOf, revokeSystemInfo } from "./permissions.ts";
+import { prepareTerminal } from "./terminal.ts";
 
 /** The loader of each subcommand, by name. It receives the next word of the command line. */
 export type Subcommands = Readonly<Record<string, (next?: string) => Promise<Command>>>;
@@ -31,6 +32,7 @@ export async function runSubcommand(
 ): Promise<void> {
   sanitizeConsole();
   const args = moveLeadingOptions(typed);
+  if (args[0] === "ctl") prepareTerminal();
   keepPermissions(permissionsOf(args));
   if (args[0] !== "soul") revokeSystemInfo();
   const name = args[0] ?? "";

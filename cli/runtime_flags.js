@@ -13,8 +13,8 @@
  *
  * File and environment access is unrestricted, because users choose the paths and variable names.
  * Network access is unrestricted, because sending UDP to any peer requires that. FFI is used only
- * for the system's C library, by the server's tunnel and by the agent; Deno cannot restrict it to a
- * library name.
+ * for the system's C library, by the server's tunnel, the agent and the prompts of `ctl`; Deno
+ * cannot restrict it to a library name.
  *
  * @type {readonly string[]}
  */

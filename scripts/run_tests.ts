@@ -124,6 +124,8 @@ function environmentOf({ files }: Job, { seed, tiers }: Options): Record<string,
     // the runtime would change the standard error that tests compare.
     DENO_NO_UPDATE_CHECK: "1",
     RUST_BACKTRACE: "0",
+    // Commands under test must not ask on the terminal of whoever runs the tests.
+    BATUTA_TERMINAL_PROMPT: "0",
     BATUTA_SEED: String(seed),
     ...tiers?.includes("full") ? { BATUTA_FULL: "1" } : {},
     ...files.some((file) => file.startsWith("tests/install/")) ? {} : LAZY_IMPORTS,

@@ -24,7 +24,7 @@ import { kubeconfigCommand, kubetokenCommand } from "./kubeconfig/command.ts";
 import { loginCommand, logoutCommand } from "./login/command.ts";
 import { logsCommand, machineCommand } from "./machine/command.ts";
 import { mediaCommand } from "./media.ts";
-import { serverCommand } from "./options.ts";
+import { serverCommand, yesOption } from "./options.ts";
 import { notificationCommand } from "./notification/command.ts";
 import { patchCommand } from "./patch/command.ts";
 import { providerCommand } from "./provider/command.ts";
@@ -96,6 +96,15 @@ const DECLARATIONS: Readonly<Record<string, () => CommandUnknownOpts | CommandUn
   completion: completionCommand,
 };
 
+/** A script can pass `--yes` to every command, without knowing which ones may ask. */
+function acceptingYes(command: CommandUnknownOpts): CommandUnknownOpts {
+  command.commands.forEach(acceptingYes);
+  if (command.commands.length > 0 || command.options.some(({ long }) => long === "--yes")) {
+    return command;
+  }
+  return command.addOption(yesOption().hideHelp());
+}
+
 /**
  * The command `ctl`. If `only` names a subcommand, the others are left out, because declaring them
  * all takes longer than most calls.
@@ -111,6 +120,6 @@ export function ctlCommand(only = ""): CommandUnknownOpts {
         action.setOptionValueWithSource(name, value, "cli");
       }
     });
-  for (const command of commands) ctl.addCommand(command);
+  for (const command of commands) ctl.addCommand(acceptingYes(command));
   return ctl.addCommand(completeCommand(commands), { hidden: true });
 }

@@ -131,7 +131,9 @@ async function findCandidates(
   }
   const children = command?.commands ?? commands;
   if (command === undefined || children.length > 0) return children.map((each) => each.name());
-  if (words.at(-1)?.startsWith("-")) return command.options.flatMap(({ long }) => long ?? []);
+  if (words.at(-1)?.startsWith("-")) {
+    return command.options.flatMap(({ long, hidden }) => hidden ? [] : long ?? []);
+  }
   const hasIds = commands.includes(command) ? TYPED.get(command.name()) : undefined;
   if (hasIds === undefined) {
     return await from(command.registeredArguments[parsed.args.length]?.name());

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Asks the user to confirm a destructive command. Without a terminal, nothing is asked. @module */
+/** Asks the user to confirm a destructive command. @module */
 
 import { CodedError } from "../../base/errors.ts";
 import { oneLine } from "../../base/words.ts";
+import { sanitize } from "../output_write.ts";
+import { findTerminal, peekInput, type Terminal } from "../terminal.ts";
 
 /** The option `--yes`. */
 export interface ConfirmOptions {
@@ -22,11 +24,34 @@ export interface Confirmation {
 
 /** Whether {@linkcode confirm} will ask, so that a command can skip computing its effects. */
 export function willAsk({ yes }: ConfirmOptions): boolean {
-  return yes !== true && Deno.stdin.isTerminal() && Deno.stderr.isTerminal();
+  return yes !== true && findTerminal() !== undefined;
+}
+
+function write(terminal: Terminal | undefined, text: string): void {
+  const bytes = new TextEncoder().encode(sanitize(text));
+  for (let at = 0, written = 1; terminal && written > 0 && at < bytes.length; at += written) {
+    written = terminal.writeSync(bytes.subarray(at));
+  }
+}
+
+/** Shows a text where the next question will appear, or else on standard error. */
+export function showBeforeQuestion(text: string, options: ConfirmOptions): void {
+  if (willAsk(options)) write(findTerminal(), `${text}\n`);
+  else console.error(text);
+}
+
+function canceled(): CodedError {
+  return new CodedError("cancelled", "Canceled: nothing was changed");
+}
+
+/** Throws `cancelled` if standard input answers "n", also where the command would not ask. */
+export function checkNotDeclined({ yes }: ConfirmOptions): void {
+  if (yes !== true && /^\s*no?[ \t]*(?:\r?\n|$)/i.test(peekInput())) throw canceled();
 }
 
 /**
- * Shows the effects and asks, unless `--yes` is given or there is no terminal.
+ * Shows the effects and asks on the terminal, even if input or output is redirected. With `--yes`
+ * or without a terminal, nothing is asked.
  *
  * @throws CodedError `cancelled` unless the user agrees.
  */
@@ -34,13 +59,13 @@ export function confirm(
   { question, effects = [], name }: Confirmation,
   options: ConfirmOptions,
 ): void {
-  if (!willAsk(options)) return;
-  for (const effect of effects) console.error(`  ${oneLine(effect)}`);
+  checkNotDeclined(options);
+  const terminal = options.yes ? undefined : findTerminal();
+  if (terminal === undefined) return;
+  for (const effect of effects) write(terminal, `  ${oneLine(effect)}\n`);
   const hint = name === undefined ? "[y/N]" : `Type "${name}" to confirm:`;
-  // `prompt()` would write to standard output, which may be redirected.
-  Deno.stderr.writeSync(new TextEncoder().encode(oneLine(`${question} ${hint} `)));
+  write(terminal, oneLine(`${question} ${hint} `));
   const line = new Uint8Array(4096);
-  const answer = new TextDecoder().decode(line.subarray(0, Deno.stdin.readSync(line) ?? 0)).trim();
-  if (name === undefined ? /^y(?:es)?$/i.test(answer) : answer === name) return;
-  throw new CodedError("cancelled", "Canceled: nothing was changed");
+  const answer = new TextDecoder().decode(line.subarray(0, terminal.readSync(line) ?? 0)).trim();
+  if (name === undefined ? !/^y(?:es)?$/i.test(answer) : answer !== name) throw canceled();
 }

@@ -16,6 +16,7 @@ import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery_stat
 import { ControllerWait } from "../../../resources/system/controller_wait.ts";
 import { listBackups } from "./backup.ts";
 import { getCluster } from "./list.ts";
+import { confirm, type ConfirmOptions, willAsk } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { followCluster } from "./follow.ts";
 import { type HostNames, readHostNames, resolveMachine } from "../machine/name.ts";
@@ -23,7 +24,7 @@ import { readList } from "../usage.ts";
 import { oneLine, wordsOf } from "../../../base/words.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 
-interface RestoreOptions extends ConnectOptions {
+interface RestoreOptions extends ConnectOptions, ConfirmOptions {
   readonly dryRun?: boolean;
   readonly copy?: boolean;
   readonly from?: string;
@@ -60,10 +61,12 @@ export async function runClusterRestore(
       ["Plan:", ...preview.steps.map((step, at) => `${at + 1}. ${show(step)}`)].join("\n  "),
     );
     if (options.dryRun) return console.log("Dry run: nothing was changed");
-    if ((options.confirm ?? prompt("Type the cluster name to continue:"))?.trim() !== id) {
+    if (options.confirm === undefined && (options.yes || willAsk(options))) {
+      confirm({ question: `Replace the etcd data of cluster ${id}?`, name: id }, options);
+    } else if (options.confirm?.trim() !== id) {
       throw new CodedError(
         "cancelled",
-        `Nothing was changed: type "${id}" to continue, or add --confirm ${shellWord(id)}`,
+        `Nothing was changed: run the command in a terminal, or add --confirm ${shellWord(id)}`,
       );
     }
     requireAccepted(id, await ask(state, id, { ...recovery, dryRun: false }), names);

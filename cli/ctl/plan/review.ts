@@ -8,7 +8,14 @@ import { type Content, draftOf, newMetadata } from "../../../cosi/typed.ts";
 import { type Change, Operation, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import type { Channel } from "../../../rpc/channel.ts";
 import { writeOutput } from "../../output_write.ts";
-import { confirm, type Confirmation, type ConfirmOptions, willAsk } from "../confirm.ts";
+import {
+  checkNotDeclined,
+  confirm,
+  type Confirmation,
+  type ConfirmOptions,
+  showBeforeQuestion,
+  willAsk,
+} from "../confirm.ts";
 import type { ConnectOptions } from "../connect.ts";
 import { applyChange, applyChanges, hasChanges, planChanges, refusalOf } from "./change_set.ts";
 import { formatEffects } from "./print.ts";
@@ -56,13 +63,14 @@ export async function reviewAndApply(
     plan.preview?.actions.some(({ weight }) => weight >= Weight.REBOOTS) === true);
   const effects = formatEffects(plan);
   // The user must see the effects next to the question, even if the output is redirected.
-  if (effects !== "" && asks) console.error(effects);
+  if (effects !== "" && asks) showBeforeQuestion(effects, options);
   else if (effects !== "") writeOutput(`${effects}\n`, () => {});
   if (options.dryRun) {
     console.log("Dry run: nothing was changed");
     return false;
   }
   if (asks) confirm(confirmation, options);
+  else checkNotDeclined(options);
   await applyChanges(channel, changes, { fingerprint: plan.fingerprint });
   return true;
 }

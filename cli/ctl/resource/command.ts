@@ -48,7 +48,7 @@ export function resourceCommands(): CommandUnknownOpts[] {
       .option("--dry-run", "show the server's plan, but change nothing; exit with 1 on a refusal")
       .option("--force", "apply even if a machine would get an invalid configuration")
       .addOption(planOutputOption("with --dry-run: print the whole plan in this format"))
-      .addOption(allowWipeOption()).addOption(allowedDirOption())
+      .addOption(allowWipeOption()).addOption(yesOption()).addOption(allowedDirOption())
       .action(async (options) => (await import("./apply_run.ts")).runApply(options)),
     serverCommand(
       "diff",

@@ -11,7 +11,13 @@ import type { Ref } from "../../../cosi/resource.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import type { Channel } from "../../../rpc/channel.ts";
-import { confirm, type ConfirmOptions, willAsk } from "../confirm.ts";
+import {
+  checkNotDeclined,
+  confirm,
+  type ConfirmOptions,
+  showBeforeQuestion,
+  willAsk,
+} from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { managerOf } from "../../../resources/source/managed.ts";
 import { warnOfManagers } from "../managed.ts";
@@ -55,6 +61,7 @@ export async function runDelete(
       ? await resolveIds(state, kind, ids)
       : (await state.list(kind, { labelQueries: [query] })).map(({ metadata }) => metadata.id);
     const refs = found.map((id) => ({ ...kind, id }));
+    checkNotDeclined(options);
     if (willAsk(options) && refs.length > 0) {
       await showEffects(state, channel, refs);
       const names = (await readHostNames(state)).inText(found.slice(0, MAX_NAMES).join(", "));
@@ -85,7 +92,9 @@ async function showEffects(state: State, channel: Channel, refs: readonly Ref[])
   if (!plan) return;
   if (plan.resources.every(({ outcome }) => outcome === "refused")) throw refusalOf(plan);
   const problems = plan.preview?.problems.map(({ text }) => `Warning: ${text}`) ?? [];
-  for (const text of [formatEffects(plan), ...problems]) if (text !== "") console.error(text);
+  for (const text of [formatEffects(plan), ...problems]) {
+    if (text !== "") showBeforeQuestion(text, {});
+  }
 }
 
 async function removeAll(

@@ -42,7 +42,7 @@ function syncCommands(): CommandUnknownOpts[] {
       .action(async (options) => (await import("./sync.ts")).runTemplateDiff(options)),
     onTemplates("sync", "create or update clusters so that they match their templates")
       .addOption(pruneOption())
-      .addOption(allowWipeOption())
+      .addOption(allowWipeOption()).addOption(yesOption())
       .option("--dry-run", "show the server's plan, but change nothing; exit with 1 on a refusal")
       .option("--force", "sync even if a machine would get an invalid configuration")
       .option("--no-wait", "do not wait for deletions; the sync may then have to be repeated")

@@ -11,7 +11,7 @@ import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import type { ChangeSet, SyncOptions } from "../../../templates/change_set.ts";
 import { keyOf } from "../../../templates/existing.ts";
-import { confirm, willAsk } from "../confirm.ts";
+import { confirm, type ConfirmOptions, showBeforeQuestion, willAsk } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { isServerAway } from "../live_view.ts";
 import { applyChanges, canForce, hasChanges, refusalOf } from "../plan/change_set.ts";
@@ -25,7 +25,7 @@ import { reportRollouts } from "./rollouts.ts";
 import { isRecord, namesOf, planTemplates, type SyncPlan, type SyncRequest } from "./plan.ts";
 
 /** The options of a sync. */
-export interface TemplateSyncOptions extends SyncOptions {
+export interface TemplateSyncOptions extends SyncOptions, ConfirmOptions {
   readonly dryRun?: boolean;
   readonly force?: boolean;
   readonly allowWipe?: boolean;
@@ -62,18 +62,19 @@ function checkAccepted(plan: ChangePlan, { force }: TemplateSyncOptions): void {
 /** Shows the effects, and requires consent to a data loss that is not among the `approved` ones. */
 function review({ plan, sets }: SyncPlan, approved: Set<string>, options: TemplateSyncOptions) {
   const effects = formatEffects(plan);
-  if (effects !== "") console.error(effects);
   const losses = (plan.preview?.actions ?? []).filter(({ weight }) => weight === Weight.DATA_LOSS)
     .map(({ text, machines }) => `${text} ${machines}`);
   const wipes = [...losses, ...sets.flatMap(({ wipes }) => wipes.map(({ machine }) => machine))];
-  if (options.allowWipe || wipes.every((each) => approved.has(each))) return;
-  if (!willAsk({})) {
+  const yes = options.yes || options.allowWipe || wipes.every((each) => approved.has(each));
+  if (effects !== "") showBeforeQuestion(effects, { yes });
+  if (yes) return;
+  if (!willAsk(options)) {
     throw new CodedError(
       "failedPrecondition",
       "Cannot sync without a confirmation, because it would wipe machines or delete Kubernetes objects: run the command in a terminal, or pass --allow-wipe",
     );
   }
-  confirm({ question: "The sync destroys the data listed above.", name: "wipe" }, {});
+  confirm({ question: "The sync destroys the data listed above.", name: "wipe" }, options);
   for (const each of wipes) approved.add(each);
 }
 
