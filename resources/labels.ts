@@ -288,6 +288,11 @@ export const ANNOTATION_DRAIN_TIMEOUT = "batuta.altlinux.org/drain-timeout";
  * @setting
  */
 export const ANNOTATION_REBOOT_ANYWAY = "batuta.altlinux.org/reboot-anyway";
+/**
+ * On a Cluster: `true` refuses its deletion, and that of its whole control plane; `false` allows it.
+ * The default is the server's `risks.deletionProtection`. @setting
+ */
+export const ANNOTATION_DELETION_PROTECTION = "batuta.altlinux.org/deletion-protection";
 /** On a Cluster: `patch` upgrades it to the newest patch releases automatically. @setting */
 export const ANNOTATION_RELEASE_CHANNEL = "batuta.altlinux.org/release-channel";
 /** On a Cluster: how long its release channel waits after a release; `7d` by default. @setting */

@@ -16,6 +16,8 @@ import type { AccessPolicySpec } from "../proto/gen/omni/specs_pb.ts";
 /** What rules can use: the current state, and parsers for patches, selectors and policies. */
 export interface RuleContext {
   find<T extends ResourceType>(type: T, id: string): Resource<T> | undefined;
+  /** Like `find`, but without the earlier changes of the same change set. */
+  findCommitted<T extends ResourceType>(type: T, id: string): Resource<T> | undefined;
   /** The resources whose labels have these values. */
   list<T extends ResourceType>(
     type: T,

@@ -112,6 +112,8 @@ ${imagesText(settings)}
 # A change that may strand a machine or destroy data waits until someone acknowledges the risk.
 risks:
   requireAcknowledgement: true
+  # A cluster can be deleted only after "batuta ctl cluster unprotect".
+  deletionProtection: true
 
 # Backups of the clusters' etcd. Copy the folder to another host regularly.
 etcdBackup:

@@ -28,6 +28,8 @@ import {
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
+import { isProtected } from "../../resources/cluster/deletion_protection.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import type { TalosTarget } from "../../talos/target.ts";
@@ -46,6 +48,7 @@ export const REMOVAL_INPUTS = {
   ofSet: lookup(MachineSetSlots, MachineSetNode),
   // Triggers no reconcile: a call that fails because of this status is retried anyway.
   bootstrap: lookup(ClusterBootstrapStatus),
+  policy: lookup(RiskPolicy),
   // The etcd member ID and the node name are needed until the removal ends.
   identity: held(ClusterMachineIdentity),
   session: one(TalosSessionStatus),
@@ -257,9 +260,13 @@ async function findMembership(
 /** Whether the machine set is scaled to zero, which means that its user has given up etcd. */
 async function isEmptied(
   id: string,
-  reader: Reader<typeof MachineSet | typeof MachineSetNode>,
+  reader: ReaderOf<typeof REMOVAL_INPUTS>,
 ): Promise<boolean> {
   const set = await reader.find(MachineSet, id);
+  // Concurrent deletions can each pass the rule that keeps the last control plane.
+  const cluster = await reader.find(Cluster, set?.metadata.labels[LABEL_CLUSTER] ?? "");
+  const policy = await reader.find(RiskPolicy, RISK_POLICY_ID);
+  if (cluster?.metadata.phase === "running" && isProtected(cluster.metadata, policy)) return false;
   if (set !== undefined && sizeOf(set) > 0) return false;
   const nodes = await reader.list(MachineSetNode, { labels: { [LABEL_MACHINE_SET]: id } });
   return nodes.every(({ metadata }) => metadata.phase !== "running");

@@ -14,6 +14,7 @@ import { checkUpgradeAnnotations } from "../talos/upgrade_rules.ts";
 import { isDetaching, REMOVED_BY_UNLOCK } from "./adoption.ts";
 import { checkAdoptionAnnotations, checkDetach, checkImport } from "./adoption_rules.ts";
 import { Cluster } from "./cluster.ts";
+import { checkClusterProtection } from "./deletion_protection.ts";
 import { checkEndpointChange, checkEndpointSyntax, checkTalosName } from "./endpoint_rules.ts";
 import { checkImageSources } from "./image_source_rules.ts";
 import { checkDiskEncryption } from "./encryption_rules.ts";
@@ -133,6 +134,7 @@ export const clusterRules = defineRules({
   meaning: [
     onWrite(checkImport),
     checkDetach,
+    checkClusterProtection,
     onWrite(checkVersionChoice),
     onWrite(checkImageSources),
     onWrite(checkEndpointChange),

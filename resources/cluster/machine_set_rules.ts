@@ -34,6 +34,7 @@ import {
 import { checkUpgradeAnnotations } from "../talos/upgrade_rules.ts";
 import { isDetaching } from "./adoption.ts";
 import { Cluster } from "./cluster.ts";
+import { checkLastControlPlane, checkSetProtection } from "./deletion_protection.ts";
 import { MachineSet } from "./machine_set.ts";
 import { MachineSetNode } from "./machine_set_node.ts";
 import { checkProvisionedSet } from "../provider/machine_request_rules.ts";
@@ -180,6 +181,7 @@ export const machineSetRules = defineRules({
     onWrite(checkProvisionedSet),
     onWrite((set, refuse) => void readAutoscaling(set, refuse)),
     onRemoval(checkLocks),
+    checkSetProtection,
   ],
 });
 
@@ -276,5 +278,12 @@ export const machineSetNodeRules = defineRules({
     onWrite(checkNodeLock),
     onRemoval(checkLockedRemoval),
   ],
-  meaning: [checkSetOfNode, onWrite(checkSuccessor), onRemoval(checkLocks)],
+  meaning: [
+    checkSetOfNode,
+    onWrite(checkSuccessor),
+    onRemoval(checkLocks),
+    onRemoval(({ metadata }, refuse, context) =>
+      checkLastControlPlane(metadata.id, refuse, context)
+    ),
+  ],
 });

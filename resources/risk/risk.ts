@@ -15,7 +15,7 @@ import {
 import { writable } from "../access.ts";
 import { readBy, relayedTo } from "../field_policy.ts";
 import { LABEL_CLUSTER } from "../labels.ts";
-import { IN_CLUSTER, OF_CLUSTER, OF_SERVER } from "../permissions.ts";
+import { FOR_EVERYBODY, IN_CLUSTER, OF_CLUSTER } from "../permissions.ts";
 
 /**
  * Lets a change go ahead in spite of a risk; the ID is the risk's ID. It is deleted when the change
@@ -52,7 +52,7 @@ export const RiskPolicy = defineResource({
   namespace: "default",
   schema: RiskPolicySpecSchema,
   writer: "server/seed/seed.ts",
-  permissions: OF_SERVER,
+  permissions: FOR_EVERYBODY,
   access: "readOnly",
 });
 

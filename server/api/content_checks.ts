@@ -17,8 +17,11 @@ import { parseSelector } from "../../cosi/state/label_selector.ts";
 import type { ResourceDraft } from "../../cosi/state/state.ts";
 import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
 import { celProblem } from "../../lang/cel/check.ts";
+import { checkLastControlPlane } from "../../resources/cluster/deletion_protection.ts";
+import { Link } from "../../resources/link/link.ts";
+import { Machine } from "../../resources/machine/machine.ts";
 import { checkChange } from "../../resources/rulebook.ts";
-import type { RuleContext } from "../../resources/rules.ts";
+import { isWrite, type RuleContext } from "../../resources/rules.ts";
 import { rejectPaddedAddresses } from "../../talos/config/patch/padded_addresses.ts";
 import { CEL_ENVIRONMENTS } from "../../talos/config/validate/cel_environments.ts";
 import { checkUserPatch } from "../../talos/config/patch/forbidden.ts";
@@ -51,12 +54,14 @@ export function createContentChecks(
   state: StateView,
   { decompress }: Pick<Decompressor, "decompress">,
   hasAccounts: boolean,
+  committed: StateView = state,
 ): (verb: Change["verb"], target: AccessTarget, draft?: ResourceDraft) => void {
   const writable = new Map(
     types.filter(({ access }) => typeof access === "object").map((type) => [type.type, type]),
   );
   const context: RuleContext = {
     find: (type, id) => peekResource(state, type, id),
+    findCommitted: (type, id) => peekResource(committed, type, id),
     list: (type, labels) => listResources(state, type, labels),
     decompress,
     faultsBySchema: validateBySchema,
@@ -68,6 +73,14 @@ export function createContentChecks(
       ),
   };
   return (verb, target, draft) => {
+    if (!isWrite({ verb }) && (target.type === Link.type || target.type === Machine.type)) {
+      checkLastControlPlane(target.id ?? "", (subject, rule) => {
+        throw new CodedError(
+          "invalidArgument",
+          `Cannot remove machine "${target.id}": ${subject} ${rule}`,
+        );
+      }, context);
+    }
     const type = writable.get(target.type);
     if (type === undefined) return;
     const ref: Ref = { ...target, id: target.id ?? "" };

@@ -71,7 +71,7 @@ export function createDryRun(
   context: Caller,
 ): DryRun {
   const overlay = createOverlay(state);
-  const policy = extendPolicy(createPolicy({ ...options, state: overlay }));
+  const policy = extendPolicy(createPolicy({ ...options, state: overlay, committed: state }));
   const now = { seconds: BigInt(Math.floor(clock.nowMs() / 1000)), nanos: 0 };
   const accept = async (
     verb: "create" | "update",

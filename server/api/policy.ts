@@ -27,18 +27,21 @@ export interface PolicyOptions {
   readonly authorizer: Authorizer;
   readonly types: readonly ResourceType[];
   readonly state: StateView;
+  /** The stored state, if `state` is an overlay. */
+  readonly committed?: StateView;
   readonly decompressor: Decompressor;
 }
 
 /** Creates the policy of a state. */
 export function createPolicy(
-  { authorizer, types, state, decompressor }: PolicyOptions,
+  { authorizer, types, state, committed, decompressor }: PolicyOptions,
 ): AccessPolicy {
   const checkContent = createContentChecks(
     types,
     state,
     decompressor,
     authorizer.mode === "accounts",
+    committed,
   );
   const prepare = createPreparation(types, decompressor);
   const corrected = (draft: ResourceDraft) => withImportDefaults(draft, state, decompressor);

@@ -17,14 +17,17 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { ANNOTATION_DELETION_PROTECTION } from "../../resources/labels.ts";
+import { Link } from "../../resources/link/link.ts";
 import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { Code } from "../../rpc/grpc/status.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import { createAuthorizer } from "../api/authorizer.ts";
 import { createPolicy } from "../api/policy.ts";
 import { grant } from "../api/testing_auth_server.ts";
-import { CLUSTER, MACHINE, SET, WORKER } from "../api/testing_rules.ts";
+import { CLUSTER, CONTROL_PLANE, CP_NODE, MACHINE, SET, WORKER } from "../api/testing_rules.ts";
 import { createDecompressor } from "../compression/dictionary.ts";
 import { ChangeHistory } from "../history/change_history.ts";
 import { withRecording } from "../history/recording.ts";
@@ -120,6 +123,49 @@ Deno.test("a change set is audited and recorded, and repeating it writes nothing
     site.events.slice(-3).map((event) => [event.type, event.userAgent, event.principal?.identity]),
     ["create", "teardown", "destroy"].map((type) => [type, "a test", "ci@example.org"]),
   );
+});
+
+Deno.test("deletion protection refuses every way to lose the control plane", async () => {
+  await using site = await start("Admin");
+  const [planes, second] = [CP_NODE[SET], MACHINE.replace("d", "e")];
+  const protection = (value: string) =>
+    put(Cluster, "a", { spec: VERSIONS, annotations: { [ANNOTATION_DELETION_PROTECTION]: value } });
+  const refusalOf = async (...changes: Change[]): Promise<string> =>
+    (await site.apply(changes, { force: true })).plan?.preview?.problems[0]?.text ?? "";
+  strictEqual(
+    await refusalOf(
+      protection("true"),
+      put(MachineClass, "class", { spec: { matchLabels: ["a"] } }),
+      put(MachineSet, planes, { spec: {}, labels: CONTROL_PLANE }),
+      ...[MACHINE, second].map((id) => put(MachineSetNode, id, { spec: {}, labels: CP_NODE })),
+    ),
+    "",
+  );
+  const empty = { machineAllocation: { name: "class", machineCount: 0 } };
+  for (
+    const changes of [
+      [remove(Cluster, "a")],
+      [remove(MachineSet, planes)],
+      [put(MachineSet, planes, { spec: empty, labels: CONTROL_PLANE })],
+      [remove(MachineSetNode, second), remove(MachineSetNode, MACHINE)],
+      [cluster("a")],
+    ]
+  ) match(await refusalOf(...changes), /deletion protection.*ctl cluster unprotect a"/);
+  match(await refusalOf(protection("false"), remove(Cluster, "a")), /in a change of its own/);
+  match(await refusalOf(protection("no")), /must be "true" or "false"/);
+  strictEqual(await refusalOf(remove(MachineSetNode, second)), "");
+  await putResource(site.state, Link, { id: MACHINE, spec: {} });
+  match(await refusalOf(remove(Link, MACHINE)), /it is the last control plane/);
+
+  await putResource(site.state, RiskPolicy, {
+    id: RISK_POLICY_ID,
+    spec: { deletionProtection: true },
+  });
+  strictEqual(await refusalOf(cluster("a")), "");
+  match(await refusalOf(remove(Cluster, "a")), /deletion protection/);
+  strictEqual(await refusalOf(protection("false")), "");
+  strictEqual(await refusalOf(remove(Cluster, "a")), "");
+  strictEqual(peekResource(site.state, Cluster, "a"), undefined);
 });
 
 Deno.test("a change set with an invalid or forbidden change writes nothing, even if forced", async () => {

@@ -12,4 +12,9 @@ export const RISKS = section({
     "Holds back a change that may strand a machine or destroy data until someone acknowledges " +
       "the risk. Otherwise such a risk is a warning. A certain loss is always refused.",
   ),
+  deletionProtection: flag(
+    false,
+    "Refuses to delete a cluster or its whole control plane until its protection is turned off. " +
+      "This is the default for clusters without the annotation `batuta.altlinux.org/deletion-protection`.",
+  ),
 });

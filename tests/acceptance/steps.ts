@@ -173,6 +173,7 @@ export async function deleteCluster(context: StepContext): Promise<void> {
   const { cluster, controlPlanes, workers } = context.plan;
   const clusters = await context.get("clusters");
   if (clusters.some(({ metadata }) => metadata.id === cluster)) {
+    await context.ctl(["cluster", "unprotect", cluster]);
     await context.ctl(["delete", "cluster", cluster]);
   }
   await waitUntilFree(context, [...controlPlanes, ...workers]);

@@ -124,6 +124,12 @@ function lockCommand(name: "lock" | "unlock", description: string): CommandUnkno
   );
 }
 
+function protectCommand(name: "protect" | "unprotect", description: string): CommandUnknownOpts {
+  return onCluster(name, description).action(async (cluster, options) =>
+    (await import("./protect.ts")).runClusterProtect(cluster, name === "protect", options)
+  );
+}
+
 function recoveryCommand(name: string, description: string) {
   return onCluster(name, description)
     .option("--dry-run", "run all checks and show the plan, but change nothing")
@@ -132,7 +138,8 @@ function recoveryCommand(name: string, description: string) {
       "comma-separated control planes to leave out of the etcd restore or recovery; they must be powered off",
       collect,
     )
-    .option("--confirm <cluster>", "skip the confirmation prompt by repeating the cluster name");
+    .option("--confirm <cluster>", "skip the confirmation prompt by repeating the cluster name")
+    .addOption(yesOption());
 }
 
 function etcdCommands(): CommandUnknownOpts[] {
@@ -197,6 +204,8 @@ export function clusterCommand(): CommandUnknownOpts {
     imagesCommand(),
     lockCommand("lock", "block changes to a cluster's versions and machines, and its deletion"),
     lockCommand("unlock", "allow changes to a locked cluster again"),
+    protectCommand("protect", "turn on deletion protection, which allows all other changes"),
+    protectCommand("unprotect", "turn off deletion protection"),
     ...maintenanceCommands(),
     ...etcdCommands(),
     rotateCommand(),

@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/risk.proto.
  */
 export const file_batuta_risk: GenFile = /*@__PURE__*/
-  fileDesc("ChFiYXR1dGEvcmlzay5wcm90bxIGYmF0dXRhIq4BCgRSaXNrEgoKAmlkGAEgASgJEg8KB2NsdXN0ZXIYAiABKAkSDAoEY29kZRgDIAEoCRIPCgdtZXNzYWdlGAQgASgJEg4KBmFkdmljZRgFIAEoCRIkCgd2ZXJkaWN0GAYgASgOMhMuYmF0dXRhLlJpc2tWZXJkaWN0EhAKCG1hY2hpbmVzGAcgAygJEg0KBWNvdW50GAggASgNEhMKC2lzX2V4aXN0aW5nGAkgASgIIioKF1Jpc2tBY2tub3dsZWRnZW1lbnRTcGVjEg8KB2NvbW1lbnQYASABKAkiNAoVQ2x1c3RlclJpc2tTdGF0dXNTcGVjEhsKBXJpc2tzGAEgAygLMgwuYmF0dXRhLlJpc2siMQoOUmlza1BvbGljeVNwZWMSHwoXcmVxdWlyZV9hY2tub3dsZWRnZW1lbnQYASABKAgqgQEKC1Jpc2tWZXJkaWN0EhgKFFJJU0tfVkVSRElDVF9XQVJOSU5HEAASHQoZUklTS19WRVJESUNUX0FDS05PV0xFREdFRBABEh8KG1JJU0tfVkVSRElDVF9VTkFDS05PV0xFREdFRBACEhgKFFJJU0tfVkVSRElDVF9SRUZVU0VEEANiBnByb3RvMw");
+  fileDesc("ChFiYXR1dGEvcmlzay5wcm90bxIGYmF0dXRhIq4BCgRSaXNrEgoKAmlkGAEgASgJEg8KB2NsdXN0ZXIYAiABKAkSDAoEY29kZRgDIAEoCRIPCgdtZXNzYWdlGAQgASgJEg4KBmFkdmljZRgFIAEoCRIkCgd2ZXJkaWN0GAYgASgOMhMuYmF0dXRhLlJpc2tWZXJkaWN0EhAKCG1hY2hpbmVzGAcgAygJEg0KBWNvdW50GAggASgNEhMKC2lzX2V4aXN0aW5nGAkgASgIIioKF1Jpc2tBY2tub3dsZWRnZW1lbnRTcGVjEg8KB2NvbW1lbnQYASABKAkiNAoVQ2x1c3RlclJpc2tTdGF0dXNTcGVjEhsKBXJpc2tzGAEgAygLMgwuYmF0dXRhLlJpc2siTgoOUmlza1BvbGljeVNwZWMSHwoXcmVxdWlyZV9hY2tub3dsZWRnZW1lbnQYASABKAgSGwoTZGVsZXRpb25fcHJvdGVjdGlvbhgCIAEoCCqBAQoLUmlza1ZlcmRpY3QSGAoUUklTS19WRVJESUNUX1dBUk5JTkcQABIdChlSSVNLX1ZFUkRJQ1RfQUNLTk9XTEVER0VEEAESHwobUklTS19WRVJESUNUX1VOQUNLTk9XTEVER0VEEAISGAoUUklTS19WRVJESUNUX1JFRlVTRUQQA2IGcHJvdG8z");
 
 /**
  * A way in which a change could strand machines or destroy data.
@@ -141,6 +141,13 @@ export type RiskPolicySpec = Message<"batuta.RiskPolicySpec"> & {
    * @generated from field: bool require_acknowledgement = 1;
    */
   requireAcknowledgement: boolean;
+
+  /**
+   * Whether clusters without the annotation for it are protected from deletion.
+   *
+   * @generated from field: bool deletion_protection = 2;
+   */
+  deletionProtection: boolean;
 };
 
 /**

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Cluster-wide actions for the preview dialog: delete, lock, and rotate a CA. @module */
+/** Cluster-wide actions for the preview dialog: delete, protect, lock, and rotate a CA. @module */
 
 import { CodedError } from "../../../base/errors.ts";
 import { refOf, type Resource } from "../../../cosi/resource.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ANNOTATION_CLUSTER_LOCKED } from "../../../resources/labels.ts";
+import {
+  ANNOTATION_CLUSTER_LOCKED,
+  ANNOTATION_DELETION_PROTECTION,
+} from "../../../resources/labels.ts";
 import { RotateKubernetesCA } from "../../../resources/rotation/rotate_kubernetes_ca.ts";
 import { RotateTalosCA } from "../../../resources/rotation/rotate_talos_ca.ts";
 import type { Api } from "../../core/connection/api.ts";
@@ -38,6 +41,31 @@ export function clusterDeletion(ids: readonly string[]): Proposal {
       name,
       independent: true,
     }),
+  };
+}
+
+/** Turns deletion protection on or off. */
+export function clusterProtection(id: string, isProtected: boolean): Proposal {
+  const verb = isProtected ? "Turn on" : "Turn off";
+  return {
+    title: `${verb} deletion protection of ${id}`,
+    verb,
+    plan: async (api) => {
+      const stored = await getCluster(api, id);
+      const annotations = {
+        ...stored.metadata.annotations,
+        [ANNOTATION_DELETION_PROTECTION]: String(isProtected),
+      };
+      return {
+        steps: [update(Cluster, stored, { annotations })],
+        command: ctl("cluster", isProtected ? "protect" : "unprotect", id),
+        notes: [
+          isProtected
+            ? "No client can delete the cluster or its last control plane."
+            : "Any Operator of the cluster can delete it, which wipes its machines.",
+        ],
+      };
+    },
   };
 }
 

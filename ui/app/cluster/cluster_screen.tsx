@@ -5,13 +5,15 @@
 import { refOf } from "../../../cosi/resource.ts";
 import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery_status.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { isProtected } from "../../../resources/cluster/deletion_protection.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
 import { LABEL_TAINTED } from "../../../resources/labels.ts";
 import { path, useHost, useParam } from "../../core/hooks/host.ts";
 import { useNow } from "../../core/hooks/now.ts";
-import { useResource } from "../../core/hooks/resources.ts";
+import { useExisting, useResource } from "../../core/hooks/resources.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import type { Action } from "../../core/parts/button.tsx";
 import { Load } from "../../core/parts/load.tsx";
@@ -23,7 +25,12 @@ import { ClusterProgress } from "../progress/cluster_progress.tsx";
 import { useTemplateExport } from "../templates/export_action.tsx";
 import { backupRequest, BackupsTab } from "./backups_tab.tsx";
 import { BlockedNotices, HealthBadge, NoCluster } from "./cluster_parts.tsx";
-import { clusterDeletion, clusterLock, isLockedCluster } from "./cluster_proposals.ts";
+import {
+  clusterDeletion,
+  clusterLock,
+  clusterProtection,
+  isLockedCluster,
+} from "./cluster_proposals.ts";
 import {
   clusterBreadcrumbs,
   clusterOperatorRole,
@@ -60,6 +67,8 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
   ];
   const members = useMembers(id).value ?? [];
   const isLocked = cluster !== undefined && isLockedCluster(cluster);
+  const policy = useExisting(RiskPolicy, RISK_POLICY_ID).value;
+  const hasProtection = isProtected(cluster?.metadata, policy);
   const needs = clusterOperatorRole(id);
   const downloads = useClusterDownloads(id);
   const showBackups = () => navigate(path`/clusters/${id}?tab=backups`);
@@ -78,10 +87,15 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
     { label: "Show changes", run: () => navigate(path`/changes?cluster=${id}`) },
     { label: isLocked ? "Unlock" : "Lock", needs, run: () => propose(clusterLock(id, !isLocked)) },
     {
+      label: `Turn ${hasProtection ? "off" : "on"} deletion protection`,
+      needs,
+      run: () => propose(clusterProtection(id, !hasProtection)),
+    },
+    {
       label: "Delete cluster",
       kind: "danger",
       needs,
-      disabled: isLocked && "The cluster is locked",
+      disabled: isLocked ? "The cluster is locked" : hasProtection && "Deletion protection is on",
       run: () => propose(clusterDeletion([id])),
     },
   ];

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** `batuta ctl cluster protect` and `unprotect`. @module */
+
+import { CodedError } from "../../../base/errors.ts";
+import { retryOnConflict } from "../../../base/retry_on_conflict.ts";
+import { findResource, replaceResource } from "../../../cosi/typed.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ANNOTATION_DELETION_PROTECTION } from "../../../resources/labels.ts";
+import { managerOf } from "../../../resources/source/managed.ts";
+import { type ConnectOptions, withState } from "../connect.ts";
+import { warnOfManagers } from "../managed.ts";
+import { getCluster } from "./list.ts";
+
+/** Turns the deletion protection of a cluster on or off. */
+export async function runClusterProtect(
+  name: string,
+  isProtected: boolean,
+  options: ConnectOptions,
+): Promise<void> {
+  await withState(options, async (state) => {
+    const id = await getCluster(state, name);
+    await retryOnConflict(async () => {
+      const stored = await findResource(state, Cluster, id);
+      if (stored === undefined) throw new CodedError("notFound", `Cluster "${id}" was deleted`);
+      const { metadata, spec } = stored;
+      const value = String(isProtected);
+      if (metadata.annotations[ANNOTATION_DELETION_PROTECTION] === value) return;
+      warnOfManagers([managerOf(metadata)]);
+      const annotations = { ...metadata.annotations, [ANNOTATION_DELETION_PROTECTION]: value };
+      await replaceResource(state, Cluster, stored, { spec, annotations });
+    });
+    console.log(`deletion protection of cluster ${id} is ${isProtected ? "on" : "off"}`);
+  });
+}

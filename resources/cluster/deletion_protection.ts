@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Deletion protection: refuses every write that would wipe a cluster's whole control plane. @module */
+
+import { sh } from "../../base/shell.ts";
+import type { Metadata, Refuse, Resource } from "../../cosi/resource.ts";
+import type { ClusterSpecSchema, MachineSetSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
+import {
+  ANNOTATION_DELETION_PROTECTION as PROTECTION,
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
+} from "../labels.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../risk/risk.ts";
+import { annotationField, isWrite, type Rule, type RuleContext } from "../rules.ts";
+import { isDetaching } from "./adoption.ts";
+import { Cluster } from "./cluster.ts";
+import { MachineSetNode } from "./machine_set_node.ts";
+import { allocationOf, sizeOf } from "./set_allocation.ts";
+
+/** The parts of a {@linkcode RuleContext} that the protection reads. */
+type Context = Pick<RuleContext, "find" | "findCommitted" | "list">;
+
+/** Whether a cluster is protected, by its annotation or by the server's default. */
+export function isProtected(
+  cluster: Pick<Metadata, "annotations"> | undefined,
+  policy: Resource<typeof RiskPolicy> | undefined,
+): boolean {
+  if (cluster === undefined) return false;
+  const value = cluster.annotations[PROTECTION];
+  return value === undefined ? policy?.spec.deletionProtection === true : value !== "false";
+}
+
+function unprotect(cluster: string): string {
+  return `"${sh`batuta ctl cluster unprotect ${cluster}`}"`;
+}
+
+/** Removing an imported or detached cluster wipes nothing. */
+function refuseIfProtected(name: string, subject: string, refuse: Refuse, context: Context): void {
+  const policy = context.find(RiskPolicy, RISK_POLICY_ID);
+  const [now, committed] = [context.find, context.findCommitted].map((find) => {
+    const metadata = find(Cluster, name)?.metadata;
+    return metadata?.phase === "running" && !isDetaching(metadata) && isProtected(metadata, policy);
+  });
+  if (!now && !committed) return;
+  const advice = now
+    ? `run ${unprotect(name)} first`
+    : "turn it off in a change of its own, before this one";
+  refuse(subject, `"${name}" has deletion protection; ${advice}`);
+}
+
+/** The rule of a Cluster. A write that merely omits the annotation must not end the protection. */
+export const checkClusterProtection: Rule<typeof ClusterSpecSchema> = (change, refuse, context) => {
+  const { metadata, stored } = change;
+  if (!isWrite(change)) return refuseIfProtected(metadata.id, "the cluster", refuse, context);
+  const value = metadata.annotations[PROTECTION];
+  if (value !== undefined && value !== "true" && value !== "false") {
+    return refuse(annotationField(PROTECTION), 'must be "true" or "false"', value);
+  }
+  const policy = context.find(RiskPolicy, RISK_POLICY_ID);
+  if (
+    value === undefined && isProtected(stored?.metadata, policy) && !isProtected(metadata, policy)
+  ) {
+    refuse(
+      annotationField(PROTECTION),
+      `is missing, which would end the deletion protection; add it with the value "true", or run ${
+        unprotect(metadata.id)
+      } first`,
+    );
+  }
+};
+
+/** The rule of a MachineSet: the control plane may be neither deleted nor scaled to zero. */
+export const checkSetProtection: Rule<typeof MachineSetSpecSchema> = (change, refuse, context) => {
+  const { metadata: { labels }, stored } = change;
+  if (stored?.metadata.phase !== "running" || !(LABEL_CONTROL_PLANE_ROLE in labels)) return;
+  const isEmptied = allocationOf(change) !== undefined && sizeOf(change) === 0 &&
+    (allocationOf(stored) === undefined || sizeOf(stored) > 0);
+  if (isWrite(change) && !isEmptied) return;
+  const subject = "the control plane must stay, because cluster";
+  refuseIfProtected(labels[LABEL_CLUSTER] ?? "", subject, refuse, context);
+};
+
+/** Refuses to take the last control plane out of its cluster, or to unregister it. */
+export function checkLastControlPlane(machine: string, refuse: Refuse, context: Context): void {
+  const { labels = {}, phase } = context.find(MachineSetNode, machine)?.metadata ?? {};
+  if (phase !== "running" || !(LABEL_CONTROL_PLANE_ROLE in labels)) return;
+  const nodes = context.list(MachineSetNode, {
+    [LABEL_MACHINE_SET]: labels[LABEL_MACHINE_SET] ?? "",
+  });
+  if (nodes.some(({ metadata }) => metadata.id !== machine && metadata.phase === "running")) return;
+  const subject = "it is the last control plane, and cluster";
+  refuseIfProtected(labels[LABEL_CLUSTER] ?? "", subject, refuse, context);
+}
