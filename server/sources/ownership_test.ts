@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual } from "node:assert/strict";
+import { openState, type StateCore } from "../../cosi/state/core.ts";
+import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { listResources, putResource } from "../../cosi/typed.ts";
+import { ANNOTATION_MANAGED_BY_GITOPS } from "../../resources/labels.ts";
+import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { managerNameOf } from "../../resources/source/managed.ts";
+import {
+  findConflicts,
+  findLostDefinitions,
+  findRemoved,
+  refOfManaged,
+  releaseResources,
+} from "./ownership.ts";
+import { saveResult } from "./statuses.ts";
+
+const OURS = managerNameOf("ours");
+
+function defined(id: string, file = `${id}.yaml`) {
+  return { type: MachineClass.type, id, file, line: 3 };
+}
+
+/** A state with machine classes, given as the value of their annotation by ID. */
+async function stateWith(
+  cleanup: AsyncDisposableStack,
+  managers: Readonly<Record<string, string | undefined>>,
+): Promise<StateCore> {
+  const state = cleanup.adopt(await openState({ store: openMemoryStore() }), (it) => it.close());
+  for (const [id, manager] of Object.entries(managers)) {
+    const annotations = { note: "kept", ...manager && { [ANNOTATION_MANAGED_BY_GITOPS]: manager } };
+    await putResource(state, MachineClass, { id, spec: { matchLabels: [id] }, annotations });
+  }
+  return state;
+}
+
+Deno.test("a source deletes only what is in its inventory and also has its annotation", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const state = await stateWith(cleanup, {
+    removed: OURS,
+    stays: OURS,
+    forged: OURS,
+    leaving: OURS,
+    released: undefined,
+    taken: managerNameOf("other"),
+  });
+  await state.teardown(refOfManaged(defined("leaving")));
+  const inventory = ["removed", "stays", "leaving", "released", "taken", "gone"];
+  await saveResult(state, "ours", { inventory: inventory.map((id) => defined(id)) });
+  const removed = (name: string) =>
+    findRemoved(state, name, [defined("stays", "moved.yaml")]).map(({ id }) => id);
+  deepStrictEqual(removed("ours"), ["removed"]);
+  deepStrictEqual(removed("other"), []);
+});
+
+Deno.test("a definition conflicts with another source's inventory, and with another tool", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const managers = { own: OURS, free: undefined, stale: managerNameOf("deleted"), tool: "flux" };
+  const state = await stateWith(cleanup, managers);
+  await saveResult(state, "ours", { inventory: [defined("own")] });
+  await saveResult(state, "other", { inventory: [defined("theirs")] });
+  const definitions = [...Object.keys(managers), "theirs", "new"].map((id) => defined(id));
+  deepStrictEqual(findConflicts(state, "ours", definitions), [
+    {
+      file: "tool.yaml",
+      line: 3,
+      message: 'MachineClass tool is managed by "flux", ' +
+        `as its annotation ${ANNOTATION_MANAGED_BY_GITOPS} says`,
+    },
+    {
+      file: "theirs.yaml",
+      line: 3,
+      message: 'MachineClass theirs is managed by the git source "other"',
+    },
+  ]);
+});
+
+Deno.test("an emptied file is a mistake; a deleted file or document is a deletion", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const state = await stateWith(cleanup, { emptied: OURS, deleted: OURS, a: OURS, b: OURS });
+  const [a, b] = [defined("a", "two.yaml"), defined("b", "two.yaml")];
+  await saveResult(state, "ours", { inventory: [defined("emptied"), defined("deleted"), a, b] });
+  const lost = findLostDefinitions(state, "ours", [a], new Set(["emptied.yaml", "two.yaml"]));
+  deepStrictEqual(lost.map(({ file }) => file), ["emptied.yaml"]);
+});
+
+Deno.test("releaseResources() removes one source's annotation, and nothing else", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const state = await stateWith(cleanup, { a: OURS, b: managerNameOf("ours-too") });
+  await releaseResources(state, "ours");
+  deepStrictEqual(
+    listResources(state, MachineClass).map(({ metadata, spec }) => [
+      spec.matchLabels,
+      { ...metadata.annotations },
+    ]),
+    [
+      [["a"], { note: "kept" }],
+      [["b"], { note: "kept", [ANNOTATION_MANAGED_BY_GITOPS]: managerNameOf("ours-too") }],
+    ],
+  );
+});
