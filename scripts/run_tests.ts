@@ -11,13 +11,13 @@
  * - `--verbose` prints the output of passed tests too, as a run of one file does.
  * - `--slow` lists the slowest tests.
  * - `--list` prints the files in place of running them.
- * - `--count-skipped` adds `, N skipped` to the last line.
  * - `--save-durations` records the durations by which later runs start the longest files first.
  *
  * @module
  */
 
 import { existsSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { SERVER_ENVIRONMENT } from "../base/environment.ts";
@@ -71,7 +71,7 @@ interface JobResult extends Totals {
 function parseArguments(args: readonly string[]): Options {
   const value = (name: string): string | undefined =>
     args.findLast((arg) => arg.startsWith(`--${name}=`))?.slice(name.length + 3);
-  const own = /^--(?:(?:tier|jobs)=.*|verbose|slow|list|count-skipped|save-durations)$/;
+  const own = /^--(?:(?:tier|jobs)=.*|verbose|slow|list|save-durations)$/;
   const tiers = value("tier")?.split(",").map((name) => parseTier(name.trim(), "--tier"));
   const workers = value("jobs") ?? Deno.env.get("DENO_JOBS") ?? String(WORKERS);
   if (!/^[1-9]\d*$/.test(workers)) {
@@ -181,6 +181,19 @@ async function runJob(
       `${cpu.toFixed(1).padStart(6)} s CPU ${String(cases.length).padStart(4)} tests  ${job.name}` +
       (deadline.aborted ? ` (stopped after ${DEADLINE_MS / 1000} s)` : ""),
   );
+  const times = {
+    job: job.name,
+    seconds,
+    cpu,
+    failed: totals.failed,
+    options: options.forDeno,
+    cases,
+  };
+  await Deno.writeTextFile(
+    join(tmpdir(), "batuta-test-times.jsonl"),
+    `${JSON.stringify(times)}\n`,
+    { append: true },
+  ).catch(() => {});
   return { job, cases, seconds, ...totals };
 }
 
@@ -223,8 +236,7 @@ function summarize(results: readonly JobResult[], isWhole: boolean, options: Opt
     `${(performance.now() / 1000).toFixed(0)} s, ${cpuCounted.toFixed(0)} s CPU; ` +
       `replay with BATUTA_SEED=${seed}${tiers?.includes("full") ? " BATUTA_FULL=1" : ""}`,
   );
-  const skipped = flags.has("--count-skipped") ? `, ${sum("skipped")} skipped` : "";
-  console.log(`${sum("passed")} passed, ${failed} failed${skipped}`);
+  console.log(`${sum("passed")} passed, ${failed} failed`);
   return failed;
 }
 

@@ -4,6 +4,7 @@ import { compressUsingDict, createCCtx, freeCCtx, init } from "@bokuweb/zstd-was
 import { deepStrictEqual, ok, strictEqual, throws } from "node:assert/strict";
 import { constants, zstdCompressSync } from "node:zlib";
 import { codeOf } from "../../base/errors.ts";
+import { caseCount } from "../../base/testing_seed.ts";
 import { decompressFrames, readDictionary } from "./zstd.ts";
 import { DICTIONARY_PATH, NO_DICTIONARY } from "./testing.ts";
 
@@ -42,7 +43,7 @@ function compress(text: Uint8Array, level: number): Uint8Array {
 
 Deno.test("decompressFrames() reads what the runtime's library writes at every level", () => {
   const random = randomFrom(1);
-  for (let round = 0; round < 12; round++) {
+  for (let round = 0; round < caseCount(4, 12); round++) {
     const text = makeText(random);
     for (const level of [-5, 1, 3, 9, 19]) {
       const again = decompressFrames(compress(text, level), LIMIT);
@@ -96,7 +97,8 @@ Deno.test("decompressFrames() enforces the size limit, with or without a declare
 Deno.test("decompressFrames() survives damaged frames", () => {
   const random = randomFrom(3);
   let refused = 0;
-  for (let round = 0; round < 2000; round++) {
+  const rounds = caseCount(500, 2000);
+  for (let round = 0; round < rounds; round++) {
     const frame = compress(makeText(random).subarray(0, 3000), 3);
     const hits = 1 + Math.floor(random() * 4);
     for (let hit = 0; hit < hits; hit++) {
@@ -109,5 +111,5 @@ Deno.test("decompressFrames() survives damaged frames", () => {
       refused++;
     }
   }
-  ok(refused > 500, `only ${refused} were refused`);
+  ok(refused > rounds / 4, `only ${refused} were refused`);
 });

@@ -23,7 +23,7 @@ import { createOperationService } from "./service.ts";
 const MEMBER = "1d4f0c6e-0000-4000-8000-000000000001";
 const FREE = "1d4f0c6e-0000-4000-8000-000000000002";
 
-async function startSite() {
+async function startOperationService() {
   const never = () => assert.fail("a machine was called");
   const ports = {
     proxy: { tell: never },
@@ -49,7 +49,7 @@ async function startSite() {
 }
 
 Deno.test("wipe and replace report the provider's actions and a cluster pause", async () => {
-  await using site = await startSite();
+  await using site = await startOperationService();
   const request = { machine: MEMBER, successor: FREE, dryRun: true };
   const bothTell = async (words: RegExp): Promise<void> => {
     assert.match((await site.operations.wipe(request)).effects.join(), words);
@@ -70,7 +70,7 @@ Deno.test("wipe and replace report the provider's actions and a cluster pause", 
 });
 
 Deno.test("operations are in the audit log, and their dry runs are not", async () => {
-  await using site = await startSite();
+  await using site = await startOperationService();
   for (const method of ["lock", "unlock", "wipe"] as const) {
     for (const dryRun of [true, false]) await site.operations[method]({ machine: MEMBER, dryRun });
   }

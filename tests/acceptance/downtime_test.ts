@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier quick
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { createDowntimeLog, type ProbeResults } from "./downtime.ts";

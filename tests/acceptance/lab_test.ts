@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Runs the acceptance suite as a user would, against a lab that has one more cluster.
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier quick
 
 import { deepStrictEqual, throws } from "node:assert/strict";
 import { parseOptions } from "./options.ts";

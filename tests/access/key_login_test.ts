@@ -11,7 +11,7 @@ import { AuthService } from "../../proto/gen/omni/auth_pb.ts";
 import { PublicKey } from "../../resources/auth/public_key.ts";
 import { createClient } from "../../rpc/client.ts";
 import { ANN } from "../support/sign_in_server.ts";
-import { startSite } from "./sign_in_site.ts";
+import { startSignInPages } from "./sign_in_site.ts";
 
 async function newKey(email = ANN, hours = 4) {
   const key = await generateKey({ name: "tool\u202e", email, lifetimeMs: hours * 3_600_000 });
@@ -21,7 +21,7 @@ async function newKey(email = ANN, hours = 4) {
 
 Deno.test("a key is valid only after its owner has confirmed it, and until it is revoked", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startSite(cleanup);
+  const site = await startSignInPages(cleanup);
   const [ann, bob] = [await site.signedIn(ANN), await site.signedIn("bob@example.org")];
   const key = await newKey();
   const auth = createClient(AuthService, site.connect(key.signer));
@@ -50,7 +50,7 @@ Deno.test("a key is valid only after its owner has confirmed it, and until it is
 
 Deno.test("a login can be declined, expires, and reveals no account", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startSite(cleanup);
+  const site = await startSignInPages(cleanup);
   const ann = await site.signedIn(ANN);
   const auth = createClient(AuthService, site.connect());
   const { loginUrl, publicKeyId } = await auth.registerPublicKey(await newKey());
@@ -68,7 +68,7 @@ Deno.test("a login can be declined, expires, and reveals no account", async () =
 
 Deno.test("a plain key of a browser is confirmed with the role that it asked for", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startSite(cleanup);
+  const site = await startSignInPages(cleanup);
   const { publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const keyPem = String(publicKey.export({ type: "spki", format: "pem" }));
   const { loginUrl, publicKeyId } = await createClient(AuthService, site.connect())

@@ -30,7 +30,7 @@ import { createAuthorizingServer } from "../../server/api/authorizing_server.ts"
 import { makeHome } from "../support/sign_in_server.ts";
 
 /** Starts the page and the services. Their clock advances only when `pass` is called. */
-export async function startSite(
+export async function startSignInPages(
   cleanup: AsyncDisposableStack,
   provider?: IdentityProvider,
   createUsers: Partial<NewUsers> = {},

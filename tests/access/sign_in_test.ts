@@ -19,7 +19,7 @@ import { SignIn } from "../../resources/auth/sign_in.ts";
 import { LABEL_USER_ID } from "../../resources/auth/user.ts";
 import { KubernetesToken } from "../../resources/kubernetes/kubernetes_token.ts";
 import { ANN, startWithTls } from "../support/sign_in_server.ts";
-import { startSite } from "./sign_in_site.ts";
+import { startSignInPages } from "./sign_in_site.ts";
 
 const BOB = "bob@example.org";
 
@@ -66,7 +66,7 @@ Deno.test("the page is served over TLS in HTTP/1.1 and HTTP/2, and refuses cross
 
 Deno.test("a link of each kind works once, even when used concurrently, and expires", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startSite(cleanup);
+  const site = await startSignInPages(cleanup);
   const ofHost = () => linkUrl(site.url, writeHostLink(site.directory, "", site.clock.nowMs()));
   const kinds = [
     [() => site.links.createFirst() ?? "", 60, ANN, "Admin"],
@@ -93,7 +93,7 @@ Deno.test("a link of each kind works once, even when used concurrently, and expi
 
 Deno.test("an obsolete link is refused, and using a link revokes all earlier credentials", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startSite(cleanup);
+  const site = await startSignInPages(cleanup);
   const first = site.links.createFirst() ?? "";
   await createAccount(site.state, { identity: ANN, role: "Admin" });
   await rejects(site.visitor().useLink(first, BOB), /401/);
@@ -113,7 +113,7 @@ Deno.test("an obsolete link is refused, and using a link revokes all earlier cre
 
 Deno.test("a session ends by time, by signing out, by a new password and with its user", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startSite(cleanup);
+  const site = await startSignInPages(cleanup);
   const [bob, other] = [await site.signedIn(BOB), site.visitor()];
   site.pass(8 * 60 - 1);
   await rejects(bob.call("set-password", { password: PASSWORD }), /last 10 minutes/);
@@ -139,7 +139,7 @@ Deno.test("a session ends by time, by signing out, by a new password and with it
 
 Deno.test("state and audit log hold no secret, and the password hash matches an independent scrypt", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startSite(cleanup);
+  const site = await startSignInPages(cleanup);
   const bob = await site.signedIn(BOB);
   await rejects(bob.signIn(PASSWORD, BOB), /wrong/);
   const secrets = [PASSWORD, await site.invite(BOB), ...bob.cookies.values()];
@@ -158,7 +158,7 @@ Deno.test("state and audit log hold no secret, and the password hash matches an 
 
 Deno.test("wrong passwords are rate-limited for all names alike, except from a user's usual address", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startSite(cleanup);
+  const site = await startSignInPages(cleanup);
   await site.signedIn(BOB);
   const { prove } = createPasswords(site);
   for (const email of [BOB, "nobody@example.org"]) {
@@ -173,7 +173,7 @@ Deno.test("wrong passwords are rate-limited for all names alike, except from a u
 
 Deno.test("calls with malformed fields are refused with a reason, and too many with 429", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startSite(cleanup);
+  const site = await startSignInPages(cleanup);
   const bob = await site.signedIn(BOB);
   const ceremonies = [["passkey-options", "add-passkey"], [
     "passkey-challenge",
@@ -197,7 +197,7 @@ Deno.test("calls with malformed fields are refused with a reason, and too many w
 
 Deno.test("a provider may answer as SAML does: by a POST that carries no cookie", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startSite(cleanup, {
+  const site = await startSignInPages(cleanup, {
     name: "Company",
     route: "POST /auth/acs",
     stateParameter: "RelayState",
@@ -225,7 +225,7 @@ Deno.test("a provider may answer as SAML does: by a POST that carries no cookie"
 
 Deno.test("signing out everywhere ends a person's own Kubernetes tokens, and no others", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const { state, signedIn } = await startSite(cleanup);
+  const { state, signedIn } = await startSignInPages(cleanup);
   const bob = await signedIn(BOB);
   const own = findPerson(state, BOB)?.account.userId ?? "";
   const tokens = [["ann", "other", ""], ["bob", own, ""], ["pipeline", own, "ci"]] as const;
@@ -240,7 +240,7 @@ Deno.test("signing out everywhere ends a person's own Kubernetes tokens, and no 
 
 Deno.test("the links that an Admin has made end with the Admin's logins; those of others stay", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startSite(cleanup);
+  const site = await startSignInPages(cleanup);
   const ann = await site.signedIn(ANN);
   await setRole(site.state, ANN, "Admin");
   await createAccount(site.state, { identity: BOB, role: "Admin" });
@@ -255,7 +255,7 @@ Deno.test("the links that an Admin has made end with the Admin's logins; those o
 
 Deno.test("using a link removes the groups that an identity provider had assigned", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startSite(cleanup);
+  const site = await startSignInPages(cleanup);
   const link = await site.invite(BOB);
   await setLabels(site.state, BOB, { "oidc.batuta.altlinux.org/groups/ops": "" });
   await site.visitor().useLink(link, BOB);

@@ -10,7 +10,7 @@ import { createResource, listResources } from "../../cosi/typed.ts";
 import { PublicKey } from "../../resources/auth/public_key.ts";
 import { SamlLabelRule } from "../../resources/auth/saml_label_rule.ts";
 import { ANN } from "../support/sign_in_server.ts";
-import { startSite } from "./sign_in_site.ts";
+import { startSignInPages } from "./sign_in_site.ts";
 
 const BOB = "bob@example.org";
 
@@ -21,7 +21,7 @@ function label(group: string): string {
 /** Starts a site whose provider asserts whatever `signIn` is given. */
 async function startSso(cleanup: AsyncDisposableStack, createUsers: Partial<NewUsers> = {}) {
   let next: Promise<Assertion>;
-  const site = await startSite(cleanup, {
+  const site = await startSignInPages(cleanup, {
     name: "Company",
     route: "/oidc/consume",
     stateParameter: "state",

@@ -46,7 +46,10 @@ interface Site extends StandaloneCluster {
   readonly assertUndisturbed: () => void;
 }
 
-async function startSite(server: ServerProcess, options: StandaloneOptions): Promise<Site> {
+async function startUnmanagedCluster(
+  server: ServerProcess,
+  options: StandaloneOptions,
+): Promise<Site> {
   const cluster = await startStandaloneCluster({ workers: 1, pace: paceAt(100), ...options });
   const folder = await Deno.makeTempDir();
   const file = (text: string): string => {
@@ -171,7 +174,7 @@ async function refusesBadInput(site: Site): Promise<void> {
 
 async function findsNodesWithoutDiscovery(server: ServerProcess): Promise<void> {
   const patches = ["cluster: {discovery: {enabled: false}}"];
-  await using site = await startSite(server, { pace: paceAt(500), patches });
+  await using site = await startUnmanagedCluster(server, { pace: paceAt(500), patches });
   const [first = "", worker = ""] = site.addresses;
   assert.ok((await adopt(site, { dryRun: true })).includes(`${worker} `));
   await assert.rejects(adopt(site, { nodes: [first] }), /is a Kubernetes Node, but not in --nodes/);
@@ -190,7 +193,7 @@ async function refusesBadClusters(server: ServerProcess): Promise<void> {
     [{ workers: 0, patches: [access] }, /without changing it:\n.*the role os:admin/],
   ];
   for (const [options, message] of cases) {
-    await using site = await startSite(server, { pace: paceAt(500), ...options });
+    await using site = await startUnmanagedCluster(server, { pace: paceAt(500), ...options });
     const before = site.configs();
     await assert.rejects(adopt(site, {}), message);
     assert.deepEqual(site.configs(), before);
@@ -227,7 +230,7 @@ async function killBoth({ server, talosconfigFile }: Site): Promise<void> {
 
 Deno.test("ctl cluster adopt", async ({ step }) => {
   await using server = await startServerProcess();
-  await using site = await startSite(server, {
+  await using site = await startUnmanagedCluster(server, {
     name: "home.lab",
     contract: "v1.9",
     patches: [PATCH],

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // The stock client imports running clusters, unlocks one and aborts the import of another.
 
@@ -35,7 +36,7 @@ import { loadConfig } from "../../talos/config/config_load.ts";
 import { applyPatches } from "../../talos/config/patch/patch.ts";
 import { DEADLINE_MS } from "../support/emulated_cluster.ts";
 import { createResource, listResources, within } from "../support/server_process.ts";
-import { setVersion, startSite, untilStatus } from "../support/talos_site.ts";
+import { setVersion, startUpgradeSite, untilStatus } from "../support/talos_site.ts";
 import { buildGo } from "../support/go_program.ts";
 import { hasProgram } from "../support/lab_server.ts";
 
@@ -79,7 +80,7 @@ interface Bench {
 async function startBench(cleanup: AsyncDisposableStack): Promise<Bench> {
   const home = await Deno.makeTempDir();
   cleanup.defer(() => Deno.remove(home, { recursive: true }));
-  const { server, state } = await startSite(cleanup, 0);
+  const { server, state } = await startUpgradeSite(cleanup, 0);
   await buildGo("omnictl", `${home}/omnictl`);
   const omnictl: Bench["omnictl"] = async (...args) => {
     const { code, stderr } = await new Deno.Command(`${home}/omnictl`, {

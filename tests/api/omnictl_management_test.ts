@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Tokens, media, the audit log and support bundles with the unmodified command line of the public client.
 

@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier quick
 
 /**
  * Attacks on a live server with a good client beside them: its calls succeed all the time, the process

@@ -9,6 +9,6 @@ Deno.test("an empty machine that joins the old etcd while that is wiped is wiped
 });
 
 for (const [name, runs] of [["restore", 40], ["rotation", 3]] as const) {
-  Deno.test(`${runs} simulated ${name}s succeed although the server crashes at any step`, () =>
+  Deno.test(`simulated ${name}s succeed although the server crashes at any step`, () =>
     simulateSeeds(name, runs));
 }

@@ -21,7 +21,7 @@ import { changeMessageOf } from "../../templates/change_messages.ts";
 import { planSync } from "../../templates/change_set.ts";
 import { readExisting, TEMPLATE_TYPES } from "../../templates/existing.ts";
 import { loadTemplate } from "../../templates/load.ts";
-import { type Site, startSite } from "../gitops/site.ts";
+import { type Site, startPipeline } from "../gitops/site.ts";
 import { TALOS_VERSION } from "../support/server_process.ts";
 import { median, report, sized } from "./figures.ts";
 
@@ -117,7 +117,7 @@ async function measureNoOp(site: Site): Promise<void> {
 }
 
 await using cleanup = new AsyncDisposableStack();
-const site = await startSite(cleanup);
+const site = await startPipeline(cleanup);
 const { server: { state, stopControllers }, admin: { channel }, plane, worker } = site;
 await site.until("the worker is known", () => state.snapshot(MachineJoinConfig).length === 2);
 const free = resourcesOf(state, worker.uuid);

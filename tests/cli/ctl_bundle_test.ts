@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier quick
 
 import { match } from "node:assert/strict";
 import { bundleCtl } from "../../scripts/bundle_ctl.ts";

@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier quick
 
 // Runs `batuta ctl` as a child process against an API server in the test process.
 

@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier quick
 
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { CodedError } from "../../base/errors.ts";

@@ -5,7 +5,6 @@
 import assert from "node:assert/strict";
 import { findResource, findResources, putResource } from "../../cosi/typed.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
-import { createWorld } from "../../lab/world.ts";
 import { MachineOperationService } from "../../proto/gen/batuta/operations_pb.ts";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
@@ -23,24 +22,21 @@ import {
   createCluster,
   DEADLINE_MS,
   isReady,
-  startTestMachine,
   untilInventoried,
 } from "../support/emulated_cluster.ts";
-import { ctl, startServerProcess, within } from "../support/server_process.ts";
+import { ctl, within } from "../support/server_process.ts";
+import { startSite } from "../support/site.ts";
 
-async function startSite(cleanup: AsyncDisposableStack) {
-  const server = cleanup.use(await startServerProcess());
-  const { state, apiPort: port } = server;
-  const world = createWorld(Date.now);
+async function startControlPlanes(cleanup: AsyncDisposableStack) {
+  const { server, state, world, startMachine } = await startSite(cleanup, 0);
+  const port = server.apiPort;
   const disks = ["vda", "vdb", "vdc"].map((name, at) => ({
     name,
     sizeBytes: (at + 1) * 50e9,
     transport: "virtio",
   }));
   const start = (index: number) =>
-    cleanup.use(
-      startTestMachine(server, world, { hardware: hardwareOf("planes", index, { disks }) }),
-    );
+    startMachine({ hardware: hardwareOf("planes", index, { disks }) });
   const [planes, spare] = [[start(1), start(2), start(3)] as const, start(4)];
   for (const { uuid } of [...planes, spare]) await untilInventoried(state, uuid);
   await createCluster(state, planes.map(({ uuid }) => uuid));
@@ -63,7 +59,7 @@ async function startSite(cleanup: AsyncDisposableStack) {
   };
 }
 
-type Site = Awaited<ReturnType<typeof startSite>>;
+type Site = Awaited<ReturnType<typeof startControlPlanes>>;
 
 async function keepQuorum({ state, planes, spare, operations, management }: Site): Promise<void> {
   const [{ uuid: machine }] = planes;
@@ -191,7 +187,7 @@ async function wipe({ server, operations, planes: [free, member] }: Site): Promi
 
 Deno.test("etcd keeps its quorum through control plane operations and repairs", async (t) => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startSite(cleanup);
+  const site = await startControlPlanes(cleanup);
   let hadQuorum = true;
   cleanup.defer(site.cluster.changed.subscribe(() => hadQuorum &&= site.cluster.etcd.hasQuorum()));
   const steps = {

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Kills a server while it syncs a git source, which real `sshd` and `git http-backend` serve.
 

@@ -7,7 +7,7 @@ import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintena
 import { CLUSTER } from "../support/emulated_cluster.ts";
 import { planChange, planCreation, refuseBadPatch } from "./plan_steps.ts";
 import { useSecret } from "./secret_steps.ts";
-import { startSite } from "./site.ts";
+import { startPipeline } from "./site.ts";
 import {
   createWithTerraform,
   destroyWithTerraform,
@@ -26,7 +26,7 @@ const STEPS = {
 
 Deno.test("a pipeline manages a cluster", async (test) => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startSite(cleanup);
+  const site = await startPipeline(cleanup);
   const spec = { controlPlaneWatch: "1s" };
   await putResource(site.server.state, ClusterMaintenance, { id: CLUSTER, spec });
   for (const [name, step] of Object.entries(STEPS)) {

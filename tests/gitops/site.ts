@@ -36,7 +36,7 @@ export interface Site {
 }
 
 /** Starts the site. */
-export async function startSite(cleanup: AsyncDisposableStack): Promise<Site> {
+export async function startPipeline(cleanup: AsyncDisposableStack): Promise<Site> {
   const api = { bindAddress: "127.0.0.1:0", tls: { enabled: false } };
   const folder = cleanup.adopt(
     await Deno.makeTempDir(),

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { dumpRows, incarnationState, serviceFiles, shell, until } from "./agents.ts";
 import { stackTest } from "./harness.ts";
 import { column, request } from "./operator.ts";
-import { type Site, startSite } from "./site.ts";
+import { type Site, startKeeperPair } from "./site.ts";
 
 const module = "core.cmd.shell";
 
@@ -324,6 +324,6 @@ async function testShapes(site: Site, t: Deno.TestContext): Promise<void> {
 }
 
 stackTest("ad-hoc commands, partial runs and traits", async (stack, t) => {
-  const site = await startSite(stack);
+  const site = await startKeeperPair(stack);
   for (const part of [testErrands, testPartialRuns, testTraits, testShapes]) await part(site, t);
 });

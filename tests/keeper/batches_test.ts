@@ -6,7 +6,7 @@ import { startIfDue } from "../../soulstack/keeper/voyages/cadences.ts";
 import { dumpRows, incarnationState, serviceFiles, until } from "./agents.ts";
 import { stackTest } from "./harness.ts";
 import { column } from "./operator.ts";
-import { type Site, startSite, TIMINGS } from "./site.ts";
+import { type Site, startKeeperPair, TIMINGS } from "./site.ts";
 
 const ONLINE = { sids: ["a.test", "b.test", "c.test"] };
 
@@ -211,6 +211,6 @@ async function testSchedules(site: Site, t: Deno.TestContext): Promise<void> {
 }
 
 stackTest("batch jobs and schedules", async (stack, t) => {
-  const site = await startSite(stack);
+  const site = await startKeeperPair(stack);
   for (const part of [testBatches, testSchedules]) await part(site, t);
 });

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { ROOT } from "../../scripts/tree.ts";
 import { dumpRows, serviceFiles, succeeds } from "./agents.ts";
 import { stackTest } from "./harness.ts";
-import { startSite } from "./site.ts";
+import { startKeeperPair } from "./site.ts";
 
 function filesIn(folder: string): Record<string, string> {
   const input = {
@@ -44,7 +44,7 @@ function filesIn(folder: string): Record<string, string> {
 }
 
 stackTest("a drift check is clean, drifted or unchecked", async (stack, t) => {
-  const { admin, soulctl, folder, register, first } = await startSite(stack);
+  const { admin, soulctl, folder, register, first } = await startKeeperPair(stack);
   const name = "app";
   const standing = async () => {
     const { status, drift_check } = await admin("incarnation.get", { name });

@@ -9,10 +9,10 @@ import { type Ask, byRest, type Reply, soulctlIn } from "./operator.ts";
 
 export const TIMINGS = { timings: { look: "200ms" } };
 
-export type Site = Awaited<ReturnType<typeof startSite>>;
+export type Site = Awaited<ReturnType<typeof startKeeperPair>>;
 
 /** The hosts `a.test` to `d.test` have the coven `web`. `a.test` also has `dev`; `d.test` is offline. */
-export async function startSite(stack: Stack) {
+export async function startKeeperPair(stack: Stack) {
   const [first, second] = [
     await stack.startKeeper("a", TIMINGS),
     await stack.startKeeper("b", TIMINGS),

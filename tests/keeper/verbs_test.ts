@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier quick
 
 import assert from "node:assert/strict";
 import { ACCESS_VERBS } from "../../cli/soulctl/access_verbs.ts";

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Groups of manifests, an upgrade and the stock client, against a real Kubernetes.
 

@@ -19,7 +19,7 @@ import type { HttpRequest } from "../../rpc/http1/routes.ts";
 import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
 import { serveWorkloadProxy } from "../../server/proxy/workload/proxy.ts";
 import { WorkloadAuthenticator } from "../../server/proxy/workload/authenticator.ts";
-import { startSite } from "../access/sign_in_site.ts";
+import { startSignInPages } from "../access/sign_in_site.ts";
 
 function application(request: Request): Response {
   if (request.headers.has("upgrade")) {
@@ -36,7 +36,7 @@ function application(request: Request): Response {
 }
 
 async function startProxy(cleanup: AsyncDisposableStack) {
-  const site = await startSite(cleanup);
+  const site = await startSignInPages(cleanup);
   const { state } = site;
   const app = cleanup.use(
     Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, application),

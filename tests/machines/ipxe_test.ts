@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier quick
 
 // Boots a real kernel in QEMU through real iPXE and dnsmasq. The server and the printed dnsmasq
 // configuration run in one network namespace, the site's DHCP server and QEMU in another.

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Tests how machines rejoin a real server, and the commands that users run for that.
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 /** Runs the everyday commands against one lab, with their refusals and their questions. @module */
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 /** From nothing to `kubectl get nodes`, with the commands of the quick start. */
 

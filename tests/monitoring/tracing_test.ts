@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier quick
 
 /**
  * The spans of a running server, as a collector gets them.

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Tests the life cycle of a cluster whose machines are provisioned by a provider built on the
 // public SDK, with authentication enabled.
@@ -47,7 +48,7 @@ import {
   createClusterOfClass,
   inSteps,
   type Site,
-  startSite,
+  startProviderServer,
   until,
   untilNone,
   untilReady,
@@ -259,7 +260,7 @@ for (const [release, binding, steps] of RUNS) {
   providerTest(`a provider on SDK ${release} that binds its machines by ${binding}`, async (t) => {
     const program = await buildSdk(release);
     await using cleanup = new AsyncDisposableStack();
-    const site = await startSite(cleanup);
+    const site = await startProviderServer(cleanup);
     const cloud = cleanup.use(new LabCloud());
     const { url } = cleanup.use(serveAnswers(cloud.answers));
     const provider = cleanup.use(

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // A step is a write by the SDK or a call to vCenter. The provider is killed after each step. The
 // server is killed after every BATUTA_KILL_EVERY steps, at an offset that BATUTA_SEED determines.

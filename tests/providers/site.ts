@@ -6,36 +6,22 @@ import { strictEqual } from "node:assert/strict";
 import type { ResourceType } from "../../cosi/resource.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { createResource, findResources } from "../../cosi/typed.ts";
-import { startImageFactory } from "../../lab/images/image_factory.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
-import { startSecured } from "../support/secured_server.ts";
+import { startSecuredSite } from "../support/secured_cluster.ts";
 import { DEADLINE_MS } from "../support/emulated_cluster.ts";
-import { freeTcpPort, freeUdpPort, TALOS_VERSION, within } from "../support/server_process.ts";
+import { TALOS_VERSION, within } from "../support/server_process.ts";
 import { BATUTA } from "../support/program.ts";
 import { Program } from "./programs.ts";
 
 /** Starts the server on loopback. `cleanup` stops it. */
-export async function startSite(cleanup: AsyncDisposableStack) {
-  const folder = cleanup.adopt(
-    await Deno.makeTempDir(),
-    (path) => Deno.remove(path, { recursive: true }),
-  );
-  const { url } = cleanup.adopt(await startImageFactory(), (factory) => factory.close());
-  const [tcp, udp] = [freeTcpPort(), freeUdpPort()];
-  const server = cleanup.use(
-    await startSecured({
-      machineApiAdvertisedUrl: `grpc://127.0.0.1:${tcp}`,
-      siderolink: { bindAddress: `127.0.0.1:${tcp}`, allowLocalAdvertised: true },
-      wireguard: { mode: "user", port: udp, advertisedEndpoint: `127.0.0.1:${udp}` },
-      machineStore: { path: `${folder}/machines.sqlite` },
-      imageFactory: { baseUrl: url, pxeBaseUrl: url },
-      talosVersions: [{ version: TALOS_VERSION, kubernetes: ["1.34.1"] }],
-    }),
-  );
+export async function startProviderServer(cleanup: AsyncDisposableStack) {
+  const api = { bindAddress: "127.0.0.1:0", tls: { enabled: false } };
+  const server = cleanup.use(await startSecuredSite({ api, auth: { enabled: true } }));
+  const folder = server.directory;
   const admin = await server.as("admin", "Admin");
   const start = (line: string, key = admin.serviceKey) =>
     new Program([...BATUTA, ...line.split(" "), "--endpoint", server.endpoint], {
@@ -56,8 +42,8 @@ export async function startSite(cleanup: AsyncDisposableStack) {
   return { server, admin, folder, start, batuta, register };
 }
 
-/** The result of {@linkcode startSite}. */
-export type Site = Awaited<ReturnType<typeof startSite>>;
+/** The result of {@linkcode startProviderServer}. */
+export type Site = Awaited<ReturnType<typeof startProviderServer>>;
 
 /** Waits for a condition. On timeout, the error lists the controllers' waits. */
 export async function until(state: State, what: string, holds: () => unknown): Promise<void> {

@@ -27,7 +27,7 @@ import {
   createClusterOfClass,
   inSteps,
   type Site,
-  startSite,
+  startProviderServer,
   until,
   untilNone,
   untilReady,
@@ -202,7 +202,7 @@ providerTest(
   async (t) => {
     const program = await buildSdk();
     await using cleanup = new AsyncDisposableStack();
-    const site = await startSite(cleanup);
+    const site = await startProviderServer(cleanup);
     const environment = await site.register("metal");
     const kernelArgs =
       peekResource(site.server.state, ProviderJoinConfig, "metal")?.spec.config?.kernelArgs ?? [];

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // From network boot to an upgraded cluster with encrypted disks, in a network namespace that has no
 // route out. Only the bundle is made outside. The steps are in `air_gapped_site.ts`.

@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier quick
 
 // Tests a cluster's life with only offline bundles: no factory, and no registry but the server's.
 

@@ -5,9 +5,8 @@
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { findResource, putResource, removeResource } from "../../cosi/typed.ts";
-import { type EmulatedMachine, startMachine } from "../../lab/machine.ts";
+import type { EmulatedMachine } from "../../lab/machine.ts";
 import type { MachineOptions } from "../../lab/machine_options.ts";
-import { createWorld } from "../../lab/world.ts";
 import { MachineSetSpec_UpdateStrategy as Strategy } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
@@ -25,10 +24,10 @@ import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintena
 import {
   listResources,
   RECENT_TALOS_VERSION,
-  startServerProcess,
   TALOS_VERSION,
   within,
 } from "../support/server_process.ts";
+import { startSite } from "../support/site.ts";
 
 const DEADLINE_MS = 180_000;
 const CLUSTER = "one";
@@ -43,26 +42,17 @@ const NO_DISCOVERY = "cluster: {discovery: {enabled: false}}\n";
 type SetName = keyof typeof ROLES;
 
 /** A server with a cluster that has no machines yet. */
-async function startSite(talosVersion = TALOS_VERSION) {
-  await using cleanup = new AsyncDisposableStack();
-  const server = cleanup.use(await startServerProcess());
-  const { state, kernelArgs } = server;
-  const world = createWorld();
+async function startEmptyCluster(cleanup: AsyncDisposableStack, talosVersion = TALOS_VERSION) {
+  const { server, state, startMachine } = await startSite(cleanup, 0, {
+    machine: { talosVersion: `v${talosVersion}` },
+  });
   const spec = { talosVersion, kubernetesVersion: "1.34.1" };
   await putResource(state, Cluster, { id: CLUSTER, spec });
   await putResource(state, ClusterMaintenance, { id: CLUSTER, spec: { controlPlaneWatch: "0s" } });
-  const owned = cleanup.move();
   return {
     server,
-    [Symbol.asyncDispose]: () => owned.disposeAsync(),
     add: async (set: SetName, options: Partial<MachineOptions> = {}) => {
-      const machine = startMachine({
-        kernelArgs,
-        world,
-        talosVersion: `v${talosVersion}`,
-        ...options,
-      });
-      owned.defer(() => machine.close());
+      const machine = startMachine(options);
       const [id, labels] = [`${CLUSTER}-${set}`, { [LABEL_CLUSTER]: CLUSTER, [ROLES[set]]: "" }];
       if (await findResource(state, MachineSet, id) === undefined) {
         await putResource(state, MachineSet, {
@@ -134,7 +124,8 @@ function watchSpread(machines: readonly EmulatedMachine[]) {
 }
 
 Deno.test("a bad patch stops at one machine of each set, with discovery off", async (t) => {
-  await using site = await startSite();
+  await using cleanup = new AsyncDisposableStack();
+  const site = await startEmptyCluster(cleanup);
   await site.patch("100-no-discovery", NO_DISCOVERY);
   const planes: EmulatedMachine[] = [];
   const workers: EmulatedMachine[] = [];
@@ -180,7 +171,8 @@ Deno.test("a bad patch stops at one machine of each set, with discovery off", as
 });
 
 Deno.test("the only control plane gets its fix, and its replacement keeps the API up", async () => {
-  await using site = await startSite();
+  await using cleanup = new AsyncDisposableStack();
+  const site = await startEmptyCluster(cleanup);
   await site.patch("100-no-discovery", NO_DISCOVERY);
   await site.patch("500-api-server", BAD_API_SERVER);
   const old = await site.add("control-planes");
@@ -201,7 +193,8 @@ Deno.test("the only control plane gets its fix, and its replacement keeps the AP
 });
 
 Deno.test("in a cluster without a CNI a bad patch stops and a good patch passes", async () => {
-  await using site = await startSite();
+  await using cleanup = new AsyncDisposableStack();
+  const site = await startEmptyCluster(cleanup);
   await site.patch("100-no-cni", "cluster: {network: {cni: {name: none}}}\n");
   const plane = await site.add("control-planes");
   const workers = [await site.add("workers"), await site.add("workers")];
@@ -218,7 +211,8 @@ Deno.test("in a cluster without a CNI a bad patch stops and a good patch passes"
 });
 
 Deno.test("on Talos 1.14 the server reboots a machine for a file that is written at boot", async () => {
-  await using site = await startSite(RECENT_TALOS_VERSION);
+  await using cleanup = new AsyncDisposableStack();
+  const site = await startEmptyCluster(cleanup, RECENT_TALOS_VERSION);
   const machine = await site.add("control-planes");
   await site.settled(() => isHealthy(machine));
   const file = "machine: {files: [{path: /var/a, op: create, permissions: 420, content: a}]}\n";

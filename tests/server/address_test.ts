@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 /** A cluster follows its server to another join URL, and is then detached from it. @module */
 

@@ -9,7 +9,7 @@ import { simulateDepartures } from "./departures.ts";
 const RUNS = 30;
 
 Deno.test("machines leave and etcd keeps its quorum, under random faults", async () => {
-  for (const seed of seeds(RUNS)) {
+  for (const seed of seeds(RUNS / 3, RUNS)) {
     deepStrictEqual(await simulateDepartures(seed), [], `replay with BATUTA_SEED=${seed}`);
   }
 });

@@ -4,8 +4,8 @@
  * Runs simulations from the command line.
  *
  * Usage: `simulate.ts [NAME] [--runs N] [--minutes N] [--seed S] [--steps N]`. `--seed` or
- * `BATUTA_SEED` alone replays one run and prints its trace. Otherwise consecutive seeds run, from the
- * seed of the commit on, until one fails or `--runs` (100) or `--minutes` is reached.
+ * `BATUTA_SEED` alone replays one run and prints its trace. Otherwise consecutive seeds run, from
+ * `--seed` on, until one fails or `--runs` (100) or `--minutes` is reached.
  *
  * @module
  */
@@ -40,11 +40,11 @@ const SIMULATIONS: ReadonlyMap<string, Simulation> = new Map([
   ["upgrade", simulateUpgrade],
 ]);
 
-/** Runs a number of consecutive seeds, and throws at the first that fails. */
+/** Runs `count` consecutive seeds in a full run, and else a third. Throws at the first that fails. */
 export async function simulateSeeds(name: string, count: number): Promise<void> {
   const run = SIMULATIONS.get(name);
   if (run === undefined) throw new TypeError(`There is no simulation "${name}"`);
-  for (const seed of seeds(count)) {
+  for (const seed of seeds(Math.ceil(count / 3), count)) {
     const { problems } = await run(seed);
     if (problems.length > 0) throw new Error(describeFailure(name, seed, problems));
   }

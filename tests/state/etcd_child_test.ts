@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 /**
  * Tests a server with a child etcd: neither process outlives the other, and the state survives

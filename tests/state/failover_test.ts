@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Kills the active server behind a load balancer during a Talos upgrade, and prints how long
 // kubectl was unavailable. BATUTA_LEASE_TTL=5s measures that time with the default lease.

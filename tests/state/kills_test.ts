@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Takes two clusters through their whole life cycle, one after the other, while the server is
 // killed at random moments. BATUTA_KILLS sets the number of kills; BATUTA_SEED replays the moments.

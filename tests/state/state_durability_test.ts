@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 /**
  * Kills a server at random moments under load: what it acknowledged must be there afterwards.

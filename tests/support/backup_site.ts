@@ -16,7 +16,6 @@ import {
   createCluster,
   DEADLINE_MS,
   isReady,
-  startTestMachine,
   untilInventoried,
 } from "./emulated_cluster.ts";
 import {
@@ -25,10 +24,10 @@ import {
   freeTcpPort,
   listResources,
   type ServerProcess,
-  startServerProcess,
   TALOS_VERSION,
   within,
 } from "./server_process.ts";
+import { startSite } from "./site.ts";
 
 const KUBERNETES = ["1.34.1", "1.35.0"];
 
@@ -87,21 +86,13 @@ export async function startBackupSite(
   real?: RealKubernetes,
 ): Promise<BackupSite> {
   await using cleanup = new AsyncDisposableStack();
-  const server = cleanup.use(
-    await startServerProcess({
-      versions: { [TALOS_VERSION]: KUBERNETES, "1.13.9": KUBERNETES },
-      prepare: (directory) =>
-        Deno.writeTextFile(
-          `${directory}/batuta.yaml`,
-          `etcdBackup: ${JSON.stringify(settings)}\n`,
-          { append: true },
-        ),
-    }),
-  );
-  const { state } = server;
-  const world = createWorld(Date.now, real);
-  const start = () => cleanup.use(startTestMachine(server, world));
-  const [worker, controlPlanes] = [start(), Array.from({ length: size }, start)];
+  const { server, state, world, startMachine } = await startSite(cleanup, 0, {
+    versions: { [TALOS_VERSION]: KUBERNETES, "1.13.9": KUBERNETES },
+    settings: { etcdBackup: settings },
+    world: createWorld(Date.now, real),
+  });
+  const worker = startMachine();
+  const controlPlanes = Array.from({ length: size }, () => startMachine());
   const until: BackupSite["until"] = (what, holds) =>
     within(DEADLINE_MS, what, holds).catch(async (cause) => {
       const waits = (await listResources(state, ControllerWait)).filter(({ spec }) =>

@@ -53,6 +53,8 @@ export interface ServerProcess extends AsyncDisposable {
 }
 
 export interface ServerProcessOptions {
+  /** Top-level keys of the configuration, which replace the usual ones. */
+  readonly settings?: Readonly<Record<string, unknown>>;
   /** Writes files into the server's directory before it starts. */
   readonly prepare?: (directory: string) => Promise<void>;
   /** The state key in base64. By default, a new key is generated. */
@@ -76,6 +78,7 @@ function sqliteStore(directory: string): string {
 /** Starts a server and waits until it is ready; fails when it ends before that. */
 export async function startServerProcess(
   {
+    settings = {},
     prepare,
     serviceAccountKeyType = "ecdsa-p256",
     program = TEST_PROGRAM,
@@ -89,12 +92,9 @@ export async function startServerProcess(
   const factory = await startImageFactory();
   const [apiPort, provisionPort] = [freeTcpPort(), freeTcpPort()];
   const config = `${directory}/batuta.yaml`;
-  await Deno.writeTextFile(
-    config,
-    `${configuration(directory, store(directory), apiPort, provisionPort)}${
-      imageConfiguration(factory.url, versions)
-    }serviceAccountKeyType: ${serviceAccountKeyType}\n`,
-  );
+  const usual = configuration(directory, store(directory), apiPort, provisionPort) +
+    imageConfiguration(factory.url, versions);
+  await Deno.writeTextFile(config, withSettings(usual, { serviceAccountKeyType, ...settings }));
   await prepare?.(directory);
   const key = stateKey ?? crypto.getRandomValues(new Uint8Array(32)).toBase64();
   const environment = { ...env, BATUTA_STATE_KEY: key };
@@ -174,6 +174,16 @@ wireguard: {mode: user, port: ${udpPort}, advertisedEndpoint: "127.0.0.1:${udpPo
 state: {${store}, key: {env: BATUTA_STATE_KEY}}
 machineStore: {path: ${directory}/machines.sqlite}
 `;
+}
+
+function withSettings(text: string, settings: Readonly<Record<string, unknown>>): string {
+  return Object.entries(settings).reduce(
+    (rest, [key, value]) =>
+      `${rest.replace(new RegExp(`^${key}:.*\n(?: .*\n)*`, "m"), "")}${key}: ${
+        JSON.stringify(value)
+      }\n`,
+    text,
+  );
 }
 
 /** Configures the test's image factory, whose images make machines rejoin this server. */

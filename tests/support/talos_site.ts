@@ -8,26 +8,15 @@
 
 import { ok } from "node:assert/strict";
 import { findResource, replaceResource } from "../../cosi/typed.ts";
-import { type ClusterWorld, createWorld } from "../../lab/world.ts";
+import type { ClusterWorld } from "../../lab/world.ts";
 import { TalosUpgradeStatusSpec_Phase as Phase } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
-import {
-  CLUSTER,
-  createCluster,
-  DEADLINE_MS,
-  isReady,
-  startTestMachine,
-} from "./emulated_cluster.ts";
-import {
-  createResource,
-  listResources,
-  startServerProcess,
-  TALOS_VERSION,
-  within,
-} from "./server_process.ts";
+import { CLUSTER, createCluster, DEADLINE_MS, isReady } from "./emulated_cluster.ts";
+import { createResource, listResources, TALOS_VERSION, within } from "./server_process.ts";
+import { type Site, startSite } from "./site.ts";
 
 const KUBERNETES = ["1.34.1", "1.35.0"];
 
@@ -41,26 +30,19 @@ export const PACE = {
   offMs: 30,
 };
 
-/** A server with machines. */
-export type Site = Awaited<ReturnType<typeof startSite>>;
+export type { Site };
 
-/** Starts a server with machines that are in no cluster yet. */
-export async function startSite(cleanup: AsyncDisposableStack, count: number) {
+/** Starts a site with fast machines and several versions of Talos. */
+export function startUpgradeSite(cleanup: AsyncDisposableStack, count: number): Promise<Site> {
   const versions = Object.fromEntries(
     [TALOS_VERSION, "1.12.12", "1.13.9", "1.14.0"].map((version) => [version, KUBERNETES]),
   );
-  const server = cleanup.use(await startServerProcess({ versions }));
-  const world = createWorld();
-  const machines = Array.from(
-    { length: count },
-    () => cleanup.use(startTestMachine(server, world, { pace: PACE })),
-  );
-  return { server, state: server.state, world, machines };
+  return startSite(cleanup, count, { versions, machine: { pace: PACE } });
 }
 
 /** Makes a cluster of all machines, without a stabilization period, and waits until it is ready. */
 export async function bringUp(
-  { state, machines, world }: Omit<Site, "server">,
+  { state, machines, world }: Pick<Site, "state" | "machines" | "world">,
   controlPlanes: number,
 ): Promise<ClusterWorld> {
   const ids = machines.map(({ uuid }) => uuid);

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Manages one cluster with `batuta ctl template` and the unmodified omnictl in turn.
 
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
-import { createWorld } from "../../lab/world.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterTemplateRecord } from "../../resources/cluster/cluster_template_record.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
@@ -17,14 +17,9 @@ import {
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
 import { DICTIONARY_PATH } from "../../server/compression/testing.ts";
-import { DEADLINE_MS, startTestMachine, untilInventoried } from "../support/emulated_cluster.ts";
-import {
-  createResource,
-  listResources,
-  startServerProcess,
-  TALOS_VERSION,
-  within,
-} from "../support/server_process.ts";
+import { DEADLINE_MS, untilInventoried } from "../support/emulated_cluster.ts";
+import { createResource, listResources, TALOS_VERSION, within } from "../support/server_process.ts";
+import { startSite } from "../support/site.ts";
 import { openShell } from "../support/manual_shell.ts";
 import { buildGoProgram } from "../support/go_program.ts";
 
@@ -41,27 +36,16 @@ function manifest(name: string): string {
   return `    - {name: ${name}, mode: one-time, inline: ${object}}\n`;
 }
 
-async function startSite() {
+async function startWorkspace() {
   await using cleanup = new AsyncDisposableStack();
-  const settings = `compression: {download: false, dictionaryPath: "${DICTIONARY_PATH}"}\n`;
-  const server = cleanup.use(
-    await startServerProcess({
-      async prepare(directory) {
-        const text = await Deno.readTextFile(`${directory}/batuta.yaml`);
-        await Deno.writeTextFile(
-          `${directory}/batuta.yaml`,
-          text.replace(/^compression:.*\n(?: .*\n)*/m, "") + settings,
-        );
-      },
-    }),
-  );
+  const { server, world, machines } = await startSite(cleanup, 2, {
+    settings: { compression: { download: false, dictionaryPath: DICTIONARY_PATH } },
+  });
   const endpoint = `http://127.0.0.1:${server.apiPort}`;
   const shell = await openShell(endpoint, cleanup);
   const runner = shell.start(
     '"$DENO" run -A --no-check --config "$ROOT/deno.json" "$ROOT/tests/support/ctl_runner.ts"',
   );
-  const world = createWorld(() => Date.now());
-  const machines = [0, 1].map(() => cleanup.use(startTestMachine(server, world)));
   for (const { uuid } of machines) await untilInventoried(server.state, uuid);
   const save = (name: string, text: string) => Deno.writeTextFile(`${shell.home}/${name}`, text);
   await Deno.mkdir(`${shell.home}/site`);
@@ -116,7 +100,7 @@ ${NAMES}`,
   };
 }
 
-type Site = Awaited<ReturnType<typeof startSite>>;
+type Site = Awaited<ReturnType<typeof startWorkspace>>;
 
 async function assertNoDiff({ ctl, omnictl }: Site, file = "site/t.yaml"): Promise<void> {
   strictEqual(await ctl(`template diff -f ${file}`), "");
@@ -237,7 +221,7 @@ Deno.test({
   }`,
   ignore: reason !== undefined,
   async fn(test) {
-    await using site = await startSite();
+    await using site = await startWorkspace();
     for (const [name, step] of Object.entries(STEPS)) {
       if (!await test.step(name, () => step(site))) break;
     }

@@ -1,24 +1,24 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Applies cluster templates of every kind to one cluster, with the unmodified omnictl.
 
 import { deepStrictEqual, match, notDeepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { createWorld } from "../../lab/world.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { MachineSetStatus } from "../../resources/cluster/machine_set_status.ts";
 import { LABEL_CONTROL_PLANE_ROLE, LABEL_MEM, LABEL_WORKER_ROLE } from "../../resources/labels.ts";
 import { MachineClass } from "../../resources/machine/machine_class.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
-import { DEADLINE_MS, startTestMachine, untilInventoried } from "../support/emulated_cluster.ts";
+import { DEADLINE_MS, untilInventoried } from "../support/emulated_cluster.ts";
 import {
   createResource,
   freeTcpPort,
   listResources,
-  startServerProcess,
   TALOS_VERSION,
   within,
 } from "../support/server_process.ts";
+import { startSite } from "../support/site.ts";
 import { buildGo } from "../support/go_program.ts";
 import { hasProgram } from "../support/lab_server.ts";
 import { refOf } from "../../cosi/resource.ts";
@@ -60,25 +60,19 @@ const FEATURES = `features:
 const named = (ids: readonly string[]): string => `machines: [${ids.join(", ")}]`;
 const ofClass = (size: number | string): string => `machineClass: {name: any, size: ${size}}`;
 
-async function startSite() {
+async function startWorkspace() {
   await using cleanup = new AsyncDisposableStack();
   const home = cleanup.adopt(
     await Deno.makeTempDir(),
     (path) => Deno.remove(path, { recursive: true }),
   );
   await buildGo("omnictl", `${home}/omnictl`);
-  const settings = `etcdBackup: {folder: ${home}/backups}
-workloadProxy: {domain: apps.localhost, bindAddress: "127.0.0.1:${freeTcpPort()}"}\n`;
-  const server = cleanup.use(
-    await startServerProcess({
-      prepare: (directory) =>
-        Deno.writeTextFile(`${directory}/batuta.yaml`, settings, {
-          append: true,
-        }),
-    }),
-  );
-  const world = createWorld(() => Date.now());
-  const machines = Array.from({ length: 5 }, () => cleanup.use(startTestMachine(server, world)));
+  const { server, world, machines } = await startSite(cleanup, 5, {
+    settings: {
+      etcdBackup: { folder: `${home}/backups` },
+      workloadProxy: { domain: "apps.localhost", bindAddress: `127.0.0.1:${freeTcpPort()}` },
+    },
+  });
   for (const { uuid } of machines) await untilInventoried(server.state, uuid);
   await createResource(server.state, MachineClass, "any", {
     matchLabels: [`${LABEL_MEM} >= 1GiB`],
@@ -116,7 +110,7 @@ workloadProxy: {domain: apps.localhost, bindAddress: "127.0.0.1:${freeTcpPort()}
   };
 }
 
-type Site = Awaited<ReturnType<typeof startSite>>;
+type Site = Awaited<ReturnType<typeof startWorkspace>>;
 
 /** Syncs a template, and checks that neither it nor the cluster's export shows a diff afterward. */
 async function sync(
@@ -267,7 +261,7 @@ Deno.test({
   name: `cluster templates of every kind sync, diff, export and delete${missing}`,
   ignore: missing !== "",
   async fn(test) {
-    await using site = await startSite();
+    await using site = await startWorkspace();
     for (const [name, step] of Object.entries(STEPS)) {
       if (!await test.step(name, () => step(site))) break;
     }

@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier quick
 
 /**
  * A whole server whose tunnel is the kernel's WireGuard. It makes its interface in the network of

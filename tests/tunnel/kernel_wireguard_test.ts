@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier quick
 
 /**
  * Tests the kernel's WireGuard, both as the server's tunnel and as a machine. Where the kernel has

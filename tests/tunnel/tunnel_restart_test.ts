@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier quick
+// @tier full
 
 /**
  * Tests many machines connecting at once, and reconnecting after the server was killed;

@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier quick
 
 /**
  * Floods the tunnel with forged handshake initiations while one machine sends data and another

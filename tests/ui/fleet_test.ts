@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 // @lock host-network shared
 
 /** Tests the Fleet and Machines pages and keyboard navigation with 1,000 machines. @module */

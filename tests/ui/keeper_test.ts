@@ -17,7 +17,7 @@ import {
   showsLargeRun,
 } from "./keeper/run_steps.ts";
 import { managesSchedules } from "./keeper/schedule_steps.ts";
-import { startSite } from "./keeper/site.ts";
+import { openKeeperPage } from "./keeper/site.ts";
 
 const MISSING = [...listMissingPrograms(), ...HAS_BROWSER ? [] : ["chromium"]];
 
@@ -45,7 +45,7 @@ Deno.test({
   ignore: MISSING.length > 0,
   async fn(t) {
     await using stack = await startStack();
-    const site = await startSite(stack);
+    const site = await openKeeperPage(stack);
     for (const [name, step] of Object.entries(STEPS)) {
       if (!await t.step(name, () => step(site))) break;
     }

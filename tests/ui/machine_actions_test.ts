@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 // @lock host-network shared
 
 /** Runs each machine action in the browser and checks its effect on emulated machines. @module */

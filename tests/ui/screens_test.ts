@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 // @lock host-network shared
 
 // Tests the empty, loading, failed, forbidden and offline states of every page.

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // A cluster of Talos Linux on a server that is switched to ALT Orchestra.
 
@@ -12,7 +13,13 @@ import { ExtensionsConfiguration } from "../../resources/talos/extensions_config
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { CLUSTER, DEADLINE_MS, isReady } from "../support/emulated_cluster.ts";
 import { createResource, ctl, within } from "../support/server_process.ts";
-import { bringUp, setVersion, type Site, startSite, untilStatus } from "../support/talos_site.ts";
+import {
+  bringUp,
+  setVersion,
+  type Site,
+  startUpgradeSite,
+  untilStatus,
+} from "../support/talos_site.ts";
 
 const IN_CLUSTER = { [LABEL_CLUSTER]: CLUSTER };
 const PASSWORD = "factory-password";
@@ -36,7 +43,7 @@ imageFactory: ${
 
 Deno.test("a cluster keeps its images until it is moved, and then upgrades to ALT Orchestra", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startSite(cleanup, 1);
+  const site = await startUpgradeSite(cleanup, 1);
   const { server, state, machines: [machine] } = site;
   ok(machine);
   const until = (pattern: RegExp) =>

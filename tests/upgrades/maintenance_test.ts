@@ -24,7 +24,7 @@ import {
   untilInventoried,
 } from "../support/emulated_cluster.ts";
 import { ctl, JOIN_TOKEN, listResources, within } from "../support/server_process.ts";
-import { PACE, type Site, startSite } from "../support/talos_site.ts";
+import { PACE, type Site, startUpgradeSite } from "../support/talos_site.ts";
 
 type Management = ReturnType<typeof createClient<typeof ManagementService>>;
 
@@ -120,7 +120,7 @@ async function finishesBeforeAllocation(site: Site, client: Management) {
 
 Deno.test("machines that are in no cluster are installed and upgraded on request", async (test) => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startSite(cleanup, 0);
+  const site = await startUpgradeSite(cleanup, 0);
   const channel = createChannel({
     dial: (signal) => dialTcp({ hostname: "127.0.0.1", port: site.server.apiPort, signal }),
     authority: "test",

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // The stock client upgrades a cluster by its template, and waits for the end.
 
@@ -6,7 +7,7 @@ import { match, ok, strictEqual } from "node:assert/strict";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { createResource } from "../support/server_process.ts";
 import { CLUSTER, untilInventoried } from "../support/emulated_cluster.ts";
-import { startSite } from "../support/talos_site.ts";
+import { startUpgradeSite } from "../support/talos_site.ts";
 import { buildGo } from "../support/go_program.ts";
 import { hasProgram } from "../support/lab_server.ts";
 
@@ -18,7 +19,7 @@ Deno.test(`omnictl syncs a template with new versions and extensions${missing}`,
   await using cleanup = new AsyncDisposableStack();
   const home = await Deno.makeTempDir();
   cleanup.defer(() => Deno.remove(home, { recursive: true }));
-  const { server, state, machines: [machine] } = await startSite(cleanup, 1);
+  const { server, state, machines: [machine] } = await startUpgradeSite(cleanup, 1);
   ok(machine);
   await buildGo("omnictl", `${home}/omnictl`);
   await untilInventoried(state, machine.uuid);

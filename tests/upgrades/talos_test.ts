@@ -24,7 +24,13 @@ import { KernelArgsStatus } from "../../resources/talos/kernel_args_status.ts";
 import { MachineExtensionsStatus } from "../../resources/talos/machine_extensions_status.ts";
 import { CLUSTER, DEADLINE_MS, isReady } from "../support/emulated_cluster.ts";
 import { createResource, ctl, JOIN_TOKEN, within } from "../support/server_process.ts";
-import { bringUp, setVersion, type Site, startSite, untilStatus } from "../support/talos_site.ts";
+import {
+  bringUp,
+  setVersion,
+  type Site,
+  startUpgradeSite,
+  untilStatus,
+} from "../support/talos_site.ts";
 
 const IN_CLUSTER = { [LABEL_CLUSTER]: CLUSTER };
 const JOB =
@@ -36,7 +42,7 @@ function versionsOf({ machines }: Site): string[] {
 
 Deno.test("a cluster is upgraded in order, after its health check, across a server kill", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startSite(cleanup, 4);
+  const site = await startUpgradeSite(cleanup, 4);
   const { server, state, machines } = site;
   const { etcd, nodes, pods } = await bringUp(site, 3);
   const leader = machines.find(({ disk: { etcdMemberId: id } }) =>
@@ -212,7 +218,7 @@ async function upgradesInMaintenance({ state, worker }: Pair): Promise<void> {
 
 Deno.test("an upgrade stops at a failure and reports it", async (t) => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startSite(cleanup, 2);
+  const site = await startUpgradeSite(cleanup, 2);
   const [control, worker] = site.machines;
   ok(control && worker);
   const pair = { ...site, control, worker, cluster: await bringUp(site, 1) };

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier ci
 
 import { strictEqual } from "node:assert/strict";
 import { findProgram } from "../host/programs.ts";

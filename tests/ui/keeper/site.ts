@@ -99,10 +99,10 @@ function shopFiles(folder: string): Record<string, string> {
   }, { name: "shop", state_schema: { type: "object", properties: { root: TEXT, text: TEXT } } });
 }
 
-export type Site = Awaited<ReturnType<typeof startSite>>;
+export type Site = Awaited<ReturnType<typeof openKeeperPage>>;
 
 /** Starts a Keeper without hosts or services, and opens its sign-in page. */
-export async function startSite(stack: Stack) {
+export async function openKeeperPage(stack: Stack) {
   const files = sourceOf(async () =>
     compress(new Map([...await buildKeeperPage(), ...await buildManual()]))
   );
