@@ -5,32 +5,19 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
+    inputs:
+      full:
+        description: Also run the long tests, with fresh seeds
+        type: boolean
+        default: false
 
 permissions:
   contents: read
 
 jobs:
-  list:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 5
-    outputs:
-      tasks: ${{ steps.list.outputs.tasks }}
-    steps:
-      - uses: actions/checkout@v4
-        with:
-          persist-credentials: false
-      - id: list
-        run: echo "tasks=$(.ci/run --list | jq -Rnc '[inputs]')" >> "$GITHUB_OUTPUT"
-
   test:
-    name: ${{ matrix.task }}
-    needs: list
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
-    strategy:
-      fail-fast: false
-      matrix:
-        task: ${{ fromJSON(needs.list.outputs.tasks) }}
+    timeout-minutes: ${{ inputs.full && 120 || 60 }}
     # The tests install Debian packages and create namespaces, so they need root on Debian.
     container:
       image: node:22-bookworm
@@ -45,7 +32,16 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - name: Cache the tools, the Go programs and the packages
+        uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/batuta
+            ~/.cache/deno/npm
+            ~/.cache/go-build
+            ~/go/pkg/mod
+            /tmp/batuta-*
+          key: ci-${{ hashFiles('.ci/run', 'deno.lock', 'tests/**/*.go', 'tests/**/*.mod') }}
+          restore-keys: ci-
       - run: git config --system --add safe.directory '*'
-      - run: .ci/run "$TASK"
-        env:
-          TASK: ${{ matrix.task }}
+      - run: .ci/run ${{ inputs.full && '--full' || '' }}

@@ -10,6 +10,8 @@ permissions:
 jobs:
   ci:
     uses: ./.github/workflows/ci.yaml
+    with:
+      full: true
 
   build:
     runs-on: ubuntu-24.04
