@@ -165,6 +165,8 @@ function configuration(
   return `
 machineApiAdvertisedUrl: grpc://127.0.0.1:${provisionPort}
 compression: { download: false }
+# From the sources, a server would first build its web interface.
+ui: { enabled: false }
 api: {bindAddress: "127.0.0.1:${apiPort}"}
 siderolink:
   bindAddress: "127.0.0.1:${provisionPort}"

@@ -108,7 +108,7 @@ Deno.test("ui.enabled: false disables all pages and files", async () => {
 });
 
 Deno.test("a server run from source builds its UI after dropping the permission to run programs", async () => {
-  await using server = await startServerProcess();
+  await using server = await startServerProcess({ settings: { ui: { enabled: true } } });
   await fetchInterface(`http://127.0.0.1:${server.apiPort}`);
 });
 
