@@ -26,6 +26,13 @@ export function parseRelease(text: string): Release | undefined {
   return parts === null ? undefined : { major: Number(parts[1]), minor: Number(parts[2]) };
 }
 
+/** Whether both versions are valid and the first is lower. Prereleases count as their release. */
+export function isLowerVersion(one: string, other: string): boolean {
+  const [a, b] = [parseVersion(one), parseVersion(other)];
+  if (a === undefined || b === undefined) return false;
+  return (a.major - b.major || a.minor - b.minor || a.patch - b.patch) < 0;
+}
+
 /** Whether a release came before another. */
 export function isOlderRelease(one: Release, other: Release): boolean {
   return one.major < other.major || (one.major === other.major && one.minor < other.minor);

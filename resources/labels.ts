@@ -68,6 +68,8 @@ export const ANNOTATION_IMAGE_JOIN_URL = "batuta.altlinux.org/image-join-url";
 export const ANNOTATION_JOINED_AT = "batuta.altlinux.org/joined-at";
 /** On the SiderolinkAPIConfig: earlier join URLs that are served, or that machines still use. */
 export const ANNOTATION_FORMER_JOIN_URLS = "batuta.altlinux.org/former-join-urls";
+/** On the SiderolinkAPIConfig: the earlier join URLs that are still served. */
+export const ANNOTATION_SERVED_JOIN_URLS = "batuta.altlinux.org/served-join-urls";
 
 // Patches.
 

@@ -36,6 +36,8 @@ export interface Risk {
   readonly advice: string;
   /** A certain loss is refused. Any other can be acknowledged. */
   readonly isCertain: boolean;
+  /** It waits for an acknowledgement also on a server that otherwise only warns. */
+  readonly isStrict?: boolean;
   /**
    * Identifies the change, such as an old and a new value. It must be the same on every machine that
    * gets the change, in the preview, and until the change is complete.
@@ -84,10 +86,12 @@ export const CLUSTER_ACCEPTANCE = derived(
   ({ found, policy }, { metadata }) => acceptanceOf(metadata.id, found, policy),
 );
 
-function verdictOf({ isCertain }: Risk, id: string, acceptance: Acceptance): RiskVerdict {
+function verdictOf({ isCertain, isStrict }: Risk, id: string, acceptance: Acceptance): RiskVerdict {
   if (isCertain) return RiskVerdict.REFUSED;
   if (acceptance.acknowledged.includes(id)) return RiskVerdict.ACKNOWLEDGED;
-  return acceptance.requiresAcknowledgement ? RiskVerdict.UNACKNOWLEDGED : RiskVerdict.WARNING;
+  return isStrict || acceptance.requiresAcknowledgement
+    ? RiskVerdict.UNACKNOWLEDGED
+    : RiskVerdict.WARNING;
 }
 
 /** Merges the machines of equal risks, and gives each its ID and verdict. The worst come first. */

@@ -19,7 +19,7 @@ import { treeOf } from "../config/image/schematic_text.ts";
 import { systemDiskOf } from "../config/install/installation_plan.ts";
 import type { Image, ReportedImage } from "./system_image.ts";
 
-/** Why the image would fail on the machine or remove its extensions; absent if the image fits. */
+/** Why the image would fail on the machine; absent if the image fits. */
 export function whyUnfit(
   wanted: Image,
   seen: ReportedImage | undefined,
@@ -29,13 +29,6 @@ export function whyUnfit(
   if (seen === undefined) return undefined;
   if (systemDiskOf(status) === "") {
     return "the machine runs from boot media and has no installed Talos to upgrade";
-  }
-  const extensions = status?.spec.schematic?.extensions ?? [];
-  if (seen.schematic === "" && wanted.schematic === "" && extensions.length > 0) {
-    return `the machine's image is not from an image factory, so an upgrade would remove ${
-      listedNames(extensions)
-    }: ` +
-      "name its extensions in an ExtensionsConfiguration";
   }
   return whyNoTalosStep(seen.talos, wanted.talos) ??
     whyLosesKernelArgs(wanted, status, config) ??

@@ -29,11 +29,10 @@ import { SchematicConfiguration } from "../../resources/talos/schematic_configur
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { UpgradeRollout } from "../../resources/talos/upgrade_rollout.ts";
 import { parseContract } from "../../talos/config/contract.ts";
-import { configFacts } from "../../talos/config/documents.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
-import { documentsOf } from "../config/apply/config_text.ts";
+import { RUNS_SIGNED_IMAGE } from "../config/image/running_image.ts";
+import type { SchematicPort } from "../config/image/schematic_change.ts";
 import {
-  imageOfMachine,
   installImage,
   type InstallImageSource,
   installSourceOf,
@@ -48,6 +47,8 @@ import {
 import { WRITTEN_NODE_TOKEN } from "../machine/written_node_token.ts";
 import { PRESENT_STATUS } from "../machine/present_status.ts";
 import { drainPolicy, type NodeReference } from "../drain/drain.ts";
+import { hasOwnImage } from "../risk/image_change.ts";
+import { createSchematicReader } from "../risk/schematic_texts.ts";
 import type { EtcdPort } from "../rollout/etcd_check.ts";
 import { findQuorumRisk, QUORUM_SOURCES } from "../rollout/quorum_recheck.ts";
 import { slotStateOf } from "../rollout/slot_state.ts";
@@ -60,6 +61,7 @@ import { type Image, isSameImage } from "./system_image.ts";
 import { type CallFacts, runUpgradeCall, type UpgradePorts } from "./upgrade_calls.ts";
 import { ticketOf } from "./upgrade_facts.ts";
 import { planMachineUpgrade } from "./upgrade_plan.ts";
+import { prepareRiskCheck, UPGRADE_RISK_INPUTS } from "./upgrade_risks.ts";
 
 const INPUTS = {
   current: one(MachineUpgrade),
@@ -80,6 +82,8 @@ const INPUTS = {
   healthSources: HEALTH_SOURCES,
   quorumSources: QUORUM_SOURCES,
   offered: lookup(OfferedTalosVersion),
+  signed: quiet(RUNS_SIGNED_IMAGE),
+  ...UPGRADE_RISK_INPUTS,
   ...KUBERNETES_TARGET_INPUTS,
 };
 
@@ -93,9 +97,11 @@ export function machineUpgradeController(
   ports: UpgradePorts & HealthPorts & {
     readonly talos: EtcdPort;
     readonly installImages: InstallImageSource;
+    readonly schematics?: SchematicPort;
   },
 ): Controller {
   const gate = createHealthGate(ports);
+  const read = createSchematicReader(ports);
   return defineController({
     name: "upgrade.MachineUpgradeController",
     primary: ClusterMachine,
@@ -119,7 +125,10 @@ export function machineUpgradeController(
       const health = change && await gate.check(id, change, reader, signal);
       const source = installSourceOf(inputs.contract, ports.installImages);
       const facts = await gatherFacts(id, inputs, reader, source, ports.clock.nowMs());
-      return { upgrade: facts && { ...facts, health, quorumRisk } };
+      if (facts === undefined) return { upgrade: undefined };
+      const sources = { reader, read, installImages: ports.installImages, signal };
+      const findRisks = await prepareRiskCheck(machine, { ...inputs, ...facts }, sources);
+      return { upgrade: { ...facts, health, quorumRisk, findRisks } };
     },
     plan: (machine, { upgrade }) =>
       upgrade === undefined
@@ -147,7 +156,7 @@ async function gatherFacts(
   reader: ReaderOf<typeof INPUTS>,
   source: InstallImageSource,
   nowMs: number,
-): Promise<Omit<CallFacts, "health"> | undefined> {
+): Promise<Omit<CallFacts, "health" | "findRisks"> | undefined> {
   const { current, cluster, choices, contract, schematic, status, live, told } = inputs;
   if (cluster === undefined || schematic === undefined || contract === undefined) return undefined;
   const imageOf = async (version: string, schematic: string): Promise<Image> => {
@@ -203,22 +212,20 @@ async function gatherFacts(
 }
 
 function installerFacts(
-  { config, genOptions, status }: FactsOf<typeof INPUTS>,
+  { config, genOptions, status, signed }: FactsOf<typeof INPUTS>,
   contract: Resource<typeof ClusterConfigVersion>,
   source: InstallImageSource,
 ): Pick<CallFacts, "hasInstallArgs" | "hasOwnImage" | "referenceOf"> {
   const text = (): string => new TextDecoder().decode(config?.spec.data);
   return {
     hasInstallArgs: () => /^\s+extraKernelArgs:/m.test(text()),
-    hasOwnImage: () =>
-      !text().includes(imageOfMachine(genOptions, contract, source) ?? "") &&
-      configFacts(documentsOf(text()) ?? []).installImage !== undefined,
+    hasOwnImage: () => hasOwnImage({ config, genOptions, contract }, source),
     referenceOf: ({ version, talos, schematic }) =>
       installImage(
         {
           Host: source.factoryHost,
           Platform: status?.spec.platformMetadata?.platform ?? "",
-          SecureBoot: status?.spec.securityState?.secureBoot ?? false,
+          SecureBoot: signed || status?.spec.securityState?.secureBoot === true,
           Schematic: schematic,
           Version: version,
         },

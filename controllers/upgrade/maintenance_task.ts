@@ -17,12 +17,13 @@ import {
   MaintenanceTask,
   MaintenanceTaskStatus,
 } from "../../resources/machine/maintenance_task.ts";
+import { RiskPolicy } from "../../resources/risk/risk.ts";
 import { FeaturesConfig } from "../../resources/system/features_config.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import { parseContract } from "../../talos/config/contract.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import type { TeardownPort } from "../cluster/teardown_port.ts";
-import { RUNNING_SCHEMATIC } from "../config/image/image_settings.ts";
+import { RUNNING_IMAGE } from "../config/image/running_image.ts";
 import { findSchematic, type SchematicPort } from "../config/image/schematic_change.ts";
 import {
   installImage,
@@ -31,6 +32,10 @@ import {
   namesSchematic,
   PLAIN_SCHEMATIC,
 } from "../config/install/install_image.ts";
+import { siteArgumentsOf } from "../config/image/site_arguments.ts";
+import { CURRENT_SITE } from "../config/site_inputs.ts";
+import { whyUnsafeForFreeMachine } from "../risk/free_machine_image.ts";
+import { createSchematicReader } from "../risk/schematic_texts.ts";
 import { PRESENT_STATUS } from "../machine/present_status.ts";
 import { WRITTEN_NODE_TOKEN } from "../machine/written_node_token.ts";
 import { LIVE_STATUS } from "../talos/live_status.ts";
@@ -55,7 +60,9 @@ const INPUTS = {
   live: LIVE_STATUS,
   status: PRESENT_STATUS,
   nodeToken: WRITTEN_NODE_TOKEN,
-  running: RUNNING_SCHEMATIC,
+  running: RUNNING_IMAGE,
+  site: quiet(CURRENT_SITE),
+  policy: quiet(first(every(RiskPolicy))),
   joinConfig: one(MachineJoinConfig),
   features: quiet(first(every(FeaturesConfig))),
 };
@@ -96,9 +103,9 @@ export function maintenanceTaskController(ports: Ports): Controller {
 
 /** Finds the image: the machine's schematic, with the arguments that lead to this server. */
 async function prepare(
-  { schematics, installImages }: Ports,
+  { schematics, installImages, clock }: Ports,
   { version, talos }: Task,
-  { status, running, joinConfig, features }: Facts,
+  { status, running, joinConfig, features, site, policy }: Facts,
   signal: AbortSignal,
 ): Promise<Progress> {
   const { factoryHost, template } = installSourceOf(features, installImages);
@@ -109,16 +116,33 @@ async function prepare(
     requested: { extensions: undefined, args: undefined, schematic: undefined },
     known: undefined,
     original,
-    running: { id: original, text: running, hasVersion: false, isCurrent: false },
+    running: {
+      id: original,
+      text: running?.text || undefined,
+      extensions: running?.extensions,
+      hasVersion: false,
+      isCurrent: false,
+    },
+    siteArgs: schematics.whyMissing ? [] : siteArgumentsOf(running?.cmdline ?? [], site?.settings),
     joinArgs: joinConfig?.spec.config?.kernelArgs ?? [],
     takesArgs: true,
     isNamed,
   }, signal);
   if ("error" in answer) return { step: Step.FAILED, error: answer.error };
+  const error = running && isNamed && whyUnsafeForFreeMachine({
+    running,
+    version,
+    factory: factoryHost,
+    schematic: answer.id === original && original !== ""
+      ? { text: running.text }
+      : await createSchematicReader({ schematics, clock })(answer.id, undefined, signal),
+    bypassesProxy: site?.settings.proxy?.forServer === false,
+  }, policy?.spec.requireAcknowledgement ?? false);
+  if (error) return { step: Step.FAILED, error };
   const fields = {
     Host: factoryHost,
     Platform: status?.spec.platformMetadata?.platform ?? "",
-    SecureBoot: status?.spec.securityState?.secureBoot ?? false,
+    SecureBoot: running?.isSigned ?? false,
     Schematic: answer.id,
     Version: version,
   };

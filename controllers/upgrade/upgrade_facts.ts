@@ -14,6 +14,7 @@ import type { Message, MessageInitShape } from "@bufbuild/protobuf";
 import type { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import type { DrainPolicy } from "../drain/drain.ts";
 import type { Verdict } from "../health/stabilization.ts";
+import type { Risk } from "../risk/risk.ts";
 import type { SlotState } from "../rollout/slot_state.ts";
 import type { LiveStatus } from "../talos/live_status.ts";
 import type { Image, ReportedImage } from "./system_image.ts";
@@ -26,6 +27,8 @@ export interface UpgradeFacts {
   readonly isDecided: boolean;
   /** Why the desired image does not fit the machine. Expensive, so it is computed on demand. */
   readonly whyUnfit: () => string | undefined;
+  /** The risks of the desired image. Expensive, so they are computed on demand. */
+  readonly findRisks: () => { readonly image: readonly Risk[]; readonly hold: Reason | undefined };
   /** Why the requested schematic is unavailable. */
   readonly schematicError: string | undefined;
   /** The installer image in the machine's configuration. */

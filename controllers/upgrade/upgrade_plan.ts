@@ -33,6 +33,8 @@ import type { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts"
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { UpgradeReason } from "../../resources/reasons/upgrade.ts";
 import { isTalosReady } from "../config/apply/return_plan.ts";
+import { storedRisk } from "../risk/pending_upgrades.ts";
+import { READ_AGAIN_MS } from "../risk/schematic_texts.ts";
 import { findChangeBlocker, mayRequestSlot } from "../rollout/slot_state.ts";
 import { rememberImage } from "./earlier_images.ts";
 import { whyNewerThanDesired } from "./newer_than_desired.ts";
@@ -152,6 +154,7 @@ function observeImage(record: MachineUpgradeSpec, facts: UpgradeFacts): Changes 
       obstacle: "",
       boot: "",
       log: [],
+      ...isSameImage(record.target, wanted) ? {} : { imageRisks: [] },
     }
     : {};
   if (seen === undefined || live?.stage !== Stage.MACHINE_STAGE_RUNNING || !facts.isConfigured) {
@@ -177,27 +180,29 @@ function observeImage(record: MachineUpgradeSpec, facts: UpgradeFacts): Changes 
 /** A machine in maintenance mode serves no workload, so it needs no rollout slot. */
 function planMaintenanceUpgrade(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecision {
   const { failure } = record;
-  if (!facts.isTooOld || !facts.isDecided || failure !== "") {
+  const isInMaintenance = facts.isTooOld || facts.live?.stage === Stage.MACHINE_STAGE_MAINTENANCE;
+  if (!isInMaintenance || !facts.isDecided || failure !== "") {
     return enterPhase(UpgradeState.NEW, undefined);
   }
+  const { image, hold } = facts.findRisks();
+  const risks = { imageRisks: image.map(storedRisk) };
+  const recheck = hold === undefined ? {} : { retryAfterMs: READ_AGAIN_MS };
+  // The controllers that install Talos run the same check, and report its hold.
+  if (!facts.isTooOld) return { ...enterPhase(UpgradeState.NEW, undefined, risks), ...recheck };
   const unfit = facts.whyUnfit();
   const blocker = facts.slotState.clusterLock ??
-    (unfit ? UpgradeReason.UpgradeNotPossible(unfit) : undefined) ??
+    (unfit ? UpgradeReason.UpgradeNotPossible(unfit) : hold) ??
     (facts.hasNodeToken
       ? undefined
       : ClusterReason.WaitingForDependency("the node token to be written to the machine"));
   return blocker === undefined
-    ? advance(record, "maintenanceUpgradeDue", facts, { boot: facts.boot })
-    : enterPhase(UpgradeState.NEW, blocker);
+    ? advance(record, "maintenanceUpgradeDue", facts, { ...risks, boot: facts.boot })
+    : { ...enterPhase(UpgradeState.NEW, blocker, risks), ...recheck };
 }
 
 const KEEPS_ADOPTED_IMAGE =
   "the machine runs a different image than its cluster specifies, and keeps it until " +
   'the next upgrade or "batuta ctl cluster upgrade --retry"';
-
-const OWN_IMAGE =
-  "a patch sets machine.install.image, and an upgrade would replace that image: remove " +
-  'the patch, and configure custom images in "imageFactory.installerImage"';
 
 function statusOf(reason: Reason | undefined): Changes {
   const { code = "", message = "" } = reason ?? {};
@@ -221,6 +226,7 @@ function planIdleMachine(record: MachineUpgradeSpec, facts: UpgradeFacts): Upgra
     return enterPhase(
       UpgradeState.CURRENT,
       isOther ? EngineReason.NotApplicable(KEEPS_ADOPTED_IMAGE) : undefined,
+      { imageRisks: [] },
     );
   }
   if (slotState.machineLock !== undefined) {
@@ -242,7 +248,7 @@ function planIdleMachine(record: MachineUpgradeSpec, facts: UpgradeFacts): Upgra
   if (schematicError !== undefined) {
     return enterPhase(UpgradeState.UNFIT, undefined, { error: schematicError });
   }
-  if (!facts.isDecided) {
+  if (!facts.isDecided || facts.seen === undefined) {
     return enterPhase(
       UpgradeState.CHECKING,
       UpgradeReason.TalosUpgradeInProgress("checking the installer image"),
@@ -252,11 +258,18 @@ function planIdleMachine(record: MachineUpgradeSpec, facts: UpgradeFacts): Upgra
   // admission.
   const isChecked = record.standing === UpgradeState.DUE && !facts.isAdmitted &&
     isSameImage(facts.current?.spec.target, wanted);
-  const error = isChecked ? undefined : facts.hasOwnImage() ? OWN_IMAGE : facts.whyUnfit();
+  const error = isChecked ? undefined : facts.whyUnfit();
   if (error !== undefined) return enterPhase(UpgradeState.UNFIT, undefined, { error });
+  const { image, hold } = isChecked ? {} : facts.findRisks();
+  const risks = image === undefined ? {} : { imageRisks: image.map(storedRisk) };
+  if (hold !== undefined) {
+    const held = enterPhase(UpgradeState.UNFIT, hold, { ...risks, error: hold.message });
+    return { ...held, retryAfterMs: READ_AGAIN_MS };
+  }
   const isUnready = !isTalosReady(facts.live);
   const move = planDueUpgrade(record, isUnready, facts);
-  return { ...move, changes: { standing: UpgradeState.DUE, ill: isUnready, ...move.changes } };
+  const changes = { standing: UpgradeState.DUE, ill: isUnready, ...risks, ...move.changes };
+  return { ...move, changes };
 }
 
 function planDueUpgrade(

@@ -20,6 +20,7 @@ import {
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { TalosMachineStatus } from "../../resources/mirror/machine_status.ts";
 import { EtcdReason } from "../../resources/reasons/etcd.ts";
+import { RiskReason } from "../../resources/reasons/risk.ts";
 import { RolloutReason } from "../../resources/reasons/rollout.ts";
 import type { SlotState } from "../rollout/slot_state.ts";
 import type { LiveStatus } from "../talos/live_status.ts";
@@ -56,6 +57,7 @@ function plan(record: Changes, facts: Partial<UpgradeFacts>) {
       wanted: NEW,
       isDecided: true,
       whyUnfit: () => undefined,
+      findRisks: () => ({ image: [], hold: undefined }),
       schematicError: undefined,
       first: OLD,
       isConfigured: true,
@@ -153,8 +155,8 @@ const CASES: Readonly<Record<string, readonly [Changes, Partial<UpgradeFacts>, R
   }, /^CURRENT/],
   "does not replace that image": [
     {},
-    { hasOwnImage: () => true },
-    /^UNFIT .*machine.install.image.*\[UpgradeNotPossible/,
+    { findRisks: () => ({ image: [], hold: RiskReason.CustomInstallerReplaced("a patch") }) },
+    /^UNFIT .*a patch.*\[CustomInstallerReplaced/,
   ],
   "marks one that went back later": [
     { installed: NEW },

@@ -26,7 +26,7 @@ export function upgradeReason(record: MachineUpgradeSpec): Reason | undefined {
     case Step.NONE:
       return standing === UpgradeState.DUE
         ? UpgradeReason.InstallerPullFailed(message)
-        : UpgradeReason.UpgradeNotPossible(message);
+        : storedReason(reasonCode || UpgradeReason.UpgradeNotPossible.code, message);
     case Step.INSPECT:
     case Step.DRAIN:
       return RemovalReason.DrainTimedOut(message);

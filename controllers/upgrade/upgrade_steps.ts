@@ -230,7 +230,8 @@ function recover(
   }
   const isUndone = !isSameImage(target, wanted) && !isSameImage(installed, wanted) &&
     facts.isDecided && !isLocked(facts.slotState);
-  if (isUndone && backMs > READY_GRACE_MS && facts.whyUnfit() === undefined) {
+  const isSafe = () => facts.whyUnfit() === undefined && facts.findRisks().hold === undefined;
+  if (isUndone && backMs > READY_GRACE_MS && isSafe()) {
     // The machine keeps its rollout slot, so no other machine goes down before this rollback.
     const needsDrain = record.ill && isTalosReady(facts.live);
     return advance(record, needsDrain ? "rollbackNeedsDrain" : "rollbackRequested", facts, {

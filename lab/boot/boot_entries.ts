@@ -8,8 +8,10 @@
  */
 
 import { CodedError, codeOf, formatError } from "../../base/errors.ts";
+import { valueAt } from "../../kubernetes/objects.ts";
 import { talosMinor } from "../../lang/version.ts";
 import type { UpgradeRequest } from "../../proto/gen/talos/machine_pb.ts";
+import { MAIN_KIND } from "../../talos/config/schema/schema.ts";
 import { type Boot, inPhase } from "./boot.ts";
 import type { Installation } from "../disk.ts";
 import { ownEtcd } from "../etcd/member.ts";
@@ -29,9 +31,28 @@ export function writeSystem(boot: Boot, image: string, installer: InstallerImage
     );
   }
   if (failsAt(core, image, "install")) throw new CodedError("unknown", "no space left on device");
-  core.disk.installation = { disk: present.disk, image, ...installer, other: present };
+  core.disk.installation = {
+    disk: present.disk,
+    image,
+    ...installer,
+    ...builtCommandLine(boot),
+    other: present,
+  };
   // Only the disk is updated: the running system does not reload META.
   core.disk.meta.set(META_UPGRADE, present.version);
+}
+
+/** The running arguments that the installer copies to a command line that it builds itself. */
+const PRESERVED = /^(?:siderolink\.api|talos\.events\.sink|talos\.logging\.kernel|net\.ifnames)=/;
+
+/** The machine boots with GRUB, which gets the image's command line only if it is configured to. */
+function builtCommandLine({ config, kernelArgs }: Boot): { readonly kernelArgs?: string } {
+  const main = config?.documents.find(({ kind }) => kind === MAIN_KIND)?.value;
+  const install = valueAt(main, "machine", "install");
+  if (install === undefined || valueAt(install, "grubUseUKICmdline") === true) return {};
+  const extra = valueAt(install, "extraKernelArgs");
+  const preserved = kernelArgs.split(" ").filter((arg) => PRESERVED.test(arg));
+  return { kernelArgs: [...Array.isArray(extra) ? extra : [], ...preserved].join(" ") };
 }
 
 function installationOf({ core: { disk } }: Boot): Installation {

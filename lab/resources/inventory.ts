@@ -151,7 +151,13 @@ function publishSystem(boot: Boot): void {
     "SecurityStates.talos.dev",
     "securitystate",
     SecurityStateSpecSchema,
-    create(SecurityStateSpecSchema, { seLinuxState: SeLinux.SE_LINUX_STATE_PERMISSIVE }),
+    create(SecurityStateSpecSchema, {
+      seLinuxState: SeLinux.SE_LINUX_STATE_PERMISSIVE,
+      // A signed image has its PCR key also when the firmware does not enforce Secure Boot.
+      pcrSigningKeyFingerprint: core.disk.installation?.image.includes("-secureboot")
+        ? "5A:1C:93:0E"
+        : "",
+    }),
   );
   if (isRecentTalos(boot.version)) {
     resources.put(
@@ -177,11 +183,13 @@ function publishExtensions(boot: Boot): void {
     : boot.core.extensions;
   const layers = extensions.map((extension) => {
     const [name = "", version = ""] = extension.split(":");
-    return { name, version, extraInfo: "" };
+    return { name, version, author: "", extraInfo: "" };
   });
   // The image factory adds a virtual extension that carries the ID of the schematic.
   if (boot.schematic !== "") {
-    layers.push({ name: "schematic", version: boot.schematic, extraInfo: text ?? "" });
+    const host = disk.installation?.image.split("/")[0];
+    const author = host === undefined ? "Image Factory" : `Image Factory (https://${host})`;
+    layers.push({ name: "schematic", version: boot.schematic, author, extraInfo: text ?? "" });
   }
   for (const [index, metadata] of layers.entries()) {
     boot.resources.put(

@@ -29,6 +29,38 @@ export const RiskReason = defineReasons({
     "The change replaces a setting on which a running cluster depends, such as its service subnet.",
     "Restore the previous value, or acknowledge the risk if you migrate the cluster yourself.",
   ),
+  ImageLosesExtensions: risk(
+    "The new image lacks system extensions that the machine runs, and that no user has removed.",
+    "List all extensions that the machine needs in its settings, or acknowledge the risk.",
+  ),
+  ImageLosesOverlay: risk(
+    "The new image lacks the overlay with the firmware and bootloader of a single-board computer.",
+    "Add the overlay to the schematic that the machine's annotation names.",
+  ),
+  ImageLosesArguments: risk(
+    "The new image lacks a kernel argument or configuration with which the machine reaches the server.",
+    "Add the argument to the machine's KernelArgs, or acknowledge the risk if the machine can do without it.",
+  ),
+  ImageArgumentsIgnored: risk(
+    "The machine boots with GRUB and a command line from its configuration, so a new image cannot change its join URL.",
+    "On Talos 1.12 or later, set machine.install.grubUseUKICmdline: true in a patch.",
+  ),
+  JoinUrlNotServed: risk(
+    "The new image names a join URL that the server does not serve.",
+    "Add the URL to formerMachineApiUrls, or update the images of the cluster.",
+  ),
+  CustomInstallerReplaced: risk(
+    "An upgrade would replace a custom Talos image with one from the image factory.",
+    "Name your images in imageFactory.installerImage, or give the machine an equivalent schematic and acknowledge the risk.",
+  ),
+  SecureBootSignerChanged: risk(
+    "The new image may be signed with other keys. The firmware would refuse it, or the TPM would not unlock the disks.",
+    "Use images with the present keys, or enroll the new keys and acknowledge the risk.",
+  ),
+  UnrequestedDowngrade: risk(
+    "The cluster's Talos or Kubernetes version was set below the running one, for example by an outdated template.",
+    "Restore the running version, or acknowledge the risk to downgrade.",
+  ),
   UnusableConfigValue: risk(
     "Talos would accept a value, and then ignore it or fail when it uses it.",
     "Correct the value in the config patch.",

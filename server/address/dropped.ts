@@ -3,11 +3,15 @@
 /** Warns at each start while machines depend on a join URL that the server no longer serves. @module */
 
 import type { Logger } from "../../base/log.ts";
+import { plainJoinUrl } from "../../controllers/config/image/kernel_arguments.ts";
 import type { StateView } from "../../cosi/typed.ts";
 import { listResources } from "../../cosi/typed.ts";
-import { ANNOTATION_FORMER_JOIN_URLS } from "../../resources/labels.ts";
+import {
+  ANNOTATION_FORMER_JOIN_URLS,
+  ANNOTATION_SERVED_JOIN_URLS,
+} from "../../resources/labels.ts";
 import { SiderolinkAPIConfig } from "../../resources/link/siderolink_api_config.ts";
-import { findMachineUses, type JoinUrls, plainJoinUrl, servedJoinUrls } from "./machine_uses.ts";
+import { findMachineUses, type JoinUrls, servedJoinUrls } from "./machine_uses.ts";
 
 const NAMES_SHOWN = 10;
 
@@ -41,5 +45,8 @@ export async function checkDroppedUrls(
     });
   }
   const urls = [...former, ...needed.keys()];
-  return urls.length === 0 ? {} : { [ANNOTATION_FORMER_JOIN_URLS]: urls.join(",") };
+  return {
+    ...urls.length > 0 && { [ANNOTATION_FORMER_JOIN_URLS]: urls.join(",") },
+    ...former.length > 0 && { [ANNOTATION_SERVED_JOIN_URLS]: former.join(",") },
+  };
 }

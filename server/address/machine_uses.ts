@@ -3,6 +3,7 @@
 /** Finds the machines that depend on an address of the server other than the advertised one. @module */
 
 import { Slicer } from "../../base/slicer.ts";
+import { plainJoinUrl } from "../../controllers/config/image/kernel_arguments.ts";
 import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
 import { formatMachineApiUrl } from "../../lang/config/address.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
@@ -40,13 +41,6 @@ export interface MachineUse {
 }
 
 type Use = Pick<MachineUse, "kind" | "address"> & { readonly detail?: string };
-
-/** A join URL without its token, in the form in which the server prints its own. */
-export function plainJoinUrl(text: string): string {
-  const url = URL.parse(text.includes("://") ? text : `grpc://${text}`);
-  if (url === null) return "";
-  return `${url.protocol}//${url.hostname.toLowerCase()}:${url.port || 443}`;
-}
 
 /** The advertised URL and the former URLs. */
 export function servedJoinUrls(

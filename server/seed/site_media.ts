@@ -9,8 +9,14 @@
  * @module
  */
 
-import { zstdCompressSync } from "node:zlib";
 import type { Logger } from "../../base/log.ts";
+import {
+  FIRST_INLINE,
+  INLINE,
+  withInline,
+  withJoinProxy,
+  withSiteDocuments,
+} from "../../controllers/config/image/site_arguments.ts";
 import { ConnectionParam } from "../../resources/link/connection_param.ts";
 import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
 import { talosInside } from "../../lang/distribution.ts";
@@ -18,23 +24,11 @@ import { talosMinor } from "../../lang/version.ts";
 import { talosOf } from "../../resources/talos/compatibility.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { Site, SITE_ID, SiteRevision } from "../../resources/site/site.ts";
-import { contractOf } from "../../talos/config/contract.ts";
 import type { JoinConfig } from "../../talos/config/join_config.ts";
-import { withServerDocuments } from "../../talos/config/partial_config.ts";
-import {
-  proxyVariables,
-  siteDocuments,
-  type SiteSettings,
-  withoutPassword,
-} from "../../talos/config/site.ts";
+import { type SiteSettings, withoutPassword } from "../../talos/config/site.ts";
 
-/** The first Talos minor versions that read `talos.config.inline`, and an embedded configuration. */
-const [FIRST_INLINE, FIRST_EMBEDDED] = [8, 12];
-
-/** The kernel's limit of 2,048 bytes, less the arguments of Talos and of the bootloader. */
-const MAX_ARGS_LENGTH = 1_700;
-
-const INLINE = "talos.config.inline=";
+/** The first Talos minor version that reads an embedded configuration. */
+const FIRST_EMBEDDED = 12;
 
 /** The current settings without secrets; `undefined` if the server never had any. */
 export function publicSite(state: StateView): SiteSettings | undefined {
@@ -47,42 +41,6 @@ export function publicSite(state: StateView): SiteSettings | undefined {
 export function talosMinorOf(state: StateView, version: string): number {
   const offered = peekResource(state, OfferedTalosVersion, version.replace(/^v/, ""));
   return talosMinor(offered ? talosOf(offered) : talosInside(version) ?? "");
-}
-
-/**
- * Adds the documents that a Talos minor version knows to a partial configuration.
- *
- * @param minor Negative if it is unknown.
- */
-export function withSiteDocuments(
-  config: string,
-  site: SiteSettings | undefined,
-  minor: number,
-): string {
-  if (site === undefined) return config;
-  const contract = contractOf(1, minor < 0 ? FIRST_INLINE : minor);
-  return withServerDocuments(config, siteDocuments(site, contract));
-}
-
-/** The kernel arguments that select the site's proxy. */
-export function proxyArguments(site: SiteSettings | undefined): string[] {
-  return Object.entries(site?.proxy ? proxyVariables(site.proxy) : {})
-    .map(([name, value]) => `talos.environment=${name}=${value}`);
-}
-
-/**
- * An installed image keeps its kernel arguments when the site settings change. So the proxy is
- * among them only if machines cannot join without it.
- */
-function withJoinProxy(args: readonly string[], site: SiteSettings | undefined): string[] {
-  return [...args, ...site?.proxy?.forServer ? proxyArguments(site) : []];
-}
-
-function withInline(args: string[], site: SiteSettings | undefined): string[] {
-  const config = withSiteDocuments("", site, FIRST_INLINE);
-  if (config === "" || args.some((arg) => arg.includes(INLINE))) return args;
-  const all = [...args, INLINE + zstdCompressSync(config).toString("base64")];
-  return all.join(" ").length <= MAX_ARGS_LENGTH ? all : args;
 }
 
 /** Whether the site has a CA bundle that is too large to be added to these kernel arguments. */

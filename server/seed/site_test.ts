@@ -13,7 +13,8 @@ import { withoutPassword } from "../../talos/config/site.ts";
 import { readCaBundle } from "../config/ca_bundle.ts";
 import { parseConfig } from "../config/parse_config.ts";
 import { seedState } from "./seed.ts";
-import { customizationWithSite, omitsCaBundle, withSiteDocuments } from "./site_media.ts";
+import { withSiteDocuments } from "../../controllers/config/image/site_arguments.ts";
+import { customizationWithSite, omitsCaBundle } from "./site_media.ts";
 
 function configOf(more: object) {
   return parseConfig(JSON.stringify({

@@ -13,6 +13,10 @@ import { serveFiles } from "../../registry/http.ts";
 import type { StreamListener } from "../../rpc/stream/stream.ts";
 import { listenTcp } from "../../rpc/stream/tcp.ts";
 import { makeJoinConfig } from "../../talos/config/join_config.ts";
+import {
+  proxyArguments,
+  withSiteDocuments,
+} from "../../controllers/config/image/site_arguments.ts";
 import { connectImageFactory } from "../api/schematics.ts";
 import { netbootScriptUrl } from "../config/netboot_section.ts";
 import type { Config } from "../config/parse_config.ts";
@@ -21,13 +25,7 @@ import { createBootFiles, type FactoryFiles } from "../netboot/boot_files.ts";
 import { netbootHandler } from "../netboot/handler.ts";
 import { tokenlessSchematic } from "../netboot/schematic.ts";
 import { createBootTokens } from "../netboot/tokens.ts";
-import {
-  customizationWithSite,
-  proxyArguments,
-  publicSite,
-  talosMinorOf,
-  withSiteDocuments,
-} from "../seed/site_media.ts";
+import { customizationWithSite, publicSite, talosMinorOf } from "../seed/site_media.ts";
 import { type Context, inBackground } from "./context.ts";
 
 /** Serves network boot if it is enabled. */

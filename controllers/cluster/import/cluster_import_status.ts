@@ -52,7 +52,7 @@ import { findTarget, OTHER_TARGETS } from "../../talos/target.ts";
 import { listedNames } from "../listed.ts";
 import type { TeardownPort } from "../teardown_port.ts";
 import { findContract } from "./contract_search.ts";
-import { type ImportReport, REPORT_INPUTS, reportImport } from "./import_report.ts";
+import { type ImportReport, REPORT_INPUTS, reportImport, withInstallers } from "./import_report.ts";
 
 type Annotations = Readonly<Record<string, string>>;
 
@@ -98,19 +98,23 @@ export function clusterImportStatusController(ports: ImportPorts): Controller {
     primary: Cluster,
     inputs: INPUTS,
     output: ClusterImportStatus,
-    gather: async (cluster, reader, { signal }) => {
-      if (!isImporting(cluster.metadata)) return { report: undefined, learned: {} };
-      const report = reportImport(await readInputs(REPORT_INPUTS, cluster, reader));
+    gather: async (cluster, reader, { inputs, signal }) => {
+      const installers = inputs.current?.spec.installers ?? {};
+      if (!isImporting(cluster.metadata)) return { report: undefined, learned: {}, installers };
+      const reported = await readInputs(REPORT_INPUTS, cluster, reader);
+      const report = reportImport(reported);
       const isSettled = report.blockers.length + report.changes.length === 0;
       return {
         report,
+        installers: withInstallers(installers, reported),
         learned: isSettled ? {} : await learnSettings(cluster, reader, ports, signal),
       };
     },
-    plan: (_cluster, { secrets, imported, current, isRotated, report, learned }): ImportPlan => {
+    plan: (_cluster, facts): ImportPlan => {
+      const { secrets, imported, current, isRotated, report, learned, installers } = facts;
       const wasImported = report !== undefined || secrets?.spec.imported === true;
       const tainted = wasImported && current?.spec.tainted !== false && !isRotated;
-      const status = { kind: "write", spec: { ...report, tainted } } as const;
+      const status = { kind: "write", spec: { ...report, tainted, installers } } as const;
       const isStale = imported?.metadata.phase === "running" && secrets !== undefined;
       if (isStale) return { ...status, action: "deleteSecrets" };
       if (report === undefined) {

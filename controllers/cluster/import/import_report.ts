@@ -12,6 +12,8 @@ import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_ma
 import { describeChanges, importCheckOf } from "../../../resources/config/import_check.ts";
 import { LABEL_CLUSTER, LABEL_CONNECTED, LABEL_NODE_NAME } from "../../../resources/labels.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import { installerOf } from "../../../talos/config/adopt/findings.ts";
+import { documentsOf } from "../../config/apply/config_text.ts";
 import { imageName, isSameImage } from "../../upgrade/system_image.ts";
 
 /** The inputs of {@linkcode reportImport}. */
@@ -63,6 +65,19 @@ export function reportImport(facts: FactsOf<typeof REPORT_INPUTS>): ImportReport
   }
   if (report.blockers.length === 0) report.blockers.push(...findEtcdBlockers(facts));
   return report;
+}
+
+/** Adds the installers of newly read machines. The server's configuration names another one. */
+export function withInstallers(
+  known: Readonly<Record<string, string>>,
+  { statuses }: FactsOf<typeof REPORT_INPUTS>,
+): Record<string, string> {
+  const added = statuses.flatMap(({ metadata: { id }, spec }) => {
+    const config = spec.redactedCurrentMachineConfig;
+    if (id in known || config === "") return [];
+    return [[id, installerOf(documentsOf(config) ?? [])] as const];
+  });
+  return { ...known, ...Object.fromEntries(added) };
 }
 
 /** After an unlock, the audit would remove a member that has no machine. */

@@ -61,6 +61,11 @@ import { type ApplyFacts, isSlotOutdated, planApply } from "./apply_plan.ts";
 import type { AppliedConfig, ApplyAction, ConfigAction, TrialAction } from "../config_facts.ts";
 import { changesNetwork, documentsOf } from "./config_text.ts";
 import { DISK_SELECTION_INPUTS } from "../install/install_disk_selection.ts";
+import {
+  createInstallCheck,
+  type ImagePorts,
+  INSTALL_RISK_SOURCES,
+} from "../../risk/image_change.ts";
 import { ENCRYPTION_SOURCES, findEncryptionRisk } from "../image/encryption_gate.ts";
 import { confirmDisk, type GateFacts, planInstalled } from "../install/installation_gate.ts";
 import { readTrial, type TrialAnswer } from "./trial_plan.ts";
@@ -84,7 +89,7 @@ export type ConfigPort =
   & Pick<TalosApi, "readDisks" | "reboot">;
 
 /** The external dependencies of this controller. */
-export interface ConfigStatusPorts {
+export interface ConfigStatusPorts extends ImagePorts {
   readonly talos: ConfigPort;
   readonly kubernetes:
     & RemovalPorts["kubernetes"]
@@ -115,6 +120,7 @@ const INPUTS = {
   etcdLoss: ETCD_LOSS_SOURCES,
   quorum: QUORUM_SOURCES,
   encryption: ENCRYPTION_SOURCES,
+  imageRisk: INSTALL_RISK_SOURCES,
   slotState: SLOT_STATE,
   awaitsUpgrade: derived(
     { upgrade: one(MachineUpgrade) },
@@ -133,6 +139,7 @@ const INPUTS = {
 export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): Controller {
   const startedMs = ports.clock.nowMs();
   const gate = createHealthGate(ports);
+  const checkImage = createInstallCheck(ports);
   return defineController({
     name: "config.ClusterMachineConfigStatusController",
     primary: ClusterMachine,
@@ -149,6 +156,7 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
       trialAnswer: await readTryModeConfig(ports.talos, options),
       ...await checkHealth(ports.talos, gate, machine, reader, options),
       etcdLoss: await findEtcdLoss(machine, options.inputs, reader),
+      imageHold: await checkImage(machine, options.inputs.live, reader, options.signal),
       encryptionRisk: await findEncryptionRisk(machine, options.inputs, {
         reader,
         talos: ports.talos,

@@ -15,11 +15,13 @@ import { ANNOTATION_TALOS_VERSION } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterMachineTalosVersion } from "../../../resources/talos/cluster_machine_talos_version.ts";
+import { RUNS_SIGNED_IMAGE } from "../image/running_image.ts";
 
 const INPUTS = {
   wanted: one(ClusterMachineTalosVersion),
   upgrade: one(MachineUpgrade),
   current: one(MachineConfigGenOption),
+  isSigned: RUNS_SIGNED_IMAGE,
 };
 
 /** The inputs of the options, in addition to the MachineStatus. */
@@ -38,7 +40,7 @@ export function machineConfigGenOptionsController(): Controller {
 /** Collects the installer image's fields. The version is empty for a machine outside a cluster. */
 export function planMachineConfigGenOptions(
   { spec }: Resource<typeof MachineStatus>,
-  { wanted, upgrade, current }: GenOptionsFacts,
+  { wanted, upgrade, current, isSigned }: GenOptionsFacts,
 ): Plan<typeof MachineConfigGenOption> {
   const before = current?.spec.installImage;
   const installed = upgrade?.spec.installed;
@@ -47,6 +49,10 @@ export function planMachineConfigGenOptions(
     (upgrade === undefined || installed !== undefined);
   const image = isKept ? before : wanted?.spec;
   const isUpgraded = installed !== undefined && installed.version !== image?.talosVersion;
+  const security = spec.securityState;
+  const secureBoot = Boolean(
+    security?.secureBoot || (isKept ? before?.securityState?.secureBoot : isSigned),
+  );
   return {
     kind: "write",
     annotations: isUpgraded ? { [ANNOTATION_TALOS_VERSION]: installed.talos } : {},
@@ -57,7 +63,7 @@ export function planMachineConfigGenOptions(
         schematicInitialized: spec.schematic !== undefined,
         schematicInvalid: spec.schematic?.invalid ?? false,
         platform: spec.platformMetadata?.platform ?? "",
-        ...(spec.securityState === undefined ? {} : { securityState: spec.securityState }),
+        ...(security === undefined ? {} : { securityState: { ...security, secureBoot } }),
       },
     },
   };

@@ -28,30 +28,21 @@ import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
 import { KMSStatus } from "../../../resources/encryption/kms_status.ts";
-import {
-  ANNOTATION_APPLIED_IN_BOOT,
-  ANNOTATION_SCHEMATIC_WISH,
-} from "../../../resources/labels.ts";
+import { ANNOTATION_APPLIED_IN_BOOT } from "../../../resources/labels.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { EncryptionReason } from "../../../resources/reasons/encryption.ts";
-import { SchematicConfiguration } from "../../../resources/talos/schematic_configuration.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
 import { encryptedVolumes, isServerKey } from "../../../talos/config/encryption.ts";
 import { WRITTEN_NODE_TOKEN } from "../../machine/written_node_token.ts";
 import type { LiveStatus } from "../../talos/live_status.ts";
 import type { ConfigStatusFacts } from "../config_facts.ts";
-import { IMAGE_SETTINGS, settingsKey } from "./image_settings.ts";
-import { networkArgumentsOf } from "./network_arguments.ts";
-import { schematicParts } from "./schematic_text.ts";
 import { systemDiskOf } from "../install/installation_plan.ts";
 
 const INPUTS = {
   kms: first(every(KMSStatus)),
   nodeToken: WRITTEN_NODE_TOKEN,
   genOptions: one(MachineConfigGenOption),
-  requested: IMAGE_SETTINGS,
-  schematic: one(SchematicConfiguration),
 };
 
 /** Lets a `gather` call {@linkcode findEncryptionRisk}. */
@@ -64,10 +55,6 @@ export interface BootFacts {
   readonly cmdline: string;
   /** The text of the running schematic. */
   readonly runningSchematic: string;
-  /** The KernelArgs that replace the arguments of the running schematic in the installer image. */
-  readonly requestedArgs?: readonly string[] | undefined;
-  /** The installer image was built for earlier settings, for example while the factory is down. */
-  readonly isInstallerOutdated?: boolean;
   /** The installer image has the schematic into which the server wrote its address. */
   readonly hasOwnInstaller: boolean;
   readonly assumeInstallerJoins: boolean;
@@ -117,7 +104,7 @@ export async function findEncryptionRisk(
 
 function bootFactsOf(
   status: MachineFacts["status"],
-  { kms, genOptions, requested, schematic }: FactsOf<typeof INPUTS>,
+  { kms, genOptions }: FactsOf<typeof INPUTS>,
   installImage: string,
 ): BootFacts {
   const schematicId = genOptions?.spec.installImage?.schematicId ?? "";
@@ -125,9 +112,6 @@ function bootFactsOf(
     isInstalled: Boolean(systemDiskOf(status)),
     cmdline: status?.spec.kernelCmdline ?? "",
     runningSchematic: status?.spec.schematic?.raw ?? "",
-    requestedArgs: requested.args,
-    isInstallerOutdated: schematic?.spec.schematicId !== schematicId ||
-      (schematic.metadata.annotations[ANNOTATION_SCHEMATIC_WISH] ?? "") !== settingsKey(requested),
     hasOwnInstaller: schematicId !== "" && installImage.includes(schematicId),
     assumeInstallerJoins: kms?.spec.assumeInstallerJoins ?? false,
   };
@@ -151,14 +135,4 @@ export function findBootProblem(facts: BootFacts): string | undefined {
       "siderolink.api, without which it cannot reach the KMS; if the image has the argument, " +
       "set kms.assumeInstallerJoins: true in the configuration of the server";
   }
-  const needed = networkArgumentsOf(cmdline);
-  if (needed.length === 0) return undefined;
-  if (facts.isInstallerOutdated) {
-    return "its installer image does not have its KernelArgs yet; check that the image factory " +
-      "is reachable";
-  }
-  const args = facts.requestedArgs ?? schematicParts(runningSchematic).args;
-  const lost = needed.find((argument) => !args.includes(argument));
-  return lost === undefined ? undefined : `its network needs the kernel argument ${lost}, which ` +
-    "the installed image would lack; add the argument to the machine's KernelArgs";
 }

@@ -11,6 +11,7 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
+import { argumentName } from "./kernel_arguments.ts";
 import { changeSchematic, schematicContent, schematicParts } from "./schematic_text.ts";
 
 const TOKEN_PARAMETER = /([?&])jointoken=[^&\s"'\\]*(&?)/g;
@@ -33,14 +34,17 @@ export function rejoinSchematic(text: string, joinArgs: readonly string[]): stri
   if (wanted.every((arg) => present.map(normalized).includes(normalized(arg)))) {
     return clean === text ? undefined : changeSchematic(clean, present);
   }
-  const names = new Set(wanted.map(nameOf));
-  return changeSchematic(clean, [...present.filter((arg) => !names.has(nameOf(arg))), ...wanted]);
+  const names = new Set(wanted.map(argumentName));
+  return changeSchematic(clean, [
+    ...present.filter((arg) => !names.has(argumentName(arg))),
+    ...wanted,
+  ]);
 }
 
 /** Whether a schematic has another join URL than the server's, as after a change of its address. */
 export function namesOtherServer(text: string, joinArgs: readonly string[]): boolean {
   const [present, wanted] = [schematicParts(text).args, joinArgs].map((args) =>
-    args.find((arg) => nameOf(arg) === "siderolink.api")?.split("?", 1)[0]
+    args.find((arg) => argumentName(arg) === "siderolink.api")?.split("?", 1)[0]
   );
   return present !== undefined && wanted !== undefined && present !== wanted;
 }
@@ -51,10 +55,6 @@ export function differsOnlyInJoinToken(one: string, other: string): boolean {
     schematicContent(withoutJoinToken(one)),
     schematicContent(withoutJoinToken(other)),
   );
-}
-
-function nameOf(arg: string): string {
-  return arg.split("=", 1)[0] ?? "";
 }
 
 /** Sorts the URL parameters of a kernel argument, because their order does not matter. */

@@ -13,9 +13,9 @@
 import { codeOf, formatError } from "../../../base/errors.ts";
 import { redactParameters } from "../../../base/redact.ts";
 import type { ClusterSources } from "../../../resources/cluster/image_sources.ts";
-import { isReservedKernelArgument } from "../../../resources/talos/upgrade_rules.ts";
 import { isSameSchematic } from "../../upgrade/system_image.ts";
 import { type ImageSettings, settingsKey } from "./image_settings.ts";
+import { keptArguments } from "./kernel_arguments.ts";
 import { findExtensions } from "./renamed_extensions.ts";
 import { changeSchematic, schematicParts } from "./schematic_text.ts";
 import {
@@ -24,6 +24,7 @@ import {
   rejoinSchematic,
   withoutJoinToken,
 } from "./rejoin_schematic.ts";
+import { missingFrom } from "./site_arguments.ts";
 
 /** The properties that select an installer image. */
 export interface InstallerVariant {
@@ -79,10 +80,14 @@ export interface SchematicQuestion {
     readonly id: string;
     readonly text: string | undefined;
     readonly hasVersion: boolean;
+    /** The extensions that the machine reports. They matter only if it has no schematic. */
+    readonly extensions?: readonly string[] | undefined;
     /** The machine is installed and runs the wanted Talos: another schematic would be the only reason to reboot. */
     readonly isCurrent: boolean;
   };
   readonly joinArgs: readonly string[];
+  /** The site settings that the machine got on its command line. */
+  readonly siteArgs?: readonly string[];
   /** The cluster was imported, so the machine's image may lack the join arguments. */
   readonly isImported?: boolean;
   /** The machine boots with the command line of its image. */
@@ -127,13 +132,15 @@ async function ask(
   question: SchematicQuestion,
   signal: AbortSignal,
 ): Promise<SchematicAnswer> {
-  const { known, running, requested, version, joinArgs } = question;
+  const { running, requested, version, joinArgs } = question;
+  const carried = await carriedExtensions(factory, question, signal);
+  const known = carried === undefined ? question.known : undefined;
   const sourceId = known ?? requested.schematic ?? question.original;
   const told = sourceId === running.id ? running.text : undefined;
   const source = told ??
     (isSameSchematic(sourceId, "") ? "" : await factory.read(sourceId, signal));
   const parts = schematicParts(source);
-  const requestedNames = (known === undefined ? requested.extensions : undefined) ??
+  const requestedNames = (known === undefined ? requested.extensions : undefined) ?? carried ??
     parts.extensions;
   const offered = requestedNames.length === 0
     ? []
@@ -153,7 +160,8 @@ async function ask(
   ) {
     problems.push(`${lacks} overlay "${parts.overlay}" for ${version}`);
   }
-  const usersArgs = parts.args.filter((arg) => !isReservedKernelArgument(arg));
+  const kept = keptArguments(parts.args, requested.args ?? []);
+  const usersArgs = parts.args.filter((arg) => !kept.includes(arg));
   const hasOtherArgs = known === undefined &&
     (requested.args ?? usersArgs).join(" ") !== usersArgs.join(" ");
   if (hasOtherArgs && !question.takesArgs) problems.push(NO_OWN_COMMAND_LINE);
@@ -180,11 +188,10 @@ async function ask(
     (running.isCurrent && findExtensions(name, offered)[0]) || name
   );
   const isSame = !hasOtherArgs && extensions.join() === present.sort().join();
-  const args = hasOtherArgs
-    ? [...requested.args ?? [], ...parts.args.filter(isReservedKernelArgument)]
-    : parts.args;
+  const args = hasOtherArgs ? [...requested.args ?? [], ...kept] : parts.args;
   const changed = isSame ? source : changeSchematic(source, args, extensions);
-  const text = rejoinSchematic(changed, joinArgs) ?? changed;
+  const siteArgs = missingFrom(changed, question.siteArgs ?? []);
+  const text = rejoinSchematic(changed, [...joinArgs, ...siteArgs]) ?? changed;
   if (isRunning(text)) return { id: running.id };
   if (text === source) return await unchanged();
   // Later changes start from the original schematic, which the machine will no longer report.
@@ -192,6 +199,30 @@ async function ask(
   return { id: await upload(text) };
 }
 
+/** The factory's names of the extensions of an image that no factory has built, if it has any. */
+async function carriedExtensions(
+  factory: SchematicPort,
+  { running, known, original, requested, version }: SchematicQuestion,
+  signal: AbortSignal,
+): Promise<string[] | undefined> {
+  const isOwnImage = running.id === "" && (known ?? requested.schematic ?? original) === "";
+  if (!isOwnImage || requested.extensions || !running.extensions?.length) return undefined;
+  return await offeredNames(factory, running.extensions, version, signal);
+}
+
+/** The names under which a factory offers extensions. The risk check reports the others. */
+export async function offeredNames(
+  factory: SchematicPort,
+  names: readonly string[],
+  version: string,
+  signal: AbortSignal,
+): Promise<string[]> {
+  const offered = await factory.names("extensions", version, signal);
+  return names.map((name) => findExtensions(name, offered)).filter(({ length }) => length === 1)
+    .flat().sort();
+}
+
 const NO_OWN_COMMAND_LINE =
   "kernel arguments need a machine that boots with the command line of its image " +
-  "(by UEFI, or in a cluster created with Talos 1.12 or later): remove its KernelArgs";
+  "(by UEFI, or with machine.install.grubUseUKICmdline on Talos 1.12 or later): " +
+  "set that field in a patch, or remove its KernelArgs";

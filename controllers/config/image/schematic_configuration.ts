@@ -14,7 +14,7 @@ import { createHash } from "node:crypto";
 import { type Controller, defineController } from "../../../cosi/controller.ts";
 import { type FactsOf, follow, one, parent, quiet } from "../../../cosi/inputs.ts";
 import { type Plan, wait } from "../../../cosi/plan.ts";
-import { CodedError, codeOf } from "../../../base/errors.ts";
+import { CodedError } from "../../../base/errors.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { ClusterImportStatus } from "../../../resources/cluster/cluster_import_status.ts";
@@ -54,8 +54,12 @@ import {
   type SchematicPort,
   type SchematicQuestion,
 } from "./schematic_change.ts";
-import { requireNetworkArguments } from "./network_arguments.ts";
+import { type MakeSchematic, makeSchematic } from "./first_schematic.ts";
 import { rejoinSchematic, withoutJoinToken } from "./rejoin_schematic.ts";
+import { RUNNING_IMAGE, type RunningImage, takesImageArguments } from "./running_image.ts";
+import { type SchematicHistory, schematicHistory } from "./schematic_history.ts";
+import { missingFrom, siteArgumentsOf } from "./site_arguments.ts";
+import { CURRENT_SITE } from "../site_inputs.ts";
 import { isSameSchematic, mayBeRunning } from "../../upgrade/system_image.ts";
 import { systemDiskOf } from "../install/installation_plan.ts";
 
@@ -73,7 +77,11 @@ const INPUTS = {
 };
 
 /** The inputs of the schematic, in addition to the ClusterMachine. */
-export type SchematicFacts = FactsOf<typeof INPUTS>;
+export type SchematicFacts = FactsOf<typeof INPUTS> & {
+  readonly image?: RunningImage | undefined;
+  /** The site settings that the machine got on its command line. */
+  readonly siteArgs?: readonly string[];
+};
 
 const CHANGE_INPUTS = {
   ...INPUTS,
@@ -81,6 +89,8 @@ const CHANGE_INPUTS = {
   contract: parent(ClusterConfigVersion, LABEL_CLUSTER),
   config: quiet(one(ClusterMachineConfig)),
   imported: quiet(parent(ClusterImportStatus, LABEL_CLUSTER)),
+  image: RUNNING_IMAGE,
+  site: quiet(CURRENT_SITE),
 };
 
 type ChangeFacts = FactsOf<typeof CHANGE_INPUTS>;
@@ -89,14 +99,6 @@ type ChangeFacts = FactsOf<typeof CHANGE_INPUTS>;
 const EARLIER_KEPT = 4;
 /** The retry interval for a schematic that the image factory could not provide, in ms. */
 const ASK_AGAIN_MS = 30_000;
-
-/** The action that derives a new schematic from the running one. */
-export interface MakeSchematic {
-  /** The ID of the running schematic if its text is unknown; otherwise empty. */
-  readonly unreadId: string;
-  readonly running: string;
-  readonly joinArgs: readonly string[];
-}
 
 /** The default schematic. */
 const PLAIN = /^$|^376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba$/;
@@ -119,15 +121,15 @@ export function schematicConfigurationController(
     inputs: CHANGE_INPUTS,
     output: SchematicConfiguration,
     gather: async (_machine, _reader, { inputs, signal }) => {
-      const question = questionOf(inputs, templateOf(inputs));
-      const factory = portOf(inputs);
-      const found = question && await findSchematic(factory, question, signal);
-      const machine = {
-        cmdline: inputs.status?.spec.kernelCmdline ?? "",
-        config: inputs.config?.spec.data,
-      };
+      const { image, site } = inputs;
+      // An offline server has only the schematics of its bundles.
+      const siteArgs = schematics.whyMissing
+        ? []
+        : siteArgumentsOf(image?.cmdline ?? [], site?.settings);
+      const question = questionOf(inputs, siteArgs, templateOf(inputs));
       return {
-        answer: found && await requireNetworkArguments(factory, question, found, machine, signal),
+        siteArgs,
+        answer: question && await findSchematic(portOf(inputs), question, signal),
         whyMissing: installerCheck(schematics, inputs, templateOf(inputs)),
       };
     },
@@ -154,14 +156,14 @@ function installerCheck(
 ): ((schematic: string) => string | undefined) | undefined {
   const { cluster, status } = facts;
   if (!whyMissing || !cluster || !status || !namesSchematic(template)) return undefined;
-  const { schematic: running, platformMetadata, securityState } = status.spec;
+  const { schematic: running, platformMetadata } = status.spec;
   const isCurrent = Boolean(systemDiskOf(status)) && runsClusterVersion(facts);
   return (schematic) =>
     isCurrent && isSameSchematic(schematic, running?.fullId ?? "") ? undefined : whyMissing({
       schematic,
       version: cluster.spec.talosVersion,
       platform: platformMetadata?.platform ?? "",
-      secureBoot: securityState?.secureBoot ?? false,
+      secureBoot: facts.image?.isSigned ?? false,
     });
 }
 
@@ -180,16 +182,8 @@ function hasChanged(facts: ChangeFacts): boolean {
     current !== undefined && current.spec.talosVersion !== cluster?.spec.talosVersion;
 }
 
-/** The original schematic, and the schematics of earlier settings, latest first. */
-function historyOf(facts: ChangeFacts) {
-  const { current, status } = facts;
-  const stored = current?.metadata.annotations[ANNOTATION_EARLIER_SCHEMATICS]?.split(" ");
-  const [original = current?.spec.schematicId ?? status?.spec.schematic?.fullId ?? "", ...earlier] =
-    stored ?? [];
-  const present = current === undefined
-    ? []
-    : [`${storedSettingsKey(facts)}=${current.spec.schematicId}`];
-  return { original, earlier: [...new Set([...present, ...earlier])] };
+function historyOf(facts: ChangeFacts): SchematicHistory {
+  return schematicHistory(facts.current, storedSettingsKey(facts), facts.image?.schematic ?? "");
 }
 
 function runsClusterVersion({ cluster, offered, status }: SchematicFacts): boolean {
@@ -205,6 +199,7 @@ function runsClusterVersion({ cluster, offered, status }: SchematicFacts): boole
 /** Builds the schematic search. Absent if nothing has changed or machine data is still missing. */
 function questionOf(
   facts: ChangeFacts,
+  siteArgs: readonly string[],
   template: InstallerTemplate | undefined,
 ): SchematicQuestion | undefined {
   const { cluster, status, requested, contract, offered } = facts;
@@ -223,11 +218,14 @@ function questionOf(
     .map((each) => each.split("=")[1]);
   const { fullId } = status.spec.schematic;
   const isCurrent = Boolean(systemDiskOf(status)) && runsClusterVersion(facts);
+  // What the running image lacks is no reason to reboot an installed machine.
+  const lacking = isCurrent ? missingFrom(facts.running ?? "", siteArgs) : [];
   return {
     version,
     requested,
     original,
     joinArgs,
+    siteArgs: siteArgs.filter((arg) => !lacking.includes(arg)),
     isImported: facts.imported !== undefined,
     // After a rollback, a machine that was not upgraded yet keeps the schematic that it runs.
     known: losesArgs ? undefined : isCurrent && known.includes(fullId) ? fullId : known[0],
@@ -235,10 +233,14 @@ function questionOf(
       id: fullId,
       isCurrent,
       text: facts.running,
+      extensions: facts.image?.extensions,
       hasVersion: status.spec.talosVersion === `v${version}`,
     },
-    takesArgs: status.spec.securityState?.bootedWithUki === true ||
-      talosMinor(contract.spec.version) >= 12,
+    takesArgs: takesImageArguments(
+      status.spec.securityState?.bootedWithUki === true,
+      new TextDecoder().decode(facts.config?.spec.data),
+      contract,
+    ),
     isNamed: namesSchematic(template),
     isMoved: sourcesOf(contract)?.formerFactory !== undefined,
   };
@@ -247,6 +249,7 @@ function questionOf(
 function planChange(
   machine: Resource<typeof ClusterMachine>,
   facts: ChangeFacts & {
+    readonly siteArgs: readonly string[];
     readonly answer: SchematicAnswer | undefined;
     readonly whyMissing: ReturnType<typeof installerCheck>;
   },
@@ -333,10 +336,12 @@ export function planSchematicConfiguration(
   if (isCopied || !namesSchematic(template)) {
     return decided(fullId, { [ANNOTATION_SCHEMATIC_SHA256]: "" });
   }
-  const joinArgs = joinConfig?.spec.config?.kernelArgs ?? [];
-  if (joinArgs.length === 0) {
+  const serverArgs = joinConfig?.spec.config?.kernelArgs ?? [];
+  if (serverArgs.length === 0) {
     return wait(ClusterReason.WaitingForDependency("the machine's join configuration"));
   }
+  const joinArgs = [...serverArgs, ...missingFrom(running ?? "", facts.siteArgs ?? [])];
+  const extensions = fullId === "" ? facts.image?.extensions ?? [] : [];
   if (running !== undefined && rejoinSchematic(running, joinArgs) === undefined) {
     return decided(fullId, { [ANNOTATION_SCHEMATIC_SHA256]: "" });
   }
@@ -344,38 +349,11 @@ export function planSchematicConfiguration(
     unreadId: running === undefined && !PLAIN.test(fullId) ? fullId : "",
     running: running ?? "",
     joinArgs,
+    ...extensions.length > 0 && { extensions },
   };
   const sha256 = createHash("sha256").update(JSON.stringify(action)).digest("hex");
   if (made === sha256 && current !== undefined) {
     return decided(current.spec.schematicId, current.metadata.annotations);
   }
   return { ...decided("", { [ANNOTATION_SCHEMATIC_SHA256]: sha256 }), action };
-}
-
-async function makeSchematic(
-  schematics: SchematicPort,
-  { unreadId, running, joinArgs }: MakeSchematic,
-  version: string | undefined,
-  signal: AbortSignal,
-): Promise<{ readonly schematicId: string }> {
-  try {
-    const text = unreadId === "" ? running : await schematics.read(unreadId, signal);
-    const wanted = rejoinSchematic(text, joinArgs);
-    return {
-      schematicId: wanted === undefined
-        ? unreadId
-        : await schematics.upload(new TextEncoder().encode(wanted), signal, version),
-    };
-  } catch (cause) {
-    // The refusal of an offline server already tells what to do.
-    if (schematics.whyMissing !== undefined) throw cause;
-    throw new CodedError(
-      codeOf(cause) ?? "unavailable",
-      "Cannot build an image with which the machine rejoins this server after a reset; " +
-        "check that the image factory is reachable; " +
-        "without an image factory, set your own images in " +
-        '"imageFactory.installerImage"',
-      { cause },
-    );
-  }
 }

@@ -6,7 +6,6 @@ import { fakeResource, type Harness, startHarness } from "../../../cosi/testing.
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import {
   ANNOTATION_SCHEMATIC,
@@ -23,7 +22,7 @@ import { ClusterMachineTalosVersion } from "../../../resources/talos/cluster_mac
 import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
 import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
 import { SchematicConfiguration } from "../../../resources/talos/schematic_configuration.ts";
-import { applyWithEncryption } from "../generate/disk_encryption.ts";
+import { argumentName } from "./kernel_arguments.ts";
 import type { SchematicPort } from "./schematic_change.ts";
 import {
   planSchematicConfiguration,
@@ -31,6 +30,7 @@ import {
   type SchematicFacts,
 } from "./schematic_configuration.ts";
 import { schematicParts } from "./schematic_text.ts";
+import { siteArgumentsOf } from "./site_arguments.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 const IN_CLUSTER = { labels: { [LABEL_CLUSTER]: "c" } };
@@ -300,17 +300,55 @@ Deno.test("a machine that is installed or upgraded on joining gets no join token
   }
 });
 
-Deno.test("an encrypted machine keeps the kernel arguments with which it reaches the KMS", async () => {
-  const address = "ip=192.0.2.7::192.0.2.1:255.255.255.0::eth0";
+Deno.test("KernelArgs keep the proxy and the link names, unless they set them", async () => {
+  const [proxy, names] = ["talos.environment=https_proxy=http://proxy:3128", "net.ifnames=0"];
   const factory = fakeFactory();
-  factory.read = () => Promise.resolve(factory.uploads.at(-1) ?? "");
-  await using harness = await startWith(factory, BOARD, { ...INSTALLED, kernelCmdline: address });
+  const text = `customization: {extraKernelArgs: [quiet, "${proxy}", ${names}, "${SERVER_ARG}"]}`;
+  await using harness = await startWith(factory, text, INSTALLED);
   await harness.create(ClusterConfigVersion, "c", { version: "v1.12" });
-  const config = applyWithEncryption("version: v1alpha1\nmachine: {type: worker}\n", []);
-  await harness.create(ClusterMachineConfig, ID, { data: new TextEncoder().encode(config) });
+  await harness.create(KernelArgs, ID, { args: ["quiet"] });
   strictEqual(await decision(harness), "a 1.12.11");
-  await harness.create(KernelArgs, ID, { args: ["console=tty0"] });
-  match(await decision(harness), /would lack the kernel argument ip=192.0.2.7/);
-  await harness.update(KernelArgs, ID, { args: ["console=tty0", address] });
-  strictEqual(await decision(harness), "b 1.12.11");
+  const argsWith = async (...args: string[]) => {
+    await harness.update(KernelArgs, ID, { args });
+    await harness.settled();
+    return schematicParts(factory.uploads.at(-1) ?? "").args;
+  };
+  deepStrictEqual(await argsWith("nosmt"), ["nosmt", proxy, names, SERVER_ARG]);
+  deepStrictEqual(await argsWith("net.ifnames=1"), ["net.ifnames=1", proxy, SERVER_ARG]);
+});
+
+Deno.test("an image that no factory has built keeps the extensions that the factory offers", async () => {
+  const schematic = { invalid: true, extensions: ["zfs", "i915-ucode", "own", "modules.dep"] };
+  for (const status of [{}, INSTALLED]) {
+    const factory = fakeFactory();
+    await using harness = await startWith(factory, "", { ...status, schematic });
+    await harness.create(ClusterConfigVersion, "c", { version: "v1.12" });
+    await harness.settled();
+    await harness.update(Cluster, "c", { talosVersion: "1.13.9" });
+    strictEqual(await decision(harness), "b 1.13.9");
+    const { extensions } = schematicParts(factory.uploads[0] ?? "");
+    deepStrictEqual(extensions, ["siderolabs/i915", "siderolabs/zfs"]);
+  }
+});
+
+Deno.test("the installed image gets the site's CA and proxy if the machine booted with them", () => {
+  const proxy = { url: "http://proxy:3128", username: "", passwordRevision: "", noProxy: [] };
+  const site = {
+    caBundle: "certificates",
+    mirrors: [],
+    timeServers: [],
+    proxy: { ...proxy, forServer: true },
+  };
+  const namesFor = (...cmdline: string[]) => {
+    const made = plan({ siteArgs: siteArgumentsOf(cmdline, site) });
+    const args = made.kind === "write" ? made.action?.joinArgs ?? [] : [];
+    doesNotMatch(args.join(), /private/);
+    return args.map(argumentName).filter((name) => /config|https_proxy/.test(name));
+  };
+  deepStrictEqual(namesFor("quiet", "talos.config=none"), []);
+  deepStrictEqual(namesFor("talos.config=http://192.0.2.1/site"), ["talos.config.inline"]);
+  deepStrictEqual(
+    namesFor("talos.config.inline=private", "talos.environment=https_proxy=http://private"),
+    ["talos.environment=https_proxy", "talos.config.inline"],
+  );
 });

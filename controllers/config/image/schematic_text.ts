@@ -44,6 +44,11 @@ export function schematicParts(text: string): SchematicParts {
   };
 }
 
+/** The machine configuration that a schematic embeds; empty for none. */
+export function embeddedConfigOf(text: string): string {
+  return String(treeOf(readTree(text).customization).embeddedMachineConfiguration ?? "");
+}
+
 /** Replaces the kernel arguments and, if given, the extensions. Removes the owner field. */
 export function changeSchematic(
   text: string,

@@ -22,6 +22,7 @@ import {
 import type { MachineInstallation } from "../../../resources/machine/machine_installation.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import type { TalosApi } from "../../../talos/api.ts";
+import { RECHECK_MS } from "../../risk/image_change.ts";
 import { isTooOld } from "../../upgrade/fitness.ts";
 import {
   type ApplyAction,
@@ -41,6 +42,8 @@ export interface GateFacts extends ConfigStatusFacts {
   readonly requested: DiskSelections;
   /** Set if the machine must not get a configuration that encrypts its disks. */
   readonly encryptionRisk?: Reason | undefined;
+  /** Set if the installer image has a risk that holds the installation back. */
+  readonly imageHold?: Reason | undefined;
 }
 
 /**
@@ -74,6 +77,10 @@ export function planInstalled<F extends GateFacts>(
   if (facts.stage !== Stage.MACHINE_STAGE_MAINTENANCE) return planApply(machine, facts);
   const pause = (reason: Reason) =>
     current === undefined ? wait(reason) : { ...kept(machine, current), waiting: reason };
+  const isAppliedNow = current?.metadata.annotations[ANNOTATION_APPLIED_IN_BOOT] === boot;
+  if (facts.imageHold !== undefined && !isAppliedNow && !installation?.spec.systemDisk) {
+    return { ...pause(facts.imageHold), retryAfterMs: RECHECK_MS };
+  }
   const isRestarting = installation !== undefined && installation.spec.installingInBoot === boot;
   if (isRestarting || needsInstallCall(facts.status) && systemDiskOf(facts.status) === "") {
     return pause(UpgradeReason.InstallingTalos("Talos is being installed"));

@@ -61,6 +61,8 @@ export interface InstallationFacts {
   readonly words: string;
   /** Set if the cluster is locked. */
   readonly lock: Reason | undefined;
+  /** Set if the installer image has a risk that holds the installation back. */
+  readonly imageHold?: Reason | undefined;
   readonly nowMs: number;
 }
 
@@ -145,6 +147,7 @@ function installStep(before: Progress, target: TalosTarget, facts: InstallationF
     return { spec: before, waiting, retryAfterMs: RESTART_MS };
   }
   if (facts.lock !== undefined) return { spec: before, waiting: facts.lock };
+  if (facts.imageHold) return { spec: before, waiting: facts.imageHold, retryAfterMs: 5_000 };
   if (image === undefined) {
     return { spec: before, waiting: MachineReason.WaitingForMachineData("platform and schematic") };
   }

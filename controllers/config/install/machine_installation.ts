@@ -22,6 +22,11 @@ import { PRESENT_STATUS } from "../../machine/present_status.ts";
 import { WRITTEN_NODE_TOKEN } from "../../machine/written_node_token.ts";
 import { MachineStatusSnapshot } from "../../../resources/machine/machine_status_snapshot.ts";
 import type { TalosApi } from "../../../talos/api.ts";
+import {
+  createInstallCheck,
+  type ImagePorts,
+  INSTALL_RISK_SOURCES,
+} from "../../risk/image_change.ts";
 import { clusterLockOf } from "../../rollout/slot_state.ts";
 import { LIVE_STATUS } from "../../talos/live_status.ts";
 import { BOOT, TARGET } from "../../talos/target.ts";
@@ -61,6 +66,7 @@ function inputsOf(installImages: InstallImageSource, clock: Clock) {
       { cluster: parent(Cluster, LABEL_CLUSTER) },
       ({ cluster }) => clusterLockOf(cluster?.metadata),
     ),
+    imageRisk: INSTALL_RISK_SOURCES,
     nodeToken: WRITTEN_NODE_TOKEN,
     live: LIVE_STATUS,
     target: TARGET,
@@ -70,12 +76,13 @@ function inputsOf(installImages: InstallImageSource, clock: Clock) {
 }
 
 export function machineInstallationController(
-  { talos, clock, installImages }: {
+  ports: ImagePorts & {
     readonly talos: InstallPort;
-    readonly clock: Clock;
     readonly installImages: InstallImageSource;
   },
 ): Controller {
+  const { talos, clock, installImages } = ports;
+  const checkImage = createInstallCheck(ports);
   return defineController({
     name: "config.MachineInstallationController",
     primary: ClusterMachine,
@@ -83,6 +90,9 @@ export function machineInstallationController(
     output: MachineInstallation,
     concurrency: CONCURRENCY,
     actTimeoutMs: ACT_TIMEOUT_MS,
+    gather: async (machine, reader, { inputs, signal }) => ({
+      imageHold: await checkImage(machine, inputs.live, reader, signal),
+    }),
     plan: planMachineInstallation,
     act: async (_machine, { target, image, disk, nodeToken }, { signal, facts }) => {
       await confirmInstallDisk(talos, target, facts.requested, disk, signal);

@@ -46,6 +46,8 @@ import {
   TalosUpgradeStatus,
 } from "../../../resources/talos/talos_upgrade_status.ts";
 import { createHealthGate, type HealthPorts } from "../../health/gate.ts";
+import { findKubernetesDowngrade } from "../../risk/downgrade.ts";
+import { CLUSTER_ACCEPTANCE, findRiskHold } from "../../risk/risk.ts";
 import { type Recheck, RECHECK_SOURCES, recheckCluster } from "../../rollout/cluster_recheck.ts";
 import { clusterLockOf } from "../../rollout/slot_state.ts";
 import { type Member, MEMBER_INPUTS, readMembers } from "./members.ts";
@@ -66,6 +68,7 @@ const INPUTS = {
   pullRequest: one(ImagePullRequest),
   pullStatus: one(ImagePullStatus),
   recheck: RECHECK_SOURCES,
+  acceptance: CLUSTER_ACCEPTANCE,
 };
 
 interface Facts
@@ -187,6 +190,7 @@ function planKubernetesRollout(
     });
   }
   const hold = clusterLockOf(cluster.metadata) ?? recoveryLockOf(facts.recovery) ??
+    findRiskHold(findKubernetesDowngrade(before, wanted), facts.acceptance) ??
     findHold(facts.maintenance?.spec, nowMs)?.blocker;
   const { rollout, needsChecks } = advanceRollout(before, {
     wanted,

@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/cluster_import.proto.
  */
 export const file_batuta_cluster_import: GenFile = /*@__PURE__*/
-  fileDesc("ChtiYXR1dGEvY2x1c3Rlcl9pbXBvcnQucHJvdG8SBmJhdHV0YSJfChdDbHVzdGVySW1wb3J0U3RhdHVzU3BlYxIQCghtYWNoaW5lcxgBIAMoCRIQCghibG9ja2VycxgCIAMoCRIPCgdjaGFuZ2VzGAMgAygJEg8KB3RhaW50ZWQYBCABKAhiBnByb3RvMw");
+  fileDesc("ChtiYXR1dGEvY2x1c3Rlcl9pbXBvcnQucHJvdG8SBmJhdHV0YSLXAQoXQ2x1c3RlckltcG9ydFN0YXR1c1NwZWMSEAoIbWFjaGluZXMYASADKAkSEAoIYmxvY2tlcnMYAiADKAkSDwoHY2hhbmdlcxgDIAMoCRIPCgd0YWludGVkGAQgASgIEkMKCmluc3RhbGxlcnMYBSADKAsyLy5iYXR1dGEuQ2x1c3RlckltcG9ydFN0YXR1c1NwZWMuSW5zdGFsbGVyc0VudHJ5GjEKD0luc3RhbGxlcnNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBYgZwcm90bzM");
 
 /**
  * The state of a running cluster's import. The lists are empty once the cluster is unlocked.
@@ -51,6 +51,13 @@ export type ClusterImportStatusSpec = Message<"batuta.ClusterImportStatusSpec"> 
    * @generated from field: bool tainted = 4;
    */
   tainted: boolean;
+
+  /**
+   * The installer image in each machine's configuration before the import; empty if it had none.
+   *
+   * @generated from field: map<string, string> installers = 5;
+   */
+  installers: { [key: string]: string };
 };
 
 /**

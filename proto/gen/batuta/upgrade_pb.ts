@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/upgrade.proto.
  */
 export const file_batuta_upgrade: GenFile = /*@__PURE__*/
-  fileDesc("ChRiYXR1dGEvdXBncmFkZS5wcm90bxIGYmF0dXRhIs4GChJNYWNoaW5lVXBncmFkZVNwZWMSNQoIc3RhbmRpbmcYASABKA4yIy5iYXR1dGEuTWFjaGluZVVwZ3JhZGVTcGVjLlN0YW5kaW5nEi0KBHN0ZXAYAiABKA4yHy5iYXR1dGEuTWFjaGluZVVwZ3JhZGVTcGVjLlN0ZXASKQoFc2luY2UYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiYKCWluc3RhbGxlZBgEIAEoCzITLmJhdHV0YS5TeXN0ZW1JbWFnZRIjCgZ0YXJnZXQYBSABKAsyEy5iYXR1dGEuU3lzdGVtSW1hZ2USDwoHYWRvcHRlZBgGIAEoCBIMCgRib290GAcgASgJEgsKA2lsbBgIIAEoCBIQCghjb3Jkb25lZBgJIAEoCBIUCgxoYXNfZmFsbGJhY2sYCiABKAgSDgoGcm91bmRzGAsgASgNEg4KBnN0YXR1cxgMIAEoCRIQCghvYnN0YWNsZRgNIAEoCRIsCghyZXRyeV9hdBgOIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDQoFZXJyb3IYDyABKAkSDwoHZmFpbHVyZRgQIAEoCRIPCgdhdHRlbXB0GBEgASgJEgsKA2xvZxgSIAMoCRIVCg1kcmFpbmluZ19wb2RzGBMgAygJEh4KFmNhbmNlbHNfZXRjZF9kb3duZ3JhZGUYFCABKAgSEwoLcmVhc29uX2NvZGUYFSABKAkSLAoPdW5oZWFsdGh5X2ltYWdlGBYgASgLMhMuYmF0dXRhLlN5c3RlbUltYWdlInMKCFN0YW5kaW5nEgcKA05FVxAAEgsKB0NVUlJFTlQQARIMCghDSEVDS0lORxACEgkKBVVORklUEAMSBwoDRFVFEAQSCAoEQVdBWRAFEgoKBkxPQ0tFRBAGEg0KCVVQR1JBRElORxAHEgoKBkZBSUxFRBAIInkKBFN0ZXASCAoETk9ORRAAEgsKB0lOU1BFQ1QQARIJCgVEUkFJThACEgsKB0lOU1RBTEwQAxIKCgZSRUJPT1QQBBIKCgZSRVRVUk4QBRILCgdSRUNPVkVSEAYSCwoHUkVMRUFTRRAHEhAKDFBSRVBBUkVfRVRDRBAIIkAKC1N5c3RlbUltYWdlEg8KB3ZlcnNpb24YASABKAkSDQoFdGFsb3MYAiABKAkSEQoJc2NoZW1hdGljGAMgASgJYgZwcm90bzM", [file_google_protobuf_timestamp]);
+  fileDesc("ChRiYXR1dGEvdXBncmFkZS5wcm90bxIGYmF0dXRhIvwHChJNYWNoaW5lVXBncmFkZVNwZWMSNQoIc3RhbmRpbmcYASABKA4yIy5iYXR1dGEuTWFjaGluZVVwZ3JhZGVTcGVjLlN0YW5kaW5nEi0KBHN0ZXAYAiABKA4yHy5iYXR1dGEuTWFjaGluZVVwZ3JhZGVTcGVjLlN0ZXASKQoFc2luY2UYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiYKCWluc3RhbGxlZBgEIAEoCzITLmJhdHV0YS5TeXN0ZW1JbWFnZRIjCgZ0YXJnZXQYBSABKAsyEy5iYXR1dGEuU3lzdGVtSW1hZ2USDwoHYWRvcHRlZBgGIAEoCBIMCgRib290GAcgASgJEgsKA2lsbBgIIAEoCBIQCghjb3Jkb25lZBgJIAEoCBIUCgxoYXNfZmFsbGJhY2sYCiABKAgSDgoGcm91bmRzGAsgASgNEg4KBnN0YXR1cxgMIAEoCRIQCghvYnN0YWNsZRgNIAEoCRIsCghyZXRyeV9hdBgOIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDQoFZXJyb3IYDyABKAkSDwoHZmFpbHVyZRgQIAEoCRIPCgdhdHRlbXB0GBEgASgJEgsKA2xvZxgSIAMoCRIVCg1kcmFpbmluZ19wb2RzGBMgAygJEh4KFmNhbmNlbHNfZXRjZF9kb3duZ3JhZGUYFCABKAgSEwoLcmVhc29uX2NvZGUYFSABKAkSLAoPdW5oZWFsdGh5X2ltYWdlGBYgASgLMhMuYmF0dXRhLlN5c3RlbUltYWdlEjkKC2ltYWdlX3Jpc2tzGB4gAygLMiQuYmF0dXRhLk1hY2hpbmVVcGdyYWRlU3BlYy5JbWFnZVJpc2sacQoJSW1hZ2VSaXNrEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCRIOCgZhZHZpY2UYAyABKAkSEgoKaXNfY2VydGFpbhgEIAEoCBIRCglpc19zdHJpY3QYBSABKAgSDgoGY2hhbmdlGAYgASgJInMKCFN0YW5kaW5nEgcKA05FVxAAEgsKB0NVUlJFTlQQARIMCghDSEVDS0lORxACEgkKBVVORklUEAMSBwoDRFVFEAQSCAoEQVdBWRAFEgoKBkxPQ0tFRBAGEg0KCVVQR1JBRElORxAHEgoKBkZBSUxFRBAIInkKBFN0ZXASCAoETk9ORRAAEgsKB0lOU1BFQ1QQARIJCgVEUkFJThACEgsKB0lOU1RBTEwQAxIKCgZSRUJPT1QQBBIKCgZSRVRVUk4QBRILCgdSRUNPVkVSEAYSCwoHUkVMRUFTRRAHEhAKDFBSRVBBUkVfRVRDRBAIIkAKC1N5c3RlbUltYWdlEg8KB3ZlcnNpb24YASABKAkSDQoFdGFsb3MYAiABKAkSEQoJc2NoZW1hdGljGAMgASgJYgZwcm90bzM", [file_google_protobuf_timestamp]);
 
 /**
  * The progress of a Talos upgrade on a cluster machine. A boot is identified by its WireGuard key.
@@ -175,6 +175,13 @@ export type MachineUpgradeSpec = Message<"batuta.MachineUpgradeSpec"> & {
    * @generated from field: batuta.SystemImage unhealthy_image = 22;
    */
   unhealthyImage?: SystemImage | undefined;
+
+  /**
+   * The risks of the target, acknowledged or not, until the machine runs it.
+   *
+   * @generated from field: repeated batuta.MachineUpgradeSpec.ImageRisk image_risks = 30;
+   */
+  imageRisks: MachineUpgradeSpec_ImageRisk[];
 };
 
 /**
@@ -183,6 +190,50 @@ export type MachineUpgradeSpec = Message<"batuta.MachineUpgradeSpec"> & {
  */
 export const MachineUpgradeSpecSchema: GenMessage<MachineUpgradeSpec> = /*@__PURE__*/
   messageDesc(file_batuta_upgrade, 0);
+
+/**
+ * A way in which the target image could strand the machine.
+ *
+ * @generated from message batuta.MachineUpgradeSpec.ImageRisk
+ */
+export type MachineUpgradeSpec_ImageRisk = Message<"batuta.MachineUpgradeSpec.ImageRisk"> & {
+  /**
+   * @generated from field: string code = 1;
+   */
+  code: string;
+
+  /**
+   * @generated from field: string message = 2;
+   */
+  message: string;
+
+  /**
+   * @generated from field: string advice = 3;
+   */
+  advice: string;
+
+  /**
+   * @generated from field: bool is_certain = 4;
+   */
+  isCertain: boolean;
+
+  /**
+   * @generated from field: bool is_strict = 5;
+   */
+  isStrict: boolean;
+
+  /**
+   * @generated from field: string change = 6;
+   */
+  change: string;
+};
+
+/**
+ * Describes the message batuta.MachineUpgradeSpec.ImageRisk.
+ * Use `create(MachineUpgradeSpec_ImageRiskSchema)` to create a new message.
+ */
+export const MachineUpgradeSpec_ImageRiskSchema: GenMessage<MachineUpgradeSpec_ImageRisk> = /*@__PURE__*/
+  messageDesc(file_batuta_upgrade, 0, 0);
 
 /**
  * The machine's upgrade phase, read by the controllers that manage the whole cluster.

@@ -22,12 +22,15 @@ import { predictRequestEffects } from "./requests.ts";
 import { counted, type Effect, type Member, type PreviewContext } from "./context.ts";
 import { assessPredictions, type PredictedRisk } from "./risks.ts";
 import { predictRollout } from "./rollout.ts";
+import { predictUpgradeRisks } from "./upgrade_risks.ts";
 import { predictMaintenanceEffects } from "./maintenance.ts";
 
 type Answered = Difference & DryRunResult;
 
 /** The risk checks of everything but machine configurations. */
-const RISK_PREDICTORS: readonly ((context: PreviewContext) => Promise<PredictedRisk[]>)[] = [];
+const RISK_PREDICTORS: readonly ((context: PreviewContext) => Promise<PredictedRisk[]>)[] = [
+  predictUpgradeRisks,
+];
 
 const MAX_LISTED = 100;
 const MAX_EFFECTS = 20;

@@ -11,6 +11,7 @@ import { IMAGE_SETTINGS, settingsKey } from "../../../controllers/config/image/i
 import { upgradeLimitOf } from "../../../controllers/rollout/parallelism.ts";
 import { refOf } from "../../../cosi/resource.ts";
 import { peekResource } from "../../../cosi/typed.ts";
+import { isLowerVersion } from "../../../lang/version.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { EtcdRecovery } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -94,11 +95,14 @@ async function predictUpgradeEffects(context: PreviewContext, cluster: string): 
       !whyHeld(after, member, nowMs)
     ) by.release.push(member);
   }
+  const noteOn = (field: "talosVersion" | "kubernetesVersion"): string =>
+    isLowerVersion(to[field], from[field]) ? ` (a downgrade from ${from[field]})` : "";
   const upgrade = { weight: Weight.REBOOTS, limitOf: upgradeLimitOf };
   return [
     ...await predictRollout(context, by.version, {
       ...upgrade,
-      words: (machines) => `Drains ${machines} and reboots into Talos ${to.talosVersion}`,
+      words: (machines) =>
+        `Drains ${machines} and reboots into Talos ${to.talosVersion}${noteOn("talosVersion")}`,
     }),
     ...await predictRollout(context, by.image, {
       ...upgrade,
@@ -114,7 +118,9 @@ async function predictUpgradeEffects(context: PreviewContext, cluster: string): 
       {
         weight: Weight.RESTART,
         words: (machines) =>
-          `Restarts Kubernetes as version ${to.kubernetesVersion} on ${machines}`,
+          `Restarts Kubernetes as version ${to.kubernetesVersion}${
+            noteOn("kubernetesVersion")
+          } on ${machines}`,
       },
     ),
   ];

@@ -65,9 +65,28 @@ export function findForeignKms(running: ConfigModel): string[] {
     );
 }
 
+/** Whether an installer is a distribution's plain one or an image factory's, on any mirror. */
+export function isStockInstaller(image: string): boolean {
+  const path =
+    /(?:siderolabs|talos-systems|alt-orchestra)\/installer|installer[\w-]*\/[0-9a-f]{64}/;
+  return new RegExp(`(?:${path.source})(?:[:@]|$)`).test(image);
+}
+
+/** The installer image that a configuration names, in either form; empty for none. */
+export function installerOf(
+  documents: readonly { readonly kind: string; readonly value: unknown }[],
+): string {
+  const valueOf = (wanted: string) => Object(documents.find(({ kind }) => kind === wanted)?.value);
+  return String(
+    valueOf("UnattendedInstallConfig").installer?.image ??
+      valueOf(MAIN_KIND).machine?.install?.image ?? "",
+  );
+}
+
 /** The settings that the server replaces without an effect on the running machine. */
 export function findReplaced(running: ConfigModel, systemDisk: string): string[] {
   const install = (field: string) => mainValue(running, "machine", "install", field);
+  const image = installerOf(running);
   const disk = install("disk") ?? systemDisk;
   const kinds = running.filter(isJoinDocument).map(({ kind }) => kind);
   const viaTunnel = stringsOf(running.filter((each) => !isJoinDocument(each)))
@@ -75,6 +94,9 @@ export function findReplaced(running: ConfigModel, systemDisk: string): string[]
   return [
     install("image") !== undefined &&
     "machine.install.image: the server names the installer, with the extensions that the node runs",
+    image !== "" && !isStockInstaller(image) &&
+    "the installer is a custom image: the node keeps its image, and a Talos upgrade " +
+      "waits until you acknowledge that it replaces it",
     (disk !== systemDisk || install("diskSelector") !== undefined) &&
     `machine.install.disk and diskSelector: the server uses the system disk, ${systemDisk}`,
     install("extensions") !== undefined &&

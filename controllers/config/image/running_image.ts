@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Describes the image that a machine runs, from its mirrored resources. @module */
+
+import { derived, first, type Found, many, quiet } from "../../../cosi/inputs.ts";
+import { talosMinor } from "../../../lang/version.ts";
+import type { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
+import { LABEL_ARCH, LABEL_MIRROR_MACHINE } from "../../../resources/labels.ts";
+import { TalosExtensionStatus } from "../../../resources/mirror/extension_status.ts";
+import { TalosKernelCmdline } from "../../../resources/mirror/kernel_cmdline.ts";
+import { TalosSecurityState } from "../../../resources/mirror/security_state.ts";
+import { splitArguments } from "../../../resources/talos/upgrade_rules.ts";
+import { PRESENT_STATUS } from "../../machine/present_status.ts";
+import { systemDiskOf } from "../install/installation_plan.ts";
+
+/** The image that a machine runs, from its disk or from boot media. */
+export interface RunningImage {
+  /** Without a leading `v`. */
+  readonly talos: string;
+  readonly isInstalled: boolean;
+  readonly platform: string;
+  readonly arch: string;
+  /** The ID of its schematic; empty if it is not from an image factory. */
+  readonly schematic: string;
+  /** The text of its schematic; empty if the machine does not report it. */
+  readonly text: string;
+  /** The host of the factory that built it; empty if the image does not name it. */
+  readonly factory: string;
+  /** The names in the manifests of its extensions. */
+  readonly extensions: readonly string[];
+  /** The kernel command line, with its secrets. Empty if Talos does not report it. */
+  readonly cmdline: readonly string[];
+  readonly isSigned: boolean;
+  readonly bootsUki: boolean;
+}
+
+/** What the imager, the factory and a bare-metal provider add to an image by themselves. */
+const GENERATED_EXTENSIONS = ["modules.dep", "embedded-config", "metal-agent"];
+
+/**
+ * Whether the machine runs a Secure Boot image. The firmware may not enforce that, and a TPM key
+ * still needs the image's PCR signing key.
+ */
+export const RUNS_SIGNED_IMAGE = derived(
+  { security: first(many(TalosSecurityState, LABEL_MIRROR_MACHINE)) },
+  ({ security }) => Boolean(security?.spec.secureBoot || security?.spec.pcrSigningKeyFingerprint),
+);
+
+/** The image of the machine with the primary's ID. Absent until the machine has reported it. */
+export const RUNNING_IMAGE = derived({
+  status: PRESENT_STATUS,
+  layers: quiet(many(TalosExtensionStatus, LABEL_MIRROR_MACHINE)),
+  cmdline: quiet(first(many(TalosKernelCmdline, LABEL_MIRROR_MACHINE))),
+  isSigned: quiet(RUNS_SIGNED_IMAGE),
+}, ({ status, layers, cmdline, isSigned }): RunningImage | undefined => {
+  if (status?.spec.schematic === undefined) return undefined;
+  const { schematic, talosVersion, platformMetadata, securityState } = status.spec;
+  const layer = layers.find(({ spec }) => spec.metadata?.name === "schematic")?.spec.metadata;
+  return {
+    talos: talosVersion.replace(/^v/, ""),
+    isInstalled: Boolean(systemDiskOf(status)),
+    platform: platformMetadata?.platform ?? "",
+    arch: status.metadata.labels[LABEL_ARCH] ?? "",
+    schematic: schematic.fullId,
+    text: layer?.extraInfo ?? "",
+    // The author is "Image Factory (URL)".
+    factory: URL.parse(/ \((\S+)\)$/.exec(layer?.author ?? "")?.[1] ?? "")?.host ?? "",
+    extensions: schematic.extensions.filter((name) => !GENERATED_EXTENSIONS.includes(name)),
+    cmdline: splitArguments([cmdline?.spec.cmdline ?? status.spec.kernelCmdline]),
+    isSigned: isSigned || securityState?.secureBoot === true,
+    bootsUki: securityState?.bootedWithUki === true,
+  };
+});
+
+/**
+ * Whether an upgrade gives the machine the command line of its new image. GRUB otherwise gets one
+ * that the installer builds from the configuration and from a few of the running arguments.
+ *
+ * @param config Empty for a machine that has none yet.
+ */
+export function takesImageArguments(
+  bootsUki: boolean,
+  config: string,
+  contract: Found<typeof ClusterConfigVersion>,
+): boolean {
+  const setting = /^\s+grubUseUKICmdline: (true|false)\b/m.exec(config)?.[1];
+  if (bootsUki || setting !== undefined) return bootsUki || setting === "true";
+  return !/^\s+install:/m.test(config) && talosMinor(contract?.spec.version ?? "") >= 12;
+}

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Renders the site settings as kernel arguments and as a partial configuration. @module */
+
+import { zstdCompressSync } from "node:zlib";
+import { contractOf } from "../../../talos/config/contract.ts";
+import { withServerDocuments } from "../../../talos/config/partial_config.ts";
+import {
+  proxyVariables,
+  siteDocuments,
+  type SiteSettings,
+  withoutPassword,
+} from "../../../talos/config/site.ts";
+import { argumentName, isInlineConfig, isProxyArgument } from "./kernel_arguments.ts";
+import { embeddedConfigOf, schematicParts } from "./schematic_text.ts";
+
+/** The first Talos minor version that reads `talos.config.inline`. */
+export const FIRST_INLINE = 8;
+
+/** The kernel's limit of 2,048 bytes, less the arguments of Talos and of the bootloader. */
+const MAX_ARGS_LENGTH = 1_700;
+
+/** The start of the argument with the site's documents. */
+export const INLINE = "talos.config.inline=";
+
+/**
+ * Adds the documents that a Talos minor version knows to a partial configuration.
+ *
+ * @param minor Negative if it is unknown.
+ */
+export function withSiteDocuments(
+  config: string,
+  site: SiteSettings | undefined,
+  minor: number,
+): string {
+  if (site === undefined) return config;
+  const contract = contractOf(1, minor < 0 ? FIRST_INLINE : minor);
+  return withServerDocuments(config, siteDocuments(site, contract));
+}
+
+/** The kernel arguments that select the site's proxy. */
+export function proxyArguments(site: SiteSettings | undefined): string[] {
+  return Object.entries(site?.proxy ? proxyVariables(site.proxy) : {})
+    .map(([name, value]) => `talos.environment=${name}=${value}`);
+}
+
+/**
+ * An installed image keeps its kernel arguments when the site settings change. So the proxy is
+ * among them only if machines cannot join without it.
+ */
+export function withJoinProxy(args: readonly string[], site: SiteSettings | undefined): string[] {
+  return [...args, ...site?.proxy?.forServer ? proxyArguments(site) : []];
+}
+
+/** Adds the site's documents as an argument, if they fit on the command line. */
+export function withInline(args: string[], site: SiteSettings | undefined): string[] {
+  const config = withSiteDocuments("", site, FIRST_INLINE);
+  if (config === "" || args.some((arg) => arg.includes(INLINE))) return args;
+  const all = [...args, INLINE + zstdCompressSync(config).toString("base64")];
+  return all.join(" ").length <= MAX_ARGS_LENGTH ? all : args;
+}
+
+/**
+ * The site settings that a machine got on its command line, for its installed image. They are made
+ * from the settings: anyone who knows a schematic's ID can read it, and a command line has secrets.
+ */
+export function siteArgumentsOf(
+  cmdline: readonly string[],
+  settings: SiteSettings | undefined,
+): string[] {
+  const site = settings && withoutPassword(settings);
+  const hasConfig = cmdline.some((arg) => isInlineConfig(arg) || /^talos\.config=http/.test(arg));
+  const args = cmdline.some(isProxyArgument) ? withJoinProxy([], site) : [];
+  return hasConfig ? withInline(args, site) : args;
+}
+
+/** The site arguments that a schematic lacks. An inline configuration would replace its own. */
+export function missingFrom(schematic: string, siteArgs: readonly string[]): string[] {
+  const names = schematicParts(schematic).args.map(argumentName);
+  return siteArgs.filter((arg) =>
+    !names.includes(argumentName(arg)) && !(isInlineConfig(arg) && embeddedConfigOf(schematic))
+  );
+}

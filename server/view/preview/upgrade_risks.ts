@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Predicts the risks of new images and versions. A preview does not call the image factory, so it
+ * checks a schematic only if that follows from the running one. The controllers check every image.
+ *
+ * @module
+ */
+
+import {
+  IMAGE_SETTINGS,
+  type ImageSettings,
+  settingsKey,
+} from "../../../controllers/config/image/image_settings.ts";
+import { keptArguments } from "../../../controllers/config/image/kernel_arguments.ts";
+import { rejoinSchematic } from "../../../controllers/config/image/rejoin_schematic.ts";
+import {
+  changeSchematic,
+  schematicParts,
+} from "../../../controllers/config/image/schematic_text.ts";
+import {
+  IMAGE_RISK_INPUTS,
+  type ImageRiskFacts,
+  imageRisksOf,
+} from "../../../controllers/risk/image_change.ts";
+import { PENDING_DOWNGRADES } from "../../../controllers/risk/pending_upgrades.ts";
+import type { Risk } from "../../../controllers/risk/risk.ts";
+import { readInputs } from "../../../cosi/inputs.ts";
+import { peekResource } from "../../../cosi/typed.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineJoinConfig } from "../../../resources/link/machine_join_config.ts";
+import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
+import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
+import { clustersOf, type Member, type PreviewContext, readerOf, stayingIn } from "./context.ts";
+import type { PredictedRisk } from "./risks.ts";
+
+const CAUSES = [Cluster, MachineSet, MachineSetNode, ExtensionsConfiguration, KernelArgs];
+
+/** The risks of the images and downgrades that the changes ask for. */
+export async function predictUpgradeRisks(context: PreviewContext): Promise<PredictedRisk[]> {
+  const { before, after } = context;
+  const predicted: PredictedRisk[] = [];
+  for (const [cluster, change] of clustersOf(context, ...CAUSES)) {
+    const [from, to] = [before, after].map((state) => peekResource(state, Cluster, cluster));
+    if (from === undefined || to?.metadata.phase !== "running") continue;
+    const isNewTalos = from.spec.talosVersion !== to.spec.talosVersion;
+    if (isNewTalos || from.spec.kubernetesVersion !== to.spec.kubernetesVersion) {
+      const downgrades = await PENDING_DOWNGRADES.read(to, readerOf(after));
+      predicted.push(...downgrades.map((found) => ({ ...found, cluster, change })));
+    }
+    for (const member of stayingIn(context, cluster)) {
+      await context.pause();
+      const machines = [member.metadata.id];
+      const risks = await predictImageRisks(context, member, to.spec.talosVersion, isNewTalos);
+      predicted.push(...risks.map((risk) => ({ risk, machines, cluster, change })));
+    }
+  }
+  return predicted;
+}
+
+async function predictImageRisks(
+  { before, after }: PreviewContext,
+  member: Member,
+  version: string,
+  isNewTalos: boolean,
+): Promise<Risk[]> {
+  const { id } = member.metadata;
+  const earlier = await IMAGE_SETTINGS.read(member, readerOf(before));
+  const requested = await IMAGE_SETTINGS.read(member, readerOf(after));
+  if (!isNewTalos && settingsKey(earlier) === settingsKey(requested)) return [];
+  const facts = await readInputs(IMAGE_RISK_INPUTS, member, readerOf(after));
+  const installed = facts.upgrade?.spec.installed;
+  // In a rollback, a machine that was not upgraded yet stays as it is.
+  if (installed === undefined || isNewTalos && installed.version === version) return [];
+  const joinArgs = peekResource(after, MachineJoinConfig, id)?.spec.config?.kernelArgs ?? [];
+  const text = predictSchematic(facts, earlier, joinArgs);
+  if (!isNewTalos && text === undefined) return [];
+  return imageRisksOf(id, facts, { version, schematic: text === undefined ? text : { text } });
+}
+
+function predictSchematic(
+  { running, requested, stored }: ImageRiskFacts,
+  earlier: ImageSettings,
+  joinArgs: readonly string[],
+): string | undefined {
+  const returnsToOriginal = (["args", "extensions"] as const)
+    .some((name) => earlier[name] !== undefined && requested[name] === undefined);
+  if (
+    running === undefined || running.schematic !== "" && running.text === "" ||
+    stored?.spec.schematicId !== running.schematic || returnsToOriginal ||
+    earlier.schematic !== requested.schematic
+  ) return undefined;
+  const { args, extensions } = schematicParts(running.text);
+  const text = changeSchematic(
+    running.text,
+    requested.args ? [...requested.args, ...keptArguments(args, requested.args)] : args,
+    requested.extensions ?? (running.schematic === "" ? running.extensions : extensions),
+  );
+  return rejoinSchematic(text, joinArgs) ?? text;
+}
