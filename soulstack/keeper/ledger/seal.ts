@@ -38,6 +38,7 @@ export class Seal {
   open(owner: string, sealed: string): Buffer {
     try {
       const bytes = Buffer.from(sealed, "base64");
+      if (bytes.length < NONCE_BYTES + TAG_BYTES) throw new RangeError("The value is cut short");
       const cipher = createDecipheriv(
         "aes-256-gcm",
         this.#derive(`key ${owner}`),
