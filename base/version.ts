@@ -6,7 +6,7 @@
 export const VERSION = "0.2.0";
 
 /**
- * The URL of this build's source code, and the default of `api.sourceUrl`. Whoever publishes a build
- * sets it.
+ * The URL of this build's source code, and the default of `api.sourceUrl`. `deno task release
+ * --source-url` sets it.
  */
 export const SOURCE_URL: string = "";

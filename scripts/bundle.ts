@@ -15,7 +15,7 @@ export interface Outcome {
 
 export async function runDeno(
   args: readonly string[],
-  options: { readonly signal?: AbortSignal } = {},
+  options: { readonly signal?: AbortSignal; readonly cwd?: string } = {},
 ): Promise<Outcome> {
   const { success, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
     args: [...args],

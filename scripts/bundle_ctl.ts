@@ -3,18 +3,15 @@
 /**
  * Bundles `ctl` so that a command loads only what it uses.
  *
- * An ordinary bundle imports every `node:` module of every command at its top, and decodes whole
- * `.proto` files. Together that takes longer than the runtime's own start.
+ * An ordinary bundle imports every `node:` module of every command at its top, which takes
+ * longer than most commands do.
  *
  * @module
  */
 
 import { bundle } from "./bundle.ts";
 
-const CONFIG = new URL("../deno.json", import.meta.url);
 const MAIN = new URL("../cli/ctl/main.ts", import.meta.url);
-const DESCRIPTORS = new URL("../cli/ctl/packed/descriptors.ts", import.meta.url);
-const GENERATED = new URL("../proto/gen/", import.meta.url);
 
 /**
  * Turns a CommonJS bundle into a module whose `node:` modules load when a property is first used.
@@ -44,25 +41,7 @@ ${commonJs}
 `;
 }
 
-/** The project's imports, with lazy descriptors for the generated code. */
-function importMap(): string {
-  const config: { imports: Record<string, string> } = JSON.parse(Deno.readTextFileSync(CONFIG));
-  // Unlike `deno.json`, a standard import map needs a second entry for the paths inside a package.
-  const imports = Object.entries(config.imports).flatMap(([name, target]) => [
-    [name, target],
-    [`${name}/`, `${target.replace("npm:", "npm:/")}/`],
-  ]);
-  const scopes = { [GENERATED.href]: { "@bufbuild/protobuf/codegenv2": DESCRIPTORS.href } };
-  return JSON.stringify({ imports: Object.fromEntries(imports), scopes });
-}
-
-/** Returns the program that a packed executable runs for `ctl`. */
+/** Returns the program that an executable runs for `ctl`. */
 export async function bundleCtl(): Promise<string> {
-  const map = await Deno.makeTempFile({ suffix: ".json" });
-  try {
-    await Deno.writeTextFile(map, importMap());
-    return withLazyBuiltins(await bundle(MAIN.href, ["--format=cjs", `--import-map=${map}`]));
-  } finally {
-    await Deno.remove(map);
-  }
+  return withLazyBuiltins(await bundle(MAIN.href, ["--format=cjs"]));
 }

@@ -23,6 +23,8 @@ import { AGENT_MAIN, bundle, type Outcome, runDeno } from "./bundle.ts";
 import { bundleCtl } from "./bundle_ctl.ts";
 import { PERMISSIONS, UNSTABLE } from "../cli/runtime_flags.js";
 import { packExecutable } from "./pack.ts";
+import { type Architecture, NATIVE, readRuntime, targetOf } from "./release/platforms.ts";
+import { withTempDir } from "./release/tool.ts";
 import { ROOT } from "./tree.ts";
 
 /** How an executable was made. */
@@ -31,13 +33,18 @@ export type BuildMethod = "DENORT_BIN" | "deno compile" | "packer";
 /** The timeout of `deno compile`, which hangs if its download host does not answer. */
 const COMPILE_TIMEOUT_MS = 120_000;
 
-export interface CompileOptions {
+export interface CompileOptions extends WriteOptions {
   /** The entry module. */
   readonly main: string;
+}
+
+export interface WriteOptions {
   /** The file to write. */
   readonly out: string;
+  /** By default, that of this machine. */
+  readonly architecture?: Architecture;
   /** Uses only this method; by default the packer is the fallback for `deno compile`. */
-  readonly way?: "compile" | "pack";
+  readonly way?: "compile" | "pack" | undefined;
   readonly permissions?: readonly string[];
   /** Receives progress messages. */
   readonly report?: (line: string) => void;
@@ -47,65 +54,82 @@ function isBatuta(main: string): boolean {
   return resolve(ROOT, main) === join(ROOT, "main.ts");
 }
 
-async function runCompiler(
-  { main, out, permissions = PERMISSIONS }: CompileOptions,
-  ui: string,
-): Promise<Outcome> {
-  const args = ["compile", "--no-check", ...permissions, ...UNSTABLE, "--output", out];
-  if (ui !== "") {
-    const file = join(ROOT, COMPILED_UI);
-    await Deno.mkdir(dirname(file), { recursive: true });
-    await Deno.writeTextFile(file, ui);
-    args.push("--include", file);
-  }
-  return await runDeno([...args, main], { signal: AbortSignal.timeout(COMPILE_TIMEOUT_MS) });
-}
-
 /** The server's workers. Each gets its own small bundle, so it does not parse the whole program. */
 const WORKERS = {
   tunnel: "link/tunnel_worker.ts",
   sqlite: "cosi/store/sqlite/worker.ts",
 };
 
-/** The contents of a packed executable that are the same on every architecture. */
+/** The contents of an executable, which are the same for both methods and every architecture. */
 export interface Bundled {
-  readonly program: Uint8Array;
-  readonly agent: Uint8Array | undefined;
-  readonly ctl: Uint8Array | undefined;
+  readonly program: string;
+  readonly agent: string | undefined;
+  readonly ctl: string | undefined;
   readonly ui: string;
 }
 
-async function encodeUi(main: string): Promise<string> {
-  return isBatuta(main) ? JSON.stringify(compress(await buildUi())) : "";
-}
-
-/** Bundles a program with its workers. Builds the web UI, unless `builtUi` is given. */
-export async function bundleProgram(main: string, builtUi?: string): Promise<Bundled> {
-  const ui = builtUi ?? await encodeUi(main);
+/** Bundles a program with its workers, and builds the web UI. */
+export async function bundleProgram(main: string): Promise<Bundled> {
   const workers: Record<string, string> = {};
-  if (isBatuta(main)) {
-    for (const [name, module] of Object.entries(WORKERS)) {
-      // The bundler passes the module's URL to `createRequire`, which accepts only file URLs.
-      workers[name] = (await bundle(module)).replaceAll("import.meta.url", '"file:///worker.js"');
-    }
+  for (const [name, module] of isBatuta(main) ? Object.entries(WORKERS) : []) {
+    // The bundler passes the module's URL to `createRequire`, which accepts only file URLs.
+    workers[name] = (await bundle(module)).replaceAll("import.meta.url", '"file:///worker.js"');
   }
-  const head = `globalThis.${PACKED_UI}=${ui.length};` +
-    `globalThis.${PACKED_WORKERS}=${JSON.stringify(workers)};`;
-  const encoder = new TextEncoder();
-  const program = encoder.encode(head + await bundle(main));
-  if (!isBatuta(main)) return { program, agent: undefined, ctl: undefined, ui };
-  const agent = encoder.encode(await bundle(AGENT_MAIN));
-  return { program, agent, ctl: encoder.encode(await bundleCtl()), ui };
+  const program = `globalThis.${PACKED_WORKERS}=${JSON.stringify(workers)};${await bundle(main)}`;
+  if (!isBatuta(main)) return { program, agent: undefined, ctl: undefined, ui: "" };
+  const ui = JSON.stringify(compress(await buildUi()));
+  return { program, agent: await bundle(AGENT_MAIN), ctl: await bundleCtl(), ui };
 }
 
-/** Writes the executable for the architecture of `runtime`, a `deno` executable. */
-export function writePacked(
-  out: string,
-  { ui, ...programs }: Bundled,
-  runtime: Uint8Array,
-  permissions = PERMISSIONS,
-): void {
-  const file = packExecutable({ runtime, ...programs, flags: [...permissions, ...UNSTABLE] });
+/** Selects the smallest bundle for the command line, as the packer's stub does. */
+const ENTRY = `const [first, second, third] = Deno.args;
+if (first === "ctl") await import("./ctl.js");
+else if (first === "soul" && second === "apply" && third === undefined) await import("./agent.js");
+else await import("./program.js");
+`;
+
+/** Writes the input of `deno compile` into a folder. Its entry point is `main.js`. */
+export function writeCompilerInput(folder: string, { program, agent, ctl, ui }: Bundled): void {
+  const files = {
+    "main.js": ENTRY,
+    // The entry point imports the program, which must still take itself for the main module.
+    "program.js": program.replaceAll("import.meta.main", "true"),
+    "agent.js": agent ?? 'import "./program.js";',
+    "ctl.js": ctl ?? 'import "./program.js";',
+    [COMPILED_UI]: ui,
+  };
+  for (const [name, text] of Object.entries(files)) {
+    Deno.writeTextFileSync(join(folder, name), text);
+  }
+}
+
+function runCompiler(bundled: Bundled, options: WriteOptions): Promise<Outcome> {
+  const { out, architecture = NATIVE, permissions = PERMISSIONS } = options;
+  if (architecture !== NATIVE && Deno.env.has("DENORT_BIN")) {
+    return Promise.resolve({ ok: false, output: "DENORT_BIN is for this machine's architecture" });
+  }
+  return withTempDir((cwd) => {
+    writeCompilerInput(cwd, bundled);
+    return runDeno([
+      ...["compile", "--no-check", "--no-config", "--no-lock", ...permissions, ...UNSTABLE],
+      ...architecture === NATIVE ? [] : [`--target=${targetOf(architecture)}`],
+      ...[`--include=${COMPILED_UI}`, `--output=${resolve(out)}`, "main.js"],
+    ], { cwd, signal: AbortSignal.timeout(COMPILE_TIMEOUT_MS) });
+  });
+}
+
+async function runPacker(
+  { program, agent, ctl, ui }: Bundled,
+  { out, architecture = NATIVE, permissions = PERMISSIONS }: WriteOptions,
+): Promise<void> {
+  const encoder = new TextEncoder();
+  const file = packExecutable({
+    runtime: await readRuntime(architecture),
+    program: encoder.encode(`globalThis.${PACKED_UI}=${ui.length};${program}`),
+    agent: agent === undefined ? undefined : encoder.encode(agent),
+    ctl: ctl === undefined ? undefined : encoder.encode(ctl),
+    flags: [...permissions, ...UNSTABLE],
+  });
   // The web UI is stored outside the bundle, so it uses no memory until a browser requests it.
   writeProgram(out, file, ui);
 }
@@ -115,24 +139,29 @@ function reasonOf(output: string): string {
   return output.split("\n").at(-1)?.replace(/^\s*\d+: /, "") || "no reason given";
 }
 
-/**
- * Makes the executable.
- *
- * @returns the way in which it was made
- */
-export async function compile(options: CompileOptions): Promise<BuildMethod> {
+/** Writes the executable of a bundled program, and returns the method that made it. */
+export async function writeBundled(bundled: Bundled, options: WriteOptions): Promise<BuildMethod> {
   const { out, way, report = () => {} } = options;
   await Deno.mkdir(dirname(out), { recursive: true });
-  const ui = await encodeUi(options.main);
   if (way !== "pack") {
-    const { ok, output } = await runCompiler(options, ui);
+    const { ok, output } = await runCompiler(bundled, options);
     if (ok) return Deno.env.has("DENORT_BIN") ? "DENORT_BIN" : "deno compile";
     if (way === "compile") throw new Error(`Cannot compile:\n${output}`);
     report(`deno compile is not possible here (${reasonOf(output)})`);
   }
-  const bundled = await bundleProgram(options.main, ui);
-  writePacked(out, bundled, await Deno.readFile(Deno.execPath()), options.permissions);
+  await runPacker(bundled, options);
   return "packer";
+}
+
+/** Bundles a program and writes its executable. Returns the method that made it. */
+export async function compile(options: CompileOptions): Promise<BuildMethod> {
+  return await writeBundled(await bundleProgram(options.main), options);
+}
+
+/** Reads the option `--way`. */
+export function parseWay(way: string | undefined): WriteOptions["way"] {
+  if (way === undefined || way === "compile" || way === "pack") return way;
+  throw new Error(`--way must be "compile" or "pack": got "${way}"`);
 }
 
 /** Starts the executable once, with nothing in its environment, and returns what it printed. */
@@ -154,15 +183,11 @@ async function main(): Promise<void> {
     args: Deno.args,
     options: { out: { type: "string" }, way: { type: "string" }, main: { type: "string" } },
   });
-  const { way } = values;
-  if (way !== undefined && way !== "compile" && way !== "pack") {
-    throw new Error(`--way must be "compile" or "pack": got "${way}"`);
-  }
   const out = values.out ?? join(ROOT, "dist/batuta");
   const used = await compile({
     main: values.main ?? join(ROOT, "main.ts"),
     out,
-    ...(way === undefined ? {} : { way }),
+    way: parseWay(values.way),
     report: (line) => console.log(line),
   });
   // If DENORT_BIN points at `deno` by mistake, only running the result reveals it.

@@ -12,15 +12,9 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { VERSION } from "../base/version.ts";
 import { LINK_NAMES } from "../cli/run.ts";
-import { bundleProgram, writePacked } from "./compile.ts";
+import { compile } from "./compile.ts";
 import { type Entry, writeImage } from "./release/oci.ts";
-import {
-  type Architecture,
-  ARCHITECTURES,
-  findLibraries,
-  NATIVE,
-  readRuntime,
-} from "./release/platforms.ts";
+import { type Architecture, ARCHITECTURES, findLibraries, NATIVE } from "./release/platforms.ts";
 import { runScript, withTempDir } from "./release/tool.ts";
 import { ROOT } from "./tree.ts";
 
@@ -98,8 +92,7 @@ async function main(): Promise<void> {
   findLibraries(architecture); // Fails before the slow steps.
   await withTempDir(async (folder) => {
     const program = join(folder, "batuta");
-    const runtime = await readRuntime(architecture);
-    writePacked(program, await bundleProgram(join(ROOT, "main.ts")), runtime);
+    await compile({ main: join(ROOT, "main.ts"), out: program, architecture, report: console.log });
     console.log(await packageImage(out, program, architecture));
   });
 }

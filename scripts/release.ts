@@ -3,8 +3,8 @@
 /**
  * Builds every artifact of a release, with an SBOM and checksums.
  *
- * Usage: `release.ts [--out FOLDER]`; the default is `dist/release-VERSION`. It needs x86-64 Debian
- * or Ubuntu, and the tools that `docs/internals/packaging.md` lists.
+ * Usage: `release.ts [--out FOLDER] [--source-url URL] [--way compile|pack]`; the default folder is
+ * `dist/release-VERSION`. It needs x86-64 Debian or Ubuntu, and the tools that `docs/internals/packaging.md` lists.
  *
  * @module
  */
@@ -12,14 +12,15 @@
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { VERSION } from "../base/version.ts";
-import { bundleProgram, probe, writePacked } from "./compile.ts";
+import { bundleProgram, parseWay, probe, writeBundled, type WriteOptions } from "./compile.ts";
 import { packageDeb } from "./package_deb.ts";
 import { packageImage } from "./package_image.ts";
 import { packageRpm } from "./package_rpm.ts";
 import { sha256 } from "./release/oci.ts";
-import { ARCHITECTURES, findLibraries, readRuntime } from "./release/platforms.ts";
+import { ARCHITECTURES, findLibraries } from "./release/platforms.ts";
 import { writeSbom } from "./release/sbom.ts";
 import { runScript, runTool } from "./release/tool.ts";
+import { withSourceUrl } from "./release/source_url.ts";
 import { listFiles, ROOT } from "./tree.ts";
 
 /** Fails before the slow steps if a tool is missing, or if old files would join the release. */
@@ -37,13 +38,26 @@ async function prepare(out: string): Promise<void> {
 }
 
 async function main(): Promise<void> {
-  const { values } = parseArgs({ args: Deno.args, options: { out: { type: "string" } } });
+  const text = { type: "string" } as const;
+  const { values } = parseArgs({
+    args: Deno.args,
+    options: { out: text, "source-url": text, way: text },
+  });
   const out = resolve(values.out ?? join(ROOT, `dist/release-${VERSION}`));
+  const way = parseWay(values.way);
   await prepare(out);
+  const url = values["source-url"];
+  if (url === undefined) console.warn("warning: do not publish a release without --source-url");
+  using _ = url === undefined ? undefined : withSourceUrl(join(ROOT, "base/version.ts"), url);
+  await writeArtifacts(out, way);
+}
+
+async function writeArtifacts(out: string, way: WriteOptions["way"]): Promise<void> {
   const executable = (architecture: string) => join(out, `batuta-${VERSION}-linux-${architecture}`);
   const bundled = await bundleProgram(join(ROOT, "main.ts"));
   for (const architecture of ARCHITECTURES) {
-    writePacked(executable(architecture), bundled, await readRuntime(architecture));
+    const options = { out: executable(architecture), architecture, way, report: console.log };
+    console.log(`${options.out}: made by ${await writeBundled(bundled, options)}`);
     console.log(await packageImage(out, executable(architecture), architecture));
   }
   const native = executable("amd64");

@@ -30,7 +30,13 @@ jobs:
           apt-get update
           apt-get install -y --no-install-recommends rpm libc6 libgcc-s1 \
             libc6-arm64-cross libgcc-s1-arm64-cross
-      - run: npx --yes deno@2.9.6 task release --out dist/release
+      - run: >
+          npx --yes deno@2.9.6 task release --out dist/release --way compile
+          --source-url "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/tree/$GITHUB_REF_NAME"
+      - name: Test the executable
+        run: |
+          export BATUTA_TEST_PROGRAM="$(realpath dist/release/batuta-*-linux-amd64)"
+          npx --yes deno@2.9.6 task test tests/install/packaging_test.ts tests/server/permissions_test.ts
       - name: Take the release notes from the changelog
         run: awk '/^## /{n++; next} n == 1' CHANGELOG.md > dist/notes.md
       - uses: actions/upload-artifact@v4

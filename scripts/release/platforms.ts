@@ -26,6 +26,11 @@ const LIBRARIES = [
   ...["libnss_dns.so.2", "libnss_files.so.2", "libresolv.so.2"],
 ];
 
+/** The value of `deno compile --target`. */
+export function targetOf(architecture: Architecture): string {
+  return PLATFORMS[architecture].triple.replace("-", "-unknown-");
+}
+
 /** Reads the running `deno`, or downloads the same version for another architecture with npm. */
 export function readRuntime(architecture: Architecture): Promise<Uint8Array> {
   if (Deno.build.os === "linux" && architecture === NATIVE) return Deno.readFile(Deno.execPath());

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, ok, strictEqual, throws } from "node:assert/strict";
 import { join } from "node:path";
 import { parse } from "yaml";
 import { VERSION } from "../../base/version.ts";
 import { ROOT } from "../tree.ts";
 import { listBundledPackages } from "./sbom.ts";
+import { withSourceUrl } from "./source_url.ts";
 
 function read(file: string): string {
   return Deno.readTextFileSync(join(ROOT, file));
@@ -40,4 +41,19 @@ Deno.test("listBundledPackages() lists the packages in a bundle, and no other de
   const imported: string = JSON.parse(read("deno.json")).imports["modern-tar"];
   deepStrictEqual(packages.map(({ purl }) => purl), [imported.replace("npm:", "pkg:npm/")]);
   ok(packages[0]?.licenses?.[0]?.expression);
+});
+
+Deno.test("withSourceUrl() sets the URL for the build, and restores the file afterward", async () => {
+  const file = await Deno.makeTempFile({ suffix: ".ts" });
+  try {
+    await Deno.writeTextFile(file, read("base/version.ts"));
+    throws(() => withSourceUrl(file, "example.org/batuta"), /must begin with "https/);
+    {
+      using _ = withSourceUrl(file, 'https://example.org/$&"');
+      strictEqual((await import(file)).SOURCE_URL, 'https://example.org/$&"');
+    }
+    strictEqual(await Deno.readTextFile(file), read("base/version.ts"));
+  } finally {
+    await Deno.remove(file);
+  }
 });

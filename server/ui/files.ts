@@ -36,8 +36,8 @@ export function helpFile(path: string): string {
 /** A packed executable ends with the UI files as JSON. This global property holds their size. */
 export const PACKED_UI = "batutaUi";
 
-/** The path of the UI files (JSON) in a compiled executable, relative to the source root. */
-export const COMPILED_UI = "dist/ui.json";
+/** The name of the UI files (JSON) in a compiled executable, where they are next to the bundle. */
+export const COMPILED_UI = "ui.json";
 
 /** A source that loads all files once; after a failure the next request tries again. */
 export function sourceOf(load: () => UiFiles | Promise<UiFiles>): UiSource {
@@ -65,7 +65,7 @@ export function findOwnFiles(): UiSource | undefined {
     });
   }
   if (!Deno.build.standalone) return undefined;
-  const file = new URL(`../../${COMPILED_UI}`, import.meta.url);
+  const file = new URL(COMPILED_UI, import.meta.url);
   return sourceOf(async () => JSON.parse(await Deno.readTextFile(file)));
 }
 

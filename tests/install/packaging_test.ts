@@ -3,8 +3,8 @@
 
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { fileURLToPath } from "node:url";
-import { compile, probe } from "../../scripts/compile.ts";
-import { PERMISSIONS } from "../../cli/runtime_flags.js";
+import { bundleProgram, compile, probe, writeCompilerInput } from "../../scripts/compile.ts";
+import { PERMISSIONS, UNSTABLE } from "../../cli/runtime_flags.js";
 import { checkImage } from "./image.ts";
 import { checkRpm } from "./rpm.ts";
 import { hasProgram } from "../support/run_program.ts";
@@ -107,4 +107,22 @@ Deno.test({
       await Deno.remove(folder, { recursive: true });
     }
   },
+});
+
+// `deno compile` needs a download, so this runs its input with the flags that it would embed.
+Deno.test("the input of deno compile runs ctl, the lab and its web interface", async () => {
+  const folder = await Deno.makeTempDir();
+  try {
+    const main = fileURLToPath(new URL("../../main.ts", import.meta.url));
+    writeCompilerInput(folder, await bundleProgram(main));
+    // Only a compiled executable has this property. It selects the embedded web interface.
+    const start =
+      'Object.defineProperty(Deno, "build", { value: { ...Deno.build, standalone: true } });';
+    await Deno.writeTextFile(`${folder}/start.js`, `${start} await import("./main.js");`);
+    const flags = ["run", "--no-config", ...PERMISSIONS, ...UNSTABLE, `${folder}/start.js`];
+    match(await probe(Deno.execPath(), [...flags, "ctl", "--help"]), /^Usage: batuta ctl/);
+    await visitLab([Deno.execPath(), ...flags]);
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
 });
