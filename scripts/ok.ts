@@ -37,6 +37,7 @@ const CHECKS: readonly Step[] = [
   { name: "fmt", args: ["fmt", "--check", "--quiet"], hint: "deno task fmt" },
   { name: "imports", args: script("check_imports.ts") },
   { name: "catalogue", args: script("check_catalogue.ts") },
+  { name: "released", args: script("check_released.ts") },
   { name: "graph", args: script("graph.ts", "--check"), hint: "deno task graph" },
   {
     name: "reference",
