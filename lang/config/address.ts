@@ -56,6 +56,6 @@ function classifyIpv6(address: string): HostScope {
 
 /** Whether traffic to a URL is safe from eavesdropping: it uses HTTPS or a loopback host. */
 export function isSafeUrl(url: string): boolean {
-  const { protocol, hostname } = new URL(url);
+  const { protocol, hostname = "" } = URL.parse(url) ?? {};
   return protocol === "https:" || classifyHost(hostname.replace(/^\[|\]$/g, "")) === "loopback";
 }

@@ -1,12 +1,16 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
 import { SEED } from "../../base/testing_seed.ts";
 import { CodedError, formatError } from "../../base/errors.ts";
+import { createLogger } from "../../base/log.ts";
 import { createChannel } from "../client.ts";
+import { rawService } from "../grpc/service.ts";
+import { createRpcServer } from "../server.ts";
 import { Flag, Frame } from "./frames.ts";
 import { dialTcp, listenTcp } from "../stream/tcp.ts";
-import { block, frame, settings } from "./testing_peer.ts";
+import { block, frame, message, request, settings } from "./testing_peer.ts";
 import { writeAll } from "../stream/write_all.ts";
 
 const ROUNDS = 200;
@@ -97,4 +101,38 @@ Deno.test("createChannel() ends its calls whatever a server sends", async () => 
   await serving;
   console.log([...endings].map(([ending, count]) => `${ending} ${count}`).join(", "));
   assert.ok(endings.size > 1);
+});
+
+Deno.test(`createRpcServer() survives damaged calls, and answers the next (BATUTA_SEED=${SEED})`, async () => {
+  const next = random(SEED);
+  const path = "/test.Echo/Echo";
+  const errors: string[] = [];
+  const server = createRpcServer({
+    services: [rawService("test.Echo", { Echo: { unary: (bytes) => bytes } })],
+    log: createLogger({ level: "error", write: (line) => void errors.push(line) }),
+  });
+  const listener = listenTcp({ hostname: "127.0.0.1", port: 0 });
+  const serving = server.serve(listener);
+  const address = { hostname: "127.0.0.1", port: listener.port };
+  const preface = Buffer.concat([Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), settings()]);
+  for (let round = 0; round < ROUNDS; round++) {
+    const call = Buffer.concat([request(1, path), message(1, new Uint8Array(9), true)]);
+    for (let hits = next(4); hits > 0; hits--) call[next(call.length)] = next(256);
+    const frames = Array.from({ length: next(4) }, () => garbage(next));
+    using connection = await Deno.connect(address);
+    await connection.write(Buffer.concat([preface, call, ...frames]));
+    await connection.closeWrite();
+    // The server closes the connection when it has read everything, or resets it earlier.
+    await connection.readable.pipeTo(new WritableStream()).catch(() => {});
+  }
+  const channel = createChannel({
+    dial: (signal) => dialTcp({ ...address, signal }),
+    authority: "test",
+  });
+  assert.deepEqual([...await channel.rawCall(path, Uint8Array.of(1, 2))], [1, 2]);
+  channel.close();
+  listener.close();
+  await server.drain(1000);
+  await serving;
+  assert.deepEqual(errors, []);
 });
