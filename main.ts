@@ -4,6 +4,7 @@
 
 // A packed program starts its workers from this same module, told apart by their names.
 const WORKERS: Readonly<Record<string, () => Promise<unknown>>> = {
+  server: () => import("./cli/serve_worker.ts"),
   tunnel: () => import("./link/tunnel_worker.ts"),
   sqlite: () => import("./cosi/store/sqlite/worker.ts"),
   programs: () => import("./soulstack/keeper/programs/worker.ts"),

@@ -49,3 +49,11 @@ export function missingEnvironment(): string {
 export function resetEventIntervalForWorkers(): void {
   Deno.env.delete(EVENT_INTERVAL[0]);
 }
+
+/**
+ * Makes `process.env` of this thread a plain object. Libraries probe many variables there, and the
+ * runtime would throw for each one that the thread may not read.
+ */
+export function replaceProcessEnvironment(variables: Readonly<Record<string, string>>): void {
+  Object.defineProperty(Reflect.get(globalThis, "process"), "env", { value: variables });
+}

@@ -77,10 +77,19 @@ export function formatError(error: unknown): string {
   let current: unknown = error;
   // A cause chain is short; the bound guards against a cycle.
   for (let depth = 0; current !== undefined && current !== null && depth < 10; depth++) {
-    parts.push(current instanceof Error ? current.message : String(current));
+    parts.push(current instanceof Error ? messageOf(current) : String(current));
     current = current instanceof Error ? current.cause : undefined;
   }
   // Skip repeated messages: a wrapper that only changes the code has the same text as its cause.
   return parts.filter((part, index) => part !== "" && part !== parts[index - 1])
     .reduce((all, part) => all === "" || all.endsWith("\n") ? all + part : `${all}: ${part}`, "");
+}
+
+/** The runtime advises flags of its own for a missing permission, which users cannot pass. */
+function messageOf({ name, message }: Error): string {
+  if (name !== "NotCapable") return message;
+  const advice = '"batuta serve --print-permissions" shows the limits of a server, and ' +
+    "permissions.allowedHosts lists the hosts that it may connect to";
+  // deno-lint-ignore batuta/no-message-matching -- Deno wrote this text.
+  return `${message.replace(/, (?:run again|specify the required) .*/, "")}; ${advice}`;
 }

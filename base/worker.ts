@@ -19,9 +19,10 @@ export const WORKER_READY = "ready";
 export const PACKED_WORKERS = "batutaWorkers";
 
 function moduleOf(name: string, url: URL): string {
-  if (import.meta.url !== Deno.mainModule) return url.href;
-  const text: string | undefined = Reflect.get(globalThis, PACKED_WORKERS)?.[name];
-  if (text === undefined) return Deno.mainModule;
+  const bundles: Record<string, string> | undefined = Reflect.get(globalThis, PACKED_WORKERS);
+  if (bundles === undefined) return url.href;
+  const text = bundles[name];
+  if (text === undefined) return import.meta.url;
   return URL.createObjectURL(new Blob([text], { type: "text/javascript" }));
 }
 

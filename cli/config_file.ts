@@ -14,9 +14,17 @@ import { usageError } from "./usage.ts";
  * already been printed.
  */
 export async function readConfig(path: string): Promise<Config> {
+  return (await readConfigDocument(path)).config;
+}
+
+/** Like {@linkcode readConfig}, and returns the file's text too. */
+export async function readConfigDocument(
+  path: string,
+): Promise<{ readonly config: Config; readonly document: string }> {
   const { parseConfig } = await import("../server/config/parse_config.ts");
   try {
-    return parseConfig(readDocument(path));
+    const document = readDocument(path);
+    return { config: parseConfig(document), document };
   } catch (error) {
     if (codeOf(error) !== "invalidArgument") throw error;
     throw usageError(formatError(error));

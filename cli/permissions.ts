@@ -18,7 +18,7 @@ const ALL = ["env", "ffi", "net", "read", "run", "sys", "write"] as const;
 /** A Deno permission. */
 export type Permission = (typeof ALL)[number];
 
-/** The permissions that the server needs with any configuration. */
+/** The permissions of a server. `serve` narrows them to lists (`server/config/permissions.ts`). */
 const SERVE: readonly Permission[] = ["env", "net", "read", "sys", "write"];
 
 /**
@@ -88,23 +88,6 @@ export function permissionsOf(args: readonly string[]): readonly Permission[] {
   return findFirst(3) ?? findFirst(2) ?? findFirst(1) ?? DEFAULT_PERMISSIONS;
 }
 
-/**
- * The permissions that the server keeps after it has read its configuration, before the rest of it
- * is loaded. It keeps `run` if it starts its own etcd, and `ffi` if WireGuard is enabled, because
- * the tunnel's interface and sockets are opened through the C library.
- */
-export function permissionsToServe(config: Config): readonly Permission[] {
-  return [...permissionsToRotate(config), ...(config.wireguard.enabled ? ["ffi" as const] : [])];
-}
-
-/**
- * The permissions that the server keeps after startup. Resources that it has already opened through
- * the C library stay usable, but it cannot load further libraries.
- */
-export function permissionsWhileServing(config: Config): readonly Permission[] {
-  return permissionsToRotate(config);
-}
-
 /** The permissions that `batuta key rotate` needs with this configuration. */
 export function permissionsToRotate({ state }: Config): readonly Permission[] {
   const startsEtcd = state.kind === "etcd" && state.etcd.child.dataDirectory !== undefined;
@@ -117,11 +100,18 @@ export function permissionsToRotate({ state }: Config): readonly Permission[] {
  * @throws CodedError `permissionDenied` when the runtime keeps one of them granted.
  */
 export function keepPermissions(kept: readonly Permission[]): void {
-  for (const name of ALL) {
-    if (kept.includes(name)) continue;
-    if (Deno.permissions.revokeSync({ name }).state !== "granted") continue;
-    throw new CodedError("permissionDenied", `Cannot drop the Deno runtime permission "${name}"`);
-  }
+  for (const name of ALL) if (!kept.includes(name)) revokePermission(name);
+}
+
+/** Revokes one permission for this thread, and for the workers that share its permissions. */
+export function revokePermission(name: Permission): void {
+  if (Deno.permissions.revokeSync({ name }).state !== "granted") return;
+  throw new CodedError("permissionDenied", `Cannot drop the Deno runtime permission "${name}"`);
+}
+
+/** The permissions that this thread has without a list that limits them. */
+export function unrestrictedPermissions(): Permission[] {
+  return ALL.filter((name) => Deno.permissions.querySync({ name }).state === "granted");
 }
 
 /** Revokes the system information permissions that only the Soul Stack agent needs. */

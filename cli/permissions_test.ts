@@ -1,13 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import {
-  type Permission,
-  permissionsOf,
-  permissionsToRotate,
-  permissionsToServe,
-  permissionsWhileServing,
-} from "./permissions.ts";
+import { type Permission, permissionsOf, permissionsToRotate } from "./permissions.ts";
 
 const NAMES: readonly Permission[] = ["env", "ffi", "net", "read", "run", "sys", "write"];
 
@@ -52,11 +46,11 @@ Deno.test("permissionsOf() returns the permissions of the most specific subcomma
   }
 });
 
-/** Returns a server configuration with the given state store and WireGuard settings. */
-function document(store: string, wireguard = ", enabled: false"): string {
+/** Returns a server configuration with the given state store. */
+function document(store: string): string {
   return `
 machineApiAdvertisedUrl: grpc://batuta.example.org:8090
-wireguard: { advertisedEndpoint: "batuta.example.org:50180"${wireguard} }
+wireguard: { advertisedEndpoint: "batuta.example.org:50180", enabled: false }
 state: { ${store}, key: { env: KEY } }
 `;
 }
@@ -64,7 +58,7 @@ state: { ${store}, key: { env: KEY } }
 const SERVING = ["env", "net", "read", "sys", "write"];
 const CHILD = "kind: etcd, etcd: { child: { dataDirectory: /d } }";
 
-Deno.test("a server keeps the run permission only if it starts its own etcd", async () => {
+Deno.test("key rotate keeps the run permission only if it starts its own etcd", async () => {
   const { parseConfig } = await import("../server/config/parse_config.ts");
   const cases: readonly (readonly [string, readonly string[]])[] = [
     ["kind: sqlite", SERVING],
@@ -74,38 +68,16 @@ Deno.test("a server keeps the run permission only if it starts its own etcd", as
   ];
   for (const [store, expected] of cases) {
     const config = parseConfig(document(store));
-    deepStrictEqual(permissionsToServe(config), expected, store);
-    deepStrictEqual(permissionsWhileServing(config), expected, store);
     deepStrictEqual(permissionsToRotate(config), expected, store);
   }
 });
 
-Deno.test("permissionsToServe() keeps the ffi permission if WireGuard is enabled", async () => {
-  const { parseConfig } = await import("../server/config/parse_config.ts");
-  const configOf = (wireguard: string) => parseConfig(document("kind: sqlite", wireguard));
-  for (const wireguard of ["", ", mode: auto", ", mode: tun", ", mode: kernel", ", mode: user"]) {
-    deepStrictEqual(permissionsToServe(configOf(wireguard)), [...SERVING, "ffi"]);
-    deepStrictEqual(permissionsWhileServing(configOf(wireguard)), SERVING);
-  }
-  for (const wireguard of [", enabled: false", ", mode: tun, enabled: false"]) {
-    deepStrictEqual(permissionsToServe(configOf(wireguard)), SERVING);
-    deepStrictEqual(permissionsWhileServing(configOf(wireguard)), SERVING);
-  }
-});
-
-Deno.test("run() leaves serve with only the permissions that its configuration needs", async () => {
+Deno.test("run() leaves a check of the configuration without run and ffi", async () => {
   const path = await Deno.makeTempFile();
   try {
+    await Deno.writeTextFile(path, document(CHILD));
     const args = ["serve", "--check-config", "--config", path];
-    const cases: readonly (readonly [string, readonly string[]])[] = [
-      [document("kind: sqlite"), SERVING],
-      [document("kind: sqlite", ""), [...SERVING, "ffi"]],
-      [document(CHILD), [...SERVING, "run"]],
-    ];
-    for (const [text, kept] of cases) {
-      await Deno.writeTextFile(path, text);
-      deepStrictEqual(await permissionsAfter(args), kept.toSorted());
-    }
+    deepStrictEqual(await permissionsAfter(args), SERVING);
   } finally {
     await Deno.remove(path);
   }

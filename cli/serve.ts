@@ -3,29 +3,25 @@
 /** `batuta serve`: runs the server. @module */
 
 import { dirname } from "node:path";
+import { fileURLToPath } from "node:url";
 import { Command } from "commander";
-import {
-  missingEnvironment,
-  resetEventIntervalForWorkers,
-  SERVER_ENVIRONMENT,
-} from "../base/environment.ts";
+import { missingEnvironment, SERVER_ENVIRONMENT } from "../base/environment.ts";
 import { CodedError } from "../base/errors.ts";
 import type { Config } from "../server/config/parse_config.ts";
-import { readConfig } from "./config_file.ts";
+import type { ServerPermissions } from "../server/config/permissions.ts";
+import { readConfigDocument } from "./config_file.ts";
 import { startHeapTrimming } from "./heap_trim.ts";
-import { keepPermissions, permissionsToServe, permissionsWhileServing } from "./permissions.ts";
+import { isPacked } from "./packed.ts";
+import { keepPermissions } from "./permissions.ts";
 import { restartWith } from "./restart.ts";
-import { describeLogin, describeUi } from "./welcome.ts";
 
 interface ServeOptions {
   readonly config: string;
   readonly checkConfig?: true;
+  readonly printPermissions?: true;
   readonly afterRestore?: true;
   readonly uiDir?: string;
 }
-
-/** The shutdown timeout, in ms. After it, the process exits immediately. */
-const STOP_WITHIN_MS = 5_000;
 
 /**
  * The command `serve`, which runs until SIGTERM or SIGINT. It exits with code 2 for an invalid
@@ -40,6 +36,10 @@ export function serveCommand(): Command {
       "validate the configuration file, warn about problems on this host, and exit",
     )
     .option(
+      "--print-permissions",
+      "print the files, variables, programs and hosts that the server may use, and exit",
+    )
+    .option(
       "--after-restore",
       "use after restoring the server's database with other tools: pause the clusters and compare them with the restored state",
     )
@@ -47,70 +47,72 @@ export function serveCommand(): Command {
     .action(async (options: ServeOptions) => {
       Deno.exitCode = await serve(options);
       // Exit explicitly, so that leftover timers or sockets cannot keep a stopped server alive.
-      if (options.checkConfig === undefined) Deno.exit();
+      if (runsServer(options)) Deno.exit();
     });
 }
 
-async function serve(
-  { config: path, checkConfig, afterRestore, uiDir }: ServeOptions,
-): Promise<number> {
-  if (!checkConfig) restartWith(SERVER_ENVIRONMENT);
-  const config = await readConfig(path);
-  if (!checkConfig) startHeapTrimming();
+async function serve(options: ServeOptions): Promise<number> {
+  const { config: path, uiDir } = options;
+  if (runsServer(options)) restartWith(SERVER_ENVIRONMENT);
+  const { config, document } = await readConfigDocument(path);
   if (uiDir !== undefined && !config.ui.enabled) {
     throw new CodedError(
       "invalidArgument",
       `Cannot use --ui-dir: "${path}" has ui.enabled: false, which disables the web interface`,
     );
   }
-  const ui = config.ui.enabled && !checkConfig
+  const permissions = await permissionsOnThisHost(config);
+  if (!runsServer(options)) {
+    keepPermissions(["env", "net", "read", "sys", "write"]);
+    if (options.printPermissions) console.log(formatPermissions(permissions));
+    return options.checkConfig ? await printCheck(config, path) : 0;
+  }
+  startHeapTrimming();
+  const ui = config.ui.enabled
     ? (await import("../server/ui/builder.ts")).openUiSource(uiDir)
     : undefined;
-  keepPermissions(permissionsToServe(config));
-  if (checkConfig) return await printCheck(config, path);
-  const { createLogger } = await import("../base/log.ts");
-  const log = createLogger({ level: config.log.level });
+  const log = (await import("../base/log.ts")).createLogger({ level: config.log.level });
   const missing = missingEnvironment();
   if (missing !== "") {
     log.warn("recommended runtime settings are missing; expect higher latency and memory use", {
       reason: `the server was started without ${missing}`,
     });
   }
-  resetEventIntervalForWorkers();
-  let reloadCertificates = (): void => {};
-  Deno.addSignalListener("SIGHUP", () => {
-    log.info("reloading tls certificates", { reason: "SIGHUP; other changes need a restart" });
-    reloadCertificates();
+  const { runServerThread } = await import("./serve_thread.ts");
+  return await runServerThread({
+    document,
+    isRestored: options.afterRestore,
+    permissions,
+    ui,
+    log,
+    // Only a web interface that is not inside the executable is read, or cached, later.
+    onThreadStarted: () => keepPermissions(isPacked() ? uiDir ? ["read"] : [] : ["read", "write"]),
   });
-  const { startServer } = await import("../server/serve.ts");
-  const stop = new AbortController();
-  const stopping = stopSignal(stop);
-  try {
-    const server = await startServer(config, {
-      log,
-      signal: stop.signal,
-      mayDownload: true,
-      ui,
-      isRestored: afterRestore,
-    });
-    reloadCertificates = server.reloadCertificates;
-    keepPermissions(permissionsWhileServing(config));
-    // Without authentication and a terminal, print only the log, because programs parse the output.
-    const isForPeople = config.auth.enabled || Deno.stdout.isTerminal();
-    if (config.ui.enabled && isForPeople) console.log(describeUi(server));
-    if (config.auth.enabled) console.log(describeLogin(server));
-    await Promise.race([stopping, server.failed]);
-    log.info("server stopping");
-    const timer = setTimeout(() => Deno.exit(0), STOP_WITHIN_MS);
-    await server.close();
-    clearTimeout(timer);
-    log.info("server stopped");
-    return 0;
-  } catch (error) {
-    if (stop.signal.aborted) return 0;
-    log.error("server failed", { error });
-    return 1;
-  }
+}
+
+function runsServer({ checkConfig, printPermissions }: ServeOptions): boolean {
+  return !checkConfig && !printPermissions;
+}
+
+async function permissionsOnThisHost(config: Config): Promise<ServerPermissions> {
+  const { serverPermissionsOf } = await import("../server/config/permissions.ts");
+  const { realPathOf } = await import("../cosi/store/real_path.ts");
+  return serverPermissionsOf(config, {
+    credentialsDirectory: Deno.env.get("CREDENTIALS_DIRECTORY"),
+    programFiles: isPacked() ? [] : [fileURLToPath(new URL("..", import.meta.url))],
+    realPathOf,
+  });
+}
+
+/** Formats the permissions as YAML. */
+function formatPermissions({ ffi, net, ...lists }: ServerPermissions): string {
+  const format = (name: string, list: readonly string[]): string =>
+    `${name}:${list.map((item) => `\n  - ${JSON.stringify(item)}`).join("") || " []"}`;
+  return [
+    ...Object.entries(lists).map(([name, list]) => format(name, list)),
+    net === true ? "net: true # set permissions.allowedHosts to limit it" : format("net", net),
+    ffi ? "ffi: true # until the server has started" : "ffi: false",
+  ].join("\n");
 }
 
 /** Prints the warnings about a valid configuration. They do not change the exit code. */
@@ -122,16 +124,4 @@ async function printCheck(config: Config, path: string): Promise<number> {
   const rest = length === 0 ? "" : `, with ${length} ${length === 1 ? "warning" : "warnings"}`;
   console.log(`The configuration "${path}" is valid${rest}`);
   return 0;
-}
-
-/** Resolves on SIGTERM or SIGINT, and also aborts a startup that is still in progress. */
-function stopSignal(stop: AbortController): Promise<void> {
-  return new Promise((resolve) => {
-    for (const signal of ["SIGTERM", "SIGINT"] as const) {
-      Deno.addSignalListener(signal, () => {
-        stop.abort();
-        resolve();
-      });
-    }
-  });
 }

@@ -47,14 +47,6 @@ const MAX_TOKENS = 1000;
 const MANIFEST_TIMEOUT_MS = 600_000;
 const TOKEN = z.object({ token: z.string(), access_token: z.string() }).partial();
 
-/** The default URL of a registry. As in other clients, a loopback registry has no TLS. */
-export function registryUrl(host: string): string {
-  if (host === "docker.io") return "https://registry-1.docker.io";
-  return `${
-    /^(?:localhost|127(?:\.\d+){3}|\[::1\])(?::|$)/.test(host) ? "http" : "https"
-  }://${host}`;
-}
-
 /** A URL without its query, which may contain a signature. */
 function shown(url: string | URL): string {
   const { origin, pathname } = new URL(url);

@@ -68,3 +68,11 @@ export function formatReference({ host, name, tag, digest }: ImageReference): st
     digest === undefined ? "" : `@${digest}`
   }`;
 }
+
+/** The default URL of a registry. As in other clients, a loopback registry has no TLS. */
+export function registryUrl(host: string): string {
+  if (host === "docker.io") return "https://registry-1.docker.io";
+  return `${
+    /^(?:localhost|127(?:\.\d+){3}|\[::1\])(?::|$)/.test(host) ? "http" : "https"
+  }://${host}`;
+}

@@ -93,6 +93,7 @@ const CLI_RULE: Rule = {
     "talos/config/",
     "backups/",
     "cosi/store/backup/",
+    "cosi/store/real_path.ts",
     "cosi/store/rotate_key.ts",
     "soulstack/soul/",
     "soulstack/keeper/",
@@ -167,6 +168,8 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
   ["cli/ctl/adopt/", { any: [...CLI_RULE.any, "talos/"] }],
   // A detach must prove that the nodes answer without the server.
   ["cli/ctl/export/", { any: [...CLI_RULE.any, "talos/"] }],
+  // `serve` loads its threads only after it has validated the configuration.
+  ["cli/serve_", { ...CLI_RULE, any: [...CLI_RULE.any, "server/config/"] }],
   ["cli/", CLI_RULE],
   ["ui/", { any: UI_IMPORTS }],
   // The entry point picks a subcommand or a worker by name and loads nothing else.

@@ -77,7 +77,7 @@ export function bindUdpByLibrary(
     if (fd < 0) {
       const errno = errnoOf(libc);
       const code = errno === EAFNOSUPPORT ? "unsupported" : "unavailable";
-      throw new CodedError(code, `Cannot open UDP socket for WireGuard: error ${errno}`);
+      throw new CodedError(code, `Cannot open UDP socket: error ${errno}`);
     }
     const option = (level: number, name: number, value: number): boolean =>
       libc.symbols.setsockopt(fd, level, name, Int32Array.of(value), 4) === 0;
@@ -123,6 +123,11 @@ export function bindServerUdp(hostname: string, port: number): UdpBind {
     return bindUdpByLibrary(hostname, port);
   } catch (error) {
     if (codeOf(error) !== "unsupported") throw error;
+    if (Deno.permissions.querySync({ name: "net" }).state !== "granted") {
+      const message = `Cannot answer every peer on UDP port ${port} while outgoing connections ` +
+        "are limited: enable IPv6 on this host, or remove permissions.allowedHosts";
+      throw new CodedError("unavailable", message, { cause: error });
+    }
     return bindUdp(hostname, port);
   }
 }

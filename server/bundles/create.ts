@@ -22,8 +22,13 @@ import {
 } from "../../registry/description.ts";
 import type { Transfer } from "../../registry/download.ts";
 import { type Content, digestOf } from "../../registry/manifest.ts";
-import { connectOrigins, type Endpoint, registryUrl } from "../../registry/origin.ts";
-import { formatReference, type ImageReference, parseReference } from "../../registry/reference.ts";
+import { connectOrigins, type Endpoint } from "../../registry/origin.ts";
+import {
+  formatReference,
+  type ImageReference,
+  parseReference,
+  registryUrl,
+} from "../../registry/reference.ts";
 import { whyNoKubernetesOn } from "../../resources/talos/compatibility.ts";
 import { connectImageFactory } from "../api/schematics.ts";
 import { type SchematicChoice, uploadSchematics } from "./bundle_schematics.ts";

@@ -13,8 +13,8 @@ import {
   MANIFEST_TYPES,
   parseJson,
 } from "../../registry/manifest.ts";
-import { connectOrigins, readSmallBody, registryUrl } from "../../registry/origin.ts";
-import { parseReference } from "../../registry/reference.ts";
+import { connectOrigins, readSmallBody } from "../../registry/origin.ts";
+import { parseReference, registryUrl } from "../../registry/reference.ts";
 import type { Config } from "../config/parse_config.ts";
 import { installerName } from "./installer_name.ts";
 

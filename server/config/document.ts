@@ -49,6 +49,7 @@ import {
   parseWebUrl,
 } from "../../lang/config/values.ts";
 import { bind, flag, keyPlace, optionalText } from "./keys.ts";
+import { PERMISSIONS } from "./permissions_section.ts";
 import { REGISTRY } from "./registry_section.ts";
 import { RISKS } from "./risks_section.ts";
 import { SOURCE_URL_KEY } from "./source_url.ts";
@@ -303,6 +304,7 @@ export const DOCUMENT = section({
   })),
   audit: AUDIT,
   etcdBackup: ETCD_BACKUP,
+  permissions: PERMISSIONS,
   log: section({
     level: key({
       syntax: "debug, info, warn, error",

@@ -3,6 +3,7 @@
 /** The `netboot` section of the server configuration. @module */
 
 import { isIP } from "node:net";
+import { dirname, join } from "node:path";
 import {
   key,
   list,
@@ -118,4 +119,14 @@ export function checkNetboot(source: unknown, report: Report): void {
     if (`${given[name] ?? ""}` !== "") continue;
     report({ path: `netboot.${name}`, value: undefined, rule: "is required for network boot" });
   }
+}
+
+/** The directory of the cached boot files. */
+export function netbootDirectoryOf(
+  { netboot, state }: {
+    readonly netboot: { readonly cacheDirectory: string | undefined };
+    readonly state: { readonly sqlite: { readonly path: string } };
+  },
+): string {
+  return netboot.cacheDirectory ?? join(dirname(state.sqlite.path), "netboot");
 }

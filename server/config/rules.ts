@@ -10,6 +10,7 @@ import type { ConfigDocument } from "./document.ts";
 import type { Report } from "../../lang/config/schema.ts";
 import { hasIpHost } from "../../lang/config/values.ts";
 import { checkNetboot } from "./netboot_section.ts";
+import { checkPermissions } from "./permissions_section.ts";
 import { checkSite } from "./site_section.ts";
 import type { KeySource } from "./state_key.ts";
 import { checkRegistry } from "./registry_section.ts";
@@ -381,4 +382,5 @@ export function checkRules(document: PartialDocument, source: unknown, report: R
   checkPair("registry.tls", document.registry?.tls, report);
   checkRegistry(document.registry ?? {}, report);
   checkNetboot(source, report);
+  checkPermissions(document.permissions?.allowedHosts, document.wireguard?.mode, report);
 }

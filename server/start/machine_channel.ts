@@ -71,7 +71,8 @@ export async function startMachineChannel(
       port: config.wireguard.port,
       address: SERVER_ADDRESS,
       openPorts: openPorts(config),
-      mode: config.wireguard.mode,
+      // The runtime cannot allow the tunnel's subnet, which a network interface would need.
+      mode: config.permissions.allowedHosts === undefined ? config.wireguard.mode : "user",
       log,
     })
     : noTunnel();

@@ -4,7 +4,6 @@
 
 import { Buffer } from "node:buffer";
 import { BlockList, isIP } from "node:net";
-import { dirname, join } from "node:path";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { formatMachineApiUrl } from "../../lang/config/address.ts";
 import { bootFileName } from "../../lang/distribution.ts";
@@ -26,6 +25,7 @@ import { netbootHandler } from "../netboot/handler.ts";
 import { tokenlessSchematic } from "../netboot/schematic.ts";
 import { createBootTokens } from "../netboot/tokens.ts";
 import { customizationWithSite, publicSite, talosMinorOf } from "../seed/site_media.ts";
+import { netbootDirectoryOf } from "../config/netboot_section.ts";
 import { type Context, inBackground } from "./context.ts";
 
 /** Serves network boot if it is enabled. */
@@ -104,7 +104,7 @@ function factoryFiles(
   };
   const { schematic } = config.netboot;
   return {
-    directory: config.netboot.cacheDirectory ?? join(dirname(config.state.sqlite.path), "netboot"),
+    directory: netbootDirectoryOf(config),
     schematic: () =>
       schematic === undefined
         ? upload()

@@ -6,6 +6,7 @@ import { Counter } from "prom-client";
 import { CodedError } from "../../base/errors.ts";
 import { createSynchronizationCheck, serveSntp } from "../../link/sntp/server.ts";
 import { bindUdp, type UdpBind } from "../../link/udp/udp.ts";
+import { bindServerUdp } from "../../link/udp/udp_library.ts";
 import { type Context, inBackground } from "./context.ts";
 
 /**
@@ -21,7 +22,7 @@ export function startNtp(context: Context): number | undefined {
     registers: [registry],
   });
   if (!config.ntp.enabled) return undefined;
-  const socket = cleanup.adopt(openSocket(config.ntp), (socket) => socket.close());
+  const socket = cleanup.adopt(openSocket(config), (socket) => socket.close());
   const check = createSynchronizationCheck(clock);
   let wasSynchronized = true;
   const isSynchronized = (): boolean => {
@@ -40,9 +41,13 @@ export function startNtp(context: Context): number | undefined {
   return socket.port;
 }
 
-function openSocket({ bindAddress: { host, port } }: Context["config"]["ntp"]): UdpBind {
+function openSocket(
+  { ntp: { bindAddress: { host, port } }, permissions }: Context["config"],
+): UdpBind {
+  // The runtime's own socket could answer only the allowed hosts.
+  const bind = permissions.allowedHosts === undefined ? bindUdp : bindServerUdp;
   try {
-    return bindUdp(host || "::", port);
+    return bind(host || "::", port);
   } catch (cause) {
     throw new CodedError(
       "unavailable",

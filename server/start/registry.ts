@@ -10,7 +10,7 @@ import type { StateCore } from "../../cosi/state/core.ts";
 import type { TunnelNet } from "../../link/tunnel_net.ts";
 import { openPullThroughCache } from "../../registry/cache.ts";
 import { serveFiles } from "../../registry/http.ts";
-import { registryUrl } from "../../registry/origin.ts";
+import { registryUrl } from "../../registry/reference.ts";
 import { registryHandler } from "../../registry/service.ts";
 import { type BundleStore, openBundleStore } from "../../registry/store.ts";
 import { offersOf } from "../bundles/offers.ts";

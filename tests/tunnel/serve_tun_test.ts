@@ -216,16 +216,9 @@ Deno.test({
     await withPeer(generateKey(), (peer) =>
       withServerNamespace(peer, async (_, namespace) => {
         const inServer = inNamespace(namespace);
-        const directory = await Deno.makeTempDir();
-        const config = `${directory}/batuta.json`;
-        await Deno.writeTextFile(config, configuration(directory, peer, "tun"));
-        const program = new URL("./serve_permissions.ts", import.meta.url).pathname;
-        const output = await outputOf(inServer(
-          ...[Deno.execPath(), "run", "-A", "--no-check", "--config", `${ROOT}/deno.json`],
-          ...[program, config, API],
-        ));
-        await Deno.remove(directory, { recursive: true });
-        assert.deepEqual(JSON.parse(output), ["env", "net", "read", "sys", "write"]);
+        const program = () => Promise.resolve([...BATUTA]);
+        const list = async () => void await ctl(inServer, "machine", "list");
+        assert.match(await withServer(inServer, peer, "tun", program, list), /"unrestricted: net"/);
       }));
   },
 });

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The thread that runs the server, with only the permissions that its configuration needs.
+ * `cli/serve_thread.ts` starts it, and passes on signals and the files of the web interface.
+ *
+ * @module
+ */
+
+import { replaceProcessEnvironment, resetEventIntervalForWorkers } from "../base/environment.ts";
+import { createLogger } from "../base/log.ts";
+import { WORKER_READY } from "../base/worker.ts";
+import { parseConfig } from "../server/config/parse_config.ts";
+import type { UiSource } from "../server/ui/files.ts";
+import { sanitizeConsole } from "./output_write.ts";
+import { revokePermission, unrestrictedPermissions } from "./permissions.ts";
+import type { FromServer, ServerStart, ToServer } from "./serve_thread.ts";
+import { describeLogin, describeUi } from "./welcome.ts";
+
+const scope = globalThis as unknown as {
+  onmessage: ((event: MessageEvent<ToServer>) => void) | null;
+  postMessage(message: FromServer | typeof WORKER_READY): void;
+};
+
+const stop = new AbortController();
+const stopping = Promise.withResolvers<void>();
+const requests = new Map<number, PromiseWithResolvers<Uint8Array | undefined>>();
+let lastRequest = 0;
+let reloadCertificates: (() => void) | undefined;
+
+const readUiFile: UiSource = (name) => {
+  const request = Promise.withResolvers<Uint8Array | undefined>();
+  requests.set(++lastRequest, request);
+  scope.postMessage({ kind: "uiFile", id: lastRequest, name });
+  return request.promise;
+};
+
+async function serve({ document, variables, isRestored }: ServerStart): Promise<number> {
+  replaceProcessEnvironment(variables);
+  sanitizeConsole();
+  resetEventIntervalForWorkers();
+  const config = parseConfig(document);
+  const log = createLogger({ level: config.log.level });
+  const { startServer } = await import("../server/serve.ts");
+  try {
+    const server = await startServer(config, {
+      log,
+      signal: stop.signal,
+      mayDownload: true,
+      ui: config.ui.enabled ? readUiFile : undefined,
+      isRestored,
+    });
+    reloadCertificates = server.reloadCertificates;
+    // Sockets and libraries that are open stay usable.
+    revokePermission("ffi");
+    log.info("permissions limited", {
+      reason: `unrestricted: ${unrestrictedPermissions().join(", ") || "none"}`,
+    });
+    // Without authentication and a terminal, print only the log, because programs parse the output.
+    const isForPeople = config.auth.enabled || Deno.stdout.isTerminal();
+    if (config.ui.enabled && isForPeople) console.log(describeUi(server));
+    if (config.auth.enabled) console.log(describeLogin(server));
+    await Promise.race([stopping.promise, server.failed]);
+    log.info("server stopping");
+    scope.postMessage({ kind: "stopping" });
+    await server.close();
+    log.info("server stopped");
+    return 0;
+  } catch (error) {
+    if (stop.signal.aborted) return 0;
+    log.error("server failed", { error });
+    return 1;
+  }
+}
+
+scope.onmessage = async ({ data }) => {
+  switch (data.kind) {
+    case "start":
+      return scope.postMessage({ kind: "exit", code: await serve(data) });
+    case "stop":
+      // The abort also ends a startup that is still in progress.
+      stop.abort();
+      return stopping.resolve();
+    case "reload":
+      return reloadCertificates?.();
+    case "uiFile": {
+      const request = requests.get(data.id);
+      requests.delete(data.id);
+      return "error" in data ? request?.reject(data.error) : request?.resolve(data.bytes);
+    }
+  }
+};
+scope.postMessage(WORKER_READY);
