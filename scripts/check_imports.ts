@@ -100,6 +100,8 @@ const CLI_RULE: Rule = {
   ],
 };
 
+const SERVE_RULE: Rule = { ...CLI_RULE, any: [...CLI_RULE.any, "server/config/"] };
+
 /** The import table; the first matching row counts. */
 const RULES: readonly (readonly [from: string, rule: Rule])[] = [
   ["base/", { any: [] }],
@@ -169,7 +171,8 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
   // A detach must prove that the nodes answer without the server.
   ["cli/ctl/export/", { any: [...CLI_RULE.any, "talos/"] }],
   // `serve` loads its threads only after it has validated the configuration.
-  ["cli/serve_", { ...CLI_RULE, any: [...CLI_RULE.any, "server/config/"] }],
+  ["cli/serve_thread.ts", SERVE_RULE],
+  ["cli/serve_worker.ts", SERVE_RULE],
   ["cli/", CLI_RULE],
   ["ui/", { any: UI_IMPORTS }],
   // The entry point picks a subcommand or a worker by name and loads nothing else.

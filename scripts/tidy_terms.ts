@@ -68,7 +68,8 @@ function hasProse(line: string): boolean {
 }
 
 /** Files that name the words on purpose, or whose names are fixed by the wire or the database. */
-const EXEMPT_FILES = /^scripts\/tidy_terms(?:_test)?\.ts$|\.sql$|^deno\.lock$/;
+const EXEMPT_FILES =
+  /^scripts\/(?:tidy_terms(?:_test)?\.ts|released_interface\.txt)$|\.sql$|^deno\.lock$/;
 
 const PATTERNS = REJECTED.map(([words, use]) => [new RegExp(`\\b(?:${words})\\b`), use] as const);
 const ANY_PATTERN = new RegExp(`\\b(?:${REJECTED.map(([words]) => words).join("|")})\\b`);
