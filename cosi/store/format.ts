@@ -13,7 +13,7 @@
 import { CodedError } from "../../base/errors.ts";
 
 /** The format that this release writes, starting with its first commit. */
-export const FORMAT = 4;
+export const FORMAT = 5;
 
 /**
  * Decodes a store's format entry. A missing entry means format 1, where some stores had none.

@@ -43,6 +43,12 @@ const CHANGES: Readonly<Record<number, readonly string[]>> = {
     "With kms.enabled, clusters can encrypt their disks. An older server cannot unlock them.",
     "A CA rotation has a fifth step: workers drop the old CA before the control planes do.",
   ],
+  5: [
+    "A change that would strand a machine is not applied, whoever stored it. An older server " +
+    "would apply it, and also the changes that wait for an acknowledgement.",
+    "Clusters can be protected from deletion. An older server ignores the protection.",
+    "A failed installation is stored and repeated. An older server would boot the machine.",
+  ],
 };
 
 /** Returns the notes for upgrading a state from `format`; none for the current format. */
