@@ -68,6 +68,7 @@ import {
   machineSetDestroyStatusController,
 } from "./cluster/destroy_statuses.ts";
 import { clusterRiskStatusController } from "./risk/cluster_risk_status.ts";
+import { machineVolumeStatusController } from "./risk/machine_volume_status.ts";
 import { clusterDiskKeyController, type DiskKeyPort } from "./encryption/cluster_disk_key.ts";
 import { etcdAuditResultController } from "./etcd/etcd_audit_result.ts";
 import { etcdRosterController } from "./etcd/etcd_roster.ts";
@@ -221,6 +222,7 @@ export function controllerCatalogue(adapters: Adapters): Controller[] {
     ...upgradeControllers(adapters),
     machinePendingUpdatesController(),
     clusterRiskStatusController(adapters),
+    machineVolumeStatusController(adapters),
     machineSetConfigStatusController(),
     clusterBootstrapStatusController(adapters),
     clusterMachineIdentityController(),

@@ -47,6 +47,7 @@ import { KubernetesStatus } from "./kubernetes/kubernetes_status.ts";
 import { KubernetesUpgradeManifestStatus } from "./kubernetes/kubernetes_upgrade_manifest_status.ts";
 import { KubernetesUpgradeStatus } from "./kubernetes/kubernetes_upgrade_status.ts";
 import { ClusterReleaseStatus } from "./release/cluster_release_status.ts";
+import { MachineVolumeStatus } from "./risk/machine_volume_status.ts";
 import { ClusterRiskStatus, RiskAcknowledgement, RiskPolicy } from "./risk/risk.ts";
 import { RotateTalosCA } from "./rotation/rotate_talos_ca.ts";
 import { RotateKubernetesCA } from "./rotation/rotate_kubernetes_ca.ts";
@@ -226,6 +227,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   RiskAcknowledgement,
   ClusterRiskStatus,
   RiskPolicy,
+  MachineVolumeStatus,
   KMSRootKey,
   KMSRefusal,
   DeletedDiskKey,

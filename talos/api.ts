@@ -27,7 +27,13 @@ import { readSchematicId } from "./schematic.ts";
 import type { TalosSession, TalosSessions } from "./session.ts";
 import type { TalosTarget } from "./target.ts";
 import { type UpgradeCalls, upgradeCalls } from "./upgrade.ts";
-import { clusterVolumes, type MachineDisk, readDisks } from "./volumes.ts";
+import {
+  clusterVolumes,
+  type MachineDisk,
+  readDisks,
+  readVolumes,
+  type ReportedVolume,
+} from "./volumes.ts";
 
 /** Options of each call. */
 export interface TalosCallOptions {
@@ -125,6 +131,11 @@ export interface TalosApi extends UpgradeCalls {
   etcdRemoveMember(target: TalosTarget, id: bigint, options?: TalosCallOptions): Promise<void>;
   /** The ID of the running schematic; empty if the image is not from an image factory. */
   readSchematicId(target: TalosTarget, options?: TalosCallOptions): Promise<string>;
+  /** The volumes of a machine at this moment, by their IDs. */
+  readVolumes(
+    target: TalosTarget,
+    options?: TalosCallOptions,
+  ): Promise<ReadonlyMap<string, ReportedVolume>>;
   /** The disks of a machine at this moment. */
   readDisks(
     target: TalosTarget,
@@ -324,6 +335,8 @@ export function createTalosApi(sessions: TalosSessions): TalosApi {
     ...upgradeCalls(sessions),
     readSchematicId: (target, options) =>
       readSchematicId(sessions.open(target).state, withTimeout(options)),
+    readVolumes: (target, options) =>
+      readVolumes(sessions.open(target).state, withTimeout(options)),
     readDisks: (target, options) =>
       readDisks(sessions.open(target).state, withTimeout(options), options?.withPartitions),
     install: (target, what, options) =>

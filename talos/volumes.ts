@@ -16,7 +16,12 @@ import {
   SystemDiskSpecSchema,
   VolumeStatusSpecSchema,
 } from "../proto/gen/talos/resource/block_pb.ts";
-import { BlockVolumePhase } from "../proto/gen/talos/resource/enums_pb.ts";
+import {
+  BlockEncryptionProviderType,
+  BlockFilesystemType,
+  BlockVolumePhase,
+  BlockVolumeType,
+} from "../proto/gen/talos/resource/enums_pb.ts";
 import { CodedError, codeOf } from "../base/errors.ts";
 import { SEPARATE_VOLUMES } from "./config/encryption.ts";
 import type { TalosSession } from "./session.ts";
@@ -56,16 +61,48 @@ export async function readDisks(
   });
 }
 
-/** The types of the keys that each volume had when Talos unlocked it; none if a key was not stored. */
-export async function readVolumeKeyTypes(
+/** A volume as Talos reports it. */
+export interface ReportedVolume {
+  /** An unusable volume has failed, or is a directory and has no partition. */
+  readonly state: "open" | "pending" | "unusable";
+  readonly isEncrypted: boolean;
+  /** Such as `xfs`; empty if it has none. */
+  readonly filesystem: string;
+  /** The types of the keys that were configured when Talos opened the volume. */
+  readonly keyTypes: readonly string[];
+  /** The slots that Talos then failed to store or to check. */
+  readonly failedSlots: readonly number[];
+}
+
+/** The volumes of a machine by their IDs; none for a Talos version that does not report them. */
+export async function readVolumes(
   state: State,
   options: CallOptions,
-): Promise<ReadonlyMap<string, readonly string[]>> {
-  const volumes = await list(state, "VolumeStatuses", VolumeStatusSpecSchema, options);
-  return new Map(volumes.map(([id, spec]) => [
-    id,
-    spec.encryptionFailedSyncs.length > 0 ? [] : spec.configuredEncryptionKeys,
-  ]));
+): Promise<ReadonlyMap<string, ReportedVolume>> {
+  return new Map((await listVolumes(state, options)).map(([id, spec]) => [id, {
+    state: spec.phase === BlockVolumePhase.VOLUME_PHASE_FAILED ||
+        spec.type === BlockVolumeType.VOLUME_TYPE_DIRECTORY
+      ? "unusable"
+      : spec.phase === BlockVolumePhase.VOLUME_PHASE_READY
+      ? "open"
+      : "pending",
+    isEncrypted: spec.encryptionProvider !== BlockEncryptionProviderType.ENCRYPTION_PROVIDER_NONE,
+    filesystem: spec.filesystem === BlockFilesystemType.FILESYSTEM_TYPE_NONE
+      ? ""
+      : (BlockFilesystemType[spec.filesystem] ?? "").replace("FILESYSTEM_TYPE_", "").toLowerCase(),
+    keyTypes: spec.configuredEncryptionKeys,
+    failedSlots: spec.encryptionFailedSyncs.flatMap((text) =>
+      /key slot (\d+)/.exec(text)?.slice(1).map(Number) ?? []
+    ),
+  }]));
+}
+
+function listVolumes(state: State, options: CallOptions) {
+  return list(state, "VolumeStatuses", VolumeStatusSpecSchema, options).catch((error) => {
+    // This Talos version has no VolumeStatus resources.
+    if (codeOf(error) === "permissionDenied") return [];
+    throw error;
+  });
 }
 
 /** The volumes that store cluster membership. META and the boot assets are kept. */
@@ -79,12 +116,7 @@ export async function clusterVolumes(
   state: State,
   options: CallOptions,
 ): Promise<readonly string[]> {
-  const volumes = await list(state, "VolumeStatuses", VolumeStatusSpecSchema, options)
-    .catch((error) => {
-      // This Talos version has no VolumeStatus resources.
-      if (codeOf(error) === "permissionDenied") return [];
-      throw error;
-    });
+  const volumes = await listVolumes(state, options);
   const separate = volumes.filter(([id, { location }]) =>
     SEPARATE_VOLUMES.includes(id) && location !== ""
   );

@@ -29,6 +29,7 @@ import { notificationCommand } from "./notification/command.ts";
 import { patchCommand } from "./patch/command.ts";
 import { providerCommand } from "./provider/command.ts";
 import { apiResourcesCommand, resourceCommands } from "./resource/command.ts";
+import { riskCommand } from "./risk/command.ts";
 import { secretCommand } from "./secret/command.ts";
 import { siteCommands } from "./site/command.ts";
 import { sourceCommand } from "./source/command.ts";
@@ -63,6 +64,7 @@ const DECLARATIONS: Readonly<Record<string, () => CommandUnknownOpts | CommandUn
   delete: resourceCommands,
   secret: secretCommand,
   explain: explainCommand,
+  risk: riskCommand,
   cluster: clusterCommand,
   fleet: fleetCommand,
   template: templateCommand,

@@ -3,6 +3,7 @@
 /** Options and arguments that several `batuta ctl` commands share. @module */
 
 import { Argument, Command, type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
+import { collect } from "../repeated_option.ts";
 import type { ConnectOptions } from "./connect.ts";
 import { DEFAULT_ENDPOINT } from "./endpoint.ts";
 import { FORMATS } from "./output/formats.ts";
@@ -59,6 +60,12 @@ export function yesOption() {
 /** The option `--dry-run` of a command that shows its effects first. */
 export function dryRunOption() {
   return new Option("--dry-run", "show the effects and change nothing");
+}
+
+/** The option `--accept-risk` of a command that plans its changes. */
+export function acceptRiskOption() {
+  return new Option("--accept-risk <ids>", "acknowledge these risks of the plan; repeatable")
+    .argParser(collect);
 }
 
 /** The option `--namespace`. */

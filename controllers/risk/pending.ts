@@ -4,6 +4,7 @@
 
 import type { Input } from "../../cosi/inputs.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
+import { PENDING_CONFIG_RISKS } from "./config/machine_facts.ts";
 import { PENDING_DOWNGRADES, PENDING_IMAGE_RISKS } from "./pending_upgrades.ts";
 import type { LocatedRisk } from "./risk.ts";
 
@@ -12,4 +13,4 @@ import type { LocatedRisk } from "./risk.ts";
  * withdrawn, because the acknowledgement is deleted as soon as no input returns the risk.
  */
 export const PENDING_RISKS: Readonly<Record<string, Input<ResourceType, readonly LocatedRisk[]>>> =
-  { images: PENDING_IMAGE_RISKS, downgrades: PENDING_DOWNGRADES };
+  { config: PENDING_CONFIG_RISKS, images: PENDING_IMAGE_RISKS, downgrades: PENDING_DOWNGRADES };

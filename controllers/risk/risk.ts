@@ -105,6 +105,8 @@ export function assessRisks(found: readonly LocatedRisk[], acceptance: Acceptanc
     const verdict = verdictOf(risk, id, acceptance);
     const merged = byId.get(id) ??
       create(RiskSchema, { id, cluster, code, message, advice, verdict });
+    // A firewall, for example, closes more ports on a control plane than on a worker.
+    if (message.length > merged.message.length) merged.message = message;
     merged.machines.push(...machines.slice(0, MAX_LISTED - merged.machines.length));
     merged.count += machines.length;
     byId.set(id, merged);

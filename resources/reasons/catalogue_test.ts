@@ -57,7 +57,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     EtcdRestoreConflict ForeignFinalizer HardwareMismatch HealthGateFailed ImportChangesMachines InstallationFailed
     GitAccessDenied GitAccountMissing GitChangesRefused GitCommitInvalid GitConfirmationRequired
     GitHostKeyChanged GitLimitExceeded GitOwnershipConflict
-    GitSourceSuspended SecretNotFound
+    GitRiskNotAcknowledged GitSourceSuspended SecretNotFound
     InstallerPullFailed InvalidConfig InvalidConfigPatch JoinTokenInvalid JoinTokenNoLongerValid
     KubernetesUpgradeFailed LoadBalancerPortsExhausted MachineCredentialsMismatch
     MachineNotUpgraded MachineRevoked MachineSetConfigErrors MachineUnhealthy ManifestsFailed

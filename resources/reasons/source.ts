@@ -74,6 +74,12 @@ export const SourceReason = defineReasons({
     description: "A git source applies nothing of a destructive commit until an Admin confirms it.",
     nextStep: "Review `batuta ctl source status` and run the command that it prints, or revert.",
   },
+  GitRiskNotAcknowledged: {
+    severity: "actionRequired",
+    message: (risks: string) => `the commit waits for an acknowledgement: ${risks}`,
+    description: "A git source does not apply a change that may strand a machine or destroy data.",
+    nextStep: "Fix or revert the commit, or run the command in the message.",
+  },
   GitSourceSuspended: {
     severity: "actionRequired",
     message: "the source is suspended, and the server differs from the commit",

@@ -2,9 +2,8 @@
 
 /** The resources of the risk check: acknowledgements, pending risks and the server's policy. @module */
 
+import { sh } from "../../base/shell.ts";
 import { defineResource } from "../../cosi/resource.ts";
-import type { ResourceDraft } from "../../cosi/state/state.ts";
-import { draftOf, newMetadata } from "../../cosi/typed.ts";
 import {
   ClusterRiskStatusSpecSchema,
   type Risk,
@@ -14,7 +13,6 @@ import {
 } from "../../proto/gen/batuta/risk_pb.ts";
 import { writable } from "../access.ts";
 import { readBy, relayedTo } from "../field_policy.ts";
-import { LABEL_CLUSTER } from "../labels.ts";
 import { FOR_EVERYBODY, IN_CLUSTER, OF_CLUSTER } from "../permissions.ts";
 
 /**
@@ -64,14 +62,6 @@ export function clusterOfRisk(id: string): string | undefined {
   return new RegExp(`^(.+)-[0-9a-f]{${RISK_HASH_LENGTH}}$`).exec(id)?.[1];
 }
 
-/** The resource that acknowledges a risk. */
-export function acknowledgementOf(id: string, comment = ""): ResourceDraft {
-  return draftOf(RiskAcknowledgement, newMetadata(RiskAcknowledgement, id), {
-    labels: { [LABEL_CLUSTER]: clusterOfRisk(id) ?? "" },
-    spec: { comment },
-  });
-}
-
 /** The risks of a preview that must be acknowledged before its changes are written. */
 export function unacknowledgedOf(preview: { readonly risks: readonly Risk[] } | undefined): Risk[] {
   return (preview?.risks ?? []).filter(({ verdict, isExisting }) =>
@@ -79,12 +69,17 @@ export function unacknowledgedOf(preview: { readonly risks: readonly Risk[] } | 
   );
 }
 
+/** A verdict in lower case, such as `unacknowledged`. */
+export function verdictWordOf(verdict: RiskVerdict): string {
+  return (RiskVerdict[verdict] ?? "refused").toLowerCase();
+}
+
 /** Says what would be lost and what to do, in the form of a reason's message. */
 export function describeRisk(
   { id, message, advice, verdict }: Pick<Risk, "id" | "message" | "advice" | "verdict">,
 ): string {
   const alternative = verdict === RiskVerdict.UNACKNOWLEDGED
-    ? `, or run "batuta ctl risk acknowledge ${id}"`
+    ? `, or run "${sh`batuta ctl risk acknowledge ${id}`}"`
     : "";
   return `${message}; ${advice}${alternative}`;
 }

@@ -73,14 +73,13 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
   const turns = createTurns(PLANS_PER_IDENTITY);
   const inTurn = <T>({ caller }: Requester, work: () => Promise<T>): Promise<T> =>
     turns(authorizer.principalOf(caller).identity, work);
-  const predict = async ({ context }: Trial) => {
-    const { problems, ...effects } = await forecast(
+  const predict = ({ context }: Trial) =>
+    forecast(
       { ...context, generatingMs: GENERATING_MS },
       configs,
       talos,
+      () => checkJoiningMachines(context, configs),
     );
-    return { ...effects, problems: [...problems, ...await checkJoiningMachines(context, configs)] };
-  };
   return {
     plan: (changes, requester) =>
       inTurn(requester, async () => {

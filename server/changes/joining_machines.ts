@@ -9,8 +9,11 @@
  * @module
  */
 
+import { readConfigRisks } from "../../controllers/risk/config/machine_facts.ts";
+import type { Risk } from "../../controllers/risk/risk.ts";
 import { refOf, type Resource, type ResourceType } from "../../cosi/resource.ts";
 import { type Content, listResources, peekResource } from "../../cosi/typed.ts";
+import { isImporting } from "../../resources/cluster/adoption.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
@@ -27,7 +30,6 @@ import {
 import { MachineInstallDiskStatus } from "../../resources/machine/machine_install_disk_status.ts";
 import { TalosConfig } from "../../resources/talos/talos_config.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
-import { Code } from "../../rpc/grpc/status.ts";
 import { formatContract, parseContract } from "../../talos/config/contract.ts";
 import { bundleToJson, generateBundle } from "../../talos/config/secrets/bundle.ts";
 import { createOverlay, type Overlay } from "../api/overlay.ts";
@@ -38,27 +40,23 @@ import {
   derive,
   type Member,
   type PreviewContext,
+  readerOf,
 } from "../view/preview/context.ts";
-
-/** A refusal of the change with the given index. */
-interface Refusal {
-  readonly change: number;
-  readonly code: typeof Code.InvalidArgument;
-  readonly text: string;
-}
+import type { PredictedRisk } from "../view/preview/risks.ts";
 
 /** The most configurations that are generated for one cluster. */
 const MAX_CHECKED = 250;
 
 let exampleSecrets: Promise<Uint8Array> | undefined;
 
-/** Runs after the forecast, which adds the joining machines and their patches to the overlay. */
+/** Expects the joining machines and their patches in the overlay. */
 export async function checkJoiningMachines(
   context: PreviewContext,
   configs: Configs,
-): Promise<Refusal[]> {
+): Promise<{ problems: { change: number; text: string }[]; risks: PredictedRisk[] }> {
   const { before, after } = context;
-  const refusals: Refusal[] = [];
+  const problems = [];
+  const risks: PredictedRisk[] = [];
   const names = changesToTypes(context, ConfigPatch).flatMap(({ ref, index }) => {
     const name = after.peek(ref)?.metadata.labels[LABEL_CLUSTER];
     return name === undefined ? [] : [[name, index] as const];
@@ -76,32 +74,39 @@ export async function checkJoiningMachines(
     const failing = new Map<string, Member[]>();
     for (const members of alike.values().take(MAX_CHECKED)) {
       await context.pause();
-      const error = members[0] && await findNewError(context, configs, cluster, members[0]);
+      const { error, found = [] } =
+        members[0] && await check(context, configs, cluster, members[0]) || {};
+      const machines = members.map(({ metadata }) => metadata.id);
+      risks.push(...found.map((risk) => ({ risk, cluster: name, change, machines })));
       if (error) failing.set(error, [...failing.get(error) ?? [], ...members]);
     }
     for (const [error, members] of failing) {
       const text = `${counted(members)} would get no configuration: ${error}`;
-      refusals.push({ change, code: Code.InvalidArgument, text });
+      problems.push({ change, text });
     }
   }
-  return refusals;
+  return { problems, risks };
 }
 
-/** Returns the generation error, unless it also fails without the patches of the change set. */
-async function findNewError(
+/** Returns the risks, or the generation error unless it also occurs without the changed patches. */
+async function check(
   context: PreviewContext,
   configs: Configs,
   cluster: Resource<typeof Cluster>,
   member: Member,
-): Promise<string | undefined> {
+): Promise<{ error?: string; found?: Risk[] }> {
   const { id } = member.metadata;
   const state = createOverlay(context.after);
   await addExamples(state, cluster, member, context.nowMs);
   const patched = await configs.generate(state, id);
-  if (!("error" in patched)) return undefined;
+  // The machines of an imported cluster run their configuration already.
+  if ("data" in patched && !isImporting(cluster.metadata)) {
+    return { found: await readConfigRisks(member, patched.data, undefined, readerOf(state)) };
+  }
+  if (!("error" in patched)) return {};
   for (const { ref } of changesToTypes(context, ConfigPatch)) state.remove(ref);
   await configs.collectPatches(state, id);
-  return "data" in await configs.generate(state, id) ? patched.error : undefined;
+  return "data" in await configs.generate(state, id) ? { error: patched.error } : {};
 }
 
 async function addExamples(

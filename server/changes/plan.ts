@@ -37,11 +37,11 @@ export function planOf(trial: Trial, preview: PreviewReply): ChangePlan {
 
 function hostnamesOf(
   { context, versions }: Trial,
-  { actions, effects }: PreviewReply,
+  { actions, effects, risks }: PreviewReply,
 ): Record<string, string> {
   const ids = new Set([
     ...versions.flatMap(({ ref }) => ref && parseMachineId(ref.id) === ref.id ? ref.id : []),
-    ...[...actions, ...effects].flatMap(({ machines }) => machines),
+    ...[...actions, ...effects, ...risks].flatMap(({ machines }) => machines),
   ]);
   return Object.fromEntries([...ids].flatMap((id) => {
     const status = context.filteredView.look(refOf(MachineStatus, id));

@@ -111,6 +111,8 @@ export class Poller {
         reason: `${reason.code}: ${reason.message}`,
       });
     }
+    // An acknowledgement wakes no source, and expires if it is not used.
+    if (reason?.code === SourceReason.GitRiskNotAcknowledged.code) return false;
     return reason === undefined || reason.severity === "actionRequired";
   }
 }

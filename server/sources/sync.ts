@@ -25,6 +25,7 @@ import { Weight } from "../../proto/gen/batuta/preview_pb.ts";
 import { AccessPolicy } from "../../resources/auth/access_policy.ts";
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
+import { describeRisk, unacknowledgedOf } from "../../resources/risk/risk.ts";
 import { SourceReason } from "../../resources/reasons/source.ts";
 import { GitSource } from "../../resources/source/git_source.ts";
 import { managerNameOf } from "../../resources/source/managed.ts";
@@ -170,6 +171,8 @@ async function write(
   const { fingerprint } = plan;
   const destructive = destructiveEffects(plan, changes);
   if (spec.suspended) return { destructive, reason: SourceReason.GitSourceSuspended() };
+  const risks = unacknowledgedOf(plan.preview).map(describeRisk).join("; ");
+  if (risks !== "") return { destructive, reason: SourceReason.GitRiskNotAcknowledged(risks) };
   const confirmation = createHash("sha256").update(`${name} ${commit} ${fingerprint}`)
     .digest("hex").slice(0, 12);
   const isAllowed = spec.settings?.allowDestructive || sync.confirmation === confirmation;

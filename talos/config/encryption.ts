@@ -35,6 +35,19 @@ export interface KmsOnlyMachine {
 /** Volumes that Talos 1.14 and later can separate from EPHEMERAL. */
 export const SEPARATE_VOLUMES: readonly string[] = ["ETCD", "CRI", "KUBELET", "LOG"];
 
+/** The volumes that every machine has. */
+export const SYSTEM_VOLUMES: readonly string[] = ["STATE", "EPHEMERAL"];
+
+/** The volumes that a configuration moves from EPHEMERAL to partitions of their own. */
+export function separateVolumesOf(documents: readonly ConfigDocument[]): string[] {
+  return documents.flatMap(({ kind, name = "", value }) =>
+    kind === "VolumeConfig" && SEPARATE_VOLUMES.includes(name) &&
+      Object.keys(fieldsOf(value.provisioning)).length > 0
+      ? name
+      : []
+  );
+}
+
 /** The keys of each encrypted volume, by slot. System volumes have their Talos name, such as STATE. */
 export function encryptedVolumes(documents: readonly ConfigDocument[]): Map<string, VolumeKey[]> {
   const volumes = new Map<string, VolumeKey[]>();

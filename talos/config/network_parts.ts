@@ -41,11 +41,11 @@ export function listTryModeWarnings(patch: readonly ConfigDocument[], hasTrial: 
   if (networkPartsOf(patch).length === 0) return [];
   if (!hasTrial) {
     return [
-      "it changes the network while try mode is off: a machine that loses its connection is not rolled back",
+      "the configuration changes the network while try mode is off: a machine that loses its connection is not rolled back",
     ];
   }
   return [
-    "it changes the network: a running machine that loses its connection rolls back, unless " +
+    "the configuration changes the network: a running machine that loses its connection rolls back, unless " +
     "this is its first configuration or the connection fails only after the next reboot",
   ];
 }

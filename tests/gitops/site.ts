@@ -35,14 +35,14 @@ export interface Site {
   settle(): Promise<void>;
 }
 
-/** Starts the site. */
-export async function startPipeline(cleanup: AsyncDisposableStack): Promise<Site> {
+/** Starts the site, with further keys of the server configuration. */
+export async function startPipeline(cleanup: AsyncDisposableStack, more = {}): Promise<Site> {
   const api = { bindAddress: "127.0.0.1:0", tls: { enabled: false } };
   const folder = cleanup.adopt(
     await Deno.makeTempDir(),
     (path) => Deno.remove(path, { recursive: true }),
   );
-  const server = cleanup.use(await startSecuredSite({ api, etcdBackup: { folder } }));
+  const server = cleanup.use(await startSecuredSite({ api, etcdBackup: { folder }, ...more }));
   const world = createWorld();
   const start = () =>
     cleanup.adopt(

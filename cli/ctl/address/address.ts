@@ -82,7 +82,11 @@ export async function runUpdateImages(word: string, options: ReviewOptions): Pro
     confirm({ question: `Update the images of cluster ${id}?` }, options);
     const { metadata, spec } = stored;
     const annotations = { ...metadata.annotations, [ANNOTATION_IMAGE_JOIN_URL]: machineApiUrl };
-    await applyChanges(channel, [applyChange(draftOf(Cluster, metadata, { spec, annotations }))]);
+    await applyChanges(
+      channel,
+      [applyChange(draftOf(Cluster, metadata, { spec, annotations }))],
+      options,
+    );
     console.log(
       `the upgrade has started; to follow it, run "${sh`batuta ctl cluster status ${id}`}"`,
     );

@@ -3,7 +3,14 @@
 /** Declares `batuta ctl address` and its subcommands. @module */
 
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
-import { commandGroup, dryRunOption, outputOption, serverCommand, yesOption } from "../options.ts";
+import {
+  acceptRiskOption,
+  commandGroup,
+  dryRunOption,
+  outputOption,
+  serverCommand,
+  yesOption,
+} from "../options.ts";
 
 /** The command `address`. */
 export function addressCommand(): CommandUnknownOpts {
@@ -17,6 +24,7 @@ export function addressCommand(): CommandUnknownOpts {
     )
       .argument("<cluster>", "cluster name")
       .addOption(dryRunOption())
+      .addOption(acceptRiskOption())
       .addOption(yesOption())
       .action(async (cluster, options) =>
         (await import("./address.ts")).runUpdateImages(cluster, options)

@@ -7,6 +7,7 @@ import { collect } from "../../repeated_option.ts";
 import { adoptCommand } from "../adopt/command.ts";
 import { maintenanceCommands } from "../maintenance/command.ts";
 import {
+  acceptRiskOption,
   commandGroup,
   listCommand,
   optionalCluster,
@@ -105,6 +106,7 @@ function imagesCommand(): CommandUnknownOpts {
   return onCluster("images", "show the image factory, registry and discovery service of a cluster")
     .option("--update", "move the cluster to those of the server; shows the plan and asks first")
     .option("--dry-run", "show the plan of --update and change nothing")
+    .addOption(acceptRiskOption())
     .addOption(yesOption())
     .action(async (cluster, options) =>
       (await import("./images.ts")).runClusterImages(cluster, options)

@@ -4,7 +4,13 @@
 
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { collect } from "../../repeated_option.ts";
-import { dryRunOption, serverCommand, timeoutOption, yesOption } from "../options.ts";
+import {
+  acceptRiskOption,
+  dryRunOption,
+  serverCommand,
+  timeoutOption,
+  yesOption,
+} from "../options.ts";
 
 function endpointCommand(): CommandUnknownOpts {
   return serverCommand(
@@ -14,6 +20,7 @@ function endpointCommand(): CommandUnknownOpts {
     .argument("<cluster>", "cluster name")
     .argument("[url]", 'new endpoint, such as a VIP or a DNS name; "server" for its load balancer')
     .addOption(dryRunOption())
+    .addOption(acceptRiskOption())
     .addOption(yesOption())
     .action(async (cluster, url, options) =>
       (await import("./endpoint.ts")).runClusterEndpoint(cluster, url, options)

@@ -4,11 +4,18 @@
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { collect } from "../../repeated_option.ts";
-import { dryRunOption, serverCommand, timeoutOption, yesOption } from "../options.ts";
+import {
+  acceptRiskOption,
+  dryRunOption,
+  serverCommand,
+  timeoutOption,
+  yesOption,
+} from "../options.ts";
 
 function operation(name: string, description: string) {
   return serverCommand(name, description)
     .addOption(dryRunOption())
+    .addOption(acceptRiskOption())
     .addOption(yesOption())
     .option("--no-wait", "start the operation and return without waiting for it")
     .addOption(timeoutOption("30m"));

@@ -12,7 +12,7 @@ import { encryptedVolumes, isServerKey } from "../../../talos/config/encryption.
 import { hostOf } from "../../../talos/config/generate/input.ts";
 import { bundleFromYaml } from "../../../talos/config/secrets/bundle.ts";
 import { readNodeConfig } from "../../../talos/node_facts.ts";
-import { readVolumeKeyTypes } from "../../../talos/volumes.ts";
+import { readVolumes } from "../../../talos/volumes.ts";
 import {
   applyWithoutReboot,
   findNodes,
@@ -66,16 +66,21 @@ async function checkDiskKeys({ name, config }: Node, { session }: ReadNode): Pro
   const sealed = [...encryptedVolumes(parseDocuments(config))]
     .filter(([, keys]) => keys.some(isServerKey) && keys.some(({ type }) => type !== "kms"));
   if (sealed.length === 0) return;
-  const types = await readVolumeKeyTypes(session.state, { timeoutMs: 30_000 });
-  const missing = sealed.map(([volume]) => volume)
-    .filter((volume) => !types.get(volume)?.some((type) => type !== "kms"));
+  const reported = await readVolumes(session.state, { timeoutMs: 30_000 });
+  // The KMS slot fails whenever the second key opens the volume before the tunnel is up.
+  const missing = sealed.filter(([volume, keys]) => {
+    const { keyTypes = [], failedSlots = [] } = reported.get(volume) ?? {};
+    return !keys.some(({ slot, type }) =>
+      type !== "kms" && keyTypes.includes(type) && !failedSlots.includes(slot)
+    );
+  }).map(([volume]) => volume);
   if (missing.length === 0) return;
   throw new CodedError(
     "failedPrecondition",
     `${name} has not stored its second key for ${
       missing.join(" and ")
     } yet, so it still needs the ` +
-      "server's KMS to boot; reboot it, and for STATE reboot it twice",
+      "server's KMS to boot; reboot it, and for STATE reboot it twice (a tpm key also needs a Secure Boot image)",
   );
 }
 

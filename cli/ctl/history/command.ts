@@ -3,7 +3,13 @@
 /** Declares `batuta ctl history` and `revert`. @module */
 
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
-import { dryRunOption, outputOption, serverCommand, yesOption } from "../options.ts";
+import {
+  acceptRiskOption,
+  dryRunOption,
+  outputOption,
+  serverCommand,
+  yesOption,
+} from "../options.ts";
 
 /** The commands `history` and `revert`. */
 export function historyCommands(): CommandUnknownOpts[] {
@@ -24,6 +30,7 @@ export function historyCommands(): CommandUnknownOpts[] {
       .argument("<change>", 'number of a change from "history", or a resource type')
       .argument("[id]", "after a type: ID of the resource whose latest change is undone")
       .addOption(dryRunOption())
+      .addOption(acceptRiskOption())
       .addOption(yesOption())
       .action(async (change, id, options) =>
         (await import("./revert.ts")).runRevert(change, id, options)

@@ -3,7 +3,14 @@
 /** Declares `batuta ctl patch` and its subcommands. @module */
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
-import { commandGroup, dryRunOption, listCommand, serverCommand, yesOption } from "../options.ts";
+import {
+  acceptRiskOption,
+  commandGroup,
+  dryRunOption,
+  listCommand,
+  serverCommand,
+  yesOption,
+} from "../options.ts";
 
 const FILE_HELP = 'file with the Talos patch, or "-" for standard input';
 
@@ -27,6 +34,7 @@ export function patchCommand(): CommandUnknownOpts {
       .option("--machine <machine>", "patch only this machine; without --cluster, in any cluster")
       .option("--weight <number>", "from 0 to 999; within a scope, the highest weight wins", "500")
       .addOption(dryRunOption())
+      .addOption(acceptRiskOption())
       .addOption(yesOption())
       .action(async (name, options) => (await write()).runPatchCreate(name, options)),
     listCommand("list config patches in the order in which they are applied")
@@ -38,10 +46,12 @@ export function patchCommand(): CommandUnknownOpts {
     onPatch("edit", "change a config patch in $VISUAL or $EDITOR, or from a file")
       .option("-f, --file <path>", FILE_HELP)
       .addOption(dryRunOption())
+      .addOption(acceptRiskOption())
       .addOption(yesOption())
       .action(async (patch, options) => (await write()).runPatchEdit(patch, options)),
     onPatch("delete", "delete a config patch; shows its effect on each machine")
       .addOption(dryRunOption())
+      .addOption(acceptRiskOption())
       .addOption(yesOption())
       .action(async (patch, options) => (await write()).runPatchDelete(patch, options)),
   ]);

@@ -7,12 +7,20 @@ import { CodedError, codeOf } from "../../../base/errors.ts";
 import type { Ref } from "../../../cosi/resource.ts";
 import { RawResource } from "../../../cosi/state/raw_resource.ts";
 import type { ResourceDraft } from "../../../cosi/state/state.ts";
+import { draftOf, newMetadata } from "../../../cosi/typed.ts";
 import { type ChangePlan, ChangeSetService } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { type Change, ChangeSchema, Operation } from "../../../proto/gen/batuta/preview_pb.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import {
+  clusterOfRisk,
+  RiskAcknowledgement,
+  unacknowledgedOf,
+} from "../../../resources/risk/risk.ts";
 import type { Channel } from "../../../rpc/channel.ts";
 import { createClient } from "../../../rpc/client.ts";
 import { errorCodeOfStatus } from "../../../rpc/grpc/status.ts";
 import { warnOfManagers } from "../managed.ts";
+import { confirmRisks, parseRiskIds, type RiskOptions } from "./risks.ts";
 
 /** The most changes that the server accepts in one set. */
 export const MAX_CHANGES = 10_000;
@@ -27,6 +35,18 @@ export function deleteChange({ namespace, type, id }: Ref): Change {
   return create(ChangeSchema, { operation: Operation.DELETE, ref: { namespace, type, id } });
 }
 
+/** The changes that acknowledge the risks of `--accept-risk`. They follow the other changes. */
+export function acknowledgementsOf({ acceptRisk = [] }: RiskOptions, comment = ""): Change[] {
+  return parseRiskIds(acceptRisk).map((id) =>
+    applyChange(
+      draftOf(RiskAcknowledgement, newMetadata(RiskAcknowledgement, id), {
+        labels: { [LABEL_CLUSTER]: clusterOfRisk(id) ?? "" },
+        spec: { comment },
+      }),
+    )
+  );
+}
+
 /** Asks the server for the plan. Refusals are part of the plan; see {@linkcode refusalOf}. */
 export function planChanges(channel: Channel, changes: readonly Change[]): Promise<ChangePlan> {
   return createClient(ChangeSetService, channel).plan({ changes: [...changes] }).catch(
@@ -35,7 +55,7 @@ export function planChanges(channel: Channel, changes: readonly Change[]): Promi
 }
 
 /**
- * Applies the changes and returns their plan.
+ * Applies the changes and returns their plan. A person at a terminal is asked to accept its risks.
  *
  * @throws CodedError if the server refuses the changes or stops writing. Its `details` have the
  * `plan` and the indexes of the `written` changes.
@@ -43,20 +63,27 @@ export function planChanges(channel: Channel, changes: readonly Change[]): Promi
 export async function applyChanges(
   channel: Channel,
   changes: readonly Change[],
-  { force = false, fingerprint = "" }: {
+  options: RiskOptions & {
     readonly force?: boolean | undefined;
     readonly fingerprint?: string | undefined;
   } = {},
 ): Promise<ChangePlan> {
+  const { force = false, fingerprint = "", acceptRisk = [] } = options;
   const client = createClient(ChangeSetService, channel);
   const { plan, written, failure } = await client.apply({
-    changes: [...changes],
+    changes: [...changes, ...acknowledgementsOf(options)],
     force,
     fingerprint,
   }).catch(explainOldServer);
   if (plan === undefined) throw new CodedError("internal", "The server's reply has no plan");
   const refusal = refusalOf(plan);
   if (refusal !== undefined) throw refusal;
+  const risks = unacknowledgedOf(plan.preview);
+  if (risks.length > 0) {
+    confirmRisks(risks, options);
+    const accepted = [...acceptRisk, ...risks.map(({ id }) => id)];
+    return await applyChanges(channel, changes, { ...options, acceptRisk: accepted });
+  }
   warnOfManagers(plan.resources.map(({ manager }) => manager));
   if (failure === undefined) return plan;
   const total = plan.resources.filter(({ outcome }) => outcome !== "unchanged").length;

@@ -96,10 +96,16 @@ function effectSections(summary: PlanSummary, markup: Markup): string[] {
     ...summary.warnings.map(lineOf),
     ...summary.complete ? [] : ["The plan is too large to show every diff and effect."],
   ];
+  const risks = summary.risks.filter(({ verdict, existing }) => existing || verdict !== "refused")
+    .map((risk) => {
+      const status = risk.verdict + (risk.existing ? ", from an earlier change" : "");
+      return `[${status}] ${risk.id}: ${lineOf(risk)}; ${risk.advice}`;
+    });
   return [
     ...section(markup, "Machine configurations", configurations.join("\n")),
     ...section(markup, "Effects", markup.list(effects)),
     ...section(markup, "Warnings", markup.list(warnings)),
+    ...section(markup, "Risks", markup.list(risks)),
   ];
 }
 

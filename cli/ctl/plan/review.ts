@@ -12,16 +12,23 @@ import {
   checkNotDeclined,
   confirm,
   type Confirmation,
-  type ConfirmOptions,
   showBeforeQuestion,
   willAsk,
 } from "../confirm.ts";
 import type { ConnectOptions } from "../connect.ts";
-import { applyChange, applyChanges, hasChanges, planChanges, refusalOf } from "./change_set.ts";
+import {
+  acknowledgementsOf,
+  applyChange,
+  applyChanges,
+  hasChanges,
+  planChanges,
+  refusalOf,
+} from "./change_set.ts";
 import { formatEffects } from "./print.ts";
+import type { RiskOptions } from "./risks.ts";
 
-/** The options `--dry-run` and `--yes`. */
-export interface ReviewOptions extends ConnectOptions, ConfirmOptions {
+/** The options `--dry-run`, `--yes` and `--accept-risk`. */
+export interface ReviewOptions extends ConnectOptions, RiskOptions {
   readonly dryRun?: boolean;
 }
 
@@ -52,7 +59,7 @@ export async function reviewAndApply(
   confirmation: Confirmation & { readonly alwaysAsks?: boolean },
   options: ReviewOptions,
 ): Promise<boolean> {
-  const plan = await planChanges(channel, changes);
+  const plan = await planChanges(channel, [...changes, ...acknowledgementsOf(options)]);
   const refusal = refusalOf(plan);
   if (refusal !== undefined) throw refusal;
   if (!hasChanges(plan)) {
@@ -71,6 +78,10 @@ export async function reviewAndApply(
   }
   if (asks) confirm(confirmation, options);
   else checkNotDeclined(options);
-  await applyChanges(channel, changes, { fingerprint: plan.fingerprint });
+  await applyChanges(channel, changes, {
+    fingerprint: plan.fingerprint,
+    yes: options.yes,
+    acceptRisk: options.acceptRisk,
+  });
   return true;
 }

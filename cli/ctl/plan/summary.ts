@@ -4,6 +4,7 @@
 
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { type Action, Reboot, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
+import { verdictWordOf } from "../../../resources/risk/risk.ts";
 
 /** The machines of an entry. */
 export interface Machines {
@@ -40,6 +41,15 @@ export interface PlanSummary {
   /** Most disruptive first. */
   readonly effects: readonly (Note & { readonly impact: Impact })[];
   readonly warnings: readonly Note[];
+  /** Worst first. A refused risk that is not `existing` is also a refusal. */
+  readonly risks: readonly (Note & {
+    readonly id: string;
+    readonly code: string;
+    readonly verdict: string;
+    readonly advice: string;
+    /** An earlier change has caused it. */
+    readonly existing: boolean;
+  })[];
   readonly refusals: readonly { readonly message: string }[];
 }
 
@@ -87,6 +97,15 @@ export function summarize({ preview, resources, hostnames, fingerprint }: Change
       ...noteOf(action),
     })),
     warnings: actions.filter(({ isWarning }) => isWarning).map(noteOf),
+    risks: (preview?.risks ?? []).map((risk) => ({
+      id: risk.id,
+      code: risk.code,
+      verdict: verdictWordOf(risk.verdict),
+      message: risk.message,
+      advice: risk.advice,
+      existing: risk.isExisting,
+      ...machinesOf(risk),
+    })),
     refusals: problems.map(({ text }) => ({ message: text })),
   };
 }

@@ -21,7 +21,7 @@ import { resolveDrafts } from "../machine/name.ts";
 import type { TemplateFile, TemplateOptions } from "../template/files.ts";
 import type { SyncRequest } from "../template/plan.ts";
 import { annotationsWithLock } from "./apply_lock.ts";
-import { warnOfDisabledBackups, warnOfUnprotectedPatch } from "./apply_warnings.ts";
+import { warnOfDisabledBackups } from "./apply_warnings.ts";
 
 /** The options that name the files and the server. */
 export interface FileOptions extends ConnectOptions, TemplateOptions {}
@@ -147,7 +147,6 @@ export async function withDrafts<T>(
     const drafts: ResourceDraft[] = [];
     for (const draft of await resolveDrafts(state, files)) {
       warnOfDisabledBackups(draft);
-      await warnOfUnprotectedPatch(state, draft);
       drafts.push(await withClusterLock(state, draft));
     }
     return await work({ drafts, templates, state, channel });

@@ -10,6 +10,7 @@ import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernete
 import type { Channel } from "../../../rpc/channel.ts";
 import { usageError } from "../../usage.ts";
 import {
+  acknowledgementsOf,
   applyChange,
   applyChanges,
   canForce,
@@ -20,10 +21,11 @@ import {
 import { reportDiff } from "../plan/diff.ts";
 import type { PlanFormat } from "../plan/formats.ts";
 import { formatEffects, printPlan } from "../plan/print.ts";
+import { type RiskOptions, warnOfRisks } from "../plan/risks.ts";
 import { type FileOptions, withDrafts } from "./apply.ts";
 import { applyEach, dryRunEach } from "./apply_each.ts";
 
-interface ApplyOptions extends FileOptions {
+interface ApplyOptions extends FileOptions, RiskOptions {
   readonly dryRun?: boolean;
   readonly force?: boolean;
   readonly allowWipe?: boolean;
@@ -98,9 +100,9 @@ function withForceHint(refusal: CodedError, plan: ChangePlan): CodedError {
 async function planFiles(
   channel: Channel,
   changes: readonly Change[],
-  { output, force = false }: ApplyOptions,
+  { output, force = false, acceptRisk }: ApplyOptions,
 ): Promise<void> {
-  const plan = await planChanges(channel, changes);
+  const plan = await planChanges(channel, [...changes, ...acknowledgementsOf({ acceptRisk })]);
   if (output === undefined) {
     // Scripts read one line per resource from standard output.
     printOutcomes(plan.resources, " (dry run)");
@@ -116,9 +118,9 @@ async function planFiles(
 async function applyFiles(
   channel: Channel,
   changes: readonly Change[],
-  { force }: ApplyOptions,
+  { force, acceptRisk, yes }: ApplyOptions,
 ): Promise<void> {
-  const plan = await applyChanges(channel, changes, { force }).catch((error) => {
+  const plan = await applyChanges(channel, changes, { force, acceptRisk, yes }).catch((error) => {
     const stopped = detailOf(error, "plan") as ChangePlan | undefined;
     if (stopped === undefined) throw error;
     const written = new Set(detailOf(error, "written") as number[]);
@@ -126,6 +128,7 @@ async function applyFiles(
     throw refusalOf(stopped) === undefined ? error : withForceHint(error, stopped);
   });
   printOutcomes(plan.resources);
+  warnOfRisks(plan);
   for (const { ref, text, isWarning } of plan.preview?.actions ?? []) {
     // These warnings point to mistakes in the files; the others describe the rollout.
     const isAboutFile = ref?.type === ConfigPatch.type ||

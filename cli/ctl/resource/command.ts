@@ -4,6 +4,7 @@
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import {
+  acceptRiskOption,
   namespaceOption,
   outputOption,
   serverCommand,
@@ -47,6 +48,7 @@ export function resourceCommands(): CommandUnknownOpts[] {
       .requiredOption("-f, --file <path...>", FILE_HELP)
       .option("--dry-run", "show the server's plan, but change nothing; exit with 1 on a refusal")
       .option("--force", "apply even if a machine would get an invalid configuration")
+      .addOption(acceptRiskOption())
       .addOption(planOutputOption("with --dry-run: print the whole plan in this format"))
       .addOption(allowWipeOption()).addOption(yesOption()).addOption(allowedDirOption())
       .action(async (options) => (await import("./apply_run.ts")).runApply(options)),

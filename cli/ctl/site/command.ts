@@ -3,7 +3,14 @@
 /** Declares `batuta ctl site` and `batuta ctl netboot`. @module */
 
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
-import { commandGroup, dryRunOption, outputOption, serverCommand, yesOption } from "../options.ts";
+import {
+  acceptRiskOption,
+  commandGroup,
+  dryRunOption,
+  outputOption,
+  serverCommand,
+  yesOption,
+} from "../options.ts";
 
 /** The commands `site` and `netboot`. */
 export function siteCommands(): CommandUnknownOpts[] {
@@ -17,6 +24,7 @@ export function siteCommands(): CommandUnknownOpts[] {
         .argument("<cluster...>", "cluster names")
         .option("--revision <number>", 'an earlier revision, or "none" (default: the current one)')
         .addOption(dryRunOption())
+        .addOption(acceptRiskOption())
         .addOption(yesOption())
         .action(async (clusters, options) => (await load()).runApply(clusters, options)),
     ]),

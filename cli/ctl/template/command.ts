@@ -4,6 +4,7 @@
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import {
+  acceptRiskOption,
   commandGroup,
   optionalCluster,
   serverCommand,
@@ -45,6 +46,7 @@ function syncCommands(): CommandUnknownOpts[] {
       .addOption(allowWipeOption()).addOption(yesOption())
       .option("--dry-run", "show the server's plan, but change nothing; exit with 1 on a refusal")
       .option("--force", "sync even if a machine would get an invalid configuration")
+      .addOption(acceptRiskOption())
       .option("--no-wait", "do not wait for deletions; the sync may then have to be repeated")
       .addOption(timeoutOption(DELETION_TIMEOUT))
       .option(

@@ -11,9 +11,10 @@ import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import type { ChangeSet, SyncOptions } from "../../../templates/change_set.ts";
 import { keyOf } from "../../../templates/existing.ts";
-import { confirm, type ConfirmOptions, showBeforeQuestion, willAsk } from "../confirm.ts";
+import { confirm, showBeforeQuestion, willAsk } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { isServerAway } from "../live_view.ts";
+import type { RiskOptions } from "../plan/risks.ts";
 import { applyChanges, canForce, hasChanges, refusalOf } from "../plan/change_set.ts";
 import { reportDiff } from "../plan/diff.ts";
 import type { PlanFormat } from "../plan/formats.ts";
@@ -25,7 +26,7 @@ import { reportRollouts } from "./rollouts.ts";
 import { isRecord, namesOf, planTemplates, type SyncPlan, type SyncRequest } from "./plan.ts";
 
 /** The options of a sync. */
-export interface TemplateSyncOptions extends SyncOptions, ConfirmOptions {
+export interface TemplateSyncOptions extends SyncOptions, RiskOptions {
   readonly dryRun?: boolean;
   readonly force?: boolean;
   readonly allowWipe?: boolean;
@@ -78,11 +79,17 @@ function review({ plan, sets }: SyncPlan, approved: Set<string>, options: Templa
   for (const each of wipes) approved.add(each);
 }
 
-async function write(request: SyncRequest, { plan, changes }: SyncPlan): Promise<void> {
+async function write(
+  request: SyncRequest,
+  { plan, changes }: SyncPlan,
+  { acceptRisk, yes }: RiskOptions,
+): Promise<void> {
   // Only a forced plan still has problems here.
   const options = refusalOf(plan) ? { force: true } : { fingerprint: plan.fingerprint };
   try {
-    printWritten((await applyChanges(request.channel, changes, options)).resources);
+    printWritten(
+      (await applyChanges(request.channel, changes, { ...options, acceptRisk, yes })).resources,
+    );
   } catch (error) {
     const written = new Set(detailOf(error, "written") as number[] | undefined);
     printWritten(plan.resources.filter((_, index) => written.has(index)));
@@ -128,7 +135,7 @@ async function syncOnce(
     try {
       checkAccepted(planned.plan, options);
       if (hasChanges(planned.plan)) review(planned, approved, options);
-      if (planned.changes.length > 0) await write(request, planned);
+      if (planned.changes.length > 0) await write(request, planned, options);
       return planned.sets;
     } catch (error) {
       const isStale = detailOf(error, "plan") !== undefined &&

@@ -15,7 +15,7 @@
 
 import { createHash } from "node:crypto";
 import type { Reason } from "../../../base/reason.ts";
-import { type Plan, wait, type Write } from "../../../cosi/plan.ts";
+import { type Plan, type Wait, wait, type Write } from "../../../cosi/plan.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
@@ -58,7 +58,6 @@ import {
   trialFailure,
 } from "./trial_plan.ts";
 import type { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { findKeyLoss } from "../../../talos/config/lockout.ts";
 import type { EtcdLoss } from "./etcd_loss.ts";
 
 type Status = Resource<typeof ClusterMachineConfigStatus>;
@@ -71,6 +70,7 @@ export interface ApplyFacts extends ConfigStatusFacts, ReturnFacts {
   readonly etcdLoss?: EtcdLoss | undefined;
   /** Set if the change would reboot a control plane that etcd needs for its quorum. */
   readonly quorumRisk?: Reason | undefined;
+  readonly riskHold?: Reason | undefined;
   /** When this server started. */
   readonly startedMs?: number;
 }
@@ -119,9 +119,9 @@ export function planApply(
   if (lost.waiting !== undefined) return pause(machine, facts, lost.waiting);
   const isRunning = current !== undefined && facts.stage !== Stage.MACHINE_STAGE_MAINTENANCE &&
     (applying !== undefined || current.spec.clusterMachineConfigSha256 !== "");
-  const keyLoss = isRunning &&
-    findKeyLoss(config.spec.data, current.spec.redactedCurrentMachineConfig);
-  if (keyLoss) return pause(machine, facts, ConfigReason.InvalidConfig(keyLoss));
+  if (facts.riskHold !== undefined) {
+    return { retryAfterMs: 10_000, ...pause(machine, facts, facts.riskHold) };
+  }
   if (wasSkippedByRollout(current?.metadata.annotations[ANNOTATION_SETTLING], facts)) {
     return pause(machine, facts, RolloutReason.WaitingForRolloutSlot(), true);
   }
@@ -355,7 +355,7 @@ function pause(
   facts: ApplyFacts,
   waiting: Reason,
   isReachable = false,
-): Plan<typeof ClusterMachineConfigStatus, ConfigAction> {
+): Write<typeof ClusterMachineConfigStatus, ConfigAction> | Wait {
   const { current, live, slotState, boot } = facts;
   if (current === undefined) return wait(waiting);
   const { preRebootBootId, annotations, retryAfterMs } = planReturn(current, facts);

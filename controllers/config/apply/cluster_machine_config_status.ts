@@ -52,6 +52,7 @@ import {
 } from "../../removal/removal_facts.ts";
 import { planRemoval } from "../../removal/removal_plan.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
+import { CONFIG_RISK_SOURCES, findConfigHold } from "../../risk/config/machine_facts.ts";
 import type { EtcdPort } from "../../rollout/etcd_check.ts";
 import { findQuorumRisk, QUORUM_SOURCES } from "../../rollout/quorum_recheck.ts";
 import { findChangeBlocker, SLOT_STATE } from "../../rollout/slot_state.ts";
@@ -121,6 +122,7 @@ const INPUTS = {
   quorum: QUORUM_SOURCES,
   encryption: ENCRYPTION_SOURCES,
   imageRisk: INSTALL_RISK_SOURCES,
+  risks: CONFIG_RISK_SOURCES,
   slotState: SLOT_STATE,
   awaitsUpgrade: derived(
     { upgrade: one(MachineUpgrade) },
@@ -155,6 +157,7 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
       ),
       trialAnswer: await readTryModeConfig(ports.talos, options),
       ...await checkHealth(ports.talos, gate, machine, reader, options),
+      riskHold: await findConfigHold(machine, options.inputs, reader),
       etcdLoss: await findEtcdLoss(machine, options.inputs, reader),
       imageHold: await checkImage(machine, options.inputs.live, reader, options.signal),
       encryptionRisk: await findEncryptionRisk(machine, options.inputs, {

@@ -59,7 +59,7 @@ import { imageOfMachine, type InstallImageSource } from "../install/install_imag
 import { type SiteSettings, withSite } from "../../../talos/config/site.ts";
 import { CLUSTER_SITE } from "../site_inputs.ts";
 import { completeConfig } from "./complete_config.ts";
-import { applyWithEncryption, checkEncryption } from "./disk_encryption.ts";
+import { applyWithEncryption } from "./disk_encryption.ts";
 import { findOffendingPatch } from "./offending_patch.ts";
 import { patchedDiskSelector, WITHOUT_DISK_SELECTOR } from "../install/patched_disk_selector.ts";
 
@@ -149,7 +149,6 @@ export function planClusterMachineConfig(
       disk,
       site: facts.site?.settings,
       isEncrypted: facts.cluster?.spec.features?.diskEncryption === true,
-      previous: new TextDecoder().decode(facts.current?.spec.data),
       upgradedTo: talosOfMachine(genOptions),
       hasEmbeddedDiscovery: usesEmbeddedDiscovery(facts.cluster, version),
       isDiscoverable: facts.cluster?.spec.features?.disablePublicDiscoveryService !== true,
@@ -232,8 +231,6 @@ function generate(
     readonly disk: string;
     readonly site: SiteSettings | undefined;
     readonly isEncrypted: boolean;
-    /** The last valid configuration; empty for a new machine. */
-    readonly previous: string;
     readonly upgradedTo: string;
     readonly isDiscoverable: boolean;
     readonly hasEmbeddedDiscovery: boolean;
@@ -270,7 +267,5 @@ function generate(
   const text = told === undefined ? patched : withVersions(patched, JSON.parse(told));
   // Patches may use fields of the upgraded Talos version; generated fields follow the contract.
   const isNewer = talosMinor(install.upgradedTo) > talosMinor(version.spec.version);
-  const config = completeConfig(text, values, isNewer ? install.upgradedTo : version.spec.version);
-  checkEncryption(config, install.previous, install.isEncrypted);
-  return config;
+  return completeConfig(text, values, isNewer ? install.upgradedTo : version.spec.version);
 }

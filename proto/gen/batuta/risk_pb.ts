@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/risk.proto.
  */
 export const file_batuta_risk: GenFile = /*@__PURE__*/
-  fileDesc("ChFiYXR1dGEvcmlzay5wcm90bxIGYmF0dXRhIq4BCgRSaXNrEgoKAmlkGAEgASgJEg8KB2NsdXN0ZXIYAiABKAkSDAoEY29kZRgDIAEoCRIPCgdtZXNzYWdlGAQgASgJEg4KBmFkdmljZRgFIAEoCRIkCgd2ZXJkaWN0GAYgASgOMhMuYmF0dXRhLlJpc2tWZXJkaWN0EhAKCG1hY2hpbmVzGAcgAygJEg0KBWNvdW50GAggASgNEhMKC2lzX2V4aXN0aW5nGAkgASgIIioKF1Jpc2tBY2tub3dsZWRnZW1lbnRTcGVjEg8KB2NvbW1lbnQYASABKAkiNAoVQ2x1c3RlclJpc2tTdGF0dXNTcGVjEhsKBXJpc2tzGAEgAygLMgwuYmF0dXRhLlJpc2siTgoOUmlza1BvbGljeVNwZWMSHwoXcmVxdWlyZV9hY2tub3dsZWRnZW1lbnQYASABKAgSGwoTZGVsZXRpb25fcHJvdGVjdGlvbhgCIAEoCCqBAQoLUmlza1ZlcmRpY3QSGAoUUklTS19WRVJESUNUX1dBUk5JTkcQABIdChlSSVNLX1ZFUkRJQ1RfQUNLTk9XTEVER0VEEAESHwobUklTS19WRVJESUNUX1VOQUNLTk9XTEVER0VEEAISGAoUUklTS19WRVJESUNUX1JFRlVTRUQQA2IGcHJvdG8z");
+  fileDesc("ChFiYXR1dGEvcmlzay5wcm90bxIGYmF0dXRhIq4BCgRSaXNrEgoKAmlkGAEgASgJEg8KB2NsdXN0ZXIYAiABKAkSDAoEY29kZRgDIAEoCRIPCgdtZXNzYWdlGAQgASgJEg4KBmFkdmljZRgFIAEoCRIkCgd2ZXJkaWN0GAYgASgOMhMuYmF0dXRhLlJpc2tWZXJkaWN0EhAKCG1hY2hpbmVzGAcgAygJEg0KBWNvdW50GAggASgNEhMKC2lzX2V4aXN0aW5nGAkgASgIIioKF1Jpc2tBY2tub3dsZWRnZW1lbnRTcGVjEg8KB2NvbW1lbnQYASABKAkiNAoVQ2x1c3RlclJpc2tTdGF0dXNTcGVjEhsKBXJpc2tzGAEgAygLMgwuYmF0dXRhLlJpc2siTgoOUmlza1BvbGljeVNwZWMSHwoXcmVxdWlyZV9hY2tub3dsZWRnZW1lbnQYASABKAgSGwoTZGVsZXRpb25fcHJvdGVjdGlvbhgCIAEoCCJACg1Wb2x1bWVLZXlTbG90EgwKBHNsb3QYASABKA0SDAoEdHlwZRgCIAEoCRITCgtmaW5nZXJwcmludBgDIAEoCSKNAgoNTWFjaGluZVZvbHVtZRIKCgJpZBgBIAEoCRIUCgxpc19lbmNyeXB0ZWQYAiABKAgSEgoKZmlsZXN5c3RlbRgDIAEoCRIqCgtzdG9yZWRfa2V5cxgEIAMoCzIVLmJhdHV0YS5Wb2x1bWVLZXlTbG90Ei4KD2NvbmZpZ3VyZWRfa2V5cxgFIAMoCzIVLmJhdHV0YS5Wb2x1bWVLZXlTbG90EigKCWJvb3Rfa2V5cxgGIAMoCzIVLmJhdHV0YS5Wb2x1bWVLZXlTbG90EhQKDGZhaWxlZF9zbG90cxgHIAMoDRIWCg5vcGVuZWRfaW5fYm9vdBgIIAEoCRISCgppc19hc3N1bWVkGAkgASgIInsKF01hY2hpbmVWb2x1bWVTdGF0dXNTcGVjEiYKB3ZvbHVtZXMYASADKAsyFS5iYXR1dGEuTWFjaGluZVZvbHVtZRIMCgRib290GAIgASgJEhUKDWNvbmZpZ19zaGEyNTYYAyABKAkSEwoLaXNfY29tcGxldGUYBCABKAgqgQEKC1Jpc2tWZXJkaWN0EhgKFFJJU0tfVkVSRElDVF9XQVJOSU5HEAASHQoZUklTS19WRVJESUNUX0FDS05PV0xFREdFRBABEh8KG1JJU0tfVkVSRElDVF9VTkFDS05PV0xFREdFRBACEhgKFFJJU0tfVkVSRElDVF9SRUZVU0VEEANiBnByb3RvMw");
 
 /**
  * A way in which a change could strand machines or destroy data.
@@ -156,6 +156,150 @@ export type RiskPolicySpec = Message<"batuta.RiskPolicySpec"> & {
  */
 export const RiskPolicySpecSchema: GenMessage<RiskPolicySpec> = /*@__PURE__*/
   messageDesc(file_batuta_risk, 3);
+
+/**
+ * A key slot of an encrypted volume.
+ *
+ * @generated from message batuta.VolumeKeySlot
+ */
+export type VolumeKeySlot = Message<"batuta.VolumeKeySlot"> & {
+  /**
+   * @generated from field: uint32 slot = 1;
+   */
+  slot: number;
+
+  /**
+   * "kms", "static", "nodeID" or "tpm".
+   *
+   * @generated from field: string type = 2;
+   */
+  type: string;
+
+  /**
+   * Tells keys of one type apart. For a passphrase, it is an HMAC with the machine token.
+   *
+   * @generated from field: string fingerprint = 3;
+   */
+  fingerprint: string;
+};
+
+/**
+ * Describes the message batuta.VolumeKeySlot.
+ * Use `create(VolumeKeySlotSchema)` to create a new message.
+ */
+export const VolumeKeySlotSchema: GenMessage<VolumeKeySlot> = /*@__PURE__*/
+  messageDesc(file_batuta_risk, 4);
+
+/**
+ * A volume with a partition or a disk of its own.
+ *
+ * @generated from message batuta.MachineVolume
+ */
+export type MachineVolume = Message<"batuta.MachineVolume"> & {
+  /**
+   * As in Talos, such as "STATE" or "u-data".
+   *
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * @generated from field: bool is_encrypted = 2;
+   */
+  isEncrypted: boolean;
+
+  /**
+   * Only for a user volume.
+   *
+   * @generated from field: string filesystem = 3;
+   */
+  filesystem: string;
+
+  /**
+   * The keys that can open the volume at the next boot.
+   *
+   * @generated from field: repeated batuta.VolumeKeySlot stored_keys = 4;
+   */
+  storedKeys: VolumeKeySlot[];
+
+  /**
+   * The keys of the active configuration.
+   *
+   * @generated from field: repeated batuta.VolumeKeySlot configured_keys = 5;
+   */
+  configuredKeys: VolumeKeySlot[];
+
+  /**
+   * The keys that were configured when the volume was last opened.
+   *
+   * @generated from field: repeated batuta.VolumeKeySlot boot_keys = 6;
+   */
+  bootKeys: VolumeKeySlot[];
+
+  /**
+   * The slots that Talos then failed to store or to check.
+   *
+   * @generated from field: repeated uint32 failed_slots = 7;
+   */
+  failedSlots: number[];
+
+  /**
+   * Empty if the machine has never reported the volume as open.
+   *
+   * @generated from field: string opened_in_boot = 8;
+   */
+  openedInBoot: string;
+
+  /**
+   * The keys were changed before the first report, so the stored ones are not known for certain.
+   *
+   * @generated from field: bool is_assumed = 9;
+   */
+  isAssumed: boolean;
+};
+
+/**
+ * Describes the message batuta.MachineVolume.
+ * Use `create(MachineVolumeSchema)` to create a new message.
+ */
+export const MachineVolumeSchema: GenMessage<MachineVolume> = /*@__PURE__*/
+  messageDesc(file_batuta_risk, 5);
+
+/**
+ * @generated from message batuta.MachineVolumeStatusSpec
+ */
+export type MachineVolumeStatusSpec = Message<"batuta.MachineVolumeStatusSpec"> & {
+  /**
+   * @generated from field: repeated batuta.MachineVolume volumes = 1;
+   */
+  volumes: MachineVolume[];
+
+  /**
+   * The boot and the applied configuration at the last report.
+   *
+   * @generated from field: string boot = 2;
+   */
+  boot: string;
+
+  /**
+   * @generated from field: string config_sha256 = 3;
+   */
+  configSha256: string;
+
+  /**
+   * Every volume was open.
+   *
+   * @generated from field: bool is_complete = 4;
+   */
+  isComplete: boolean;
+};
+
+/**
+ * Describes the message batuta.MachineVolumeStatusSpec.
+ * Use `create(MachineVolumeStatusSpecSchema)` to create a new message.
+ */
+export const MachineVolumeStatusSpecSchema: GenMessage<MachineVolumeStatusSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_risk, 6);
 
 /**
  * What happens to a change that has a risk.

@@ -13,16 +13,24 @@ import {
   documentsOf,
   redactedText,
 } from "../../../controllers/config/apply/config_text.ts";
+import { isApplied, readConfigRisks } from "../../../controllers/risk/config/machine_facts.ts";
 import { refOf } from "../../../cosi/resource.ts";
-import { peekResource } from "../../../cosi/typed.ts";
+import { listResources, peekResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
 import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { ConfigSecret, selectSecrets } from "../../../resources/config/config_secret.ts";
 import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
-import { LABEL_CONTROL_PLANE_ROLE, LABEL_TALOS_VERSION } from "../../../resources/labels.ts";
+import {
+  ANNOTATION_APPLYING_SHA256,
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_TALOS_VERSION,
+} from "../../../resources/labels.ts";
 import { MachineInstallDiskConfig } from "../../../resources/machine/machine_install_disk_config.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
@@ -33,7 +41,8 @@ import { diffTexts } from "../../../talos/config/diff.ts";
 import { listTryModeWarnings } from "../../../talos/config/network_parts.ts";
 import { createOverlay } from "../../api/overlay.ts";
 import type { Configs } from "./configs.ts";
-import { clustersOf, type Member, type PreviewContext, stayingIn } from "./context.ts";
+import { clustersOf, type Member, type PreviewContext, readerOf, stayingIn } from "./context.ts";
+import type { PredictedRisk } from "./risks.ts";
 
 /** Members of one cluster with equal changed lines, or with the same error. */
 export interface Difference {
@@ -49,10 +58,12 @@ export interface Difference {
 
 /** The result for one machine. Warnings parse both configurations, so they are found once per group. */
 interface Comparison extends Pick<Difference, "diff" | "error"> {
+  /** The generated configuration. */
+  readonly data?: Uint8Array;
   readonly findWarnings?: () => readonly string[];
 }
 
-const CONFIG_SOURCES = [ConfigPatch, Cluster, ClusterSite, MachineInstallDiskConfig];
+const CONFIG_SOURCES = [ConfigPatch, ConfigSecret, Cluster, ClusterSite, MachineInstallDiskConfig];
 
 /** No further configuration is generated after this time; each takes some 20 ms. */
 const GENERATING_MS = 3_000;
@@ -62,7 +73,8 @@ const ONLY_SECRETS = "@@ -1 +1 @@ only secrets change, which are not shown\n";
 export async function findDifferences(
   context: PreviewContext,
   configs: Configs,
-): Promise<{ differences: Difference[]; unseen: Member[] }> {
+): Promise<{ differences: Difference[]; unseen: Member[]; risks: PredictedRisk[] }> {
+  const risks: PredictedRisk[] = [];
   const groups = new Map<string, Difference>();
   const unseen: Member[] = [];
   let leftMs = context.generatingMs ?? GENERATING_MS;
@@ -71,6 +83,7 @@ export async function findDifferences(
   ) {
     await configs.pinSources(context.after, cluster);
     const bySources = new Map<string, Difference | undefined>();
+    const generated = new Map<string, Uint8Array | undefined>();
     for (const member of stayingIn(context, cluster)) {
       await context.pause();
       const { id } = member.metadata;
@@ -94,14 +107,21 @@ export async function findDifferences(
           found?.error,
           found?.diff.match(/^[+-].*/gm),
         ]);
+        generated.set(sources, found?.data);
         if (found && !groups.has(key)) {
-          const { findWarnings, ...difference } = found;
+          const { findWarnings, data: _, ...difference } = found;
           const warnings = findWarnings?.() ?? [];
           groups.set(key, { ...difference, warnings, cluster, change, members: [] });
         }
         bySources.set(sources, found && groups.get(key));
       }
       bySources.get(sources)?.members.push(member);
+      const data = generated.get(sources);
+      const status = peekResource(context.before, ClusterMachineConfigStatus, id);
+      const found = data
+        ? await readConfigRisks(member, data, status, readerOf(context.after))
+        : [];
+      risks.push(...found.map((risk) => ({ risk, cluster, change, machines: [id] })));
       // A missing input of this machine says nothing about the others with the same sources.
       if (bySources.get(sources)?.error?.isWait) bySources.delete(sources);
     }
@@ -109,11 +129,21 @@ export async function findDifferences(
   return {
     differences: [...groups.values()].sort((a, b) => b.members.length - a.members.length),
     unseen,
+    risks,
   };
 }
 
 function talosOf({ before }: PreviewContext, id: string): string | undefined {
   return before.peek(refOf(MachineStatus, id))?.metadata.labels[LABEL_TALOS_VERSION];
+}
+
+/** The status of a machine that certainly has not received its generated configuration. */
+function findLagging({ before }: PreviewContext, id: string) {
+  const status = peekResource(before, ClusterMachineConfigStatus, id);
+  const data = peekResource(before, ClusterMachineConfig, id)?.spec.data;
+  if (!status?.spec.redactedCurrentMachineConfig || !data || isApplied(data, status)) return;
+  const isReceiving = ANNOTATION_APPLYING_SHA256 in status.metadata.annotations;
+  return isReceiving ? undefined : status;
 }
 
 /** Returns a hash of a member's configuration inputs, or `undefined` if none of them changes. */
@@ -125,9 +155,12 @@ async function findChangedSources(
 ): Promise<string | undefined> {
   await configs.collectPatches(context.after, id);
   await configs.chooseDisk(context.after, id);
-  const [before, after] = [context.before, context.after].map((state) =>
-    JSON.stringify([
-      peekResource(state, ClusterMachineConfigPatch, id)?.spec.patches,
+  const [before, after] = [context.before, context.after].map((state) => {
+    const patches = peekResource(state, ClusterMachineConfigPatch, id);
+    const secrets = listResources(state, ConfigSecret, { [LABEL_CLUSTER]: cluster });
+    return JSON.stringify([
+      patches?.spec.patches,
+      patches && [...selectSecrets(patches.metadata, secrets).found],
       peekResource(state, MachineInstallDiskStatus, id)?.spec.disk,
       peekResource(state, Cluster, cluster)?.spec.features,
       sourcesOf(peekResource(state, ClusterConfigVersion, cluster)),
@@ -135,8 +168,8 @@ async function findChangedSources(
         peekResource(state, ClusterSite, cluster),
         peekResource(state, ClusterConfigVersion, cluster),
       ),
-    ])
-  );
+    ]);
+  });
   if (before === after) return undefined;
   const image = context.before.peek(refOf(MachineConfigGenOption, id))?.protoSpec.toBase64();
   const hasConfig = context.before.peek(refOf(ClusterMachineConfig, id)) !== undefined;
@@ -146,6 +179,7 @@ async function findChangedSources(
     talosOf(context, id),
     image,
     hasConfig,
+    findLagging(context, id)?.spec.redactedCurrentMachineConfig,
   ];
   return createHash("sha256").update(`${before}${after}${JSON.stringify(rest)}`).digest("base64");
 }
@@ -165,9 +199,12 @@ async function compare(
           "waiting" in await configs.generate(createOverlay(context.before), id));
     return { diff: "", error: { text, isOld, isWait: "waiting" in made } };
   }
+  const lagging = findLagging(context, id);
   if (stored !== undefined && isSameBytes(stored.data, made.data)) return undefined;
+  if (isApplied(made.data, lagging)) return undefined;
   await context.pause();
-  const before = stored ? redactedText(stored.data) : "";
+  const before = lagging?.spec.redactedCurrentMachineConfig ??
+    (stored ? redactedText(stored.data) : "");
   const after = redactedText(made.data);
   await context.pause();
   const hasTrial = trialMsOf(peekResource(context.after, ClusterMaintenance, cluster)?.spec) > 0;
@@ -175,5 +212,5 @@ async function compare(
     changesNetwork(before, after)
       ? listTryModeWarnings([before, after].flatMap((text) => documentsOf(text) ?? []), hasTrial)
       : [];
-  return { diff: diffTexts(before, after) || ONLY_SECRETS, findWarnings };
+  return { diff: diffTexts(before, after) || ONLY_SECRETS, data: made.data, findWarnings };
 }

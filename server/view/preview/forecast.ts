@@ -45,13 +45,17 @@ export async function forecast(
   context: PreviewContext,
   configs: Configs,
   talos: Pick<TalosApi, "tryConfiguration">,
+  /** Checks the machines that the changes add to clusters, once they are in the overlay. */
+  checkJoining?: () => Promise<
+    { problems: { change: number; text: string }[]; risks: PredictedRisk[] }
+  >,
 ) {
   const moves = [
     ...await predictMembershipEffects(context, configs),
     ...await predictMaintenanceEffects(context),
     ...await predictRequestEffects(context),
   ];
-  const { differences, unseen } = await findDifferences(context, configs);
+  const { differences, unseen, risks: predictedRisks } = await findDifferences(context, configs);
   const answered: Answered[] = await Promise.all(
     differences.filter(({ error }) => !error).map(async (each, at) => ({
       ...each,
@@ -61,13 +65,14 @@ export async function forecast(
   const all = [
     ...moves,
     ...await predictConfigEffects(context, answered, unseen),
-    ...differences.flatMap(warningsOf),
+    ...differences.flatMap((each) => warningsOf(context, each)),
   ];
   const predicted = [
     ...new Map(all.map((effect) => [`${effect.ref.id} ${effect.text}`, effect])).values(),
   ]
     .sort((a, b) => (b.weight ?? 0) - (a.weight ?? 0));
-  const predictedRisks: PredictedRisk[] = [];
+  const joining = await checkJoining?.();
+  predictedRisks.push(...joining?.risks ?? []);
   for (const predict of RISK_PREDICTORS) predictedRisks.push(...await predict(context));
   const { risks, problems: refusedRisks } = await assessPredictions(context, predictedRisks);
   const listed = (ids: readonly string[]) => ({
@@ -82,6 +87,7 @@ export async function forecast(
     risks,
     problems: [
       ...refusedRisks,
+      ...joining?.problems ?? [],
       ...differences.flatMap(({ change, members, error }) =>
         error && !error.isOld
           ? { change, text: `${counted(members)} would get no configuration: ${error.text}` }
@@ -108,13 +114,21 @@ export async function forecast(
 }
 
 /** An existing error is only a warning, so that users can fix one of two invalid patches. */
-function warningsOf({ cluster, members, error, warnings }: Difference): Effect[] {
+function warningsOf(
+  { made }: PreviewContext,
+  { cluster, change, members, error, warnings }: Difference,
+): Effect[] {
+  const ref = refOf(Cluster, cluster);
+  const cause = made.find(({ index }) => index === change)?.ref ?? ref;
   return [
     ...error?.isOld
-      ? [`${counted(members)} will still get no new configuration: ${error.text}.`]
+      ? [{ ref, text: `${counted(members)} will still get no new configuration: ${error.text}.` }]
       : [],
-    ...warnings.map((text) => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`),
-  ].map((text) => ({ ref: refOf(Cluster, cluster), text }));
+    ...warnings.map((text) => ({
+      ref: cause,
+      text: `${text.charAt(0).toUpperCase()}${text.slice(1)}.`,
+    })),
+  ];
 }
 
 async function predictConfigEffects(

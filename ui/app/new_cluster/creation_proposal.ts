@@ -61,7 +61,10 @@ function causesOf(problems: readonly Problem[], steps: readonly Write[]): string
  * A sync writes patches, extensions and install disks before any machine set, so a machine's first
  * configuration has them all. Sets with a class go last, so that they pick no listed machine.
  */
-async function planWrites(api: Api, text: string): Promise<Pick<Plan, "steps" | "problems">> {
+async function planWrites(
+  api: Api,
+  text: string,
+): Promise<Pick<Plan, "steps" | "problems" | "risks">> {
   const template = await loadTemplate({ file: "template", text });
   const existing = await readExisting(resourceReader(api), template);
   if (existing.has(keyOf(refOf(Cluster, template.cluster)))) {
@@ -80,7 +83,7 @@ async function planWrites(api: Api, text: string): Promise<Pick<Plan, "steps" | 
     ),
     ...causesOf(preview?.problems ?? [], steps),
   ];
-  return { steps: problems.length > 0 ? [] : steps, problems };
+  return { steps: problems.length > 0 ? [] : steps, problems, risks: preview?.risks };
 }
 
 /** The server accepts any name, and the installation then waits for an image that never comes. */
@@ -116,12 +119,13 @@ export function clusterCreation(draft: ClusterDraft, versions: Versions): Propos
     title: `Create cluster ${name}`,
     verb: "Create",
     plan: async (api) => {
-      const { steps, problems = [] } = await planWrites(api, text).catch((error) => {
+      const { steps, problems = [], risks } = await planWrites(api, text).catch((error) => {
         if (faultsOf(error).length === 0) throw error;
-        return { steps: [], problems: faultsOf(error).map(({ message }) => message) };
+        return { steps: [], risks: [], problems: faultsOf(error).map(({ message }) => message) };
       });
       return {
         steps,
+        risks,
         problems: [...problems, ...sizeOf(draft, "ControlPlane") === 0 ? [NO_CONTROL_PLANE] : []],
         notes: [...await checkExtensions(api, draft, versions.talos), ...notesOf(draft, name)],
         // For a cluster that exists, the command would replace its definition.

@@ -3,6 +3,7 @@
 /** The dialog that every change goes through: preview, confirmation and progress. @module */
 
 import { useEffect, useLayoutEffect, useRef, useState } from "react";
+import { unacknowledgedOf } from "../../../resources/risk/risk.ts";
 import { useHost } from "../hooks/host.ts";
 import { Meter, Notice } from "../parts/badge.tsx";
 import { Button } from "../parts/button.tsx";
@@ -17,6 +18,7 @@ import {
   isSamePreview,
   type PreviewResult,
   weightOf,
+  withAcknowledgements,
   wordsToType,
 } from "./preview_result.ts";
 import { PreviewView } from "./preview_view.tsx";
@@ -44,11 +46,12 @@ function useStages(proposal: Proposal) {
       if (agreed === undefined || !isSamePreview(agreed, forecast)) {
         return setStage({ name: "shown", forecast, isRenewed: agreed !== undefined });
       }
-      const outcomes = await applyPreviewedPlan(api, agreed, signal, (tried) => {
+      const accepted = withAcknowledgements(agreed);
+      const outcomes = await applyPreviewedPlan(api, accepted, signal, (tried) => {
         if (live.link.get().status === "offline") stop();
-        setStage({ name: "applying", forecast: agreed, tried });
+        setStage({ name: "applying", forecast: accepted, tried });
       });
-      setStage({ name: "over", forecast: agreed, outcomes });
+      setStage({ name: "over", forecast: accepted, outcomes });
       applied.set(applied.get() + 1);
       if (outcomes.every(({ status }) => status === "made")) proposal.onApplied?.();
     } catch (error) {
@@ -157,22 +160,28 @@ function ConfirmForm(
 ) {
   const [typed, setTyped] = useState<Record<number, string>>({});
   const [overwrites, setOverwrites] = useState(false);
+  const [acceptsRisks, setAcceptsRisks] = useState(false);
   const blocked = forecast.problems.length > 0 && "The change would be refused" ||
     forecast.plan.steps.length === 0 && "No changes to apply";
   const words = blocked ? [] : wordsToType(forecast).map((word) => visible(word).trim());
   const missing = words.find((word, at) => typed[at]?.trim() !== word);
   const clashes = forecast.clashes.length > 0;
+  const hasRisks = !blocked && unacknowledgedOf(forecast).length > 0;
   return (
     <Form
       submit={verb}
       needs="None"
-      kind={weightOf(forecast) === "dataLoss" ? "danger" : "primary"}
+      kind={weightOf(forecast) === "dataLoss" || hasRisks ? "danger" : "primary"}
       onSubmit={onGiven}
       disabled={blocked || clashes && !overwrites && "Another user has changed this resource" ||
+        hasRisks && !acceptsRisks && "Acknowledge the risks first" ||
         missing !== undefined && `Type ${missing} first`}
     >
       {clashes && (
         <Checkbox label="Overwrite their change" value={overwrites} onChange={setOverwrites} />
+      )}
+      {hasRisks && (
+        <Checkbox label="Acknowledge the risks" value={acceptsRisks} onChange={setAcceptsRisks} />
       )}
       {words.map((word, at) => (
         <TextField

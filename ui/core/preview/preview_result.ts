@@ -16,11 +16,14 @@ import {
   PreviewService,
   Reboot,
 } from "../../../proto/gen/batuta/preview_pb.ts";
+import { type Risk, RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import { ResourceSchema } from "../../../proto/gen/cosi/resource_pb.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { RiskAcknowledgement, unacknowledgedOf } from "../../../resources/risk/risk.ts";
 import type { Api } from "../connection/api.ts";
 import { contentOf, findSecretPlaceholders, toWire } from "./documents.ts";
 import type { Plan } from "./proposal.ts";
-import { isWrite, titleOf, type Write } from "./steps.ts";
+import { creation, isWrite, titleOf, type Write } from "./steps.ts";
 
 /** A write to a resource that another user has changed since it was read. */
 export interface WriteConflict {
@@ -35,6 +38,8 @@ export interface PreviewResult {
   readonly clashes: readonly WriteConflict[];
   readonly effects: readonly Effect[];
   readonly actions: readonly Action[];
+  /** Without the refused ones that are among the problems. */
+  readonly risks: readonly Risk[];
   readonly isComplete: boolean;
 }
 
@@ -71,7 +76,7 @@ export async function computePreview(api: Api, plan: Plan): Promise<PreviewResul
   const problems = [...plan.problems ?? [], ...writes.flatMap(findSecretPlaceholders)];
   const clashes: WriteConflict[] = [];
   if (writes.length === 0) {
-    return { plan, problems, clashes, effects: [], actions: [], isComplete: true };
+    return { plan, problems, clashes, effects: [], actions: [], risks: [], isComplete: true };
   }
   const reply = await api.client(PreviewService).preview({
     changes: changesOf(writes),
@@ -89,7 +94,19 @@ export async function computePreview(api: Api, plan: Plan): Promise<PreviewResul
     else if (contentOf(theirs) !== contentOf(before)) clashes.push({ write, theirs });
   }
   const { effects, actions, complete: isComplete } = reply;
-  return { plan, problems: [...new Set(problems)], clashes, effects, actions, isComplete };
+  const risks = [
+    ...new Map([...plan.risks ?? [], ...reply.risks].map((risk) => [risk.id, risk])).values(),
+  ]
+    .filter(({ verdict, isExisting }) => isExisting || verdict !== RiskVerdict.REFUSED);
+  return { plan, problems: [...new Set(problems)], clashes, effects, actions, risks, isComplete };
+}
+
+/** Adds the steps that acknowledge the risks. They come last, because the cluster may be new. */
+export function withAcknowledgements(forecast: PreviewResult): PreviewResult {
+  const steps = unacknowledgedOf(forecast).map(({ id, cluster }) =>
+    creation(RiskAcknowledgement, id, { labels: { [LABEL_CLUSTER]: cluster } })
+  );
+  return { ...forecast, plan: { ...forecast.plan, steps: [...forecast.plan.steps, ...steps] } };
 }
 
 /** Returns the most severe impact of the change. */
@@ -133,6 +150,7 @@ export function isSamePreview(shown: PreviewResult, fresh: PreviewResult): boole
       one.plan.basis ?? one.plan.notes,
       one.plan.command,
       one.problems,
+      unacknowledgedOf(one).map(({ id }) => id),
       weightOf(one),
       isComplete && one.effects.map(({ count, diff }) => [count, diff]),
       isComplete &&

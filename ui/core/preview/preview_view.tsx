@@ -11,6 +11,7 @@ import { writtenMs } from "../../../cosi/resource.ts";
 import { HistoryService } from "../../../proto/gen/batuta/history_pb.ts";
 import { type Effect, Reboot } from "../../../proto/gen/batuta/preview_pb.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { unacknowledgedOf, verdictWordOf } from "../../../resources/risk/risk.ts";
 import { useCall } from "../hooks/call.ts";
 import { useHostName } from "../hooks/fleet.ts";
 import { useNamesIn } from "../hooks/host_names.ts";
@@ -62,7 +63,7 @@ export function MessageList({ of }: { of: readonly string[] }) {
 /** Renders a preview and the equivalent `ctl` command. */
 export function PreviewView({ forecast }: { forecast: PreviewResult }) {
   return useMemo(() => {
-    const { plan, problems, clashes, actions, effects, isComplete } = forecast;
+    const { plan, problems, clashes, actions, effects, risks, isComplete } = forecast;
     const { steps, skipped = [], notes = [], command = commandOf(steps) } = plan;
     const weight = weightOf(forecast);
     const said = (isWarning: boolean): string[] =>
@@ -74,6 +75,22 @@ export function PreviewView({ forecast }: { forecast: PreviewResult }) {
           <div role="alert">
             <Notice tone="attention" title="The server would refuse this change">
               <MessageList of={problems.map((text) => masked(plan, text))} />
+            </Notice>
+          </div>
+        )}
+        {risks.length > 0 && (
+          <div role="alert">
+            <Notice
+              tone={unacknowledgedOf(forecast).length > 0 ? "attention" : "changing"}
+              title="The change could strand machines or destroy data"
+            >
+              <MessageList
+                of={risks.map(({ id, message, advice, verdict, isExisting }) =>
+                  `Risk ${id} (${verdictWordOf(verdict)}${
+                    isExisting ? ", from an earlier change" : ""
+                  }): ${message}; ${advice}.`
+                )}
+              />
             </Notice>
           </div>
         )}

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The risk check of a machine configuration. @module */
+
+import { withoutSecretVersions } from "../../../talos/config/secret_values.ts";
+import type { Risk } from "../risk.ts";
+import { findFirewallRisks, type Peer } from "./firewall.ts";
+import { findSettingRisks } from "./settings.ts";
+import type { ConfigSummary } from "./summary.ts";
+import { keyOfValue, riskOfValue } from "./values.ts";
+import {
+  type ActualVolume,
+  type ConfiguredVolumes,
+  findUnsignedTpmRisks,
+  findVolumeRisks,
+} from "./volumes.ts";
+
+/** A configuration, and what its machine and cluster run now. */
+export interface ConfigRiskFacts {
+  readonly wanted: ConfigSummary;
+  /** What the machine runs. For a new machine, what a similar member runs, if there is one. */
+  readonly applied: ConfigSummary | undefined;
+  /** Absent for a new machine. */
+  readonly volumes?: {
+    readonly applied: ConfiguredVolumes;
+    readonly actual: ReadonlyMap<string, ActualVolume>;
+  } | undefined;
+  /** The redacted configuration before a change whose health gate the machine has not passed. */
+  readonly beforeLastChange?: string | undefined;
+  /** What the control planes run; absent until the cluster is bootstrapped. */
+  readonly controlPlanes?: readonly ConfigSummary[] | undefined;
+  readonly peers?: readonly Peer[];
+  /** The machine has reported an image without a PCR signing key. */
+  readonly isUnsigned?: boolean;
+}
+
+function secretsOf(config: ConfigSummary | undefined): Set<string> {
+  return new Set(config?.redacted.match(/\$\(secret:[\w.-]+@\d+\)/g));
+}
+
+/** A value that a machine runs already is no risk for it, but it would still break a new machine. */
+function findValueRisks({ wanted, applied, volumes }: ConfigRiskFacts): Risk[] {
+  const known = new Set(applied?.unusable.map(keyOfValue));
+  const hasSameSecrets = secretsOf(wanted).isSubsetOf(secretsOf(applied));
+  const isFatal = ({ isCertain }: Pick<Risk, "isCertain">) => isCertain && volumes === undefined;
+  return [
+    ...wanted.unusable.filter((value) => isFatal(value) || !known.has(keyOfValue(value))),
+    ...wanted.unusableSecrets.filter((value) => isFatal(value) || !hasSameSecrets),
+  ].map(riskOfValue);
+}
+
+/** Lists the risks that the wanted configuration adds to those that the machine has already. */
+export function findConfigRisks(facts: ConfigRiskFacts): Risk[] {
+  const { wanted, applied, volumes, beforeLastChange, controlPlanes, peers = [] } = facts;
+  const lockouts = volumes ? findVolumeRisks(wanted.volumes, volumes.applied, volumes.actual) : [];
+  const isRevert = beforeLastChange !== undefined && beforeLastChange !== applied?.redacted &&
+    withoutSecretVersions(beforeLastChange) === withoutSecretVersions(wanted.redacted) &&
+    wanted.unusableSecrets.length === 0;
+  if (isRevert) return lockouts;
+  const { isControlPlane } = wanted;
+  const flannelPort = (isControlPlane ? wanted : controlPlanes?.[0])?.flannelPort;
+  const running = controlPlanes?.map(({ settings }) => settings);
+  const risks = [
+    ...lockouts,
+    ...facts.isUnsigned
+      ? findUnsignedTpmRisks(wanted.volumes, applied?.volumes, volumes !== undefined)
+      : [],
+    ...findValueRisks(facts),
+    ...applied && running ? findSettingRisks(wanted.settings, applied.settings, running) : [],
+    ...findFirewallRisks(wanted.firewall, applied?.firewall, {
+      isControlPlane,
+      peers,
+      flannelPort,
+    }),
+  ];
+  return [...new Map(risks.map((risk) => [risk.reason.code + risk.change, risk])).values()];
+}

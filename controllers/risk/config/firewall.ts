@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Finds ingress rules that close a port between the machines of a cluster. Neither try mode nor the
+ * health gate sees them, because Talos admits the tunnel and established connections.
+ *
+ * @module
+ */
+
+import { RiskReason } from "../../../resources/reasons/risk.ts";
+import { pickList, pickText } from "../../../talos/config/validate/checks.ts";
+import type { Risk } from "../risk.ts";
+import { type Documents, mainValueOf, valueOf } from "./fields.ts";
+import { contains } from "./subnets.ts";
+
+interface Rule {
+  readonly protocol: string;
+  readonly ports: readonly (readonly number[])[];
+  readonly subnets: readonly string[];
+  readonly exceptions: readonly string[];
+}
+
+/** The ingress firewall of a machine, and the settings that decide which ports it needs. */
+export interface Firewall {
+  readonly blocksByDefault: boolean;
+  readonly rules: readonly Rule[];
+  readonly hasKubeSpan: boolean;
+  readonly apiServerPort: number;
+}
+
+/** Another machine of the cluster. */
+export interface Peer {
+  readonly isControlPlane: boolean;
+  readonly addresses: readonly string[];
+}
+
+/** A machine's place in its cluster. */
+export interface Topology {
+  readonly isControlPlane: boolean;
+  readonly peers: readonly Peer[];
+  /** Absent or 0 if the port of the CNI is not known. */
+  readonly flannelPort: number | undefined;
+}
+
+interface Need {
+  readonly service: string;
+  readonly protocol: "tcp" | "udp";
+  readonly port: number;
+  readonly from: readonly Peer[];
+}
+
+/** Reads the firewall of a configuration. */
+export function firewallOf(documents: Documents): Firewall {
+  const rules = documents.filter(({ kind }) => kind === "NetworkRuleConfig").map(({ value }) => {
+    const ingress = (field: string) =>
+      pickList(value, "ingress").map((entry) => pickText(entry, field)).filter(Boolean);
+    return {
+      protocol: pickText(value, "portSelector.protocol"),
+      ports: pickList(value, "portSelector.ports").map((range) =>
+        `${range}`.split("-").map(Number)
+      ),
+      subnets: ingress("subnet"),
+      exceptions: ingress("except"),
+    };
+  });
+  return {
+    blocksByDefault: valueOf(documents, "NetworkDefaultActionConfig", "ingress") === "block",
+    rules,
+    hasKubeSpan: valueOf(documents, "KubeSpanConfig", "enabled") === true ||
+      mainValueOf(documents, "machine.network.kubespan.enabled") === true,
+    apiServerPort: Number(
+      valueOf(documents, "KubeAPIServerConfig", "apiPort") ??
+        mainValueOf(documents, "cluster.controlPlane.localAPIServerPort") ?? 0,
+    ) || 6443,
+  };
+}
+
+/** Whether a firewall can block anything. */
+export function isFiltering({ blocksByDefault, rules }: Firewall): boolean {
+  return blocksByDefault || rules.length > 0;
+}
+
+function needsOf(firewall: Firewall, { isControlPlane, peers, flannelPort }: Topology): Need[] {
+  const udp = (service: string, port: number): Need => ({
+    service,
+    protocol: "udp",
+    port,
+    from: peers,
+  });
+  // Talos trusts the KubeSpan interface, which carries all other traffic between the machines.
+  if (firewall.hasKubeSpan) return [udp("KubeSpan", 51820)];
+  const tcp = (service: string, port: number, from: readonly Peer[]): Need => ({
+    service,
+    protocol: "tcp",
+    port,
+    from,
+  });
+  const controlPlanes = peers.filter((peer) => peer.isControlPlane);
+  return [
+    ...isControlPlane
+      ? [
+        tcp("etcd", 2379, controlPlanes),
+        tcp("etcd", 2380, controlPlanes),
+        tcp("kube-apiserver", firewall.apiServerPort, peers),
+        tcp("trustd", 50001, peers.filter((peer) => !peer.isControlPlane)),
+      ]
+      : [],
+    tcp("kubelet", 10250, controlPlanes),
+    tcp("apid", 50000, controlPlanes),
+    ...flannelPort ? [udp("Flannel", flannelPort)] : [],
+  ];
+}
+
+/** If the default is to accept, each rule for a port drops every source that it does not list. */
+function admits({ blocksByDefault, rules }: Firewall, need: Need, address: string): boolean {
+  const relevant = rules.filter(({ protocol, ports }) =>
+    protocol === need.protocol &&
+    ports.some(([low = 0, high = low]) => low <= need.port && need.port <= high)
+  );
+  const lists = ({ subnets, exceptions }: Rule): boolean =>
+    subnets.some((subnet) => contains(subnet, address)) &&
+    !exceptions.some((subnet) => contains(subnet, address));
+  return blocksByDefault ? relevant.some(lists) : relevant.every(lists);
+}
+
+/** Which address a peer calls from is not known, so one admitted address is enough. */
+function blockedOf(firewall: Firewall, topology: Topology): { port: string; peer: Peer }[] {
+  return needsOf(firewall, topology).flatMap((need) =>
+    need.from.filter(({ addresses }) =>
+      addresses.length > 0 && !addresses.some((address) => admits(firewall, need, address))
+    ).map((peer) => ({ port: `${need.port}/${need.protocol} (${need.service})`, peer }))
+  );
+}
+
+/** Reports the ports that the wanted firewall closes and the applied one does not. */
+export function findFirewallRisks(
+  wanted: Firewall,
+  applied: Firewall | undefined,
+  topology: Topology,
+): Risk[] {
+  const known = Map.groupBy(applied ? blockedOf(applied, topology) : [], ({ peer }) => peer);
+  const blocked = blockedOf(wanted, topology)
+    .filter(({ port, peer }) => !known.get(peer)?.some((other) => other.port === port));
+  if (blocked.length === 0) return [];
+  const ports = [...new Set(blocked.map(({ port }) => port))].join(", ");
+  return [{
+    reason: RiskReason.FirewallBlocksCluster(
+      `the firewall blocks ${ports} for other machines of the cluster, such as ` +
+        `${blocked[0]?.peer.addresses[0]}: open connections survive, but new ones fail`,
+    ),
+    advice: "allow these ports from the machines' subnet with a NetworkRuleConfig",
+    isCertain: false,
+    change: JSON.stringify([wanted.blocksByDefault, wanted.rules]),
+  }];
+}

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reduces a configuration to the few facts that the risk checks compare. @module */
+
+import { type ConfigDocument, parseDocuments } from "../../../talos/config/documents.ts";
+import { secretsHeaderOf } from "../../../talos/config/secret_values.ts";
+import { documentsOf, redactedText } from "../../config/apply/config_text.ts";
+import { flannelPortOf, isControlPlane } from "./fields.ts";
+import { type Firewall, firewallOf } from "./firewall.ts";
+import { type Settings, settingsOf } from "./settings.ts";
+import { findUnusableValues, type UnusableValue } from "./values.ts";
+import { type ConfiguredVolumes, volumesOf } from "./volumes.ts";
+
+/** A configuration without its secrets. */
+export interface ConfigSummary {
+  readonly redacted: string;
+  readonly isControlPlane: boolean;
+  readonly volumes: ConfiguredVolumes;
+  readonly settings: Settings;
+  readonly firewall: Firewall;
+  readonly flannelPort: number | undefined;
+  readonly unusable: readonly UnusableValue[];
+  /** The unusable values that come from write-only secrets. */
+  readonly unusableSecrets: readonly UnusableValue[];
+}
+
+/** A waiting machine is checked at each step of a rollout, and most redacted texts are equal. */
+const BY_TEXT = new Map<string, ConfigSummary>();
+const MAX_TEXTS = 64;
+const BY_DATA = new WeakMap<Uint8Array, ConfigSummary>();
+
+/** Summarizes a redacted configuration, in which static keys have no fingerprints. */
+export function summarizeRedacted(redacted: string): ConfigSummary {
+  const known = BY_TEXT.get(redacted);
+  if (known !== undefined) return known;
+  const documents = documentsOf(redacted) ?? [];
+  const summary = {
+    redacted,
+    isControlPlane: isControlPlane(documents),
+    volumes: volumesOf(documents),
+    settings: settingsOf(documents),
+    firewall: firewallOf(documents),
+    flannelPort: flannelPortOf(documents),
+    unusable: findUnusableValues(documents),
+    unusableSecrets: [],
+  };
+  if (BY_TEXT.size >= MAX_TEXTS) BY_TEXT.clear();
+  BY_TEXT.set(redacted, summary);
+  return summary;
+}
+
+/** Summarizes a generated configuration. */
+export function summarize(config: Uint8Array): ConfigSummary {
+  const known = BY_DATA.get(config);
+  if (known !== undefined) return known;
+  let summary = summarizeRedacted(redactedText(config));
+  const text = new TextDecoder().decode(config);
+  if (summary.redacted !== "" && (secretsHeaderOf(text) !== "" || text.includes("passphrase"))) {
+    summary = withSecrets(summary, parseDocuments(text));
+  }
+  BY_DATA.set(config, summary);
+  return summary;
+}
+
+function withSecrets(summary: ConfigSummary, documents: readonly ConfigDocument[]): ConfigSummary {
+  const unusableSecrets = findUnusableValues(documents)
+    .filter(({ path }) => !summary.unusable.some((shown) => shown.path === path))
+    .map((value) => ({ ...value, problem: "gets a value from a secret that is not valid here" }));
+  return { ...summary, volumes: volumesOf(documents), unusableSecrets };
+}

@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Finds values that Talos accepts, and then ignores or fails on. @module */
+
+import { posix } from "node:path";
+import { KMS_PORT, SERVER_TUNNEL_ADDRESS } from "../../../base/tunnel.ts";
+import { RiskReason } from "../../../resources/reasons/risk.ts";
+import { encryptedVolumes, fieldsOf, isServerKey } from "../../../talos/config/encryption.ts";
+import { canonicalAddress } from "../../../talos/config/ip.ts";
+import { pick, pickList, pickText } from "../../../talos/config/validate/checks.ts";
+import type { Risk } from "../risk.ts";
+import {
+  apiServerFlagOf,
+  type Documents,
+  isControlPlane,
+  isHidden,
+  mainValueOf,
+  textsOf,
+  valueOf,
+} from "./fields.ts";
+import {
+  AUDIT_POLICY,
+  check,
+  KUBELET,
+  type Mismatch,
+  POD_SECURITY,
+  RESOURCES,
+  type Shape,
+} from "./kubernetes_shapes.ts";
+import { contains } from "./subnets.ts";
+
+/** A value that Talos cannot use. */
+export interface UnusableValue extends Mismatch {
+  /** What happens to the machine. */
+  readonly loss: string;
+  readonly isCertain: boolean;
+}
+
+function failing(mismatches: readonly Mismatch[], loss: string): UnusableValue[] {
+  return mismatches.map((each) => ({ ...each, loss, isCertain: each.mayBeNewer !== true }));
+}
+
+/** Checks a setting in the v1alpha1 document, and in the document that replaces it in Talos 1.14. */
+function checkBoth(documents: Documents, shape: Shape, old: string, kind: string, field: string) {
+  return [
+    ...check(shape, mainValueOf(documents, old), old),
+    ...check(shape, valueOf(documents, kind, field), `${kind}.${field}`),
+  ];
+}
+
+function findIgnoredAddresses(documents: Documents): UnusableValue[] {
+  const hosts = [mainValueOf(documents, "machine.network.extraHostEntries") ?? []].flat();
+  return Object.entries({
+    "machine.network.nameservers": mainValueOf(documents, "machine.network.nameservers"),
+    "machine.network.extraHostEntries": hosts.map((entry) => pickText(entry, "ip")),
+    "machine.kubelet.clusterDNS": mainValueOf(documents, "machine.kubelet.clusterDNS"),
+    "KubeletConfig.clusterDNS": valueOf(documents, "KubeletConfig", "clusterDNS"),
+  }).flatMap(([path, addresses]) =>
+    textsOf(addresses).filter((text) => !isHidden(text) && canonicalAddress(text) === undefined)
+      .map((text) => ({
+        path,
+        problem: `has ${JSON.stringify(text.slice(0, 80))}, which is not an IP address`,
+        loss: "the entry is ignored, so names may not resolve",
+        isCertain: false,
+      }))
+  );
+}
+
+function mayCreate(path: string): boolean {
+  return /^\/*var(?:\/|$)/.test(path) || posix.dirname(path) === "/etc/kubernetes/manifests" ||
+    path === "/etc/cri/conf.d/20-customization.part";
+}
+
+function findBadFiles(documents: Documents): Mismatch[] {
+  return pickList(mainValueOf(documents, "machine"), "files").flatMap((file) => {
+    const [path, op] = [pickText(file, "path"), pickText(file, "op")];
+    if (isHidden(path) || isHidden(op)) return [];
+    const problem = !["create", "append", "overwrite"].includes(op)
+      ? `needs the op create, append or overwrite for ${JSON.stringify(path)}`
+      : op === "create" && !mayCreate(path)
+      ? `creates ${JSON.stringify(path)}, but Talos creates files only under /var`
+      : undefined;
+    return problem === undefined ? [] : { path: "machine.files", problem };
+  });
+}
+
+function findBadAdmission(documents: Documents): Mismatch[] {
+  const disabled = apiServerFlagOf(documents, "disable-admission-plugins");
+  if (disabled.some((names) => names.includes("PodSecurity"))) return [];
+  return [
+    ...pickList(mainValueOf(documents, "cluster.apiServer"), "admissionControl"),
+    ...documents.filter(({ kind }) => kind === "KubeAdmissionControlConfig").map(({ value }) =>
+      value
+    ),
+  ].filter((plugin) => pick(plugin, "name") === "PodSecurity")
+    .flatMap((plugin) => check(POD_SECURITY, pick(plugin, "configuration"), "PodSecurity"));
+}
+
+function findControlPlaneValues(documents: Documents): UnusableValue[] {
+  const audit = checkBoth(
+    documents,
+    AUDIT_POLICY,
+    "cluster.apiServer.auditPolicy",
+    "KubeAuditPolicyConfig",
+    "configuration",
+  );
+  const resources = Object.entries({
+    apiServer: "KubeAPIServerConfig",
+    controllerManager: "KubeControllerManagerConfig",
+    scheduler: "KubeSchedulerConfig",
+  }).flatMap(([name, kind]) =>
+    checkBoth(documents, RESOURCES, `cluster.${name}.resources`, kind, "resources")
+  );
+  return [
+    ...failing([...audit, ...resources], "the control plane does not start after its next reboot"),
+    ...failing(findBadAdmission(documents), "kube-apiserver does not start"),
+  ];
+}
+
+/** Talos sends KMS calls to its HTTPS proxy, which cannot reach the tunnel. */
+function findProxiedKms(documents: Documents): Mismatch[] {
+  if (![...encryptedVolumes(documents).values()].flat().some(isServerKey)) return [];
+  const variables = {
+    ...fieldsOf(mainValueOf(documents, "machine.env")),
+    ...fieldsOf(valueOf(documents, "EnvironmentConfig", "variables")),
+  };
+  if (!variables.HTTPS_PROXY && !variables.https_proxy) return [];
+  const isExempt = String(variables.NO_PROXY || variables.no_proxy || "").split(",")
+    .map((entry) => entry.trim()).some((entry) =>
+      isHidden(entry) || ["*", `[${SERVER_TUNNEL_ADDRESS}]:${KMS_PORT}`].includes(entry) ||
+      contains(entry.includes("/") ? entry : `${entry}/128`, SERVER_TUNNEL_ADDRESS)
+    );
+  const path = variables.NO_PROXY ? "NO_PROXY" : "no_proxy";
+  return isExempt ? [] : [{ path, problem: `must contain ${SERVER_TUNNEL_ADDRESS}` }];
+}
+
+/** Lists the unusable values of a configuration. It skips those that redaction has hidden. */
+export function findUnusableValues(documents: Documents): UnusableValue[] {
+  const kubelet = checkBoth(
+    documents,
+    KUBELET,
+    "machine.kubelet.extraConfig",
+    "KubeletConfig",
+    "config",
+  );
+  return [
+    ...findIgnoredAddresses(documents),
+    ...failing(findBadFiles(documents), "the machine does not finish its next boot"),
+    ...failing(kubelet, "the kubelet does not start after the next reboot"),
+    ...failing(
+      findProxiedKms(documents),
+      "the machine calls the KMS through its HTTPS proxy, and cannot unlock its volumes",
+    ),
+    ...isControlPlane(documents) ? findControlPlaneValues(documents) : [],
+  ];
+}
+
+/** Identifies a value without its position in a list, which unrelated changes can shift. */
+export function keyOfValue({ path, problem }: Mismatch): string {
+  return `${path.replace(/\[\d+\]/g, "[]")} ${problem}`;
+}
+
+/** The risk of an unusable value. */
+export function riskOfValue(value: UnusableValue): Risk {
+  const { path, problem, loss, isCertain } = value;
+  return {
+    reason: RiskReason.UnusableConfigValue(`${path} ${problem}: ${loss}`),
+    advice: "correct the value",
+    isCertain,
+    change: keyOfValue(value),
+  };
+}
