@@ -23,6 +23,8 @@ export interface Installation {
 export interface SystemDisk {
   /** Boot assets; absent on an empty disk. */
   installation?: Installation;
+  /** The path of a disk that has Talos's partitions and no bootloader: its installer did not finish. */
+  partitioned?: string;
   /** The META partition; values written before an installation are in memory only. */
   readonly meta: Map<number, string>;
   /** The STATE partition: the configuration, and one that is staged for the next boot. */
@@ -67,6 +69,11 @@ export function emptyDisk(): SystemDisk {
   return { meta: new Map() };
 }
 
+/** The path of the disk with a META partition, which Talos takes for its system disk. */
+export function systemDiskPath({ installation, partitioned }: SystemDisk): string | undefined {
+  return installation?.disk ?? partitioned;
+}
+
 /** Whether a text is the label of a partition that every installed machine has. */
 export function isPartitionLabel(text: string): text is PartitionLabel {
   return (PARTITION_LABELS as readonly string[]).includes(text);
@@ -89,6 +96,7 @@ export function wipePartitions(disk: SystemDisk, labels: Iterable<PartitionLabel
         break;
       case "META":
         disk.meta.clear();
+        delete disk.partitioned;
         break;
       case "STATE":
         delete disk.config;

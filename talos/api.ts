@@ -22,7 +22,7 @@ import {
   LinkStatusSpecSchema,
 } from "../proto/gen/talos/resource/network_pb.ts";
 import { type MachineComponents, readComponents, readService } from "./components.ts";
-import { type Installation, installSystem } from "./install.ts";
+import { type Installation, type InstallResult, installSystem } from "./install.ts";
 import { readSchematicId } from "./schematic.ts";
 import type { TalosSession, TalosSessions } from "./session.ts";
 import type { TalosTarget } from "./target.ts";
@@ -141,8 +141,12 @@ export interface TalosApi extends UpgradeCalls {
     target: TalosTarget,
     options?: TalosCallOptions & { readonly withPartitions?: boolean },
   ): Promise<readonly MachineDisk[]>;
-  /** Installs the system and restarts the machine; an installed one is only restarted. */
-  install(target: TalosTarget, what: Installation, options?: TalosCallOptions): Promise<void>;
+  /** Installs Talos, or completes an interrupted installation. It does not reboot. */
+  install(
+    target: TalosTarget,
+    what: Installation,
+    options?: TalosCallOptions,
+  ): Promise<InstallResult>;
   /** Writes a key of META; `value` may be a secret. */
   metaWrite(
     target: TalosTarget,

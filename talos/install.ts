@@ -4,15 +4,21 @@
  * Installs Talos through `LifecycleService`, for versions that do not install when a configuration
  * is applied.
  *
+ * Talos regards itself as installed from the moment it finds a META partition, for the rest of that
+ * boot. The installer creates the partitions first and the bootloader last, so only its exit code
+ * shows that the disk can boot.
+ *
  * @module
  */
 
-import { CodedError, codeOf } from "../base/errors.ts";
+import { codeOf } from "../base/errors.ts";
 import type { Secret } from "../base/redact.ts";
 import { ContainerdNamespace, ContainerDriver } from "../proto/gen/talos/common_pb.ts";
 import type { LifecycleServiceInstallProgress } from "../proto/gen/talos/machine_pb.ts";
+import { StorageService } from "../proto/gen/talos/storage_pb.ts";
+import { createClient } from "../rpc/client.ts";
 import type { TalosSession } from "./session.ts";
-import { untilVolumeReady } from "./volumes.ts";
+import { readDisks, untilVolumeReady } from "./volumes.ts";
 
 /** The image to install and its target disk. */
 export interface Installation {
@@ -34,36 +40,61 @@ const LAST_LINES = 3;
 
 const CALL_TIMEOUT_MS = 30_000;
 const META_NODE_TOKEN = 0x10;
+/** Only a machine that has had a configuration has formatted these partitions. */
+const DATA_PARTITIONS = ["STATE", "EPHEMERAL"];
+
+/** The result of an installation. `words` has the installer's last lines. */
+export type InstallResult =
+  | { readonly kind: "installed" }
+  /** The call can be repeated. */
+  | { readonly kind: "failed"; readonly words: string }
+  /** The disk had an incomplete system and is empty again. Only the next boot can install. */
+  | { readonly kind: "wiped"; readonly words: string };
+
+interface Options {
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal;
+}
 
 /**
- * Pulls the image, installs it and restarts the machine. Can be repeated: a machine that is installed
- * is only restarted.
+ * Pulls the image and installs it, without a reboot. Call it only for a machine that had no system
+ * disk before the first call: a system disk is taken for the remains of an earlier call.
  *
- * @throws CodedError with the machine's error message.
+ * @throws CodedError `failedPrecondition` while an earlier installer is still running.
  */
 export async function installSystem(
-  { machine, images, lifecycle, state }: TalosSession,
+  session: TalosSession,
   { image, disk, nodeToken }: Installation,
-  options: { readonly timeoutMs: number; readonly signal?: AbortSignal },
-): Promise<void> {
+  options: Options,
+): Promise<InstallResult> {
+  const { machine, images, lifecycle, state } = session;
   for await (const _ of images.pull({ containerd: CONTAINERD, imageRef: image }, options));
-  try {
-    const { exitCode, words } = await followInstaller(lifecycle.install({
-      containerd: CONTAINERD,
-      source: { imageName: image },
-      destination: { disk },
-    }, options));
-    if (exitCode !== 0) throw new CodedError("unavailable", words);
-  } catch (error) {
-    if (codeOf(error) !== "alreadyExists") throw error;
-  }
+  const request = { containerd: CONTAINERD, source: { imageName: image } };
+  const first = await followInstaller(
+    lifecycle.install({ ...request, destination: { disk } }, options),
+  ).catch((error) => codeOf(error) === "alreadyExists" ? undefined : Promise.reject(error));
+  if (first !== undefined && first.exitCode !== 0) return { kind: "failed", words: first.words };
   const short = { ...options, timeoutMs: CALL_TIMEOUT_MS };
+  if (first === undefined) {
+    const partial = (await readDisks(state, short, true)).find((each) => each.isSystemDisk);
+    if (partial === undefined) return { kind: "wiped", words: "The installation was interrupted" };
+    // An upgrade succeeds only on a disk with a bootloader, and writes the whole system again.
+    const { exitCode, words } = await followInstaller(lifecycle.upgrade(request, options));
+    const hasData = partial.filledPartitions?.some((label) => DATA_PARTITIONS.includes(label));
+    if (exitCode === undefined || exitCode !== 0 && hasData) return { kind: "failed", words };
+    if (exitCode !== 0) {
+      // Boot media halt on a disk with a META partition.
+      const devices = [{ device: partial.name, skipVolumeCheck: true }];
+      await createClient(StorageService, session.channel).blockDeviceWipe({ devices }, short);
+      return { kind: "wiped", words: `The system on the disk is incomplete. ${words}` };
+    }
+  }
   // Up to Talos 1.14.0-rc.1 the installation leaves META in memory. Any write stores all keys, but
   // only once Talos has discovered the new partition; before that the write succeeds without effect.
   await untilVolumeReady(state, "META", short);
   const value = new TextEncoder().encode(nodeToken.reveal());
   await machine.metaWrite({ key: META_NODE_TOKEN, value }, short);
-  await machine.reboot({}, short);
+  return { kind: "installed" };
 }
 
 /** Reads the installer's output to its end. The exit code is absent if none was reported. */

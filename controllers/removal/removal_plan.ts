@@ -309,15 +309,15 @@ function runningOutcome(situation: Situation): Outcome {
   if (stage === undefined) {
     // The machine may be rebooting. A reset can work even if no session is ever established.
     if (resetIn === undefined && elapsedMs > SESSION_MS) return resets;
+    // Talos stops its API first and wipes last, so a restart now would leave the secrets behind.
+    if (resetIn !== undefined && toldMs < RESET_MS) return { kind: "wait", waiting: RESETTING };
     const cause = removal.sessionError === "" ? "" : ` (${removal.sessionError})`;
     const silent = `the machine must be reset and its API does not answer${cause}`;
     return {
       kind: "wait",
       waiting: elapsedMs > SESSION_MS
         ? RemovalBlocked(`${silent}: restart it, or ${forceRemoveAdvice(situation)}`)
-        : resetIn === undefined
-        ? RemovingMachine(silent)
-        : RESETTING,
+        : RemovingMachine(silent),
     };
   }
   // A machine that accepts the cluster's credentials has booted with its configuration.

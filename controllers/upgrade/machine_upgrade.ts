@@ -6,6 +6,7 @@ import { type Controller, defineController } from "../../cosi/controller.ts";
 import { wait } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { MachineUpgradeSpec_Step as Step } from "../../proto/gen/batuta/upgrade_pb.ts";
+import { MachineStatusEvent_MachineStage as EventStage } from "../../proto/gen/talos/machine_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { type FactsOf, lookup, one, parent, quiet, type ReaderOf } from "../../cosi/inputs.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -22,6 +23,8 @@ import {
   ANNOTATION_UPGRADE_ATTEMPT,
   LABEL_CLUSTER,
 } from "../../resources/labels.ts";
+import { MachineInstallation } from "../../resources/machine/machine_installation.ts";
+import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { talosOf } from "../../resources/talos/compatibility.ts";
@@ -72,6 +75,8 @@ const INPUTS = {
   schematic: one(SchematicConfiguration),
   genOptions: quiet(one(MachineConfigGenOption)),
   config: one(ClusterMachineConfig),
+  installation: one(MachineInstallation),
+  snapshot: quiet(one(MachineStatusSnapshot)),
   told: one(ClusterMachineConfigStatus),
   identity: quiet(one(ClusterMachineIdentity)),
   status: PRESENT_STATUS,
@@ -200,7 +205,10 @@ async function gatherFacts(
     first: first?.talosVersion ? await imageOf(first.talosVersion, first.schematicId) : undefined,
     isConfigured: (told?.spec.clusterMachineConfigSha256 ?? "") !== "",
     isTooOld: live?.stage === Stage.MACHINE_STAGE_MAINTENANCE && told === undefined &&
-      isTooOld(status, contract),
+      !inputs.installation?.spec.installingInBoot && isTooOld(status, contract),
+    isRebooting: Boolean(told?.spec.preRebootBootId) ||
+      live?.stage === Stage.MACHINE_STAGE_REBOOTING ||
+      inputs.snapshot?.spec.machineStatus?.stage === EventStage.REBOOTING,
     hasNodeToken: inputs.nodeToken !== undefined,
     isAdmitted: current !== undefined && admitted.includes(ticketOf(current)),
     attempt: cluster.metadata.annotations[ANNOTATION_UPGRADE_ATTEMPT] ?? "",

@@ -4,7 +4,7 @@
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../base/clock.ts";
-import { codeOf, formatError } from "../../base/errors.ts";
+import { CodedError, codeOf, formatError } from "../../base/errors.ts";
 import { redactParameters, Secret } from "../../base/redact.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { derived, every, type FactsOf, first, one, outside, quiet } from "../../cosi/inputs.ts";
@@ -43,7 +43,7 @@ import { TARGET } from "../talos/target.ts";
 import { planMaintenanceTask, type Progress } from "./maintenance_task_plan.ts";
 
 interface Ports {
-  readonly talos: Pick<TalosApi, "install" | "replaceSystem" | "bootNewSystem">;
+  readonly talos: Pick<TalosApi, "install" | "readDisks" | "replaceSystem" | "bootNewSystem">;
   readonly schematics: SchematicPort;
   readonly installImages: InstallImageSource;
   readonly teardown: TeardownPort;
@@ -95,7 +95,10 @@ export function maintenanceTaskController(ports: Ports): Controller {
         return { step: Step.WAIT, error: "" };
       } catch (error) {
         if (signal.aborted || codeOf(error) === undefined) throw error;
-        return afterFailure(error, current?.spec.failures ?? 0, ports.clock.nowMs());
+        const mayBePartial = spec.disk !== "" && action === "install" &&
+          await ports.talos.readDisks(target, { signal })
+            .then((disks) => disks.some(({ isSystemDisk }) => isSystemDisk), () => true);
+        return afterFailure(error, current?.spec.failures ?? 0, mayBePartial, ports.clock.nowMs());
       }
     },
   });
@@ -159,8 +162,16 @@ async function install(
 ): Promise<Progress> {
   const image = current?.spec.image ?? "";
   if (disk !== "") {
-    await talos.install(target, { image, disk, nodeToken: new Secret(nodeToken) }, { signal });
-    return { step: Step.WAIT, error: "" };
+    const what = { image, disk, nodeToken: new Secret(nodeToken) };
+    const result = await talos.install(target, what, { signal });
+    if (result.kind === "installed") {
+      return { step: Step.REBOOT, error: "", installedInBoot: target.boot };
+    }
+    const words = redactParameters(result.words);
+    if (result.kind === "failed") throw new CodedError("unavailable", words);
+    const error = `${current?.spec.error || words}; the incomplete system was wiped: ` +
+      "check the disk, reboot the machine from its boot media, and install again";
+    return { step: Step.FAILED, error };
   }
   const result = await talos.replaceSystem(target, {
     image,
@@ -175,12 +186,19 @@ async function install(
   return { step: result.kind === "installed" ? Step.REBOOT : Step.WAIT, error: "" };
 }
 
-function afterFailure(cause: unknown, before: number, nowMs: number): Progress {
+function afterFailure(
+  cause: unknown,
+  before: number,
+  mayBePartial: boolean,
+  nowMs: number,
+): Progress {
   const code = codeOf(cause);
   // A busy machine may still run an earlier call, whose response was lost.
   const failures = before + (code === "failedPrecondition" ? 0 : 1);
   const error = redactParameters(formatError(cause));
-  return code === "notFound" || code === "invalidArgument" || failures >= MAX_FAILURES
+  const isFinal = code === "notFound" || code === "invalidArgument" || failures >= MAX_FAILURES;
+  // Only another call can complete or wipe what an installer has left on the disk.
+  return isFinal && !mayBePartial
     ? { step: Step.FAILED, error, failures }
     : { error, failures, retryAt: timestampFromMs(nowMs + RETRY_MS) };
 }

@@ -84,13 +84,16 @@ function nextStep(
 ): Decision {
   const { current, target, live, nowMs } = facts;
   const step = spec.step ?? Step.PREPARE;
-  const hasRebooted = target?.boot !== task.spec.boot;
+  const hasRebooted = target?.boot !== (spec.installedInBoot || task.spec.boot);
   if (step === Step.PREPARE && (facts.isMember || hasRebooted)) {
     const event = facts.isMember ? "was added to a cluster" : "has rebooted";
     return failure(spec, `the machine ${event} meanwhile; nothing was changed`);
   }
   if (live === undefined) return { spec, waiting: MachineReason.MachineDisconnected() };
-  if (hasRebooted) return verify(task, spec, facts);
+  // Without the installer's exit code, a system disk may be unable to boot. The next call finds out.
+  const isInterrupted = step === Step.INSTALL && task.spec.disk !== "" &&
+    systemDiskOf(facts.status);
+  if (hasRebooted && !isInterrupted) return verify(task, spec, facts);
   if (step === Step.WAIT) return { spec };
   // The installed image has no join token, so only the node token admits the machine again.
   if (facts.nodeToken === undefined) {
@@ -112,6 +115,9 @@ function verify(
   const disk = systemDiskOf(status);
   if (status?.spec.schematic === undefined || disk === undefined) {
     return { spec, waiting: MachineReason.WaitingForMachineData("version and disks") };
+  }
+  if (spec.step === Step.INSTALL && disk === "") {
+    return failure(spec, spec.error || "the machine has rebooted during the installation");
   }
   const seen = {
     talos: status.spec.talosVersion.replace(/^v/, ""),

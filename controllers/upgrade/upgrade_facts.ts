@@ -40,6 +40,8 @@ export interface UpgradeFacts {
   /** The machine is in maintenance mode, and its Talos cannot read the cluster's configurations. */
   readonly isTooOld: boolean;
   readonly hasNodeToken: boolean;
+  /** A configuration change or a user has requested a reboot, or the machine has announced one. */
+  readonly isRebooting?: boolean;
   readonly boot: string;
   readonly live: LiveStatus | undefined;
   /** Absent until the server has a Talos session in the machine's current boot. */

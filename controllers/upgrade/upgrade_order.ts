@@ -112,12 +112,18 @@ function nextControlPlane(
   const next = due.find(({ metadata, spec }) => spec.ill || metadata.id !== leader) ??
     (away.length === 0 || isReverting ? due[0] : undefined);
   if (next === undefined) {
+    const { TalosUpgradeInProgress, UpgradeWaitsForMachine } = UpgradeReason;
+    const lost = away.filter(({ spec }) => spec.reasonCode !== TalosUpgradeInProgress.code);
     return held(
-      UpgradeReason.UpgradeWaitsForMachine(
-        `control planes are upgraded first: bring ${
-          listed(away)
-        } back online, or remove it from the cluster`,
-      ),
+      lost.length === 0
+        ? TalosUpgradeInProgress(
+          `control planes are upgraded first: waiting for ${listed(away)} to reboot`,
+        )
+        : UpgradeWaitsForMachine(
+          `control planes are upgraded first: bring ${
+            listed(lost)
+          } back online, or remove it from the cluster`,
+        ),
     );
   }
   const isPair = machines.filter(hasEtcd).length === 2;

@@ -54,6 +54,7 @@ import { advance } from "./upgrade_states.ts";
 import {
   describeFallback,
   describeUnhealthy,
+  LOST_MS,
   needsCleanUp,
   planInProgress,
 } from "./upgrade_steps.ts";
@@ -237,14 +238,7 @@ function planIdleMachine(record: MachineUpgradeSpec, facts: UpgradeFacts): Upgra
     const requeue = facts.health === undefined ? {} : { retryAfterMs: REQUEUE_MS };
     return { ...enterPhase(UpgradeState.FAILED, undefined), ...requeue };
   }
-  if (!isUp(facts)) {
-    return enterPhase(
-      UpgradeState.AWAY,
-      UpgradeReason.UpgradeWaitsForMachine(
-        "the machine is unreachable; it will be upgraded when it is back online",
-      ),
-    );
-  }
+  if (!isUp(facts)) return planAbsence(record, facts);
   if (schematicError !== undefined) {
     return enterPhase(UpgradeState.UNFIT, undefined, { error: schematicError });
   }
@@ -270,6 +264,25 @@ function planIdleMachine(record: MachineUpgradeSpec, facts: UpgradeFacts): Upgra
   const move = planDueUpgrade(record, isUnready, facts);
   const changes = { standing: UpgradeState.DUE, ill: isUnready, ...risks, ...move.changes };
   return { ...move, changes };
+}
+
+/** A reboot is progress until it takes too long. Its signs end before the machine is back. */
+function planAbsence(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecision {
+  const { TalosUpgradeInProgress, UpgradeWaitsForMachine } = UpgradeReason;
+  const wasAway = record.standing === UpgradeState.AWAY;
+  const leftMs = LOST_MS - (wasAway ? elapsedMs(record, facts) : 0);
+  const isRebooting = facts.isRebooting ||
+    wasAway && record.reasonCode === TalosUpgradeInProgress.code;
+  if (isRebooting && leftMs > 0) {
+    const reason = TalosUpgradeInProgress("the machine is rebooting; it is upgraded afterwards");
+    return { ...enterPhase(UpgradeState.AWAY, reason), retryAfterMs: leftMs };
+  }
+  return enterPhase(
+    UpgradeState.AWAY,
+    UpgradeWaitsForMachine(
+      "the machine is unreachable; it will be upgraded when it is back online",
+    ),
+  );
 }
 
 function planDueUpgrade(

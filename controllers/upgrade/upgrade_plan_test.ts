@@ -284,3 +284,10 @@ Deno.test("planMachineUpgrade() remembers an unhealthy image while another is re
     match(decide(next(recovered, { wanted: OLD }), BACK), /^CURRENT/);
   }
 });
+
+Deno.test("planMachineUpgrade() counts a requested reboot as progress for 15 minutes", () => {
+  const rebooting = plan({}, { ...OFF, isRebooting: true }).spec;
+  match(decide(rebooting, OFF), /^AWAY.*is rebooting.*\[TalosUpgradeInProgress\]/);
+  match(decide(rebooting, { ...OFF, ...LATE, isRebooting: true }), /\[UpgradeWaitsForMachine\]/);
+  match(decide({}, OFF), /\[UpgradeWaitsForMachine\]/);
+});

@@ -46,7 +46,7 @@ const ETCD_DOWNGRADE_TIMEOUT_MS = 2 * 60_000;
 /** The reboot is requested again if the machine still runs after this time, in ms. */
 const REBOOT_MS = 5 * 60_000;
 /** A machine that is unreachable or unhealthy for this long needs an operator, in ms. */
-const LOST_MS = 15 * 60_000;
+export const LOST_MS = 15 * 60_000;
 /** How long to wait for a locked machine, for etcd's quorum, or for an uncordon that fails, in ms. */
 const SKIPPED_MS = 2 * 60_000;
 

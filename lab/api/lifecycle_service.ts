@@ -16,10 +16,10 @@ import {
 import { implementService, type Service } from "../../rpc/grpc/service.ts";
 import type { Boot } from "../boot/boot.ts";
 import { writeSystem } from "../boot/boot_entries.ts";
-import { pullInstaller, readInstallerImage } from "../images/installer_image.ts";
+import { systemDiskPath } from "../disk.ts";
+import { failsAt, pullInstaller, readInstallerImage } from "../images/installer_image.ts";
 import { pullImage } from "../images/pull.ts";
 import { checkReady } from "../boot/power.ts";
-import { setStage } from "../boot/status.ts";
 import { publishSystemDisk } from "../resources/volumes.ts";
 
 /** Exit codes of the installer. A retry cannot fix invalid input. */
@@ -44,8 +44,8 @@ export function lifecycleService(boot: Boot): Service {
   return implementService(LifecycleService, {
     install: async function* ({ source, destination }) {
       const image = checkSource(boot, source?.imageName ?? "");
-      if (boot.core.disk.installation !== undefined) {
-        throw new CodedError("alreadyExists", "Talos is already installed");
+      if (boot.hasSeenMeta) {
+        throw new CodedError("alreadyExists", "machine is already installed");
       }
       const disk = destination?.disk ?? "";
       if (!boot.core.hardware.disks.some(({ name }) => `/dev/${name}` === disk)) {
@@ -53,6 +53,16 @@ export function lifecycleService(boot: Boot): Service {
       }
       yield* streamInstaller(boot, "install", async () => {
         const installer = await pullInstaller(boot, image);
+        // The partition table comes first, and the bootloader last.
+        boot.core.disk.partitioned = disk;
+        publishSystemDisk(boot);
+        boot.core.changed.fire();
+        await boot.core.clock.sleep(boot.core.pace.installMs, boot.signal);
+        boot.signal.throwIfAborted();
+        if (failsAt(boot.core, image, "install")) {
+          throw new CodedError("unknown", "mkfs.xfs: pwrite failed: Input/output error");
+        }
+        delete boot.core.disk.partitioned;
         boot.core.disk.installation = { disk, image, ...installer };
         // This call does not flush META: its keys stay in memory until the next MetaWrite.
         if (boot.config !== undefined) boot.core.disk.config = boot.config.text;
@@ -61,10 +71,16 @@ export function lifecycleService(boot: Boot): Service {
     },
     upgrade: async function* ({ source }) {
       const image = checkSource(boot, source?.imageName ?? "");
-      if (boot.core.disk.installation === undefined) {
-        throw new CodedError("failedPrecondition", "Talos is not installed");
+      if (!boot.hasSeenMeta) throw new CodedError("failedPrecondition", "Talos is not installed");
+      if (systemDiskPath(boot.core.disk) === undefined) {
+        throw new CodedError("internal", "system disk not found");
       }
       yield* streamInstaller(boot, "upgrade", async () => {
+        await boot.core.clock.sleep(boot.core.pace.installMs, boot.signal);
+        boot.signal.throwIfAborted();
+        if (boot.core.disk.installation === undefined) {
+          throw new CodedError("unknown", "failed to detect bootloader: file does not exist");
+        }
         writeSystem(boot, image, await pullInstaller(boot, image));
       });
     },
@@ -123,12 +139,8 @@ async function runInstaller(
   what: "install" | "upgrade",
   finish: () => Promise<void>,
 ): Promise<Progress[]> {
-  const before = boot.stage;
   boot.busyWith = what;
   try {
-    if (what === "install") setStage(boot, "installing");
-    await boot.core.clock.sleep(boot.core.pace.installMs, boot.signal);
-    boot.signal.throwIfAborted();
     await finish();
     return [message(`${what} done`), exitCode(0)];
   } catch (error) {
@@ -136,6 +148,5 @@ async function runInstaller(
     return [message(`${what} failed: ${formatError(error)}`), exitCode(code)];
   } finally {
     boot.busyWith = undefined;
-    if (what === "install" && !boot.signal.aborted) setStage(boot, before);
   }
 }

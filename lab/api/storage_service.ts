@@ -11,7 +11,7 @@ import {
 import { implementService, type Service } from "../../rpc/grpc/service.ts";
 import { rolesOfCall } from "./access.ts";
 import { type Boot, isConfigured } from "../boot/boot.ts";
-import { PARTITION_LABELS, type PartitionLabel, wipePartitions } from "../disk.ts";
+import { PARTITION_LABELS, type PartitionLabel, systemDiskPath, wipePartitions } from "../disk.ts";
 import { countCall } from "../machine_core.ts";
 import { publishSystemDisk } from "../resources/volumes.ts";
 
@@ -35,7 +35,7 @@ export function storageService(boot: Boot, roles: ReadonlySet<string>): Service 
           size: BigInt(disk.sizeBytes),
           deviceName: `/dev/${disk.name}`,
           type: Disk_DiskType.SSD,
-          systemDisk: boot.core.disk.installation?.disk === `/dev/${disk.name}`,
+          systemDisk: systemDiskPath(boot.core.disk) === `/dev/${disk.name}`,
           readonly: disk.readonly ?? false,
           busPath: "/pci0000:00/0000:00:05.0/virtio2/",
           subsystem: "/sys/class/block",
@@ -47,12 +47,13 @@ export function storageService(boot: Boot, roles: ReadonlySet<string>): Service 
 
 /** The system partitions on a device that may be wiped. A device is named without `/dev/`. */
 function partitionsToWipe(
-  { core: { hardware, disk: { installation } } }: Boot,
+  { core: { hardware, disk: content } }: Boot,
   { device, skipVolumeCheck }: BlockDeviceWipeDescriptor,
 ): readonly PartitionLabel[] {
   const path = `/dev/${device}`;
+  const system = systemDiskPath(content);
   const labels = PARTITION_LABELS.filter((_, index) =>
-    path === installation?.disk || path === `${installation?.disk}${index + 1}`
+    path === system || path === `${system}${index + 1}`
   );
   const disk = hardware.disks.find(({ name }) => name === device);
   if (disk === undefined && labels.length === 0) {

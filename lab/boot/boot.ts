@@ -119,6 +119,8 @@ export interface Boot {
   readonly meta: Map<number, string>;
   /** The encrypted volumes that are open, by label. */
   readonly unlocked: Map<string, UnlockedVolume>;
+  /** Talos regards itself as installed once it has seen a META partition, even after a wipe. */
+  hasSeenMeta?: boolean;
   stage: MachineStage;
   /** The active configuration. A partial one leaves the machine in maintenance mode. */
   config: MachineConfig | undefined;

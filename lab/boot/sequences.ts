@@ -50,6 +50,7 @@ export type Spawn = (name: string, run: () => Promise<void>) => void;
 /** Takes a machine from power-on to running; returns when the boot is over or fully up. */
 export async function runSequences(boot: Boot, spawn: Spawn): Promise<void> {
   await inSequence(boot, "initialize", () => initialize(boot));
+  if (haltsOnDisk(boot)) return await untilAny([], () => false, boot.signal);
   if (failsToBoot(boot)) {
     await flushEvents(boot);
     return await restart(boot);
@@ -57,7 +58,7 @@ export async function runSequences(boot: Boot, spawn: Spawn): Promise<void> {
   spawn("time", () => synchronizeTime(boot));
   if (!isConfigured(boot)) await waitForConfig(boot);
   const { core } = boot;
-  if (core.disk.installation === undefined && !isRecentTalos(boot.version)) {
+  if (!boot.hasSeenMeta && !isRecentTalos(boot.version)) {
     try {
       await inSequence(boot, "install", () => install(boot));
     } catch (error) {
@@ -70,6 +71,14 @@ export async function runSequences(boot: Boot, spawn: Spawn): Promise<void> {
     return;
   }
   await inSequence(boot, "boot", () => startServices(boot, spawn));
+}
+
+/** Boot media with `talos.halt_if_installed` stop at a disk with a META partition. */
+function haltsOnDisk({ core, kernelArgs, kernelLog }: Boot): boolean {
+  const halts = core.disk.partitioned !== undefined &&
+    /\btalos\.halt_if_installed=1/.test(kernelArgs);
+  if (halts) kernelLog.write("warn", "[talos] Talos is already installed to disk");
+  return halts;
 }
 
 async function initialize(boot: Boot): Promise<void> {

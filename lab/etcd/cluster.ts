@@ -101,10 +101,13 @@ export class EtcdCluster {
   /**
    * Adds a running learner.
    *
-   * @throws CodedError `unavailable` without a majority.
+   * @throws CodedError `unavailable` without a majority; `failedPrecondition` if there is a learner.
    */
   join(applicant: EtcdApplicant): EtcdMember {
     this.#needQuorum();
+    if (this.members().some(({ isLearner }) => isLearner)) {
+      throw new CodedError("failedPrecondition", "etcdserver: too many learner members in cluster");
+    }
     return this.#add(applicant, true);
   }
 

@@ -6,19 +6,23 @@
  * @module
  */
 
-import { CodedError } from "../../base/errors.ts";
+import { CodedError, codeOf, formatError } from "../../base/errors.ts";
 import { asText, asTree } from "../../kubernetes/objects.ts";
 import { type Boot, clusterIdOf, isControlPlane } from "../boot/boot.ts";
 import { crashLoop, startedMessage } from "../boot/crash_loop.ts";
 import type { EtcdApplicant } from "./cluster.ts";
 import { sectionOf } from "../kubernetes/components.ts";
 import { flagError } from "../kubernetes/flags.ts";
+import { countCall } from "../machine_core.ts";
 import { publishEtcdMember } from "../network/network.ts";
 import { setService } from "../boot/status.ts";
 import { msToNextTick, pause, REAL_MS, scaled, waitUpTo } from "../boot/timing.ts";
 import { defaultEtcdImage, pullMissing } from "../images/workload_images.ts";
 import { defaultEtcdVersion } from "../versions.ts";
 import type { ClusterWorld } from "../world.ts";
+
+/** Attempts to join that etcd refused because it has a learner are counted under this name. */
+export const REFUSED_JOIN = "refused etcd join";
 
 const REMOVED = "the member has been permanently removed";
 const NO_QUORUM = "Health check failed: context deadline exceeded";
@@ -32,15 +36,21 @@ export async function runEtcd(boot: Boot, cluster: ClusterWorld): Promise<void> 
   while (core.pullsImages && !await pullMissing(boot, image)) {
     await pause(boot, scaled(boot, REAL_MS.firstBackOff));
   }
-  if (core.disk.etcdMemberId === undefined) {
+  while (core.disk.etcdMemberId === undefined) {
     // Wait until etcd is bootstrapped, on this machine or on another control plane.
     await cluster.changed.until(
       () => core.disk.etcdMemberId !== undefined || etcd.isBootstrapped() && etcd.hasQuorum(),
       signal,
     );
     await pause(boot, core.pace.serviceMs);
+    try {
+      core.disk.etcdMemberId ??= etcd.join(applicantOf(boot)).id;
+    } catch (error) {
+      if (codeOf(error) === "failedPrecondition") countCall(core, REFUSED_JOIN);
+      boot.kernelLog.write("warn", `[talos] error adding member: ${formatError(error)}`);
+    }
   }
-  const id = core.disk.etcdMemberId ??= etcd.join(applicantOf(boot)).id;
+  const id = core.disk.etcdMemberId;
   // Talos reads these settings only here: applying a configuration never restarts etcd.
   const version = etcdVersionOf(boot);
   const flags = Object.keys(asTree(sectionOf(boot, "etcd").extraArgs));

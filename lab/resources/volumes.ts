@@ -24,6 +24,7 @@ import {
   type PartitionLabel,
   SEPARATE_VOLUMES,
   type SeparateVolume,
+  systemDiskPath,
 } from "../disk.ts";
 import { isTree } from "../machine_config.ts";
 import { isRecentTalos } from "../versions.ts";
@@ -66,8 +67,9 @@ export function provisionVolumes(boot: Boot): void {
 
 /** Publishes the system disk and the status of its partitions. */
 export function publishSystemDisk(boot: Boot): void {
-  const { installation } = boot.core.disk;
-  if (installation === undefined) {
+  const path = systemDiskPath(boot.core.disk);
+  boot.hasSeenMeta ||= path !== undefined;
+  if (path === undefined) {
     boot.resources.remove("SystemDisks.block.talos.dev", "system-disk");
   } else {
     boot.resources.put(
@@ -75,19 +77,19 @@ export function publishSystemDisk(boot: Boot): void {
       "system-disk",
       SystemDiskSpecSchema,
       create(SystemDiskSpecSchema, {
-        diskId: installation.disk.replace("/dev/", ""),
-        devPath: installation.disk,
+        diskId: path.replace("/dev/", ""),
+        devPath: path,
       }),
     );
   }
   for (const [index, label] of PARTITION_LABELS.entries()) {
-    publishVolume(boot, label, installation && `${installation.disk}${index + 1}`);
-    if (installation !== undefined) publishContent(boot, label, installation.disk, index + 1);
+    publishVolume(boot, label, path && `${path}${index + 1}`);
+    if (path !== undefined) publishContent(boot, label, path, index + 1);
   }
   if (!hasVolumes(boot)) return;
   for (const [index, volume] of SEPARATE_VOLUMES.entries()) {
     const isSeparate = boot.core.disk.separateVolumes?.includes(volume) === true;
-    if (isSeparate) publishVolume(boot, volume, `${installation?.disk}${index + 7}`);
+    if (isSeparate) publishVolume(boot, volume, `${path}${index + 7}`);
     else publishDirectory(boot, volume);
   }
 }
@@ -148,9 +150,7 @@ function publishDirectory(boot: Boot, volume: SeparateVolume): void {
 }
 
 function ephemeralSize({ core }: Boot): bigint {
-  const disk = core.hardware.disks.find(({ name }) =>
-    core.disk.installation?.disk === `/dev/${name}`
-  );
+  const disk = core.hardware.disks.find(({ name }) => systemDiskPath(core.disk) === `/dev/${name}`);
   const taken = Object.values(SIZES).reduce((sum, size) => sum + size, 0n);
   return BigInt(disk?.sizeBytes ?? 0) - taken;
 }

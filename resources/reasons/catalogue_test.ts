@@ -34,7 +34,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     WaitingForFinalizers WaitingForHealthBaseline WaitingForHealthyMachine WaitingForMachineData
     WaitingForProviderPowerOn WaitingForProviderWipe WaitingForProvisionedMachines
     WaitingForReconnect WaitingForRolloutSlot WaitingForUpgradeOrder WaitingToDeprovision
-    WaitingToLeave`,
+    WaitingToLeave WaitingForEtcdJoin`,
   blocked: `
     BootstrapMachineNotReady BootstrapManifestsOutOfSync CARotationBlocked ClusterLocked
     ClusterPaused DrainBlockedByPDB EtcdMemberWithoutMachine EtcdQuorumAtRisk
@@ -58,7 +58,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     GitAccessDenied GitAccountMissing GitChangesRefused GitCommitInvalid GitConfirmationRequired
     GitHostKeyChanged GitLimitExceeded GitOwnershipConflict
     GitRiskNotAcknowledged GitSourceSuspended SecretNotFound
-    InstallerPullFailed InvalidConfig InvalidConfigPatch JoinTokenInvalid JoinTokenNoLongerValid
+    InstallationNeedsReboot InstallerPullFailed InvalidConfig InvalidConfigPatch JoinTokenInvalid JoinTokenNoLongerValid
     KubernetesUpgradeFailed LoadBalancerPortsExhausted MachineCredentialsMismatch
     MachineNotUpgraded MachineRevoked MachineSetConfigErrors MachineUnhealthy ManifestsFailed
     NoControlPlane NoInstallDisk NodeTokenMismatch ParentNotFound ProviderDoesNotOwnMachine

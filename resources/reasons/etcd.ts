@@ -20,6 +20,15 @@ export const EtcdReason = defineReasons({
     nextStep: "Batuta continues when the other etcd members are healthy.",
     command: "batuta ctl cluster status <cluster>",
   },
+  WaitingForEtcdJoin: {
+    severity: "progress",
+    message: (machines: string) =>
+      `control planes join etcd one at a time: waiting for ${machines}`,
+    description: "etcd accepts one new member at a time, so this control plane gets its " +
+      "configuration when the one before it has joined.",
+    nextStep: "Batuta continues when that machine has joined etcd, or after 10 minutes.",
+    command: "batuta ctl cluster status <cluster>",
+  },
   EtcdDataLost: {
     severity: "actionRequired",
     message: (lastBackup: string | undefined) =>

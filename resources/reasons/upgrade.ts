@@ -110,6 +110,16 @@ export const UpgradeReason = defineReasons({
     nextStep: "Batuta continues automatically.",
     command: "batuta ctl machine logs <machine>",
   },
+  InstallationNeedsReboot: {
+    severity: "actionRequired",
+    message: (error: string) =>
+      `the installation failed, and is tried again when the machine has booted from its boot media: ${error}`,
+    description: "The installer stopped after it had partitioned the disk. Batuta has wiped the " +
+      "incomplete system, but Talos refuses a second installation in the same boot.",
+    nextStep: "Check the install disk, make sure that the boot media are still attached, and " +
+      "reboot the machine.",
+    command: "batuta ctl machine reboot <machine>",
+  },
   InstallationFailed: {
     severity: "actionRequired",
     message: (error: string) => `the installation failed and is tried again: ${error}`,

@@ -13,6 +13,7 @@ import type { StateCore } from "../../cosi/state/core.ts";
 import { listResources, peekResource } from "../../cosi/typed.ts";
 import { isFingerprintOf, physicalMacAddresses } from "../../controllers/link/hardware.ts";
 import { credentialsOf } from "../../controllers/talos/target.ts";
+import { MaintenanceTaskStatusSpec_Step as Step } from "../../proto/gen/batuta/installation_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
@@ -30,6 +31,11 @@ import { MachineReadmission } from "../../resources/link/machine_readmission.ts"
 import { readmissionEndMs } from "../../resources/link/machine_readmission_rules.ts";
 import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
 import { SharedUUID } from "../../resources/link/shared_uuid.ts";
+import { MachineInstallation } from "../../resources/machine/machine_installation.ts";
+import {
+  MaintenanceTask,
+  MaintenanceTaskStatus,
+} from "../../resources/machine/maintenance_task.ts";
 import { TalosLinkStatus } from "../../resources/mirror/link_status.ts";
 import { TalosSystemDisk } from "../../resources/mirror/system_disk.ts";
 import { TalosConfig } from "../../resources/talos/talos_config.ts";
@@ -77,9 +83,19 @@ export function isInstalled(
   machineId: string,
   annotations: Readonly<Record<string, string>>,
 ): boolean {
+  if (isBeingInstalled(state, machineId)) return false;
   if (ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN in annotations) return true;
   return listResources(state, TalosSystemDisk, { [LABEL_MIRROR_MACHINE]: machineId })
     .some(({ spec }) => spec.devPath !== "" || spec.diskId !== "");
+}
+
+/** Whether the server has started an installer that has not succeeded. The disk may not boot. */
+export function isBeingInstalled(state: StateCore, machineId: string): boolean {
+  const installation = peekResource(state, MachineInstallation, machineId)?.spec;
+  if (installation?.installingInBoot) return !installation.installed;
+  const status = peekResource(state, MaintenanceTaskStatus, machineId)?.spec;
+  return status?.step === Step.INSTALL &&
+    Boolean(peekResource(state, MaintenanceTask, machineId)?.spec.disk);
 }
 
 /** Whether the machine is a member of a cluster or is assigned to a machine set. */

@@ -13,7 +13,10 @@ import { CodedError } from "../../base/errors.ts";
 import { retryOnConflict } from "../../base/retry_on_conflict.ts";
 import { sh } from "../../base/shell.ts";
 import { checkDisks, chooseInstallDisk } from "../../controllers/config/install/install_disk.ts";
-import { systemDiskOf } from "../../controllers/config/install/installation_plan.ts";
+import {
+  FIRST_WITH_INSTALL_CALL,
+  systemDiskOf,
+} from "../../controllers/config/install/installation_plan.ts";
 import { PRESENT_STATUS } from "../../controllers/machine/present_status.ts";
 import { LIVE_STATUS } from "../../controllers/talos/live_status.ts";
 import { BOOT } from "../../controllers/talos/target.ts";
@@ -46,8 +49,6 @@ export interface LifecycleRequest {
 
 type Status = Resource<typeof MachineStatus>;
 
-/** The first Talos minor version that can be installed without a configuration. */
-const FIRST_WITH_INSTALL = 13;
 const TASK_MS = 45 * 60_000;
 const POLL_MS = 200;
 /** How long a request waits for the data of a machine that has just connected. */
@@ -100,7 +101,7 @@ function chooseVersion(operation: Operation, text: string, running: string) {
 }
 
 function chooseDisk(operation: Operation, text: string, status: Status): string {
-  if (talosMinor(status.spec.talosVersion) < FIRST_WITH_INSTALL) {
+  if (talosMinor(status.spec.talosVersion) < FIRST_WITH_INSTALL_CALL) {
     const why = `this needs Talos 1.13 or later, and it runs ${status.spec.talosVersion}`;
     throw refusal(operation, `${why}; boot newer media, or add it to a cluster`);
   }

@@ -2,11 +2,14 @@
 
 // Tests the installation of Talos: the image, the target disk, and failures.
 
-import { match, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import type { State } from "../../cosi/state/state.ts";
+import { REFUSED_JOIN } from "../../lab/etcd/member.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
 import { type EmulatedMachine, startMachine } from "../../lab/machine.ts";
 import type { MachineOptions } from "../../lab/machine_options.ts";
+import { paceAt } from "../../lab/machine_core.ts";
+import { createWorld } from "../../lab/world.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
@@ -22,6 +25,7 @@ import { MachineInstallation } from "../../resources/machine/machine_installatio
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import {
   createResource,
+  ctl,
   listResources,
   RECENT_TALOS_VERSION,
   type ServerProcess,
@@ -42,20 +46,24 @@ async function joinedMachine(
 ): Promise<EmulatedMachine & AsyncDisposable> {
   const machine = startMachine({ kernelArgs, ...options });
   await within(DEADLINE_MS, "the machine is inventoried", async () => {
-    const [status] = await listResources(state, MachineStatus);
+    const statuses = await listResources(state, MachineStatus);
+    const status = statuses.find(({ metadata }) => metadata.id === machine.uuid);
     return (status?.spec.hardware?.blockdevices.length ?? 0) > 0;
   });
   return Object.assign(machine, { [Symbol.asyncDispose]: () => machine.close() });
 }
 
-async function createCluster(state: State, machineId: string, talosVersion: string): Promise<void> {
+async function createCluster(
+  state: State,
+  machines: string | readonly string[],
+  talosVersion: string,
+): Promise<void> {
   const labels = { [LABEL_CLUSTER]: CLUSTER, [LABEL_CONTROL_PLANE_ROLE]: "" };
   await createResource(state, Cluster, CLUSTER, { talosVersion, kubernetesVersion: "1.34.1" });
   await createResource(state, MachineSet, SET, {}, labels);
-  await createResource(state, MachineSetNode, machineId, {}, {
-    ...labels,
-    [LABEL_MACHINE_SET]: SET,
-  });
+  for (const id of [machines].flat()) {
+    await createResource(state, MachineSetNode, id, {}, { ...labels, [LABEL_MACHINE_SET]: SET });
+  }
 }
 
 async function untilReady(state: State): Promise<void> {
@@ -121,4 +129,72 @@ Deno.test("a machine is installed on the disk that a patch of a template names",
   await createCluster(state, machine.uuid, TALOS_VERSION);
   await untilReady(state);
   strictEqual(machine.installation?.disk, "/dev/vdb");
+});
+
+const RECENT = { talosVersion: `v${RECENT_TALOS_VERSION}` };
+
+function callsOf({ calls }: EmulatedMachine): number[] {
+  return ["Reboot", "Bootstrap"].map((name) => calls.get(name) ?? 0);
+}
+
+Deno.test("an installer that fails after partitioning is shown, and repeated after a reboot", async () => {
+  await using server = await startServerProcess();
+  const { state } = server;
+  await using machine = await joinedMachine(server, RECENT);
+  await using free = await joinedMachine(server, RECENT);
+  machine.quirks.badImages = free.quirks.badImages = { installer: "install" };
+  await createCluster(state, machine.uuid, RECENT_TALOS_VERSION);
+  const [code, output] = await ctl(server, "machine", "install", free.uuid, "--disk=vda", "--yes");
+  strictEqual(code, 1, output);
+  match(output, /code 7: .*Input\/output error; the incomplete system was wiped/);
+  await within(DEADLINE_MS, "the incomplete system is wiped", async () => {
+    const [, explained] = await ctl(server, "explain", "machine", machine.uuid);
+    return /from its boot media: The installer ended with code 7/.test(explained);
+  });
+  for (const each of [machine, free]) {
+    deepStrictEqual([callsOf(each), each.disk.partitioned], [[0, 0], undefined]);
+  }
+  machine.quirks.badImages = {};
+  const [rebootCode, answer] = await ctl(server, "machine", "reboot", machine.uuid, "--yes");
+  strictEqual(rebootCode, 0, answer);
+  await untilReady(state);
+  deepStrictEqual(callsOf(machine), [2, 1]);
+});
+
+Deno.test("a server that is killed during an installation verifies it, and reboots the machine", async () => {
+  await using server = await startServerProcess();
+  // Boot media that are older than the cluster cannot install from its configuration.
+  await using machine = await joinedMachine(server, {
+    talosVersion: "v1.13.9",
+    pace: { ...paceAt(50), installMs: 2_000 },
+  });
+  await createCluster(server.state, machine.uuid, RECENT_TALOS_VERSION);
+  await machine.until(
+    () => machine.disk.partitioned !== undefined,
+    AbortSignal.timeout(DEADLINE_MS),
+  );
+  await server.end("SIGKILL");
+  await server.start();
+  await machine.until(() => machine.calls.has("Bootstrap"), AbortSignal.timeout(DEADLINE_MS));
+  deepStrictEqual(
+    [machine.view().version, machine.calls.get("LifecycleService/Upgrade"), callsOf(machine)],
+    [RECENT.talosVersion, 1, [1, 1]],
+  );
+});
+
+Deno.test("control planes join etcd one at a time", async () => {
+  await using server = await startServerProcess();
+  await using cleanup = new AsyncDisposableStack();
+  const { state } = server;
+  const world = createWorld();
+  const machines = await Promise.all(
+    [1, 2, 3].map(async () => cleanup.use(await joinedMachine(server, { ...RECENT, world }))),
+  );
+  await createCluster(state, machines.map(({ uuid }) => uuid), RECENT_TALOS_VERSION);
+  await Promise.all(
+    machines.map((each) =>
+      each.until(() => each.disk.etcdMemberId !== undefined, AbortSignal.timeout(DEADLINE_MS))
+    ),
+  );
+  deepStrictEqual(machines.map(({ calls }) => calls.get(REFUSED_JOIN) ?? 0), [0, 0, 0]);
 });

@@ -79,6 +79,7 @@ import {
 } from "../../health/gate.ts";
 import { alwaysNeedsReboot, changesBootOnlyFields, needsExplicitReboot } from "./boot_only.ts";
 import { type ImportFacts, planImport, readRunningConfig } from "./import_plan.ts";
+import { ETCD_JOIN_SOURCES, findEtcdJoinWait } from "./etcd_join.ts";
 import { ETCD_LOSS_SOURCES, findEtcdLoss } from "./etcd_loss.ts";
 
 /** The Talos calls of this controller. */
@@ -119,6 +120,7 @@ const INPUTS = {
   summary: quiet(one(ClusterMachineStatus)),
   health: HEALTH_SOURCES,
   etcdLoss: ETCD_LOSS_SOURCES,
+  etcdJoin: ETCD_JOIN_SOURCES,
   quorum: QUORUM_SOURCES,
   encryption: ENCRYPTION_SOURCES,
   imageRisk: INSTALL_RISK_SOURCES,
@@ -160,6 +162,12 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
       riskHold: await findConfigHold(machine, options.inputs, reader),
       etcdLoss: await findEtcdLoss(machine, options.inputs, reader),
       imageHold: await checkImage(machine, options.inputs.live, reader, options.signal),
+      etcdJoinWait: await findEtcdJoinWait(
+        machine,
+        options.inputs.current,
+        reader,
+        ports.clock.nowMs(),
+      ),
       encryptionRisk: await findEncryptionRisk(machine, options.inputs, {
         reader,
         talos: ports.talos,

@@ -1,10 +1,32 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Keeps a new control plane out of etcd while the rollout of its set has stopped. @module */
+/** Decides when a new control plane may get its configuration, with which it joins etcd. @module */
 
 import type { Reason } from "../../../base/reason.ts";
+import { lookup, type ReaderOf } from "../../../cosi/inputs.ts";
+import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine_identity.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import {
+  ANNOTATION_APPLYING_SHA256,
+  ANNOTATION_REMOVAL_STEP,
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+} from "../../../resources/labels.ts";
+import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { SlotState } from "../../rollout/slot_state.ts";
+
+type Status = Resource<typeof ClusterMachineConfigStatus>;
+
+const INPUTS = { sources: lookup(ClusterMachineConfigStatus, ClusterMachineIdentity) };
+
+/** Lets a `gather` call {@linkcode findEtcdJoinWait}. */
+export const ETCD_JOIN_SOURCES = INPUTS.sources;
+
+/** A control plane that has not joined after this time no longer delays the others, in ms. */
+const JOIN_MS = 10 * 60_000;
 
 const STOPS = [RolloutReason.RolloutStopped, RolloutReason.WaitingForHealthyMachine];
 
@@ -14,4 +36,53 @@ const STOPS = [RolloutReason.RolloutStopped, RolloutReason.WaitingForHealthyMach
  */
 export function findEtcdJoinRisk({ joinsEtcd, blocker }: SlotState): Reason | undefined {
   return joinsEtcd && STOPS.some(({ code }) => code === blocker?.code) ? blocker : undefined;
+}
+
+/** Reads nothing unless the machine is a control plane without a configuration. */
+export async function findEtcdJoinWait(
+  { metadata: { id, labels } }: Resource<typeof ClusterMachine>,
+  current: Status | undefined,
+  reader: ReaderOf<typeof INPUTS>,
+  nowMs: number,
+): Promise<Reason | undefined> {
+  if (!(LABEL_CONTROL_PLANE_ROLE in labels) || current?.spec.clusterMachineConfigSha256) {
+    return undefined;
+  }
+  const query = {
+    labels: { [LABEL_CLUSTER]: labels[LABEL_CLUSTER] ?? "", [LABEL_CONTROL_PLANE_ROLE]: "" },
+  };
+  const statuses = await reader.list(ClusterMachineConfigStatus, query);
+  const members = (await reader.list(ClusterMachineIdentity, query))
+    .filter(({ spec }) => spec.etcdMemberId !== 0n).map(({ metadata }) => metadata.id);
+  return whyNotJoining(id, statuses, members, nowMs);
+}
+
+/**
+ * etcd accepts one learner at a time, and etcd 3.7 keeps dialing every member that it has refused.
+ * So one control plane joins at a time, besides the one that bootstraps etcd. A machine's status is
+ * written before its first configuration is applied, which orders machines that start together.
+ *
+ * @param members The control planes that have reported a healthy etcd member.
+ */
+export function whyNotJoining(
+  id: string,
+  statuses: readonly Status[],
+  members: readonly string[],
+  nowMs: number,
+): Reason | undefined {
+  const queue = statuses.toSorted(({ metadata: a }, { metadata: b }) =>
+    instantMs(a.created) - instantMs(b.created) || (a.created?.nanos ?? 0) - (b.created?.nanos ?? 0)
+  );
+  const own = queue.findIndex(({ metadata }) => metadata.id === id);
+  const joining = queue.filter(({ metadata, spec }, index) => {
+    const { annotations, created, updated } = metadata;
+    const isAhead = spec.clusterMachineConfigSha256 !== "" ||
+      (own < 0 || index < own) && ANNOTATION_APPLYING_SHA256 in annotations;
+    return isAhead && index !== own && !members.includes(metadata.id) &&
+      spec.lastConfigError === "" && !(ANNOTATION_REMOVAL_STEP in annotations) &&
+      nowMs - instantMs(updated ?? created) < JOIN_MS;
+  });
+  return joining.length < (members.length === 0 ? 2 : 1)
+    ? undefined
+    : EtcdReason.WaitingForEtcdJoin(joining.map(({ metadata }) => metadata.id).join(", "));
 }

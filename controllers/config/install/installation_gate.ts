@@ -15,10 +15,7 @@ import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/
 import type { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import type { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import {
-  ANNOTATION_APPLIED_IN_BOOT,
-  ANNOTATION_APPLYING_SHA256,
-} from "../../../resources/labels.ts";
+import { ANNOTATION_APPLIED_IN_BOOT } from "../../../resources/labels.ts";
 import type { MachineInstallation } from "../../../resources/machine/machine_installation.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import type { TalosApi } from "../../../talos/api.ts";
@@ -32,7 +29,12 @@ import {
 } from "../config_facts.ts";
 import { confirmInstallDisk } from "./install_disk_check.ts";
 import type { DiskSelections } from "./install_disk_selection.ts";
-import { needsInstallCall, systemDiskOf } from "./installation_plan.ts";
+import {
+  installationFailure,
+  needsInstallCall,
+  systemDiskOf,
+  wasConfigured,
+} from "./installation_plan.ts";
 
 /** The installation state, in addition to the inputs of the configuration. */
 export interface GateFacts extends ConfigStatusFacts {
@@ -44,6 +46,8 @@ export interface GateFacts extends ConfigStatusFacts {
   readonly encryptionRisk?: Reason | undefined;
   /** Set if the installer image has a risk that holds the installation back. */
   readonly imageHold?: Reason | undefined;
+  /** Set for a new control plane while another one is joining etcd. */
+  readonly etcdJoinWait?: Reason | undefined;
 }
 
 /**
@@ -74,16 +78,22 @@ export function planInstalled<F extends GateFacts>(
   planApply: (machine: Resource<typeof ClusterMachine>, facts: F) => ConfigPlan,
 ): ConfigPlan {
   const { current, boot, installation } = facts;
-  if (facts.stage !== Stage.MACHINE_STAGE_MAINTENANCE) return planApply(machine, facts);
+  const { stage } = facts;
+  const isNew = !wasConfigured(current) && stage !== undefined &&
+    stage !== Stage.MACHINE_STAGE_RUNNING;
+  if (stage !== Stage.MACHINE_STAGE_MAINTENANCE && !isNew) return planApply(machine, facts);
   const pause = (reason: Reason) =>
     current === undefined ? wait(reason) : { ...kept(machine, current), waiting: reason };
   const isAppliedNow = current?.metadata.annotations[ANNOTATION_APPLIED_IN_BOOT] === boot;
   if (facts.imageHold !== undefined && !isAppliedNow && !installation?.spec.systemDisk) {
     return { ...pause(facts.imageHold), retryAfterMs: RECHECK_MS };
   }
-  const isRestarting = installation !== undefined && installation.spec.installingInBoot === boot;
-  if (isRestarting || needsInstallCall(facts.status) && systemDiskOf(facts.status) === "") {
-    return pause(UpgradeReason.InstallingTalos("Talos is being installed"));
+  const hasLostDisk = wasConfigured(current) && Boolean(installation?.spec.systemDisk);
+  const needsSystem = needsInstallCall(facts.status, facts.contract?.spec.version ?? "") &&
+    systemDiskOf(facts.status) === "" && !hasLostDisk;
+  if (installation?.spec.installingInBoot || needsSystem) {
+    const failure = installation && installationFailure(installation.spec);
+    return pause(failure ?? UpgradeReason.InstallingTalos("Talos is being installed"));
   }
   if (current === undefined && isTooOld(facts.status, facts.contract)) {
     return wait(
@@ -93,9 +103,7 @@ export function planInstalled<F extends GateFacts>(
     );
   }
   const annotations = current?.metadata.annotations ?? {};
-  const wasConfigured = current !== undefined &&
-    (current.spec.clusterMachineConfigSha256 !== "" || ANNOTATION_APPLYING_SHA256 in annotations);
-  const hasFailed = wasConfigured && annotations[ANNOTATION_APPLIED_IN_BOOT] !== boot &&
+  const hasFailed = wasConfigured(current) && annotations[ANNOTATION_APPLIED_IN_BOOT] !== boot &&
     installation?.spec.systemDisk === "" && systemDiskOf(facts.status) === "";
   const isFirst = hasFailed
     ? installation.spec.retryInBoot === boot
@@ -104,6 +112,10 @@ export function planInstalled<F extends GateFacts>(
     // The inputs of the risk trigger no reconcile, and the node token is written within moments.
     const retryAfterMs = facts.encryptionRisk.severity === "actionRequired" ? 10_000 : 500;
     return { ...pause(facts.encryptionRisk), retryAfterMs };
+  }
+  if (isFirst && facts.etcdJoinWait !== undefined) {
+    // The other control planes trigger no reconcile of this machine.
+    return { ...pause(facts.etcdJoinWait), retryAfterMs: 1_000 };
   }
   if (!hasFailed) return planApply(machine, facts);
   return installation.spec.retryInBoot === boot

@@ -86,7 +86,21 @@ Deno.test("planInstalled() waits for an installation that the server runs", () =
       // Talos is installed, but the machine has not booted from the disk yet.
       decide({ version: "v1.14.0", disk: "/dev/sda" }, { installingInBoot: "second" }),
       decide({ version: "v1.14.0", disk: "/dev/sda" }, { installingInBoot: "first" }),
+      decide({ version: "v1.14.0", disk: "/dev/sda" }, {
+        installingInBoot: "second",
+        error: "I/O",
+      }),
+      decide({ version: "v1.14.0", disk: "/dev/sda" }, { systemDisk: "/dev/sda" }),
+      // A member that has lost its disk is not installed again.
+      decide({ version: "v1.14.0" }, { systemDisk: "/dev/sda" }),
     ],
-    [waiting, waiting, "as it is"],
+    [
+      waiting,
+      waiting,
+      waiting,
+      "the installation failed and is tried again: I/O",
+      "as it is",
+      "as it is",
+    ],
   );
 });

@@ -6,7 +6,8 @@
  * Up to Talos 1.13 a machine installs itself when it gets its configuration. If it returns to
  * maintenance mode without a system disk, the installation failed and is retried with a backoff.
  * From 1.14 on the server calls the installer, and applies the configuration after the machine has
- * booted from its disk.
+ * booted from its disk. Such an installation is finished only when the installer has reported
+ * success and the machine has rebooted: a failed installer also leaves a system disk behind.
  *
  * @module
  */
@@ -39,8 +40,8 @@ import { talosMinor } from "../../../lang/version.ts";
 /** The inputs of an installation, in addition to the ClusterMachine. */
 export interface InstallationFacts {
   readonly current: Resource<typeof MachineInstallation> | undefined;
-  /** When `current` was last written. */
-  readonly writtenMs: number;
+  /** The version contract of the cluster's configurations. */
+  readonly contract: string;
   readonly status: Resource<typeof MachineStatus> | undefined;
   /**
    * The configuration status, which shows whether the machine got a configuration and in which
@@ -66,16 +67,21 @@ export interface InstallationFacts {
   readonly nowMs: number;
 }
 
-/** The parameters of an installation. */
-export interface InstallAction {
-  readonly target: TalosTarget;
-  readonly image: string;
-  readonly nodeToken: Secret;
-  readonly disk: string;
-}
+/** A call of an installation. */
+export type InstallAction =
+  | {
+    readonly kind: "install";
+    readonly target: TalosTarget;
+    readonly image: string;
+    readonly nodeToken: Secret;
+    readonly disk: string;
+  }
+  | { readonly kind: "reboot"; readonly target: TalosTarget };
 
 /** The first Talos minor version that does not install when a configuration is applied. */
 const FIRST_WITHOUT_INSTALL = 14;
+/** The first Talos minor version that has the installer call. */
+export const FIRST_WITH_INSTALL_CALL = 13;
 
 /** A failed installation is tried again after this time, in ms; it doubles each time. */
 const FIRST_PAUSE_MS = 10_000;
@@ -84,9 +90,41 @@ const LONGEST_PAUSE_MS = 30 * 60_000;
 /** The reboot is requested again if the machine has not rebooted after this time, in ms. */
 const RESTART_MS = 120_000;
 
-/** Whether the server must call the installer explicitly. */
-export function needsInstallCall(status: Resource<typeof MachineStatus> | undefined): boolean {
-  return talosMinor(status?.spec.talosVersion ?? "") >= FIRST_WITHOUT_INSTALL;
+const SYSTEM_LOST = "the installer succeeded, but after the reboot no disk has a system";
+
+/** Whether the server must call the installer: the machine or its configuration cannot install. */
+export function needsInstallCall(
+  status: Resource<typeof MachineStatus> | undefined,
+  contract: string,
+): boolean {
+  const minor = talosMinor(status?.spec.talosVersion ?? "");
+  return minor >= FIRST_WITH_INSTALL_CALL &&
+    Math.max(minor, talosMinor(contract)) >= FIRST_WITHOUT_INSTALL;
+}
+
+/** Whether the machine got a configuration, or may have got one. */
+export function wasConfigured(
+  told: Resource<typeof ClusterMachineConfigStatus> | undefined,
+): boolean {
+  return told !== undefined && (told.spec.clusterMachineConfigSha256 !== "" ||
+    ANNOTATION_APPLYING_SHA256 in told.metadata.annotations);
+}
+
+/** Why an installation that has failed is not finished; absent if it has not failed. */
+export function installationFailure(
+  { error = "", wipedInBoot, installingInBoot }: Omit<Progress, "$typeName" | "retryAt">,
+): Reason | undefined {
+  if (error === "") return undefined;
+  return wipedInBoot && wipedInBoot === installingInBoot
+    ? UpgradeReason.InstallationNeedsReboot(error)
+    : UpgradeReason.InstallationFailed(error);
+}
+
+/** The changes that record one more failure. */
+export function afterFailure(failuresBefore: number, error: string, nowMs: number) {
+  const failures = failuresBefore + 1;
+  const pauseMs = Math.min(FIRST_PAUSE_MS * 2 ** Math.min(failures - 1, 20), LONGEST_PAUSE_MS);
+  return { failures, error, retryAt: timestampFromMs(nowMs + pauseMs) };
 }
 
 /** The system disk. Empty if there is none, and `undefined` until the disks are known. */
@@ -114,21 +152,21 @@ export function planMachineInstallation(
 }
 
 function nextStep(facts: InstallationFacts): Step {
-  const { current, status, boot, live, target } = facts;
+  const { current, status, boot, live } = facts;
   const before = progressOf(current);
   const present = systemDiskOf(status);
-  const systemDisk = present || before.systemDisk || "";
   const isInMaintenance = live?.stage === Stage.MACHINE_STAGE_MAINTENANCE;
-  if (isInMaintenance && target !== undefined && before.installingInBoot === boot) {
-    return installStep({ ...before, systemDisk }, target, facts);
+  // A restored state may show an unfinished installation of a machine that runs in its cluster.
+  if (before.installingInBoot && live?.stage !== Stage.MACHINE_STAGE_RUNNING) {
+    return continueStep(before, facts);
   }
-  // A system disk means that the installation succeeded. A disk that was reported earlier also
-  // counts, because it may still contain data.
+  // A disk that was reported earlier also counts, because it may still contain data.
+  const systemDisk = present || before.systemDisk || "";
   if (systemDisk !== "") return { spec: { systemDisk } };
   if (!isInMaintenance || present === undefined) return { spec: before };
-  if (!needsInstallCall(status)) return retryStep(before, facts);
+  if (!needsInstallCall(status, facts.contract)) return retryStep(before, facts);
   // Stored before the call, so that a restarted server continues the installation.
-  return { spec: { ...before, installingInBoot: boot, installed: false }, retryAfterMs: 0 };
+  return { spec: { installingInBoot: boot }, retryAfterMs: 0 };
 }
 
 function progressOf(current: Resource<typeof MachineInstallation> | undefined): Progress {
@@ -137,21 +175,51 @@ function progressOf(current: Resource<typeof MachineInstallation> | undefined): 
   return progress;
 }
 
-/** Installs Talos, and waits until the machine has rebooted. */
-function installStep(before: Progress, target: TalosTarget, facts: InstallationFacts): Step {
-  const { image, disk, writtenMs, nowMs } = facts;
-  if (before.installed === true && nowMs - writtenMs < RESTART_MS) {
-    const waiting = UpgradeReason.InstallingTalos(
-      "Talos is installed, and the machine reboots from its disk",
-    );
-    return { spec: before, waiting, retryAfterMs: RESTART_MS };
+/** The time until `retryAt`, in ms. */
+function pauseLeftMs({ current, nowMs }: InstallationFacts): number {
+  const retryAt = current?.spec.retryAt;
+  return (retryAt === undefined ? 0 : timestampMs(retryAt)) - nowMs;
+}
+
+/** Continues an installation that the server has started, in this boot or in an earlier one. */
+function continueStep(before: Progress, facts: InstallationFacts): Step {
+  const { status, boot, live, target, nowMs } = facts;
+  const present = systemDiskOf(status);
+  const failure = installationFailure(before);
+  const held = { spec: before, ...failure && { waiting: failure } };
+  if (live?.stage !== Stage.MACHINE_STAGE_MAINTENANCE || present === undefined || !target) {
+    return held;
   }
+  if (before.installingInBoot !== boot) {
+    if (before.installed && present !== "") return { spec: { systemDisk: present } };
+    // Boot media that are too old for the installer call install with the configuration.
+    if (present === "" && !needsInstallCall(status, facts.contract)) return { spec: {} };
+    const { failures = 0, error = "" } = before;
+    const lost = before.installed && afterFailure(failures, SYSTEM_LOST, nowMs);
+    return { spec: { failures, error, ...lost, installingInBoot: boot }, retryAfterMs: 0 };
+  }
+  if (before.wipedInBoot === boot) return held;
+  const leftMs = pauseLeftMs(facts);
+  if (!before.installed) {
+    return leftMs > 0 ? { ...held, retryAfterMs: leftMs } : installStep(before, target, facts);
+  }
+  const waiting = UpgradeReason.InstallingTalos(
+    "Talos is installed, and the machine reboots from its disk",
+  );
+  if (leftMs > 0) return { spec: before, waiting, retryAfterMs: leftMs };
+  const spec = { ...before, retryAt: timestampFromMs(nowMs + RESTART_MS) };
+  return { spec, waiting, action: { kind: "reboot", target }, retryAfterMs: RESTART_MS };
+}
+
+/** Calls the installer. The call's result is the only thing that sets `installed`. */
+function installStep(before: Progress, target: TalosTarget, facts: InstallationFacts): Step {
+  const { image, disk } = facts;
   if (facts.lock !== undefined) return { spec: before, waiting: facts.lock };
   if (facts.imageHold) return { spec: before, waiting: facts.imageHold, retryAfterMs: 5_000 };
   if (image === undefined) {
     return { spec: before, waiting: MachineReason.WaitingForMachineData("platform and schematic") };
   }
-  const path = disk?.spec.disk ?? "";
+  const path = systemDiskOf(facts.status) || (disk?.spec.disk ?? "");
   if (path === "") {
     const waiting = disk?.spec.message
       ? ConfigReason.NoInstallDisk(disk.spec.message)
@@ -164,30 +232,28 @@ function installStep(before: Progress, target: TalosTarget, facts: InstallationF
       waiting: ClusterReason.WaitingForDependency("the machine's node token"),
     };
   }
-  const action = { target, image, disk: path, nodeToken: new Secret(facts.nodeToken) };
-  return { spec: { ...before, installed: true }, action };
+  const nodeToken = new Secret(facts.nodeToken);
+  const action = { kind: "install", target, image, disk: path, nodeToken } as const;
+  return { spec: before, action, retryAfterMs: 0 };
 }
 
 /** Allows the configuration to be applied again after a failed installation. */
 function retryStep(before: Progress, facts: InstallationFacts): Step {
-  const { current, told, boot, nowMs, words } = facts;
-  const annotations = told?.metadata.annotations ?? {};
-  const wasConfigured = told !== undefined &&
-    (told.spec.clusterMachineConfigSha256 !== "" || ANNOTATION_APPLYING_SHA256 in annotations);
-  if (!wasConfigured || annotations[ANNOTATION_APPLIED_IN_BOOT] === boot) return { spec: before };
+  const { told, boot, nowMs, words } = facts;
+  if (!wasConfigured(told) || told?.metadata.annotations[ANNOTATION_APPLIED_IN_BOOT] === boot) {
+    return { spec: before };
+  }
   if (before.failedInBoot !== boot) {
-    const failures = (before.failures ?? 0) + 1;
-    const pauseMs = Math.min(FIRST_PAUSE_MS * 2 ** Math.min(failures - 1, 20), LONGEST_PAUSE_MS);
     const error = words || "the machine reported no error";
+    const failed = afterFailure(before.failures ?? 0, error, nowMs);
     return {
-      spec: { failures, failedInBoot: boot, retryAt: timestampFromMs(nowMs + pauseMs), error },
+      spec: { ...failed, failedInBoot: boot },
       waiting: UpgradeReason.InstallationFailed(error),
-      retryAfterMs: pauseMs,
+      retryAfterMs: timestampMs(failed.retryAt) - nowMs,
     };
   }
   const waiting = UpgradeReason.InstallationFailed(before.error ?? "");
-  const retryAt = current?.spec.retryAt;
-  const leftMs = (retryAt === undefined ? 0 : timestampMs(retryAt)) - nowMs;
+  const leftMs = pauseLeftMs(facts);
   return leftMs > 0
     ? { spec: before, waiting, retryAfterMs: leftMs }
     : { spec: { ...before, retryInBoot: boot }, waiting };

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
 import { messageOf } from "../../../base/reason.ts";
 import { fakeResource, type SpecInit } from "../../../cosi/testing.ts";
@@ -29,7 +29,7 @@ function statusOf(talosVersion: string, systemDisk: boolean) {
  */
 const FAILED: InstallationFacts = {
   current: undefined,
-  writtenMs: 1_000_000,
+  contract: "v1.12",
   status: statusOf("v1.12.11", false),
   told: fakeResource(ClusterMachineConfigStatus, ID, { clusterMachineConfigSha256: "a" }, {
     annotations: { [ANNOTATION_APPLIED_IN_BOOT]: "first" },
@@ -95,21 +95,53 @@ Deno.test("planMachineInstallation() decides nothing while the machine may still
   deepStrictEqual(plan({ told: undefined }).spec, {});
 });
 
-Deno.test("planMachineInstallation() calls the installer from Talos 1.14 on, once per boot", () => {
-  const recent = { status: statusOf("v1.14.0", false), told: undefined };
-  const noted = plan(recent);
+const BLANK = { status: statusOf("v1.14.0", false), told: undefined };
+const PARTITIONED = { status: statusOf("v1.14.0", true), told: undefined };
+
+Deno.test("planMachineInstallation() calls the installer from Talos 1.14 on, and then reboots", () => {
+  const noted = plan(BLANK);
   deepStrictEqual([noted.spec.installingInBoot, noted.action], ["second", undefined]);
-  const told = after(noted, recent);
-  const { nodeToken, ...action } = told.action ?? {};
-  deepStrictEqual(action, { target: TARGET, image: FAILED.image, disk: "/dev/sda" });
-  strictEqual(nodeToken?.reveal(), "T");
-  // The disk shows up before the machine has restarted from it.
-  const installed = { ...recent, status: statusOf("v1.14.0", true) };
-  const done = fakeResource(MachineInstallation, ID, told.spec);
-  strictEqual(plan({ ...installed, current: done }).action, undefined);
+  const { action, spec } = after(noted, BLANK);
+  ok(action?.kind === "install");
+  deepStrictEqual(
+    [action.target, action.image, action.disk, action.nodeToken.reveal(), spec.installed],
+    [TARGET, FAILED.image, "/dev/sda", "T", false],
+  );
+  const rebooting = after({ spec: { ...spec, installed: true } }, PARTITIONED);
+  strictEqual(rebooting.action?.kind, "reboot");
+  strictEqual(after(rebooting, PARTITIONED).action, undefined);
   // A reboot that was accepted but never happened is requested again.
-  strictEqual(plan({ ...installed, current: done, nowMs: 1_200_000 }).action === undefined, false);
-  deepStrictEqual(after(told, { ...installed, boot: "third" }).spec, { systemDisk: "/dev/sda" });
+  strictEqual(after(rebooting, { ...PARTITIONED, nowMs: 1_200_000 }).action?.kind, "reboot");
+  deepStrictEqual(after(rebooting, { ...PARTITIONED, boot: "third" }).spec, {
+    systemDisk: "/dev/sda",
+  });
+  strictEqual(after(rebooting, { ...BLANK, boot: "third" }).spec.failures, 1);
+});
+
+Deno.test("planMachineInstallation() calls the installer of Talos 1.13 for a 1.14 cluster", () => {
+  const starts = (version: string, contract: string) =>
+    plan({ ...BLANK, status: statusOf(version, false), contract }).spec.installingInBoot;
+  deepStrictEqual(
+    [starts("v1.13.9", "v1.14"), starts("v1.13.9", "v1.13"), starts("v1.12.11", "v1.14")],
+    ["second", undefined, undefined],
+  );
+});
+
+Deno.test("planMachineInstallation() does not take a system disk for a finished installation", () => {
+  const started = plan(BLANK);
+  // The server has restarted, and has no session yet.
+  const unknown = after(started, { ...PARTITIONED, live: undefined });
+  strictEqual(after(unknown, PARTITIONED).action?.kind, "install");
+  const afterPowerCut = { ...PARTITIONED, boot: "third" };
+  strictEqual(after(after(started, afterPowerCut), afterPowerCut).action?.kind, "install");
+});
+
+Deno.test("planMachineInstallation() installs on a wiped disk only in the next boot", () => {
+  const wiped = { spec: { installingInBoot: "second", wipedInBoot: "second", error: "I/O" } };
+  const { action, waiting } = after(wiped, BLANK);
+  deepStrictEqual([action, waiting?.code], [undefined, "InstallationNeedsReboot"]);
+  const next = { ...BLANK, boot: "third" };
+  strictEqual(after(after(wiped, next), next).action?.kind, "install");
 });
 
 Deno.test("planMachineInstallation() overwrites no disk unless one is selected", () => {

@@ -7,7 +7,10 @@
  * @module
  */
 
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../../base/clock.ts";
+import { codeOf, formatError } from "../../../base/errors.ts";
+import { redactParameters } from "../../../base/redact.ts";
 import { type Controller, defineController } from "../../../cosi/controller.ts";
 import { derived, group, one, outside, parent } from "../../../cosi/inputs.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -33,21 +36,23 @@ import { BOOT, TARGET } from "../../talos/target.ts";
 import { confirmInstallDisk } from "./install_disk_check.ts";
 import { DISK_SELECTION_INPUTS } from "./install_disk_selection.ts";
 import { imageOfMachine, type InstallImageSource } from "./install_image.ts";
-import { planMachineInstallation } from "./installation_plan.ts";
+import { afterFailure, planMachineInstallation } from "./installation_plan.ts";
 
 /** The Talos calls of an installation. */
-export type InstallPort = Pick<TalosApi, "readDisks" | "install">;
+export type InstallPort = Pick<TalosApi, "readDisks" | "install" | "reboot">;
 
 /** High, so that a slow image pull on one machine does not delay other machines. */
 const CONCURRENCY = 256;
 const ACT_TIMEOUT_MS = 60 * 60_000;
+/** How often an installer that an earlier call has started is checked, in ms. */
+const BUSY_POLL_MS = 2_000;
 
 function inputsOf(installImages: InstallImageSource, clock: Clock) {
   return {
     current: one(MachineInstallation),
-    writtenMs: derived(
-      { current: one(MachineInstallation) },
-      ({ current }) => Number(current?.metadata.updated?.seconds ?? 0n) * 1000,
+    contract: derived(
+      { version: parent(ClusterConfigVersion, LABEL_CLUSTER) },
+      ({ version }) => version?.spec.version ?? "",
     ),
     status: PRESENT_STATUS,
     words: derived(
@@ -94,9 +99,27 @@ export function machineInstallationController(
       imageHold: await checkImage(machine, inputs.live, reader, signal),
     }),
     plan: planMachineInstallation,
-    act: async (_machine, { target, image, disk, nodeToken }, { signal, facts }) => {
-      await confirmInstallDisk(talos, target, facts.requested, disk, signal);
-      await talos.install(target, { image, disk, nodeToken }, { signal });
+    act: async (_machine, action, { signal, facts }) => {
+      const { target } = action;
+      if (action.kind === "reboot") return await talos.reboot(target, { signal });
+      await confirmInstallDisk(talos, target, facts.requested, action.disk, signal);
+      const { failures = 0, error: earlier = "" } = facts.current?.spec ?? {};
+      const failed = (words: string) =>
+        afterFailure(failures, redactParameters(words), clock.nowMs());
+      try {
+        const result = await talos.install(target, action, { signal });
+        if (result.kind === "installed") {
+          return { installed: true, systemDisk: action.disk, error: "" };
+        }
+        if (result.kind === "failed") return failed(result.words);
+        // The first error names the cause; the last one only says that the disk cannot boot.
+        return { error: earlier || redactParameters(result.words), wipedInBoot: target.boot };
+      } catch (error) {
+        if (signal.aborted || codeOf(error) === undefined) throw error;
+        return codeOf(error) === "failedPrecondition"
+          ? { retryAt: timestampFromMs(clock.nowMs() + BUSY_POLL_MS) }
+          : failed(formatError(error));
+      }
     },
   });
 }

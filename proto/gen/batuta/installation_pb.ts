@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/installation.proto.
  */
 export const file_batuta_installation: GenFile = /*@__PURE__*/
-  fileDesc("ChliYXR1dGEvaW5zdGFsbGF0aW9uLnByb3RvEgZiYXR1dGEi2wEKF01hY2hpbmVJbnN0YWxsYXRpb25TcGVjEhMKC3N5c3RlbV9kaXNrGAEgASgJEhoKEmluc3RhbGxpbmdfaW5fYm9vdBgCIAEoCRIRCglpbnN0YWxsZWQYAyABKAgSEAoIZmFpbHVyZXMYBCABKA0SFgoOZmFpbGVkX2luX2Jvb3QYBSABKAkSLAoIcmV0cnlfYXQYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhUKDXJldHJ5X2luX2Jvb3QYByABKAkSDQoFZXJyb3IYCCABKAkikAEKE01haW50ZW5hbmNlVGFza1NwZWMSDwoHcmVxdWVzdBgBIAEoCRIPCgd2ZXJzaW9uGAIgASgJEg0KBXRhbG9zGAMgASgJEgwKBGRpc2sYBCABKAkSDAoEYm9vdBgFIAEoCRIsCghkZWFkbGluZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAioQIKGU1haW50ZW5hbmNlVGFza1N0YXR1c1NwZWMSDwoHcmVxdWVzdBgBIAEoCRI0CgRzdGVwGAIgASgOMiYuYmF0dXRhLk1haW50ZW5hbmNlVGFza1N0YXR1c1NwZWMuU3RlcBINCgVpbWFnZRgDIAEoCRIRCglzY2hlbWF0aWMYBCABKAkSDQoFZXJyb3IYBSABKAkSEAoIZmFpbHVyZXMYBiABKA0SLAoIcmV0cnlfYXQYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIkwKBFN0ZXASCwoHUFJFUEFSRRAAEgsKB0lOU1RBTEwQARIKCgZSRUJPT1QQAhIICgRXQUlUEAMSCAoERE9ORRAEEgoKBkZBSUxFRBAFYgZwcm90bzM", [file_google_protobuf_timestamp]);
+  fileDesc("ChliYXR1dGEvaW5zdGFsbGF0aW9uLnByb3RvEgZiYXR1dGEi8gEKF01hY2hpbmVJbnN0YWxsYXRpb25TcGVjEhMKC3N5c3RlbV9kaXNrGAEgASgJEhoKEmluc3RhbGxpbmdfaW5fYm9vdBgCIAEoCRIRCglpbnN0YWxsZWQYAyABKAgSEAoIZmFpbHVyZXMYBCABKA0SFgoOZmFpbGVkX2luX2Jvb3QYBSABKAkSLAoIcmV0cnlfYXQYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhUKDXJldHJ5X2luX2Jvb3QYByABKAkSDQoFZXJyb3IYCCABKAkSFQoNd2lwZWRfaW5fYm9vdBgJIAEoCSKQAQoTTWFpbnRlbmFuY2VUYXNrU3BlYxIPCgdyZXF1ZXN0GAEgASgJEg8KB3ZlcnNpb24YAiABKAkSDQoFdGFsb3MYAyABKAkSDAoEZGlzaxgEIAEoCRIMCgRib290GAUgASgJEiwKCGRlYWRsaW5lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCK8AgoZTWFpbnRlbmFuY2VUYXNrU3RhdHVzU3BlYxIPCgdyZXF1ZXN0GAEgASgJEjQKBHN0ZXAYAiABKA4yJi5iYXR1dGEuTWFpbnRlbmFuY2VUYXNrU3RhdHVzU3BlYy5TdGVwEg0KBWltYWdlGAMgASgJEhEKCXNjaGVtYXRpYxgEIAEoCRINCgVlcnJvchgFIAEoCRIQCghmYWlsdXJlcxgGIAEoDRIsCghyZXRyeV9hdBgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASGQoRaW5zdGFsbGVkX2luX2Jvb3QYCCABKAkiTAoEU3RlcBILCgdQUkVQQVJFEAASCwoHSU5TVEFMTBABEgoKBlJFQk9PVBACEggKBFdBSVQQAxIICgRET05FEAQSCgoGRkFJTEVEEAViBnByb3RvMw", [file_google_protobuf_timestamp]);
 
 /**
  * The progress of installing Talos on a cluster machine. A boot is identified by its WireGuard key.
@@ -27,29 +27,29 @@ export const file_batuta_installation: GenFile = /*@__PURE__*/
  */
 export type MachineInstallationSpec = Message<"batuta.MachineInstallationSpec"> & {
   /**
-   * Path of the system disk; kept once it is known.
+   * Path of the system disk; set once Talos is installed on it, and then kept.
    *
    * @generated from field: string system_disk = 1;
    */
   systemDisk: string;
 
   /**
-   * The boot in which the server requests the installation, if the configuration does not trigger
-   * it.
+   * The boot in which the server calls the installer, if the configuration does not trigger it. It
+   * stays set until the machine has rebooted after a successful installation.
    *
    * @generated from field: string installing_in_boot = 2;
    */
   installingInBoot: string;
 
   /**
-   * The installation in that boot is done: the machine restarts from its disk.
+   * The installer has exited with code 0 in that boot.
    *
    * @generated from field: bool installed = 3;
    */
   installed: boolean;
 
   /**
-   * How often the machine came back without a system on any disk.
+   * How often the installation has failed.
    *
    * @generated from field: uint32 failures = 4;
    */
@@ -63,7 +63,7 @@ export type MachineInstallationSpec = Message<"batuta.MachineInstallationSpec"> 
   failedInBoot: string;
 
   /**
-   * When the installation may be retried.
+   * When the installation, or the request to reboot, may be repeated.
    *
    * @generated from field: google.protobuf.Timestamp retry_at = 6;
    */
@@ -82,6 +82,13 @@ export type MachineInstallationSpec = Message<"batuta.MachineInstallationSpec"> 
    * @generated from field: string error = 8;
    */
   error: string;
+
+  /**
+   * The boot in which an incomplete system was wiped. Talos installs again only after a reboot.
+   *
+   * @generated from field: string wiped_in_boot = 9;
+   */
+  wipedInBoot: string;
 };
 
 /**
@@ -126,7 +133,7 @@ export type MaintenanceTaskSpec = Message<"batuta.MaintenanceTaskSpec"> & {
   disk: string;
 
   /**
-   * The boot for which the request was validated. No call is made in another boot.
+   * The boot for which the request was validated. The disk name is valid only in that boot.
    *
    * @generated from field: string boot = 5;
    */
@@ -199,6 +206,13 @@ export type MaintenanceTaskStatusSpec = Message<"batuta.MaintenanceTaskStatusSpe
    * @generated from field: google.protobuf.Timestamp retry_at = 7;
    */
   retryAt?: Timestamp | undefined;
+
+  /**
+   * The boot in which the installer succeeded.
+   *
+   * @generated from field: string installed_in_boot = 8;
+   */
+  installedInBoot: string;
 };
 
 /**
