@@ -73,7 +73,7 @@ Deno.test("the manual's commands and resources work in the lab", async (test) =>
   const address = `127.0.0.1:${freeTcpPort()}`;
   const shell = await openShell(`http://${address}`, cleanup);
   const options = `--machines ${MACHINES} --api-bind ${address} --no-download --no-kubernetes`;
-  await shell.start(`batuta lab ${options}`).expect(/cluster "lab" is running/);
+  await shell.start(`batuta lab --talos 1.14.0 ${options}`).expect(/cluster "lab" is running/);
 
   const pages = readPages().filter((page) =>
     page.blocks.some((block) => isRunnable(block) || needsDryRun(block, page))

@@ -52,7 +52,7 @@ import { installDiskOf } from "../../../talos/config/patch/forbidden.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
 import { generateManagedBase } from "../../../talos/config/generate/managed.ts";
 import { endpointPatches } from "../../../talos/config/generate/endpoint_patch.ts";
-import { applyPatches } from "../../../talos/config/patch/patch.ts";
+import { applyConvertedPatches } from "../../../talos/config/convert/convert.ts";
 import type { SecretValue } from "../../../talos/config/secret_values.ts";
 import { factoryLoginOf, pinnedCredentials } from "../install/factory_credentials.ts";
 import { imageOfMachine, type InstallImageSource } from "../install/install_image.ts";
@@ -260,7 +260,7 @@ function generate(
   const moved = LABEL_CONTROL_PLANE_ROLE in labels
     ? endpointPatches(install.address, contract)
     : [];
-  const apply = install.isEncrypted ? applyWithEncryption : applyPatches;
+  const apply = install.isEncrypted ? applyWithEncryption : applyConvertedPatches;
   const merged = apply(base, [...join, ...discovery, ...moved, ...content, ...own]);
   const patched = install.site ? withSite(merged, install.site, contract) : merged;
   const told = machine.metadata.annotations[ANNOTATION_KUBERNETES_VERSIONS];

@@ -3,6 +3,8 @@
 /** Inserts write-only secrets into a patched configuration, and validates the result. @module */
 
 import { CodedError } from "../../../base/errors.ts";
+import { loadConfig } from "../../../talos/config/config_load.ts";
+import { adviseOnConflicts } from "../../../talos/config/convert/advice.ts";
 import { parseContract, since } from "../../../talos/config/contract.ts";
 import { insertSecrets, type SecretValue } from "../../../talos/config/secret_values.ts";
 import { validateConfig } from "../../../talos/config/validate/validate.ts";
@@ -33,8 +35,10 @@ export function completeConfig(
   // A message may quote any part of a value, so it is shown only if it also occurs without values.
   const safe = text === patched ? errors : errorsOf(patched, version);
   const messages = new Set(safe.map(({ message }) => message));
+  const advice = adviseOnConflicts(loadConfig(patched));
   const reasons = errors.map(({ path, message }) =>
-    path + (messages.has(message) ? message : HIDDEN_REASON)
+    path + (messages.has(message) ? message : HIDDEN_REASON) +
+    (advice.has(message) ? ` (${advice.get(message)})` : "")
   );
   throw new CodedError("invalidArgument", `Cannot generate configuration: ${reasons.join("; ")}`);
 }

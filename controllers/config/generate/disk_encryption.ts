@@ -11,7 +11,7 @@ import {
   separateVolumesOf,
   SYSTEM_VOLUMES,
 } from "../../../talos/config/encryption.ts";
-import { applyPatches } from "../../../talos/config/patch/patch.ts";
+import { applyConvertedPatches } from "../../../talos/config/convert/convert.ts";
 
 const ENCRYPTION = `{provider: luks2, keys: [{slot: 0, kms: {endpoint: "${KMS_ENDPOINT}"}}]}`;
 
@@ -27,7 +27,7 @@ const SYSTEM_PATCH =
  * @throws CodedError `invalidArgument` if a patch removes the key from STATE or EPHEMERAL.
  */
 export function applyWithEncryption(base: string, patches: readonly string[]): string {
-  const config = applyPatches(base, [SYSTEM_PATCH, ...patches]);
+  const config = applyConvertedPatches(base, [SYSTEM_PATCH, ...patches]);
   const documents = parseDocuments(config);
   const encrypted = encryptedVolumes(documents);
   const missing = SYSTEM_VOLUMES.find((name) => !encrypted.get(name)?.some(isServerKey));
@@ -44,5 +44,5 @@ export function applyWithEncryption(base: string, patches: readonly string[]): s
       `apiVersion: v1alpha1\nkind: VolumeConfig\nname: ${name}\nencryption: ${ENCRYPTION}\n`
     );
   if (separate.length === 0) return config;
-  return applyPatches(base, [SYSTEM_PATCH, ...separate, ...patches]);
+  return applyConvertedPatches(base, [SYSTEM_PATCH, ...separate, ...patches]);
 }

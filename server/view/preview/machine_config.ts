@@ -18,7 +18,7 @@ import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE } from "../../../resources/labels.ts";
 import { ClusterSite, NO_REVISION } from "../../../resources/site/site.ts";
 import { installDiskOf } from "../../../talos/config/patch/forbidden.ts";
-import { applyPatches } from "../../../talos/config/patch/patch.ts";
+import { applyConvertedPatches } from "../../../talos/config/convert/convert.ts";
 import { redactConfig } from "../../../talos/config/redact.ts";
 import { encodeConfig, loadConfig } from "../../../talos/config/config_load.ts";
 import { withoutSecrets, withoutSecretVersions } from "../../../talos/config/secret_values.ts";
@@ -67,7 +67,7 @@ export async function traceConfig(
     // The base configuration already contains the install disk.
     if (content.trim() === "" || installDiskOf(content) !== undefined) continue;
     try {
-      text = applyPatches(text, [content]);
+      text = applyConvertedPatches(text, [content]);
       traced = retrace(traced, redactConfig(text), index + 1);
     } catch (error) {
       if (codeOf(error) !== "invalidArgument") throw error;

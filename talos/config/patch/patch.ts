@@ -202,7 +202,7 @@ function extractFrom(
  *
  * @throws CodedError `invalidArgument`
  */
-function mergePatch(base: ConfigModel, parts: readonly StrategicPart[]): ConfigModel {
+export function mergePatch(base: ConfigModel, parts: readonly StrategicPart[]): ConfigModel {
   const documents = new Map(base.map((document) => [documentId(document), document]));
   for (const part of parts) {
     if (part.kind === "delete") deletePart(documents, part.selector);

@@ -220,27 +220,33 @@ const CONFLICTS: Readonly<Record<string, readonly Conflict[]>> = {
   ]],
 };
 
-/** Finds settings that are in both the main document and another. Paths refer to the main one. */
-export function checkConflicts(checks: Checks, model: ConfigModel): void {
+/** A setting of the main document, and the kind of the document that it conflicts with. */
+export interface FoundConflict {
+  readonly kind: string;
+  readonly path: string;
+  readonly message: string;
+}
+
+/** Finds settings that are in both the main document and another. */
+export function findConflicts(model: ConfigModel): FoundConflict[] {
   const main = model.find(({ kind }) => kind === MAIN_KIND)?.value;
-  if (main === undefined) return;
-  for (const { kind, name, value } of model) {
-    if (kind === "VolumeConfig") checkVolumeConflict(checks, main, name, value);
-    const conflict = CONFLICTS[kind]?.find(([path, , isConflict]) => {
+  return model.flatMap(({ kind, name, value }) => {
+    const conflicts = kind === "VolumeConfig" ? volumeConflicts(name) : CONFLICTS[kind];
+    const conflict = conflicts?.find(([path, , isConflict]) => {
       const setting = pick(main, path);
       return setting !== undefined && (isConflict?.(setting, value) ?? true);
     });
-    if (conflict !== undefined) addError(checks, conflict[1], conflict[0]);
-  }
+    return conflict === undefined ? [] : [{ kind, path: conflict[0], message: conflict[1] }];
+  });
 }
 
-function checkVolumeConflict(checks: Checks, main: Fields, name: string, value: Fields): void {
-  if (name !== "STATE" && name !== "EPHEMERAL") return;
-  const path = `machine.systemDiskEncryption.${name.toLowerCase()}`;
-  if (pickEntries(value, "encryption").length === 0 || pick(main, path) === undefined) return;
-  const message =
-    `system disk encryption for "${name}" is configured in both v1alpha1.Config and VolumeConfig`;
-  addError(checks, message, path);
+function volumeConflicts(name: string): readonly Conflict[] {
+  if (name !== "STATE" && name !== "EPHEMERAL") return [];
+  return [[
+    `machine.systemDiskEncryption.${name.toLowerCase()}`,
+    `system disk encryption for "${name}" is configured in both v1alpha1.Config and VolumeConfig`,
+    (_, document) => pickEntries(document, "encryption").length > 0,
+  ]];
 }
 
 /** Kinds that only control planes may have. */

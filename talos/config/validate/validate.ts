@@ -21,7 +21,7 @@ import { parseContract } from "../contract.ts";
 import { decodeStruct, isNullNode } from "../schema/decode.ts";
 import { adviseOnDocument, hintOf, MAX_HINTS } from "../schema/mistakes.ts";
 import { documentType, MAIN_KIND } from "../schema/schema.ts";
-import { checkAcrossDocuments, checkConflicts } from "./conflicts.ts";
+import { checkAcrossDocuments, findConflicts } from "./conflicts.ts";
 import { KUBERNETES_CHECKS } from "./kubernetes.ts";
 import { LINK_CHECKS } from "./links.ts";
 import { CONTAINER_CHECKS } from "./containers.ts";
@@ -189,9 +189,7 @@ function checkDocuments(
     }
   }
   const model = arrange(placed, findings);
-  const conflicts = newChecks(options.minor);
-  checkConflicts(conflicts, model);
-  for (const error of conflicts.errors) add("error", "whole", error, main);
+  for (const conflict of findConflicts(model)) add("error", "whole", conflict, main);
   const whole = newChecks(options.minor);
   checkAcrossDocuments(whole, model, options.mode === "container");
   for (const error of whole.errors) add("error", "whole", error);
