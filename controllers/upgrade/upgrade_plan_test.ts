@@ -79,6 +79,15 @@ function plan(record: Changes, facts: Partial<UpgradeFacts>) {
   );
 }
 
+/** The record that a plan stores. */
+function recordAfter(record: Changes, facts: Partial<UpgradeFacts>): Changes {
+  const { $typeName: _, $unknown: __, ...fields } = create(
+    MachineUpgrade.schema,
+    plan(record, facts).spec,
+  );
+  return fields;
+}
+
 /** Phase, step, call and what becomes of the slot. */
 function decide(record: Changes, facts: Partial<UpgradeFacts>): string {
   const { spec, action, annotations = {}, waiting } = plan(record, facts);
@@ -286,7 +295,7 @@ Deno.test("planMachineUpgrade() remembers an unhealthy image while another is re
 });
 
 Deno.test("planMachineUpgrade() counts a requested reboot as progress for 15 minutes", () => {
-  const rebooting = plan({}, { ...OFF, isRebooting: true }).spec;
+  const rebooting = recordAfter({}, { ...OFF, isRebooting: true });
   match(decide(rebooting, OFF), /^AWAY.*is rebooting.*\[TalosUpgradeInProgress\]/);
   match(decide(rebooting, { ...OFF, ...LATE, isRebooting: true }), /\[UpgradeWaitsForMachine\]/);
   match(decide({}, OFF), /\[UpgradeWaitsForMachine\]/);
