@@ -81,7 +81,8 @@ async function observe(
   signal: AbortSignal,
 ): Promise<VolumeObservation | undefined> {
   const { applied, current, live, target, boot } = facts;
-  const isUp = live !== undefined && live.stage !== Stage.MACHINE_STAGE_MAINTENANCE;
+  const isUp = live?.stage === Stage.MACHINE_STAGE_BOOTING ||
+    live?.stage === Stage.MACHINE_STAGE_RUNNING;
   if (!isUp || applied === undefined || target?.credentials === undefined) return undefined;
   const isCurrent = current?.spec.boot === boot && current.spec.isComplete &&
     current.spec.configSha256 === applied.spec.clusterMachineConfigSha256;

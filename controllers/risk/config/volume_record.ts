@@ -66,7 +66,7 @@ function storedKeysOf(
   known: MachineVolume | undefined,
 ): Key[] {
   const isIn = (key: Key, others: readonly Key[]) => others.some((other) => isSameKey(key, other));
-  return keys.filter((key) => {
+  const stored = keys.filter((key) => {
     if (isIn(key, known?.storedKeys ?? [])) return true;
     // Talos before 1.11 reports no types.
     const isReported = keyTypes.includes(key.type);
@@ -76,6 +76,8 @@ function storedKeysOf(
     return isIn(key, known.bootKeys) ||
       isReported && !known.bootKeys.some(({ type }) => type === key.type);
   });
+  // After a restore of the state, the record can be older than all keys that open the volume.
+  return stored.length > 0 ? stored : keys.filter(({ slot }) => !failedSlots.includes(slot));
 }
 
 function nextVolume(

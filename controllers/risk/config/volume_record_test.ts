@@ -60,6 +60,14 @@ Deno.test("STATE needs a second boot, unless Talos reports the new type of key",
   );
 });
 
+Deno.test("the keys that opened a volume replace a record that is too old", () => {
+  const replaced = ["tpm", "static"];
+  deepStrictEqual(storedSlots("STATE", ["a", ["static"]], ["z", replaced, { failedSlots: [0] }]), [
+    "0",
+    "1",
+  ]);
+});
+
 Deno.test("a volume that has never opened is not recorded, so that any fix reaches it", () => {
   deepStrictEqual(storedSlots("EPHEMERAL", ["a", ["static"], { state: "unusable" }]), [undefined]);
   deepStrictEqual(storedSlots("u-data", ["a", ["static"], { state: "pending" }]), [undefined]);
