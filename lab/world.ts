@@ -37,6 +37,8 @@ export interface ClusterPeer {
   hostname(): string;
   isHealthy(service: string): boolean;
   hasBooted(): boolean;
+  /** Whether its firewall lets a new TCP connection in. */
+  admits(source: string, port: number): boolean;
 }
 
 /** The Talos API of a machine for one set of roles. */

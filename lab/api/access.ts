@@ -48,7 +48,7 @@ const READER_METHODS: Readonly<Record<string, readonly string[]>> = {
   "machine.ImageService": ["List"],
   // The handler of BlockDeviceWipe admits readers only in maintenance mode.
   "storage.StorageService": ["BlockDeviceWipe", "Disks"],
-  "time.TimeService": ["Time"],
+  "time.TimeService": ["Time", "TimeCheck"],
 };
 
 /** Methods that operators may call in addition to those of readers. */

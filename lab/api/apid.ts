@@ -29,6 +29,7 @@ import { imageService, lifecycleService } from "./lifecycle_service.ts";
 import { countCall } from "../machine_core.ts";
 import { machineService } from "./machine_service.ts";
 import { stateService } from "./state_service.ts";
+import { timeService } from "./time_service.ts";
 import { storageService } from "./storage_service.ts";
 import { hasFullMaintenanceApi } from "../versions.ts";
 
@@ -225,6 +226,7 @@ function createMachineApi(
   const services = [
     stateService(boot, roles),
     machineService(boot),
+    timeService(boot),
     storageService(boot, roles),
     clusterService(boot, roles),
   ];

@@ -81,7 +81,7 @@ function whyNoApi({ apiServers, etcd }: ClusterWorld, isAdmin: boolean): string 
 
 function checksOf(cluster: ClusterWorld, expected: ExpectedNode[], isAdmin: boolean): Check[] {
   const { etcd, nodes } = cluster;
-  const all = (): ClusterPeer[] =>
+  const all = (): Omit<ClusterPeer, "admits">[] =>
     expected.map(({ address, isControlPlane }) => {
       const peer = [...cluster.machines].find((machine) => machine.address === address);
       return {

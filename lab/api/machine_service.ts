@@ -3,6 +3,7 @@
 /** Talos's MachineService: configuration, power, META, services and files. @module */
 
 import { CodedError } from "../../base/errors.ts";
+import { ContainerdNamespace } from "../../proto/gen/talos/common_pb.ts";
 import { MachineService, type ResetRequest } from "../../proto/gen/talos/machine_pb.ts";
 import { type Handlers, implementService, type Service } from "../../rpc/grpc/service.ts";
 import { applyTo } from "../boot/activate.ts";
@@ -12,7 +13,8 @@ import { switchEntries, upgradeAndReboot } from "../boot/boot_entries.ts";
 import { snapshotHandlers } from "./snapshot_calls.ts";
 import { etcdHandlers } from "./etcd_calls.ts";
 import { pullInstaller, readInstallerImage } from "../images/installer_image.ts";
-import { pullImage } from "../images/pull.ts";
+import { deadRegistryError, pullImage } from "../images/pull.ts";
+import { digestOf, podImagesOf } from "../images/workload_images.ts";
 import { faultOfImage } from "../kubernetes/components.ts";
 import { logHandlers } from "./log_calls.ts";
 import { checkReady, requestReboot, requestReset, requestShutdown } from "../boot/power.ts";
@@ -153,16 +155,22 @@ function metaHandlers(boot: Boot): MachineHandlers {
 
 function imageHandlers(boot: Boot): MachineHandlers {
   return {
-    imageList: async function* () {
-      for (const name of boot.images) yield await Promise.resolve({ name, size: 1_000_000n });
+    imageList: async function* ({ namespace }) {
+      const names = namespace === ContainerdNamespace.NS_CRI ? podImagesOf(boot) : boot.images;
+      for (const name of names) {
+        yield await Promise.resolve({ name, digest: digestOf(name), size: 1_000_000n });
+      }
     },
     imagePull: async ({ reference }) => {
       if (!/^[^\s]+:[^\s:/]+$/.test(reference)) {
         throw new CodedError("invalidArgument", `invalid image reference "${reference}"`);
       }
+      const dead = deadRegistryError(boot, reference);
+      if (dead !== undefined && !boot.images.has(reference)) throw new CodedError("unknown", dead);
       if (readInstallerImage(reference) !== undefined) await pullInstaller(boot, reference);
       else if (boot.core.pullsImages) await pullImage(boot, reference);
-      if (faultOfImage(boot, reference) === "missing") {
+      // Every image that the lab assumes to exist has a version as its tag.
+      if (faultOfImage(boot, reference) === "missing" || /:[a-z]+-[a-z]+$/.test(reference)) {
         throw new CodedError("notFound", `failed to resolve reference "${reference}": not found`);
       }
       boot.images.add(reference);

@@ -42,6 +42,10 @@ import { requiredServices, setService, setStage } from "./status.ts";
 import { isRecentTalos } from "../versions.ts";
 import { provisionVolumes, publishSystemDisk } from "../resources/volumes.ts";
 import { untilAny } from "../signal.ts";
+import { pullAgain } from "../images/workload_images.ts";
+import type { PodHost } from "../kubernetes/bare_pods.ts";
+import { sandboxError } from "../kubernetes/containerd.ts";
+import { admits } from "../network/firewall.ts";
 import type { ClusterPeer, ClusterWorld } from "../world.ts";
 
 /** Runs a background task. A failure is logged and does not stop the machine. */
@@ -208,14 +212,29 @@ function writeUserFiles({ config, files }: Boot): void {
 }
 
 /** Lets the other machines of the cluster see this one until power-off. */
-async function registerPeer(boot: Boot, { machines }: ClusterWorld): Promise<void> {
+async function registerPeer(boot: Boot, { machines, pods }: ClusterWorld): Promise<void> {
+  const documents = () => boot.config?.documents ?? [];
   const peer: ClusterPeer = {
     address: boot.core.hardware.address,
     isControlPlane: isControlPlane(boot),
     hostname: () => boot.hostname,
     isHealthy: (service) => boot.services.get(service)?.health === "healthy",
     hasBooted: () => boot.stage === "running",
+    admits: (source, port) => admits(documents(), source, port),
+  };
+  const host: PodHost = {
+    nodeName: () => boot.kubernetes.kubelet?.spec.nodeName,
+    sandboxError: () => sandboxError(documents()),
+    pull: (image) => pullAgain(boot, image),
+    connects: (address, port) =>
+      machines.values().some((other) =>
+        other.address === address && other.admits(peer.address, port)
+      ),
   };
   machines.add(peer);
-  await untilAny([], () => false, boot.signal).finally(() => machines.delete(peer));
+  pods.bare.hosts.add(host);
+  await untilAny([], () => false, boot.signal).finally(() => {
+    machines.delete(peer);
+    pods.bare.hosts.delete(host);
+  });
 }

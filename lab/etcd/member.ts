@@ -14,6 +14,7 @@ import type { EtcdApplicant } from "./cluster.ts";
 import { sectionOf } from "../kubernetes/components.ts";
 import { flagError } from "../kubernetes/flags.ts";
 import { countCall } from "../machine_core.ts";
+import { admits } from "../network/firewall.ts";
 import { publishEtcdMember } from "../network/network.ts";
 import { setService } from "../boot/status.ts";
 import { msToNextTick, pause, REAL_MS, scaled, waitUpTo } from "../boot/timing.ts";
@@ -59,6 +60,10 @@ export async function runEtcd(boot: Boot, cluster: ClusterWorld): Promise<void> 
     etcd.stop(id);
     return await crashLoop(boot, "etcd", error, () => false);
   }
+  while (isFirewalled(boot, cluster)) {
+    setService(boot, "etcd", "Running", NO_QUORUM, { health: "unhealthy" });
+    await pause(boot, scaled(boot, REAL_MS.firstBackOff));
+  }
   if (!etcd.start(id, version)) return setService(boot, "etcd", "Failed", REMOVED);
   try {
     await superviseMember(boot, cluster, id);
@@ -68,6 +73,21 @@ export async function runEtcd(boot: Boot, cluster: ClusterWorld): Promise<void> 
   } finally {
     etcd.stop(id);
   }
+}
+
+/** A starting member needs a new connection to or from a running one. Open connections stay. */
+function isFirewalled({ core, config }: Boot, { etcd, machines }: ClusterWorld): boolean {
+  const own = core.hardware.address;
+  const running = etcd.members().filter(({ id }) => etcd.isRunning(id)).map(({ peerUrl }) =>
+    peerUrl
+  );
+  const others = [...machines].filter(({ address }) =>
+    address !== own && running.includes(`https://${address}:2380`)
+  );
+  return others.length > 0 &&
+    others.every((other) =>
+      !other.admits(own, 2380) && !admits(config?.documents ?? [], other.address, 2380)
+    );
 }
 
 /** Promotes the member, checks its health and migrates its storage, for as long as it runs. */

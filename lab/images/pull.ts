@@ -15,13 +15,13 @@ import { createHash } from "node:crypto";
 import { CodedError, codeOf, formatError } from "../../base/errors.ts";
 import { asText, asTree, asTrees, parseTree, type Tree } from "../../kubernetes/objects.ts";
 import { MANIFEST_TYPES } from "../../registry/manifest.ts";
-import { type ImageReference, parseReference } from "../../registry/reference.ts";
+import { type ImageReference, parseReference, splitHost } from "../../registry/reference.ts";
 import { type HttpConnection, openHttpConnection } from "../../rpc/http1/client.ts";
 import type { ByteStream } from "../../rpc/stream/stream.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
 import { wrapTlsClient } from "../../rpc/stream/tls.ts";
 import type { Boot } from "../boot/boot.ts";
-import { hostOf, isTunnelHost, reachabilityOf } from "../network/reach.ts";
+import { deadHostError, hostOf, isTunnelHost, reachabilityOf } from "../network/reach.ts";
 import { type RegistryEndpoint, registryEndpoints } from "./registry_endpoints.ts";
 
 const TIMEOUT_MS = 60_000;
@@ -46,7 +46,17 @@ export async function pullImage(machine: Boot, image: string): Promise<Tree> {
   }
 }
 
-async function pullOnce(machine: Boot, image: string): Promise<Tree> {
+/** The error of a pull from a machine that contacts no registry, if all endpoints are dead. */
+export function deadRegistryError(machine: Boot, image: string): string | undefined {
+  const host = splitHost(image.replace(/@.*/, "").replace(/:[^:/]*$/, ""))?.host ?? "docker.io";
+  const errors = registryEndpoints(machine.config?.documents ?? [], host)
+    .map(({ url }) => deadHostError(machine, hostOf(url)));
+  if (errors.includes(undefined)) return undefined;
+  return `failed to resolve reference "${image}": dial tcp: ${errors[0] ?? "no endpoint"}`;
+}
+
+/** One attempt of {@linkcode pullImage}. */
+export async function pullOnce(machine: Boot, image: string): Promise<Tree> {
   const reference = parseReference(image);
   const failures: unknown[] = [];
   for (const endpoint of registryEndpoints(machine.config?.documents ?? [], reference.host)) {

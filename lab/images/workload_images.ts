@@ -2,10 +2,11 @@
 
 /** Pulls the images of a machine's services and pods, if it has no Internet access. @module */
 
+import { createHash } from "node:crypto";
 import { formatError } from "../../base/errors.ts";
 import type { Boot } from "../boot/boot.ts";
 import { defaultEtcdVersion } from "../versions.ts";
-import { pullImage } from "./pull.ts";
+import { deadRegistryError, pullImage, pullOnce } from "./pull.ts";
 
 /** The sandbox image of every pod. */
 export const PAUSE_IMAGE = "registry.k8s.io/pause:3.10.1";
@@ -22,6 +23,37 @@ export function systemImagesOf(talosVersion: string): string[] {
     defaultEtcdImage(talosVersion),
     PAUSE_IMAGE,
   ];
+}
+
+/** The images on each disk, for machines that only pretend to pull. A reboot keeps them. */
+const CACHED = new WeakMap<object, Set<string>>();
+
+/** Whether a machine that contacts no registry has an image, or could pull it. */
+export function assumePulled(boot: Boot, image: string): boolean {
+  const cached = CACHED.get(boot.core.disk) ?? new Set();
+  CACHED.set(boot.core.disk, cached);
+  if (deadRegistryError(boot, image) === undefined) cached.add(image);
+  return cached.has(image);
+}
+
+/** The images that Kubernetes has pulled. The kubelet, etcd and installers are system images. */
+export function podImagesOf(boot: Boot): string[] {
+  const sandbox = boot.kubernetes.kubeletSpec === undefined ? [] : [PAUSE_IMAGE];
+  return [...new Set([...sandbox, ...boot.images])]
+    .filter((image) => !/\/(?:kubelet|etcd):|installer/.test(image));
+}
+
+/** The digest that a machine lists for an image. It is not that of a real manifest. */
+export function digestOf(image: string): string {
+  return `sha256:${createHash("sha256").update(image).digest("hex")}`;
+}
+
+/** Asks the registry for an image although the machine has it, and returns the error, if any. */
+export async function pullAgain(boot: Boot, reference: string): Promise<string | undefined> {
+  const image = podImagesOf(boot).find((each) => reference.endsWith(`@${digestOf(each)}`)) ??
+    reference;
+  if (!boot.core.pullsImages) return deadRegistryError(boot, image);
+  return await pullOnce(boot, image).then(() => undefined, formatError);
 }
 
 /** Pulls an image unless the machine has it. A failure is logged, and the result is `false`. */

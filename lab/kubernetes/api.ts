@@ -68,8 +68,8 @@ export function answerKubernetes(
   }
   if (/^\/(?:healthz|livez|readyz)/.test(path)) return health(path, state);
   if (!state.isHealthy()) return failure(500, "InternalError", "etcdserver: no leader");
-  const ofJobs = state.pods.jobs.answer(request);
-  if (ofJobs !== undefined) return ofJobs;
+  const ofWorkloads = state.pods.jobs.answer(request) ?? state.pods.bare.answer(request);
+  if (ofWorkloads !== undefined) return ofWorkloads;
   if (method === "GET" && path === "/version") return json(200, versionOf(state.version));
   if (method === "GET" && path === "/api") {
     return json(200, { kind: "APIVersions", versions: ["v1"] });

@@ -9,7 +9,7 @@ import { type Manifest, parseManifests } from "../../lang/yaml/manifests.ts";
 import { ManifestSpecSchema } from "../../proto/gen/talos/resource/k8s_pb.ts";
 import { type Component, settingsOf } from "../../talos/config/kubernetes_components.ts";
 import type { Boot } from "../boot/boot.ts";
-import { pullMissing } from "../images/workload_images.ts";
+import { assumePulled, pullMissing } from "../images/workload_images.ts";
 import type { ClusterWorld } from "../world.ts";
 import { flagError, type Program } from "./flags.ts";
 
@@ -26,7 +26,7 @@ export function faultOfImage({ core }: Boot, image: string) {
 /** Whether an image is neither on the machine nor in any registry that the machine reaches. */
 export async function isImageMissing(boot: Boot, image: string): Promise<boolean> {
   return faultOfImage(boot, image) === "missing" && !boot.images.has(image) ||
-    boot.core.pullsImages && !await pullMissing(boot, image);
+    !(boot.core.pullsImages ? await pullMissing(boot, image) : assumePulled(boot, image));
 }
 
 /** The error with which a component exits at its start; `undefined` when it keeps running. */

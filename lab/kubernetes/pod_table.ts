@@ -9,6 +9,7 @@
  * @module
  */
 
+import { BarePodTable } from "./bare_pods.ts";
 import { JobTable } from "./jobs.ts";
 import type { NodeRecord, NodeTable } from "./node_table.ts";
 
@@ -67,6 +68,7 @@ interface Replica {
 /** The pods by namespace and name. */
 export class PodTable {
   readonly jobs = new JobTable();
+  readonly bare = new BarePodTable();
   readonly #nodes: NodeTable;
   readonly #deployments = new Set<Deployment>([DNS]);
   readonly #replicas = new Map<string, Replica>();

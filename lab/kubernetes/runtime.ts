@@ -45,6 +45,8 @@ export interface KubernetesRuntime {
   isKubeletRestartRequested: boolean;
   /** The kubelet process, while it runs. */
   kubelet: { readonly spec: KubeletSpec; readonly startedMs: number } | undefined;
+  /** The version of the static pods' files; absent until Talos has rendered them in this boot. */
+  podFilesVersion?: string;
   /** The manifests that Talos serves to the kubelet. */
   manifests: ReadonlyMap<PodName, PodManifest>;
   /** The manifests as the kubelet last fetched them. */

@@ -25,10 +25,13 @@ import { pause, REAL_MS, scaled } from "../boot/timing.ts";
 import { isRecentTalos } from "../versions.ts";
 import type { ClusterWorld } from "../world.ts";
 import { componentOf, publishManifests, sectionOf } from "./components.ts";
+import { renderPodFiles } from "./pod_files.ts";
 import { CONTROL_PLANE_PODS, type PodManifest, type PodName } from "./runtime.ts";
 
 const STATIC_POD = "StaticPods.kubernetes.talos.dev";
 const SECRETS_STATUS = "SecretStatuses.kubernetes.talos.dev";
+
+const RENDERED_ELSEWHERE = ["certSANs", "admissionControl", "auditPolicy", "authorizationConfig"];
 
 /** The resource type with the settings of each static pod. */
 const CONFIG_TYPES = {
@@ -96,19 +99,22 @@ function renderKubeletSpec(boot: Boot): void {
 function renderStaticPods(boot: Boot): void {
   const secretsVersion = publishSecretsStatus(boot);
   const versions = CONTROL_PLANE_PODS.map((name) => [name, publishPodConfig(boot, name)] as const);
+  renderPodFiles(boot);
+  const { podFilesVersion } = boot.kubernetes;
   const etcd = boot.services.get("etcd");
   if (etcd?.state === "Running" && etcd.health !== "healthy") return;
   const before = boot.kubernetes.manifests;
   const after = new Map<PodName, PodManifest>();
   for (const [name, version] of versions) {
     const { image, flags, isDisabled } = componentOf(boot, name);
-    if (etcd?.state !== "Running" || isDisabled) {
+    if (etcd?.state !== "Running" || isDisabled || podFilesVersion === undefined) {
       boot.resources.remove(STATIC_POD, name);
       continue;
     }
     const annotations = {
       "talos.dev/secrets-version": secretsVersion,
       "talos.dev/config-version": version,
+      ...name === "kube-apiserver" && { "talos.dev/config-file-version": podFilesVersion },
     };
     const manifest = { image, flags: [...flags.keys()], annotations };
     const old = before.get(name);
@@ -153,7 +159,9 @@ function publishPodConfig(boot: Boot, name: PodName): string {
   const extraArgs = Object.fromEntries(
     [...flags].map(([flag, values]) => [flag, { values: [...values] }]),
   );
-  const { certSANs: _, ...section } = sectionOf(boot, name);
+  const section = Object.fromEntries(
+    Object.entries(sectionOf(boot, name)).filter(([field]) => !RENDERED_ELSEWHERE.includes(field)),
+  );
   const main = boot.config?.documents.find(({ value }) => "cluster" in value)?.value ?? {};
   const subnets = name === "kube-scheduler"
     ? undefined

@@ -14,6 +14,7 @@ import { publishStatus } from "../boot/status.ts";
 import { msToNextTick, REAL_MS, scaled, waitUpTo } from "../boot/timing.ts";
 import { PAUSE_IMAGE } from "../images/workload_images.ts";
 import { isRecentTalos } from "../versions.ts";
+import { sandboxError } from "./containerd.ts";
 import { isImageMissing, startErrorOf } from "./components.ts";
 import { renderPodStatus } from "./node_object.ts";
 import type { StaticPod } from "./node_table.ts";
@@ -72,7 +73,10 @@ async function startContainer(
   };
   show({ waiting: "ContainerCreating" });
   if (await waitUpTo(boot, pace.serviceMs, isReplaced)) return;
-  for (let attempt = 0; await isImageMissing(boot, PAUSE_IMAGE); attempt++) {
+  const hasNoSandbox = async () =>
+    sandboxError(boot.config?.documents ?? []) !== undefined ||
+    await isImageMissing(boot, PAUSE_IMAGE);
+  for (let attempt = 0; await hasNoSandbox(); attempt++) {
     if (await backOff(attempt)) return;
   }
   for (let attempt = 0; await isImageMissing(boot, image); attempt++) {

@@ -26,6 +26,7 @@ import { countCall } from "../machine_core.ts";
 import { publishNetwork } from "./network.ts";
 import { relayPackets } from "./packet_relay.ts";
 import { META_UNIQUE_TOKEN } from "../boot/status.ts";
+import { lookupError } from "./resolver.ts";
 import { isCutOff } from "./uplink.ts";
 
 /** The timeout of one Provision call. */
@@ -72,6 +73,8 @@ export async function keepJoined(boot: Boot): Promise<void> {
       const identity = identityOf(boot);
       if (identity === undefined) continue;
       try {
+        const unresolved = lookupError(boot.config?.documents ?? [], identity.endpoint.host);
+        if (unresolved !== undefined) throw new CodedError("unavailable", unresolved);
         const provisioned = await provision(boot, identity, key);
         failures = 0;
         const device = await deviceFor(boot, key, provisioned, joined);

@@ -16,7 +16,7 @@ import type { Boot } from "../boot/boot.ts";
 import { publishStatus, setService } from "../boot/status.ts";
 import { scaled, waitUpTo } from "../boot/timing.ts";
 import { countCall } from "../machine_core.ts";
-import { reachabilityOf } from "./reach.ts";
+import { deadHostError, reachabilityOf } from "./reach.ts";
 
 const DEFAULT_SERVER = "time.cloudflare.com";
 const QUERY_TIMEOUT_MS = 5_000;
@@ -95,14 +95,20 @@ async function queryAny(
   errors: Map<string, string>,
 ): Promise<boolean> {
   for (const server of servers) {
-    const isReal = reachabilityOf(boot, server) === "real";
-    const error = isReal ? await query(boot, server) : "network is unreachable";
+    const error = await queryError(boot, server);
     if (error === undefined) return true;
     if (errors.get(server) === error) continue;
     errors.set(server, error);
     boot.kernelLog.write("error", `[talos] time query error with server "${server}": ${error}`);
   }
   return false;
+}
+
+/** Why a time server gives no usable answer; `undefined` if it does, or is assumed to. */
+export async function queryError(boot: Boot, server: string): Promise<string | undefined> {
+  const reach = reachabilityOf(boot, server);
+  if (reach === "unreachable") return deadHostError(boot, server) ?? "network is unreachable";
+  return reach === "real" ? await query(boot, server) : undefined;
 }
 
 /** Sends one request, and returns the error if there is no usable reply. */

@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Finds the containerd configurations with which no new pod starts. Running pods stay. @module */
+
+import { asText, asTrees, valueAt } from "../../kubernetes/objects.ts";
+import type { ConfigDocument } from "../../talos/config/documents.ts";
+
+const LEGACY_PATH = "/etc/cri/conf.d/20-customization.part";
+
+/** The error for a new sandbox. One cause is emulated: Talos has no systemd to manage cgroups. */
+export function sandboxError(documents: readonly ConfigDocument[]): string | undefined {
+  const parts = documents.flatMap(({ kind, value }) =>
+    kind === "CRICustomizationConfig"
+      ? [value]
+      : asTrees(valueAt(value, "machine", "files")).filter(({ path }) => path === LEGACY_PATH)
+  );
+  return parts.some(({ content }) => /^\s*SystemdCgroup\s*=\s*true/m.test(asText(content)))
+    ? "Failed to create pod sandbox: OCI runtime create failed: systemd not running on this host, " +
+      "cannot use systemd cgroups manager"
+    : undefined;
+}

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Talos's ingress firewall between the machines of a cluster. It judges only new connections, and
+ * never those through the tunnel.
+ *
+ * @module
+ */
+
+import { BlockList, isIP } from "node:net";
+import { asText, asTrees, type Tree, valueAt } from "../../kubernetes/objects.ts";
+import type { ConfigDocument } from "../../talos/config/documents.ts";
+
+/** Whether a machine with this configuration accepts a new TCP connection. */
+export function admits(
+  documents: readonly ConfigDocument[],
+  source: string,
+  port: number,
+): boolean {
+  const isBlocking = documents.some(({ kind, value }) =>
+    kind === "NetworkDefaultActionConfig" && value.ingress === "block"
+  );
+  const matches = documents
+    .filter(({ kind, value }) => kind === "NetworkRuleConfig" && selects(value, port))
+    .map(({ value }) => {
+      const listed = (field: string) =>
+        asTrees(value.ingress).some((rule) => contains(asText(rule[field]), source));
+      return listed("subnet") && !listed("except");
+    });
+  // With the default action "accept", a rule drops the sources that it does not list.
+  return isBlocking ? matches.includes(true) : !matches.includes(false);
+}
+
+function selects(rule: Tree, port: number): boolean {
+  const ports = valueAt(rule, "portSelector", "ports");
+  return valueAt(rule, "portSelector", "protocol") === "tcp" && Array.isArray(ports) &&
+    ports.some((range) => {
+      const [low = 0, high = low] = String(range).split("-").map(Number);
+      return low <= port && port <= high;
+    });
+}
+
+function contains(prefix: string, address: string): boolean {
+  const [network = "", bits] = prefix.split("/");
+  if (isIP(network) !== isIP(address)) return false;
+  const family = isIP(address) === 4 ? "ipv4" : "ipv6";
+  const list = new BlockList();
+  list.addSubnet(network, Number(bits), family);
+  return list.check(address, family);
+}
