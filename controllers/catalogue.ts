@@ -122,6 +122,8 @@ import { machineUpgradeStatusController } from "./upgrade/machine_upgrade_status
 import { type ReleasePorts, releaseStatusController } from "./release/release_status.ts";
 import { talosUpgradeStatusController } from "./upgrade/talos_upgrade_status.ts";
 import type { UpgradePorts } from "./upgrade/upgrade_calls.ts";
+import { clusterCanariesController } from "./verification/cluster_canaries.ts";
+import { configVerificationController } from "./verification/config_verification.ts";
 import { upgradeRolloutController } from "./upgrade/upgrade_rollout.ts";
 
 /** The external dependencies of the controllers. */
@@ -217,6 +219,8 @@ export function controllerCatalogue(adapters: Adapters): Controller[] {
     clusterMachineConfigController(adapters.installImages),
     clusterRepairStatusController(adapters),
     machineSetSlotsController(adapters),
+    configVerificationController(adapters),
+    clusterCanariesController(adapters),
     clusterMachineConfigStatusController(adapters),
     machineConfigDiffsController(adapters),
     ...upgradeControllers(adapters),

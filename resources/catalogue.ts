@@ -48,6 +48,7 @@ import { KubernetesUpgradeManifestStatus } from "./kubernetes/kubernetes_upgrade
 import { KubernetesUpgradeStatus } from "./kubernetes/kubernetes_upgrade_status.ts";
 import { ClusterReleaseStatus } from "./release/cluster_release_status.ts";
 import { MachineVolumeStatus } from "./risk/machine_volume_status.ts";
+import { ClusterCanaries, ConfigVerification } from "./config/config_verification.ts";
 import { ClusterRiskStatus, RiskAcknowledgement, RiskPolicy } from "./risk/risk.ts";
 import { RotateTalosCA } from "./rotation/rotate_talos_ca.ts";
 import { RotateKubernetesCA } from "./rotation/rotate_kubernetes_ca.ts";
@@ -260,6 +261,8 @@ export const CATALOGUE: readonly ResourceType[] = [
   OngoingTask,
   MachineSetAllocation,
   MachineSetSlots,
+  ConfigVerification,
+  ClusterCanaries,
   ClusterMaintenance,
   ClusterTemplateRecord,
   ClusterRepairStatus,

@@ -24,6 +24,7 @@ import {
 import { type MachineComponents, readComponents, readService } from "./components.ts";
 import { type Installation, type InstallResult, installSystem } from "./install.ts";
 import { readSchematicId } from "./schematic.ts";
+import { type ProbeCalls, probeCalls } from "./probes.ts";
 import type { TalosSession, TalosSessions } from "./session.ts";
 import type { TalosTarget } from "./target.ts";
 import { type UpgradeCalls, upgradeCalls } from "./upgrade.ts";
@@ -81,7 +82,7 @@ export interface LinksReply {
 }
 
 /** Calls on machines. */
-export interface TalosApi extends UpgradeCalls {
+export interface TalosApi extends UpgradeCalls, ProbeCalls {
   version(target: TalosTarget, options?: TalosCallOptions): Promise<TalosVersionReply>;
   /** The network links of a machine, physical or not. */
   links(target: TalosTarget, options?: TalosCallOptions): Promise<LinksReply>;
@@ -337,6 +338,7 @@ export function createTalosApi(sessions: TalosSessions): TalosApi {
       );
     },
     ...upgradeCalls(sessions),
+    ...probeCalls(sessions),
     readSchematicId: (target, options) =>
       readSchematicId(sessions.open(target).state, withTimeout(options)),
     readVolumes: (target, options) =>

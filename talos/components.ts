@@ -13,6 +13,7 @@ import { type Timestamp, timestampMs } from "@bufbuild/protobuf/wkt";
 import { codeOf } from "../base/errors.ts";
 import type { Resource } from "../proto/gen/cosi/resource_pb.ts";
 import {
+  ConfigStatusSpecSchema,
   KubeletConfigSpecSchema,
   KubeletSpecSpecSchema,
   NodenameSpecSchema,
@@ -63,6 +64,11 @@ export interface MachineComponents {
   readonly kubeletSpec: KubeletSpec | undefined;
   /** Empty on workers. */
   readonly staticPods: readonly StaticPod[];
+  /**
+   * The version that the files of the static pods must have, and the one that Talos has rendered.
+   * Talos keeps the old files and pods if it cannot render new ones. Absent on workers.
+   */
+  readonly podFiles?: { readonly wanted: string; readonly rendered: string } | undefined;
 }
 
 type State = TalosSession["state"];
@@ -78,6 +84,15 @@ const POD_CONFIGS: Readonly<Record<string, string>> = {
   "kube-controller-manager": "ControllerManagerConfigs.kubernetes.talos.dev",
   "kube-scheduler": "SchedulerConfigs.kubernetes.talos.dev",
 };
+
+/** The inputs of the pods' files. Talos joins their versions in this order. */
+const FILE_INPUTS = [
+  ["AdmissionControlConfigs.kubernetes.talos.dev", "admission-control"],
+  ["AuditPolicyConfigs.kubernetes.talos.dev", "audit-policy"],
+  ["AuthorizationConfigs.kubernetes.talos.dev", "authorization"],
+  ["SchedulerConfigs.kubernetes.talos.dev", "final-kube-scheduler", "kube-scheduler"],
+  ["AuthenticationConfigs.kubernetes.talos.dev", "authentication-config"],
+] as const;
 
 const PODS = Object.keys(POD_CONFIGS);
 
@@ -106,17 +121,36 @@ export async function readComponents(
   isControlPlane: boolean,
   deadline: Deadline,
 ): Promise<MachineComponents> {
-  const [name, kubeletSpec, ...configs] = await Promise.all([
+  const [name, kubeletSpec, wanted, ...configs] = await Promise.all([
     findOnMachine(state, ["k8s", "Nodenames.kubernetes.talos.dev", "nodename"], deadline),
     readKubeletSpec(state, deadline),
+    isControlPlane ? readFileInputs(state, deadline) : undefined,
     ...(isControlPlane ? PODS : []).map((pod) => readPodConfig(state, pod, deadline)),
   ]);
   const { nodename, skipNodeRegistration } = specOf(NodenameSpecSchema, name);
-  const [kubelet, staticPods] = await Promise.all([
+  const [kubelet, staticPods, files] = await Promise.all([
     readService(state, "kubelet", deadline),
     isControlPlane ? readStaticPods(state, configs, nodename, deadline) : [],
+    wanted === undefined ? undefined : findOnMachine(
+      state,
+      ["controlplane", "ConfigStatuses.kubernetes.talos.dev", "static-pods"],
+      deadline,
+    ),
   ]);
-  return { nodename, registersNode: !skipNodeRegistration, kubelet, kubeletSpec, staticPods };
+  const podFiles = wanted === undefined
+    ? undefined
+    : { wanted, rendered: specOf(ConfigStatusSpecSchema, files).version };
+  const registersNode = !skipNodeRegistration;
+  return { nodename, registersNode, kubelet, kubeletSpec, staticPods, podFiles };
+}
+
+/** The joined versions; `undefined` before Talos has derived them from the configuration. */
+async function readFileInputs(state: State, deadline: Deadline): Promise<string | undefined> {
+  const versions = await Promise.all(FILE_INPUTS.map(async ([type, ...ids]) => {
+    const found = await listOnMachine(state, ["controlplane", type], ids, deadline);
+    return found.find(Boolean)?.metadata?.version ?? "";
+  }));
+  return versions[0] === "" ? undefined : versions.join("");
 }
 
 async function readKubeletSpec(state: State, deadline: Deadline): Promise<KubeletSpec | undefined> {

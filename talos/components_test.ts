@@ -6,6 +6,7 @@ import { CodedError } from "../base/errors.ts";
 import { nextTick } from "../base/tick.ts";
 import { ResourceSchema } from "../proto/gen/cosi/resource_pb.ts";
 import {
+  ConfigStatusSpecSchema,
   NodenameSpecSchema,
   StaticPodSpecSchema,
   StaticPodStatusSpecSchema,
@@ -41,6 +42,16 @@ const RESOURCES = [
   resource("APIServerConfigs", "final-kube-apiserver", "3"),
   resource("APIServerConfigs", "kube-apiserver", "2"),
   resource("SchedulerConfigs", "kube-scheduler", "5"),
+  resource("AdmissionControlConfigs", "admission-control", "1"),
+  resource("AuditPolicyConfigs", "audit-policy", "2"),
+  resource("AuthorizationConfigs", "authorization", "3"),
+  resource("AuthenticationConfigs", "authentication-config", "7"),
+  resource(
+    "ConfigStatuses",
+    "static-pods",
+    "1",
+    toBinary(ConfigStatusSpecSchema, create(ConfigStatusSpecSchema, { version: "11357" })),
+  ),
   staticPod("kube-apiserver", "3"),
   staticPod("kube-scheduler", "4"),
   staticPod("of-a-user", "1"),
@@ -75,7 +86,8 @@ function machineWith(failures: Readonly<Record<string, Error>> = {}) {
 
 Deno.test("readComponents() matches each static pod with its configuration and its status", async () => {
   const { state, log } = machineWith();
-  const { staticPods } = await readComponents(state, true, DEADLINE);
+  const { staticPods, podFiles } = await readComponents(state, true, DEADLINE);
+  deepStrictEqual(podFiles, { wanted: "12357", rendered: "11357" });
   deepStrictEqual(
     staticPods.map(({ name, isRendered, status }) => [name, isRendered, status?.isReady]),
     [["kube-apiserver", true, true], ["kube-scheduler", false, undefined]],

@@ -114,6 +114,8 @@ risks:
   requireAcknowledgement: true
   # A cluster can be deleted only after "batuta ctl cluster unprotect".
   deletionProtection: true
+  # One machine is rebooted to test a change that shows only at the next boot.
+  canaryReboots: true
 
 # Backups of the clusters' etcd. Copy the folder to another host regularly.
 etcdBackup:

@@ -100,7 +100,7 @@ export async function prepareLab(
       pxeBaseUrl: `http://127.0.0.1:${factory}`,
     },
     kms: { enabled: true },
-    risks: { requireAcknowledgement: true },
+    risks: { requireAcknowledgement: true, canaryReboots: true },
     etcdBackup: { folder: join(directory, "backups") },
     machineStore: { path: join(directory, "machines.sqlite") },
     compression: {

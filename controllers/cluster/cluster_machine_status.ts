@@ -15,6 +15,7 @@ import { type Controller, defineController } from "../../cosi/controller.ts";
 import { derived, type FactsOf, first, many, one, outside } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
 import {
   ClusterMachineStatusSpec_Stage as Stage,
   ConfigApplyStatus,
@@ -34,6 +35,7 @@ import {
   ANNOTATION_REMOVAL_STEP,
   ANNOTATION_SILENT_SINCE,
   ANNOTATION_WAS_READY,
+  LABEL_CLUSTER,
   LABEL_CONNECTED,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_INFRA_PROVIDER_ID,
@@ -50,7 +52,12 @@ import { TalosSessionStatus } from "../../resources/talos/talos_session_status.t
 import { localId } from "../machine/inventory.ts";
 import { LIVE_STATUS } from "../talos/live_status.ts";
 import { etcdHealthOf } from "./etcd_health.ts";
-import { healthOf, type MachineHealth, SILENCE_MS } from "./machine_health.ts";
+import {
+  findKubernetesTarget,
+  KUBERNETES_TARGET_INPUTS,
+  ownApiServer,
+} from "./kubernetes_target.ts";
+import { type HealthFacts, healthOf, type MachineHealth, SILENCE_MS } from "./machine_health.ts";
 
 const INPUTS = {
   machine: one(Machine),
@@ -69,12 +76,24 @@ const INPUTS = {
   live: LIVE_STATUS,
   node: one(MachineSetNode),
   link: one(Link),
+  ...KUBERNETES_TARGET_INPUTS,
 };
 
-/** The inputs of the status, besides the ClusterMachine. */
-export type ClusterMachineStatusFacts = FactsOf<typeof INPUTS> & ReturnType<typeof silenceOf>;
+/** The interval at which an API server that is not ready is asked again, in ms. */
+const API_POLL_MS = 1_000;
 
-export function clusterMachineStatusController({ clock }: { readonly clock: Clock }): Controller {
+/** The inputs of the status, besides the ClusterMachine. */
+export type ClusterMachineStatusFacts =
+  & Omit<FactsOf<typeof INPUTS>, "kubernetes">
+  & ReturnType<typeof silenceOf>
+  & Pick<HealthFacts, "apiFailure">;
+
+export function clusterMachineStatusController(
+  { clock, kubernetes }: {
+    readonly clock: Clock;
+    readonly kubernetes: Pick<KubernetesApi, "health">;
+  },
+): Controller {
   return defineController({
     name: "cluster.ClusterMachineStatusController",
     primary: ClusterMachine,
@@ -84,13 +103,27 @@ export function clusterMachineStatusController({ clock }: { readonly clock: Cloc
     keepsPrimary: false,
     // A restart ends every session, and the grace period counts from then.
     isEager: true,
+    // Talos is ready while it has no static pod at all, so a control plane's API server is asked.
+    gather: async ({ metadata: { labels } }, reader, { inputs, signal }) => {
+      const { live, current, machine } = inputs;
+      const isDue = LABEL_CONTROL_PLANE_ROLE in labels && live?.status?.ready &&
+        !current?.spec.ready;
+      const cluster = isDue && await findKubernetesTarget(labels[LABEL_CLUSTER] ?? "", reader);
+      if (!cluster) return { apiFailure: undefined };
+      const own = ownApiServer(cluster, machine?.spec.managementAddress ?? "");
+      const { isReady, reason } = await kubernetes.health(own, { signal });
+      return { apiFailure: isReady ? undefined : reason };
+    },
     plan: (machine, facts) =>
       planClusterMachineStatus(machine, { ...facts, ...silenceOf(facts, facts.nowMs) }),
   });
 }
 
 /** For how long and since when the Talos API has been unreachable. */
-function silenceOf({ live, current }: FactsOf<typeof INPUTS>, nowMs: number) {
+function silenceOf(
+  { live, current }: Pick<FactsOf<typeof INPUTS>, "live" | "current">,
+  nowMs: number,
+) {
   const since = Number(current?.metadata.annotations[ANNOTATION_SILENT_SINCE] ?? nowMs);
   return {
     silentMs: live === undefined ? Math.max(0, nowMs - since) : 0,
@@ -141,6 +174,7 @@ export function planClusterMachineStatus(
     annotations: annotationsOf(clusterMachine, facts, health),
     // A leaving machine need not be ready. Its removal reports its own reasons.
     ...(health.reason === undefined || isLeaving ? {} : { waiting: health.reason }),
+    ...(facts.apiFailure === undefined ? {} : { retryAfterMs: API_POLL_MS }),
     // No event marks the end of the grace period, so requeue for it.
     ...(live === undefined && silentMs < SILENCE_MS ? { retryAfterMs: SILENCE_MS - silentMs } : {}),
   };

@@ -35,3 +35,9 @@ export async function findKubernetesTarget(
   }
   return { cluster, endpoints, ...trust };
 }
+
+/** Narrows a target to the API server of the control plane with this tunnel address. */
+export function ownApiServer(cluster: KubernetesTarget, address: string): KubernetesTarget {
+  const endpoints = cluster.endpoints.filter((endpoint) => endpoint.startsWith(`[${address}]:`));
+  return { ...cluster, endpoints };
+}

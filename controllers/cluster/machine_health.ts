@@ -37,6 +37,8 @@ export interface HealthFacts {
   readonly current: Resource<typeof ClusterMachineStatus> | undefined;
   /** For how long the Talos API has been unreachable, in ms. */
   readonly silentMs: number;
+  /** Why the API server of a control plane that is about to become ready does not answer. */
+  readonly apiFailure?: string | undefined;
 }
 
 /** The stage and readiness of a machine. */
@@ -82,6 +84,12 @@ export function healthOf(facts: HealthFacts): MachineHealth {
   }
   if (live === undefined && (silentMs >= SILENCE_MS || current?.spec.ready === false)) {
     return { ...health, reason: MachineReason.TalosAPIUnreachable(session?.spec.lastError) };
+  }
+  if (facts.apiFailure !== undefined) {
+    const reason = MachineReason.MachineNotReady(
+      `kube-apiserver is not ready: ${facts.apiFailure}`,
+    );
+    return { ...health, reason };
   }
   return { ...health, isReady: true };
 }

@@ -21,6 +21,7 @@ export const TOLERABLE_CHECKS = [
   "kubelet",
   "kubelet-config",
   "etcd",
+  "static-pod-config",
   "kube-apiserver",
   "kube-apiserver-readyz",
   "kube-controller-manager",
@@ -196,26 +197,42 @@ function nodeFailures(
   };
 }
 
-function controlPlaneFailures({ staticPods }: MachineComponents, { etcd, node, readyz }: Evidence) {
+function controlPlaneFailures(
+  { staticPods, podFiles }: MachineComponents,
+  { etcd, node, readyz }: Evidence,
+) {
+  const apiServer = staticPods.find(({ name }) => name === "kube-apiserver");
   const pods = POD_CHECKS.map((name) => {
     const pod = staticPods.find((each) => each.name === name);
-    // The controller manager and the scheduler can be disabled.
-    const missing = name === "kube-apiserver" ? "has no static pod" : undefined;
-    const failure = pod === undefined ? missing : podFailure(pod, node);
+    // The controller manager and the scheduler can be disabled. That shows only beside an API
+    // server, because Talos defines no pod at all while etcd is unhealthy.
+    const missing = apiServer === undefined ? "has no static pod" : undefined;
+    const failure = pod === undefined ? missing : podFailure(pod, node, podFiles?.rendered);
     return [name, failure && `${name} ${failure}`] as const;
   });
   return {
     ...Object.fromEntries(pods),
     "etcd": etcdFailure(etcd),
+    "static-pod-config": podFiles?.rendered === podFiles?.wanted
+      ? undefined
+      : "Talos cannot render the audit policy, or the admission, authorization or scheduler " +
+        "configuration; the kernel log has its error",
     "kube-apiserver-readyz": readyz?.isReady === false
       ? `kube-apiserver fails /readyz: ${readyz.reason}`
       : undefined,
   };
 }
 
-function podFailure(pod: StaticPod, node: Evidence["node"]): string | undefined {
+function podFailure(
+  pod: StaticPod,
+  node: Evidence["node"],
+  files: string | undefined,
+): string | undefined {
   const { name, image, versions, isRendered, status } = pod;
-  if (!isRendered) return "has no static pod for its new configuration";
+  const { "talos.dev/config-file-version": ownFiles = files } = versions;
+  if (!isRendered || files !== undefined && ownFiles !== files) {
+    return "has no static pod for its new configuration";
+  }
   // The mirror pod may be left from an earlier boot, and the status may be that of the previous pod.
   // Only both together prove that the current pod runs.
   if (status === undefined) return "has not started";

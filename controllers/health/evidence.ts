@@ -7,6 +7,7 @@ import type { KubernetesApi } from "../../kubernetes/api.ts";
 import type { KubernetesTarget } from "../../kubernetes/target.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import type { TalosTarget } from "../../talos/target.ts";
+import { ownApiServer } from "../cluster/kubernetes_target.ts";
 import type { LiveStatus } from "../talos/live_status.ts";
 import { type Evidence, isBooted } from "./checks.ts";
 
@@ -46,8 +47,7 @@ export async function collectEvidence(
   ]);
   const evidence = { isControlPlane, live, components, etcd };
   if (typeof components === "string" || cluster === undefined) return evidence;
-  const own = cluster.endpoints.filter((endpoint) => endpoint.startsWith(`[${target.address}]:`));
-  const api = isControlPlane ? { ...cluster, endpoints: own } : cluster;
+  const api = isControlPlane ? ownApiServer(cluster, target.address) : cluster;
   const { nodename, registersNode, staticPods } = components;
   const query = { node: nodename, pods: staticPods.map(({ name }) => name) };
   const node = !registersNode

@@ -88,6 +88,16 @@ Deno.test("no amount of time replaces missing evidence", () => {
     [pod({ status: undefined }), /kube-apiserver has not started/],
     [pod({ isRendered: false }), /no static pod for its new configuration/],
     [pod({ status: { isReady: false, reason: "CrashLoopBackOff" } }), /CrashLoopBackOff/],
+    [{ components: { podFiles: { wanted: "1211", rendered: "1111" } } }, /cannot render the audit/],
+    [{
+      components: {
+        podFiles: { wanted: "1211", rendered: "1211" },
+        staticPods: [{
+          ...POD,
+          versions: { ...VERSIONS, "talos.dev/config-file-version": "1111" },
+        }],
+      },
+    }, /no static pod for its new configuration/],
     [mirror({ annotations: { "talos.dev/config-version": "1" } }), /apiserver has not restarted/],
     [mirror({ image: "api:v0" }), /apiserver has not restarted/],
     [{ readyz: { isReady: false, reason: "refused" } }, /fails \/readyz: refused/],
@@ -127,4 +137,12 @@ Deno.test("a machine that was unhealthy before must only be no worse, and gets t
   strictEqual(outcome(() => apiDown, baseline), 60);
   strictEqual(outcome((second) => second < 10 ? apiDown : {}, baseline), 35);
   match(String(outcome(() => ({ ...apiDown, ...NO_KUBELET }), baseline)), /kubelet is not running/);
+});
+
+Deno.test("a patch that repairs etcd is not held for pods that had never run", () => {
+  const before = evaluate(evidence({ etcd: "not running", components: { staticPods: [] } }));
+  const staticPods = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"]
+    .map((name) => ({ ...POD, name, status: undefined }));
+  const baseline = before.findings.map(({ check }) => check);
+  strictEqual(outcome(() => ({ components: { staticPods } }), baseline), 60);
 });

@@ -2,6 +2,7 @@
 
 /** Evidence for tests of controllers that use the health gate. @module */
 
+import type { TalosApi } from "../../talos/api.ts";
 import type { MachineComponents } from "../../talos/components.ts";
 import type { EvidencePorts } from "./evidence.ts";
 import type { Harness } from "../../cosi/testing.ts";
@@ -27,7 +28,8 @@ export function fakeComponents(isControlPlane: boolean): MachineComponents {
 }
 
 /** Talos calls for machines whose components are always healthy. */
-export const HEALTHY_TALOS: Pick<EvidencePorts["talos"], "readComponents"> = {
+export const HEALTHY_TALOS: Pick<TalosApi, "readComponents" | "probeDns"> = {
+  probeDns: () => Promise.resolve(""),
   readComponents: (_target, isControlPlane) => Promise.resolve(fakeComponents(isControlPlane)),
 };
 

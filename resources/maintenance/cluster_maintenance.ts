@@ -27,6 +27,7 @@ export const ClusterMaintenance = defineResource({
       openUntil: SLOTS,
       networkTrial: APPLY,
       controlPlaneWatch: APPLY,
+      skippedProbes: readBy("verification.ConfigVerificationController"),
       repair: readBy("repair.ClusterRepairStatusController"),
     },
   }),

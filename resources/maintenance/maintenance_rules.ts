@@ -10,6 +10,7 @@
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import type { Refuse } from "../../cosi/resource.ts";
 import { findCronProblem, isTimeZone } from "../../lang/cron.ts";
+import { PROBE_KINDS } from "../../lang/probe_kinds.ts";
 import { parseDurationOrDays } from "../../lang/duration.ts";
 import type { ClusterMaintenanceSpecSchema } from "../../proto/gen/batuta/maintenance_pb.ts";
 import { Cluster } from "../cluster/cluster.ts";
@@ -78,6 +79,15 @@ const checkTimings: MaintenanceRule = ({ spec: { networkTrial, controlPlaneWatch
   }
 };
 
+const checkProbes: MaintenanceRule = ({ spec: { skippedProbes } }, refuse) => {
+  const unknown = skippedProbes.find((name) => !PROBE_KINDS.some((kind) => kind === name));
+  if (unknown === undefined) return;
+  refuse(
+    "spec.skippedProbes",
+    `has ${JSON.stringify(unknown.slice(0, 40))}; the probes are ${PROBE_KINDS.join(", ")}`,
+  );
+};
+
 const checkRepair: MaintenanceRule = ({ spec: { repair } }, refuse) => {
   if (repair === undefined) return;
   checkDuration("spec.repair.after", repair.after, ["1s", "744h"], refuse);
@@ -106,6 +116,12 @@ const checkCluster: MaintenanceRule = ({ verb, metadata: { id } }, refuse, conte
 /** Rules of a ClusterMaintenance. */
 export const clusterMaintenanceRules = defineRules({
   type: ClusterMaintenance,
-  form: [onWrite(checkWindows), onWrite(checkPause), onWrite(checkTimings), onWrite(checkRepair)],
+  form: [
+    onWrite(checkWindows),
+    onWrite(checkPause),
+    onWrite(checkTimings),
+    onWrite(checkProbes),
+    onWrite(checkRepair),
+  ],
   meaning: [checkCluster, onWrite(checkExceptions)],
 });

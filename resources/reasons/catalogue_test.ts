@@ -30,6 +30,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     RemovingMachine RepairInProgress ResourcePending RetryingAfterError SharedUUIDPending
     ClusterSkipped StagedUpgradeInProgress StagedUpgradeSoaking
     TalosAPIUnreachable TalosUpgradeInProgress TargetUnreachable WaitingForBootstrap
+    WaitingForCanary WaitingForProbeBaseline
     WaitingForControlPlaneHandover WaitingForDependency WaitingForDeprovisioning WaitingForEtcd
     WaitingForFinalizers WaitingForHealthBaseline WaitingForHealthyMachine WaitingForMachineData
     WaitingForProviderPowerOn WaitingForProviderWipe WaitingForProvisionedMachines

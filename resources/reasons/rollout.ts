@@ -57,6 +57,23 @@ export const RolloutReason = defineReasons({
     description: "The update strategy of the machine set limits how many machines change at once.",
     nextStep: "Batuta continues when the machines that are being changed are healthy again.",
   },
+  WaitingForCanary: {
+    severity: "progress",
+    message: (settings: string, canary: string) =>
+      `waiting for ${
+        canary === "" ? "a canary" : `the canary ${canary}`
+      } to test the change of ${settings}`,
+    description:
+      "The change takes effect only for new containers or connections, or at the next boot. One " +
+      "machine of the cluster tests it first.",
+    nextStep: "Batuta continues when the canary has passed the health gate and its probes.",
+  },
+  WaitingForProbeBaseline: {
+    severity: "progress",
+    message: (settings: string) => `running the probes before the change of ${settings}`,
+    description: "Probes run before a change too, because only those that passed must pass again.",
+    nextStep: "Batuta applies the change within a minute, whatever the probes find.",
+  },
   HealthGatePending: {
     severity: "progress",
     message: (change: string, finding: string) =>

@@ -17,4 +17,9 @@ export const RISKS = section({
     "Refuses to delete a cluster or its whole control plane until its protection is turned off. " +
       "This is the default for clusters without the annotation `batuta.altlinux.org/deletion-protection`.",
   ),
+  canaryReboots: flag(
+    false,
+    "Reboots the first machine that gets a configuration change whose effect shows only at the " +
+      "next boot, before other machines get it. Otherwise the plan warns of such a change.",
+  ),
 });

@@ -9,7 +9,7 @@
 
 import { encodeConfig, loadConfig } from "./config_load.ts";
 import type { Fields } from "./schema/decode.ts";
-import { NETWORK_KINDS } from "./network_parts.ts";
+import { NETWORK_KINDS } from "./effects/table.ts";
 import { MAIN_KIND } from "./schema/schema.ts";
 import { secretsHeaderOf } from "./secret_values.ts";
 

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { parseDocuments } from "./documents.ts";
+import { changesNetwork } from "./effects/settings.ts";
 import { withNetworkOf } from "./network_only.ts";
-import { networkPartsOf } from "./network_parts.ts";
 
 const main = (fields: string) => `version: v1alpha1\nmachine: {type: worker, ${fields}}\n`;
 const other = (fields: string) => `---\n{apiVersion: v1alpha1, ${fields}}\n`;
@@ -18,6 +17,6 @@ Deno.test("withNetworkOf() copies all network changes, removals included, and no
     other("kind: KmsgLogConfig, name: new, url: tcp://a:1") +
     other("kind: LinkConfig, name: eth1, mtu: 1400");
   const tried = withNetworkOf(present, wanted);
-  assert.deepEqual(networkPartsOf(parseDocuments(tried)), networkPartsOf(parseDocuments(wanted)));
+  assert.deepEqual([present, tried].map((each) => changesNetwork(each, wanted)), [true, false]);
   assert.deepEqual(tried.match(/old|new/g), ["old", "old", "old"]);
 });

@@ -248,6 +248,7 @@ class Departures {
         reboot: none,
         tryConfiguration: none,
         applyConfiguration: none,
+        probeDns: () => Promise.resolve(""),
         readDisks: () => Promise.resolve([]),
         readConfiguration: (target) =>
           this.#call(

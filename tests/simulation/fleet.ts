@@ -297,6 +297,7 @@ export class Fleet {
         return await machineOf(target).apply(new TextDecoder().decode(config));
       },
       readConfiguration: async (target) => await machineOf(target).read(),
+      probeDns: () => Promise.resolve(""),
       readDisks: () => Promise.resolve([]),
       readComponents: (target) => query(target, ({ components }) => components.readComponents()),
       etcdStatus: (target) =>

@@ -12,6 +12,7 @@
 import { clusterMachineStatusController } from "../../controllers/cluster/cluster_machine_status.ts";
 import { clusterStatusController } from "../../controllers/cluster/cluster_status.ts";
 import { controlPlaneStatusController } from "../../controllers/cluster/control_plane_status.ts";
+import { HEALTHY_KUBERNETES } from "../../controllers/health/testing.ts";
 import { machineSetStatusController } from "../../controllers/cluster/machine_set_status.ts";
 import { type Runtime, startRuntime } from "../../cosi/engine/runtime.ts";
 import type { ResourceType, SpecOf } from "../../cosi/resource.ts";
@@ -101,7 +102,7 @@ export class StatusWorld {
     this.#runtime ??= startRuntime({
       state: this.#state,
       controllers: [
-        clusterMachineStatusController({ clock: this.clock }),
+        clusterMachineStatusController({ clock: this.clock, kubernetes: HEALTHY_KUBERNETES }),
         machineSetStatusController({ teardown }),
         controlPlaneStatusController(),
         clusterStatusController({ teardown }),

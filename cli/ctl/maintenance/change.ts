@@ -29,6 +29,7 @@ export interface MaintenanceOptions extends ConnectOptions {
   readonly all?: boolean;
   readonly trial?: string;
   readonly controlPlaneWatch?: string;
+  readonly skipProbes?: string;
   readonly after?: string;
   readonly replaceAfter?: string;
   readonly rebootOnly?: boolean;
@@ -66,10 +67,14 @@ const CHANGES = {
     }
     return { ...fields, windows: withoutWindows(fields.windows, cron) };
   },
-  maintenance: (fields, { trial, controlPlaneWatch }) => ({
+  maintenance: (fields, { trial, controlPlaneWatch, skipProbes }) => ({
     ...fields,
     networkTrial: trial ?? fields.networkTrial,
     controlPlaneWatch: controlPlaneWatch ?? fields.controlPlaneWatch,
+    skippedProbes: skipProbes === undefined
+      ? fields.skippedProbes
+      : [...new Set(skipProbes.toLowerCase().split(/[\s,]+/))]
+        .filter((kind) => kind !== "" && kind !== "none"),
   }),
   repair: (fields, options) => {
     const { after, replaceAfter = "", rebootOnly = false, outsideWindows = false } = options;

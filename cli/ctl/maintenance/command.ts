@@ -69,6 +69,10 @@ export function maintenanceCommands(): CommandUnknownOpts[] {
         "--control-plane-watch <duration>",
         "set the stabilization period: how long a changed control plane must stay healthy before the rollout continues",
       )
+      .option(
+        "--skip-probes <kinds>",
+        "do not run these probes after configuration changes: dns, time, container, pull, connect; none runs all again",
+      )
       .action(run("maintenance")),
     onCluster("repair", "show or configure auto-repair of unhealthy machines")
       .option("--after <duration>", "reboot a machine that has not been ready for this long")

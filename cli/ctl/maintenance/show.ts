@@ -75,6 +75,7 @@ export async function showMaintenance(state: State, cluster: string, spec: Spec)
     ["one-time window", openMs > nowMs ? `until ${printTime(openMs)}` : ""],
     ["try mode timeout", trialMsOf(spec) === 0 ? "off" : printDuration(trialMsOf(spec) / 1000)],
     ["stabilization period", printDuration(controlPlaneWatchMsOf(spec) / 1000)],
+    ["skipped probes", spec.skippedProbes.join(", ")],
     ["auto-repair", ruleText(spec)],
   ];
   writeOutput(

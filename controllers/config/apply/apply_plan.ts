@@ -32,14 +32,15 @@ import {
 import { trialMsOf } from "../../../resources/maintenance/timings.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
-import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { msOf } from "../../cluster/instant.ts";
 import { findChangeBlocker, findJoinBlocker, mayRequestSlot } from "../../rollout/slot_state.ts";
 import { type ConfigAction, type ConfigStatusFacts, kept } from "../config_facts.ts";
-import { changesNetwork, redactedText } from "./config_text.ts";
+import { changesNetwork } from "../../../talos/config/effects/settings.ts";
+import type { Admission } from "../../verification/admission.ts";
+import { redactedText } from "./config_text.ts";
 import { findEtcdJoinRisk } from "./etcd_join.ts";
 import { lastChangeMark } from "./last_change.ts";
 import {
@@ -58,7 +59,7 @@ import {
   trialFailure,
 } from "./trial_plan.ts";
 import type { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import type { EtcdLoss } from "./etcd_loss.ts";
+import { type EtcdLoss, lostConfig } from "./etcd_loss.ts";
 
 type Status = Resource<typeof ClusterMachineConfigStatus>;
 
@@ -66,6 +67,7 @@ type Status = Resource<typeof ClusterMachineConfigStatus>;
 export interface ApplyFacts extends ConfigStatusFacts, ReturnFacts {
   readonly maintenance?: Resource<typeof ClusterMaintenance> | undefined;
   readonly trialAnswer?: TrialAnswer;
+  readonly admission?: Admission;
   /** Set for a control plane in maintenance mode if no other control plane has etcd data. */
   readonly etcdLoss?: EtcdLoss | undefined;
   /** Set if the change would reboot a control plane that etcd needs for its quorum. */
@@ -125,6 +127,10 @@ export function planApply(
   if (wasSkippedByRollout(current?.metadata.annotations[ANNOTATION_SETTLING], facts)) {
     return pause(machine, facts, RolloutReason.WaitingForRolloutSlot(), true);
   }
+  const { canaryWait, baselineWait } = isRunning && facts.admission || {};
+  if (canaryWait !== undefined && mayRequestSlot(facts.slotState)) {
+    return pause(machine, facts, canaryWait);
+  }
   const blocker = isRunning
     ? findChangeBlocker(facts.slotState)
     : findJoinBlocker(facts.slotState) ?? findEtcdJoinRisk(facts.slotState);
@@ -132,6 +138,7 @@ export function planApply(
   if (isRunning && applying !== sha256 && needsNewCanary(facts)) {
     return pause(machine, facts, RolloutReason.WaitingForRolloutSlot());
   }
+  if (baselineWait !== undefined) return wait(baselineWait);
   if (applying === sha256 && facts.quorumRisk !== undefined) {
     // The slot is returned after a while, so that the failed member can be fixed or removed.
     return pause(machine, facts, facts.quorumRisk);
@@ -382,19 +389,4 @@ function isRefused(
 ): boolean {
   return spec.lastConfigError !== "" &&
     spec.clusterMachineConfigVersion === String(metadata.version);
-}
-
-/** Reports a machine that was configured, but is in maintenance mode in a later boot. */
-function lostConfig(
-  { current, stage, boot, etcdLoss, slotState }: ApplyFacts,
-): { readonly waiting?: Reason; readonly retryAfterMs?: number } {
-  const wasConfigured = current !== undefined && current.spec.clusterMachineConfigSha256 !== "";
-  const isLost = wasConfigured && stage === Stage.MACHINE_STAGE_MAINTENANCE &&
-    current.metadata.annotations[ANNOTATION_APPLIED_IN_BOOT] !== boot;
-  if (!isLost) return {};
-  const waiting = etcdLoss === undefined
-    ? ConfigReason.ConfigLost()
-    : EtcdReason.EtcdDataLost(etcdLoss.lastBackup);
-  // The other control planes and the backups trigger no reconciliation of this machine.
-  return slotState.joinsEtcd ? { waiting, retryAfterMs: 10_000 } : { waiting };
 }

@@ -60,7 +60,7 @@ import { LIVE_STATUS } from "../../talos/live_status.ts";
 import { BOOT, TARGET } from "../../talos/target.ts";
 import { type ApplyFacts, isSlotOutdated, planApply } from "./apply_plan.ts";
 import type { AppliedConfig, ApplyAction, ConfigAction, TrialAction } from "../config_facts.ts";
-import { changesNetwork, documentsOf } from "./config_text.ts";
+import { documentsOf } from "./config_text.ts";
 import { DISK_SELECTION_INPUTS } from "../install/install_disk_selection.ts";
 import {
   createInstallCheck,
@@ -69,7 +69,7 @@ import {
 } from "../../risk/image_change.ts";
 import { ENCRYPTION_SOURCES, findEncryptionRisk } from "../image/encryption_gate.ts";
 import { confirmDisk, type GateFacts, planInstalled } from "../install/installation_gate.ts";
-import { readTrial, type TrialAnswer } from "./trial_plan.ts";
+import { isTrialInEffect, readTrial, type TrialAnswer } from "./trial_plan.ts";
 import { withNetworkOf } from "../../../talos/config/network_only.ts";
 import {
   createHealthGate,
@@ -77,7 +77,14 @@ import {
   type HealthGate,
   type HealthPorts,
 } from "../../health/gate.ts";
-import { alwaysNeedsReboot, changesBootOnlyFields, needsExplicitReboot } from "./boot_only.ts";
+import {
+  changedSettings,
+  changesNetwork,
+  needsExplicitReboot,
+  needsRebootByServer,
+} from "../../../talos/config/effects/settings.ts";
+import type { ProbeCalls } from "../../../talos/probes.ts";
+import { ADMISSION, withProbes } from "../../verification/admission.ts";
 import { type ImportFacts, planImport, readRunningConfig } from "./import_plan.ts";
 import { ETCD_JOIN_SOURCES, findEtcdJoinWait } from "./etcd_join.ts";
 import { ETCD_LOSS_SOURCES, findEtcdLoss } from "./etcd_loss.ts";
@@ -88,7 +95,8 @@ export type ConfigPort =
   & HealthPorts["talos"]
   & EtcdPort
   & Pick<TalosApi, "readConfiguration" | "tryConfiguration" | "applyConfiguration">
-  & Pick<TalosApi, "readDisks" | "reboot">;
+  & Pick<TalosApi, "readDisks" | "reboot">
+  & Pick<ProbeCalls, "probeDns">;
 
 /** The external dependencies of this controller. */
 export interface ConfigStatusPorts extends ImagePorts {
@@ -126,6 +134,7 @@ const INPUTS = {
   imageRisk: INSTALL_RISK_SOURCES,
   risks: CONFIG_RISK_SOURCES,
   slotState: SLOT_STATE,
+  admission: ADMISSION,
   awaitsUpgrade: derived(
     { upgrade: one(MachineUpgrade) },
     ({ upgrade }) => upgrade?.metadata.annotations[ANNOTATION_WANTS_SLOT] === "unwell",
@@ -157,7 +166,7 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
         { ...options.inputs, stage: options.inputs.live?.stage },
         options.signal,
       ),
-      trialAnswer: await readTryModeConfig(ports.talos, options),
+      trialAnswer: await readTryModeConfig(ports.talos, ports.clock.nowMs(), options),
       ...await checkHealth(ports.talos, gate, machine, reader, options),
       riskHold: await findConfigHold(machine, options.inputs, reader),
       etcdLoss: await findEtcdLoss(machine, options.inputs, reader),
@@ -188,7 +197,7 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
     act: async (_machine, action, { signal, facts }) => {
       switch (action.kind) {
         case "try":
-          return await tryConfig(ports.talos, action, rebootsExplicitly(facts), signal);
+          return await tryConfig(ports.talos, action, facts, signal);
         case "trial":
           return await applyInTryMode(ports.talos, action, signal);
         case "apply":
@@ -227,7 +236,8 @@ async function checkHealth(
   if (phase !== "running" || current === undefined || live === undefined) return {};
   const { annotations, version } = current.metadata;
   const isApplying = ANNOTATION_APPLYING_SHA256 in annotations &&
-    current.spec.lastConfigError === "" && findChangeBlocker(slotState) === undefined;
+    current.spec.lastConfigError === "" && findChangeBlocker(slotState) === undefined &&
+    inputs.admission.canaryWait === undefined;
   if (!(ANNOTATION_SETTLING in annotations)) return {};
   const willReboot = isApplying && current.spec.preRebootBootId === boot &&
     !(ANNOTATION_CONFIG_TRIAL in annotations);
@@ -237,7 +247,8 @@ async function checkHealth(
   if (isApplying && quorumRisk === undefined && !isSlotOutdated(inputs)) return {};
   // Every call that changes the machine is preceded by a write of its status.
   const change = { change: String(version), tolerated: slotState.slot?.tolerated };
-  return { quorumRisk, verdict: await gate.check(id, change, reader, signal) };
+  const verdict = await gate.check(id, change, reader, signal);
+  return { quorumRisk, verdict: withProbes(verdict, inputs.admission) };
 }
 
 function silentSince({ summary }: FactsOf<typeof INPUTS>): number | undefined {
@@ -245,8 +256,10 @@ function silentSince({ summary }: FactsOf<typeof INPUTS>): number | undefined {
   return since === undefined ? undefined : Number(since);
 }
 
-function rebootsExplicitly({ status }: ApplyFacts): boolean {
-  return needsExplicitReboot(status?.spec.talosVersion ?? "");
+/** Whether the server must reboot the machine for a change, because Talos does not. */
+function needsReboot(before: string, after: string, { status, admission }: ApplyFacts): boolean {
+  return admission?.reboots === true ||
+    needsRebootByServer(changedSettings(before, after), status?.spec.talosVersion ?? "");
 }
 
 /**
@@ -256,7 +269,7 @@ function rebootsExplicitly({ status }: ApplyFacts): boolean {
 async function tryConfig(
   talos: ConfigPort,
   { target, config }: { readonly target: TalosTarget; readonly config: Uint8Array },
-  isRebootExplicit: boolean,
+  facts: ApplyFacts,
   signal: AbortSignal,
 ): Promise<{ preRebootBootId: string } | undefined> {
   try {
@@ -265,9 +278,7 @@ async function tryConfig(
     const present = await talos.readConfiguration(target, { signal });
     if (present === undefined) return undefined;
     const wanted = new TextDecoder().decode(config);
-    const reboots = alwaysNeedsReboot(present, wanted) ||
-      isRebootExplicit && changesBootOnlyFields(present, wanted);
-    return reboots ? { preRebootBootId: target.boot } : undefined;
+    return needsReboot(present, wanted, facts) ? { preRebootBootId: target.boot } : undefined;
   } catch (error) {
     // A rejected configuration is recorded when it is applied.
     const code = codeOf(error);
@@ -275,24 +286,37 @@ async function tryConfig(
   }
 }
 
-/** Reads the active configuration of a machine in try mode. Other machines are not called. */
+/**
+ * Reads the active configuration of a machine in try mode, after it has resolved the names that it
+ * resolved before. Other machines are not called.
+ */
 async function readTryModeConfig(
   talos: ConfigPort,
+  nowMs: number,
   options: GatherOptions<typeof INPUTS>,
 ): Promise<TrialAnswer> {
-  const { current, config, target, live } = options.inputs;
-  const { step = "undone" } = readTrial(current?.metadata.annotations[ANNOTATION_CONFIG_TRIAL]) ??
-    {};
-  if (step === "undone" || target === undefined || live === undefined) return "none";
-  const { signal } = options;
+  const { inputs: { current, config, target, live, admission: { lookups = [] } }, signal } =
+    options;
+  const trial = readTrial(current?.metadata.annotations[ANNOTATION_CONFIG_TRIAL]);
+  if (
+    trial === undefined || trial.step === "undone" || target === undefined || live === undefined
+  ) {
+    return "none";
+  }
+  const isEarly = lookups.length > 0 && !isTrialInEffect(trial, nowMs);
   try {
+    // The lookups come first: after a rollback they would succeed with the old configuration.
+    const failures = isEarly
+      ? []
+      : await Promise.all(lookups.map((host) => talos.probeDns(target, host, { signal })));
     const present = await talos.readConfiguration(target, { signal, timeoutMs: TRIAL_CALL_MS });
     if (present === undefined) return "none";
     const wanted = new TextDecoder().decode(config?.spec.data);
     const isWanted = current?.spec.preRebootBootId
       ? !changesNetwork(present, wanted)
       : isSameConfig(present, wanted);
-    return isWanted ? "wanted" : "other";
+    if (!isWanted) return "other";
+    return isEarly ? "early" : failures.some(Boolean) ? "unresolved" : "wanted";
   } catch (error) {
     if (!isSilence(error)) throw error;
     return "none";
@@ -348,9 +372,10 @@ async function apply(
   }
   if (facts.current?.spec.preRebootBootId !== facts.boot) return;
   // After a lost reply the machine has the new configuration already, but its services have the old one.
-  const needsReboot = [previous.redactedCurrentMachineConfig, present ?? wanted]
-    .some((before) => alwaysNeedsReboot(before, wanted));
-  if (rebootsExplicitly(facts) || needsReboot) await talos.reboot(target, { signal });
+  const reboots = needsExplicitReboot(facts.status?.spec.talosVersion ?? "") ||
+    [previous.redactedCurrentMachineConfig, present ?? wanted]
+      .some((before) => needsReboot(before, wanted, facts));
+  if (reboots) await talos.reboot(target, { signal });
 }
 
 /** Compares parsed documents, because Talos may format a configuration differently. */

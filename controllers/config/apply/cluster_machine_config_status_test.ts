@@ -23,6 +23,7 @@ import {
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { TalosEtcdMember } from "../../../resources/mirror/etcd_member.ts";
 import { TalosIdentity } from "../../../resources/mirror/identity.ts";
 import { TalosMachineStatus } from "../../../resources/mirror/machine_status.ts";
@@ -33,6 +34,10 @@ import {
   type ConfigPort,
 } from "./cluster_machine_config_status.ts";
 import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../health/testing.ts";
+import {
+  configVerificationController,
+  type VerificationPorts,
+} from "../../verification/config_verification.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 const CONTROLLER = "config.ClusterMachineConfigStatusController";
@@ -187,15 +192,19 @@ Deno.test("a configuration is applied once over restarts", async () => {
 });
 
 Deno.test("a setting that Talos does not reboot for, and its revert, each reboot the machine once", async () => {
-  const { calls, machine, harness } = startFixture();
+  // The cast is safe: the cluster skips the probes.
+  const ports = { talos: HEALTHY_TALOS, kubernetes: HEALTHY_KUBERNETES, clock: systemClock };
+  const verification = configVerificationController(ports as unknown as VerificationPorts);
+  const { calls, machine, harness } = startFixture(verification);
   await using _ = harness;
+  await harness.create(ClusterMaintenance, "c", { skippedProbes: ["container", "pull"] });
   const isApplied = (text: string) =>
     harness.eventually(
       ClusterMachineConfigStatus,
       ID,
       ({ spec }) => match(spec.redactedCurrentMachineConfig, new RegExp(text)),
     );
-  await createMachine(harness, { [LABEL_MACHINE_SET]: "set" });
+  await createMachine(harness, { [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "set" });
   await isApplied("worker");
   await harness.create(MachineSetSlots, "set", {});
   let number = 0n;

@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Parses, redacts and compares machine configurations. @module */
+/** Parses and redacts machine configurations. @module */
 
-import { isDeepStrictEqual } from "node:util";
 import { codeOf } from "../../../base/errors.ts";
 import { type ConfigDocument, parseDocuments } from "../../../talos/config/documents.ts";
-import { networkPartsOf } from "../../../talos/config/network_parts.ts";
 import { redactConfig } from "../../../talos/config/redact.ts";
 
 /** Every reconcile of a machine with a pending change needs the same redacted text again. */
@@ -34,10 +32,4 @@ export function documentsOf(text: string): readonly ConfigDocument[] | undefined
   } catch (error) {
     if (codeOf(error) !== "invalidArgument") throw error;
   }
-}
-
-/** Whether two configurations differ in network settings, which could disconnect the machine. */
-export function changesNetwork(before: string, after: string): boolean {
-  const partsOf = (text: string) => networkPartsOf(documentsOf(text) ?? []);
-  return !isDeepStrictEqual(partsOf(before), partsOf(after));
 }

@@ -8,6 +8,7 @@
  */
 
 import { timestampDate } from "@bufbuild/protobuf/wkt";
+import type { Reason } from "../../../base/reason.ts";
 import { lookup, type ReaderOf } from "../../../cosi/inputs.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import { ClusterMachineStatusSpec_Stage as MemberStage } from "../../../proto/gen/omni/specs_pb.ts";
@@ -15,7 +16,14 @@ import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/
 import { EtcdBackupStatus } from "../../../resources/backup/etcd_backup_status.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
+import {
+  ANNOTATION_APPLIED_IN_BOOT,
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+} from "../../../resources/labels.ts";
+import { ConfigReason } from "../../../resources/reasons/config.ts";
+import { EtcdReason } from "../../../resources/reasons/etcd.ts";
+import type { ConfigStatusFacts } from "../config_facts.ts";
 import { isEtcdMember } from "../../cluster/etcd_health.ts";
 import type { ReturnFacts } from "./return_plan.ts";
 
@@ -47,4 +55,21 @@ export async function findEtcdLoss(
   if (mayHaveData) return undefined;
   const time = (await reader.find(EtcdBackupStatus, cluster))?.spec.lastBackupTime;
   return { lastBackup: time && timestampDate(time).toISOString() };
+}
+
+/** Reports a machine that was configured, but is in maintenance mode in a later boot. */
+export function lostConfig(
+  { current, stage, boot, etcdLoss, slotState }: ConfigStatusFacts & ReturnFacts & {
+    readonly etcdLoss?: EtcdLoss | undefined;
+  },
+): { readonly waiting?: Reason; readonly retryAfterMs?: number } {
+  const wasConfigured = current !== undefined && current.spec.clusterMachineConfigSha256 !== "";
+  const isLost = wasConfigured && stage === Stage.MACHINE_STAGE_MAINTENANCE &&
+    current.metadata.annotations[ANNOTATION_APPLIED_IN_BOOT] !== boot;
+  if (!isLost) return {};
+  const waiting = etcdLoss === undefined
+    ? ConfigReason.ConfigLost()
+    : EtcdReason.EtcdDataLost(etcdLoss.lastBackup);
+  // The other control planes and the backups trigger no reconciliation of this machine.
+  return slotState.joinsEtcd ? { waiting, retryAfterMs: 10_000 } : { waiting };
 }

@@ -37,7 +37,7 @@ import { differences } from "../../../talos/config/adopt/compare.ts";
 import { loadConfig } from "../../../talos/config/config_load.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { type ConfigAction, type ConfigStatusFacts, kept } from "../config_facts.ts";
-import { alwaysNeedsReboot, changesBootOnlyFields } from "./boot_only.ts";
+import { changedSettings } from "../../../talos/config/effects/settings.ts";
 import { redactedText } from "./config_text.ts";
 
 /** The running configuration of a machine, and how the generated one differs. */
@@ -111,7 +111,7 @@ async function compare(
     const paths = differences(loadConfig(generated), loadConfig(running));
     const more = paths.length > NAMED ? [`${paths.length - NAMED} more settings`] : [];
     const reboots = await talos.tryConfiguration(target, data, { signal }) === "reboots" ||
-      alwaysNeedsReboot(running, generated) || changesBootOnlyFields(running, generated);
+      changedSettings(running, generated).some(({ effect }) => effect.reboot);
     return { differences: [...paths.slice(0, NAMED), ...more], reboots, error: "" };
   } catch (error) {
     // Up to Talos 1.12, a configuration that cannot be parsed has no error code.

@@ -18,6 +18,7 @@ import { ConfigReason } from "../../../resources/reasons/config.ts";
 export interface Trial {
   /**
    * `due`: the call may have been made. `silent`: it was made, and the machine became unreachable.
+   * `unresolved`: it was made, and the machine's DNS lookups fail.
    */
   readonly step: (typeof STEPS)[number];
   readonly sinceMs: number;
@@ -25,8 +26,11 @@ export interface Trial {
   readonly attempt: number;
 }
 
-/** Which configuration a machine reports as active. `none` means that it did not answer. */
-export type TrialAnswer = "wanted" | "other" | "none";
+/**
+ * Which configuration a machine reports as active. `none` means that it did not answer. With
+ * `early` and `unresolved` it has the wanted one, but its DNS lookups have not run yet, or fail.
+ */
+export type TrialAnswer = "wanted" | "early" | "unresolved" | "other" | "none";
 
 /** The inputs of the next try mode step. */
 export interface TrialFacts {
@@ -43,7 +47,7 @@ export type TrialStep =
   | { readonly kind: "tell" | "wait"; readonly trial: Trial; readonly waiting: Reason }
   | { readonly kind: "confirm" | "drop" | "fail" | "overdue" };
 
-const STEPS = ["due", "told", "silent", "undone"] as const;
+const STEPS = ["due", "told", "silent", "unresolved", "undone"] as const;
 /**
  * Network changes take effect with a delay, so replies count only after this fraction of the
  * timeout.
@@ -69,10 +73,20 @@ export function printTrial({ step, sinceMs, lengthMs, attempt }: Trial): string 
 }
 
 /** The error message for a change that was rolled back. */
-export function trialFailure({ lengthMs }: Trial): string {
+export function trialFailure({ lengthMs, step }: Trial): string {
+  if (step === "unresolved") {
+    return "The machine could not resolve host names with this configuration and rolled it back " +
+      `after ${printDuration(lengthMs / 1000)}: fix or remove the patch that changes its ` +
+      'nameservers or routes, or run "batuta ctl cluster maintenance --skip-probes dns" and edit the patch';
+  }
   return "The machine was unreachable with this configuration and rolled it back after " +
     `${printDuration(lengthMs / 1000)}: fix or remove the patch that changes its network, ` +
     'or raise the try mode timeout with "batuta ctl cluster maintenance --trial"';
+}
+
+/** Whether the tried configuration has had time to take effect. */
+export function isTrialInEffect({ step, sinceMs, lengthMs }: Trial, nowMs: number): boolean {
+  return step !== "due" && nowMs >= sinceMs + lengthMs * QUIET_PART;
 }
 
 /** Plans the next step while try mode is in progress. */
@@ -95,12 +109,16 @@ export function planTrial(trial: Trial, facts: TrialFacts): TrialStep {
   if (answer === "none") {
     return { kind: "wait", trial: isWitnessed ? { ...trial, step: "silent" } : trial, waiting };
   }
-  if (answer === "wanted") {
-    if (nowMs >= sinceMs + lengthMs * QUIET_PART) return { kind: "confirm" };
-    return { kind: "wait", trial: { ...trial, step: "told" }, waiting };
+  if (answer === "wanted" && isTrialInEffect(trial, nowMs)) return { kind: "confirm" };
+  if (answer !== "other") {
+    return {
+      kind: "wait",
+      trial: { ...trial, step: answer === "unresolved" ? answer : "told" },
+      waiting,
+    };
   }
   // The old configuration before the timeout means that the call was lost or the machine rebooted.
-  const wasCutOff = step === "silent" && nowMs >= sinceMs + lengthMs;
+  const wasCutOff = (step === "silent" || step === "unresolved") && nowMs >= sinceMs + lengthMs;
   if (isWitnessed && (wasCutOff || trial.attempt >= MAX_ATTEMPTS)) return { kind: "fail" };
   const attempt = trial.attempt + Number(isWitnessed);
   return { kind: "wait", trial: { ...told, step: "due", attempt }, waiting };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { changesNetwork } from "./config_text.ts";
+import { changesNetwork } from "../../../talos/config/effects/settings.ts";
 import { planTrial, type Trial, type TrialAnswer, type TrialFacts } from "./trial_plan.ts";
 
 const RESTARTED = { startedMs: 1 };

@@ -8,7 +8,7 @@ import type { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { listedSecrets } from "../../../resources/config/config_secret.ts";
 import { ANNOTATION_APPLY_IN_MAINTENANCE, LABEL_DISABLED } from "../../../resources/labels.ts";
 import { parseDocuments } from "../../../talos/config/documents.ts";
-import { NETWORK_KINDS } from "../../../talos/config/network_parts.ts";
+import { NETWORK_KINDS } from "../../../talos/config/effects/table.ts";
 import { parsePatch, patchConfig } from "../../../talos/config/patch/patch.ts";
 import type { PlainDocument } from "../../../talos/config/site.ts";
 import { validateConfig } from "../../../talos/config/validate/validate.ts";

@@ -8,11 +8,7 @@
 
 import { createHash } from "node:crypto";
 import { isSameBytes } from "../../../base/bytes.ts";
-import {
-  changesNetwork,
-  documentsOf,
-  redactedText,
-} from "../../../controllers/config/apply/config_text.ts";
+import { redactedText } from "../../../controllers/config/apply/config_text.ts";
 import { isApplied, readConfigRisks } from "../../../controllers/risk/config/machine_facts.ts";
 import { refOf } from "../../../cosi/resource.ts";
 import { listResources, peekResource } from "../../../cosi/typed.ts";
@@ -38,7 +34,11 @@ import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maint
 import { trialMsOf } from "../../../resources/maintenance/timings.ts";
 import { ClusterSite, siteRevisionOf } from "../../../resources/site/site.ts";
 import { diffTexts } from "../../../talos/config/diff.ts";
-import { listTryModeWarnings } from "../../../talos/config/network_parts.ts";
+import { changedSettings, type SettingChange } from "../../../talos/config/effects/settings.ts";
+import {
+  listTryModeWarnings,
+  listUntestedWarnings,
+} from "../../../talos/config/effects/warnings.ts";
 import { createOverlay } from "../../api/overlay.ts";
 import type { Configs } from "./configs.ts";
 import { clustersOf, type Member, type PreviewContext, readerOf, stayingIn } from "./context.ts";
@@ -54,13 +54,15 @@ export interface Difference {
   /** Why generation fails, whether it did before the change, and whether it lacks an input. */
   readonly error?: { readonly text: string; readonly isOld: boolean; readonly isWait: boolean };
   readonly warnings: readonly string[];
+  /** What changes on machines that already have a configuration. */
+  readonly settings?: readonly SettingChange[];
 }
 
 /** The result for one machine. Warnings parse both configurations, so they are found once per group. */
 interface Comparison extends Pick<Difference, "diff" | "error"> {
   /** The generated configuration. */
   readonly data?: Uint8Array;
-  readonly findWarnings?: () => readonly string[];
+  readonly analyze?: () => Pick<Difference, "warnings" | "settings">;
 }
 
 const CONFIG_SOURCES = [ConfigPatch, ConfigSecret, Cluster, ClusterSite, MachineInstallDiskConfig];
@@ -109,9 +111,9 @@ export async function findDifferences(
         ]);
         generated.set(sources, found?.data);
         if (found && !groups.has(key)) {
-          const { findWarnings, data: _, ...difference } = found;
-          const warnings = findWarnings?.() ?? [];
-          groups.set(key, { ...difference, warnings, cluster, change, members: [] });
+          const { analyze, data: _, ...difference } = found;
+          const analysis = analyze?.() ?? { warnings: [] };
+          groups.set(key, { ...difference, ...analysis, cluster, change, members: [] });
         }
         bySources.set(sources, found && groups.get(key));
       }
@@ -138,7 +140,7 @@ function talosOf({ before }: PreviewContext, id: string): string | undefined {
 }
 
 /** The status of a machine that certainly has not received its generated configuration. */
-function findLagging({ before }: PreviewContext, id: string) {
+export function findLagging({ before }: Pick<PreviewContext, "before">, id: string) {
   const status = peekResource(before, ClusterMachineConfigStatus, id);
   const data = peekResource(before, ClusterMachineConfig, id)?.spec.data;
   if (!status?.spec.redactedCurrentMachineConfig || !data || isApplied(data, status)) return;
@@ -208,9 +210,11 @@ async function compare(
   const after = redactedText(made.data);
   await context.pause();
   const hasTrial = trialMsOf(peekResource(context.after, ClusterMaintenance, cluster)?.spec) > 0;
-  const findWarnings = () =>
-    changesNetwork(before, after)
-      ? listTryModeWarnings([before, after].flatMap((text) => documentsOf(text) ?? []), hasTrial)
-      : [];
-  return { diff: diffTexts(before, after) || ONLY_SECRETS, data: made.data, findWarnings };
+  const analyze = () => {
+    const changes = changedSettings(before, after);
+    const settings = before === "" ? [] : changes;
+    const warnings = [...listTryModeWarnings(changes, hasTrial), ...listUntestedWarnings(settings)];
+    return { warnings, settings };
+  };
+  return { diff: diffTexts(before, after) || ONLY_SECRETS, data: made.data, analyze };
 }

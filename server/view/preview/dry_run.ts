@@ -13,11 +13,7 @@
 
 import { codeOf, formatError } from "../../../base/errors.ts";
 import { redactParameters } from "../../../base/redact.ts";
-import {
-  alwaysNeedsReboot,
-  changesBootOnlyFields,
-  needsExplicitReboot,
-} from "../../../controllers/config/apply/boot_only.ts";
+import { redactedText } from "../../../controllers/config/apply/config_text.ts";
 import { TARGET } from "../../../controllers/talos/target.ts";
 import { refOf } from "../../../cosi/resource.ts";
 import { peekResource, type StateView } from "../../../cosi/typed.ts";
@@ -32,8 +28,10 @@ import {
 } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import type { TalosApi } from "../../../talos/api.ts";
+import { changedSettings, needsRebootByServer } from "../../../talos/config/effects/settings.ts";
 import type { Configs } from "./configs.ts";
 import { type Member, type PreviewContext, readerOf } from "./context.ts";
+import { findLagging } from "./differences.ts";
 
 /** The result of a dry run. */
 export interface DryRunResult {
@@ -55,10 +53,12 @@ function isAtRest(state: StateView, { metadata: { id } }: Member): boolean {
 function isRebootedByServer(state: StateView, id: string, data: Uint8Array): boolean {
   const stored = peekResource(state, ClusterMachineConfig, id)?.spec.data;
   if (stored === undefined || stored.length === 0) return false;
-  const [present, wanted] = [new TextDecoder().decode(stored), new TextDecoder().decode(data)];
+  const applied = findLagging({ before: state }, id)?.spec.redactedCurrentMachineConfig;
+  const [present, wanted] = applied === undefined
+    ? [new TextDecoder().decode(stored), new TextDecoder().decode(data)]
+    : [applied, redactedText(data)];
   const version = peekResource(state, MachineStatus, id)?.spec.talosVersion ?? "";
-  return alwaysNeedsReboot(present, wanted) ||
-    needsExplicitReboot(version) && changesBootOnlyFields(present, wanted);
+  return needsRebootByServer(changedSettings(present, wanted), version);
 }
 
 /** Runs the dry run on one idle machine, with that machine's own configuration. */

@@ -21,6 +21,7 @@ import { predictMembershipEffects } from "./membership.ts";
 import { predictRequestEffects } from "./requests.ts";
 import { counted, type Effect, type Member, type PreviewContext } from "./context.ts";
 import { assessPredictions, type PredictedRisk } from "./risks.ts";
+import { predictVerification } from "./verification.ts";
 import { predictRollout } from "./rollout.ts";
 import { predictUpgradeRisks } from "./upgrade_risks.ts";
 import { predictMaintenanceEffects } from "./maintenance.ts";
@@ -65,6 +66,7 @@ export async function forecast(
   const all = [
     ...moves,
     ...await predictConfigEffects(context, answered, unseen),
+    ...predictVerification(context, answered),
     ...differences.flatMap((each) => warningsOf(context, each)),
   ];
   const predicted = [

@@ -91,6 +91,7 @@ export class Site {
           return components.readComponents();
         }),
       reboot: (target) => call(target, (machine) => machine.goDown("booting")),
+      probeDns: (target) => call(target, () => ""),
       readDisks: () => Promise.resolve([]),
       readConfiguration: (target) => call(target, ({ role }) => role?.text),
       tryConfiguration: (target) => call(target, () => "reboots" as const),

@@ -1,0 +1,251 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Lists and runs the probes of a machine. They use only images that the machine already has.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import { codeOf, formatError } from "../../base/errors.ts";
+import type { ContainerResult, ProbeContainer, ProbePodCalls } from "../../kubernetes/probe_pod.ts";
+import type { KubernetesTarget } from "../../kubernetes/target.ts";
+import {
+  type Probe,
+  Probe_Result as Result,
+  ProbeSchema,
+} from "../../proto/gen/batuta/verification_pb.ts";
+import { type ConfigDocument, configFacts } from "../../talos/config/documents.ts";
+import type { ProbeKind } from "../../lang/probe_kinds.ts";
+import { canonicalAddress } from "../../talos/config/ip.ts";
+import { settingsOf } from "../../talos/config/kubernetes_components.ts";
+import type { ProbeCalls } from "../../talos/probes.ts";
+import type { TalosTarget } from "../../talos/target.ts";
+import { hashOf } from "./deferred.ts";
+
+/** The calls of the probes. */
+export interface ProbePorts {
+  readonly talos: ProbeCalls;
+  readonly kubernetes: ProbePodCalls;
+}
+
+/** A machine that can run a probe pod. */
+export interface ProbeNode {
+  readonly name: string;
+  readonly target: TalosTarget;
+  readonly isControlPlane: boolean;
+}
+
+/** The machine under test. */
+export interface ProbeSubject {
+  readonly node: ProbeNode;
+  /** Ready machines of the cluster, which connect to it. */
+  readonly peers: readonly ProbeNode[];
+  readonly cluster: KubernetesTarget | undefined;
+  /** Distinguishes this run's pods from those of earlier runs. */
+  readonly mark: string;
+  /** The run has taken too long, so what has not passed has failed. */
+  readonly isOverdue: boolean;
+  readonly signal: AbortSignal;
+}
+
+/** The result of a probe. */
+export interface Outcome {
+  readonly result: Result;
+  readonly message: string;
+}
+
+const MAX_REGISTRIES = 6;
+const MAX_MESSAGE_LENGTH = 300;
+const [ETCD_PORTS, KUBELET_PORT, TRUSTD_PORT] = [[2379, 2380], 10_250, 50_001];
+const SANDBOX_IMAGE = /\/pause[:@]/;
+const PENDING: Outcome = { result: Result.PENDING, message: "" };
+const PASSED: Outcome = { result: Result.PASSED, message: "" };
+
+/** The probes of some kinds, for a machine with this desired configuration. */
+export async function listProbes(
+  { talos }: ProbePorts,
+  kinds: readonly ProbeKind[],
+  documents: readonly ConfigDocument[],
+  { node, signal }: Pick<ProbeSubject, "node" | "signal">,
+): Promise<Probe[]> {
+  const { sideroLinkApiUrl = "", apiServerPort } = configFacts(documents);
+  const joinHost = URL.parse(sideroLinkApiUrl)?.hostname ?? "";
+  const isName = joinHost !== "" &&
+    canonicalAddress(joinHost.replace(/^\[|\]$/g, "")) === undefined;
+  const images = kinds.includes("pull") ? await listImages(talos, node, signal) : [];
+  const kubelet = repositoryOf(settingsOf(documents, "kubelet").image);
+  const ports = (list: number[], isFromWorker = false) =>
+    list.map((port) => ({ target: String(port), isFromWorker }));
+  const targets: Record<ProbeKind, readonly { target?: string; isFromWorker?: boolean }[]> = {
+    dns: [{}, ...isName ? [{ target: joinHost }] : []],
+    time: [{}],
+    container: [{}],
+    pull: [...onePerRegistry(images), ...kubelet === "" ? [] : [kubelet]]
+      .map((target) => ({ target })),
+    connect: node.isControlPlane
+      ? [
+        ...ports([...ETCD_PORTS, apiServerPort, KUBELET_PORT]),
+        ...ports([apiServerPort, TRUSTD_PORT], true),
+      ]
+      : ports([KUBELET_PORT]),
+  };
+  return kinds.flatMap((kind) =>
+    targets[kind].map((fields) => create(ProbeSchema, { kind, ...fields }))
+  );
+}
+
+function repositoryOf(image: string): string {
+  return image.replace(/@.*/, "").replace(/:[^:/]*$/, "");
+}
+
+/** By digest, so that a pull cannot move a tag that pods use. The sandbox image is public. */
+function onePerRegistry(images: readonly string[]): string[] {
+  const sorted = images.toSorted((a, b) =>
+    Number(SANDBOX_IMAGE.test(b)) - Number(SANDBOX_IMAGE.test(a))
+  );
+  return [...Map.groupBy(sorted, (image) => image.replace(/\/.*/, "")).values()]
+    .slice(0, MAX_REGISTRIES).map(([image = ""]) => repositoryOf(image) + /@.*/.exec(image));
+}
+
+/** A machine whose container runtime is down has no images. */
+function listImages(talos: ProbeCalls, { target }: ProbeNode, signal: AbortSignal) {
+  return talos.listPodImages(target, { signal }).catch((error): string[] => {
+    if (signal.aborted || codeOf(error) === undefined) throw error;
+    return [];
+  });
+}
+
+/** Runs probes, or polls their pods. The pods are deleted when no result is pending. */
+export async function runProbes(
+  ports: ProbePorts,
+  probes: readonly Probe[],
+  subject: ProbeSubject,
+): Promise<Map<Probe, Outcome>> {
+  const { node, peers, signal } = subject;
+  const sourcesOf = ({ kind, isFromWorker }: Probe): readonly ProbeNode[] =>
+    kind !== "connect" ? [node] : peers.filter((peer) => peer.isControlPlane !== isFromWorker);
+  const inPods = probes.filter(needsPod);
+  const sources = [...new Set(inPods.flatMap(sourcesOf))];
+  const [direct, byPod] = await Promise.all([
+    Promise.all(
+      probes.filter((probe) => !needsPod(probe)).map(async (probe) =>
+        [probe, await callTalos(ports.talos, probe, subject)] as const
+      ),
+    ),
+    Promise.all(
+      sources.map((source) =>
+        runPod(ports, source, inPods.filter((probe) => sourcesOf(probe).includes(source)), subject)
+      ),
+    ),
+  ]);
+  const outcomes = inPods.map((probe) =>
+    [probe, worstOf(byPod.flatMap((each) => each.get(probe) ?? []))] as const
+  );
+  const isOver = outcomes.every(([, { result }]) => result !== Result.PENDING);
+  // A pod's containers must stay the same until all of them have a result.
+  if (!isOver) return new Map([...direct, ...inPods.map((probe) => [probe, PENDING] as const)]);
+  if (subject.cluster !== undefined) {
+    for (const source of sources) {
+      await ports.kubernetes.deleteProbePod(subject.cluster, podName(node, source), { signal })
+        .catch((error) => messageOf(error, signal));
+    }
+  }
+  return new Map([...direct, ...outcomes]);
+}
+
+/** Talos pulls the kubelet's image itself. That probe names a repository, without a digest. */
+function needsPod({ kind, target }: Probe): boolean {
+  return kind === "container" || kind === "connect" || kind === "pull" && target.includes("@");
+}
+
+/** The outcome of a probe from several machines. At least one of them must have run it. */
+function worstOf(outcomes: readonly Outcome[]): Outcome {
+  const [worst] = [Result.FAILED, Result.PENDING, Result.PASSED, Result.UNKNOWN]
+    .flatMap((wanted) => outcomes.filter(({ result }) => result === wanted));
+  if (worst === undefined) return { result: Result.UNKNOWN, message: "no other machine is ready" };
+  return worst.result === Result.UNKNOWN ? { ...worst, result: Result.FAILED } : worst;
+}
+
+async function callTalos(
+  talos: ProbeCalls,
+  probe: Probe,
+  { node: { target }, signal }: ProbeSubject,
+): Promise<Outcome> {
+  const call = probe.kind === "dns"
+    ? talos.probeDns(target, probe.target, { signal })
+    : probe.kind === "time"
+    ? talos.probeTime(target, { signal })
+    : talos.probeRegistry(target, probe.target, { signal });
+  const cause = await call.catch((error) => messageOf(error, signal));
+  return cause === "" ? PASSED : { result: Result.FAILED, message: describe(probe, cause) };
+}
+
+async function runPod(
+  { talos, kubernetes }: ProbePorts,
+  source: ProbeNode,
+  probes: readonly Probe[],
+  { node, cluster, mark, isOverdue, signal }: ProbeSubject,
+): Promise<Map<Probe, Outcome>> {
+  const run = async (): Promise<readonly ContainerResult[] | string> => {
+    if (cluster === undefined || source.name === "") return "the machine has no node";
+    const images = await listImages(talos, source, signal);
+    const sandbox = images.find((image) => SANDBOX_IMAGE.test(image))?.replace(
+      /(:[^:/]*)@.*/,
+      "$1",
+    );
+    if (sandbox === undefined) return "the container runtime lists no sandbox image";
+    const host = source === node
+      ? ""
+      : await kubernetes.readNodeAddress(cluster, node.name, { signal });
+    if (source !== node && host === "") return "the node has no address";
+    const containers = probes.map(({ kind, target }): ProbeContainer =>
+      kind === "pull" ? { image: target, isPulled: true } : {
+        image: sandbox,
+        ...kind === "connect" && { connectsTo: { host, port: Number(target) } },
+      }
+    );
+    const ownMark = hashOf(JSON.stringify([mark, containers]));
+    const pod = { name: podName(node, source), node: source.name, mark: ownMark, containers };
+    return await kubernetes.runProbePod(cluster, pod, { signal });
+  };
+  const results = await run().catch((error) => {
+    const message = messageOf(error, signal);
+    // An API server may be restarting.
+    const isTransient = codeOf(error) === "unavailable";
+    return isTransient ? probes.map(() => ({ kind: "pending", message } as const)) : message;
+  });
+  return new Map(probes.map((probe, at) => {
+    const { kind = "pending", message = "" } = typeof results === "string"
+      ? { kind: "failed", message: results }
+      : results[at] ?? {};
+    if (kind === "passed") return [probe, PASSED];
+    const isFinal = kind === "failed" || kind === "unconnected" || isOverdue;
+    // A pod that does not start on another node says nothing about this one.
+    const failure = source !== node && (kind === "pending" || kind === "failed")
+      ? Result.UNKNOWN
+      : Result.FAILED;
+    const cause = source === node ? message : `${message} (from ${source.name})`;
+    return [probe, { result: isFinal ? failure : Result.PENDING, message: describe(probe, cause) }];
+  }));
+}
+
+function podName(node: ProbeNode, source: ProbeNode): string {
+  return `batuta-probe-${hashOf(`${node.target.machineId} ${source.target.machineId}`)}`;
+}
+
+function describe({ kind, target }: Probe, cause: string): string {
+  const subject = {
+    dns: target === "" ? "no resolver answers" : `cannot resolve ${target}`,
+    time: "no time server answers",
+    container: "a new container does not start",
+    pull: `cannot pull ${repositoryOf(target)}`,
+    connect: `port ${target}`,
+  }[kind];
+  return `${subject}: ${cause}`.slice(0, MAX_MESSAGE_LENGTH);
+}
+
+function messageOf(error: unknown, signal: AbortSignal): string {
+  if (signal.aborted || codeOf(error) === undefined) throw error;
+  return formatError(error);
+}

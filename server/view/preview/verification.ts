@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Announces how a rollout tests the changes that take effect later, and what it cannot test. @module */
+
+import { isDispensable } from "../../../controllers/verification/deferred.ts";
+import { refOf } from "../../../cosi/resource.ts";
+import { peekResource } from "../../../cosi/typed.ts";
+import { PROBE_KINDS, type ProbeKind } from "../../../lang/probe_kinds.ts";
+import { Reboot, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
+import { needsCanaryReboot } from "../../../talos/config/effects/settings.ts";
+import { nameSettings } from "../../../talos/config/effects/warnings.ts";
+import { type Effect, type PreviewContext, stayingIn } from "./context.ts";
+import type { Difference } from "./differences.ts";
+
+type Answered = Difference & { readonly reboot: Reboot };
+
+const PROBES: Readonly<Record<ProbeKind, string>> = {
+  dns: "DNS lookups",
+  time: "a time query",
+  container: "a new container",
+  pull: "image pulls",
+  connect: "new connections from other machines",
+};
+
+/** The canary, its probes and its reboot, for each cluster. */
+export function predictVerification(
+  context: PreviewContext,
+  differences: readonly Answered[],
+): Effect[] {
+  return [...Map.groupBy(differences, ({ cluster }) => cluster)].flatMap(([cluster, own]) => [
+    ...predictProbes(context, cluster, own),
+    ...predictReboots(context, cluster, own),
+  ]);
+}
+
+function predictProbes({ after }: PreviewContext, cluster: string, own: Answered[]): Effect[] {
+  const skipped = peekResource(after, ClusterMaintenance, cluster)?.spec.skippedProbes ?? [];
+  const changes = own.flatMap(({ settings = [] }) => settings).filter(({ effect }) =>
+    effect.probes
+  );
+  const kinds = PROBE_KINDS.filter((kind) =>
+    changes.some(({ effect }) => effect.probes?.includes(kind))
+  );
+  const { run = [], off = [] } = Object.groupBy(
+    kinds,
+    (kind) => skipped.includes(kind) ? "off" : "run",
+  );
+  const [ref, names] = [refOf(Cluster, cluster), nameSettings(changes)];
+  const list = new Intl.ListFormat("en").format(run.map((kind) => PROBES[kind]));
+  const tests = `Tests the change of ${names} on one machine first, with ${list}.`;
+  const skips = `The change of ${names} is not fully tested: the cluster skips the probes ${
+    off.join(", ")
+  }.`;
+  return [
+    ...run.length === 0 ? [] : [{ ref, weight: Weight.NOTHING, text: tests }],
+    ...off.length === 0 ? [] : [{ ref, text: skips }],
+  ];
+}
+
+function predictReboots(context: PreviewContext, cluster: string, own: Answered[]): Effect[] {
+  const { after } = context;
+  const found = own.filter(({ reboot }) => reboot !== Reboot.YES).flatMap(
+    ({ settings = [], members }) => {
+      const id = members[0]?.metadata.id ?? "";
+      const version = peekResource(after, MachineStatus, id)?.spec.talosVersion ?? "";
+      return settings.filter((change) => needsCanaryReboot(change, version))
+        .map((change) => ({ ...change, members }));
+    },
+  );
+  if (found.length === 0) return [];
+  const isEnabled = peekResource(after, RiskPolicy, RISK_POLICY_ID)?.spec.canaryReboots === true;
+  const controlPlanes = stayingIn(context, cluster).filter(({ metadata }) =>
+    isControlPlane(metadata)
+  );
+  const changes = Map.groupBy(
+    found,
+    ({ id, before, after }) => JSON.stringify([id, before, after]),
+  );
+  const { tested = [], untested = [] } = Object.groupBy(changes.values(), (same) => {
+    const hasCanary = same.flatMap(({ members }) => members)
+      .some(({ metadata }) => isDispensable(isControlPlane(metadata), controlPlanes.length));
+    return isEnabled && hasCanary ? "tested" : "untested";
+  });
+  const ref = refOf(Cluster, cluster);
+  // Changes that go to the same machines share a canary.
+  const canaries = new Set(
+    tested.map((same) =>
+      same.flatMap(({ members }) => members.map(({ metadata }) => metadata.id)).join()
+    ),
+  ).size;
+  const reboots =
+    `Reboots ${canaries === 1 ? "one machine" : `up to ${canaries} machines`} first, as a ` +
+    `canary: only a boot can test the change of ${nameSettings(tested.flat())}.`;
+  const warning = `Only a boot can test the change of ${nameSettings(untested.flat())}, and ` +
+    (isEnabled
+      ? "a reboot would take the Kubernetes API down. Reboot the machine while you can still revert the change."
+      : "canary reboots are off (risks.canaryReboots). Reboot one machine while you can still revert the change.");
+  return [
+    ...tested.length === 0 ? [] : [{ ref, weight: Weight.REBOOTS, text: reboots }],
+    ...untested.length === 0 ? [] : [{ ref, text: warning }],
+  ];
+}

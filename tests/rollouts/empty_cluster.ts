@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** A server with one cluster of emulated machines, for the tests of the health gate. @module */
+
+import { findResource, putResource, removeResource } from "../../cosi/typed.ts";
+import type { EmulatedMachine } from "../../lab/machine.ts";
+import type { MachineOptions } from "../../lab/machine_options.ts";
+import { MachineSetSpec_UpdateStrategy as Strategy } from "../../proto/gen/omni/specs_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
+import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
+  LABEL_WORKER_ROLE,
+} from "../../resources/labels.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { listResources, TALOS_VERSION, within } from "../support/server_process.ts";
+import { startSite } from "../support/site.ts";
+
+export const DEADLINE_MS = 180_000;
+const CLUSTER = "one";
+const ROLES = { "control-planes": LABEL_CONTROL_PLANE_ROLE, "workers": LABEL_WORKER_ROLE };
+
+type SetName = keyof typeof ROLES;
+
+/** A server with a cluster that has no machines yet. */
+export async function startEmptyCluster(
+  cleanup: AsyncDisposableStack,
+  talosVersion = TALOS_VERSION,
+) {
+  const { server, state, world, startMachine } = await startSite(cleanup, 0, {
+    settings: { risks: { canaryReboots: true } },
+    machine: { talosVersion: `v${talosVersion}` },
+  });
+  const spec = { talosVersion, kubernetesVersion: "1.34.1" };
+  await putResource(state, Cluster, { id: CLUSTER, spec });
+  await putResource(state, ClusterMaintenance, { id: CLUSTER, spec: { controlPlaneWatch: "0s" } });
+  return {
+    server,
+    world,
+    add: async (set: SetName, options: Partial<MachineOptions> = {}) => {
+      const machine = startMachine(options);
+      const [id, labels] = [`${CLUSTER}-${set}`, { [LABEL_CLUSTER]: CLUSTER, [ROLES[set]]: "" }];
+      if (await findResource(state, MachineSet, id) === undefined) {
+        await putResource(state, MachineSet, {
+          id,
+          labels,
+          spec: { updateStrategy: Strategy.Rolling },
+        });
+      }
+      await putResource(state, MachineSetNode, {
+        id: machine.uuid,
+        spec: {},
+        labels: { ...labels, [LABEL_MACHINE_SET]: id },
+      });
+      return machine;
+    },
+    patch: (id: string, data: string, set?: SetName) =>
+      putResource(state, ConfigPatch, {
+        id,
+        spec: { data },
+        labels: {
+          [LABEL_CLUSTER]: CLUSTER,
+          ...(set && { [LABEL_MACHINE_SET]: `${CLUSTER}-${set}` }),
+        },
+      }),
+    revert: (id: string) => removeResource(state, ConfigPatch, id),
+    /** Waits until the set reports an unhealthy machine, and returns the report. */
+    stopped: async (set: SetName, finding: RegExp) => {
+      let reason = "";
+      await within(DEADLINE_MS, `the rollout of the ${set} reports ${finding}`, async () => {
+        reason = (await findResource(state, MachineSetSlots, `${CLUSTER}-${set}`))?.spec.reason ??
+          "";
+        return /is unhealthy after/.test(reason) && finding.test(reason);
+      });
+      return reason;
+    },
+    /** Waits until the condition holds and no rollout is left. */
+    settled: (holds: () => boolean) =>
+      within(DEADLINE_MS, "the rollout has ended", async () => {
+        if (!holds()) return false;
+        const statuses = await listResources(state, ClusterMachineStatus);
+        const slots = await listResources(state, MachineSetSlots);
+        return statuses.every(({ spec }) => spec.configUpToDate) &&
+          slots.every(({ spec }) => spec.slots.length === 0);
+      }),
+  };
+}
+
+export function has(text: string): (machine: EmulatedMachine) => boolean {
+  return ({ config }) => config?.includes(text) ?? false;
+}
+
+export function servesApi(machine: EmulatedMachine): boolean {
+  return machine.view().servingPods.includes("kube-apiserver");
+}
