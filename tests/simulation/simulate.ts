@@ -16,6 +16,7 @@ import { simulateBadChange } from "./bad_change.ts";
 import { simulateAdoption } from "./clusters/adoption.ts";
 import { simulateClusters } from "./clusters/life.ts";
 import { simulateKubernetesUpgrade } from "./kubernetes_upgrade.ts";
+import { simulatePowerCycle } from "./power_cycle/power_cycle.ts";
 import { simulateRollout } from "./rollout.ts";
 import { simulate, type SimulationResult } from "./simulation.ts";
 import { simulateStagedUpgrade } from "./staged/staged_upgrade.ts";
@@ -33,6 +34,7 @@ const SIMULATIONS: ReadonlyMap<string, Simulation> = new Map([
   ["clusters", simulateClusters],
   ["engine", simulate],
   ["kubernetes", simulateKubernetesUpgrade],
+  ["power-cycle", simulatePowerCycle],
   ["rollout", simulateRollout],
   ["restore", simulateRestore],
   ["rotation", simulateRotation],

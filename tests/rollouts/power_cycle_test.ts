@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match } from "node:assert/strict";
+import { simulateBadPatch } from "../simulation/power_cycle/power_cycle.ts";
+import { simulateSeeds } from "../simulation/simulate.ts";
+
+Deno.test("after any finished rollout, the cluster survives a power cycle of all machines", () =>
+  simulateSeeds("power-cycle", 12));
+
+const GUARDED = [
+  ["firewall", "probes", /has closed port 2380/],
+  ["resolver", "probes", /cannot join/],
+  ["containerd", "probes", /starts no pod/],
+  ["module", "canary reboots", /the data disk is missing/],
+  ["audit", "rendering check", /has no API server/],
+  ["subnet", "risk check", /another service subnet/],
+] as const;
+
+for (const [patch, guard, damage] of GUARDED) {
+  Deno.test(`a bad ${patch} patch outlasts a power cycle only without the ${guard}`, async () => {
+    deepStrictEqual((await simulateBadPatch(patch)).problems, []);
+    match((await simulateBadPatch(patch, guard)).problems.join(), damage);
+  });
+}

@@ -1,0 +1,260 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * After any finished rollout, the cluster survives a power cycle of all machines.
+ *
+ * All writers make good and bad changes at random while the server is killed. A rollout that stops
+ * is reverted, and must then finish. A bad change must never be stored on two machines.
+ *
+ * @module
+ */
+
+import type { RawResource } from "../../../cosi/state/raw_resource.ts";
+import { PAUSE_IMAGE } from "../../../lab/images/workload_images.ts";
+import { sandboxError } from "../../../lab/kubernetes/containerd.ts";
+import { PROBE_KINDS } from "../../../lang/probe_kinds.ts";
+import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
+import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { ConfigVerification } from "../../../resources/config/config_verification.ts";
+import { LABEL_CLUSTER, LABEL_CLUSTER_MACHINE } from "../../../resources/labels.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import {
+  ClusterRiskStatus,
+  RISK_POLICY_ID,
+  RiskAcknowledgement,
+  RiskPolicy,
+} from "../../../resources/risk/risk.ts";
+import type { SimulationResult } from "../simulation.ts";
+import { FATAL_PARAMETER } from "./machine.ts";
+import { connects } from "./ports.ts";
+import { CLUSTER, STEP_MS, World } from "./world.ts";
+import { type PatchName, Writers } from "./writers.ts";
+
+/** A protection that a run can switch off, to show that the invariant depends on it. */
+export type Guard = "probes" | "canary reboots" | "rendering check" | "risk check";
+
+/** A rollout that has changed no machine for this long has stopped. */
+const STOPPED_MS = 200_000;
+/** The virtual time within which a reverted rollout must finish. */
+const REST_MS = 3_600_000;
+
+const PATCH_NAMES = [
+  "mirror",
+  "resolver",
+  "containerd",
+  "firewall",
+  "module",
+  "audit",
+  "encryption",
+  "subnet",
+] as const;
+
+/** The values that make a configuration bad. Each bad write has its own. */
+const BAD_VALUES = new RegExp(
+  String.raw`203\.0\.113\.2\d\d|${FATAL_PARAMETER}=\d+|= true # \d+|title: a\d+|server\d+\.invalid`,
+  "g",
+);
+
+/** Runs one seed. */
+export function simulatePowerCycle(seed: number, rounds = 3): Promise<SimulationResult> {
+  return run(seed, undefined, async (life) => {
+    const { chance } = life.world;
+    await life.begin((["resolver", "module"] as const).filter(() => chance.happens(0.3)));
+    for (let round = 0; round < rounds && life.world.problems.length === 0; round++) {
+      for (let count = 1 + chance.below(3); count > 0; count--) {
+        await life.write();
+        await life.steps(chance.pick([0, 1, 5, 15, 40]));
+      }
+      await life.finish();
+    }
+  });
+}
+
+/** Writes one bad patch, with all guards or without one. */
+export function simulateBadPatch(name: PatchName, without?: Guard): Promise<SimulationResult> {
+  return run(1, without, async (life) => {
+    await life.begin([]);
+    await life.writers.patch(name, true, name === "firewall" ? "planes" : "");
+    await life.finish();
+  });
+}
+
+async function run(
+  seed: number,
+  without: Guard | undefined,
+  story: (life: Life) => Promise<void>,
+): Promise<SimulationResult> {
+  const world = new World(seed);
+  try {
+    await story(new Life(world, without));
+    return { seed, problems: world.problems, trace: world.trace };
+  } finally {
+    await world.close();
+  }
+}
+
+class Life {
+  readonly writers: Writers;
+  #backup: RawResource[] | undefined;
+  /** The bad values that a restore has made the server forget. */
+  readonly #forgotten = new Set<string>();
+
+  constructor(readonly world: World, readonly without: Guard | undefined) {
+    this.writers = new Writers(world);
+  }
+
+  async begin(own: readonly PatchName[]): Promise<void> {
+    const { world, without } = this;
+    world.seesRendering = without !== "rendering check";
+    await world.put(RiskPolicy, RISK_POLICY_ID, {
+      spec: {
+        requireAcknowledgement: without !== "risk check",
+        canaryReboots: without !== "canary reboots",
+      },
+    });
+    const skippedProbes = without === "probes" ? [...PROBE_KINDS] : [];
+    await world.put(ClusterMaintenance, CLUSTER, { spec: { skippedProbes } });
+    await this.writers.adopt(own, world.chance.happens(0.5));
+    if (!await this.#rollOut()) world.violate("the adoption has not finished");
+  }
+
+  /** One random writer acts. */
+  async write(): Promise<void> {
+    const { world, writers } = this;
+    const { chance } = world;
+    const isBad = () => chance.happens(0.5);
+    if (chance.happens(0.3)) world.crashAfter(chance.below(300));
+    // Nothing tests a change again that only one machine had got before a restore.
+    const isRestorable = world.list(ConfigPatch).every(({ metadata: { id, labels } }) =>
+      !(id.startsWith("bad") && LABEL_CLUSTER_MACHINE in labels)
+    );
+    if (isRestorable && (this.#backup === undefined || chance.happens(0.3))) {
+      this.#backup = world.backup();
+    }
+    const patch = () =>
+      writers.patch(
+        chance.pick(PATCH_NAMES),
+        isBad(),
+        chance.pick(["", "", "planes", "workers", "c2", "w5"]),
+      );
+    await chance.pick([
+      patch,
+      patch,
+      patch,
+      () => writers.sync([0, 1].map(() => [chance.pick(PATCH_NAMES), isBad()])),
+      () => writers.setSecret(isBad()),
+      () => writers.changeSite(isBad()),
+      () => writers.moveServer(isBad()),
+      () => writers.followChannel(),
+      () => this.#restore(),
+    ])();
+  }
+
+  async #restore(): Promise<void> {
+    const { world } = this;
+    if (this.#backup === undefined) return;
+    world.note("the state is restored");
+    for (const value of this.#storedBadValues()) this.#forgotten.add(value);
+    await world.restore(this.#backup);
+  }
+
+  async steps(count: number): Promise<void> {
+    const { world } = this;
+    for (let step = 0; step < count; step++) {
+      await world.step();
+      await this.#actAsOperator();
+      if (this.without !== undefined) continue;
+      const stored = this.#storedBadValues().filter((value) => !this.#forgotten.has(value));
+      const spread = stored.find((value, at) => stored.indexOf(value) !== at);
+      if (spread === undefined) continue;
+      this.#forgotten.add(spread);
+      world.violate(`${spread} has reached two machines`);
+    }
+  }
+
+  /** Waits for the rollout, reverts it if it stops, and cuts the power. */
+  async finish(): Promise<void> {
+    const { world } = this;
+    const endMs = world.clock.nowMs() + REST_MS;
+    while (!await this.#rollOut()) {
+      if (world.clock.nowMs() > endMs) {
+        world.noteWaits();
+        return world.violate("the reverted rollout has not finished");
+      }
+      await this.writers.revert();
+    }
+    world.note("the power fails");
+    for (const machine of world.nodes.machines) machine.reboot(world.clock.nowMs());
+    await this.steps(10);
+    for (const problem of this.#findDamage()) world.violate(`after a power cycle, ${problem}`);
+  }
+
+  /** Whether the rollout finishes before it stops. */
+  async #rollOut(): Promise<boolean> {
+    const { world } = this;
+    const { clock } = world;
+    const startMs = clock.nowMs();
+    for (let quiet = 0; quiet < 3; quiet = this.#isFinished() ? quiet + 1 : 0) {
+      await this.steps(1);
+      const isStopped = clock.nowMs() - Math.max(startMs, world.changedMs) > STOPPED_MS;
+      if (isStopped || clock.nowMs() - startMs > REST_MS - STEP_MS) return false;
+    }
+    return true;
+  }
+
+  #isFinished(): boolean {
+    const { world } = this;
+    const version = world.list(Cluster)[0]?.spec.talosVersion;
+    return world.list(ClusterMachineStatus).every(({ spec }) => spec.configUpToDate) &&
+      world.list(MachineSetSlots).every(({ spec }) => spec.slots.length === 0) &&
+      world.list(ConfigVerification).length + world.list(RestoreCheck).length === 0 &&
+      world.nodes.machines.every((machine) => machine.version === version);
+  }
+
+  /** Resumes after a restore, and acknowledges every risk that the health gate must also catch. */
+  async #actAsOperator(): Promise<void> {
+    const { world } = this;
+    const [{ spec: check } = {}] = world.list(RestoreCheck);
+    const [maintenance] = world.list(ClusterMaintenance);
+    if (check?.pending.length === 0 && maintenance?.spec.pause !== undefined) {
+      world.note("the user resumes");
+      await world.put(ClusterMaintenance, CLUSTER, {
+        spec: { ...maintenance.spec, pause: undefined },
+      });
+    }
+    for (const { id, verdict, message } of world.list(ClusterRiskStatus)[0]?.spec.risks ?? []) {
+      if (verdict !== RiskVerdict.UNACKNOWLEDGED || /service subnet/.test(message)) continue;
+      world.note(`the user acknowledges that ${message}`);
+      await world.put(RiskAcknowledgement, id, { spec: {}, labels: { [LABEL_CLUSTER]: CLUSTER } });
+    }
+  }
+
+  #storedBadValues(): string[] {
+    return this.world.nodes.machines.flatMap((
+      { stored },
+    ) => [...new Set(stored.text.match(BAD_VALUES))]);
+  }
+
+  #findDamage(): string[] {
+    const { nodes } = this.world;
+    return nodes.machines.flatMap((machine) => {
+      const { id, active, isControlPlane } = machine;
+      const ports = isControlPlane ? [2380, 10_250] : [10_250];
+      const closed = ports.find((port) =>
+        nodes.controlPlanes.some((other) => other !== machine && !connects(other, machine, port))
+      );
+      const damage = !machine.isReachable && "cannot join" ||
+        machine.bootError && `does not start: ${machine.bootError}` ||
+        closed && `has closed port ${closed}` ||
+        isControlPlane && !nodes.servesApi(machine) && "has no API server" ||
+        sandboxError(active.documents) && "starts no pod" ||
+        (active.pullError(PAUSE_IMAGE) ?? active.pullError("ghcr.io/a")) && "pulls no image" ||
+        active.serviceSubnets.includes("10.112.") && "has another service subnet";
+      return damage ? `${id} ${damage}` : [];
+    });
+  }
+}

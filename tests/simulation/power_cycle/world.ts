@@ -1,0 +1,228 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * A simulated server with the real controllers that generate, check, roll out and verify
+ * configurations, and the resources that its adapters would write for five machines.
+ *
+ * @module
+ */
+
+// deno-lint-ignore batuta/no-sleep -- One turn of the loop, in which all that is ready runs.
+import { setImmediate } from "node:timers/promises";
+import { CodedError } from "../../../base/errors.ts";
+import { silentLogger } from "../../../base/log.ts";
+import { clusterMachineStatusController } from "../../../controllers/cluster/cluster_machine_status.ts";
+import { clusterMachineConfigStatusController } from "../../../controllers/config/apply/cluster_machine_config_status.ts";
+import { clusterMachineConfigController } from "../../../controllers/config/generate/cluster_machine_config.ts";
+import { clusterMachineConfigPatchesController } from "../../../controllers/config/generate/cluster_machine_config_patches.ts";
+import { machineJoinConfigController } from "../../../controllers/config/generate/machine_join_config.ts";
+import { clusterRiskStatusController } from "../../../controllers/risk/cluster_risk_status.ts";
+import { machineVolumeStatusController } from "../../../controllers/risk/machine_volume_status.ts";
+import { machineSetSlotsController } from "../../../controllers/rollout/machine_set_slots.ts";
+import { machineUpgradeController } from "../../../controllers/upgrade/machine_upgrade.ts";
+import { upgradeRolloutController } from "../../../controllers/upgrade/upgrade_rollout.ts";
+import { clusterCanariesController } from "../../../controllers/verification/cluster_canaries.ts";
+import { configVerificationController } from "../../../controllers/verification/config_verification.ts";
+import { type Runtime, startRuntime } from "../../../cosi/engine/runtime.ts";
+import type { Resource, ResourceType } from "../../../cosi/resource.ts";
+import type { RawResource } from "../../../cosi/state/raw_resource.ts";
+import { createState, type StateCore } from "../../../cosi/state/core.ts";
+import { openMemoryStore } from "../../../cosi/store/memory.ts";
+import { faultyState } from "../../../cosi/testing_faults.ts";
+import { type Content, listResources, putResource } from "../../../cosi/typed.ts";
+import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
+import { CATALOGUE } from "../../../resources/catalogue.ts";
+import {
+  ANNOTATION_SESSION_BOOT,
+  LABEL_CLUSTER,
+  LABEL_MIRROR_MACHINE,
+} from "../../../resources/labels.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { Machine as MachineResource } from "../../../resources/machine/machine.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { TalosMachineStatus } from "../../../resources/mirror/machine_status.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
+import { beginRestoreChecks, runRestoreChecks } from "../../../server/restore/restore_checks.ts";
+import { createTeardownPort } from "../../../server/start/teardown_port.ts";
+import { Chance } from "../chance.ts";
+import { VirtualClock } from "../virtual_clock.ts";
+import { Machine } from "./machine.ts";
+import { Nodes } from "./ports.ts";
+
+/** The name of the cluster. */
+export const CLUSTER = "one";
+
+/** The virtual time of one step. */
+export const STEP_MS = 4_000;
+
+const LOST = new CodedError("unavailable", "The message is lost");
+const IMAGES = { factoryHost: "factory.example", template: undefined };
+
+/** The state of one run. */
+export class World {
+  readonly clock = new VirtualClock();
+  readonly chance: Chance;
+  readonly nodes = new Nodes([1, 2, 3, 4, 5].map((at) => new Machine(at, at <= 3)), this.clock);
+  readonly trace: string[] = [];
+  readonly problems: string[] = [];
+  state: StateCore = createState({ store: openMemoryStore(), clock: this.clock }, []);
+  /** False hides from the health gate whether Talos has rendered the static pods' files. */
+  seesRendering = true;
+  /** When a machine was last changed or rebooted by the server. */
+  changedMs = 0;
+  #server: { readonly runtime: Runtime; readonly stop: () => Promise<unknown> } | undefined;
+  /** The number of calls after which the server dies. */
+  #callsLeft = Infinity;
+  readonly #reported = new Map<Machine, string>();
+
+  constructor(seed: number) {
+    this.chance = new Chance(seed);
+  }
+
+  note(text: string): void {
+    this.trace.push(`${new Date(this.clock.nowMs()).toISOString().slice(11, 19)} ${text}`);
+  }
+
+  violate(text: string): void {
+    this.note(`VIOLATION ${text}`);
+    this.problems.push(text);
+  }
+
+  noteWaits(): void {
+    for (const { controller, id, reason } of this.#server?.runtime.waits.list() ?? []) {
+      this.note(`${controller} ${id}: ${reason}`);
+    }
+  }
+
+  put<T extends ResourceType>(type: T, id: string, content: Content<T>): Promise<void> {
+    return putResource(this.state, type, { id, ...content });
+  }
+
+  list<T extends ResourceType>(type: T): readonly Resource<T>[] {
+    return listResources(this.state, type);
+  }
+
+  /** Lets the server die before or after one of its next calls. */
+  crashAfter(calls: number): void {
+    this.#callsLeft = Math.min(this.#callsLeft, calls);
+  }
+
+  backup(): RawResource[] {
+    return CATALOGUE.filter((type) => !type.ephemeral).flatMap((type) => this.state.snapshot(type));
+  }
+
+  /** Replaces the state, as a server does that starts from a backup. */
+  async restore(resources: readonly RawResource[]): Promise<void> {
+    await this.close();
+    this.state = createState({ store: openMemoryStore(), clock: this.clock }, resources);
+    await beginRestoreChecks(this.state, this.clock.nowMs());
+  }
+
+  async close(): Promise<void> {
+    await this.#kill();
+    await this.state.close();
+  }
+
+  async step(): Promise<void> {
+    if (this.#callsLeft < 0 && this.#server !== undefined) {
+      this.note("the server is killed");
+      await this.#kill();
+    }
+    this.nodes.advance();
+    for (const machine of this.nodes.machines) await this.#report(machine);
+    this.#server ??= this.#start();
+    for (const share of [0.2, 0.8]) {
+      await setImmediate();
+      await this.clock.advance(STEP_MS * share);
+    }
+    await setImmediate();
+  }
+
+  #start() {
+    const { state, clock, nodes } = this;
+    this.#callsLeft = Infinity;
+    const mayFail = (): void => {
+      if (--this.#callsLeft < 0) throw LOST;
+    };
+    const noteChange = (text: string): void => {
+      this.note(text);
+      this.changedMs = clock.nowMs();
+    };
+    const ports = {
+      talos: nodes.talos(mayFail, noteChange, this.seesRendering),
+      kubernetes: nodes.kubernetes(mayFail),
+      clock,
+      teardown: createTeardownPort(state),
+      installImages: IMAGES,
+      lastLogLines: () => Promise.resolve([]),
+    };
+    const whileAlive = () => this.#callsLeft < 0 ? Promise.reject(LOST) : Promise.resolve();
+    const runtime = startRuntime({
+      state: faultyState(state, { before: whileAlive, after: whileAlive }),
+      controllers: [
+        machineJoinConfigController(),
+        clusterMachineConfigPatchesController({ textOf: ({ spec }) => spec.data }),
+        clusterMachineConfigController(IMAGES),
+        clusterRiskStatusController(ports),
+        machineVolumeStatusController(ports),
+        configVerificationController(ports),
+        clusterCanariesController(ports),
+        machineSetSlotsController(ports),
+        clusterMachineConfigStatusController(ports),
+        clusterMachineStatusController(ports),
+        machineUpgradeController(ports),
+        upgradeRolloutController(ports),
+      ],
+      clock,
+      random: this.chance.next,
+      backoff: { initialMs: 2_000, maximumMs: 20_000 },
+      // A periodic resync would hide a missing trigger of a controller.
+      resyncMs: 1e9,
+      sliceMs: Infinity,
+      onFatal: (error) => this.violate(`fatal: ${error}`),
+    });
+    const abort = new AbortController();
+    const checks = runRestoreChecks({ ...ports, state, log: silentLogger }, abort.signal);
+    return {
+      runtime,
+      stop: () => {
+        abort.abort();
+        return Promise.all([runtime.stop(), checks]);
+      },
+    };
+  }
+
+  async #kill(): Promise<void> {
+    this.#callsLeft = -1;
+    let isStopped = this.#server === undefined;
+    const stopping = this.#server?.stop().finally(() => void (isStopped = true));
+    while (!isStopped) await this.clock.advance(100);
+    await stopping;
+    this.#server = undefined;
+    this.#reported.clear();
+  }
+
+  async #report(machine: Machine): Promise<void> {
+    const { id, boot, isReachable: connected, version, address } = machine;
+    const ready = this.nodes.isReady(machine);
+    const summary = [boot, connected, ready].join();
+    if (this.#reported.get(machine) === summary) return;
+    this.#reported.set(machine, summary);
+    await this.put(Link, id, { spec: { nodePublicKey: boot } });
+    await this.put(MachineResource, id, { spec: { managementAddress: id, connected } });
+    const network = { addresses: [`${address}/24`] };
+    await this.put(MachineStatus, id, {
+      spec: { connected, talosVersion: `v${version}`, schematic: {}, network },
+    });
+    const unmetConditions = ready ? [] : [{ name: "services", reason: "not running" }];
+    await this.put(TalosMachineStatus, `${id}/machine`, {
+      spec: { stage: Stage.MACHINE_STAGE_RUNNING, status: { ready, unmetConditions } },
+      labels: { [LABEL_MIRROR_MACHINE]: id },
+    });
+    await this.put(TalosSessionStatus, id, {
+      spec: { connected },
+      labels: { [LABEL_CLUSTER]: CLUSTER },
+      annotations: { [ANNOTATION_SESSION_BOOT]: boot },
+    });
+  }
+}
