@@ -3,8 +3,9 @@
 // @lock host-network shared
 
 import { doesNotMatch, match, ok, strictEqual } from "node:assert";
-import { peekResource, replaceResource } from "../../../cosi/typed.ts";
+import { peekResource, putResource, replaceResource } from "../../../cosi/typed.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
 import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
 import { assertAccessible } from "../browser.ts";
@@ -104,6 +105,19 @@ uiTest("clusters are set up and patched in the browser", SETUP_LAB, async (ui, t
     await confirmPreview(page);
     match(stored()?.spec.data ?? "", /^# theirs.*east/s);
     await ui.until("the worker has the patch", () => /rack: east/.test(worker?.config ?? ""));
+  });
+
+  await t.step("a risky patch is applied only with an acknowledgement", async () => {
+    const spec = { requireAcknowledgement: true };
+    await putResource(ui.state, RiskPolicy, { id: RISK_POLICY_ID, spec });
+    await write('machine: {nodeLabels: {rack: east}, kubelet: {clusterDNS: ["10.0.0"]}}');
+    await button(page, "Preview").click();
+    await preview(page).getByText(/\(unacknowledged\).*not an IP address/).waitFor();
+    ok(await button(preview(page), "Apply").isDisabled());
+    await preview(page).getByLabel("Acknowledge the risks").check();
+    await assertAccessible(page);
+    await confirmPreview(page);
+    await ui.until("the worker has the patch", () => /clusterDNS/.test(worker?.config ?? ""));
   });
 
   await t.step("a reader sees no patch, and can change nothing", async () => {
