@@ -133,6 +133,7 @@ import { ClusterSite, Site, SiteRevision, SiteSecret } from "./site/site.ts";
 import { MachineMaintenanceConfig } from "./config/machine_maintenance_config.ts";
 import { MachineJoinConfig } from "./link/machine_join_config.ts";
 import { MachineReadmission } from "./link/machine_readmission.ts";
+import { DetachedMachine } from "./link/detached_machine.ts";
 import { MachineRevocation } from "./link/machine_revocation.ts";
 import { NodeUniqueToken } from "./link/node_unique_token.ts";
 import { NodeUniqueTokenStatus } from "./link/node_unique_token_status.ts";
@@ -288,6 +289,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   JoinTokenUse,
   IssuedJoinToken,
   MachineRevocation,
+  DetachedMachine,
   SharedUUID,
   Link,
   LinkStatus,

@@ -203,6 +203,8 @@ export const ANNOTATION_CLUSTER_LOCK_GUARD = "omni.sidero.dev/cluster-lock-guard
 export const ANNOTATION_CLUSTER_LOCKED_BY_APPLY = "omni.sidero.dev/cluster-locked-by-apply";
 /** On a MachineReadmission: the only IP address that may join without a join token. @setting */
 export const ANNOTATION_READMIT_FROM = "batuta.altlinux.org/readmit-from";
+/** On a MachineReadmission: network boot sends the machine to its disk. @setting */
+export const ANNOTATION_READMIT_FROM_DISK = "batuta.altlinux.org/readmit-boots-from-disk";
 /** On a worker's MachineSetNode: blocks changes to the machine and its removal. @setting */
 export const ANNOTATION_MACHINE_LOCKED = "omni.sidero.dev/locked";
 /** On a Link: the machine must present its node token to rejoin. */
@@ -311,6 +313,8 @@ export const ANNOTATION_HELD_BY_CODE = "batuta.altlinux.org/held-by-code";
 export const ANNOTATION_CHECK_ROUND = "batuta.altlinux.org/check-round";
 /** On a configuration status: when the machine last accepted a reset request. */
 export const ANNOTATION_RESET_AT = "batuta.altlinux.org/reset-at";
+/** On a configuration status: in how many boots the machine has accepted a reset request. */
+export const ANNOTATION_RESET_BOOTS = "batuta.altlinux.org/reset-boots";
 /** On a machine's statuses: the current removal step and its start time. */
 export const ANNOTATION_REMOVAL_STEP = "batuta.altlinux.org/removal-step";
 /** On a configuration status: the UIDs of the pods that the drain of a removal waits for. */

@@ -43,6 +43,8 @@ export interface TalosCallOptions {
   readonly timeoutMs?: number;
 }
 
+type ResetOptions = TalosCallOptions & { readonly powersOff?: boolean };
+
 /** A member of a cluster's etcd, as a machine sees it. */
 export interface EtcdMember {
   readonly id: bigint;
@@ -115,7 +117,7 @@ export interface TalosApi extends UpgradeCalls, ProbeCalls {
   /** Returns before the machine goes down. */
   reboot(target: TalosTarget, options?: TalosCallOptions): Promise<void>;
   /** Wipes the machine's state and reboots it into maintenance mode. Talos stays installed. */
-  reset(target: TalosTarget, graceful: boolean, options?: TalosCallOptions): Promise<void>;
+  reset(target: TalosTarget, graceful: boolean, options?: ResetOptions): Promise<void>;
   /** The state of the kubelet, and on a control plane of the static pods. */
   readComponents(
     target: TalosTarget,
@@ -292,7 +294,7 @@ export function createTalosApi(sessions: TalosSessions): TalosApi {
       const volumes = await clusterVolumes(sessions.open(target).state, withTimeout(options));
       await machine(target).reset({
         graceful,
-        reboot: true,
+        reboot: options?.powersOff !== true,
         mode: ResetRequest_WipeMode.ALL,
         systemPartitionsToWipe: volumes.map((label) => ({ label, wipe: true })),
       }, withTimeout(options));

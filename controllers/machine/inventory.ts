@@ -232,6 +232,8 @@ function platformOf({ platformMetadatas, securityStates, kernelCmdlines }: Machi
 
 /** The system extension that records the schematic of an image. */
 const SCHEMATIC_EXTENSION = "schematic";
+/** What Talos lists as extensions, although its imager makes them from other parts of the image. */
+const VIRTUAL_EXTENSIONS = [SCHEMATIC_EXTENSION, "embedded-config", "modules.dep"];
 
 /** The schematic of the running image, in the format of MachineStatus. */
 export function schematicOf(
@@ -244,7 +246,7 @@ export function schematicOf(
   return {
     schematic: {
       invalid: schematic === undefined,
-      extensions: names.filter((name) => name !== "" && name !== SCHEMATIC_EXTENSION),
+      extensions: names.filter((name) => name !== "" && !VIRTUAL_EXTENSIONS.includes(name)),
       // Static providers boot the metal agent image to inspect and wipe machines.
       ...(names.includes("metal-agent") ? { inAgentMode: true } : {}),
       fullId: schematic?.spec.metadata?.version ?? "",

@@ -35,6 +35,7 @@ import {
   LABEL_ZONE,
 } from "../../resources/labels.ts";
 import type { Machine } from "../../resources/machine/machine.ts";
+import { isPhysicalDisk } from "../../resources/machine/physical_disk.ts";
 import type { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
 import type { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import type { MachineInventory } from "./inventory.ts";
@@ -82,7 +83,10 @@ export function labelsOf(
     [LABEL_CPU]: makerOf(hardware.processors[0]?.manufacturer ?? ""),
     [LABEL_CORES]: amount(sum(hardware.processors.map(({ coreCount }) => coreCount)), ""),
     [LABEL_MEM]: amount(sum(hardware.memoryModules.map(({ sizeMb }) => sizeMb)) / 1024, "GiB"),
-    [LABEL_STORAGE]: amount(sum(disks.map(({ size }) => Number(size))) / GIB, "GiB"),
+    [LABEL_STORAGE]: amount(
+      sum(disks.filter(isPhysicalDisk).map(({ size }) => Number(size))) / GIB,
+      "GiB",
+    ),
     [LABEL_NET]: speedOf(inventory),
     [LABEL_PLATFORM]: platform?.platform ?? "",
     [LABEL_INSTANCE]: platform?.instanceType ?? "",

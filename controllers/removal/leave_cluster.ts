@@ -43,7 +43,7 @@ export async function leaveCluster(
       if (action.etcd !== undefined) {
         await leaveEtcd(talos, { ...action, etcd: action.etcd }, signal);
       }
-      return await resetMachine(talos, action.target, signal);
+      return await resetMachine(talos, action, signal);
     case "check":
       return await requireUnconfigured(talos, action.target, signal);
     case "removeNode":
@@ -53,11 +53,11 @@ export async function leaveCluster(
 
 async function resetMachine(
   talos: RemovalPorts["talos"],
-  target: TalosTarget,
+  { target, powersOff = false }: RemovalAction & { readonly kind: "reset" },
   signal: AbortSignal,
 ): Promise<void> {
   try {
-    await talos.reset(target, false, { signal });
+    await talos.reset(target, false, { signal, powersOff });
   } catch (cause) {
     const code = codeOf(cause);
     if (code === undefined || signal.aborted) throw cause;

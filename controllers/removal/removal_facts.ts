@@ -120,6 +120,7 @@ export type RemovalAction =
     readonly target: TalosTarget;
     readonly etcd?: EtcdMembership | undefined;
     readonly overdue?: LeaveEtcd["overdue"];
+    readonly powersOff?: boolean;
   }
   /** Checks that a machine in maintenance mode has not just received a configuration. */
   | { readonly kind: "check"; readonly target: TalosTarget }

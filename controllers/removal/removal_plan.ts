@@ -22,6 +22,7 @@ import {
   ANNOTATION_APPLYING_SHA256,
   ANNOTATION_REMOVAL_STEP,
   ANNOTATION_RESET_AT,
+  ANNOTATION_RESET_BOOTS,
   ANNOTATION_RESET_IN_BOOT,
 } from "../../resources/labels.ts";
 import { RemovalReason } from "../../resources/reasons/removal.ts";
@@ -60,6 +61,12 @@ const SESSION_MS = 60_000;
 
 /** A reset that takes longer, including all retries, is reported as timed out. */
 const RESET_MS = 10 * 60_000;
+
+/**
+ * The reset in this boot powers the machine off. One that keeps returning with a configuration loads
+ * it from user data, and would join its cluster again at every boot.
+ */
+const LAST_RESET_BOOT = 3;
 
 /** After this many days the removal finishes without a reset, which leaves the keys on the disk. */
 const WIPE_DAYS = 7;
@@ -228,6 +235,9 @@ function resetStep(situation: Situation): Outcome {
   if (removal.starter !== undefined && removal.starter !== facts.target.machineId) {
     return waitForBootstrapResult(situation);
   }
+  if (facts.stage === undefined && resetBootsOf(situation) >= LAST_RESET_BOOT) {
+    return { kind: "wait", waiting: RemovalReason.ConfigReturnsAfterReset() };
+  }
   if (facts.isConnected) return runningOutcome(situation);
   // A reset ends with a reboot, during which the machine is disconnected.
   if (msSinceReset(situation) < RESET_MS) return { kind: "wait", waiting: RESETTING };
@@ -244,6 +254,10 @@ function resetStep(situation: Situation): Outcome {
 
 function msSinceReset({ removal, current }: Situation): number {
   return removal.nowMs - (Date.parse(current.metadata.annotations[ANNOTATION_RESET_AT] ?? "") || 0);
+}
+
+function resetBootsOf({ current }: Situation): number {
+  return Number(current.metadata.annotations[ANNOTATION_RESET_BOOTS] ?? 0);
 }
 
 function disconnectedMessage({ current }: Situation): string {
@@ -297,12 +311,20 @@ function runningOutcome(situation: Situation): Outcome {
       forceRemoveAdvice(situation)
     }`,
   );
+  const boots = resetBootsOf(situation) + Number(resetIn !== boot);
   const resets: Outcome = target === undefined ? DONE : {
     kind: "act",
-    action: { kind: "reset", target, etcd: removal.etcd, overdue: timeoutMessage(situation) },
+    action: {
+      kind: "reset",
+      target,
+      etcd: removal.etcd,
+      overdue: timeoutMessage(situation),
+      powersOff: boots >= LAST_RESET_BOOT,
+    },
     waiting,
     annotations: {
       [ANNOTATION_RESET_IN_BOOT]: boot,
+      [ANNOTATION_RESET_BOOTS]: String(boots),
       [ANNOTATION_RESET_AT]: new Date(removal.nowMs).toISOString(),
     },
   };

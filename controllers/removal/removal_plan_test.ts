@@ -381,8 +381,3 @@ Deno.test("planRemoval() waits for a machine to reconnect after a server restart
   const draining = { removal: { node: NODE, pods: [POD] }, annotations: LISTED, facts };
   strictEqual(decide({ at: ["drain", 20], ...draining }).does, "evict");
 });
-
-Deno.test("planRemoval() gives no advice while a machine that accepted its reset is silent", () => {
-  const { says } = decide({ at: ["reset", 300], resetAgo: 290, facts: { stage: undefined } });
-  strictEqual(says, "the machine is being reset");
-});

@@ -28,7 +28,13 @@ import {
   setCordoned,
 } from "../drain/drain.ts";
 import type { Image } from "./system_image.ts";
-import { type Changes, isUp, type UpgradeAction, type UpgradeFacts } from "./upgrade_facts.ts";
+import {
+  type Changes,
+  imageToInstall,
+  isUp,
+  type UpgradeAction,
+  type UpgradeFacts,
+} from "./upgrade_facts.ts";
 import { transition, type UpgradeEvent } from "./upgrade_states.ts";
 import { notInstalled } from "./upgrade_steps.ts";
 
@@ -137,9 +143,9 @@ async function makeCall(
   }
 }
 
-function newSystemOf({ target }: MachineUpgradeSpec, facts: CallFacts): UpgradeParameters {
+function newSystemOf(record: MachineUpgradeSpec, facts: CallFacts): UpgradeParameters {
   return {
-    image: facts.referenceOf(target ?? facts.wanted),
+    image: facts.referenceOf(imageToInstall(record, facts)),
     running: facts.seen?.talos ?? "",
     hasInstallArgs: facts.hasInstallArgs(),
     state: !isUp(facts) ? "maintenance" : isTalosReady(facts.live) ? "healthy" : "unhealthy",

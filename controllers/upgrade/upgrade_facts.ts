@@ -117,6 +117,14 @@ export function calling(
   return { changes, call, retryAfterMs: obstacle === "" ? 0 : CALL_RETRY_MS };
 }
 
+/** The image of this round: the target, or after a fallback first the image that works. */
+export function imageToInstall(
+  record: MachineUpgradeSpec,
+  { wanted }: Pick<UpgradeFacts, "wanted">,
+): Image {
+  return (record.needsReinstall ? record.installed : record.target) ?? wanted;
+}
+
 /** Whether the machine is reachable, and is booting or running. */
 export function isUp({ live }: UpgradeFacts): boolean {
   return live?.stage === Stage.MACHINE_STAGE_RUNNING || live?.stage === Stage.MACHINE_STAGE_BOOTING;

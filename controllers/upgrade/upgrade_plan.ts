@@ -52,6 +52,7 @@ import {
 import { upgradeReason } from "./upgrade_reason.ts";
 import { advance } from "./upgrade_states.ts";
 import {
+  afterFallback,
   describeFallback,
   describeUnhealthy,
   LOST_MS,
@@ -119,7 +120,10 @@ function slotMarks(
 }
 
 function whileIdle(before: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecision {
-  const learnt = observeImage(before, facts);
+  const observed = observeImage(before, facts);
+  // A machine that boots another image by itself has that image as its default.
+  const hasChanged = !isSameImage(before.installed, changed(before, observed).installed);
+  const learnt = { ...hasChanged && { needsReinstall: false }, ...observed };
   const record = changed(before, learnt);
   const move = record.installed === undefined
     ? planMaintenanceUpgrade(record, facts)
@@ -174,8 +178,10 @@ function observeImage(record: MachineUpgradeSpec, facts: UpgradeFacts): Changes 
   const isRestored = facts.slotState.restoreHold !== undefined && record.installed !== undefined;
   if (record.adopted || isRestored) return aim;
   if (!isSameImage(record.installed, wanted)) return { ...aim, installed };
-  const failure = whyNewerThanDesired(installed, wanted) ?? describeFallback(installed, wanted);
-  return { ...aim, installed, failure };
+  const failure = whyNewerThanDesired(installed, wanted);
+  return failure === undefined
+    ? { ...aim, installed, failure: describeFallback(installed, wanted), ...afterFallback(seen) }
+    : { ...aim, installed, failure };
 }
 
 /** A machine in maintenance mode serves no workload, so it needs no rollout slot. */
@@ -221,7 +227,8 @@ function enterPhase(
 function planIdleMachine(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecision {
   const { wanted, slotState, schematicError } = facts;
   if (
-    isSameImage(record.installed, wanted) && record.failure === "" && schematicError === undefined
+    isSameImage(record.installed, wanted) && record.failure === "" &&
+    schematicError === undefined && !record.needsReinstall
   ) {
     const isOther = record.adopted && facts.seen !== undefined && !mayBeRunning(facts.seen, wanted);
     return enterPhase(

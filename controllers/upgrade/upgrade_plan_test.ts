@@ -2,7 +2,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { match } from "node:assert/strict";
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { messageOf } from "../../base/reason.ts";
 import { fakeResource } from "../../cosi/testing.ts";
 import { MachineSlotSchema } from "../../proto/gen/batuta/rollout_pb.ts";
@@ -24,7 +24,7 @@ import { RiskReason } from "../../resources/reasons/risk.ts";
 import { RolloutReason } from "../../resources/reasons/rollout.ts";
 import type { SlotState } from "../rollout/slot_state.ts";
 import type { LiveStatus } from "../talos/live_status.ts";
-import type { Changes, UpgradeFacts } from "./upgrade_facts.ts";
+import { type Changes, imageToInstall, type UpgradeFacts } from "./upgrade_facts.ts";
 import { planMachineUpgrade } from "./upgrade_plan.ts";
 
 const OLD = { version: "1.12.11", talos: "1.12.11", schematic: "a" };
@@ -299,4 +299,19 @@ Deno.test("planMachineUpgrade() counts a requested reboot as progress for 15 min
   match(decide(rebooting, OFF), /^AWAY.*is rebooting.*\[TalosUpgradeInProgress\]/);
   match(decide(rebooting, { ...OFF, ...LATE, isRebooting: true }), /\[UpgradeWaitsForMachine\]/);
   match(decide({}, OFF), /\[UpgradeWaitsForMachine\]/);
+});
+
+Deno.test("planMachineUpgrade() installs the working image again after a fallback", () => {
+  const fallback = recordAfter({ step: Step.RECOVER }, { boot: "2", health: HEALTHY });
+  const failed = { ...fallback, step: Step.NONE };
+  match(decide(failed, {}), /^FAILED .*went back/);
+  for (const request of [{ wanted: OLD }, { attempt: "1" }]) {
+    const spec = recordAfter(failed, request);
+    match(decide(spec, request), /^DUE/);
+    const record = create(MachineUpgrade.schema, spec);
+    strictEqual(imageToInstall(record, { wanted: NEW }).version, OLD.version);
+    const back = recordAfter({ ...spec, step: Step.RECOVER }, { ...request, health: HEALTHY });
+    deepStrictEqual([back.failure, back.needsReinstall], ["", false]);
+    match(decide({ ...back, step: Step.NONE }, request), "wanted" in request ? /^CURRENT/ : /^DUE/);
+  }
 });

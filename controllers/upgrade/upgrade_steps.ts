@@ -31,7 +31,9 @@ import {
 } from "./system_image.ts";
 import {
   calling,
+  type Changes,
   elapsedMs,
+  imageToInstall,
   isUp,
   READY_GRACE_MS,
   REQUEUE_MS,
@@ -58,6 +60,15 @@ export function describeFallback(running: Image, target: Image): string {
   return `the machine went back to ${imageName(running, target)} instead of running ${
     imageName(target, running)
   }: ${RECOVERY_ADVICE}`;
+}
+
+/**
+ * Talos resets the default boot entry only if it falls back by itself, not if an operator uses the
+ * boot menu. An upgrade keeps the default entry, and would overwrite the only system that works.
+ * An image that no factory has built cannot be installed again.
+ */
+export function afterFallback(seen: ReportedImage): Changes {
+  return { needsReinstall: seen.schematic !== "" };
 }
 
 /** The failure message for a machine that has not passed the health gate with an image. */
@@ -205,9 +216,10 @@ function recover(
   facts: UpgradeFacts,
 ): UpgradeDecision {
   const { health, wanted } = facts;
-  const { target = wanted } = record;
+  const target = imageToInstall(record, facts);
   const installed = identify(seen, target, record.installed);
   const hasTarget = isSameImage(installed, target);
+  const bootEntry = hasTarget ? { needsReinstall: false } : afterFallback(seen);
   const backMs = elapsedMs(record, facts);
   const isEtcdDowngraded =
     etcdDowngradeFor(record.installed?.talos ?? "", installed.talos) !== undefined;
@@ -217,6 +229,7 @@ function recover(
       installed,
       failure,
       unhealthyImage,
+      ...bootEntry,
       adopted: false,
       hasFallback: hasTarget,
       // etcd ends the downgrade by itself when its last member runs the older version.
@@ -228,7 +241,7 @@ function recover(
   if (health?.isPassed || !hasTarget && backMs > LOST_MS) {
     return end(hasTarget ? "" : describeFallback(installed, target), "readLogBefore");
   }
-  const isUndone = !isSameImage(target, wanted) && !isSameImage(installed, wanted) &&
+  const isUndone = !isSameImage(record.target, wanted) && !isSameImage(installed, wanted) &&
     facts.isDecided && !isLocked(facts.slotState);
   const isSafe = () => facts.whyUnfit() === undefined && facts.findRisks().hold === undefined;
   if (isUndone && backMs > READY_GRACE_MS && isSafe()) {
@@ -237,6 +250,7 @@ function recover(
     return advance(record, needsDrain ? "rollbackNeedsDrain" : "rollbackRequested", facts, {
       installed,
       unhealthyImage,
+      ...bootEntry,
       target: wanted,
       boot: facts.boot,
     });

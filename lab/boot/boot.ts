@@ -158,9 +158,7 @@ export function createBoot(core: MachineCore, signal: AbortSignal): Boot {
     signal,
     resources: new ResourceStore(version, core.clock),
     events: createEventQueue(createXids(nowMs)),
-    // Receivers identify a line by its sequence number and clock, so each boot gets a random clock
-    // offset.
-    kernelLog: createKernelLog(nowMs, Math.floor(Math.random() * 1e6)),
+    kernelLog: createKernelLog(nowMs),
     services: new Map(),
     serviceHistory: new Map(),
     kubernetes: createKubernetesRuntime(),

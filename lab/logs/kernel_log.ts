@@ -47,8 +47,8 @@ const PRIORITY: Readonly<Record<KernelLevel, string>> = {
 const SEND_TIMEOUT_MS = 5_000;
 const RETRY_MS = 1_000;
 
-/** Creates an empty log, with the given time between power-on and its first line. */
-export function createKernelLog(nowMs: () => number, firstUs = 0): KernelLog {
+/** Creates an empty log. */
+export function createKernelLog(nowMs: () => number): KernelLog {
   const startedMs = nowMs();
   const kept: KernelLine[] = [];
   const changed = createSignal();
@@ -59,7 +59,7 @@ export function createKernelLog(nowMs: () => number, firstUs = 0): KernelLog {
       kept.push({
         seq: seq++,
         timeMs,
-        clockUs: firstUs + Math.round((timeMs - startedMs) * 1000),
+        clockUs: Math.round((timeMs - startedMs) * 1000),
         level,
         facility,
         message,

@@ -53,9 +53,10 @@ export interface MachineStore {
   /** Stores an event, unless the machine has already sent one with the same ID. */
   putEvent(machine: string, id: string, typeUrl: string, value: Uint8Array): Promise<void>;
   /**
-   * Stores lines atomically. A line with the same `seq` and `clock` as a stored line is skipped.
+   * Stores lines atomically. A line with the same `seq` and `clock` as a stored line of the same boot
+   * is skipped. The first lines of every boot have the clock 0.
    */
-  putLogLines(machine: string, lines: readonly string[]): Promise<void>;
+  putLogLines(machine: string, lines: readonly string[], boot?: string): Promise<void>;
   /**
    * The lines of a machine's kernel log, oldest first.
    *
@@ -102,11 +103,16 @@ export function openMachineStore(options: MachineStoreOptions): MachineStore {
         const record = cipher.seal(value);
         if (file.insertEvent(machine, latestMs(clock), id, typeUrl, record)) trim(machine);
       }),
-    putLogLines: (machine, lines) =>
+    putLogLines: (machine, lines, boot = "") =>
       write(() => {
         const receivedMs = latestMs(clock);
         const fresh = lines.filter((line) =>
-          file.insertLine(machine, receivedMs, lineKey(line), cipher.seal(encoder.encode(line)))
+          file.insertLine(
+            machine,
+            receivedMs,
+            lineKey(line, boot),
+            cipher.seal(encoder.encode(line)),
+          )
         );
         if (fresh.length > 0) trim(machine);
         return () => fresh.forEach((text) => feeds.offer(machine, { text, receivedMs }));
@@ -185,10 +191,10 @@ function sharedTransactions(
 }
 
 /** The key that deduplicates a machine's log lines, which a reconnect may deliver again. */
-function lineKey(text: string): string | null {
+function lineKey(text: string, boot: string): string | null {
   try {
     const { seq, clock } = JSON.parse(text) as { seq?: unknown; clock?: unknown };
-    return typeof seq === "number" && typeof clock === "number" ? `${seq}/${clock}` : null;
+    return typeof seq === "number" && typeof clock === "number" ? `${seq}/${clock}/${boot}` : null;
   } catch {
     return null;
   }

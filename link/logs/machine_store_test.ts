@@ -225,3 +225,10 @@ Deno.test("batched lines count toward the size limit, also after the file is reo
     await Deno.remove(path, { recursive: true });
   }
 });
+
+Deno.test("the store keeps the first lines of every boot, which all have the clock 0", async () => {
+  using fixture = openFixture();
+  const line = JSON.stringify({ seq: 0, clock: 0, msg: "Linux version" });
+  for (const boot of ["a", "a", "b"]) await fixture.store.putLogLines("m", [line], boot);
+  deepStrictEqual(await linesOf(fixture.store, "m"), [line, line]);
+});

@@ -86,7 +86,7 @@ function treatmentOf(
   hasNewKubernetes: boolean,
 ): string {
   if (spec.installed === undefined) return "is being installed";
-  const reboots = spec.installed.version !== talosVersion ||
+  const reboots = spec.installed.version !== talosVersion || spec.needsReinstall ||
     spec.target?.version === talosVersion && isPending(spec);
   if (!reboots && !hasNewKubernetes) return "nothing to do";
   if (ANNOTATION_MACHINE_LOCKED in (view(MachineSetNode).get(id)?.metadata.annotations ?? {})) {

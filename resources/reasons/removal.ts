@@ -59,6 +59,17 @@ export const RemovalReason = defineReasons({
       "release`.",
     command: "batuta ctl machine release <machine> --dry-run",
   },
+  ConfigReturnsAfterReset: {
+    severity: "actionRequired",
+    message: () =>
+      "the machine had its configuration again after two resets, so the third one powers it off: " +
+      "remove the configuration from its user data or talos.config, and start it",
+    description: "After a reset, Talos loads the configuration that its platform provides. With " +
+      "the cluster's secrets in it, the machine joins the cluster again at every boot.",
+    nextStep: "Remove the user data once the machine is off, and start it, or delete the " +
+      "machine and finish the removal with `ctl machine release`.",
+    command: "batuta ctl machine release <machine> --dry-run",
+  },
   RemovalTimedOut: {
     severity: "actionRequired",
     message: (detail: string) => detail,

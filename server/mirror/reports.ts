@@ -17,6 +17,7 @@ import { MachineStatusSnapshotSpec_PowerStage as PowerStage } from "../../proto/
 import { MachineStatusEvent_MachineStage as Stage } from "../../proto/gen/talos/machine_pb.ts";
 import { redactParameters } from "../../base/redact.ts";
 import { ANNOTATION_LAST_FAILURE, LABEL_MACHINE_ADDRESS } from "../../resources/labels.ts";
+import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
 import { knownTokens } from "../join/known_tokens.ts";
@@ -29,7 +30,7 @@ export interface ReportStore {
   /** Stores an event; one that is stored already is not stored again. */
   putEvent(machine: string, id: string, typeUrl: string, value: Uint8Array): Promise<void>;
   /** Stores lines of a kernel log. */
-  putLogLines(machine: string, lines: readonly string[]): Promise<void>;
+  putLogLines(machine: string, lines: readonly string[], boot: string): Promise<void>;
 }
 
 /** The handlers of the event sink and the kernel log sink inside the tunnel. */
@@ -42,7 +43,11 @@ export function createMachineReports(state: StateCore, store: ReportStore): Mach
   return {
     machineOf,
     secretsOf: (machine) => knownTokens(state, machine),
-    append: (machine, lines) => store.putLogLines(machine, lines),
+    append: (machine, lines) => {
+      // A part of the WireGuard key is enough to tell a machine's boots apart.
+      const boot = peekResource(state, Link, machine)?.spec.nodePublicKey.slice(0, 8) ?? "";
+      return store.putLogLines(machine, lines, boot);
+    },
     publish: async (remoteAddress, event) => {
       const machine = machineOf(remoteAddress);
       if (machine === undefined) {

@@ -8,9 +8,17 @@ import type { Logger } from "../../base/log.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { peekResource } from "../../cosi/typed.ts";
 import type { Handler, Reply } from "../../registry/http.ts";
+import { ANNOTATION_READMIT_FROM_DISK } from "../../resources/labels.ts";
+import { DetachedMachine } from "../../resources/link/detached_machine.ts";
 import { Link } from "../../resources/link/link.ts";
+import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
 import { SCRIPT_PATH } from "../config/netboot_section.ts";
-import { hasReadmission, isInstalled, isReadmittedFrom } from "../join/registered_machine.ts";
+import {
+  hasReadmission,
+  isBeingInstalled,
+  isInstalled,
+  isReadmittedFrom,
+} from "../join/registered_machine.ts";
 import { isRevoked } from "../join/revocations.ts";
 import type { FindBootFile } from "./boot_files.ts";
 import {
@@ -38,6 +46,8 @@ export interface NetbootOptions {
   readonly nowMs: () => number;
   readonly log: Logger;
 }
+
+const HALT_IF_INSTALLED = "talos.halt_if_installed";
 
 const FILE_PATH = /^\/files\/v[^/]+\/(amd64|arm64)\/(kernel|initramfs)$/;
 
@@ -102,14 +112,24 @@ async function scriptOf(
   if (machineId === undefined) return exitScript("The firmware of this machine reports no UUID");
   if (isRevoked(state, machineId)) return exitScript(`Machine ${machineId} is revoked`);
   const link = peekResource(state, Link, machineId);
-  if (hasReadmission(state, machineId, options.nowMs())) {
+  const isReadmitted = hasReadmission(state, machineId, options.nowMs());
+  if (isReadmitted) {
+    const { annotations = {} } = peekResource(state, MachineReadmission, machineId)?.metadata ?? {};
+    if (ANNOTATION_READMIT_FROM_DISK in annotations) {
+      return exitScript("The machine is readmitted, booting from disk");
+    }
     // With a join token, any caller could take the machine's place in its cluster.
     if (!isReadmittedFrom(state, machineId, address)) {
       return exitScript(`Machine ${machineId} is readmitted, but not from ${address}`);
     }
   } else if (link !== undefined && isInstalled(state, machineId, link.metadata.annotations)) {
     return exitScript("Talos is installed, booting from disk");
+  } else if (link === undefined && peekResource(state, DetachedMachine, machineId) !== undefined) {
+    return exitScript("The cluster of this machine was detached, booting from disk");
   }
+  // A kernel from the network would run the configuration and the data on an unknown disk.
+  const halts = (link === undefined || isReadmitted) && !isBeingInstalled(state, machineId) &&
+    !options.extraArgs.some((arg) => arg.startsWith(`${HALT_IF_INSTALLED}=`));
   // iPXE for BIOS reports i386 on a 64-bit processor.
   const architecture = query.get("arch") === "arm64" ? "arm64" : "amd64";
   const cmdline = await Deno.readTextFile(await options.findFile("cmdline", architecture));
@@ -119,6 +139,7 @@ async function scriptOf(
     { kernel: `${files}/kernel`, initramfs: `${files}/initramfs`, cmdline },
     [
       ...options.joinArgs(token, /[?&]grpc_tunnel=true/.test(cmdline)),
+      ...halts ? [`${HALT_IF_INSTALLED}=1`] : [],
       // The command line is too short for a CA bundle.
       ...options.siteConfig === "" ? [] : [`talos.config=${origin}${SITE_PATH}`],
     ],

@@ -6,11 +6,16 @@ import { codeOf } from "../../base/errors.ts";
 import type { TeardownPort } from "../../controllers/cluster/teardown_port.ts";
 import { refOf } from "../../cosi/resource.ts";
 import type { State } from "../../cosi/state/state.ts";
+import { Link } from "../../resources/link/link.ts";
+import { rememberIfDetached } from "../netboot/detached.ts";
 
 /** Marks resources of users for removal, on behalf of controllers. */
 export function createTeardownPort(state: State): TeardownPort {
   return {
     tearDown: async (type, ids, { owner = "" }) => {
+      if (type.type === Link.type) {
+        await Promise.all(ids.map((id) => rememberIfDetached(state, id)));
+      }
       await Promise.all(
         ids.map((id) => unlessGone(state.teardown(refOf(type, id), { owner }))),
       );

@@ -20,6 +20,7 @@ import { type StandaloneCluster, startStandaloneCluster } from "../../lab/standa
 import { ClusterExportService } from "../../proto/gen/batuta/export_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ANNOTATION_CLUSTER_LOCKED } from "../../resources/labels.ts";
+import { DetachedMachine } from "../../resources/link/detached_machine.ts";
 import { Link } from "../../resources/link/link.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { createClient } from "../../rpc/client.ts";
@@ -296,6 +297,7 @@ Deno.test({
           "the Links are gone",
           async () => (await server.state.list(Link)).length === 0,
         );
+        assert.equal((await server.state.list(DetachedMachine)).length, configsOf(site).length);
         assert.doesNotMatch(configsOf(site).join(), /SideroLink|EventSink|KmsgLog|fdae:/);
         await checkFiles(site);
       },

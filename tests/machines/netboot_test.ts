@@ -21,7 +21,15 @@ import { startMachine } from "../../lab/machine.ts";
 import {
   ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN,
   ANNOTATION_READMIT_FROM,
+  ANNOTATION_READMIT_FROM_DISK,
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { DetachedMachine } from "../../resources/link/detached_machine.ts";
 import { JoinRefusal } from "../../resources/link/join_refusal.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
 import { Link } from "../../resources/link/link.ts";
@@ -31,7 +39,12 @@ import { tokenlessSchematic } from "../../server/netboot/schematic.ts";
 import { createBootTokens } from "../../server/netboot/tokens.ts";
 import { startSecuredSite } from "../support/secured_cluster.ts";
 import { DEADLINE_MS, untilInventoried } from "../support/emulated_cluster.ts";
-import { freeTcpPort, TALOS_VERSION, within } from "../support/server_process.ts";
+import {
+  freeTcpPort,
+  RECENT_TALOS_VERSION,
+  TALOS_VERSION,
+  within,
+} from "../support/server_process.ts";
 
 async function start(cleanup: AsyncDisposableStack, netboot: object = {}, more: object = {}) {
   const bindAddress = `127.0.0.1:${freeTcpPort()}`;
@@ -115,6 +128,60 @@ Deno.test("network boot gives a token only to the address of a readmission", asy
   };
   match(await askAfterReadmission("192.0.2.7"), /^#!ipxe\necho .* not from 127.0.0.1\nexit 1\n$/);
   match(await askAfterReadmission("127.0.0.1"), /jointoken=/);
+});
+
+Deno.test("network boot does not run Talos on the data of an installed machine", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const { state, get } = await start(cleanup, { maximumPendingTokens: 9 });
+  const ask = async (prepare: (id: string) => Promise<unknown>): Promise<string> => {
+    const id = crypto.randomUUID();
+    await prepare(id);
+    return await get(`/machine.ipxe?uuid=${id}`);
+  };
+  const [HALTS, DISK] = [/ talos\.halt_if_installed=1/, /booting from disk\nexit 1\n$/];
+  const readmit = (id: string, annotations = {}) =>
+    putResource(state, MachineReadmission, { id, annotations, spec: {} });
+  match(await ask(() => Promise.resolve()), HALTS);
+  match(await ask(readmit), HALTS);
+  match(await ask((id) => readmit(id, { [ANNOTATION_READMIT_FROM_DISK]: "" })), DISK);
+  match(await ask((id) => putResource(state, DetachedMachine, { id, spec: {} })), DISK);
+});
+
+Deno.test("network boot recovers a machine that lost power during its installation", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const talosVersion = RECENT_TALOS_VERSION;
+  const { state, url } = await start(cleanup, { talosVersion }, {
+    talosVersions: [{ version: talosVersion, kubernetes: ["1.34.1"] }],
+  });
+  const machine = cleanup.adopt(
+    startMachine({ bindAddress: "127.0.0.1", kernelArgs: "", netbootUrl: url }),
+    (each) => each.close(),
+  );
+  await untilInventoried(state, machine.uuid);
+  const labels = { [LABEL_CLUSTER]: "c", [LABEL_CONTROL_PLANE_ROLE]: "" };
+  await putResource(state, Cluster, {
+    id: "c",
+    spec: { talosVersion, kubernetesVersion: "1.34.1" },
+  });
+  await putResource(state, MachineSet, { id: "c-control-planes", labels, spec: {} });
+  await putResource(state, MachineSetNode, {
+    id: machine.uuid,
+    labels: { ...labels, [LABEL_MACHINE_SET]: "c-control-planes" },
+    spec: {},
+  });
+  const until = (condition: () => boolean) =>
+    machine.until(condition, AbortSignal.timeout(DEADLINE_MS));
+  await until(() => machine.disk.partitioned !== undefined);
+  await machine.powerOff();
+  machine.powerOn();
+  await until(() => machine.calls.has("StorageService/BlockDeviceWipe"));
+  deepStrictEqual([machine.config?.includes("machine:") ?? false, machine.calls.has("Reboot")], [
+    false,
+    false,
+  ]);
+  machine.reboot();
+  await until(() => machine.calls.has("Bootstrap"));
+  strictEqual(machine.installation?.version, `v${talosVersion}`);
 });
 
 Deno.test("network boot does not serve the join token of netboot.schematic", async () => {

@@ -137,9 +137,13 @@ async function marksARevert(site: Pair): Promise<void> {
   ok(!output.includes(JOIN_TOKEN));
   strictEqual(worker.calls.get("Upgrade"), 1);
   await upgrade(site, 1, "--retry");
-  match(await upgrade(site, 0, "--abort"), /1.13.9 → 1.12.11.*nothing to do.*is at Talos 1.12.11/s);
+  match(await upgrade(site, 0, "--abort"), /1.13.9 → 1.12.11.*is at Talos 1.12.11/s);
   deepStrictEqual(versionsOf(site), ["v1.12.11", "v1.12.11"]);
-  strictEqual(worker.calls.get("Upgrade"), 2);
+  // After each fallback the working image is installed again, so that it is the default boot entry.
+  deepStrictEqual([worker.calls.get("Upgrade"), worker.installation?.other?.version], [
+    4,
+    "v1.12.11",
+  ]);
   strictEqual(site.control.calls.get("LifecycleService/Upgrade"), 1);
   worker.quirks.badImages = {};
 }
@@ -186,8 +190,9 @@ async function rollsBackEtcd(site: Pair): Promise<void> {
   worker.quirks.badImages = { "v1.14.0": "boot" };
   await upgrade(site, 1, "--talos", "1.14.0", "--reboot-anyway");
   deepStrictEqual(versions(), ["3.7", "3.7.0"]);
+  // The worker gets its working image again, and the disruption budget would block its drain.
   match(
-    await upgrade(site, 0, "--abort"),
+    await upgrade(site, 0, "--abort", "--reboot-anyway"),
     /downgrade etcd to 3.6, then drain.*is at Talos 1.13.9/s,
   );
   deepStrictEqual(versions(), ["3.6", "3.6.0"]);

@@ -146,6 +146,7 @@ function identityCommands(): CommandUnknownOpts[] {
         "1h",
       )
       .option("--from <address>", "the only IP address from which it may join without a join token")
+      .option("--boot-from-disk", "its disk is intact, so network boot must not start Talos on it")
       .action(async (machine, options) =>
         (await import("./readmit.ts")).runMachineReadmit(machine, options)
       ),

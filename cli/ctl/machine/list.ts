@@ -7,6 +7,7 @@ import { findResources } from "../../../cosi/typed.ts";
 import { MachineStatusSpec_Role as Role } from "../../../proto/gen/omni/specs_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
 import { findMainAddress } from "../../../resources/machine/machine_names.ts";
+import { isPhysicalDisk } from "../../../resources/machine/physical_disk.ts";
 import { stageOf } from "../../../resources/machine/machine_state.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
@@ -72,7 +73,7 @@ function rowOf(
     arch,
     cores: processors.reduce((sum, { coreCount }) => sum + coreCount, 0),
     memory: `${Number((memoryMib / 1024).toFixed(1))}GiB`,
-    disks: blockdevices.filter(({ readonly }) => !readonly).map(({ size }) =>
+    disks: blockdevices.filter((disk) => !disk.readonly && isPhysicalDisk(disk)).map(({ size }) =>
       `${Math.round(Number(size) / 1e9)}GB`
     ).join(),
     reason: member ? reasonsOfMember(member).join("; ") : spec.lastError,

@@ -5,7 +5,10 @@
 import { isIP } from "node:net";
 import { createResource, findResource } from "../../../cosi/typed.ts";
 import { refOf } from "../../../cosi/resource.ts";
-import { ANNOTATION_READMIT_FROM } from "../../../resources/labels.ts";
+import {
+  ANNOTATION_READMIT_FROM,
+  ANNOTATION_READMIT_FROM_DISK,
+} from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { MachineReadmission } from "../../../resources/link/machine_readmission.ts";
 import { MachineRevocation } from "../../../resources/link/machine_revocation.ts";
@@ -17,6 +20,7 @@ import { readSeconds } from "../usage.ts";
 interface ReadmitOptions extends ConnectOptions {
   readonly for: string;
   readonly from?: string;
+  readonly bootFromDisk?: boolean;
 }
 
 /** Allows the next machine with this UUID to join once without its node token. */
@@ -43,7 +47,10 @@ export async function runMachineReadmit(word: string, options: ReadmitOptions): 
       await state.teardownAndDestroy(ref);
     }
     const spec = { validFor: { seconds: BigInt(seconds) } };
-    const annotations = from === undefined ? {} : { [ANNOTATION_READMIT_FROM]: from };
+    const annotations = {
+      ...from !== undefined && { [ANNOTATION_READMIT_FROM]: from },
+      ...options.bootFromDisk && { [ANNOTATION_READMIT_FROM_DISK]: "" },
+    };
     await createResource(state, MachineReadmission, id, { spec, annotations });
     console.log(`the next machine with UUID ${id} can join once within ${options.for}`);
     if (link === undefined) {

@@ -46,11 +46,14 @@ const MINIMUM_BYTES = 5_000_000_000n;
 export function checkDisks(devices: readonly BlockDevice[]): readonly CheckedDisk[] {
   const users = new Map<string, string>();
   const paths = new Set(devices.map(pathOfDevice));
+  const system = devices.filter(({ systemDisk }) => systemDisk).map(pathOfDevice);
+  const volumes = new Set<BlockDevice>();
   for (const device of devices) {
     for (const member of device.secondaryDisks.map(pathOf)) {
       // A member that is not a disk is a partition, such as sda2 or nvme0n1p2.
       const disk = paths.has(member) ? member : member.replace(/(?:(?<=\d)p)?\d{1,3}$/, "");
-      users.set(disk, pathOfDevice(device));
+      if (system.includes(disk)) volumes.add(device);
+      else users.set(disk, pathOfDevice(device));
     }
   }
   return devices.map((device) => {
@@ -58,7 +61,9 @@ export function checkDisks(devices: readonly BlockDevice[]): readonly CheckedDis
     return {
       device,
       devPath,
-      skipReason: skipReasonOf(device, devPath, users.get(devPath)),
+      skipReason: volumes.has(device)
+        ? "it is a volume on the system disk"
+        : skipReasonOf(device, devPath, users.get(devPath)),
       members: device.secondaryDisks.map(pathOf),
     };
   }).sort((a, b) => a.devPath < b.devPath ? -1 : a.devPath > b.devPath ? 1 : 0);

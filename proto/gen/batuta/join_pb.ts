@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/join.proto.
  */
 export const file_batuta_join: GenFile = /*@__PURE__*/
-  fileDesc("ChFiYXR1dGEvam9pbi5wcm90bxIGYmF0dXRhIogBCg9Kb2luUmVmdXNhbFNwZWMSDgoGcmVhc29uGAEgASgJEhYKDnJlbW90ZV9hZGRyZXNzGAIgASgJEi0KCWxhc3Rfc2VlbhgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDAoEY29kZRgEIAEoCRIQCghzZXZlcml0eRgFIAEoCSJGChZNYWNoaW5lUmVhZG1pc3Npb25TcGVjEiwKCXZhbGlkX2ZvchgBIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiInChVNYWNoaW5lUmV2b2NhdGlvblNwZWMSDgoGcmVhc29uGAEgASgJIhAKDlNoYXJlZFVVSURTcGVjIhUKE0lzc3VlZEpvaW5Ub2tlblNwZWMiEgoQSm9pblRva2VuVXNlU3BlY2IGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
+  fileDesc("ChFiYXR1dGEvam9pbi5wcm90bxIGYmF0dXRhIogBCg9Kb2luUmVmdXNhbFNwZWMSDgoGcmVhc29uGAEgASgJEhYKDnJlbW90ZV9hZGRyZXNzGAIgASgJEi0KCWxhc3Rfc2VlbhgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDAoEY29kZRgEIAEoCRIQCghzZXZlcml0eRgFIAEoCSJGChZNYWNoaW5lUmVhZG1pc3Npb25TcGVjEiwKCXZhbGlkX2ZvchgBIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiInChVNYWNoaW5lUmV2b2NhdGlvblNwZWMSDgoGcmVhc29uGAEgASgJIhAKDlNoYXJlZFVVSURTcGVjIhUKE0lzc3VlZEpvaW5Ub2tlblNwZWMiEgoQSm9pblRva2VuVXNlU3BlYyImChNEZXRhY2hlZE1hY2hpbmVTcGVjEg8KB2NsdXN0ZXIYASABKAliBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
 
 /**
  * Why the server refuses a machine that has a valid join token.
@@ -155,4 +155,23 @@ export type JoinTokenUseSpec = Message<"batuta.JoinTokenUseSpec"> & {
  */
 export const JoinTokenUseSpecSchema: GenMessage<JoinTokenUseSpec> = /*@__PURE__*/
   messageDesc(file_batuta_join, 5);
+
+/**
+ * A machine that has left this server with its cluster, and keeps running from its disk.
+ *
+ * @generated from message batuta.DetachedMachineSpec
+ */
+export type DetachedMachineSpec = Message<"batuta.DetachedMachineSpec"> & {
+  /**
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+};
+
+/**
+ * Describes the message batuta.DetachedMachineSpec.
+ * Use `create(DetachedMachineSpecSchema)` to create a new message.
+ */
+export const DetachedMachineSpecSchema: GenMessage<DetachedMachineSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_join, 6);
 

@@ -60,6 +60,10 @@ import {
   readerOf,
 } from "./context.ts";
 import { faultTolerance } from "../../../controllers/etcd/quorum.ts";
+import { findMainAddress } from "../../../resources/machine/machine_names.ts";
+
+/** Each address makes its own line in a plan. */
+const MAX_ADDRESSES = 10;
 
 type SetResource = Resource<typeof MachineSet>;
 type Words = Omit<Effect, "ref">;
@@ -213,10 +217,14 @@ async function arrivals(
     const { disk = "", message = "" } = peekResource(after, MachineInstallDiskStatus, id)?.spec ??
       {};
     const { labels } = status.metadata;
+    // Without a host name, the address is what tells a person which machine this is.
+    const spec = peekResource(after, MachineStatus, id)?.spec;
+    const address = spec && !spec.network?.hostname ? findMainAddress(spec) : undefined;
+    const place = address === undefined || ids.length > MAX_ADDRESSES ? "" : ` at ${address}`;
     outcomes.push({
       how: LABEL_INSTALLED in labels
         ? "configures the existing Talos installation"
-        : `installs Talos, which overwrites ${disk || "a disk"}, and reboots`,
+        : `installs Talos, which overwrites ${disk || "a disk"}${place}, and reboots`,
       blocker: !(LABEL_CONNECTED in labels) ? "not connected" : disk === "" ? message : "",
     });
   }

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { fakeResource } from "../../cosi/testing.ts";
+import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { ANNOTATION_REMOVAL_STEP } from "../../resources/labels.ts";
+import { drainPolicy } from "../drain/drain.ts";
+import { planRemoval } from "./removal_plan.ts";
+
+const START_MS = Date.parse("2026-01-01T12:00:00Z");
+const RUNNING = Stage.MACHINE_STAGE_RUNNING;
+
+/** Returns a function that plans the next step of one machine's reset. */
+function startReset() {
+  let annotations = { [ANNOTATION_REMOVAL_STEP]: `reset ${new Date(START_MS).toISOString()}` };
+  return (boot: string, stage: Stage | undefined, seconds: number) => {
+    const spec = { clusterMachineConfigSha256: "a" };
+    const plan = planRemoval(fakeResource(ClusterMachine, "m", {}), {
+      config: undefined,
+      current: fakeResource(ClusterMachineConfigStatus, "m", spec, { annotations }),
+      status: undefined,
+      boot,
+      isConnected: true,
+      stage,
+      removal: undefined,
+      target: { machineId: "m", address: "fdae::2", boot },
+    }, {
+      nowMs: START_MS + seconds * 1_000,
+      uptimeMs: 3_600_000,
+      isForced: false,
+      isClusterLeaving: true,
+      isAuthenticated: stage === RUNNING,
+      sessionError: "",
+      etcd: undefined,
+      node: undefined,
+      pods: undefined,
+      drain: drainPolicy({}, "proceed"),
+    });
+    ok(plan.kind === "write");
+    annotations = { ...annotations, ...plan.annotations };
+    return plan;
+  };
+}
+
+Deno.test("planRemoval() counts ten silent minutes after an accepted reset as progress", () => {
+  const next = startReset();
+  strictEqual(next("1", RUNNING, 0).action?.kind, "reset");
+  deepStrictEqual(
+    [90, 599, 601].map((seconds) => next("1", undefined, seconds).waiting?.code),
+    ["RemovingMachine", "RemovingMachine", "RemovalBlocked"],
+  );
+});
+
+Deno.test("planRemoval() powers off a machine that loads its configuration at every boot", () => {
+  const next = startReset();
+  const powersOff = ["1", "1", "2", "3"].map((boot, index) => {
+    const { action } = next(boot, RUNNING, index * 100);
+    return action?.kind === "reset" ? action.powersOff : undefined;
+  });
+  deepStrictEqual(powersOff, [false, false, false, true]);
+  strictEqual(next("3", undefined, 400).waiting?.code, "ConfigReturnsAfterReset");
+});
