@@ -178,7 +178,7 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
   // The entry point picks a subcommand or a worker by name and loads nothing else.
   ["main.ts", { any: ["base/"], dynamic: ALL }],
   ["scripts/", { any: ALL }],
-  ["tests/", { any: [...ALL, "scripts/", "ui/"] }],
+  ["tests/", { any: [...ALL, "scripts/", "ui/", "docs/examples/"] }],
 ];
 
 /** What tests beside the code may import in addition to their folder's row. */
