@@ -12,7 +12,8 @@ import type { Remote } from "./remote.ts";
 
 const SSHD = "/usr/sbin/sshd";
 
-export const HAS_SSHD = existsSync(SSHD);
+export const HAS_SSHD = existsSync(SSHD) &&
+  (Deno.env.get("PATH") ?? "").split(":").some((folder) => existsSync(`${folder}/ssh-keygen`));
 
 /** The password of every HTTPS test server. */
 export const GIT_PASSWORD = "test-deploy-token";

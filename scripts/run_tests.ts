@@ -17,7 +17,6 @@
  */
 
 import { existsSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { SERVER_ENVIRONMENT } from "../base/environment.ts";
@@ -31,8 +30,8 @@ import { listFiles, ROOT } from "./tree.ts";
 /** Ends a job in which a test hangs; far above what any job takes on two busy cores, in ms. */
 const DEADLINE_MS = 1_200_000;
 
-/** Two for each core, because most files spend half of their time waiting for timers and peers. */
-const WORKERS = Math.min(2 * navigator.hardwareConcurrency, 16);
+/** Three for each core, because files with servers mostly wait for timers and peers. */
+const WORKERS = Math.min(3 * navigator.hardwareConcurrency, 16);
 
 const DURATIONS = join(ROOT, "tests/durations.json");
 
@@ -181,19 +180,6 @@ async function runJob(
       `${cpu.toFixed(1).padStart(6)} s CPU ${String(cases.length).padStart(4)} tests  ${job.name}` +
       (deadline.aborted ? ` (stopped after ${DEADLINE_MS / 1000} s)` : ""),
   );
-  const times = {
-    job: job.name,
-    seconds,
-    cpu,
-    failed: totals.failed,
-    options: options.forDeno,
-    cases,
-  };
-  await Deno.writeTextFile(
-    join(tmpdir(), "batuta-test-times.jsonl"),
-    `${JSON.stringify(times)}\n`,
-    { append: true },
-  ).catch(() => {});
   return { job, cases, seconds, ...totals };
 }
 
@@ -208,7 +194,10 @@ function interrupted(): AbortSignal {
 
 /** Keeps the durations of the files that still exist, and adds those of this run. */
 function saveDurations(known: Record<string, number>, results: readonly JobResult[]): void {
-  const measured = results.map(({ job, seconds }) => [job.name, Math.ceil(seconds)] as const);
+  const measured = [...Map.groupBy(results, ({ job }) => job.key)].map(([key, jobs]) => {
+    const longest = Math.max(...jobs.map(({ job, seconds }) => seconds / job.files.length));
+    return [key, Math.ceil(10 * longest) / 10] as const;
+  });
   const entries = [...Object.entries(known), ...measured]
     .filter(([name]) => existsSync(resolve(ROOT, name)))
     .sort(([a], [b]) => a.localeCompare(b, "en"));

@@ -9,6 +9,8 @@ export interface Job {
   /** The file's path, or the range of a group. */
   readonly name: string;
   readonly files: readonly string[];
+  /** Its entry in the list of durations: the file's path, or the package of unit tests. */
+  readonly key: string;
   /** Jobs that name the same lock do not run at the same time, unless both add ` shared`. */
   readonly locks: readonly string[];
 }
@@ -17,11 +19,11 @@ export interface Job {
 const FILES_PER_GROUP = 32;
 
 /** The assumed durations of files that have not been measured, in seconds. */
-const GUESS = { unit: 0.5, other: 15 };
+const GUESS = { unit: 0.5, other: 40 };
 
 /**
  * Groups the unit tests of each package; all other files stay on their own. `durations` has the
- * seconds of an earlier run by job name.
+ * seconds that one file took in an earlier run, by {@linkcode Job.key}.
  */
 export function planJobs(
   files: readonly TestFile[],
@@ -29,17 +31,20 @@ export function planJobs(
 ): Job[] {
   const isUnit = ({ path, locks }: TestFile): boolean =>
     !/^(?:tests|\.\.)?\//.test(path) && locks.length === 0;
-  const packages = Map.groupBy(files, (file) => isUnit(file) ? file.path.split("/")[0] : file.path);
-  const jobs = [...packages.values()].flatMap((members) => {
+  const packages = Map.groupBy(
+    files,
+    (file) => isUnit(file) ? `${file.path.split("/")[0]}/` : file.path,
+  );
+  const jobs = [...packages].flatMap(([key, members]) => {
     const count = Math.ceil(members.length / FILES_PER_GROUP);
     const end = (index: number): number => Math.round(index * members.length / count);
     return Array.from({ length: count }, (_, index) => {
       const group = members.slice(end(index), end(index + 1));
       const files = group.map(({ path }) => path);
       const name = files.length === 1 ? files.join() : `${files[0]} to ${files.at(-1)}`;
-      const guess = group.every(isUnit) ? GUESS.unit * files.length : GUESS.other;
-      const job = { name, files, locks: group.flatMap(({ locks }) => locks) };
-      return { job, seconds: durations[name] ?? guess };
+      const guess = group.every(isUnit) ? GUESS.unit : GUESS.other;
+      const job = { name, files, key, locks: group.flatMap(({ locks }) => locks) };
+      return { job, seconds: (durations[key] ?? guess) * files.length };
     });
   });
   // A job delays all jobs that have to wait for its locks.

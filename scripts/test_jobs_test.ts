@@ -29,7 +29,7 @@ Deno.test("planJobs() starts with the longest job, and counts jobs with one lock
 });
 
 Deno.test("runJobs() keeps its limit, and runs two holders of a lock at once only if both share it", async () => {
-  const job = (name: string, ...locks: string[]): Job => ({ name, files: [], locks });
+  const job = (name: string, ...locks: string[]): Job => ({ name, files: [], key: name, locks });
   const running = new Set<string>();
   const seen: string[] = [];
   const jobs = [job("a", "x"), job("b", "x shared"), job("c"), job("d", "x shared")];

@@ -275,7 +275,7 @@ Deno.test("listen() rejects a port that is in use or out of range", () =>
   }));
 
 // The fixed seeds deadlock a stack that ignores the ACK and the window of a retransmitted segment.
-for (const seed of new Set([17, 24, ...seeds(20)])) {
+for (const seed of new Set([17, 24, ...seeds(6, 20)])) {
   Deno.test(`TcpStack survives zero windows in both directions under loss (seed ${seed})`, () =>
     withWire(async (wire) => {
       const { clock } = wire;

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 /** Compares statuses with the actual machine state throughout a machine's time in a cluster. */
 

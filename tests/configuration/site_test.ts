@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Changes the site settings of a server that has a running cluster and a free machine.
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 /**
  * Tests `soul-lint` and `soulctl apply` as users run them: the packaged executable, started through

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 /** The calls to Kubernetes against a real API server, where one is installed. */
 

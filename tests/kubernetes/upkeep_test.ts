@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Tests exposed services, the node audit and discovery cleanup on emulated machines.
 

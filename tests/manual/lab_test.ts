@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 /** Follows the manual as a user would: its shell blocks run against one `batuta lab`. @module */
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 import { strictEqual } from "node:assert/strict";
 import { startEtcd } from "../../cosi/store/etcd/child.ts";

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 /**
  * Floods the tunnel with forged handshake initiations while one machine sends data and another

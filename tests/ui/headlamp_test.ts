@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 // @lock host-network shared
 
 // Tests the Headlamp plugin that the server serves, in React 18 on a page of another origin.
