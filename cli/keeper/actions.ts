@@ -39,6 +39,10 @@ export async function run(options: Options): Promise<void> {
     for (const signal of ["SIGTERM", "SIGINT"] as const) Deno.addSignalListener(signal, resolve);
   });
   log.info("keeper stopping");
+  for (const signal of ["SIGTERM", "SIGINT"] as const) {
+    Deno.addSignalListener(signal, () => Deno.exit(1));
+  }
+  await keeper.fleet.exchange.drain();
   setTimeout(() => Deno.exit(0), STOP_WITHIN_MS);
   await keeper.close();
   Deno.exit(0);

@@ -3,8 +3,10 @@
 /** Sends requests to one agent process, on this host or over SSH. @module */
 
 import type { JsonObject } from "@bufbuild/protobuf";
+import { systemClock } from "../../base/clock.ts";
 import { CodedError, formatError } from "../../base/errors.ts";
 import type { ApplyRequest, TaskEvent } from "../../proto/gen/soul/keeper_pb.ts";
+import { resumeWithinMs } from "../../soulstack/destiny/modules/restart_states.ts";
 import { factsToJson } from "../../soulstack/destiny/modules/wire.ts";
 import { exitOf } from "../../soulstack/ssh/child_exit.ts";
 import {
@@ -26,19 +28,35 @@ export function processOf(child: Deno.ChildProcess): AgentProcess {
   return { stdin, stdout, kill, exit: exitOf(child) };
 }
 
+/** Opens another connection to the same host. `signal` aborts when the time for it is over. */
+export type Reconnect = (signal: AbortSignal) => Promise<AgentConnection>;
+
+type Request = Pick<ApplyRequest, "passage" | "dryRun" | "tasks">;
+
+const RECONNECT_PAUSE_MS = 2000;
+
+async function closeConnection({ messages, close }: AgentConnection): Promise<void> {
+  await Promise.allSettled([close(), Array.fromAsync(messages)]);
+}
+
 export class Agent implements AsyncDisposable {
-  readonly #connection: AgentConnection;
+  #connection: AgentConnection;
+  readonly #reconnect: Reconnect | undefined;
   readonly #applyId = crypto.randomUUID();
 
-  private constructor(connection: AgentConnection, readonly facts: JsonObject) {
-    this.#connection = connection;
+  private constructor(
+    connection: AgentConnection,
+    readonly facts: JsonObject,
+    reconnect?: Reconnect,
+  ) {
+    [this.#connection, this.#reconnect] = [connection, reconnect];
   }
 
-  /** Reads the host's facts, which are the agent's first message. */
-  static async open(connection: AgentConnection): Promise<Agent> {
+  /** Reads the host's facts, which are the agent's first message. A local agent has no `reconnect`. */
+  static async open(connection: AgentConnection, reconnect?: Reconnect): Promise<Agent> {
     const { done, value } = await connection.messages.next();
     if (!done && value.payload.case === "soulprintReport" && value.payload.value.typedFacts) {
-      return new Agent(connection, factsToJson(value.payload.value.typedFacts));
+      return new Agent(connection, factsToJson(value.payload.value.typedFacts), reconnect);
     }
     await connection.close();
     throw new CodedError("unavailable", "The agent did not report the facts of its host");
@@ -62,7 +80,35 @@ export class Agent implements AsyncDisposable {
    * reason if the request has no result.
    */
   async apply(
-    request: Pick<ApplyRequest, "passage" | "dryRun" | "tasks">,
+    request: Request,
+    signal: AbortSignal,
+    onEvent: (event: TaskEvent) => void,
+  ): Promise<string | undefined> {
+    const [resumeMs, reconnect] = [resumeWithinMs(request), this.#reconnect];
+    if (!reconnect && !request.dryRun && request.tasks[0]?.module === "core.host.rebooted") {
+      return "soulctl runs on this host, and cannot wait for its reboot";
+    }
+    let loss = await this.#send(request, signal, onEvent);
+    if (loss === undefined || resumeMs === undefined || !reconnect) return loss;
+    const limit = AbortSignal.any([signal, AbortSignal.timeout(resumeMs)]);
+    while (loss !== undefined && !limit.aborted) {
+      await closeConnection(this.#connection);
+      await systemClock.sleep(RECONNECT_PAUSE_MS, limit);
+      try {
+        this.#connection = await reconnect(limit);
+        loss = await this.#send(request, signal, onEvent);
+      } catch (error) {
+        if (!limit.aborted) loss = formatError(error);
+      }
+    }
+    if (loss === undefined) return undefined;
+    return signal.aborted
+      ? "the run was interrupted"
+      : `the host did not come back within ${resumeMs / 1000} s: ${loss}`;
+  }
+
+  async #send(
+    request: Request,
     signal: AbortSignal,
     onEvent: (event: TaskEvent) => void,
   ): Promise<string | undefined> {
@@ -86,8 +132,7 @@ export class Agent implements AsyncDisposable {
     }
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    const { messages, close } = this.#connection;
-    await Promise.allSettled([close(), Array.fromAsync(messages)]);
+  [Symbol.asyncDispose](): Promise<void> {
+    return closeConnection(this.#connection);
   }
 }

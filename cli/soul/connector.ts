@@ -12,12 +12,16 @@ import { childEnvironment } from "../../base/child_environment.ts";
 import { CodedError, detailOf, formatError } from "../../base/errors.ts";
 import { VERSION } from "../../base/version.ts";
 import type { HostSettings } from "../../soulstack/hosts/host_settings.ts";
-import { type AgentProcess, startRemoteAgent } from "../../soulstack/ssh/connection.ts";
+import {
+  type AgentConnection,
+  type AgentProcess,
+  startRemoteAgent,
+} from "../../soulstack/ssh/connection.ts";
 import { pathOption, sshArguments } from "../../soulstack/ssh/destination.ts";
 import { AgentExecutable, OWN_SYSTEM } from "../../soulstack/ssh/executable.ts";
 import { REMOTE_COMMAND } from "../../soulstack/ssh/remote_command.ts";
 import { Slots } from "../../soulstack/ssh/slots.ts";
-import { Agent, processOf } from "./agent.ts";
+import { Agent, processOf, type Reconnect } from "./agent.ts";
 import { ownArguments, startAgent } from "./agent_process.ts";
 import type { HostOptions } from "./host_options.ts";
 
@@ -75,9 +79,11 @@ export class Connector {
   /** The caller closes the agent. */
   async connect(host: HostSettings): Promise<Agent | Absence> {
     try {
-      return await this.#slots.run(() =>
-        host.isLocal && !host.sudo ? Agent.openLocal(startAgent()) : this.#open(host)
-      );
+      if (host.isLocal && !host.sudo) {
+        return await this.#slots.run(() => Agent.openLocal(startAgent()));
+      }
+      const open: Reconnect = (signal) => this.#slots.run(() => this.#open(host, signal));
+      return await Agent.open(await open(this.#signal), host.isLocal ? undefined : open);
     } catch (error) {
       if (this.#signal.aborted) return { status: "failed", error: "the run was interrupted" };
       const status = detailOf(error, "exitCode") === SSH_ERROR ? "unreachable" : "failed";
@@ -85,7 +91,7 @@ export class Connector {
     }
   }
 
-  async #open(host: HostSettings): Promise<Agent> {
+  async #open(host: HostSettings, signal: AbortSignal): Promise<AgentConnection> {
     const { sshConfig, acceptNewHostKeys, agentCache } = this.#options;
     const { soulPath = "/usr/local/bin/soul", sudoUser: user = "root", keyFile } = host;
     // A host with an installed agent needs no executable, so this error is reported later.
@@ -98,16 +104,16 @@ export class Connector {
       ...keyFile === undefined ? [] : [`-oIdentityFile=${pathOption(keyFile)}`],
       ...acceptNewHostKeys ? ["-oStrictHostKeyChecking=accept-new"] : [],
     ];
-    this.#signal.throwIfAborted();
+    signal.throwIfAborted();
     const program = host.isLocal ? "sh" : "ssh";
     const args = host.isLocal ? ["-c", REMOTE_COMMAND] : sshArguments(host, flags);
-    const connection = await startRemoteAgent(spawn(program, args), {
+    return await startRemoteAgent(spawn(program, args), {
       program,
       soulPath,
       cacheId,
       sudo: host.sudo ? { user, password: host.sudoPassword } : undefined,
       timeoutMs: START_TIMEOUT_MS,
-      signal: this.#signal,
+      signal,
       hostKey:
         "Log in once with ssh to check the key, or trust new hosts with --accept-new-host-keys",
       sudoPassword: "Pass it with --sudo-password-file",
@@ -124,7 +130,6 @@ export class Connector {
         );
       },
     });
-    return await Agent.open(connection);
   }
 
   async #findExecutable(): Promise<AgentExecutable> {

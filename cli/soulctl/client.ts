@@ -15,6 +15,9 @@ export interface Credentials {
   readonly archon_jwt: string;
   /** The CA certificate, in PEM format. */
   readonly ca?: string | undefined;
+  /** The client certificate and its key, in PEM format. */
+  readonly cert?: string | undefined;
+  readonly key?: string | undefined;
 }
 
 const PAGE = 1000;
@@ -33,7 +36,11 @@ export class KeeperClient {
 
   constructor(credentials: Credentials) {
     this.#credentials = credentials;
-    this.#http = Deno.createHttpClient({ caCerts: credentials.ca ? [credentials.ca] : [] });
+    const { ca, cert, key } = credentials;
+    this.#http = Deno.createHttpClient({
+      caCerts: ca ? [ca] : [],
+      ...cert && key && { cert, key },
+    });
   }
 
   /**

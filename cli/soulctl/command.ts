@@ -109,7 +109,9 @@ export function soulctlCommand(): Command {
   archon.command("login").description("verify an operator token and save it as your login")
     .requiredOption("--keeper-url <url>", "URL of the Keeper's API")
     .requiredOption("--jwt-file <file>", 'file with the token, or "-" for standard input')
-    .option("--ca <file>", "CA certificate to verify the Keeper with").addOption(CONFIG)
+    .option("--ca <file>", "CA certificate to verify the Keeper with")
+    .option("--cert <file>", "client certificate, if the Keeper asks for one")
+    .option("--key <file>", "private key of the client certificate").addOption(CONFIG)
     .action(async (options) => await (await import("./credentials.ts")).logIn(options));
   archon.command("logout").description("log out of the Keeper: delete the saved token").addOption(
     CONFIG,

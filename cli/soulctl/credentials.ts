@@ -7,6 +7,7 @@
  * @module
  */
 
+import { createPrivateKey, X509Certificate } from "node:crypto";
 import { join } from "node:path";
 import { formatError } from "../../base/errors.ts";
 import { isSafeUrl } from "../../lang/config/address.ts";
@@ -26,7 +27,20 @@ function pathOf(config: string | undefined): string {
     );
 }
 
-function check(url: string, jwt: string, ca: string | undefined): Credentials {
+type Certificates = Pick<Credentials, "ca" | "cert" | "key">;
+
+function checkClientCertificate({ cert, key }: Certificates): void {
+  if (cert === undefined && key === undefined) return;
+  if (!cert || !key) throw usageError("A client certificate needs both --cert and --key");
+  try {
+    if (new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))) return;
+  } catch {
+    throw usageError("--cert and --key must be in PEM format, and the key must have no passphrase");
+  }
+  throw usageError("--key is not the key of the certificate in --cert");
+}
+
+function check(url: string, jwt: string, certificates: Certificates): Credentials {
   const parsed = parseWebUrl(url.trim());
   if (!("ok" in parsed)) {
     throw usageError(
@@ -39,7 +53,7 @@ function check(url: string, jwt: string, ca: string | undefined): Credentials {
       "The token must be a single JWT: three parts separated by dots",
     );
   }
-  return { keeper_url: parsed.ok.replace(/\/v1$/, ""), archon_jwt, ca };
+  return { keeper_url: parsed.ok.replace(/\/v1$/, ""), archon_jwt, ...certificates };
 }
 
 export function readCredentials(config: string | undefined): Credentials {
@@ -53,7 +67,7 @@ export function readCredentials(config: string | undefined): Credentials {
   return check(
     file?.get("keeper_url")?.text ?? "",
     file?.get("archon_jwt")?.text ?? "",
-    file?.get("ca")?.text,
+    { ca: file?.get("ca")?.text, cert: file?.get("cert")?.text, key: file?.get("key")?.text },
   );
 }
 
@@ -70,23 +84,24 @@ export function writeCredentials(path: string, credentials: Credentials): void {
 export function saveFirstLogin(url: string, jwt: string, ca: string): string | undefined {
   const path = pathOf(undefined);
   if (findEntry(path)) return undefined;
-  writeCredentials(path, check(url, jwt, ca));
+  writeCredentials(path, check(url, jwt, { ca }));
   return path;
 }
 
 /** Saves the credentials only after the Keeper has accepted them. */
 export async function logIn(
-  options: { config?: string; keeperUrl: string; jwtFile: string; ca?: string },
+  options: { config?: string; keeperUrl: string; jwtFile: string } & Certificates,
 ): Promise<void> {
-  const credentials = check(
-    options.keeperUrl,
-    readText(options.jwtFile),
-    options.ca && readText(options.ca),
+  const [ca, cert, key] = [options.ca, options.cert, options.key].map((path) =>
+    path && readText(path)
   );
+  checkClientCertificate({ cert, key });
+  const credentials = check(options.keeperUrl, readText(options.jwtFile), { ca, cert, key });
   if (!isSafeUrl(credentials.keeper_url)) {
     console.error("warning: without https:// the token is sent unencrypted");
   }
-  const { aid } = await new KeeperClient(credentials).ask("GET /me/permissions");
+  const client = new KeeperClient(credentials);
+  const { aid } = await client.ask("GET /me/permissions").finally(() => client.close());
   writeCredentials(pathOf(options.config), credentials);
   console.log(`Logged in to ${credentials.keeper_url} as ${JSON.stringify(aid)}`);
 }

@@ -50,13 +50,7 @@ export async function connect(
     openDatabase(dsn, config.postgres)
   ).catch(note);
   stack.defer(() => sql?.end({ timeout: 1 }));
-  const dial = async () => {
-    const reference = config.redis.password_ref;
-    return stack.adopt(
-      await openRedis(config.redis, reference && await vault.resolve(reference, "password"), log),
-      closeRedis,
-    );
-  };
+  const dial = async () => stack.adopt(await openRedis(config.redis, vault, log), closeRedis);
   const redis = await dial().catch(note);
   if (sql === undefined || redis === undefined) {
     throw new CodedError("unavailable", faults.join("\n"));

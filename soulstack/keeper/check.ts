@@ -112,8 +112,7 @@ async function checkDatabase(config: KeeperConfig, vault: Vault): Promise<void> 
 }
 
 async function checkRedis({ redis: settings }: KeeperConfig, vault: Vault): Promise<void> {
-  const password = settings.password_ref && await vault.resolve(settings.password_ref, "password");
-  const redis = await openRedis(settings, password, silentLogger);
+  const redis = await openRedis(settings, vault, silentLogger);
   await using _ = { [Symbol.asyncDispose]: () => closeRedis(redis) };
   // Deleting a key that does not exist changes nothing, but needs a primary and the use of scripts.
   await redis.eval('return redis.call("DEL", KEYS[1])', 1, "keeper:check").catch((cause) => {
@@ -131,6 +130,13 @@ export async function* checkKeeper(config: KeeperConfig): AsyncIterable<Checked>
     "root CA of the agents' certificates",
     () => new X509Certificate(Deno.readTextFileSync(grpc.event_stream.tls.ca)),
   );
+  const { client_ca } = openapi.tls;
+  if (client_ca) {
+    yield attempt(
+      "CA of the operators' certificates",
+      () => new X509Certificate(Deno.readTextFileSync(client_ca)),
+    );
+  }
   for (const { type, path, sha256 } of config.cloud.drivers) {
     yield attempt(
       `cloud driver "${type}"`,

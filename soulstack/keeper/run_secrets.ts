@@ -15,7 +15,12 @@ export function isReservedSecret(
   { vault, postgres, redis, auth }: Backends["config"],
   path: string,
 ): boolean {
-  const own = [postgres.dsn_ref, redis.password_ref, auth.jwt.signing_key_ref];
+  const own = [
+    postgres.dsn_ref,
+    redis.password_ref,
+    redis.sentinel.password_ref,
+    auth.jwt.signing_key_ref,
+  ];
   const plain = (text: string) =>
     text.replace(/^vault:|#.*/g, "").replace("/data/", "/").toLowerCase();
   return own.some((reference) => reference && plain(reference) === plain(path)) ||

@@ -24,6 +24,7 @@ export interface Keeper {
   /** The URL of the REST and MCP API. */
   readonly url: string;
   readonly metricsUrl: string;
+  /** Lets the tasks that run over SSH end first. */
   close(): Promise<void>;
 }
 
@@ -50,5 +51,9 @@ export async function startKeeper(
   if (config.reaper.enabled) stack.use(new Reaper(fleet));
   const started = stack.move();
   log.info("keeper started", { id: config.kid, address: url });
-  return { backends, fleet, url, metricsUrl, close: () => started.disposeAsync() };
+  const close = async () => {
+    await fleet.exchange.drain();
+    await started.disposeAsync();
+  };
+  return { backends, fleet, url, metricsUrl, close };
 }

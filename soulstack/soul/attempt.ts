@@ -14,6 +14,7 @@ import { type RenderedTask, TaskStatus, Verdict } from "../../proto/gen/soul/kee
 import { MODULE_STATES } from "../destiny/modules/catalogue.ts";
 import { DURATION, parseDurationMs } from "../destiny/modules/forms.ts";
 import { checkParams, completeParams } from "../destiny/modules/params.ts";
+import { RESTART_TIMEOUT, restartsAgent } from "../destiny/modules/restart_states.ts";
 import { deadline } from "./host/deadline.ts";
 import { failure, unpredictable } from "./host/failure.ts";
 import { type Host, withoutCredentials } from "./host/host.ts";
@@ -25,10 +26,11 @@ import { findPlanner } from "./modules/catalogue.ts";
 /** The timeout of a task that does not set one. */
 const DEFAULT_TIMEOUT = "1h";
 
-const AGENT_STOPPED = "The task was cancelled, because the agent was stopped or restarted";
+const AGENT_STOPPED =
+  "The task was cancelled, because the agent was stopped: a task can restart it only with core.agent.restarted or core.host.rebooted";
 
 /** The context that the tasks of one request share. */
-export type Run = Pick<Host, "os" | "isDryRun" | "memory" | "signal"> & {
+export type Run = Pick<Host, "os" | "isDryRun" | "isDaemon" | "request" | "memory" | "signal"> & {
   readonly findPlanner?: typeof findPlanner | undefined;
   /** Aborts when the agent is stopped, which also aborts `signal`. */
   readonly shutdown?: AbortSignal;
@@ -193,7 +195,8 @@ function explain(error: unknown, task: RenderedTask): [what: string, message: st
 
 /** Runs one attempt of a task. Never throws: every error becomes the task's outcome. */
 export async function attempt(task: RenderedTask, run: Run): Promise<Outcome> {
-  const timeout = DURATION.fits(task.timeout) ? task.timeout : DEFAULT_TIMEOUT;
+  const usual = restartsAgent(task) ? RESTART_TIMEOUT : DEFAULT_TIMEOUT;
+  const timeout = DURATION.fits(task.timeout) ? task.timeout : usual;
   using limit = deadline(parseDurationMs(timeout) ?? 0, run.signal);
   using interruption = new Interruption(limit.signal);
   const outcome = outcomeOf(TaskStatus.FAILED);

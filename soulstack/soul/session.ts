@@ -18,6 +18,7 @@ import {
   RunStatus,
   type SoulprintFacts,
 } from "../../proto/gen/soul/keeper_pb.ts";
+import { resumeWithinMs } from "../destiny/modules/restart_states.ts";
 import { applyRequest } from "./apply_request.ts";
 import type { Run } from "./attempt.ts";
 import { RunMemory } from "./host/host.ts";
@@ -28,6 +29,7 @@ export interface SessionOptions {
   readonly send: (message: MessageInitShape<typeof FromSoulSchema>) => void;
   /** Cancels all runs and ends the session. */
   readonly signal: AbortSignal;
+  readonly isDaemon?: boolean;
   /** Replaces the host modules with other implementations, such as the Keeper's modules. */
   readonly findPlanner?: Run["findPlanner"];
 }
@@ -49,7 +51,7 @@ interface KnownRun {
 
 /** Runs until `messages` ends and all requests are done. Returns whether all of them succeeded. */
 export async function runSession(
-  { facts, messages, send, signal, findPlanner }: SessionOptions,
+  { facts, messages, send, signal, isDaemon, findPlanner }: SessionOptions,
 ): Promise<boolean> {
   const runs = new Map<string, KnownRun>();
   const os = facts.os ?? create(OsFactsSchema);
@@ -60,21 +62,28 @@ export async function runSession(
     const { applyId, attempt, passage, dryRun: isDryRun } = request;
     // A real run must never see the simulated changes of a dry run.
     if (run.isDryRun !== isDryRun) Object.assign(run, { isDryRun, memory: new RunMemory() });
+    const isResumable = resumeWithinMs(request) !== undefined;
+    const reply: typeof send = (message) => {
+      // The next agent process answers such a request.
+      if (!(isResumable && signal.aborted)) send(message);
+    };
     const status = await applyRequest(
       request,
       {
         os,
         isDryRun,
+        isDaemon,
+        request: `${applyId} ${passage}`,
         findPlanner,
         memory: run.memory,
         shutdown: signal,
         signal: AbortSignal.any([signal, run.cancel.signal]),
       },
-      (value) => send({ payload: { case: "taskEvent", value } }),
+      (value) => reply({ payload: { case: "taskEvent", value } }),
     );
     run.open--;
     isSuccess &&= status === RunStatus.SUCCESS;
-    send({ payload: { case: "runResult", value: { applyId, attempt, passage, status } } });
+    reply({ payload: { case: "runResult", value: { applyId, attempt, passage, status } } });
   };
 
   const read = async () => {

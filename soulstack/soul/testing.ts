@@ -78,6 +78,7 @@ export function openFolder(
       const run = {
         os: create(OsFactsSchema, { pkgMgr }),
         isDryRun,
+        request: "",
         memory: new RunMemory(),
         signal: new AbortController().signal,
       };

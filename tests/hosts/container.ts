@@ -29,8 +29,10 @@ export interface Container extends Target, AsyncDisposable {
   through(...prefix: string[]): Target;
   /** Copies a file or folder of this machine into the container. */
   copyIn(from: string, to: string): Promise<unknown>;
-  /** The command prefix that runs a program in the container. */
+  /** The command prefix that runs a program in the container. It fails during a reboot. */
   readonly enter: readonly string[];
+  /** The command prefix that runs a program of this machine in the container's network. */
+  readonly enterNetwork: readonly string[];
 }
 
 /** Steps of `hosts_test.ts` by name. Each step gets a new container. */
@@ -91,6 +93,10 @@ function startAgent(
 export async function startContainer(root: string, executable: string): Promise<Container> {
   await using starting = new AsyncDisposableStack();
   const folder = starting.adopt(await Deno.makeTempDir(), (path) => Deno.remove(path));
+  const control = starting.adopt(
+    await Deno.makeTempDir(),
+    (path) => Deno.remove(path, { recursive: true }),
+  );
   const group = starting.adopt(
     await makeControlGroup(),
     async (path) => void await until(`find '${path}' -type d -delete`),
@@ -107,27 +113,21 @@ export async function startContainer(root: string, executable: string): Promise<
       root,
       folder,
       executable,
+      `${control}/pid`,
     ],
     stdin: "null",
   }).spawn();
   starting.defer(async () => void await endChild(keeper, "SIGKILL"));
   // Only the container's systemd creates this file, so nsenter cannot run before the root is
   // changed.
-  const pid = await until(
-    `kill -0 ${keeper.pid} || exit; pid=$(pgrep -x -P ${keeper.pid} systemd) && [ -e "/proc/$pid/root/run/ready" ] && echo $pid`,
+  const findPid = `pid=$(cat '${control}/pid' 2>/dev/null) && [ -e "/proc/$pid/root/run/ready" ]`;
+  await until(`kill -0 ${keeper.pid} || exit; ${findPid}`);
+  await Deno.writeTextFile(
+    `${control}/enter`,
+    `${findPid} || exit 255
+    exec nsenter --all --root --wd --target $pid /usr/bin/env -i HOME=/root PATH=/usr/local/bin:/usr/sbin:/usr/bin "$@"`,
   );
-  const enter = [
-    "nsenter",
-    "--all",
-    "--root",
-    "--wd",
-    "--target",
-    pid,
-    "/usr/bin/env",
-    "-i",
-    "HOME=/root",
-    "PATH=/usr/local/bin:/usr/sbin:/usr/bin",
-  ];
+  const enter = ["sh", `${control}/enter`];
   const cleanup = starting.move();
   const sh = (script: string) => outputOf([...enter, "sh", "-ec", script]);
   const through = (...prefix: string[]): Target => {
@@ -143,12 +143,13 @@ export async function startContainer(root: string, executable: string): Promise<
     };
   };
   const copyIn = (from: string, to: string) =>
-    outputOf(["cp", "-rT", from, `/proc/${pid}/root${to}`]);
+    outputOf(["sh", "-ec", `${findPid} || exit; cp -rT "$0" "/proc/$pid/root$1"`, from, to]);
   return {
     ...through(),
     through,
     copyIn,
     enter,
+    enterNetwork: ["nsenter", "--net", "--target", String(keeper.pid)],
     [Symbol.asyncDispose]: () => cleanup.disposeAsync(),
   };
 }

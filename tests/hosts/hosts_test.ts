@@ -14,6 +14,7 @@ import { startContainer } from "./container.ts";
 import { prepareDebianRoot } from "./debian_root.ts";
 import { EXAMPLE_CASES } from "./example_cases.ts";
 import { PACKAGE_CASES } from "./package_cases.ts";
+import { PATCH_CASES } from "./patch_cases.ts";
 import { SERVICE_CASES } from "./service_cases.ts";
 import { SSH_CASES } from "./ssh_cases.ts";
 import { SYSTEM_CASES } from "./system_cases.ts";
@@ -49,6 +50,7 @@ Deno.test("S40: modules on a Debian with systemd (needs root, namespaces and deb
       ...USER_CASES,
       ...EXAMPLE_CASES,
       ...SSH_CASES,
+      ...PATCH_CASES,
     })
   ) {
     if (!new RegExp(Deno.env.get("CASE") ?? "").test(name)) continue;

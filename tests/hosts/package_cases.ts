@@ -57,6 +57,8 @@ export const PACKAGE_CASES: Cases = {
     strictEqual((await converge(host, task("pkg.latest", { name }))).registerData?.version, "2.0");
     await expect(host, "unknown", [task("pkg.latest", { name })], true);
     await converge(host, old);
+    deepStrictEqual((await converge(host, task("pkg.upgraded"))).registerData?.packages, [name]);
+    await converge(host, old);
     strictEqual(await host.sh("dpkg-query -W demo; cat /etc/demo"), "demo\t1.0\nmine");
     await refuse(host, task("pkg.installed", { name, version: "3.0" }), /only 2.0, 1.0/, "unknown");
     await refuse(host, task("pkg.installed", { name: "add.n" }), /not_offered/, "unknown");
@@ -146,6 +148,8 @@ export const PACKAGE_CASES: Cases = {
       (await converge(host, task("pkg.latest", { name }))).registerData?.version,
       "2.0-1",
     );
+    await converge(host, old);
+    deepStrictEqual((await converge(host, task("pkg.upgraded"))).registerData?.packages, [name]);
     await converge(host, old);
     strictEqual(await host.sh("rpm -qa"), "demo-1.0-1.noarch");
     await converge(host, task("pkg.installed", { name: ["plugin", "old"] }));

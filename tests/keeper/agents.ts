@@ -8,6 +8,7 @@
  */
 
 import { ok } from "node:assert";
+import { readdirSync } from "node:fs";
 import { create } from "@bufbuild/protobuf";
 import { systemClock } from "../../base/clock.ts";
 import { type SoulprintFacts, SoulprintFactsSchema } from "../../proto/gen/soul/keeper_pb.ts";
@@ -152,6 +153,15 @@ export function serviceFiles(
       ) => [`scenario/${name}/main.yml`, JSON.stringify({ name, ...body })]),
     ),
   };
+}
+
+/** Returns the files below a folder, for a repository. */
+export function readFolder(root: string): Record<string, string> {
+  const paths = readdirSync(root, { recursive: true, encoding: "utf8" });
+  return Object.fromEntries(
+    paths.filter((path) => Deno.statSync(`${root}/${path}`).isFile)
+      .map((path) => [path, Deno.readTextFileSync(`${root}/${path}`)]),
+  );
 }
 
 /** A task that runs a command in `cwd`, with `$H` for its host and `$I` for its incarnation. */

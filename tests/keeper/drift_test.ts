@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "../../scripts/tree.ts";
-import { dumpRows, serviceFiles, succeeds } from "./agents.ts";
+import { dumpRows, readFolder, serviceFiles, succeeds } from "./agents.ts";
 import { stackTest } from "./harness.ts";
 import { startKeeperPair } from "./site.ts";
 
@@ -120,16 +119,7 @@ stackTest("a drift check is clean, drifted or unchecked", async (stack, t) => {
   });
 
   await t.step("an example service is checked without further input", async () => {
-    const root = join(ROOT, "docs/examples/hello");
-    const paths = readdirSync(root, { recursive: true, encoding: "utf8" });
-    await register(
-      "hello",
-      Object.fromEntries(
-        paths.filter((path) => path.includes(".")).map((
-          path,
-        ) => [path, Deno.readTextFileSync(join(root, path))]),
-      ),
-    );
+    await register("hello", readFolder(join(ROOT, "docs/examples/hello")));
     const given = `-i root=${folder}/site -i title=Shop -i password=MARKED-333`;
     await soulctl(`incarnation create hello --service hello --coven dev ${given} --wait`);
     await soulctl("incarnation check-drift hello");

@@ -37,7 +37,7 @@ stackTest("hosts behind a real sshd", async (stack, t) => {
   const start = (kid: string, keep: boolean) =>
     stack.startKeeper(kid, { ...FAST_TIMINGS, push: { ...sshd.push, executable, keep } });
   const first = await start("one", false);
-  let { fleet, url } = first;
+  let [{ fleet, url }, second] = [first, first];
   const path = `${folder}/out/\${ soulprint.self.sid }`;
   const tasks = [
     {
@@ -57,6 +57,10 @@ stackTest("hosts behind a real sshd", async (stack, t) => {
     serviceFiles({
       go: { create: true, tasks },
       slow: { create: true, tasks: [shell("gate", folder, GATE)] },
+      steps: {
+        create: true,
+        tasks: [shell("gate", folder, GATE), shell("after", folder, 'echo >>"$I.after"')],
+      },
     }),
   );
   await stack.commit("motd", {
@@ -118,7 +122,7 @@ stackTest("hosts behind a real sshd", async (stack, t) => {
   await t.step(
     "a run is cancelled over SSH, and push.keep leaves the executable on the host",
     async () => {
-      ({ fleet, url } = await start("two", true));
+      ({ fleet, url } = second = await start("two", true));
       const run = await create("cancelled", "slow") ?? "";
       await began("cancelled");
       await cancelRun(fleet, ADMIN, run);
@@ -221,6 +225,27 @@ stackTest("hosts behind a real sshd", async (stack, t) => {
       await rejects(Array.fromAsync(messages), /ssh exited with code 0/);
     },
   });
+  await t.step(
+    "a Keeper that is closed lets a task end, and the next continues the run",
+    async () => {
+      const run = await create("moved", "steps");
+      await began("moved");
+      const closed = second.close();
+      await until(
+        "it waits",
+        () => stack.logs.join().includes("waiting for the tasks that run over SSH"),
+      );
+      Deno.writeTextFileSync(`${folder}/moved.go`, "");
+      await closed;
+      ok(!existsSync(`${folder}/moved.after`));
+      ({ fleet } = await start("next", false));
+      await succeeds(stack, run);
+      deepStrictEqual(
+        ["a.test.began", "after"].map((name) => Deno.readTextFileSync(`${folder}/moved.${name}`)),
+        ["\n", "\n"],
+      );
+    },
+  );
   await t.step("a task whose Keeper stops is not sent again by the next Keeper", async () => {
     const run = await create("cut", "slow");
     await began("cut");

@@ -11,6 +11,7 @@ import { FILE_STATES } from "./file_states.ts";
 import { KEEPER_STATES } from "./keeper_states.ts";
 import type { ModuleState } from "./module_state.ts";
 import { NETWORK_STATES } from "./network_states.ts";
+import { RESTART_STATES } from "./restart_states.ts";
 import { SOFTWARE_STATES } from "./software_states.ts";
 import { SYSTEM_STATES } from "./system_states.ts";
 
@@ -19,6 +20,7 @@ export const HOST_STATES = {
   ...SOFTWARE_STATES,
   ...SYSTEM_STATES,
   ...NETWORK_STATES,
+  ...RESTART_STATES,
 };
 
 export const MODULE_STATES: ReadonlyMap<string, ModuleState> = new Map<string, ModuleState>(

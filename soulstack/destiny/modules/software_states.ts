@@ -111,6 +111,12 @@ export const SOFTWARE_STATES = {
     params: { ...PACKAGES, allow_remove },
     result: ["name", "version", "versions"],
   },
+  "core.pkg.upgraded": {
+    description:
+      "Upgrades all installed packages except the held ones. With Debian's apt, it installs new dependencies and removes nothing.",
+    params: {},
+    result: ["packages"],
+  },
   "core.pkg.absent": {
     description:
       "Removes packages and, except with apk, the packages that depend on them. Keeps their configuration.",

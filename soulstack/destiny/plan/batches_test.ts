@@ -33,3 +33,11 @@ Deno.test("an omitted host gets no tasks, but stays in soulprint.hosts", () => {
   strictEqual(trace, "b:x,y e:y");
   deepStrictEqual(params[0], { n: 5 });
 });
+
+Deno.test("a task that restarts the agent is alone in its request", () => {
+  const reboot = "{name: boot, module: core.host.rebooted, params: {}}";
+  strictEqual(
+    play(scenario([noop("x"), reboot, noop("y"), noop("z")])).trace,
+    "a:x | a:boot | a:y,z",
+  );
+});

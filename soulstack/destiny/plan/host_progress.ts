@@ -14,6 +14,7 @@ import {
 } from "../../../proto/gen/soul/keeper_pb.ts";
 import { sourceError } from "../finding.ts";
 import type { Contract } from "../input/field.ts";
+import { restartsAgent } from "../modules/restart_states.ts";
 import { evaluateResult, failureOf, type SentTask } from "./evaluate_result.ts";
 import { chainOf, type Entry, mayMakeSecrets, needsServerEvaluation } from "./outline.ts";
 import { lengthOf, MAX_REQUEST_LENGTH, renderTask } from "./render.ts";
@@ -95,9 +96,11 @@ export class HostProgress {
     for (let job = this.#ahead.pop(); job !== undefined; job = this.#ahead.pop()) {
       const decision = this.#tryToDecide(job);
       if (decision === undefined) continue;
+      const isAlone = decision !== LATER && "task" in decision && restartsAgent(decision.task);
       if (
         decision === LATER ||
-        "task" in decision && (length += lengthOf(decision.task)) > MAX_REQUEST_LENGTH &&
+        "task" in decision &&
+          ((length += lengthOf(decision.task)) > MAX_REQUEST_LENGTH || isAlone) &&
           this.#out.length > 0
       ) {
         this.#ahead.push(job);
@@ -113,6 +116,7 @@ export class HostProgress {
       job.sent = decision;
       job.attempts++;
       this.#out.push(job);
+      if (isAlone) break;
       // After a failure the agent skips the rest of a request, which here may still have to run.
       if (this.#isRescuing || this.#hasWithheld || needsServerEvaluation(decision.action)) break;
     }

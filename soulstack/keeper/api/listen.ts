@@ -24,7 +24,7 @@ export interface Listener extends AsyncDisposable {
 
 interface Place {
   readonly addr: HostPort;
-  readonly tls?: { readonly cert: string | undefined; readonly key: string | undefined };
+  readonly tls?: Readonly<Record<"cert" | "key" | "client_ca", string | undefined>>;
   readonly max_connections: number;
 }
 
@@ -54,6 +54,8 @@ async function listen(
     const pair = tls?.cert && tls.key
       ? { cert: Deno.readTextFileSync(tls.cert), key: Deno.readTextFileSync(tls.key) }
       : undefined;
+    const clients = tls?.client_ca &&
+      { ca: Deno.readTextFileSync(tls.client_ca), requestCert: true, rejectUnauthorized: true };
     const handler = getRequestListener(answer, {
       overrideGlobalObjects: false,
       hostname: "localhost",
@@ -61,7 +63,7 @@ async function listen(
         problemResponse({ code: "malformed-request", message: "The request cannot be read" }, "/"),
     });
     const server = pair
-      ? createTlsServer({ ...pair, ...TIMEOUTS }, handler)
+      ? createTlsServer({ ...pair, ...clients, ...TIMEOUTS }, handler)
       : createServer(TIMEOUTS, handler);
     server.maxConnections = max_connections;
     const mayWarn = createRateLimit({ perSecond: 0.1, burst: 1, sources: 1, clock: systemClock });

@@ -7,21 +7,62 @@
  * @module
  */
 
-import { Redis } from "ioredis";
+import { Redis, type RedisOptions } from "ioredis";
 import { CodedError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log.ts";
 import { formatHostPort } from "../../../lang/host_port.ts";
 import type { KeeperConfig } from "../config/config.ts";
+import type { Vault } from "../vault/vault.ts";
+
+type Settings = KeeperConfig["redis"];
+
+function describe({ addr, sentinel }: Settings): string {
+  if (addr !== undefined) return `at "${"path" in addr ? addr.path : formatHostPort(addr)}"`;
+  return `"${sentinel.master_name}" of the Sentinels at ${
+    sentinel.addrs.map(formatHostPort).join(", ")
+  }`;
+}
+
+async function connectionOptions(
+  { addr, sentinel, password_ref, tls: { enabled, ...files }, timeout }: Settings,
+  vault: Pick<Vault, "resolve">,
+): Promise<RedisOptions> {
+  const tls = Object.fromEntries(
+    Object.entries(files).flatMap(([name, path]) =>
+      path ? [[name, Deno.readTextFileSync(path)]] : []
+    ),
+  );
+  return {
+    ...addr,
+    ...password_ref && { password: await vault.resolve(password_ref, "password") },
+    ...enabled && { tls, sentinelTLS: tls, enableTLSForSentinelMode: true },
+    ...sentinel.master_name && {
+      name: sentinel.master_name,
+      sentinels: [...sentinel.addrs],
+      sentinelCommandTimeout: timeout,
+      // The old primary accepts writes until the Sentinels have made it a replica.
+      failoverDetector: true,
+    },
+    ...sentinel.password_ref &&
+      { sentinelPassword: await vault.resolve(sentinel.password_ref, "password") },
+  };
+}
 
 export async function openRedis(
-  { addr, timeout }: KeeperConfig["redis"],
-  password: string | undefined,
+  settings: Settings,
+  vault: Pick<Vault, "resolve">,
   log: Logger,
 ): Promise<Redis> {
+  const refuse = (cause: unknown) =>
+    new CodedError("unavailable", `Cannot use Redis ${describe(settings)}`, { cause });
+  const options = await connectionOptions(settings, vault).catch((error) =>
+    Promise.reject(refuse(error))
+  );
+  const { timeout } = settings;
   let hasConnected = false;
+  const pauseMs = (attempt: number) => hasConnected ? Math.min(attempt * 100, 1000) : null;
   const redis = new Redis({
-    ...addr,
-    ...(password === undefined ? {} : { password }),
+    ...options,
     lazyConnect: true,
     connectTimeout: timeout,
     commandTimeout: timeout,
@@ -34,7 +75,8 @@ export async function openRedis(
     enableOfflineQueue: false,
     maxRetriesPerRequest: 0,
     autoResubscribe: false,
-    retryStrategy: (attempt) => hasConnected ? Math.min(attempt * 100, 1000) : null,
+    retryStrategy: pauseMs,
+    sentinelRetryStrategy: pauseMs,
   });
   let failure: unknown;
   redis.on("error", (error) => {
@@ -51,11 +93,7 @@ export async function openRedis(
     return redis;
   } catch (error) {
     await closeRedis(redis);
-    throw new CodedError(
-      "unavailable",
-      `Cannot use Redis at "${"path" in addr ? addr.path : formatHostPort(addr)}"`,
-      { cause: failure ?? error },
-    );
+    throw refuse(failure ?? error);
   }
 }
 

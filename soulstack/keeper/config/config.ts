@@ -11,6 +11,7 @@ import { Secret } from "../../../base/redact.ts";
 import { readConfigText } from "../../../lang/config/read.ts";
 import {
   key,
+  list,
   optionalKey,
   type Parsed,
   type Report,
@@ -45,6 +46,9 @@ const LISTEN = section({
     tls: section({
       cert: optionalKey(file("The API's certificate. Without it, tokens are sent unencrypted.")),
       key: optionalKey(file("The private key of the certificate.")),
+      client_ca: optionalKey(
+        file("Refuses clients without a certificate from this CA. They need a token too."),
+      ),
     }),
     requests_per_second: whole(
       200,
@@ -102,6 +106,35 @@ function parseRedisAddress(value: unknown): Parsed<HostPort | { readonly path: s
     : parseEndpoint(value);
 }
 
+const REDIS = section({
+  addr: optionalKey({
+    syntax: "host:port, or the path of a socket",
+    doc: "The Redis server that all Keeper instances share. Required without `sentinel`.",
+    parse: parseRedisAddress,
+  }),
+  sentinel: section({
+    addrs: list(
+      requiredKey({
+        syntax: "host:port",
+        doc: "The Sentinels that name the primary.",
+        parse: parseEndpoint,
+      }),
+    ),
+    master_name: optionalKey(text("The name under which the Sentinels monitor the primary.")),
+    password_ref: optionalKey(
+      reference("The password of the Sentinels, by default in the field `password`."),
+    ),
+  }),
+  password_ref: optionalKey(reference("The Redis password, by default in the field `password`.")),
+  tls: section({
+    enabled: flag(false, "Uses TLS for Redis and the Sentinels, and verifies their certificates."),
+    ca: optionalKey(file("The CA of their certificates, if it is a private CA.")),
+    cert: optionalKey(file("The Keeper's client certificate, if they ask for one.")),
+    key: optionalKey(file("The private key of the certificate.")),
+  }),
+  timeout: duration("5s", "The timeout for one Redis command."),
+});
+
 function rule(age: string, what: string) {
   return section({
     enabled: flag(true, `Removes ${what}.`),
@@ -156,15 +189,7 @@ export const KEEPER_DOCUMENT = section({
       "The statement timeout. An idle transaction times out after half of it.",
     ),
   }),
-  redis: section({
-    addr: requiredKey({
-      syntax: "host:port, or the path of a socket",
-      doc: "The Redis server that all Keeper instances share.",
-      parse: parseRedisAddress,
-    }),
-    password_ref: optionalKey(reference("The Redis password, by default in the field `password`.")),
-    timeout: duration("5s", "The timeout for one Redis command."),
-  }),
+  redis: REDIS,
   vault: VAULT,
   auth: section({
     jwt: section({
@@ -205,8 +230,31 @@ export const KEEPER_DOCUMENT = section({
 /** A validated Keeper configuration. */
 export type KeeperConfig = ValueOf<typeof KEEPER_DOCUMENT>;
 
+function checkRedis(
+  { addr, sentinel, tls }: Partial<KeeperConfig["redis"]>,
+  refuse: (path: string, rule: string) => void,
+): void {
+  const hasSentinels = Boolean(sentinel?.addrs?.length);
+  if (addr === undefined && !hasSentinels) {
+    refuse("redis.addr", "is required without redis.sentinel");
+  }
+  if (addr !== undefined && hasSentinels) {
+    refuse("redis.addr", "must be left out with redis.sentinel");
+  }
+  if (hasSentinels ? !sentinel?.master_name : sentinel?.master_name ?? sentinel?.password_ref) {
+    refuse("redis.sentinel", "needs both addrs and master_name");
+  }
+  if (!tls?.cert !== !tls?.key) refuse("redis.tls", "needs both cert and key");
+  if (!tls?.enabled && (tls?.ca ?? tls?.cert)) {
+    refuse("redis.tls.enabled", "must be true to use ca or cert");
+  }
+  if (tls?.enabled && addr && "path" in addr) {
+    refuse("redis.tls.enabled", "must be false for a socket");
+  }
+}
+
 function checkRules(
-  { vault, listen, postgres }: Partial<KeeperConfig>,
+  { vault, listen, postgres, redis }: Partial<KeeperConfig>,
   _: unknown,
   report: Report,
 ) {
@@ -218,6 +266,8 @@ function checkRules(
   }
   const tls = listen?.openapi?.tls;
   if (!tls?.cert !== !tls?.key) refuse("listen.openapi.tls", "needs both cert and key");
+  if (tls?.client_ca && !tls.cert) refuse("listen.openapi.tls.client_ca", "needs cert and key");
+  if (redis !== undefined) checkRedis(redis, refuse);
   if (postgres?.pool && postgres.pool.min > postgres.pool.max) {
     refuse("postgres.pool.min", "must not be above max");
   }

@@ -27,6 +27,7 @@ export const TIMINGS = section({
     "10m",
     "How long a run waits for an offline agent that has tasks, for Vault, or for git.",
   ),
+  drain: duration("5m", "How long a stopping Keeper waits for the tasks that it runs over SSH."),
   token_ttl: duration("24h", "Lifetime of a bootstrap token."),
   seed_ttl: duration("7d", "Lifetime of an agent's certificate."),
 });

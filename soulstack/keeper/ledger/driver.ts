@@ -15,6 +15,7 @@ import { CodedError } from "../../../base/errors.ts";
 import { nextTick } from "../../../base/tick.ts";
 import { ApplyRequestSchema, TaskEventSchema } from "../../../proto/gen/soul/keeper_pb.ts";
 import { formatFinding } from "../../destiny/finding.ts";
+import { resumeWithinMs } from "../../destiny/modules/restart_states.ts";
 import type { HostRequest } from "../../destiny/plan/host_progress.ts";
 import type { RunSpec } from "../../destiny/plan/plan.ts";
 import { Run, type RunAction, type TaskReport } from "../../destiny/plan/run.ts";
@@ -62,7 +63,12 @@ export class Driver {
   /** The pending request of each busy host, and how many of its events the run has received. */
   readonly #out = new Map<
     string,
-    { readonly passage: number; readonly writesSecrets: boolean; told: number }
+    {
+      readonly passage: number;
+      readonly writesSecrets: boolean;
+      readonly resumeMs: number | undefined;
+      told: number;
+    }
   >();
   /** The number of each host's latest request. */
   readonly #passages = new Map<string, number>();
@@ -90,6 +96,11 @@ export class Driver {
   /** The hosts that the run waits for. */
   get busy(): string[] {
     return [...this.#out.keys()];
+  }
+
+  /** Returns how long the run waits for a host whose pending request restarts its agent. */
+  resumeMsOf(sid: string): number | undefined {
+    return this.#out.get(sid)?.resumeMs;
   }
 
   /**
@@ -191,7 +202,7 @@ export class Driver {
     const digest = seal.digest(
       JSON.stringify([name, tasks.map(({ module, params }) => [module, params])]),
     );
-    const stored = this.#digests.get(name);
+    const [stored, resumeMs] = [this.#digests.get(name), resumeWithinMs({ tasks, dryRun })];
     if (stored === undefined) {
       const body = toBinary(
         ApplyRequestSchema,
@@ -206,6 +217,7 @@ export class Driver {
         route: routeOf(sid),
         task_count: tasks.length,
         delay_ms: delayMs,
+        is_resumable: resumeMs !== undefined,
         sealed_body: seal.close(name, body),
       });
     } else if (stored !== digest) {
@@ -217,6 +229,7 @@ export class Driver {
     this.#passages.set(sid, passage);
     this.#out.set(sid, {
       passage,
+      resumeMs,
       told: 0,
       writesSecrets: tasks.some(({ module }) => module === "core.vault.kv-present"),
     });

@@ -34,6 +34,8 @@ export interface NewRequest extends RequestKey {
   readonly digest: string;
   readonly task_count: number;
   readonly delay_ms: number;
+  /** The request restarts the agent, and may be sent again to another agent process. */
+  readonly is_resumable: boolean;
   readonly sealed_body: string;
 }
 
@@ -44,6 +46,7 @@ export interface OpenRequest extends RequestKey {
   /** The time since the request was first dispatched. */
   readonly age_ms: number;
   readonly is_cancelled: boolean;
+  readonly is_resumable?: boolean;
 }
 
 /**
@@ -95,8 +98,8 @@ export interface Ledger {
   /** Lists the requests that are due and, with `withDispatched`, those that are still in flight. */
   listOpen(withDispatched: boolean): Promise<readonly OpenRequest[]>;
   /**
-   * Permanently binds requests to an agent process. Returns the open ones not bound to another
-   * process.
+   * Binds requests to an agent process, permanently unless they are resumable. Returns the open ones
+   * that are now bound to it.
    */
   dispatch(
     claims: readonly (RequestKey & { process: string })[],

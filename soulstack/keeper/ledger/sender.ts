@@ -6,7 +6,7 @@
  *
  * A request is bound to one agent process before it is sent. It is resent only to that process, and
  * only if the agent's list of open requests shows that it never arrived. If another agent process
- * connects instead, the request is marked as orphaned.
+ * connects instead, the request is marked as orphaned, unless it is the request that restarted the agent.
  *
  * @module
  */
@@ -26,6 +26,8 @@ export interface Link {
   readonly sid: string;
   readonly route: string;
   readonly process: string;
+  /** Set if the agent process ends with the connection, so that no other instance can continue. */
+  readonly isSsh?: boolean;
   /** The names of the requests that the agent listed when it connected, and of those sent since. */
   readonly known: Set<string>;
   /** Returns the time since the last data from the agent. */
@@ -55,6 +57,8 @@ export class Sender {
   readonly #links = new Map<string, Link>();
   readonly #unstored: { readonly link: Link; readonly answer: Answer }[] = [];
   #unstoredLength = 0;
+  #isDraining = false;
+  #isDrained = false;
 
   constructor(ledger: Ledger, seal: Seal, onAnswered: (runs: ReadonlySet<string>) => void) {
     [this.#ledger, this.#seal, this.#onAnswered] = [ledger, seal, onAnswered];
@@ -63,6 +67,12 @@ export class Sender {
   /** Whether too many replies are buffered, so that callers must pause reading from agents. */
   get isFull(): boolean {
     return this.#unstoredLength > 4 * BATCH.length;
+  }
+
+  /** Sends no further requests over SSH. Returns whether all that were sent have their replies stored. */
+  drain(): boolean {
+    this.#isDraining = true;
+    return this.#isDrained || !this.#links.values().some(({ isSsh }) => isSsh);
   }
 
   attach(link: Link): void {
@@ -96,6 +106,8 @@ export class Sender {
    */
   async step(isReview: boolean): Promise<void> {
     await this.#store();
+    this.#isDrained = this.#isDraining &&
+      this.#links.values().every(({ isSsh, known }) => !isSsh || known.size === 0);
     if (this.#links.size === 0) return;
     const claims: [OpenRequest, Link][] = [];
     const orphans: Answer[] = [];
@@ -110,11 +122,13 @@ export class Sender {
           },
         });
       }
-      if (link.known.has(name)) continue;
+      if (link.known.has(name) || link.isSsh && this.#isDraining) continue;
       if ((request.process ?? link.process) === link.process) claims.push([request, link]);
       // If this connection has been silent since the dispatch, it may be stale and the other agent
       // process may be alive, so the request is not orphaned yet.
-      else if (link.silentMs() < request.age_ms) {
+      else if (link.silentMs() >= request.age_ms) continue;
+      else if (request.is_resumable) claims.push([request, link]);
+      else {
         orphans.push({ ...request, place: END, sealed_body: this.#seal.close(name, RESTARTED) });
       }
     }

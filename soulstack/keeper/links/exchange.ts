@@ -7,6 +7,7 @@
  * @module
  */
 
+import { systemClock } from "../../../base/clock.ts";
 import type { FromSoul } from "../../../proto/gen/soul/keeper_pb.ts";
 import type { Backends } from "../backends.ts";
 import { Notifier, repeat } from "../cluster/notifier.ts";
@@ -37,6 +38,16 @@ export class Exchange {
   receive(link: Link, message: FromSoul): void {
     this.sender.receive(link, message);
     this.#bell.ring();
+  }
+
+  /** Waits until no task runs over SSH, for at most `timings.drain`. */
+  async drain(): Promise<void> {
+    const { log, config: { timings } } = this.#backends;
+    const untilMs = performance.now() + timings.drain;
+    if (this.sender.drain()) return;
+    log.info("waiting for the tasks that run over SSH", { durationMs: timings.drain });
+    this.#bell.ring();
+    while (!this.sender.drain() && performance.now() < untilMs) await systemClock.sleep(50);
   }
 
   async work(signal: AbortSignal): Promise<void> {

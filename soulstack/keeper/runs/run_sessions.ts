@@ -30,6 +30,7 @@ export class RunSessions {
   readonly #signal: AbortSignal;
   readonly #opened = new Map<string, Opened>();
   readonly #failures = new Map<string, string>();
+  readonly #awaySince = new Map<string, number>();
   #targets = new Map<string, SshTarget>();
   #owner: Pick<RunRow, "incarnation" | "started_by"> = { incarnation: null, started_by: null };
 
@@ -49,13 +50,26 @@ export class RunSessions {
   }
 
   /**
-   * Opens the missing connections to these hosts. Returns the unreachable hosts with the reasons.
+   * Opens the missing connections to these hosts. Returns the unreachable hosts with the reasons. A
+   * host that reboots is tried again for the time that `resumeMsOf` returns.
    */
-  reach(sids: readonly string[]): ReadonlyMap<string, string> {
-    for (const sid of sids) {
-      if (this.routeOf(sid) !== sid && !this.#failures.has(sid)) this.#open(sid);
+  reach(
+    sids: readonly string[],
+    resumeMsOf: (sid: string) => number | undefined,
+  ): ReadonlyMap<string, string> {
+    for (const sid of sids.filter((sid) => this.routeOf(sid) !== sid)) {
+      const resumeMs = resumeMsOf(sid);
+      if (resumeMs === undefined) this.#awaySince.delete(sid);
+      else if (this.#failures.has(sid)) this.#awaitReturn(sid, resumeMs);
+      if (!this.#failures.has(sid)) this.#open(sid);
     }
     return this.#failures;
+  }
+
+  #awaitReturn(sid: string, resumeMs: number): void {
+    const sinceMs = this.#awaySince.get(sid) ?? performance.now();
+    this.#awaySince.set(sid, sinceMs);
+    if (performance.now() - sinceMs < resumeMs) this.#failures.delete(sid);
   }
 
   /**
@@ -133,6 +147,7 @@ export class RunSessions {
       sid,
       process,
       send,
+      isSsh: target !== undefined,
       route: this.routeOf(sid),
       known: new Set(),
       silentMs: () => 0,
@@ -151,6 +166,7 @@ export class RunSessions {
         if (message.payload.case !== "soulprintReport") exchange.receive(link, message);
         else {
           exchange.attach(link);
+          this.#awaySince.delete(sid);
           onFacts(soulprintOf(sid, message.payload.value));
         }
       }

@@ -142,7 +142,7 @@ export class RunSupervisor {
       const verdict = await driver.step();
       this.#troubledSinceMs = undefined;
       if (verdict !== undefined) return verdict;
-      const unreachable = links.reach(driver.busy);
+      const unreachable = links.reach(driver.busy, (sid) => driver.resumeMsOf(sid));
       await driver.giveUp(unreachable, "unsent");
       await driver.giveUp(unreachable, "orphaned");
       if (this.#isCancelled) {
@@ -203,16 +203,16 @@ export class RunSupervisor {
     const online = await presence.online(agents).catch(() => new Set(agents));
     const [away, nowMs] = [agents.filter((sid) => !online.has(sid)), performance.now()];
     this.#offlineSince = new Map(away.map((sid) => [sid, this.#offlineSince.get(sid) ?? nowMs]));
-    const awayFor = (ms: number, effect: string) =>
+    const awayFor = (limitOf: (sid: string) => number, effect: string) =>
       new Map(
-        [...this.#offlineSince].filter(([, sinceMs]) => nowMs - sinceMs >= ms).map((
+        [...this.#offlineSince].filter(([sid, sinceMs]) => nowMs - sinceMs >= limitOf(sid)).map((
           [sid],
-        ) => [sid, `the agent was offline for ${ms / 1000} s, so ${effect}`]),
+        ) => [sid, `the agent was offline for ${limitOf(sid) / 1000} s, so ${effect}`]),
       );
-    await driver.giveUp(awayFor(timings.offline, "the task was not sent"), "unsent");
+    await driver.giveUp(awayFor(() => timings.offline, "the task was not sent"), "unsent");
     await driver.giveUp(
       awayFor(
-        timings.lost,
+        (sid) => driver.resumeMsOf(sid) ?? timings.lost,
         "it is unknown how much of the task ran",
       ),
       "orphaned",

@@ -16,6 +16,7 @@ import roleScopes from "./006_role_scopes.sql" with { type: "text" };
 import cloud from "./007_cloud.sql" with { type: "text" };
 import taskOutput from "./008_task_output.sql" with { type: "text" };
 import drift from "./009_drift.sql" with { type: "text" };
+import resumableRequests from "./010_resumable_requests.sql" with { type: "text" };
 import type { Database, Queries } from "./database.ts";
 
 /** The migrations in order. Schema version N is the result of the first N. */
@@ -29,6 +30,7 @@ export const MIGRATIONS: readonly string[] = [
   cloud,
   taskOutput,
   drift,
+  resumableRequests,
 ];
 
 /** Returns the schema version, or 0 for an empty database. Throws if it is newer than `known`. */

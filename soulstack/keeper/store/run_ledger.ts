@@ -55,13 +55,15 @@ export function runLedger(database: Database): Ledger {
       underLease(database, lease, async (sql) => {
         await sql`
           with planned as (
-            insert into run_requests (run, sid, passage, route, digest, task_count, sealed_body, due_at)
-            select run, sid, passage, route, digest, task_count, sealed_body,
+            insert into run_requests (run, sid, passage, route, digest, task_count, sealed_body,
+              is_resumable, due_at)
+            select run, sid, passage, route, digest, task_count, sealed_body, is_resumable,
               now() + delay_ms * interval '1 ms'
             from jsonb_to_recordset(${
           jsonb(sql, requests)
         }) as given(run text, sid text, passage int,
-              route text, digest text, task_count int, sealed_body text, delay_ms float8)
+              route text, digest text, task_count int, sealed_body text, is_resumable boolean,
+              delay_ms float8)
             on conflict do nothing)
           insert into task_results
             (run, sid, plan_index, name, module, place, status, attempts, notes, diff, error_code, error,
@@ -73,7 +75,7 @@ export function runLedger(database: Database): Ledger {
       }),
     listOpen: (withDispatched) =>
       database<OpenRequest[]>`
-        select run, sid, passage, route, process, cancel_requested as is_cancelled,
+        select run, sid, passage, route, process, is_resumable, cancel_requested as is_cancelled,
           coalesce(extract(epoch from now() - dispatched_at) * 1000, 0)::float8 as age_ms
         from run_requests request join runs on apply_id = run
         where request.status = 'planned' and due_at <= now() and not cancel_requested
@@ -86,7 +88,8 @@ export function runLedger(database: Database): Ledger {
         from jsonb_populate_recordset(null::run_requests, ${jsonb(database, claims)}) claim
         where (request.run, request.sid, request.passage) = (claim.run, claim.sid, claim.passage)
           and (request.status = 'planned'
-            or request.status = 'dispatched' and request.process = claim.process)
+            or request.status = 'dispatched'
+              and (request.process = claim.process or request.is_resumable))
         returning request.run, request.sid, request.passage, request.route, request.attempt,
           request.sealed_body`,
     answer: (answers, outcome, lease) =>

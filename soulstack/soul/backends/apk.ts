@@ -53,6 +53,7 @@ export function apk(host: Host): PackageTool {
       ...isUpgrade ? ["--upgrade"] : [],
       ...requests.map(({ name, version, file }) => file ?? (version ? `${name}=${version}` : name)),
     ],
+    upgrade: [...APK, "upgrade"],
     async remove(names) {
       const command = [...APK, "del", ...names];
       // apk would keep such a package, but forget that it was wanted, and report success.
@@ -66,6 +67,8 @@ export function apk(host: Host): PackageTool {
       );
     },
     simulate: (command) => runUnchecked(host, command.toSpliced(1, 0, "--simulate"), options),
+    listAdded: (output) =>
+      output.match(/(?<=^\(\s*\d+\/\d+\) (?:Upgrading|Installing) )\S+/gm) ?? [],
     listRemoved: (output) => output.match(/(?<=^\(\s*\d+\/\d+\) Purging )\S+/gm) ?? [],
   };
 }

@@ -22,7 +22,7 @@ const GET = [
 export function aptQueries(
   host: Host,
   cache: readonly string[],
-): Pick<PackageTool, "listOffered" | "listProviders" | "listRemoved"> {
+): Pick<PackageTool, "listOffered" | "listProviders" | "listAdded" | "listRemoved"> {
   return {
     async listOffered(name) {
       const policy = await runChecked(host, [...cache, "policy", "--", name]);
@@ -34,6 +34,7 @@ export function aptQueries(
       if (!stdout.startsWith(`Package: ${name}\n`)) return [];
       return [...new Set(stdout.split(/^Reverse Provides:.*|^Package: /m)[2]?.match(/^\S+/gm))];
     },
+    listAdded: (output) => output.match(/(?<=^Inst )[^\s:]+/gm) ?? [],
     listRemoved: (output) => output.match(/(?<=^Remv |^Removing )\S+(?= [[(])/gm) ?? [],
   };
 }
@@ -142,6 +143,7 @@ export function apt(host: Host): PackageTool {
       const isFree = mayRemove || await onlyReplaces(host, this, command, requests);
       return isFree ? command : command.toSpliced(1, 0, "--no-remove");
     },
+    upgrade: [...GET, "--with-new-pkgs", "upgrade"],
     remove: (names) => [...GET, "remove", "--", ...names],
     simulate: (command) => runUnchecked(host, command.toSpliced(1, 0, "--simulate"), options),
   };

@@ -60,6 +60,7 @@ export function aptRpm(host: Host): PackageTool {
       }
       return [...GET, "install", ...items];
     },
+    upgrade: [...GET, "dist-upgrade"],
     remove: (names) => [...GET, "remove", ...names],
     simulate: (command) => runUnchecked(host, command.toSpliced(1, 0, "--simulate"), options),
   };

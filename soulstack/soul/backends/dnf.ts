@@ -36,6 +36,11 @@ function versionLocks(host: Host): Holds {
   };
 }
 
+/** Returns the packages in some tables of a transaction. */
+function namesIn(output: string, tables: RegExp): string[] {
+  return (output.match(tables) ?? []).flatMap((table) => table.match(/(?<=^ )\S+/gm) ?? []);
+}
+
 export function dnf(host: Host): PackageTool {
   const program = host.os.pkgMgr;
   const options = { env: networkEnvironment() };
@@ -74,15 +79,14 @@ export function dnf(host: Host): PackageTool {
       isUpgrade ? "upgrade" : "install",
       ...requests.map(({ name, version, file }) => file ?? (version ? `${name}-${version}` : name)),
     ],
+    upgrade: [program, "-y", "upgrade"],
     remove: (names) => [program, "-y", "remove", ...names],
     async simulate(command) {
       const exit = await runUnchecked(host, command.toSpliced(1, 1, "--assumeno", "-C"), options);
       // Declining the transaction ends with code 1.
       return exit.stdout.includes("Transaction Summary") ? { ...exit, code: 0 } : exit;
     },
-    listRemoved: (output) =>
-      (output.match(/^Removing.*:\n(?: .*\n)+/gm) ?? []).flatMap((table) =>
-        table.match(/(?<=^ )\S+/gm) ?? []
-      ),
+    listAdded: (output) => namesIn(output, /^(?:Upgrading|Updating|Installing).*:\n(?: .*\n)+/gm),
+    listRemoved: (output) => namesIn(output, /^Removing.*:\n(?: .*\n)+/gm),
   };
 }

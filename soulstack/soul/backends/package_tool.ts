@@ -49,8 +49,12 @@ export interface PackageTool {
     requests: readonly Request[],
     how: { isUpgrade: boolean; mayRemove: boolean },
   ): string[] | Promise<string[]>;
+  /** The command that upgrades all packages. */
+  readonly upgrade: readonly string[];
+  /** Lists the packages that a command installs or upgrades, from its simulated output. */
+  listAdded(output: string): string[];
   remove(names: readonly string[]): string[] | Promise<string[]>;
-  /** Runs an `install` or `remove` command so that it only prints what it would do. */
+  /** Runs an `install`, `upgrade` or `remove` command so that it only prints what it would do. */
   simulate(command: readonly string[]): Promise<Exit>;
   /** Lists the packages that a command removes, from its real or simulated output. */
   listRemoved(output: string): string[];

@@ -78,6 +78,7 @@ class Agent {
       await runSession({
         facts,
         signal,
+        isDaemon: true,
         messages: this.#work,
         send: (message) => this.#ward.tell(message),
       });

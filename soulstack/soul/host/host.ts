@@ -34,6 +34,10 @@ export class RunMemory {
 export interface Host {
   readonly os: OsFacts;
   readonly isDryRun: boolean;
+  /** Whether the agent is a permanent one, which outlives the run. */
+  readonly isDaemon?: boolean | undefined;
+  /** Names the request. It is the same when the request is sent again. */
+  readonly request: string;
   readonly memory: RunMemory;
   readonly files: Files;
   /** Aborts when the task is cancelled or times out. */

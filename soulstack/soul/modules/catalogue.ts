@@ -13,6 +13,7 @@ import type { Module, Plan } from "../host/plan.ts";
 type NameOf<State> = State extends `core.${infer Name}.${string}` ? Name : never;
 
 const MODULES: { readonly [Name in NameOf<keyof Module<string>>]: () => Promise<Module<Name>> } = {
+  agent: async () => (await import("./restart.ts")).restartModule,
   archive: async () => (await import("./archive.ts")).archiveModule,
   block: async () => (await import("./line.ts")).lineModule,
   cmd: async () => (await import("./command.ts")).commandModule,
@@ -23,6 +24,7 @@ const MODULES: { readonly [Name in NameOf<keyof Module<string>>]: () => Promise<
   firewall: async () => (await import("./firewall.ts")).firewallModule,
   git: async () => (await import("./git.ts")).gitModule,
   group: async () => (await import("./account.ts")).accountModule,
+  host: async () => (await import("./restart.ts")).restartModule,
   http: async () => (await import("./http.ts")).httpModule,
   line: async () => (await import("./line.ts")).lineModule,
   mount: async () => (await import("./mount.ts")).mountModule,

@@ -306,6 +306,24 @@ export const pkgModule: Module<"pkg"> = {
     return planOf(tool, [...present, ...added], steps);
   },
 
+  async "core.pkg.upgraded"(_, host) {
+    const tool = getPackageTool(host);
+    const trouble = await refreshLists(host, tool);
+    if (trouble) throw failure("lists_stale", trouble);
+    const exit = await tool.simulate(tool.upgrade);
+    if (exit.code !== 0) throw failure("program_failed", describeExit(tool.upgrade[0], exit));
+    const packages = [...new Set(tool.listAdded(exit.stdout))].sort();
+    if (packages.length === 0 && host.isDryRun) {
+      throw unpredictable("No upgrade is known, but a dry run does not refresh the package lists");
+    }
+    const step = packageStep(host, tool, `upgrade ${packages.join(", ")}`, tool.upgrade);
+    return {
+      subject: subjectsOf(packages),
+      steps: packages.length > 0 ? [step] : [],
+      result: { packages },
+    };
+  },
+
   async "core.pkg.absent"({ name: asked }, host) {
     const tool = getPackageTool(host);
     const found: Package[] = [];
