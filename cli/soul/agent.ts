@@ -8,25 +8,9 @@ import { CodedError, formatError } from "../../base/errors.ts";
 import type { ApplyRequest, TaskEvent } from "../../proto/gen/soul/keeper_pb.ts";
 import { resumeWithinMs } from "../../soulstack/destiny/modules/restart_states.ts";
 import { factsToJson } from "../../soulstack/destiny/modules/wire.ts";
-import { exitOf } from "../../soulstack/ssh/child_exit.ts";
-import {
-  type AgentConnection,
-  type AgentProcess,
-  connectToAgent,
-} from "../../soulstack/ssh/connection.ts";
-
-/** Adapts a child process whose three streams are piped. */
-export function processOf(child: Deno.ChildProcess): AgentProcess {
-  const { stdin, stdout } = child;
-  const kill = () => {
-    try {
-      child.kill();
-    } catch {
-      // The process has already exited.
-    }
-  };
-  return { stdin, stdout, kill, exit: exitOf(child) };
-}
+import { type AgentConnection, connectToAgent } from "../../soulstack/ssh/connection.ts";
+import { processOf } from "./child_process.ts";
+import { answerPluginRequest } from "./plugin_executables.ts";
 
 /** Opens another connection to the same host. `signal` aborts when the time for it is over. */
 export type Reconnect = (signal: AbortSignal) => Promise<AgentConnection>;
@@ -126,6 +110,14 @@ export class Agent implements AsyncDisposable {
         const { payload } = next.value;
         if (payload.case === "runResult") return undefined;
         if (payload.case === "taskEvent") onEvent(payload.value);
+        if (payload.case === "pluginRequest") {
+          send({
+            payload: {
+              case: "pluginChunk",
+              value: await answerPluginRequest(payload.value, request.tasks),
+            },
+          });
+        }
       }
     } finally {
       signal.removeEventListener("abort", cancel);

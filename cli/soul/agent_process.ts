@@ -13,7 +13,7 @@ import { PERMISSIONS } from "../runtime_flags.js";
 
 /** Environment variables needed to find programs, proxies, CAs and the runtime's libraries. */
 const INHERITED =
-  /^(?:PATH|HOME|TMPDIR|SSH_AUTH_SOCK|XDG_CACHE_HOME|SSL_CERT_(?:FILE|DIR)|DENO_(?:DIR|CERT|TLS_CA_STORE)|NPM_CONFIG_REGISTRY|(?:https?|no|all)_proxy)$/i;
+  /^(?:PATH|HOME|TMPDIR|SSH_AUTH_SOCK|SOUL_PLUGIN_CACHE|XDG_CACHE_HOME|SSL_CERT_(?:FILE|DIR)|DENO_(?:DIR|CERT|TLS_CA_STORE)|NPM_CONFIG_REGISTRY|(?:https?|no|all)_proxy)$/i;
 
 /**
  * Returns the runtime arguments that precede the subcommand. The compiled executable needs none.

@@ -21,8 +21,9 @@ import { pathOption, sshArguments } from "../../soulstack/ssh/destination.ts";
 import { AgentExecutable, OWN_SYSTEM } from "../../soulstack/ssh/executable.ts";
 import { REMOTE_COMMAND } from "../../soulstack/ssh/remote_command.ts";
 import { Slots } from "../../soulstack/ssh/slots.ts";
-import { Agent, processOf, type Reconnect } from "./agent.ts";
+import { Agent, type Reconnect } from "./agent.ts";
 import { ownArguments, startAgent } from "./agent_process.ts";
+import { processOf } from "./child_process.ts";
 import type { HostOptions } from "./host_options.ts";
 
 /** The exit code of `ssh` for its own errors. */

@@ -17,13 +17,15 @@ export interface TestOptions {
   readonly output: "text" | "json";
 }
 
-type Status = "passed" | "failed" | "skipped";
+/** `warned` is a case whose assertions hold, although a real run with its values would fail. */
+type Status = "passed" | "warned" | "failed" | "skipped";
 
-const LABELS = { passed: "ok  ", failed: "FAIL", skipped: "skip" };
+const LABELS = { passed: "ok  ", warned: "WARN", failed: "FAIL", skipped: "skip" };
 
 function statusOf(findings: readonly Finding[], { skipLive, strict }: TestOptions): Status {
   if (skipLive && findings[0]?.code === NEEDS_HOST) return "skipped";
-  return findings.some(({ severity }) => strict || severity === "error") ? "failed" : "passed";
+  if (findings.some(({ severity }) => strict || severity === "error")) return "failed";
+  return findings.length > 0 ? "warned" : "passed";
 }
 
 function formatResult(file: string, status: Status, findings: readonly Finding[]): string {
@@ -47,19 +49,18 @@ export function runCases(
     throw usageError(`There is no test case in "${path}": add scenario/NAME/tests/CASE/case.yml`);
   }));
   const runner = new CaseRunner(options.destiny?.map(tidyPath) ?? []);
-  const counts = { passed: 0, failed: 0, skipped: 0 };
+  const counts = { passed: 0, warned: 0, failed: 0, skipped: 0 };
   const isJson = options.output === "json";
   for (const file of files) {
     const findings = runner.run(file);
     const status = statusOf(findings, options);
     counts[status]++;
-    write(
-      `${
-        isJson ? JSON.stringify({ file, status, findings }) : formatResult(file, status, findings)
-      }\n`,
-    );
+    const would_fail = status === "warned";
+    const json = { file, status: would_fail ? "passed" : status, would_fail, findings };
+    write(`${isJson ? JSON.stringify(json) : formatResult(file, status, findings)}\n`);
   }
-  const { passed, failed, skipped } = counts;
-  if (!isJson) write(`passed: ${passed}, failed: ${failed}, skipped: ${skipped}\n`);
+  const { passed, warned, failed, skipped } = counts;
+  const doubt = warned > 0 ? `, a real run would fail: ${warned}` : "";
+  if (!isJson) write(`passed: ${passed}, failed: ${failed}, skipped: ${skipped}${doubt}\n`);
   return failed > 0 ? 1 : 0;
 }

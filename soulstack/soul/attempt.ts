@@ -30,11 +30,13 @@ const AGENT_STOPPED =
   "The task was cancelled, because the agent was stopped: a task can restart it only with core.agent.restarted or core.host.rebooted";
 
 /** The context that the tasks of one request share. */
-export type Run = Pick<Host, "os" | "isDryRun" | "isDaemon" | "request" | "memory" | "signal"> & {
-  readonly findPlanner?: typeof findPlanner | undefined;
-  /** Aborts when the agent is stopped, which also aborts `signal`. */
-  readonly shutdown?: AbortSignal;
-};
+export type Run =
+  & Pick<Host, "os" | "isDryRun" | "isDaemon" | "request" | "download" | "memory" | "signal">
+  & {
+    readonly findPlanner?: typeof findPlanner | undefined;
+    /** Aborts when the agent is stopped, which also aborts `signal`. */
+    readonly shutdown?: AbortSignal;
+  };
 
 /** The result of a task. A task that failed halfway still lists the changes that it made. */
 export interface Outcome {

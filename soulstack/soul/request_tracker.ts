@@ -48,7 +48,7 @@ export class RequestTracker {
   /** Tracks a message from the Keeper, and returns whether the session must process it. */
   admit({ payload }: FromKeeper): boolean {
     if (payload.case !== "applyRequest" && payload.case !== "receipt") {
-      return payload.case === "cancelApply";
+      return payload.case === "cancelApply" || payload.case === "pluginChunk";
     }
     const { applyId, passage } = payload.value;
     const name = `${applyId} ${passage}`;
@@ -73,6 +73,7 @@ export class RequestTracker {
   /** Sends a reply from the session, and keeps it for resending until it is confirmed. */
   tell(message: AgentMessage): void {
     const { payload } = message;
+    if (payload?.case === "pluginRequest") this.#send?.(message);
     if (payload?.case !== "taskEvent" && payload?.case !== "runResult") return;
     this.#open.get(`${payload.value.applyId} ${payload.value.passage}`)?.answers.push(message);
     this.#send?.(message);

@@ -22,6 +22,7 @@ import { resumeWithinMs } from "../destiny/modules/restart_states.ts";
 import { applyRequest } from "./apply_request.ts";
 import type { Run } from "./attempt.ts";
 import { RunMemory } from "./host/host.ts";
+import { PluginDownloads } from "./plugin_downloads.ts";
 
 export interface SessionOptions {
   readonly facts: SoulprintFacts;
@@ -57,6 +58,9 @@ export async function runSession(
   const os = facts.os ?? create(OsFactsSchema);
   let queue = Promise.resolve();
   let isSuccess = true;
+  const downloads = new PluginDownloads((value) =>
+    send({ payload: { case: "pluginRequest", value } })
+  );
 
   const apply = async (request: ApplyRequest, run: KnownRun) => {
     const { applyId, attempt, passage, dryRun: isDryRun } = request;
@@ -75,6 +79,7 @@ export async function runSession(
         isDaemon,
         request: `${applyId} ${passage}`,
         findPlanner,
+        download: (sha256, signal) => downloads.read({ applyId, passage, sha256 }, signal),
         memory: run.memory,
         shutdown: signal,
         signal: AbortSignal.any([signal, run.cancel.signal]),
@@ -88,6 +93,7 @@ export async function runSession(
 
   const read = async () => {
     for await (const { payload } of messages) {
+      if (payload.case === "pluginChunk") downloads.receive(payload.value);
       if (payload.case !== "applyRequest" && payload.case !== "cancelApply") continue;
       const run = runs.get(payload.value.applyId) ??
         {

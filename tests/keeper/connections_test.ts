@@ -44,11 +44,11 @@ async function followRedis(stack: Stack): Promise<void> {
   stack.defer(second.close);
   let primary = socket;
   const settings = {
+    ...parseKeeperConfig(stack.document("a")).redis,
     addr: await startMovingAddress(stack, () => primary),
     timeout: 2000,
-    password_ref: undefined,
   };
-  const open = () => openRedis(settings, undefined, stack.log);
+  const open = () => openRedis(settings, { resolve: () => Promise.reject() }, stack.log);
   const [redis, subscriber] = [await open(), await open()];
   await using _ = {
     [Symbol.asyncDispose]: async () => void await Promise.all([redis, subscriber].map(closeRedis)),

@@ -35,7 +35,8 @@ function filesIn(folder: string): Record<string, string> {
     }],
   };
   return serviceFiles({
-    create: { ...converge, create: true },
+    // With input, a scenario of this name needs no "create: true".
+    create: converge,
     converge,
     idle: { tasks: [] },
     fail: { tasks: [{ module: "core.noop.run", params: {}, failed_when: true }] },

@@ -2,14 +2,14 @@
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { existsSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { freePort } from "../../base/child.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { openFolder, statusesOf, task } from "../../soulstack/soul/testing.ts";
-import { ended, serviceFiles, startAgent, succeeds, until } from "./agents.ts";
+import { addHost, ended, serviceFiles, startAgent, succeeds, until } from "./agents.ts";
 import { type Stack, stackTest } from "./harness.ts";
 import { byRest } from "./operator.ts";
-import { BATUTA_IN_SHELL } from "../support/program.ts";
+import { BATUTA_IN_SHELL, batutaCommand } from "../support/program.ts";
 
 /** Plug-ins get an almost empty environment, so their scripts carry the runtime's settings. */
 const RUNTIME = Object.entries(Deno.env.toObject()).filter(([name]) =>
@@ -202,4 +202,45 @@ stackTest("a cloud driver", async (stack, t) => {
     assert.equal((await sql`select sid from souls union select name from cloud_batches`).count, 0);
     await succeeds(stack, run("shrink"));
   });
+});
+
+stackTest("a plug-in from Git reaches a host in the build for its architecture", async (stack) => {
+  const { folder } = stack;
+  Deno.env.set("SOUL_PLUGIN_CACHE", `${folder}/cache`);
+  stack.defer(() => Deno.env.delete("SOUL_PLUGIN_CACHE"));
+  // Several parts are needed for it.
+  const program = `${Deno.readTextFileSync(writePlugin(folder, "soul_module").path)}\n${
+    "#".repeat(5 << 19)
+  }`;
+  const sha256 = createHash("sha256").update(program).digest("hex");
+  const git = await stack.commit("note", { "dist/soul-mod-note-linux-amd64": program }, "v1");
+  await stack.commit("note", { "dist/soul-mod-note-linux-amd64": "#!/bin/false" }, "v2");
+  const task = { module: "acme.note.present", params: { path: `${folder}/note`, text: "hello" } };
+  const filesOf = (ref: string, digests: object) =>
+    serviceFiles({ go: { tasks: [task] } }, {
+      plugins: [{ name: "acme.note", git, ref, sha256: digests }],
+    });
+  const { fleet, url } = await stack.startKeeper("a");
+  const admin = byRest(url, stack.token);
+  await addHost(stack, fleet, "a.test");
+  await stack.register("app", filesOf("v1", { arm64: sha256 }));
+  await admin("incarnation.create", { name: "app", service: "app", hosts: [{ sid: "a.test" }] });
+  const run = async (dry_run = false) =>
+    (await admin("incarnation.run", { name: "app", scenario: "go", dry_run })).apply_id;
+  await assert.rejects(run(), /no sha256 for the host's architecture, amd64/);
+  const digests = { amd64: sha256, arm64: "a".repeat(64) };
+  await stack.commit("app", filesOf("v2", digests));
+  assert.match((await ended(stack, await run(true))).error, /at "v2" has the SHA-256 digest/);
+  assert.deepEqual(readdirSync(`${folder}/cache`), []);
+  await stack.commit("app", filesOf("v1", digests));
+  await succeeds(stack, run());
+  assert.equal(Deno.readTextFileSync(`${folder}/note`), "hello");
+
+  for (const name of ["note", `cache/${sha256}`]) {
+    Deno.writeTextFileSync(`${folder}/${name}`, "damaged");
+  }
+  const local = await batutaCommand({ args: ["soulctl", "apply", `${folder}/git/app`, "go"] })
+    .output();
+  assert.equal(local.code, 0, new TextDecoder().decode(local.stdout));
+  assert.equal(Deno.readTextFileSync(`${folder}/note`), "hello");
 });

@@ -108,7 +108,7 @@ stackTest("a Keeper follows a Sentinel to the new primary, over TLS", async (sta
     async () => (await keeper.fleet.presence.online(["a.test"])).size,
   );
   const command = { sid: "a.test", module: "core.cmd.shell", input: { cmd: "echo hi" } };
-  assert.equal((await byRest(keeper.url, stack.token)("errand.run", command)).stdout, "hi\n");
+  assert.equal((await byRest(keeper.url, stack.token)("soul.errand.run", command)).stdout, "hi\n");
 });
 
 stackTest(

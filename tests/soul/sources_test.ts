@@ -4,6 +4,7 @@
 /** Reads sources from real folders and Git repositories, and runs their test cases. */
 
 import { deepStrictEqual, match, ok, strictEqual, throws } from "node:assert";
+import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { readFolders, tidyPath } from "../../cli/soul/folders.ts";
 import { runCases, type TestOptions } from "../../cli/soul/run_cases.ts";
@@ -165,6 +166,25 @@ Deno.test("soulctl test runs the cases of scenarios, destinies, wrappers and mig
   const [line = ""] = outputOf(join(folder.path, "lib"), { output: "json" }).split("\n");
   strictEqual(JSON.parse(line).status, "passed");
   throws(() => outputOf(join(folder.path, "lib/part/tasks")), /There is no test case/);
+});
+
+Deno.test("a case with which a real run would fail is counted apart", () => {
+  const folder = Deno.makeTempDirSync();
+  using _ = { [Symbol.dispose]: () => Deno.removeSync(folder, { recursive: true }) };
+  cpSync(join(ROOT, "docs/examples/hello"), folder, { recursive: true });
+  const file = join(folder, "scenario/create/tests/defaults/case.yml");
+  Deno.writeTextFileSync(
+    file,
+    `fixtures:
+  use_service_essence: true
+  input: { root: /srv, title: ${"x".repeat(81)} }
+  soulprint: { hostname: web, cpu: { count: 2 } }
+assert: { state_changes: { root: /srv } }`,
+  );
+  match(
+    outputOf(folder),
+    /^WARN [^]*passed: 0, failed: 0, skipped: 0, a real run would fail: 1\nexit 0$/,
+  );
 });
 
 Deno.test("the test case of the example service passes", () => {

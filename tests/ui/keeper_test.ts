@@ -6,6 +6,7 @@ import { listMissingPrograms } from "../../lab/services/services.ts";
 import { startStack } from "../keeper/harness.ts";
 import { HAS_BROWSER } from "./browser.ts";
 import { limitsOperator, readsAuditLog, servesPage, signsIn } from "./keeper/access_steps.ts";
+import { managesCloud } from "./keeper/cloud_steps.ts";
 import { browsesHosts, pagesLargeFleet } from "./keeper/host_steps.ts";
 import {
   cancelsAndRetries,
@@ -36,6 +37,7 @@ const STEPS = {
   "the list of 10,000 hosts has pages": pagesLargeFleet,
   "schedules are created, followed, changed and deleted": managesSchedules,
   "the audit log is searched": readsAuditLog,
+  "providers and profiles are created and deleted": managesCloud,
   "the menu, the start page and the actions follow the permissions, and a revocation signs out":
     limitsOperator,
 };

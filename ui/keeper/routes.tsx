@@ -12,6 +12,7 @@ import { Page } from "../core/parts/page.tsx";
 import type { Grants } from "./api/replies.ts";
 import { useQuery } from "./api/session.ts";
 import { AuditScreen } from "./audit/audit_screen.tsx";
+import { CloudScreen } from "./cloud/cloud_screen.tsx";
 import { HostScreen } from "./hosts/host_screen.tsx";
 import { HostsScreen } from "./hosts/hosts_screen.tsx";
 import { CreateScreen } from "./incarnations/create_screen.tsx";
@@ -50,6 +51,13 @@ const MENU: Readonly<Record<string, MenuItem>> = {
     icon: "clock",
     key: "g s",
     keywords: "cadences cron",
+  },
+  "provider.read": {
+    label: "Cloud",
+    to: "/cloud",
+    icon: "database",
+    key: "g c",
+    keywords: "providers profiles",
   },
   "audit.read": { label: "Audit log", to: "/audit", icon: "history", key: "g a" },
 };
@@ -100,6 +108,7 @@ const ROUTES: Readonly<Record<string, (props: { params: readonly string[] }) => 
   "/schedules": SchedulesScreen,
   "/new-schedule": CreateScheduleScreen,
   "/schedules/*": ScheduleScreen,
+  "/cloud": CloudScreen,
   "/audit": AuditScreen,
 };
 

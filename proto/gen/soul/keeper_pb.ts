@@ -14,20 +14,25 @@
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
-import { file_google_protobuf_struct, file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
+import {
+  file_google_protobuf_struct,
+  file_google_protobuf_timestamp,
+} from "@bufbuild/protobuf/wkt";
 import type { JsonObject, Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file soul/keeper.proto.
  */
 export const file_soul_keeper: GenFile = /*@__PURE__*/
-  fileDesc("ChFzb3VsL2tlZXBlci5wcm90bxITc291bHN0YWNrLmtlZXBlci52MSINCgtQaW5nUmVxdWVzdCILCglQaW5nUmVwbHkiXwoQQm9vdHN0cmFwUmVxdWVzdBILCgNzaWQYASABKAkSFwoPYm9vdHN0cmFwX3Rva2VuGAIgASgJEg8KB2Nzcl9wZW0YAyABKAwSFAoMc291bF92ZXJzaW9uGAQgASgJInsKDkJvb3RzdHJhcFJlcGx5EhcKD2NlcnRpZmljYXRlX3BlbRgBIAEoDBIUCgxjYV9jaGFpbl9wZW0YAiABKAwSLQoJbm90X2FmdGVyGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBILCgNraWQYBCABKAkiVgoFSGVsbG8SEAoIc2lkX2VjaG8YASABKAkSFAoMc291bF92ZXJzaW9uGAIgASgJEhQKDGNhcGFiaWxpdGllcxgDIAMoCRIPCgdwcm9jZXNzGGQgASgJIl4KCkhlbGxvUmVwbHkSEgoKc2Vzc2lvbl9pZBgBIAEoCRILCgNraWQYAiABKAkSLwoLc2VydmVyX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIj4KCldhcmRSb3N0ZXISMAoGYWN0aXZlGAEgAygLMiAuc291bHN0YWNrLmtlZXBlci52MS5BY3RpdmVBcHBseSJBCgtBY3RpdmVBcHBseRIQCghhcHBseV9pZBgBIAEoCRIPCgdhdHRlbXB0GAIgASgFEg8KB3Bhc3NhZ2UYZCABKAUiJgoTU2VlZFJvdGF0aW9uUmVxdWVzdBIPCgdjc3JfcGVtGAEgASgMInEKEVNlZWRSb3RhdGlvblJlcGx5EhcKD2NlcnRpZmljYXRlX3BlbRgBIAEoDBIUCgxjYV9jaGFpbl9wZW0YAiABKAwSLQoJbm90X2FmdGVyGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIsCgdSZWNlaXB0EhAKCGFwcGx5X2lkGAEgASgJEg8KB3Bhc3NhZ2UYAiABKAUivQIKCkZyb21LZWVwZXISNgoLaGVsbG9fcmVwbHkYASABKAsyHy5zb3Vsc3RhY2sua2VlcGVyLnYxLkhlbGxvUmVwbHlIABI6Cg1hcHBseV9yZXF1ZXN0GAIgASgLMiEuc291bHN0YWNrLmtlZXBlci52MS5BcHBseVJlcXVlc3RIABI4CgxjYW5jZWxfYXBwbHkYAyABKAsyIC5zb3Vsc3RhY2sua2VlcGVyLnYxLkNhbmNlbEFwcGx5SAASRQoTc2VlZF9yb3RhdGlvbl9yZXBseRgEIAEoCzImLnNvdWxzdGFjay5rZWVwZXIudjEuU2VlZFJvdGF0aW9uUmVwbHlIABIvCgdyZWNlaXB0GGQgASgLMhwuc291bHN0YWNrLmtlZXBlci52MS5SZWNlaXB0SABCCQoHcGF5bG9hZCLzAgoIRnJvbVNvdWwSKwoFaGVsbG8YASABKAsyGi5zb3Vsc3RhY2sua2VlcGVyLnYxLkhlbGxvSAASNAoKdGFza19ldmVudBgCIAEoCzIeLnNvdWxzdGFjay5rZWVwZXIudjEuVGFza0V2ZW50SAASNAoKcnVuX3Jlc3VsdBgDIAEoCzIeLnNvdWxzdGFjay5rZWVwZXIudjEuUnVuUmVzdWx0SAASQAoQc291bHByaW50X3JlcG9ydBgEIAEoCzIkLnNvdWxzdGFjay5rZWVwZXIudjEuU291bHByaW50UmVwb3J0SAASSQoVc2VlZF9yb3RhdGlvbl9yZXF1ZXN0GAUgASgLMiguc291bHN0YWNrLmtlZXBlci52MS5TZWVkUm90YXRpb25SZXF1ZXN0SAASNgoLd2FyZF9yb3N0ZXIYCCABKAsyHy5zb3Vsc3RhY2sua2VlcGVyLnYxLldhcmRSb3N0ZXJIAEIJCgdwYXlsb2FkIpwBCgxBcHBseVJlcXVlc3QSEAoIYXBwbHlfaWQYASABKAkSMAoFdGFza3MYAiADKAsyIS5zb3Vsc3RhY2sua2VlcGVyLnYxLlJlbmRlcmVkVGFzaxIVCg10cmFjZV9jb250ZXh0GAMgASgJEg8KB2F0dGVtcHQYBCABKAUSDwoHZHJ5X3J1bhgFIAEoCBIPCgdwYXNzYWdlGAYgASgFIu4DCgxSZW5kZXJlZFRhc2sSDAoEbmFtZRgBIAEoCRIOCgZtb2R1bGUYAiABKAkSJwoGcGFyYW1zGAMgASgLMhcuZ29vZ2xlLnByb3RvYnVmLlN0cnVjdBIOCgZub19sb2cYBCABKAgSDwoHdGltZW91dBgFIAEoCRIVCg1vbmNoYW5nZXNfaWR4GAYgAygFEhIKCm9uZmFpbF9pZHgYDCADKAUSDAoEd2hlbhgHIAEoCRIUCgxjaGFuZ2VkX3doZW4YCCABKAkSEwoLZmFpbGVkX3doZW4YCSABKAkSDQoFdW50aWwYCyABKAkSEAoIcmVnaXN0ZXIYDSABKAkSEwoLcmV0cnlfY291bnQYDiABKAUSEwoLcmV0cnlfZGVsYXkYDyABKAkSEgoKcGxhbl9pbmRleBgQIAEoBRI1Cg9jaGFuZ2VkX3ZlcmRpY3QYZCABKA4yHC5zb3Vsc3RhY2sua2VlcGVyLnYxLlZlcmRpY3QSNAoOZmFpbGVkX3ZlcmRpY3QYZSABKA4yHC5zb3Vsc3RhY2sua2VlcGVyLnYxLlZlcmRpY3QSDwoHbm9fZGlmZhhmIAEoCBI1CgZwbHVnaW4YbiABKAsyJS5zb3Vsc3RhY2sua2VlcGVyLnYxLlBsdWdpbkV4ZWN1dGFibGUiMAoQUGx1Z2luRXhlY3V0YWJsZRIMCgRwYXRoGAEgASgJEg4KBnNoYTI1NhgCIAEoCSIvCgtDYW5jZWxBcHBseRIQCghhcHBseV9pZBgBIAEoCRIOCgZyZWFzb24YAiABKAki0QIKCVRhc2tFdmVudBIQCghhcHBseV9pZBgBIAEoCRIQCgh0YXNrX2lkeBgCIAEoBRIvCgZzdGF0dXMYAyABKA4yHy5zb3Vsc3RhY2sua2VlcGVyLnYxLlRhc2tTdGF0dXMSLgoNcmVnaXN0ZXJfZGF0YRgEIAEoCzIXLmdvb2dsZS5wcm90b2J1Zi5TdHJ1Y3QSLQoFZXJyb3IYBSABKAsyHi5zb3Vsc3RhY2sua2VlcGVyLnYxLlRhc2tFcnJvchIOCgZub19sb2cYBiABKAgSDwoHcGFzc2FnZRgHIAEoBRISCgpwbGFuX2luZGV4GAggASgFEg8KB2NoYW5nZXMYZCADKAkSDAoEZGlmZhhlIAEoCRIVCg11bnByZWRpY3RhYmxlGGYgASgJEhAKCHdhcm5pbmdzGGcgAygJEhMKC2R1cmF0aW9uX21zGGggASgBIjoKCVRhc2tFcnJvchIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSDgoGbW9kdWxlGAMgASgJIm8KCVJ1blJlc3VsdBIQCghhcHBseV9pZBgBIAEoCRIuCgZzdGF0dXMYAiABKA4yHi5zb3Vsc3RhY2sua2VlcGVyLnYxLlJ1blN0YXR1cxIPCgdhdHRlbXB0GAQgASgFEg8KB3Bhc3NhZ2UYBSABKAUifQoPU291bHByaW50UmVwb3J0EjAKDGNvbGxlY3RlZF9hdBgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASOAoLdHlwZWRfZmFjdHMYAyABKAsyIy5zb3Vsc3RhY2sua2VlcGVyLnYxLlNvdWxwcmludEZhY3RzIp0CCg5Tb3VscHJpbnRGYWN0cxILCgNzaWQYASABKAkSEAoIaG9zdG5hbWUYAiABKAkSKAoCb3MYAyABKAsyHC5zb3Vsc3RhY2sua2VlcGVyLnYxLk9zRmFjdHMSMAoGa2VybmVsGAQgASgLMiAuc291bHN0YWNrLmtlZXBlci52MS5LZXJuZWxGYWN0cxIqCgNjcHUYBSABKAsyHS5zb3Vsc3RhY2sua2VlcGVyLnYxLkNwdUZhY3RzEjAKBm1lbW9yeRgGIAEoCzIgLnNvdWxzdGFjay5rZWVwZXIudjEuTWVtb3J5RmFjdHMSMgoHbmV0d29yaxgHIAEoCzIhLnNvdWxzdGFjay5rZWVwZXIudjEuTmV0d29ya0ZhY3RzIoABCgdPc0ZhY3RzEg4KBmZhbWlseRgBIAEoCRIOCgZkaXN0cm8YAiABKAkSDwoHdmVyc2lvbhgDIAEoCRIQCghjb2RlbmFtZRgEIAEoCRIMCgRhcmNoGAUgASgJEg8KB3BrZ19tZ3IYBiABKAkSEwoLaW5pdF9zeXN0ZW0YByABKAkiLwoLS2VybmVsRmFjdHMSDwoHdmVyc2lvbhgBIAEoCRIPCgdyZWxlYXNlGAIgASgJIjgKCENwdUZhY3RzEg0KBWNvdW50GAEgASgFEg0KBW1vZGVsGAIgASgJEg4KBnZlbmRvchgDIAEoCSJGCgtNZW1vcnlGYWN0cxIQCgh0b3RhbF9tYhgBIAEoAxIUCgxhdmFpbGFibGVfbWIYAiABKAMSDwoHc3dhcF9tYhgDIAEoAyJrCgxOZXR3b3JrRmFjdHMSEgoKcHJpbWFyeV9pcBgBIAEoCRIMCgRmcWRuGAIgASgJEjkKCmludGVyZmFjZXMYAyADKAsyJS5zb3Vsc3RhY2sua2VlcGVyLnYxLk5ldHdvcmtJbnRlcmZhY2UiVgoQTmV0d29ya0ludGVyZmFjZRIMCgRuYW1lGAEgASgJEgwKBGlwdjQYAiADKAkSDAoEaXB2NhgDIAMoCRILCgNtYWMYBCABKAkSCwoDbXR1GAUgASgFKkkKB1ZlcmRpY3QSFwoTVkVSRElDVF9VTlNQRUNJRklFRBAAEhIKDlZFUkRJQ1RfQUxXQVlTEAESEQoNVkVSRElDVF9ORVZFUhACKr0BCgpUYXNrU3RhdHVzEhsKF1RBU0tfU1RBVFVTX1VOU1BFQ0lGSUVEEAASEgoOVEFTS19TVEFUVVNfT0sQARIXChNUQVNLX1NUQVRVU19DSEFOR0VEEAISFgoSVEFTS19TVEFUVVNfRkFJTEVEEAMSGQoVVEFTS19TVEFUVVNfVElNRURfT1VUEAQSFwoTVEFTS19TVEFUVVNfU0tJUFBFRBAFEhkKFVRBU0tfU1RBVFVTX0NBTkNFTExFRBAGKo0BCglSdW5TdGF0dXMSGgoWUlVOX1NUQVRVU19VTlNQRUNJRklFRBAAEhYKElJVTl9TVEFUVVNfU1VDQ0VTUxABEhUKEVJVTl9TVEFUVVNfRkFJTEVEEAISGAoUUlVOX1NUQVRVU19DQU5DRUxMRUQQAxIbChdSVU5fU1RBVFVTX0VSUk9SX0xPQ0tFRBAEMv4BCgZLZWVwZXISSAoEUGluZxIgLnNvdWxzdGFjay5rZWVwZXIudjEuUGluZ1JlcXVlc3QaHi5zb3Vsc3RhY2sua2VlcGVyLnYxLlBpbmdSZXBseRJXCglCb290c3RyYXASJS5zb3Vsc3RhY2sua2VlcGVyLnYxLkJvb3RzdHJhcFJlcXVlc3QaIy5zb3Vsc3RhY2sua2VlcGVyLnYxLkJvb3RzdHJhcFJlcGx5ElEKC0V2ZW50U3RyZWFtEh0uc291bHN0YWNrLmtlZXBlci52MS5Gcm9tU291bBofLnNvdWxzdGFjay5rZWVwZXIudjEuRnJvbUtlZXBlcigBMAFiBnByb3RvMw", [file_google_protobuf_struct, file_google_protobuf_timestamp]);
+  fileDesc(
+    "ChFzb3VsL2tlZXBlci5wcm90bxITc291bHN0YWNrLmtlZXBlci52MSINCgtQaW5nUmVxdWVzdCILCglQaW5nUmVwbHkiXwoQQm9vdHN0cmFwUmVxdWVzdBILCgNzaWQYASABKAkSFwoPYm9vdHN0cmFwX3Rva2VuGAIgASgJEg8KB2Nzcl9wZW0YAyABKAwSFAoMc291bF92ZXJzaW9uGAQgASgJInsKDkJvb3RzdHJhcFJlcGx5EhcKD2NlcnRpZmljYXRlX3BlbRgBIAEoDBIUCgxjYV9jaGFpbl9wZW0YAiABKAwSLQoJbm90X2FmdGVyGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBILCgNraWQYBCABKAkiVgoFSGVsbG8SEAoIc2lkX2VjaG8YASABKAkSFAoMc291bF92ZXJzaW9uGAIgASgJEhQKDGNhcGFiaWxpdGllcxgDIAMoCRIPCgdwcm9jZXNzGGQgASgJIl4KCkhlbGxvUmVwbHkSEgoKc2Vzc2lvbl9pZBgBIAEoCRILCgNraWQYAiABKAkSLwoLc2VydmVyX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIj4KCldhcmRSb3N0ZXISMAoGYWN0aXZlGAEgAygLMiAuc291bHN0YWNrLmtlZXBlci52MS5BY3RpdmVBcHBseSJBCgtBY3RpdmVBcHBseRIQCghhcHBseV9pZBgBIAEoCRIPCgdhdHRlbXB0GAIgASgFEg8KB3Bhc3NhZ2UYZCABKAUiJgoTU2VlZFJvdGF0aW9uUmVxdWVzdBIPCgdjc3JfcGVtGAEgASgMInEKEVNlZWRSb3RhdGlvblJlcGx5EhcKD2NlcnRpZmljYXRlX3BlbRgBIAEoDBIUCgxjYV9jaGFpbl9wZW0YAiABKAwSLQoJbm90X2FmdGVyGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIsCgdSZWNlaXB0EhAKCGFwcGx5X2lkGAEgASgJEg8KB3Bhc3NhZ2UYAiABKAUi9wIKCkZyb21LZWVwZXISNgoLaGVsbG9fcmVwbHkYASABKAsyHy5zb3Vsc3RhY2sua2VlcGVyLnYxLkhlbGxvUmVwbHlIABI6Cg1hcHBseV9yZXF1ZXN0GAIgASgLMiEuc291bHN0YWNrLmtlZXBlci52MS5BcHBseVJlcXVlc3RIABI4CgxjYW5jZWxfYXBwbHkYAyABKAsyIC5zb3Vsc3RhY2sua2VlcGVyLnYxLkNhbmNlbEFwcGx5SAASRQoTc2VlZF9yb3RhdGlvbl9yZXBseRgEIAEoCzImLnNvdWxzdGFjay5rZWVwZXIudjEuU2VlZFJvdGF0aW9uUmVwbHlIABIvCgdyZWNlaXB0GGQgASgLMhwuc291bHN0YWNrLmtlZXBlci52MS5SZWNlaXB0SAASOAoMcGx1Z2luX2NodW5rGGUgASgLMiAuc291bHN0YWNrLmtlZXBlci52MS5QbHVnaW5DaHVua0gAQgkKB3BheWxvYWQisQMKCEZyb21Tb3VsEisKBWhlbGxvGAEgASgLMhouc291bHN0YWNrLmtlZXBlci52MS5IZWxsb0gAEjQKCnRhc2tfZXZlbnQYAiABKAsyHi5zb3Vsc3RhY2sua2VlcGVyLnYxLlRhc2tFdmVudEgAEjQKCnJ1bl9yZXN1bHQYAyABKAsyHi5zb3Vsc3RhY2sua2VlcGVyLnYxLlJ1blJlc3VsdEgAEkAKEHNvdWxwcmludF9yZXBvcnQYBCABKAsyJC5zb3Vsc3RhY2sua2VlcGVyLnYxLlNvdWxwcmludFJlcG9ydEgAEkkKFXNlZWRfcm90YXRpb25fcmVxdWVzdBgFIAEoCzIoLnNvdWxzdGFjay5rZWVwZXIudjEuU2VlZFJvdGF0aW9uUmVxdWVzdEgAEjYKC3dhcmRfcm9zdGVyGAggASgLMh8uc291bHN0YWNrLmtlZXBlci52MS5XYXJkUm9zdGVySAASPAoOcGx1Z2luX3JlcXVlc3QYZCABKAsyIi5zb3Vsc3RhY2sua2VlcGVyLnYxLlBsdWdpblJlcXVlc3RIAEIJCgdwYXlsb2FkIpwBCgxBcHBseVJlcXVlc3QSEAoIYXBwbHlfaWQYASABKAkSMAoFdGFza3MYAiADKAsyIS5zb3Vsc3RhY2sua2VlcGVyLnYxLlJlbmRlcmVkVGFzaxIVCg10cmFjZV9jb250ZXh0GAMgASgJEg8KB2F0dGVtcHQYBCABKAUSDwoHZHJ5X3J1bhgFIAEoCBIPCgdwYXNzYWdlGAYgASgFIu4DCgxSZW5kZXJlZFRhc2sSDAoEbmFtZRgBIAEoCRIOCgZtb2R1bGUYAiABKAkSJwoGcGFyYW1zGAMgASgLMhcuZ29vZ2xlLnByb3RvYnVmLlN0cnVjdBIOCgZub19sb2cYBCABKAgSDwoHdGltZW91dBgFIAEoCRIVCg1vbmNoYW5nZXNfaWR4GAYgAygFEhIKCm9uZmFpbF9pZHgYDCADKAUSDAoEd2hlbhgHIAEoCRIUCgxjaGFuZ2VkX3doZW4YCCABKAkSEwoLZmFpbGVkX3doZW4YCSABKAkSDQoFdW50aWwYCyABKAkSEAoIcmVnaXN0ZXIYDSABKAkSEwoLcmV0cnlfY291bnQYDiABKAUSEwoLcmV0cnlfZGVsYXkYDyABKAkSEgoKcGxhbl9pbmRleBgQIAEoBRI1Cg9jaGFuZ2VkX3ZlcmRpY3QYZCABKA4yHC5zb3Vsc3RhY2sua2VlcGVyLnYxLlZlcmRpY3QSNAoOZmFpbGVkX3ZlcmRpY3QYZSABKA4yHC5zb3Vsc3RhY2sua2VlcGVyLnYxLlZlcmRpY3QSDwoHbm9fZGlmZhhmIAEoCBI1CgZwbHVnaW4YbiABKAsyJS5zb3Vsc3RhY2sua2VlcGVyLnYxLlBsdWdpbkV4ZWN1dGFibGUiYwoQUGx1Z2luRXhlY3V0YWJsZRIMCgRwYXRoGAEgASgJEg4KBnNoYTI1NhgCIAEoCRIxCgZzb3VyY2UYAyABKAsyIS5zb3Vsc3RhY2sua2VlcGVyLnYxLlBsdWdpblNvdXJjZSI2CgxQbHVnaW5Tb3VyY2USCwoDZ2l0GAEgASgJEgsKA3JlZhgCIAEoCRIMCgRmaWxlGAMgASgJIlIKDVBsdWdpblJlcXVlc3QSEAoIYXBwbHlfaWQYASABKAkSDwoHcGFzc2FnZRgCIAEoBRIOCgZzaGEyNTYYAyABKAkSDgoGb2Zmc2V0GAQgASgNIlsKC1BsdWdpbkNodW5rEg4KBnNoYTI1NhgBIAEoCRIOCgZvZmZzZXQYAiABKA0SDAoEZGF0YRgDIAEoDBIPCgdpc19sYXN0GAQgASgIEg0KBWVycm9yGAUgASgJIi8KC0NhbmNlbEFwcGx5EhAKCGFwcGx5X2lkGAEgASgJEg4KBnJlYXNvbhgCIAEoCSLRAgoJVGFza0V2ZW50EhAKCGFwcGx5X2lkGAEgASgJEhAKCHRhc2tfaWR4GAIgASgFEi8KBnN0YXR1cxgDIAEoDjIfLnNvdWxzdGFjay5rZWVwZXIudjEuVGFza1N0YXR1cxIuCg1yZWdpc3Rlcl9kYXRhGAQgASgLMhcuZ29vZ2xlLnByb3RvYnVmLlN0cnVjdBItCgVlcnJvchgFIAEoCzIeLnNvdWxzdGFjay5rZWVwZXIudjEuVGFza0Vycm9yEg4KBm5vX2xvZxgGIAEoCBIPCgdwYXNzYWdlGAcgASgFEhIKCnBsYW5faW5kZXgYCCABKAUSDwoHY2hhbmdlcxhkIAMoCRIMCgRkaWZmGGUgASgJEhUKDXVucHJlZGljdGFibGUYZiABKAkSEAoId2FybmluZ3MYZyADKAkSEwoLZHVyYXRpb25fbXMYaCABKAEiOgoJVGFza0Vycm9yEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCRIOCgZtb2R1bGUYAyABKAkibwoJUnVuUmVzdWx0EhAKCGFwcGx5X2lkGAEgASgJEi4KBnN0YXR1cxgCIAEoDjIeLnNvdWxzdGFjay5rZWVwZXIudjEuUnVuU3RhdHVzEg8KB2F0dGVtcHQYBCABKAUSDwoHcGFzc2FnZRgFIAEoBSJ9Cg9Tb3VscHJpbnRSZXBvcnQSMAoMY29sbGVjdGVkX2F0GAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBI4Cgt0eXBlZF9mYWN0cxgDIAEoCzIjLnNvdWxzdGFjay5rZWVwZXIudjEuU291bHByaW50RmFjdHMinQIKDlNvdWxwcmludEZhY3RzEgsKA3NpZBgBIAEoCRIQCghob3N0bmFtZRgCIAEoCRIoCgJvcxgDIAEoCzIcLnNvdWxzdGFjay5rZWVwZXIudjEuT3NGYWN0cxIwCgZrZXJuZWwYBCABKAsyIC5zb3Vsc3RhY2sua2VlcGVyLnYxLktlcm5lbEZhY3RzEioKA2NwdRgFIAEoCzIdLnNvdWxzdGFjay5rZWVwZXIudjEuQ3B1RmFjdHMSMAoGbWVtb3J5GAYgASgLMiAuc291bHN0YWNrLmtlZXBlci52MS5NZW1vcnlGYWN0cxIyCgduZXR3b3JrGAcgASgLMiEuc291bHN0YWNrLmtlZXBlci52MS5OZXR3b3JrRmFjdHMigAEKB09zRmFjdHMSDgoGZmFtaWx5GAEgASgJEg4KBmRpc3RybxgCIAEoCRIPCgd2ZXJzaW9uGAMgASgJEhAKCGNvZGVuYW1lGAQgASgJEgwKBGFyY2gYBSABKAkSDwoHcGtnX21nchgGIAEoCRITCgtpbml0X3N5c3RlbRgHIAEoCSIvCgtLZXJuZWxGYWN0cxIPCgd2ZXJzaW9uGAEgASgJEg8KB3JlbGVhc2UYAiABKAkiOAoIQ3B1RmFjdHMSDQoFY291bnQYASABKAUSDQoFbW9kZWwYAiABKAkSDgoGdmVuZG9yGAMgASgJIkYKC01lbW9yeUZhY3RzEhAKCHRvdGFsX21iGAEgASgDEhQKDGF2YWlsYWJsZV9tYhgCIAEoAxIPCgdzd2FwX21iGAMgASgDImsKDE5ldHdvcmtGYWN0cxISCgpwcmltYXJ5X2lwGAEgASgJEgwKBGZxZG4YAiABKAkSOQoKaW50ZXJmYWNlcxgDIAMoCzIlLnNvdWxzdGFjay5rZWVwZXIudjEuTmV0d29ya0ludGVyZmFjZSJWChBOZXR3b3JrSW50ZXJmYWNlEgwKBG5hbWUYASABKAkSDAoEaXB2NBgCIAMoCRIMCgRpcHY2GAMgAygJEgsKA21hYxgEIAEoCRILCgNtdHUYBSABKAUqSQoHVmVyZGljdBIXChNWRVJESUNUX1VOU1BFQ0lGSUVEEAASEgoOVkVSRElDVF9BTFdBWVMQARIRCg1WRVJESUNUX05FVkVSEAIqvQEKClRhc2tTdGF0dXMSGwoXVEFTS19TVEFUVVNfVU5TUEVDSUZJRUQQABISCg5UQVNLX1NUQVRVU19PSxABEhcKE1RBU0tfU1RBVFVTX0NIQU5HRUQQAhIWChJUQVNLX1NUQVRVU19GQUlMRUQQAxIZChVUQVNLX1NUQVRVU19USU1FRF9PVVQQBBIXChNUQVNLX1NUQVRVU19TS0lQUEVEEAUSGQoVVEFTS19TVEFUVVNfQ0FOQ0VMTEVEEAYqjQEKCVJ1blN0YXR1cxIaChZSVU5fU1RBVFVTX1VOU1BFQ0lGSUVEEAASFgoSUlVOX1NUQVRVU19TVUNDRVNTEAESFQoRUlVOX1NUQVRVU19GQUlMRUQQAhIYChRSVU5fU1RBVFVTX0NBTkNFTExFRBADEhsKF1JVTl9TVEFUVVNfRVJST1JfTE9DS0VEEAQy/gEKBktlZXBlchJICgRQaW5nEiAuc291bHN0YWNrLmtlZXBlci52MS5QaW5nUmVxdWVzdBoeLnNvdWxzdGFjay5rZWVwZXIudjEuUGluZ1JlcGx5ElcKCUJvb3RzdHJhcBIlLnNvdWxzdGFjay5rZWVwZXIudjEuQm9vdHN0cmFwUmVxdWVzdBojLnNvdWxzdGFjay5rZWVwZXIudjEuQm9vdHN0cmFwUmVwbHkSUQoLRXZlbnRTdHJlYW0SHS5zb3Vsc3RhY2sua2VlcGVyLnYxLkZyb21Tb3VsGh8uc291bHN0YWNrLmtlZXBlci52MS5Gcm9tS2VlcGVyKAEwAWIGcHJvdG8z",
+    [file_google_protobuf_struct, file_google_protobuf_timestamp],
+  );
 
 /**
  * @generated from message soulstack.keeper.v1.PingRequest
  */
-export type PingRequest = Message<"soulstack.keeper.v1.PingRequest"> & {
-};
+export type PingRequest = Message<"soulstack.keeper.v1.PingRequest"> & {};
 
 /**
  * Describes the message soulstack.keeper.v1.PingRequest.
@@ -39,8 +44,7 @@ export const PingRequestSchema: GenMessage<PingRequest> = /*@__PURE__*/
 /**
  * @generated from message soulstack.keeper.v1.PingReply
  */
-export type PingReply = Message<"soulstack.keeper.v1.PingReply"> & {
-};
+export type PingReply = Message<"soulstack.keeper.v1.PingReply"> & {};
 
 /**
  * Describes the message soulstack.keeper.v1.PingReply.
@@ -324,6 +328,12 @@ export type FromKeeper = Message<"soulstack.keeper.v1.FromKeeper"> & {
      */
     value: Receipt;
     case: "receipt";
+  } | {
+    /**
+     * @generated from field: soulstack.keeper.v1.PluginChunk plugin_chunk = 101;
+     */
+    value: PluginChunk;
+    case: "pluginChunk";
   } | { case: undefined; value?: undefined };
 };
 
@@ -377,6 +387,12 @@ export type FromSoul = Message<"soulstack.keeper.v1.FromSoul"> & {
      */
     value: WardRoster;
     case: "wardRoster";
+  } | {
+    /**
+     * @generated from field: soulstack.keeper.v1.PluginRequest plugin_request = 100;
+     */
+    value: PluginRequest;
+    case: "pluginRequest";
   } | { case: undefined; value?: undefined };
 };
 
@@ -572,6 +588,13 @@ export type PluginExecutable = Message<"soulstack.keeper.v1.PluginExecutable"> &
    * @generated from field: string sha256 = 2;
    */
   sha256: string;
+
+  /**
+   * If set, an agent that lacks the executable asks the sender for it, and ignores the path.
+   *
+   * @generated from field: soulstack.keeper.v1.PluginSource source = 3;
+   */
+  source?: PluginSource | undefined;
 };
 
 /**
@@ -580,6 +603,108 @@ export type PluginExecutable = Message<"soulstack.keeper.v1.PluginExecutable"> &
  */
 export const PluginExecutableSchema: GenMessage<PluginExecutable> = /*@__PURE__*/
   messageDesc(file_soul_keeper, 15);
+
+/**
+ * A file in a Git repository.
+ *
+ * @generated from message soulstack.keeper.v1.PluginSource
+ */
+export type PluginSource = Message<"soulstack.keeper.v1.PluginSource"> & {
+  /**
+   * @generated from field: string git = 1;
+   */
+  git: string;
+
+  /**
+   * @generated from field: string ref = 2;
+   */
+  ref: string;
+
+  /**
+   * @generated from field: string file = 3;
+   */
+  file: string;
+};
+
+/**
+ * Describes the message soulstack.keeper.v1.PluginSource.
+ * Use `create(PluginSourceSchema)` to create a new message.
+ */
+export const PluginSourceSchema: GenMessage<PluginSource> = /*@__PURE__*/
+  messageDesc(file_soul_keeper, 16);
+
+/**
+ * Asks for a part of an executable that an open request names. It may be repeated.
+ *
+ * @generated from message soulstack.keeper.v1.PluginRequest
+ */
+export type PluginRequest = Message<"soulstack.keeper.v1.PluginRequest"> & {
+  /**
+   * @generated from field: string apply_id = 1;
+   */
+  applyId: string;
+
+  /**
+   * @generated from field: int32 passage = 2;
+   */
+  passage: number;
+
+  /**
+   * @generated from field: string sha256 = 3;
+   */
+  sha256: string;
+
+  /**
+   * @generated from field: uint32 offset = 4;
+   */
+  offset: number;
+};
+
+/**
+ * Describes the message soulstack.keeper.v1.PluginRequest.
+ * Use `create(PluginRequestSchema)` to create a new message.
+ */
+export const PluginRequestSchema: GenMessage<PluginRequest> = /*@__PURE__*/
+  messageDesc(file_soul_keeper, 17);
+
+/**
+ * @generated from message soulstack.keeper.v1.PluginChunk
+ */
+export type PluginChunk = Message<"soulstack.keeper.v1.PluginChunk"> & {
+  /**
+   * @generated from field: string sha256 = 1;
+   */
+  sha256: string;
+
+  /**
+   * @generated from field: uint32 offset = 2;
+   */
+  offset: number;
+
+  /**
+   * @generated from field: bytes data = 3;
+   */
+  data: Uint8Array;
+
+  /**
+   * @generated from field: bool is_last = 4;
+   */
+  isLast: boolean;
+
+  /**
+   * Why the sender cannot deliver the executable.
+   *
+   * @generated from field: string error = 5;
+   */
+  error: string;
+};
+
+/**
+ * Describes the message soulstack.keeper.v1.PluginChunk.
+ * Use `create(PluginChunkSchema)` to create a new message.
+ */
+export const PluginChunkSchema: GenMessage<PluginChunk> = /*@__PURE__*/
+  messageDesc(file_soul_keeper, 18);
 
 /**
  * @generated from message soulstack.keeper.v1.CancelApply
@@ -601,7 +726,7 @@ export type CancelApply = Message<"soulstack.keeper.v1.CancelApply"> & {
  * Use `create(CancelApplySchema)` to create a new message.
  */
 export const CancelApplySchema: GenMessage<CancelApply> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 16);
+  messageDesc(file_soul_keeper, 19);
 
 /**
  * @generated from message soulstack.keeper.v1.TaskEvent
@@ -686,7 +811,7 @@ export type TaskEvent = Message<"soulstack.keeper.v1.TaskEvent"> & {
  * Use `create(TaskEventSchema)` to create a new message.
  */
 export const TaskEventSchema: GenMessage<TaskEvent> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 17);
+  messageDesc(file_soul_keeper, 20);
 
 /**
  * @generated from message soulstack.keeper.v1.TaskError
@@ -713,7 +838,7 @@ export type TaskError = Message<"soulstack.keeper.v1.TaskError"> & {
  * Use `create(TaskErrorSchema)` to create a new message.
  */
 export const TaskErrorSchema: GenMessage<TaskError> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 18);
+  messageDesc(file_soul_keeper, 21);
 
 /**
  * @generated from message soulstack.keeper.v1.RunResult
@@ -745,7 +870,7 @@ export type RunResult = Message<"soulstack.keeper.v1.RunResult"> & {
  * Use `create(RunResultSchema)` to create a new message.
  */
 export const RunResultSchema: GenMessage<RunResult> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 19);
+  messageDesc(file_soul_keeper, 22);
 
 /**
  * @generated from message soulstack.keeper.v1.SoulprintReport
@@ -767,7 +892,7 @@ export type SoulprintReport = Message<"soulstack.keeper.v1.SoulprintReport"> & {
  * Use `create(SoulprintReportSchema)` to create a new message.
  */
 export const SoulprintReportSchema: GenMessage<SoulprintReport> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 20);
+  messageDesc(file_soul_keeper, 23);
 
 /**
  * @generated from message soulstack.keeper.v1.SoulprintFacts
@@ -814,7 +939,7 @@ export type SoulprintFacts = Message<"soulstack.keeper.v1.SoulprintFacts"> & {
  * Use `create(SoulprintFactsSchema)` to create a new message.
  */
 export const SoulprintFactsSchema: GenMessage<SoulprintFacts> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 21);
+  messageDesc(file_soul_keeper, 24);
 
 /**
  * @generated from message soulstack.keeper.v1.OsFacts
@@ -861,7 +986,7 @@ export type OsFacts = Message<"soulstack.keeper.v1.OsFacts"> & {
  * Use `create(OsFactsSchema)` to create a new message.
  */
 export const OsFactsSchema: GenMessage<OsFacts> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 22);
+  messageDesc(file_soul_keeper, 25);
 
 /**
  * @generated from message soulstack.keeper.v1.KernelFacts
@@ -883,7 +1008,7 @@ export type KernelFacts = Message<"soulstack.keeper.v1.KernelFacts"> & {
  * Use `create(KernelFactsSchema)` to create a new message.
  */
 export const KernelFactsSchema: GenMessage<KernelFacts> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 23);
+  messageDesc(file_soul_keeper, 26);
 
 /**
  * @generated from message soulstack.keeper.v1.CpuFacts
@@ -910,7 +1035,7 @@ export type CpuFacts = Message<"soulstack.keeper.v1.CpuFacts"> & {
  * Use `create(CpuFactsSchema)` to create a new message.
  */
 export const CpuFactsSchema: GenMessage<CpuFacts> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 24);
+  messageDesc(file_soul_keeper, 27);
 
 /**
  * @generated from message soulstack.keeper.v1.MemoryFacts
@@ -937,7 +1062,7 @@ export type MemoryFacts = Message<"soulstack.keeper.v1.MemoryFacts"> & {
  * Use `create(MemoryFactsSchema)` to create a new message.
  */
 export const MemoryFactsSchema: GenMessage<MemoryFacts> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 25);
+  messageDesc(file_soul_keeper, 28);
 
 /**
  * @generated from message soulstack.keeper.v1.NetworkFacts
@@ -964,7 +1089,7 @@ export type NetworkFacts = Message<"soulstack.keeper.v1.NetworkFacts"> & {
  * Use `create(NetworkFactsSchema)` to create a new message.
  */
 export const NetworkFactsSchema: GenMessage<NetworkFacts> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 26);
+  messageDesc(file_soul_keeper, 29);
 
 /**
  * @generated from message soulstack.keeper.v1.NetworkInterface
@@ -1003,7 +1128,7 @@ export type NetworkInterface = Message<"soulstack.keeper.v1.NetworkInterface"> &
  * Use `create(NetworkInterfaceSchema)` to create a new message.
  */
 export const NetworkInterfaceSchema: GenMessage<NetworkInterface> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 27);
+  messageDesc(file_soul_keeper, 30);
 
 /**
  * @generated from enum soulstack.keeper.v1.Verdict
@@ -1126,7 +1251,7 @@ export const Keeper: GenService<{
     methodKind: "unary";
     input: typeof PingRequestSchema;
     output: typeof PingReplySchema;
-  },
+  };
   /**
    * Exchanges a one-time token for a certificate; the caller has none yet.
    *
@@ -1136,7 +1261,7 @@ export const Keeper: GenService<{
     methodKind: "unary";
     input: typeof BootstrapRequestSchema;
     output: typeof BootstrapReplySchema;
-  },
+  };
   /**
    * The caller is identified by its client certificate, never by a message.
    *
@@ -1146,7 +1271,6 @@ export const Keeper: GenService<{
     methodKind: "bidi_streaming";
     input: typeof FromSoulSchema;
     output: typeof FromKeeperSchema;
-  },
+  };
 }> = /*@__PURE__*/
   serviceDesc(file_soul_keeper, 0);
-

@@ -19,6 +19,7 @@ import { evaluateCondition, placeOf } from "../expression/expression.ts";
 import { lazyMap, type Scope, valueIn } from "../expression/scope.ts";
 import { Findings, sourceError, type SourcePosition } from "../finding.ts";
 import { RENDERED, reportParams, SENT_AS } from "../source/module_task.ts";
+import { executableFor, type PluginPin } from "../source/plugins.ts";
 import { templateError } from "../source/sources.ts";
 import type { ModuleAction, Task } from "../source/task.ts";
 import { storable } from "../state/paths.ts";
@@ -70,7 +71,7 @@ export function renderTask(
     register,
     module: SENT_AS.get(action.module) ?? action.module,
     params: toJson(storable(params, node.place)) as JsonObject,
-    ...action.plugin && { plugin: action.plugin },
+    ...action.plugin && { plugin: pluginOf(action.plugin, scope, node.place) },
     noLog: action.isUnlogged,
     noDiff: action.isUnlogged || scope.secrets.areIn([given, fieldOf(params, "content") ?? null]),
     timeout: action.timeoutMs === undefined ? "" : `${action.timeoutMs}ms`,
@@ -87,6 +88,18 @@ export function renderTask(
       MAX_REQUEST_LENGTH >> 20
     } MiB: download large files with core.url.fetched`,
   );
+}
+
+function pluginOf(pin: PluginPin, scope: Scope, place: SourcePosition) {
+  const self = fieldOf(valueIn(scope, "soulprint"), "self");
+  const arch = String(fieldOf(fieldOf(self, "os"), "arch") ?? "unknown");
+  const executable = executableFor(pin, arch);
+  if (executable !== undefined) return executable;
+  const message =
+    `Plug-in "${pin.name}" has no sha256 for the host's architecture, ${arch}: add one`;
+  if (scope.tolerate === undefined) throw sourceError(place, "plugin_invalid", message);
+  scope.tolerate({ ...place, severity: "error", code: "plugin_invalid", message });
+  return {};
 }
 
 function verdictOf(condition: ModuleAction["changedWhen"]): Verdict {

@@ -2,13 +2,52 @@
 
 /** Reads the plug-in modules that a service or destiny declares, with their digests. @module */
 
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { isMap } from "../../../lang/template/values.ts";
+import type { PluginExecutableSchema } from "../../../proto/gen/soul/keeper_pb.ts";
 import type { Node } from "../document/node.ts";
 import type { Findings } from "../finding.ts";
 
-/** The executable of a plug-in on a host. */
+/** The executable of a plug-in. */
 export interface PluginPin {
+  readonly name: string;
   readonly path: string;
-  readonly sha256: string;
+  /** One digest, or one for each architecture. */
+  readonly sha256: string | ReadonlyMap<string, string>;
+  readonly repository: { readonly git: string; readonly ref: string } | undefined;
+}
+
+/** Returns the executable for a host, if the plug-in has one for its architecture. */
+export function executableFor(
+  { name, path, sha256: digests, repository }: PluginPin,
+  arch: string,
+): MessageInitShape<typeof PluginExecutableSchema> | undefined {
+  const isPortable = typeof digests === "string";
+  const sha256 = isPortable ? digests : digests.get(arch);
+  const file = `dist/soul-mod-${name.split(".")[1]}${isPortable ? "" : `-linux-${arch}`}`;
+  if (sha256 === undefined) return undefined;
+  return { path, sha256, ...repository && { source: { ...repository, file } } };
+}
+
+function digestOf({ written }: Node): string {
+  return written.replace(/^sha256:/, "").toLowerCase();
+}
+
+function readPin(name: string, plugin: Node, findings: Findings): PluginPin {
+  const [namespace, module] = name.split(".");
+  const [path, git, ref] = ["path", "git", "ref"].map((key) => plugin.get(key)?.written);
+  const sha256 = plugin.get("sha256");
+  const refuse = (message: string) => findings.error(plugin.place, "plugin_invalid", message);
+  if (!git !== !ref) refuse('A plug-in from Git needs both "git" and "ref"');
+  if (git && path) refuse('The agent stores a plug-in from Git itself: remove "path"');
+  return {
+    name,
+    path: path ?? `/var/lib/soul-stack/modules/${namespace}-${module}/soul-mod-${module}`,
+    sha256: sha256 && !isMap(sha256.value)
+      ? digestOf(sha256)
+      : new Map(sha256?.entries.entries().map(([arch, each]) => [arch, digestOf(each)])),
+    repository: git && ref ? { git, ref } : undefined,
+  };
 }
 
 /** The declared modules by `namespace.module`. One without a digest passes lint, but cannot run. */
@@ -33,13 +72,7 @@ export function readCustomModules(
   for (const name of names ?? []) declare(name);
   for (const plugin of manifest?.get("plugins")?.items ?? []) {
     const name = plugin.get("name");
-    if (name === undefined) continue;
-    const [namespace, module] = name.written.split(".");
-    declare(name, {
-      path: plugin.get("path")?.text ??
-        `/var/lib/soul-stack/modules/${namespace}-${module}/soul-mod-${module}`,
-      sha256: plugin.get("sha256")?.written.replace(/^sha256:/, "").toLowerCase() ?? "",
-    });
+    if (name !== undefined) declare(name, readPin(name.written, plugin, findings));
   }
   return modules;
 }

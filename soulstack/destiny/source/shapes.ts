@@ -48,27 +48,30 @@ const CUSTOM_MODULE = text(
   ),
 );
 
-const PLUGINS = list(
-  "plug-in modules",
-  record(
-    {
-      name: CUSTOM_MODULE,
-      sha256: text(
-        "the digest of its executable",
-        form(/^(?:sha256:)?[\da-fA-F]{64}$/, "64 hexadecimal digits", "plugin_invalid"),
-      ),
-      path: text("its executable on the host", form(/^\//, "an absolute path", "plugin_invalid")),
-    },
-    "name",
-    "sha256",
-  ),
-);
 const REF = text(
   "a tag or a branch",
   form(
     /^(?![-=/])(?!.*\.\.)(?!v?[\d.]+\.[xX]$)[^\s~^<>*?:|,[\\]+$/,
     'an exact tag or branch, such as "v1.2.0"',
     "ref_range_not_allowed",
+  ),
+);
+const DIGEST = text(
+  "the digest of its executable",
+  form(/^(?:sha256:)?[\da-fA-F]{64}$/, "64 hexadecimal digits", "plugin_invalid"),
+);
+const PLUGINS = list(
+  "plug-in modules",
+  record(
+    {
+      name: CUSTOM_MODULE,
+      sha256: { ...DIGEST, types: ["string", "object"], keys: { amd64: DIGEST, arm64: DIGEST } },
+      path: text("its executable on the host", form(/^\//, "an absolute path", "plugin_invalid")),
+      git: text("the repository that has its executables in dist/"),
+      ref: REF,
+    },
+    "name",
+    "sha256",
   ),
 );
 const STATE_PATH = text(

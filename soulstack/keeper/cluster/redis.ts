@@ -26,7 +26,7 @@ function describe({ addr, sentinel }: Settings): string {
 async function connectionOptions(
   { addr, sentinel, password_ref, tls: { enabled, ...files }, timeout }: Settings,
   vault: Pick<Vault, "resolve">,
-): Promise<RedisOptions> {
+): Promise<Omit<RedisOptions, "replyMapping">> {
   const tls = Object.fromEntries(
     Object.entries(files).flatMap(([name, path]) =>
       path ? [[name, Deno.readTextFileSync(path)]] : []

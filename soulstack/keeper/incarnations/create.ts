@@ -35,6 +35,10 @@ function chooseScenario(
   const names = [...scenarios.values()].filter(({ creates }) => creates).map(({ name }) => name);
   if (wanted ? names.includes(wanted) : names.length === 1) return wanted || names[0];
   if (names.length === 0 && !wanted && Object.keys(input).length === 0) return undefined;
+  // Input shows that a run is wanted, although the service marks no scenario for it.
+  if (names.length === 0 && (wanted || "create") === "create" && scenarios.has("create")) {
+    return "create";
+  }
   const message = names.length > 0
     ? `must be one of ${names.join(", ")}`
     : 'must be left out, like the input: no scenario has "create: true"';

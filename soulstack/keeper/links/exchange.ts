@@ -7,11 +7,18 @@
  * @module
  */
 
+import { fromBinary } from "@bufbuild/protobuf";
 import { systemClock } from "../../../base/clock.ts";
-import type { FromSoul } from "../../../proto/gen/soul/keeper_pb.ts";
+import {
+  ApplyRequestSchema,
+  type FromSoul,
+  type PluginRequest,
+} from "../../../proto/gen/soul/keeper_pb.ts";
 import type { Backends } from "../backends.ts";
 import { Notifier, repeat } from "../cluster/notifier.ts";
 import { CHANNELS } from "../cluster/channels.ts";
+import { nameOf } from "../ledger/ledger.ts";
+import { PluginExecutables } from "../sources/plugin_executables.ts";
 import { runLedger } from "../store/run_ledger.ts";
 import type { Seal } from "../ledger/seal.ts";
 import { type Link, Sender } from "../ledger/sender.ts";
@@ -20,9 +27,14 @@ export class Exchange {
   readonly sender: Sender;
   readonly #backends: Backends;
   readonly #bell = new Notifier();
+  readonly #seal: Seal;
+  readonly #plugins: PluginExecutables;
+  /** The agents that wait for a part of a plug-in. Each gets one part at a time. */
+  readonly #downloading = new WeakSet<Link>();
 
   constructor(backends: Backends, seal: Seal) {
-    this.#backends = backends;
+    [this.#backends, this.#seal] = [backends, seal];
+    this.#plugins = new PluginExecutables(backends.catalogue.git);
     this.sender = new Sender(
       runLedger(backends.sql),
       seal,
@@ -36,8 +48,34 @@ export class Exchange {
   }
 
   receive(link: Link, message: FromSoul): void {
+    if (message.payload.case === "pluginRequest") {
+      return void this.#sendPlugin(link, message.payload.value);
+    }
     this.sender.receive(link, message);
     this.#bell.ring();
+  }
+
+  /** The agent repeats a request that gets no answer. */
+  async #sendPlugin(link: Link, request: PluginRequest): Promise<void> {
+    const [{ sql, log }, { sid }, { applyId: run, passage }] = [this.#backends, link, request];
+    const name = nameOf({ run, sid, passage });
+    if (!link.known.has(name) || this.#downloading.has(link)) return;
+    this.#downloading.add(link);
+    try {
+      const [row] = await sql`
+        select sealed_body from run_requests
+        where (run, sid, passage) = (${run}, ${sid}, ${passage}) and status = 'dispatched'`;
+      const tasks = row
+        ? fromBinary(ApplyRequestSchema, this.#seal.open(name, row.sealed_body)).tasks
+        : [];
+      link.send({
+        payload: { case: "pluginChunk", value: await this.#plugins.answer(request, tasks) },
+      });
+    } catch (error) {
+      log.warn("failed to send a plug-in", { host: sid, run, error });
+    } finally {
+      this.#downloading.delete(link);
+    }
   }
 
   /** Waits until no task runs over SSH, for at most `timings.drain`. */
@@ -51,6 +89,7 @@ export class Exchange {
   }
 
   async work(signal: AbortSignal): Promise<void> {
+    using _ = this.#plugins;
     const [{ log, signals, config: { timings } }, bell] = [this.#backends, this.#bell];
     let reviewMs = 0;
     const subscriptions = [

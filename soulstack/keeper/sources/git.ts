@@ -21,10 +21,12 @@ export interface Ref {
   readonly commit: string;
 }
 
+type RunGit = (args: readonly string[], input?: string) => Promise<Buffer>;
+
 const MAX_TOTAL_MIB = 64;
 
 export class Git {
-  constructor(readonly programs: Programs, readonly config: KeeperConfig["git"]) {}
+  constructor(readonly programs: Pick<Programs, "start">, readonly config: KeeperConfig["git"]) {}
 
   /**
    * Rejects a URL that contains credentials, or that Git could read as an option or another
@@ -92,7 +94,7 @@ export class Git {
    * directly. Other commits are fetched through their annotated tag, or with the whole history.
    */
   async #fetch(
-    git: (args: readonly string[]) => Promise<Buffer>,
+    git: RunGit,
     url: string,
     commit: string,
   ): Promise<void> {
@@ -140,23 +142,40 @@ export class Git {
     );
   }
 
-  /** Reads the YAML files, templates and `files/` folders of a commit. */
-  async readFiles(url: string, commit: string): Promise<Files> {
+  /** Fetches a commit into a temporary repository, in which `read` can run Git. */
+  async #withCommit<T>(url: string, commit: string, read: (git: RunGit) => Promise<T>): Promise<T> {
     this.checkAddress(url);
     const folder = await Deno.makeTempDir({ prefix: "keeper-git-" });
-    const git = (args: readonly string[], input?: string) =>
+    const git: RunGit = (args, input) =>
       this.#run(url, ["--git-dir", folder, "-c", "maintenance.auto=false", ...args], input);
     try {
       await git(["init", "--quiet", "--bare", "--template="]);
       await this.#fetch(git, url, commit);
+      return await read(git);
+    } finally {
+      await Deno.remove(folder, { recursive: true });
+    }
+  }
+
+  /** Reads the YAML files, templates and `files/` folders of a commit. */
+  readFiles(url: string, commit: string): Promise<Files> {
+    return this.#withCommit(url, commit, async (git) => {
       const listing = String(await git(["ls-tree", "-r", "-l", "-z", commit]));
       return await readCommitFiles(listing, async (blobs) => {
         const ids = blobs.map(({ id }) => `${id}\n`).join("");
         return ids === "" ? new Map() : splitBatch(await git(["cat-file", "--batch"], ids), blobs);
       });
-    } finally {
-      await Deno.remove(folder, { recursive: true });
-    }
+    });
+  }
+
+  /** Reads one file at a ref, whatever its content. */
+  async readFile(url: string, ref: string, file: string): Promise<Uint8Array> {
+    const commit = await this.resolve(url, ref);
+    return await this.#withCommit(
+      url,
+      commit,
+      (git) => git(["cat-file", "blob", `${commit}:${file}`]),
+    );
   }
 }
 

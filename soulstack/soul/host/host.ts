@@ -38,6 +38,8 @@ export interface Host {
   readonly isDaemon?: boolean | undefined;
   /** Names the request. It is the same when the request is sent again. */
   readonly request: string;
+  /** Reads the executable of a plug-in from the sender of the request. */
+  readonly download?: (sha256: string, signal: AbortSignal) => AsyncIterable<Uint8Array>;
   readonly memory: RunMemory;
   readonly files: Files;
   /** Aborts when the task is cancelled or times out. */

@@ -2,10 +2,12 @@
 
 /** Runs a task with a plug-in module: `Validate`, and then `Apply`, or `Plan` in a dry run. @module */
 
+import { dirname } from "node:path";
 import { CodedError, formatError } from "../../../base/errors.ts";
 import type { RenderedTask } from "../../../proto/gen/soul/keeper_pb.ts";
 import { type ModuleEvent, SoulModule } from "../../../proto/gen/soul/plugin_pb.ts";
 import { createClient } from "../../../rpc/client.ts";
+import { replaceFile } from "../host/disk.ts";
 import { failure, unpredictable } from "../host/failure.ts";
 import type { Host } from "../host/host.ts";
 import type { Plan } from "../host/plan.ts";
@@ -44,12 +46,28 @@ function start(path: string, env: Readonly<Record<string, string>>): PluginProce
   };
 }
 
+/** Returns the stored executable with a digest. It is the agent's own file, so a dry run gets it too. */
+async function obtain(sha256: string, { download, signal }: Host): Promise<string> {
+  if (!/^[\da-f]{64}$/.test(sha256) || download === undefined) {
+    throw failure("plugin_missing", `Cannot download a plug-in with the digest "${sha256}"`);
+  }
+  const home = Deno.uid() === 0 ? "/var/lib" : `${Deno.env.get("HOME")}/.cache`;
+  const path = `${Deno.env.get("SOUL_PLUGIN_CACHE") ?? `${home}/soul-stack/plugins`}/${sha256}`;
+  if (await verifyPlugin({ path, sha256 }).then(() => true, () => false)) return path;
+  Deno.mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+  await replaceFile(path, download(sha256, signal), { mode: 0o700 }, {
+    check: (file) => verifyPlugin({ path: file, sha256 }),
+  });
+  return path;
+}
+
 /** A plug-in cannot separate its decision from its change, so this function also applies the task. */
 export async function runPluginTask(
   { module, params = {}, plugin }: RenderedTask,
-  { signal, isDryRun, memory }: Host,
+  host: Host,
 ): Promise<Plan> {
-  const { path = "", sha256 = "" } = plugin ?? {};
+  const [{ signal, isDryRun, memory }, { sha256 = "" } = {}] = [host, plugin];
+  const path = plugin?.source ? await obtain(sha256, host) : plugin?.path ?? "";
   if (isDryRun) {
     await verifyPlugin({ path, sha256 }).catch((error) => {
       throw unpredictable(

@@ -217,3 +217,20 @@ export interface Cadence extends Timing {
   readonly last_error?: string;
   readonly run_as_aid: string;
 }
+
+export interface Provider {
+  readonly name: string;
+  readonly type: string;
+  readonly region: string;
+  readonly credentials_ref: string | null;
+  readonly fqdn_suffix: string | null;
+  readonly created_at: string;
+}
+
+export interface Profile {
+  readonly name: string;
+  readonly provider: string;
+  readonly params: JsonObject;
+  readonly cloud_init: string | null;
+  readonly created_at: string;
+}

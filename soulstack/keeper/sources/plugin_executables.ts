@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reads the executables of plug-ins from Git, and answers the requests of agents for them. @module */
+
+import { createHash } from "node:crypto";
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { CodedError, formatError } from "../../../base/errors.ts";
+import type {
+  PluginChunkSchema,
+  PluginRequest,
+  PluginSource,
+  RenderedTask,
+} from "../../../proto/gen/soul/keeper_pb.ts";
+import type { Git } from "./git.ts";
+
+const CHUNK_BYTES = 1 << 20;
+/** An executable stays in memory for this long after the last request for it. */
+const KEEP_MS = 60_000;
+
+export class PluginExecutables implements Disposable {
+  readonly #git: Git;
+  readonly #cache = new Map<
+    string,
+    { bytes: Promise<Uint8Array>; timer: ReturnType<typeof setTimeout> }
+  >();
+
+  constructor(git: Git) {
+    this.#git = git;
+  }
+
+  /** An agent gets only the executables of `tasks`, which are those of its request. Never rejects. */
+  async answer(
+    { sha256, offset }: PluginRequest,
+    tasks: readonly RenderedTask[],
+  ): Promise<MessageInitShape<typeof PluginChunkSchema>> {
+    const source = tasks.find(({ plugin }) => plugin?.sha256 === sha256 && plugin.source)?.plugin
+      ?.source;
+    if (source === undefined) return { sha256, offset, error: "No task of the request uses it" };
+    try {
+      const [bytes, end] = [await this.#get(source, sha256), offset + CHUNK_BYTES];
+      return { sha256, offset, data: bytes.subarray(offset, end), isLast: end >= bytes.length };
+    } catch (error) {
+      return { sha256, offset, error: formatError(error) };
+    }
+  }
+
+  #get(source: PluginSource, sha256: string): Promise<Uint8Array> {
+    const key = JSON.stringify([source.git, source.ref, source.file, sha256]);
+    const forget = () => {
+      clearTimeout(this.#cache.get(key)?.timer);
+      this.#cache.delete(key);
+    };
+    const bytes = this.#cache.get(key)?.bytes ?? this.#read(source, sha256);
+    forget();
+    const timer = setTimeout(forget, KEEP_MS);
+    Deno.unrefTimer(Number(timer));
+    this.#cache.set(key, { bytes, timer });
+    bytes.catch(forget);
+    return bytes;
+  }
+
+  async #read({ git, ref, file }: PluginSource, sha256: string): Promise<Uint8Array> {
+    const bytes = await this.#git.readFile(git, ref, file);
+    const digest = createHash("sha256").update(bytes).digest("hex");
+    if (digest === sha256) return bytes;
+    throw new CodedError(
+      "failedPrecondition",
+      `"${file}" of "${git}" at "${ref}" has the SHA-256 digest ${digest}, but ${sha256} is pinned: correct the ref or the pin`,
+    );
+  }
+
+  [Symbol.dispose](): void {
+    for (const { timer } of this.#cache.values()) clearTimeout(timer);
+    this.#cache.clear();
+  }
+}

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Asks the sender of a request for the executable of a plug-in, part by part. @module */
+
+import type { PluginChunk, PluginRequest } from "../../proto/gen/soul/keeper_pb.ts";
+import { failure } from "./host/failure.ts";
+
+type Wanted = Omit<PluginRequest, "$typeName">;
+
+/** A request or its answer is lost when the stream breaks. */
+const REPEAT_MS = 10_000;
+
+/** An agent runs one task at a time, so it waits for at most one part. */
+export class PluginDownloads {
+  readonly #ask: (request: Wanted) => void;
+  #onChunk: ((chunk: PluginChunk) => void) | undefined;
+
+  constructor(ask: (request: Wanted) => void) {
+    this.#ask = ask;
+  }
+
+  receive(chunk: PluginChunk): void {
+    this.#onChunk?.(chunk);
+  }
+
+  async *read(plugin: Omit<Wanted, "offset">, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    for (let offset = 0;;) {
+      const { data, isLast, error } = await this.#fetch({ ...plugin, offset }, signal);
+      if (error) throw failure("plugin_missing", `Cannot download the plug-in: ${error}`);
+      yield data;
+      if (isLast) return;
+      offset += data.length;
+    }
+  }
+
+  async #fetch(wanted: Wanted, signal: AbortSignal): Promise<PluginChunk> {
+    signal.throwIfAborted();
+    const { promise, resolve, reject } = Promise.withResolvers<PluginChunk>();
+    this.#onChunk = (chunk) => {
+      if (chunk.sha256 === wanted.sha256 && chunk.offset === wanted.offset) resolve(chunk);
+    };
+    const timer = setInterval(() => this.#ask(wanted), REPEAT_MS);
+    signal.addEventListener("abort", reject);
+    try {
+      this.#ask(wanted);
+      return await promise;
+    } finally {
+      clearInterval(timer);
+      signal.removeEventListener("abort", reject);
+    }
+  }
+}
