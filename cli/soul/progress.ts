@@ -46,6 +46,12 @@ function noteLines(notes: readonly string[]): string[] {
   return notes.flatMap((note) => note.trimEnd().split(/\r?\n/)).map(plain);
 }
 
+/** A message can end with the last lines of a program's output. */
+function faultLines(fault: Finding): string[] {
+  const [message = "", ...rest] = fault.message.split("\n");
+  return [formatFinding({ ...fault, message }), ...noteLines(rest)];
+}
+
 function diffLines(diff: string): string[] {
   return diff.split("\n").filter(Boolean).map((line) =>
     paint(line[0] === "+" ? "green" : line[0] === "-" ? "red" : undefined, plain(line))
@@ -130,7 +136,7 @@ export class Progress {
   task(report: TaskReport): void {
     const { sid, name, notes, faults, attempts } = report;
     const diff = this.options.showsDiff ? report.diff : "";
-    const details = [...faults.map(formatFinding), ...noteLines(notes), ...diffLines(diff)];
+    const details = [...faults.flatMap(faultLines), ...noteLines(notes), ...diffLines(diff)];
     this.#write({ type: "task", ...report, diff }, [
       this.#count(report) + this.#hostOf(sid) + plain(name) +
       (attempts > 1 ? ` (${attempts} attempts)` : ""),

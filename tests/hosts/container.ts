@@ -124,8 +124,10 @@ export async function startContainer(root: string, executable: string): Promise<
   await until(`kill -0 ${keeper.pid} || exit; ${findPid}`);
   await Deno.writeTextFile(
     `${control}/enter`,
+    // If nsenter forked, a shutdown would stop it with its child, and the container could not end.
     `${findPid} || exit 255
-    exec nsenter --all --root --wd --target $pid /usr/bin/env -i HOME=/root PATH=/usr/local/bin:/usr/sbin:/usr/bin "$@"`,
+    exec nsenter --all --root --wd --no-fork --target $pid /usr/bin/env -i HOME=/root \\
+      PATH=/usr/local/bin:/usr/sbin:/usr/bin sh -c '"$@"; exit $?' sh "$@"`,
   );
   const enter = ["sh", `${control}/enter`];
   const cleanup = starting.move();

@@ -121,8 +121,8 @@ export const PACKAGE_CASES: Cases = {
       task("pkg.installed", { path: `/opt/${name}.deb` }, { timeout });
     await build("crash", "[ -e /run/once ] || { touch /run/once; kill -9 $PPID; }");
     await host.sh("! dpkg -i /opt/crash.deb");
-    await build("slow", "sleep 6");
-    const [late] = await expect(host, "timed_out", [install("slow", "5s")]);
+    await build("slow", "sleep 11");
+    const [late] = await expect(host, "timed_out", [install("slow", "10s")]);
     match(String(late?.warnings), /interrupted transaction was completed.*was completed first/);
     await expect(host, "ok ok", [install("slow"), install("crash")]);
     strictEqual(await host.sh("dpkg --audit"), "");

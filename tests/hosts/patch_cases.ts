@@ -32,7 +32,7 @@ function offer(host: Container, name: string, version: number, postinst = ":"): 
     printf 'Package: ${name}\nVersion: ${version}\nArchitecture: all\nMaintainer: t\nDescription: t\n' >/opt/p/DEBIAN/control
     printf '#!/bin/sh\n%s\n' '${postinst}' >/opt/p/DEBIAN/postinst; chmod 755 /opt/p/DEBIAN/postinst
     f=${name}${version}.deb; dpkg-deb -Znone -b /opt/p $f
-    { cat /opt/p/DEBIAN/control; printf "Filename: ./$f\nSize: $(stat -c %s $f)\n"; } >Packages
+    { cat /opt/p/DEBIAN/control; printf "Filename: ./$f\nSize: $(stat -c %s $f)\nSHA256: $(sha256sum $f | cut -c-64)\n"; } >Packages
     rm -rf /var/lib/apt/lists/*
     echo 'deb [trusted=yes] file:/opt/updates ./' >/etc/apt/sources.list
     [ ${version} != 1 ] || dpkg -i $f`);

@@ -78,8 +78,9 @@ export async function runChecked(
 
 /** Describes a failed program with the end of its output, with credentials removed from URLs. */
 export function describeExit(program: string | undefined, { code, tails }: Exit): string {
-  const words = lastLines(tails, 12).join("\n");
-  return `Program "${program}" exited with code ${code}: ${withoutCredentials(words)}`;
+  const lines = lastLines(tails, 12);
+  const words = withoutCredentials(lines.join("\n"));
+  return `Program "${program}" exited with code ${code}:${lines.length > 1 ? "\n" : " "}${words}`;
 }
 
 /** Redacts the user names and passwords of the URLs in a string. */
