@@ -93,6 +93,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     "hosts/",
     "incarnations/",
     "schedules/",
+    "cloud/",
     "audit/",
   ], [LOOSE]],
   "ui/core/": [

@@ -78,7 +78,7 @@ const CASES: Readonly<Record<string, (desk: Workspace) => Promise<void>>> = {
     deepStrictEqual(JSON.parse(desk.read("state.json")).state.pages, ["index", "blog"]);
     match(
       await desk.run(2, "soulctl apply EXAMPLE -i titel=a"),
-      /did you mean "title"[^]*\$\.root is required/,
+      /\$\.root is required[^]*did you mean "title"/,
     );
   },
 

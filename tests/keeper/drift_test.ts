@@ -46,7 +46,7 @@ function filesIn(folder: string): Record<string, string> {
 stackTest("a drift check is clean, drifted or unchecked", async (stack, t) => {
   const { admin, soulctl, folder, register, first } = await startKeeperPair(stack);
   const name = "app";
-  const standing = async () => {
+  const readStatus = async () => {
     const { status, drift_check } = await admin("incarnation.get", { name });
     return `${status} ${drift_check}`;
   };
@@ -65,9 +65,9 @@ stackTest("a drift check is clean, drifted or unchecked", async (stack, t) => {
   await t.step(
     "it has the input of create, with its secret, and runs read-only commands",
     async () => {
-      assert.equal(await standing(), "ready null");
+      assert.equal(await readStatus(), "ready null");
       assert.match(await check(0), /^clean +app[^]*: clean \(1 clean\)/);
-      assert.equal(await standing(), "ready clean");
+      assert.equal(await readStatus(), "ready clean");
     },
   );
 
@@ -88,11 +88,11 @@ stackTest("a drift check is clean, drifted or unchecked", async (stack, t) => {
     Deno.writeTextFileSync(`${folder}/conf`, "by hand");
     await check(3);
     await soulctl("incarnation run app idle --wait");
-    assert.equal(await standing(), "drift drifted");
+    assert.equal(await readStatus(), "drift drifted");
     await soulctl("incarnation run app fail --wait", 1);
     assert.equal((await admin("incarnation.unlock", { name, reason: "seen" })).status, "drift");
     await check(4, " -i reads=false");
-    assert.equal(await standing(), "drift unchecked");
+    assert.equal(await readStatus(), "drift unchecked");
     await check(3);
   });
 
@@ -100,7 +100,7 @@ stackTest("a drift check is clean, drifted or unchecked", async (stack, t) => {
     await assert.rejects(soulctl("incarnation run app converge"), /The input is not valid.*word/s);
     await soulctl("incarnation run app converge --reuse-input -i word=MARKED-2 --wait");
     assert.equal(Deno.readTextFileSync(`${folder}/conf`), "8443 MARKED-2 10.11\n");
-    assert.equal(await standing(), "ready null");
+    assert.equal(await readStatus(), "ready null");
     await check(0);
     assert.deepEqual((await admin("incarnation.scenarios", { name })).reusable_input, {
       ...input,
