@@ -188,6 +188,8 @@ export function findDeadExports(
   const findings: Finding[] = [];
   for (const [file, text] of sources) {
     if (!isModule(file) || isGenerated(file) || isTestSupport(file)) continue;
+    // Users import the examples.
+    if (file.startsWith("docs/examples/")) continue;
     // The linter loads its plugin itself.
     if (file === "scripts/lint_plugin.ts" || VOCABULARIES.includes(file)) {
       continue;

@@ -35,28 +35,12 @@ import { readExisting } from "../../templates/existing.ts";
 import { loadTemplate } from "../../templates/load.ts";
 import { within } from "../support/server_process.ts";
 import { startSecured } from "../support/secured_server.ts";
+import { machineClass, template } from "./definitions.ts";
 
 type Settings = Omit<MessageInitShape<typeof GitSourceSettingsSchema>, "$typeName">;
 type Files = Readonly<Record<string, TestFile>>;
 
 const PATCH = "machine:\n  env: {A: b}\n";
-
-function template(name: string, patch = "../shared/env.yaml"): string {
-  return `kind: Cluster
-name: ${name}
-talos: {version: v1.12.9}
-kubernetes: {version: v1.34.1}
-patches:
-  - {name: env, file: ${patch}}
----
-kind: ControlPlane
-machineClass: {name: small, size: 1}
-`;
-}
-
-function machineClass(id: string, label = "small"): string {
-  return `metadata: {type: MachineClasses.omni.sidero.dev, id: ${id}}\nspec: {matchlabels: [${label}]}\n`;
-}
 
 const FIRST: Files = {
   "fleet/a.yaml": template("a"),
