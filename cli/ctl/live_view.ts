@@ -16,6 +16,25 @@ export function isServerAway(error: unknown): boolean {
   return ["unavailable", "unimplemented", "internal", "unknown"].includes(codeOf(error) ?? "");
 }
 
+/** A state whose reads wait for a restarting server, until a time or until the signal aborts. */
+export function acrossRestarts(state: State, untilMs: number, signal?: AbortSignal): State {
+  const retried = async <T>(read: () => Promise<T>): Promise<T> => {
+    for (let attempt = 1;; attempt++) {
+      try {
+        return await read();
+      } catch (error) {
+        if (!isServerAway(error) || Date.now() >= untilMs || signal?.aborted) throw error;
+      }
+      await systemClock.sleep(backoffMs(attempt, BACKOFF), signal);
+    }
+  };
+  return {
+    ...state,
+    get: (...args) => retried(() => state.get(...args)),
+    list: (...args) => retried(() => state.list(...args)),
+  };
+}
+
 /**
  * Calls back once all types are read, and after each change, until the signal aborts. A watch that
  * ends, as some do when the server restarts, is opened again.

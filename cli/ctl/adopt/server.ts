@@ -3,7 +3,7 @@
 /** The connection, the output and the deadline that all steps of an adoption share. @module */
 
 import { systemClock } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError, formatError } from "../../../base/errors.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { findResource, findResources } from "../../../cosi/typed.ts";
@@ -13,6 +13,7 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import type { Channel } from "../../../rpc/channel.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
 import type { ReadNode } from "./nodes.ts";
+import { isServerAway } from "../live_view.ts";
 
 /** The server that adopts a cluster. */
 export interface AdoptingServer {
@@ -39,7 +40,12 @@ export async function waitUntil(
   whyWait: () => Promise<string | undefined>,
 ): Promise<void> {
   let [shown, showAtMs] = ["", Date.now() + SHOW_WAIT_AFTER_MS];
-  for (let reason; (reason = await whyWait()) !== undefined; await systemClock.sleep(POLL_MS)) {
+  const check = () =>
+    whyWait().catch((error) => {
+      if (isServerAway(error)) return formatError(error);
+      throw error;
+    });
+  for (let reason; (reason = await check()) !== undefined; await systemClock.sleep(POLL_MS)) {
     if (Date.now() >= untilMs) throw new CodedError("deadlineExceeded", `Timed out: ${reason}`);
     if (Date.now() < showAtMs || reason === shown) continue;
     say(`waiting: ${reason}`);

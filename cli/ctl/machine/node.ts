@@ -18,6 +18,7 @@ import { readHostNames, resolveMachine } from "./name.ts";
 import { readWait } from "../usage.ts";
 import { oneLine } from "../../../base/words.ts";
 import { withMachine } from "./operations.ts";
+import { acrossRestarts } from "../live_view.ts";
 
 type Node = Resource<typeof MachineSetNode>;
 
@@ -93,7 +94,8 @@ export async function runMachineWipe(word: string, options: LeaveOptions): Promi
 }
 
 /** Waits until the machine has left its cluster, and prints each new blocker once. */
-async function untilLeft(state: State, node: Node, word: string, untilMs: number): Promise<void> {
+async function untilLeft(direct: State, node: Node, word: string, untilMs: number): Promise<void> {
+  const state = acrossRestarts(direct, untilMs);
   const { id, labels, created } = node.metadata;
   const printed = new Set<string>();
   const names = await readHostNames(state);

@@ -20,6 +20,7 @@ import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { readHostNames, resolveMachine } from "../machine/name.ts";
 import { readWait } from "../usage.ts";
+import { acrossRestarts } from "../live_view.ts";
 
 const CHANGES = {
   accept: ["is accepted", () => ({ acceptanceStatus: Acceptance.ACCEPTED })],
@@ -103,7 +104,8 @@ export async function runMachinePowerOn(
     await createClient(MachineOperationService, channel).powerOn({ machine: machineId });
     console.log(`asked the provider to power on machine ${word}`);
     if (!options.wait) return;
-    while ((await findResource(state, MachineStatus, machineId))?.spec.powerState !== Power.ON) {
+    const patient = acrossRestarts(state, untilMs);
+    while ((await findResource(patient, MachineStatus, machineId))?.spec.powerState !== Power.ON) {
       if (Date.now() >= untilMs) {
         throw new CodedError(
           "deadlineExceeded",

@@ -16,6 +16,7 @@ import { type ConnectOptions, withState } from "../connect.ts";
 import { requireProvider } from "./status.ts";
 import { readWait } from "../usage.ts";
 import { oneLine } from "../../../base/words.ts";
+import { acrossRestarts } from "../live_view.ts";
 
 interface RemoveOptions extends ConnectOptions, ConfirmOptions {
   readonly request?: string;
@@ -85,7 +86,7 @@ async function abandon(state: State, ref: Ref): Promise<void> {
 
 async function untilGone(state: State, ref: Ref, word: string, untilMs: number): Promise<void> {
   const name = `${word} ${oneLine(ref.id)}`;
-  while (await findRaw(state, ref) !== undefined) {
+  while (await findRaw(acrossRestarts(state, untilMs), ref) !== undefined) {
     if (Date.now() >= untilMs) {
       throw new CodedError(
         "deadlineExceeded",

@@ -6,8 +6,9 @@
  * @module
  */
 
+import { systemClock } from "../../../base/clock.ts";
 import { codeOf, formatError } from "../../../base/errors.ts";
-import type { Ref } from "../../../cosi/resource.ts";
+import { instantMs, type Ref } from "../../../cosi/resource.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import type { Channel } from "../../../rpc/channel.ts";
@@ -26,6 +27,7 @@ import { resolveType } from "./type_names.ts";
 import { readSelector } from "../usage.ts";
 import { usageError } from "../../usage.ts";
 import { readHostNames, resolveIds } from "../machine/name.ts";
+import { acrossRestarts } from "../live_view.ts";
 
 /** Options of `delete`. */
 interface DeleteOptions extends ConnectOptions, ConfirmOptions {
@@ -36,6 +38,7 @@ interface DeleteOptions extends ConnectOptions, ConfirmOptions {
 
 /** The delay before the command prints the finalizers that block a deletion. */
 const EXPLAIN_AFTER_MS = 2000;
+const RETRY_MS = 1_000;
 /** The number of concurrent deletions. */
 const PARALLEL = 8;
 
@@ -120,8 +123,23 @@ async function removeAll(
 /** Removes a resource, and prints its finalizers if that takes long. */
 export async function removeOne(state: State, ref: Ref, signal: AbortSignal): Promise<void> {
   const timer = setTimeout(() => void explainDelay(state, ref), EXPLAIN_AFTER_MS);
+  const createdMs = (reader: State): Promise<number> =>
+    reader.get(ref).then(({ metadata }) => instantMs(metadata.created), (error) => {
+      // Some resources can be deleted but not read.
+      if (reader === state || codeOf(error) === "notFound") return 0;
+      throw error;
+    });
   try {
-    await state.teardownAndDestroy(ref, { signal });
+    const before = await createdMs(state);
+    for (;; await systemClock.sleep(RETRY_MS, signal)) {
+      try {
+        return await state.teardownAndDestroy(ref, { signal });
+      } catch (error) {
+        if (codeOf(error) !== "unavailable" || before === 0 || signal.aborted) throw error;
+      }
+      // The server has restarted. A machine class may have created the resource again since.
+      if (await createdMs(acrossRestarts(state, Infinity, signal)) !== before) return;
+    }
   } finally {
     clearTimeout(timer);
   }

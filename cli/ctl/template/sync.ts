@@ -13,7 +13,7 @@ import type { ChangeSet, SyncOptions } from "../../../templates/change_set.ts";
 import { keyOf } from "../../../templates/existing.ts";
 import { confirm, showBeforeQuestion, willAsk } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { isServerAway } from "../live_view.ts";
+import { acrossRestarts } from "../live_view.ts";
 import type { RiskOptions } from "../plan/risks.ts";
 import { applyChanges, canForce, hasChanges, refusalOf } from "../plan/change_set.ts";
 import { reportDiff } from "../plan/diff.ts";
@@ -104,16 +104,12 @@ async function untilGone(state: State, all: readonly Metadata[], timeoutMs: numb
   }
   if (refs.length === 0) return;
   console.error(`batuta: waiting for the deletion of ${namesOf(refs)}`);
-  const isGone = async (ref: Metadata): Promise<boolean> => {
-    try {
-      // A machine class may have taken the machine again.
-      return instantMs((await findRaw(state, ref))?.metadata.created) !== instantMs(ref.created);
-    } catch (error) {
-      if (isServerAway(error)) return false;
-      throw error;
-    }
-  };
-  for (const untilMs = Date.now() + timeoutMs;; await systemClock.sleep(POLL_MS)) {
+  const untilMs = Date.now() + timeoutMs;
+  const patient = acrossRestarts(state, untilMs);
+  // A machine class may have taken the machine again.
+  const isGone = async (ref: Metadata): Promise<boolean> =>
+    instantMs((await findRaw(patient, ref))?.metadata.created) !== instantMs(ref.created);
+  for (;; await systemClock.sleep(POLL_MS)) {
     while (refs[0] !== undefined && await isGone(refs[0])) refs.shift();
     if (refs.length === 0) return;
     if (Date.now() >= untilMs) break;
