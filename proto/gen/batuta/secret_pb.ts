@@ -10,7 +10,7 @@
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
-import type { ChangePlan } from "./change_set_pb.ts";
+import type { ChangePlanSchema } from "./change_set_pb.ts";
 import { file_batuta_change_set } from "./change_set_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
 
@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/secret.proto.
  */
 export const file_batuta_secret: GenFile = /*@__PURE__*/
-  fileDesc("ChNiYXR1dGEvc2VjcmV0LnByb3RvEgZiYXR1dGEieQoQU2V0U2VjcmV0UmVxdWVzdBIPCgdjbHVzdGVyGAEgASgJEgwKBG5hbWUYAiABKAkSDQoFdmFsdWUYAyABKAkSDwoHZHJ5X3J1bhgEIAEoCBINCgVmb3JjZRgFIAEoCBIXCg9yZXN0b3JlX3ZlcnNpb24YBiABKA0igwEKClNlY3JldEluZm8SDwoHY2x1c3RlchgBIAEoCRIMCgRuYW1lGAIgASgJEg8KB3ZlcnNpb24YAyABKA0SEgoKdXBkYXRlZF9tcxgEIAEoARIPCgd1c2VkX2J5GAUgAygJEiAKBHBsYW4YBiABKAsyEi5iYXR1dGEuQ2hhbmdlUGxhbiIlChJMaXN0U2VjcmV0c1JlcXVlc3QSDwoHY2x1c3RlchgBIAEoCSI3ChBMaXN0U2VjcmV0c1JlcGx5EiMKB3NlY3JldHMYASADKAsyEi5iYXR1dGEuU2VjcmV0SW5mbyI0ChNEZWxldGVTZWNyZXRSZXF1ZXN0Eg8KB2NsdXN0ZXIYASABKAkSDAoEbmFtZRgCIAEoCSITChFEZWxldGVTZWNyZXRSZXBseSI6ChBDb25maWdTZWNyZXRTcGVjEg0KBXZhbHVlGAEgASgJEhcKD3ByZXZpb3VzX3ZhbHVlcxgCIAMoCTLEAQoNU2VjcmV0U2VydmljZRIzCgNTZXQSGC5iYXR1dGEuU2V0U2VjcmV0UmVxdWVzdBoSLmJhdHV0YS5TZWNyZXRJbmZvEjwKBExpc3QSGi5iYXR1dGEuTGlzdFNlY3JldHNSZXF1ZXN0GhguYmF0dXRhLkxpc3RTZWNyZXRzUmVwbHkSQAoGRGVsZXRlEhsuYmF0dXRhLkRlbGV0ZVNlY3JldFJlcXVlc3QaGS5iYXR1dGEuRGVsZXRlU2VjcmV0UmVwbHliBnByb3RvMw", [file_batuta_change_set]);
+  fileDesc("ChNiYXR1dGEvc2VjcmV0LnByb3RvEgZiYXR1dGEiaAoQU2V0U2VjcmV0UmVxdWVzdBIPCgdjbHVzdGVyGAEgASgJEgwKBG5hbWUYAiABKAkSDQoFdmFsdWUYAyABKAkSDQoFZm9yY2UYBCABKAgSFwoPcmVzdG9yZV92ZXJzaW9uGAUgASgNImEKClNlY3JldEluZm8SDwoHY2x1c3RlchgBIAEoCRIMCgRuYW1lGAIgASgJEg8KB3ZlcnNpb24YAyABKA0SEgoKdXBkYXRlZF9tcxgEIAEoARIPCgd1c2VkX2J5GAUgAygJIiUKEkxpc3RTZWNyZXRzUmVxdWVzdBIPCgdjbHVzdGVyGAEgASgJIjcKEExpc3RTZWNyZXRzUmVwbHkSIwoHc2VjcmV0cxgBIAMoCzISLmJhdHV0YS5TZWNyZXRJbmZvIjQKE0RlbGV0ZVNlY3JldFJlcXVlc3QSDwoHY2x1c3RlchgBIAEoCRIMCgRuYW1lGAIgASgJIhMKEURlbGV0ZVNlY3JldFJlcGx5IjoKEENvbmZpZ1NlY3JldFNwZWMSDQoFdmFsdWUYASABKAkSFwoPcHJldmlvdXNfdmFsdWVzGAIgAygJMvoBCg1TZWNyZXRTZXJ2aWNlEjMKA1NldBIYLmJhdHV0YS5TZXRTZWNyZXRSZXF1ZXN0GhIuYmF0dXRhLlNlY3JldEluZm8SNAoEUGxhbhIYLmJhdHV0YS5TZXRTZWNyZXRSZXF1ZXN0GhIuYmF0dXRhLkNoYW5nZVBsYW4SPAoETGlzdBIaLmJhdHV0YS5MaXN0U2VjcmV0c1JlcXVlc3QaGC5iYXR1dGEuTGlzdFNlY3JldHNSZXBseRJACgZEZWxldGUSGy5iYXR1dGEuRGVsZXRlU2VjcmV0UmVxdWVzdBoZLmJhdHV0YS5EZWxldGVTZWNyZXRSZXBseWIGcHJvdG8z", [file_batuta_change_set]);
 
 /**
  * @generated from message batuta.SetSecretRequest
@@ -44,23 +44,16 @@ export type SetSecretRequest = Message<"batuta.SetSecretRequest"> & {
   value: string;
 
   /**
-   * Only returns the plan, with its problems.
-   *
-   * @generated from field: bool dry_run = 4;
-   */
-  dryRun: boolean;
-
-  /**
    * Stores the value even if a machine would get an invalid configuration.
    *
-   * @generated from field: bool force = 5;
+   * @generated from field: bool force = 4;
    */
   force: boolean;
 
   /**
    * Instead of `value`: the earlier version whose value becomes the next version.
    *
-   * @generated from field: uint32 restore_version = 6;
+   * @generated from field: uint32 restore_version = 5;
    */
   restoreVersion: number;
 };
@@ -106,13 +99,6 @@ export type SecretInfo = Message<"batuta.SecretInfo"> & {
    * @generated from field: repeated string used_by = 5;
    */
   usedBy: string[];
-
-  /**
-   * Only in the reply of Set.
-   *
-   * @generated from field: batuta.ChangePlan plan = 6;
-   */
-  plan?: ChangePlan | undefined;
 };
 
 /**
@@ -235,6 +221,16 @@ export const SecretService: GenService<{
     methodKind: "unary";
     input: typeof SetSecretRequestSchema;
     output: typeof SecretInfoSchema;
+  },
+  /**
+   * Predicts the effects of Set. The plan has no resource if the secret has the value already.
+   *
+   * @generated from rpc batuta.SecretService.Plan
+   */
+  plan: {
+    methodKind: "unary";
+    input: typeof SetSecretRequestSchema;
+    output: typeof ChangePlanSchema;
   },
   /**
    * @generated from rpc batuta.SecretService.List
