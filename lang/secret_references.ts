@@ -2,6 +2,7 @@
 
 /** The syntax `$(secret:NAME)`, with which patches and manifests refer to write-only secrets. @module */
 
+import { CodedError } from "../base/errors.ts";
 import { REDACTED } from "../base/redact.ts";
 
 const NAME = String.raw`[A-Za-z0-9][\w.-]{0,62}`;
@@ -15,6 +16,29 @@ export const SECRET_NAME_RULE =
 
 /** Shorter lines of a value are too likely to occur in other text. */
 const SHORTEST_LINE = 20;
+
+/** The most text that secrets may add to one configuration or one manifest group, in MiB. */
+export const MAX_INSERTED_MIB = 4;
+
+/** Whether this many inserted characters exceed the limit. */
+export function isTooMuchInserted(length: number): boolean {
+  return length > MAX_INSERTED_MIB << 20;
+}
+
+/**
+ * Returns a function through which each value must pass before it is inserted. It throws
+ * `invalidArgument` at the limit, so that a few references cannot build a huge text.
+ */
+export function createInsertionLimit(): (value: string) => string {
+  let length = 0;
+  return (value) => {
+    if (!isTooMuchInserted(length += value.length)) return value;
+    throw new CodedError(
+      "invalidArgument",
+      `Cannot insert secrets: their references expand to more than ${MAX_INSERTED_MIB} MiB; use fewer references or smaller values`,
+    );
+  };
+}
 
 /** Whether a text is a valid name of a secret. */
 export function isSecretName(text: string): boolean {
@@ -33,6 +57,11 @@ export function printedForms(value: string): string[] {
   const base64 = new TextEncoder().encode(value).toBase64();
   return [...new Set([value, JSON.stringify(value).slice(1, -1), base64, value.trim(), ...lines])]
     .filter((form) => form !== "");
+}
+
+/** Whether a text contains one of the values, in any of its printed forms. */
+export function containsValues(text: string, values: readonly string[]): boolean {
+  return values.flatMap(printedForms).some((form) => text.includes(form));
 }
 
 /** Replaces the values wherever they appear in a message. */

@@ -16,26 +16,27 @@ import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterRiskStatus, RiskAcknowledgement } from "../../resources/risk/risk.ts";
 import { msOf } from "../cluster/instant.ts";
 import type { TeardownPort } from "../cluster/teardown_port.ts";
-import { PENDING_RISKS } from "./pending.ts";
-import { assessRisks, CLUSTER_ACCEPTANCE } from "./risk.ts";
+import { type PendingPorts, pendingRisks } from "./pending.ts";
+import { assessRisks, CLUSTER_ACCEPTANCE, type LocatedRisk } from "./risk.ts";
 
 /** How long an acknowledgement waits for its change to be written. */
 const UNUSED_MS = 3_600_000;
 
 const INPUTS = {
-  pending: derived(PENDING_RISKS, (found) => Object.values(found).flat()),
   acceptance: CLUSTER_ACCEPTANCE,
   acknowledgements: many(RiskAcknowledgement, LABEL_CLUSTER),
   current: quiet(one(ClusterRiskStatus)),
 };
 
 export function clusterRiskStatusController(
-  { teardown, clock }: { readonly teardown: TeardownPort; readonly clock: Clock },
+  ports: PendingPorts & { readonly teardown: TeardownPort; readonly clock: Clock },
 ): Controller {
+  const { teardown, clock } = ports;
+  const pending = derived(pendingRisks(ports), (found) => Object.values(found).flat());
   return defineController({
     name: "risk.ClusterRiskStatusController",
     primary: Cluster,
-    inputs: INPUTS,
+    inputs: { ...INPUTS, pending },
     output: ClusterRiskStatus,
     debounceMs: 200,
     gather: () => Promise.resolve({ nowMs: clock.nowMs() }),
@@ -46,7 +47,10 @@ export function clusterRiskStatusController(
 
 /** The action is the IDs of the acknowledgements to delete. */
 export function planClusterRiskStatus(
-  facts: FactsOf<typeof INPUTS> & { readonly nowMs: number },
+  facts: FactsOf<typeof INPUTS> & {
+    readonly pending: readonly LocatedRisk[];
+    readonly nowMs: number;
+  },
 ): Plan<typeof ClusterRiskStatus, readonly string[]> {
   const { pending, acceptance, acknowledgements, current, nowMs } = facts;
   const risks = assessRisks(pending, acceptance);

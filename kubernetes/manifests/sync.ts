@@ -12,7 +12,12 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { CodedError, codeOf, formatError } from "../../base/errors.ts";
-import { formatObjectName, type Manifest, objectKey } from "../../lang/yaml/manifests.ts";
+import {
+  formatObjectName,
+  type Manifest,
+  objectKey,
+  UNDELETABLE_NAMESPACES,
+} from "../../lang/yaml/manifests.ts";
 import { asTree, type Tree, valueAt } from "../objects.ts";
 import { OWNER, ownerOf, parseObjectKey, readInventory, writeInventory } from "./inventory.ts";
 import type { ApplyOptions, ObjectClient, ObjectRef } from "./object_client.ts";
@@ -30,6 +35,8 @@ export interface SyncOptions extends ApplyOptions {
   readonly onlyCreates?: boolean;
   /** Whether another set contains the object, in which case it is released instead of deleted. */
   readonly isWantedElsewhere?: (ref: ObjectRef) => boolean;
+  /** Whether a leftover may be deleted now. If not, it is only reported as `deleting`. */
+  readonly mayDelete?: (ref: ObjectRef) => boolean;
 }
 
 /** The actual or predicted result for one object. */
@@ -89,7 +96,7 @@ export async function* syncManifests(
   for (const ref of leftovers) {
     const outcome = await deleteOne(client, ref, wanted, {
       ...options,
-      isDryRun: isDryRun || !isWhole,
+      isDryRun: isDryRun || !isWhole || options.mayDelete?.(ref) === false,
     }).catch((error) => failed(client, { ref, change: "deleting" }, error));
     if (outcome?.change === "deleting") keys.add(objectKey(ref));
     if (outcome !== undefined) yield outcome;
@@ -178,9 +185,6 @@ async function checkOwner(
     refuse("it belongs to no inventory, and the inventory policy does not allow adopting it");
   }
 }
-
-/** The namespaces that Kubernetes refuses to delete. */
-const UNDELETABLE_NAMESPACES = ["default", "kube-system", "kube-public"];
 
 async function deleteOne(
   client: ObjectClient,

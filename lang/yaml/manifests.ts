@@ -148,3 +148,6 @@ function objectsOf(document: unknown): readonly unknown[] {
     ? document.items
     : [document];
 }
+
+/** The namespaces that Kubernetes refuses to delete. */
+export const UNDELETABLE_NAMESPACES: readonly string[] = ["default", "kube-system", "kube-public"];

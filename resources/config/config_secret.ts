@@ -19,13 +19,16 @@ export const ConfigSecret = defineResource({
   display: { sensitive: true },
 });
 
+/** The annotation that has a secret's version in the change history, which never has its value. */
+export const HISTORY_VERSION_KEY = "version";
+
 /** The ID of a cluster's secret. */
 export function secretId(cluster: string, name: string): string {
   return `${cluster}/${name}`;
 }
 
 /** The name of a secret within its cluster. */
-export function secretNameOf({ id }: Metadata): string {
+export function secretNameOf({ id }: Pick<Metadata, "id">): string {
   return id.slice(id.lastIndexOf("/") + 1);
 }
 

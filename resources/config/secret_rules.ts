@@ -5,7 +5,14 @@
 import { sh } from "../../base/shell.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { Metadata, Refuse } from "../../cosi/resource.ts";
-import { isSecretName, referredSecrets, SECRET_NAME_RULE } from "../../lang/secret_references.ts";
+import {
+  isSecretName,
+  isTooMuchInserted,
+  MAX_INSERTED_MIB,
+  referredSecrets,
+  SECRET_NAME_RULE,
+  SECRET_REFERENCE,
+} from "../../lang/secret_references.ts";
 import { ANNOTATION_SECRETS, LABEL_CLUSTER, LABEL_MACHINE } from "../labels.ts";
 import type { RuleContext } from "../rules.ts";
 import { ConfigSecret, listedSecrets, secretId } from "./config_secret.ts";
@@ -37,8 +44,22 @@ export function checkSecrets(
       refuse(FIELD, `names the secret "${name}", which the cluster lacks; run "${command}"`);
     }
   }
-  for (const name of referredSecrets(textOf(spec, context))) {
+  const text = textOf(spec, context);
+  for (const name of referredSecrets(text)) {
     if (!names.includes(name)) refuse(FIELD, `must list "${name}", to which spec.data refers`);
+  }
+  const lengths = new Map(
+    names.map((
+      name,
+    ) => [name, context.find(ConfigSecret, secretId(cluster, name))?.spec.value.length]),
+  );
+  const inserted = text.matchAll(SECRET_REFERENCE)
+    .reduce((sum, [, name = ""]) => sum + (lengths.get(name) ?? 0), 0);
+  if (isTooMuchInserted(inserted)) {
+    refuse(
+      "spec.data",
+      `has references to secrets that expand to more than ${MAX_INSERTED_MIB} MiB`,
+    );
   }
 }
 

@@ -58,7 +58,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     EtcdRestoreConflict ForeignFinalizer HardwareMismatch HealthGateFailed ImportChangesMachines InstallationFailed
     GitAccessDenied GitAccountMissing GitChangesRefused GitCommitInvalid GitConfirmationRequired
     GitHostKeyChanged GitLimitExceeded GitOwnershipConflict
-    GitRiskNotAcknowledged GitSourceSuspended SecretNotFound
+    GitRiskNotAcknowledged GitSourceSuspended ManifestDataLoss SecretNotFound
     InstallationNeedsReboot ConfigReturnsAfterReset InstallerPullFailed InvalidConfig InvalidConfigPatch JoinTokenInvalid JoinTokenNoLongerValid
     KubernetesUpgradeFailed LoadBalancerPortsExhausted MachineCredentialsMismatch
     MachineNotUpgraded MachineRevoked MachineSetConfigErrors MachineUnhealthy ManifestsFailed

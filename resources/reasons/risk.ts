@@ -61,6 +61,10 @@ export const RiskReason = defineReasons({
     "The cluster's Talos or Kubernetes version was set below the running one, for example by an outdated template.",
     "Restore the running version, or acknowledge the risk to downgrade.",
   ),
+  ManifestDataLoss: risk(
+    "A manifest group would delete a Namespace, a CRD, a volume or its claim, or all its objects.",
+    "Add the objects again or move them to another group, or acknowledge the risk.",
+  ),
   UnusableConfigValue: risk(
     "Talos would accept a value, and then ignore it or fail when it uses it.",
     "Correct the value in the config patch.",

@@ -10,6 +10,8 @@
 import { create } from "@bufbuild/protobuf";
 import { CodedError } from "../../base/errors.ts";
 import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
+import { refOf } from "../../cosi/resource.ts";
+import type { RawResource } from "../../cosi/state/raw_resource.ts";
 import {
   type ApplyChangesReply,
   ApplyChangesReplySchema,
@@ -52,6 +54,8 @@ export interface ApplyOptions {
  */
 export interface ChangeSets {
   plan(changes: readonly Change[], requester: Requester): Promise<ChangePlan>;
+  /** Plans a write that the caller has authorized itself, of a type that clients cannot read. */
+  planHidden(resource: RawResource, requester: Requester): Promise<ChangePlan>;
   apply(
     changes: readonly Change[],
     requester: Requester,
@@ -87,6 +91,20 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
         const plan = planOf(trial, replyOf(trial, await predict(trial)));
         await addResourceDiffs(plan, trial, decompressor);
         return plan;
+      }),
+    planHidden: (resource, requester) =>
+      inTurn(requester, async () => {
+        // The write is no step, so that neither a diff nor the fingerprint depends on its content.
+        const empty = await tryChanges(options, [], requester);
+        const ref = refOf(resource.metadata, resource.metadata.id);
+        empty.context.after.put(resource);
+        const trial = {
+          ...empty,
+          context: { ...empty.context, made: [{ index: 0, ref }] },
+          outcomes: [options.state.peek(ref) === undefined ? "created" : "updated"],
+          versions: [{ ref, version: 0 }],
+        };
+        return planOf(trial, replyOf(trial, await predict(trial)));
       }),
     async apply(changes, requester, { force = false, fingerprint = "" } = {}) {
       const { plan, ...writes } = await inTurn(requester, async () => {

@@ -17,6 +17,7 @@ import type { MachineStore } from "../../link/logs/machine_store.ts";
 import { HistoryService, type PastChange } from "../../proto/gen/batuta/history_pb.ts";
 import { type Role, satisfies } from "../../resources/auth/roles.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ConfigSecret } from "../../resources/config/config_secret.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { permissionsOf } from "../../resources/permissions.ts";
 import { type Decompress, encodeYamlSpec } from "../../resources/yaml_spec.ts";
@@ -37,6 +38,12 @@ const EVENT_LENGTH = 1_000;
 function presentClusterOf(state: StateView, { cluster, timeMs }: PastChange): string {
   const present = state.peek(refOf(Cluster, cluster));
   return present !== undefined && instantMs(present.metadata.created) <= timeMs ? cluster : "";
+}
+
+function roleToRead(change: PastChange): Role | undefined {
+  if (change.type === ConfigSecret.type) return "Operator";
+  const type = KEPT_TYPES.get(change.type);
+  return type && permissionsOf(type).read;
 }
 
 function hasWords({ actor, verb, type, id, cluster }: PastChange, words: string[]): boolean {
@@ -66,8 +73,8 @@ export function createHistoryService({ authorizer, state, book, logs, secretsOf,
       const role = roles.get(cluster) ??
         authorizer.permissionsOn(authorizer.principalOf(call), cluster).role;
       roles.set(cluster, role);
-      const type = KEPT_TYPES.get(change.type);
-      if (type === undefined || !satisfies(role, permissionsOf(type).read)) return [];
+      const needed = roleToRead(change);
+      if (needed === undefined || !satisfies(role, needed)) return [];
       return role === "Reader" || role === "None" ? { ...change, actor: "" } : change;
     });
   };
@@ -85,6 +92,11 @@ export function createHistoryService({ authorizer, state, book, logs, secretsOf,
     },
     readChange: ({ number }, call) => {
       const [change] = seenBy(call, (each) => each.number === number);
+      if (change?.type === ConfigSecret.type) {
+        const [before, after] = [change.before, change.after]
+          .map((content) => content && { ...content, yamlSpec: "{}" });
+        return { ...change, before, after };
+      }
       const schema = KEPT_TYPES.get(change?.type ?? "")?.schema;
       if (change === undefined || schema === undefined) {
         throw new CodedError(

@@ -14,7 +14,11 @@ import {
   BOOTSTRAP_DRY_RUN,
   readBootstrapManifests,
 } from "../../controllers/kubernetes/manifests/bootstrap.ts";
-import { differenceOf, pathOf } from "../../controllers/kubernetes/manifests/difference.ts";
+import {
+  differenceOf,
+  pathOf,
+  withoutSecretValues,
+} from "../../controllers/kubernetes/manifests/difference.ts";
 import { readMembers } from "../../controllers/kubernetes/upgrade/members.ts";
 import { checkUpgrade } from "../../controllers/kubernetes/upgrade/pre_checks.ts";
 import { clusterLockOf } from "../../controllers/rollout/slot_state.ts";
@@ -29,7 +33,9 @@ import {
   KubernetesSyncManifestResponse_ResponseType as ResponseType,
 } from "../../proto/gen/omni/management_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ConfigSecret, valuesOf } from "../../resources/config/config_secret.ts";
 import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import type { CallContext } from "../../rpc/grpc/service.ts";
 import type { KubernetesCalls } from "../../talos/kubernetes_calls.ts";
@@ -150,7 +156,9 @@ async function* sync(
   const { target, wanted } = await readBootstrapManifests(name, reader, calls, signal);
   const errors: string[] = [];
   const rolling: ObjectOutcome[] = [];
-  for await (const outcome of manifests.sync(target, wanted, syncOptionsOf(request), signal)) {
+  const values = valuesOf(await reader.list(ConfigSecret, { labels: { [LABEL_CLUSTER]: name } }));
+  for await (const result of manifests.sync(target, wanted, syncOptionsOf(request), signal)) {
+    const outcome = withoutSecretValues(result, values);
     const { ref, change, error, before, after } = outcome;
     if (error !== undefined) errors.push(error);
     // Nothing is deleted after a failure, so do not send deletions, which the client would print as

@@ -4,7 +4,6 @@
 
 import { create } from "@bufbuild/protobuf";
 import { redactParameters } from "../../base/redact.ts";
-import { isDryRun } from "../../controllers/kubernetes/manifests/group_pass.ts";
 import {
   digestOfGroup,
   failureOfGroup,
@@ -35,7 +34,10 @@ import { ClusterMachineConfigPatch } from "../../resources/config/cluster_machin
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { ConfigSecret, selectSecrets } from "../../resources/config/config_secret.ts";
 import { MachineConfigGenOption } from "../../resources/config/machine_config_gen_option.ts";
-import { KubernetesManifestGroup } from "../../resources/kubernetes/kubernetes_manifest_group.ts";
+import {
+  isDryRun,
+  KubernetesManifestGroup,
+} from "../../resources/kubernetes/kubernetes_manifest_group.ts";
 import { KubernetesManifestGroupStatus } from "../../resources/kubernetes/kubernetes_manifest_group_status.ts";
 import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
 import { KubernetesUpgradeStatus } from "../../resources/kubernetes/kubernetes_upgrade_status.ts";

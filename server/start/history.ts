@@ -26,7 +26,11 @@ export function startHistory(
     readonly logs: MachineChannel["logs"];
     readonly decompress: Decompress;
   },
-): { readonly policy: AccessPolicy; readonly history: Service } {
+): {
+  readonly policy: AccessPolicy;
+  readonly history: Service;
+  readonly book: ChangeHistory | undefined;
+} {
   const findArchive = archivesOf(context.config);
   const policy = withBackupChecks(createPolicy(parts), { ...parts, findArchive });
   const book = openChangeHistory(context, parts.state);
@@ -34,6 +38,7 @@ export function startHistory(
   return {
     policy: book === undefined ? policy : withRecording(policy, { ...parts, book }),
     history: createHistoryService({ ...parts, book, secretsOf }),
+    book,
   };
 }
 

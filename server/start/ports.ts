@@ -171,7 +171,7 @@ export async function serveApi(
   const { authorizer } = apiPort;
   const checks = { authorizer, types: CATALOGUE, state, decompressor };
   const decompress = readable(decompressor.decompress);
-  const { policy, history } = startHistory(context, { ...checks, logs, decompress });
+  const { policy, history, book } = startHistory(context, { ...checks, logs, decompress });
   const factory = context.offlineFactory ?? connectImageFactory(config.imageFactory);
   const { service, ...reading } = serveState(context, state, { policy, factory, runtime });
   for (const reason of describeExposure(config, CATALOGUE)) log.warn("api is public", { reason });
@@ -195,6 +195,7 @@ export async function serveApi(
       kubernetes.service,
       ...viewServices(context, { ...checks, ...reading, logs, talos: machines }, sessions, planes),
       createChangeSetService(changeSets),
+      createSecretService({ ...common, changeSets, book }),
       createRolloutStatusService({ ...common, runtime }),
       ...standaloneServices(context, apiPort, state),
       createDryRunService({ ...checks, clock: systemClock }),
@@ -231,7 +232,6 @@ function standaloneServices(context: Context, apiPort: ApiPort, state: StateCore
   return [
     createAddressService(state, config, apiPort),
     createBundleService(context, servedJoinUrls(config)),
-    createSecretService(common),
     createRecoveryKeyService(common),
     createExportService({ ...common, config }),
   ];

@@ -11,7 +11,12 @@
  */
 
 import { CodedError } from "../../base/errors.ts";
-import { mapStrings, maskValues, SECRET_REFERENCE } from "../../lang/secret_references.ts";
+import {
+  createInsertionLimit,
+  mapStrings,
+  maskValues,
+  SECRET_REFERENCE,
+} from "../../lang/secret_references.ts";
 import {
   type ConfigModel,
   documentId,
@@ -70,12 +75,13 @@ function mapModel(
  * Replaces the enabled references in the string values of a configuration.
  *
  * @throws CodedError `invalidArgument` for a reference in a key or in the name of a document,
- *   and for a multi-line value that begins with a space.
+ *   for a multi-line value that begins with a space, and if the values are too large in all.
  */
 export function insertSecrets(config: string, secrets: ReadonlyMap<string, SecretValue>): string {
   const places: Place[] = [];
   const model = loadConfig(config);
   refuseMisplaced(model, secrets);
+  const limited = createInsertionLimit();
   const inserted = mapModel(model, (text, path) => {
     const spans: Span[] = [];
     let shift = 0;
@@ -84,7 +90,7 @@ export function insertSecrets(config: string, secrets: ReadonlyMap<string, Secre
       if (value === undefined) return whole;
       spans.push([offset + shift, offset + shift + value.length, `$(secret:${name}@${version})`]);
       shift += value.length - whole.length;
-      return value;
+      return limited(value);
     });
     if (spans.length > 0 && /^\n* /.test(result) && result.includes("\n")) {
       throw new CodedError(

@@ -16,7 +16,6 @@ import {
   type GitSourceSettingsSchema,
   type GitSourceStatusSpec,
 } from "../../proto/gen/batuta/git_source_pb.ts";
-import { RolloutStatusService } from "../../proto/gen/batuta/rollout_status_pb.ts";
 import { AccessPolicy } from "../../resources/auth/access_policy.ts";
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -147,10 +146,7 @@ Deno.test("a source applies its commit, marks the resources, corrects drift and 
   await keeping({ intervalSeconds: 7200 });
   equal((await site.sync()).code, "");
 
-  const rollouts = createClient(RolloutStatusService, site.admin.channel);
-  equal((await rollouts.get({ cluster: "a" })).activeSource, "fleet");
   await site.client.suspend({ name: "fleet", suspended: true });
-  equal((await rollouts.get({ cluster: "a" })).activeSource, "");
   await site.repository.commit({ "fleet/x.yaml": machineClass("x") });
   // Replacing the settings does not resume the source.
   const held = await site.add();

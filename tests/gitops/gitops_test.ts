@@ -5,7 +5,8 @@
 import { putResource } from "../../cosi/typed.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { CLUSTER } from "../support/emulated_cluster.ts";
-import { planChange, planCreation, refuseBadPatch } from "./plan_steps.ts";
+import { planChange, planCreation, refuseBadPatch, refuseUpgradeOfManaged } from "./plan_steps.ts";
+import { holdPruning } from "./pruning_steps.ts";
 import { useSecret } from "./secret_steps.ts";
 import { startPipeline } from "./site.ts";
 import {
@@ -21,6 +22,8 @@ const STEPS = {
   "Terraform changes the cluster, and its plan settles": updateWithTerraform,
   "ctl apply refuses a patch that gives no configuration, unless forced": refuseBadPatch,
   "a secret rolls out and is rotated, and nothing shows its value": useSecret,
+  "an emptied manifest group deletes nothing before an acknowledgement": holdPruning,
+  "ctl refuses to upgrade a cluster of an active git source": refuseUpgradeOfManaged,
   "Terraform destroys the nodes, then the sets, then the cluster": destroyWithTerraform,
 };
 

@@ -5,19 +5,22 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { planChanges } from "../../cli/ctl/plan/change_set.ts";
 import type { PlanSummary } from "../../cli/ctl/plan/summary.ts";
-import { peekResource, removeResource } from "../../cosi/typed.ts";
+import { peekResource, putResource, removeResource, replaceResource } from "../../cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import {
+  ANNOTATION_MANAGED_BY_GITOPS,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
 import { MachineJoinConfig } from "../../resources/link/machine_join_config.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
+import { GitSource } from "../../resources/source/git_source.ts";
+import { managerNameOf } from "../../resources/source/managed.ts";
 import { put } from "../../server/changes/testing.ts";
 import { CLUSTER } from "../support/emulated_cluster.ts";
 import { TALOS_VERSION } from "../support/server_process.ts";
@@ -90,4 +93,23 @@ export async function refuseBadPatch(site: Site): Promise<void> {
   await site.until("the patch is reported", errorOf);
   for (const id of ["typo", "cni"]) await removeResource(state, ConfigPatch, id);
   await site.until("the error is gone", () => !errorOf());
+}
+
+/** `cluster upgrade` leaves a cluster to its git source, unless that is suspended. */
+export async function refuseUpgradeOfManaged({ ctl, server: { state } }: Site): Promise<void> {
+  const annotate = async (annotations: Readonly<Record<string, string>>): Promise<void> => {
+    const cluster = peekResource(state, Cluster, CLUSTER);
+    ok(cluster);
+    await replaceResource(state, Cluster, cluster, { spec: cluster.spec, annotations });
+  };
+  const errorsWith = async (suspended: boolean): Promise<string> => {
+    await putResource(state, GitSource, { id: "fleet", spec: { suspended } });
+    return (await ctl(`cluster upgrade ${CLUSTER} --talos 9.9.9`)).errors;
+  };
+  const before = peekResource(state, Cluster, CLUSTER)?.metadata.annotations ?? {};
+  await annotate({ ...before, [ANNOTATION_MANAGED_BY_GITOPS]: managerNameOf("fleet") });
+  match(await errorsWith(false), /"fleet" manages it.*"batuta ctl source suspend fleet"/);
+  match(await errorsWith(true), /spec\.talosVersion/);
+  await removeResource(state, GitSource, "fleet");
+  await annotate(before);
 }

@@ -89,7 +89,10 @@ export async function useSecret(site: Site): Promise<void> {
   deepStrictEqual((await ctl(`secret set ${CLUSTER} token`, `${FIRST}\n`)).code, 0);
   await applyChanges(channel, [patch("t"), manifest]);
   await untilDelivered(site, FIRST);
-  await secrets.set({ ...KEY, value: SECOND });
+  const plan = await ctl(`secret set ${CLUSTER} token --dry-run`, SECOND);
+  match(plan.out, /^ +\+ +t: a\$\(secret:token@2\)z$[^]*Applies the objects of uses/m);
+  doesNotMatch(plan.out + plan.errors, ANY_VALUE);
+  deepStrictEqual((await secrets.set({ ...KEY, value: SECOND })).version, 2);
   await untilDelivered(site, SECOND);
   await site.settle();
 
@@ -102,13 +105,22 @@ export async function useSecret(site: Site): Promise<void> {
   ok(masked.includes(FIRST) && masked.includes(SECOND));
   match((await ctl("secret list")).out, /\none +token +2 .* ConfigPatches\/uses,/);
 
+  const history = await ctl("history --search secret --diff");
+  match(history.out, /updated by ci@[^]*?^-.*version: "1"\n\+.*version: "2"$/m);
+  doesNotMatch(history.out, ANY_VALUE);
+  match((await ctl(`revert ${/^# (\d+)/.exec(history.out)?.[1]}`)).out, /is at version 3/);
+  await untilDelivered(site, FIRST);
+
   await rejects(secrets.delete(KEY), /is used by ConfigPatches.*uses, KubernetesManifestGroups/);
   await applyChanges(channel, [
     remove(ConfigPatch, "uses"),
     remove(KubernetesManifestGroup, "uses"),
   ]);
   await secrets.delete(KEY);
-  await site.until("the worker has lost the value", () => !worker.disk.config?.includes(SECOND));
+  await site.until(
+    "the worker has lost the value",
+    () => !ANY_VALUE.test(worker.disk.config ?? ""),
+  );
   await site.settle();
   doesNotMatch(storedText(site), ANY_VALUE);
 }

@@ -6,6 +6,7 @@ import { CodedError } from "../../../base/errors.ts";
 import type { Metadata } from "../../../cosi/resource.ts";
 import { findRaw, newMetadata } from "../../../cosi/typed.ts";
 import { HistoryService, type PastChange } from "../../../proto/gen/batuta/history_pb.ts";
+import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import {
   ANNOTATION_CLUSTER_LOCK_GUARD,
   ANNOTATION_CLUSTER_LOCKED,
@@ -20,6 +21,7 @@ import { readHostNames } from "../machine/name.ts";
 import { applyChange, deleteChange } from "../plan/change_set.ts";
 import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
 import { resolveType, shortNameOf } from "../resource/type_names.ts";
+import { revertSecretChange } from "../secret/write.ts";
 import { diffOf, readChangeNumber, resolveFilter, shownIdOf } from "./history.ts";
 
 const LOCK_KEYS = [
@@ -69,6 +71,9 @@ export async function runRevert(
       );
     }
     const change = await history.readChange({ number });
+    if (change.type === ConfigSecret.type) {
+      return await revertSecretChange(channel, change, options);
+    }
     const { before, after } = change;
     if (before === undefined && after === undefined) {
       throw new CodedError(

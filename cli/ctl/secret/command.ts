@@ -3,13 +3,26 @@
 /** Declares `batuta ctl secret`. @module */
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
-import { commandGroup, listCommand, serverCommand, yesOption } from "../options.ts";
+import {
+  acceptRiskOption,
+  commandGroup,
+  dryRunOption,
+  listCommand,
+  serverCommand,
+  yesOption,
+} from "../options.ts";
+
+function writeCommand(name: string, description: string) {
+  return serverCommand(name, description).addOption(dryRunOption()).addOption(yesOption())
+    .addOption(acceptRiskOption())
+    .option("--force", "store the value even if a machine would get an invalid configuration");
+}
 
 /** The command `secret`. */
 export function secretCommand(): CommandUnknownOpts {
   const load = () => import("./secret.ts");
   return commandGroup("secret", "manage write-only secrets for config patches and manifests", [
-    serverCommand("set", "create a secret or replace its value, which is read from standard input")
+    writeCommand("set", "create a secret or replace its value, which is read from standard input")
       .argument("<cluster>", "cluster name; the cluster need not exist yet")
       .argument("<name>", "secret name")
       .option("--from-file <path>", "read the value from a file")
@@ -18,6 +31,11 @@ export function secretCommand(): CommandUnknownOpts {
           .conflicts("fromFile"),
       )
       .action(async (cluster, name, options) => (await load()).runSet(cluster, name, options)),
+    writeCommand("revert", "give a secret its previous value again, as a new version")
+      .argument("<cluster>", "cluster name")
+      .argument("<name>", "secret name")
+      .option("--to-version <number>", "one of the five earlier versions, instead of the last")
+      .action(async (cluster, name, options) => (await load()).runRevert(cluster, name, options)),
     listCommand("list secrets and the resources that use them, without their values")
       .argument("[cluster]", "cluster name (default: all clusters)")
       .action(async (cluster, options) => (await load()).runList(cluster ?? "", options)),

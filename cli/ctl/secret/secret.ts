@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** `batuta ctl secret`: sets, lists and deletes write-only secrets. @module */
+/** `batuta ctl secret`: sets, reverts, lists and deletes write-only secrets. @module */
 
 import { CodedError, codeOf } from "../../../base/errors.ts";
 import { SecretService } from "../../../proto/gen/batuta/secret_pb.ts";
-import { createClient } from "../../../rpc/client.ts";
+import { type Channel, createClient } from "../../../rpc/client.ts";
 import { readText } from "../../input_file.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
@@ -12,16 +12,21 @@ import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { printRows } from "../output/rows.ts";
 import type { Format } from "../resource/output.ts";
+import { readCount } from "../usage.ts";
+import { type SecretWriteOptions, setSecret } from "./write.ts";
 
 type Secrets = ReturnType<typeof createClient<typeof SecretService>>;
 
-interface SetOptions extends ConnectOptions {
+interface SetOptions extends SecretWriteOptions {
   readonly fromFile?: string;
   readonly fromEnv?: string;
 }
 
-function withSecrets<T>(options: ConnectOptions, work: (secrets: Secrets) => Promise<T>) {
-  return withState(options, (_, channel) => work(createClient(SecretService, channel)))
+function withSecrets<T>(
+  options: ConnectOptions,
+  work: (secrets: Secrets, channel: Channel) => Promise<T>,
+) {
+  return withState(options, (_, channel) => work(createClient(SecretService, channel), channel))
     .catch((error) => {
       if (codeOf(error) !== "unimplemented") throw error;
       const text = "Cannot use secrets: the server is older than this client; upgrade the server";
@@ -47,11 +52,27 @@ function readValue({ fromFile = "-", fromEnv }: SetOptions): string {
 /** Creates a secret or replaces its value. */
 export async function runSet(cluster: string, name: string, options: SetOptions): Promise<void> {
   const value = readValue(options);
-  const { version } = await withSecrets(
-    options,
-    (secrets) => secrets.set({ cluster, name, value }),
-  );
-  writeOutput(`secret "${name}" of cluster "${cluster}" is at version ${version}\n`);
+  await withSecrets(options, (_, channel) => setSecret(channel, { cluster, name, value }, options));
+}
+
+/** Gives a secret an earlier value, by default the previous one. */
+export async function runRevert(
+  cluster: string,
+  name: string,
+  options: SecretWriteOptions & { readonly toVersion?: string },
+): Promise<void> {
+  const { toVersion } = options;
+  const given = toVersion === undefined ? undefined : readCount("--to-version", toVersion, 1);
+  await withSecrets(options, async (secrets, channel) => {
+    const found = (await secrets.list({ cluster })).secrets.find((each) => each.name === name);
+    const action = `Cannot revert secret "${name}" of cluster "${cluster}"`;
+    if (found === undefined) throw new CodedError("notFound", `${action}: it does not exist`);
+    const restoreVersion = given ?? found.version - 1;
+    if (restoreVersion === 0) {
+      throw new CodedError("failedPrecondition", `${action}: it has no earlier value`);
+    }
+    await setSecret(channel, { cluster, name, restoreVersion }, options);
+  });
 }
 
 /** Prints one row for each secret. */

@@ -14,10 +14,13 @@ import {
 } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterKubernetesManifestsStatus } from "../../../resources/kubernetes/cluster_kubernetes_manifests_status.ts";
-import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import {
+  isDryRun,
+  KubernetesManifestGroup,
+  type ManifestGroup,
+} from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
 import { KubernetesManifestGroupStatus } from "../../../resources/kubernetes/kubernetes_manifest_group_status.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { isDryRun, type ManifestGroup } from "./group_pass.ts";
 import { failureOfGroup, isStatusOf } from "./group_progress.ts";
 
 const INPUTS = {

@@ -3,6 +3,7 @@
 /** Formats the change of a Kubernetes object as a unified diff. @module */
 
 import type { ObjectOutcome } from "../../../kubernetes/manifests/sync.ts";
+import { containsValues, maskValues } from "../../../lang/secret_references.ts";
 import { formatObjectName } from "../../../lang/yaml/manifests.ts";
 import { PATCH_LAYOUT, writeYaml, type YamlValue } from "../../../lang/yaml/write.ts";
 import { diffTexts } from "../../../talos/config/diff.ts";
@@ -11,6 +12,30 @@ import { diffTexts } from "../../../talos/config/diff.ts";
 export function pathOf({ ref }: ObjectOutcome): string {
   const api = [ref.group, ref.version].filter((part) => part).join("/");
   return `${api && `${api}.`}${formatObjectName(ref)}`;
+}
+
+/**
+ * The outcome without the contents of an object that has the value of a write-only secret. Masking
+ * the value would not be enough: the other side of the diff may have one that is no longer known.
+ */
+export function withoutSecretValues(
+  outcome: ObjectOutcome,
+  values: readonly string[],
+): ObjectOutcome {
+  const { ref, before, after, error } = outcome;
+  const masked = error === undefined ? outcome : { ...outcome, error: maskValues(error, values) };
+  if (values.length === 0 || !containsValues(JSON.stringify([before, after]), values)) {
+    return masked;
+  }
+  const { apiVersion = "" } = after ?? before ?? {};
+  const { kind, namespace, name } = ref;
+  const hidden = (side: string) => ({
+    apiVersion,
+    kind,
+    metadata: namespace === "" ? { name } : { name, namespace },
+    content: `(${side}; not shown, because it contains a secret)`,
+  });
+  return { ...masked, before: before && hidden("old"), ...after && { after: hidden("new") } };
 }
 
 /** A unified diff; empty if nothing changes. */

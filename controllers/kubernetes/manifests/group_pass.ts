@@ -14,13 +14,13 @@ import type { Resource } from "../../../cosi/resource.ts";
 import type { ManifestApi } from "../../../kubernetes/manifests/manifest_api.ts";
 import type { ObjectOutcome } from "../../../kubernetes/manifests/sync.ts";
 import type { KubernetesTarget } from "../../../kubernetes/target.ts";
-import { mapStrings, maskValues, SECRET_REFERENCE } from "../../../lang/secret_references.ts";
 import {
-  type Manifest,
-  objectKey,
-  type ObjectName,
-  parseManifests,
-} from "../../../lang/yaml/manifests.ts";
+  createInsertionLimit,
+  mapStrings,
+  maskValues,
+  SECRET_REFERENCE,
+} from "../../../lang/secret_references.ts";
+import { type Manifest, objectKey, parseManifests } from "../../../lang/yaml/manifests.ts";
 import {
   type KubernetesManifestGroupStatusSpec_Item as Item,
   KubernetesManifestGroupStatusSpec_ItemSchema as ItemSchema,
@@ -31,12 +31,12 @@ import {
   selectSecrets,
   valuesOf,
 } from "../../../resources/config/config_secret.ts";
-import type { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
-import { ANNOTATION_DRY_RUN } from "../../../resources/labels.ts";
+import {
+  isDryRun,
+  type ManifestGroup,
+} from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { keysOf, keysWantedBy } from "../../risk/pruning.ts";
 import { differenceOf } from "./difference.ts";
-
-/** A group of manifests. */
-export type ManifestGroup = Resource<typeof KubernetesManifestGroup>;
 
 /** The dependencies of a sync. */
 export interface GroupPorts {
@@ -59,38 +59,10 @@ export interface GroupPass {
 const MAX_SHOWN = 256 * 1024;
 const NO_DIFF = "(not shown, because the group uses secrets)";
 
-/** Whether the group is annotated as a dry run, which reports changes without applying them. */
-export function isDryRun({ metadata }: ManifestGroup): boolean {
-  return !/^\s*false\s*$/i.test(metadata.annotations[ANNOTATION_DRY_RUN] ?? "false");
-}
-
 /** The name of the group's inventory. An ID may contain characters that object names must not. */
 function inventoryOf(id: string): string {
   const hash = createHash("sha256").update(id).digest("hex").slice(0, 8);
   return `batuta-manifests-${id.toLowerCase().replace(/[^a-z0-9]+/g, "-").slice(0, 60)}-${hash}`;
-}
-
-/** The possible keys of an object, since only the cluster knows whether its kind is namespaced. */
-function keysOf(name: ObjectName): string[] {
-  return [name.namespace || "default", ""].map((namespace) => objectKey({ ...name, namespace }));
-}
-
-/** The objects that other groups declare, and their namespaces. */
-function keysElsewhere(
-  id: string,
-  { groups }: GroupPass,
-  { manifestText }: GroupPorts,
-): Set<string> {
-  return new Set(
-    groups.filter(({ metadata }) => metadata.id !== id && metadata.phase === "running")
-      .flatMap((other) => parseManifests(manifestText(other)))
-      .flatMap((
-        each,
-      ) => [
-        ...keysOf(each),
-        objectKey({ group: "", kind: "Namespace", namespace: "", name: each.namespace }),
-      ]),
-  );
 }
 
 /** Runs a sync. After a failure the result still lists the objects that were processed. */
@@ -105,6 +77,7 @@ export async function syncManifestGroup(
   const onlyShows = isDryRun(group) && phase === "running";
   const previous = new Map(pass.previous.map((item) => [objectKey(item), item]));
   const items = new Map<string, Item>();
+  const others = pass.groups.filter(({ metadata }) => metadata.id !== id);
   let elsewhere: Set<string> | undefined;
   let room = MAX_SHOWN;
   const values = valuesOf(pass.secrets);
@@ -131,7 +104,9 @@ export async function syncManifestGroup(
       onlyCreates,
       leftovers: onlyCreates || isDryRun(group) && !onlyShows ? "release" : "delete",
       isWantedElsewhere: (ref) =>
-        (elsewhere ??= keysElsewhere(id, pass, ports)).has(objectKey(ref)),
+        (elsewhere ??= keysWantedBy(others, ports.manifestText)).has(objectKey(ref)),
+      // The risk check knows only the objects in the status. This pass adds the others to it.
+      mayDelete: (ref) => (previous.get(objectKey(ref))?.state ?? "pending") !== "pending",
     }, signal);
     for await (const outcome of outcomes) {
       if (outcome.change !== "deleted") {
@@ -150,8 +125,12 @@ function withSecrets(
   secrets: ReadonlyMap<string, { readonly value: string }>,
 ): Manifest[] {
   if (secrets.size === 0) return manifests;
+  const limited = createInsertionLimit();
   const insert = (text: string) =>
-    text.replace(SECRET_REFERENCE, (whole, name: string) => secrets.get(name)?.value ?? whole);
+    text.replace(
+      SECRET_REFERENCE,
+      (whole, name: string) => limited(secrets.get(name)?.value ?? whole),
+    );
   return manifests.map((manifest) => ({
     ...manifest,
     object: mapStrings(manifest.object, insert) as Manifest["object"],

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, doesNotMatch, match } from "node:assert/strict";
+import { deepStrictEqual, doesNotMatch, fail, match } from "node:assert/strict";
 import { fakeResource } from "../../../cosi/testing.ts";
 import type { KubernetesTarget } from "../../../kubernetes/target.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
@@ -43,4 +43,20 @@ async function dryRun(annotations: Record<string, string>) {
 Deno.test("a manifest gets only the secrets that its group lists, and no status shows them", async () => {
   deepStrictEqual(await dryRun({ [ANNOTATION_SECRETS]: "a" }), [{ a: VALUE }]);
   deepStrictEqual(await dryRun({}), [{ a: "$(secret:a)" }]);
+});
+
+Deno.test("references that aliases multiply beyond the limit stop a group before its sync", async () => {
+  const data = `{apiVersion: v1, kind: List2, metadata: {name: m}, a: &a "${
+    "$(secret:a)".repeat(10)
+  }", b: [${"*a,".repeat(10)}]}`;
+  const annotations = { [ANNOTATION_SECRETS]: "a" };
+  const group = fakeResource(KubernetesManifestGroup, "g", { data }, { annotations });
+  const secrets = [fakeResource(ConfigSecret, "c/a", { value: "z".repeat(64 << 10) })];
+  const { error } = await syncManifestGroup(
+    group,
+    { target: {} as KubernetesTarget, previous: [], groups: [group], secrets },
+    { manifestText: () => data, manifests: { sync: () => fail("the group was applied") } },
+    new AbortController().signal,
+  );
+  match(error, /expand to more than 4 MiB/);
 });

@@ -16,7 +16,11 @@ import { KubernetesManifestGroupSpec_Mode as Mode } from "../../../proto/gen/omn
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { LoadBalancerStatus } from "../../../resources/cluster/load_balancer_status.ts";
 import { ConfigSecret, selectSecrets } from "../../../resources/config/config_secret.ts";
-import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import {
+  isDryRun,
+  KubernetesManifestGroup,
+  type ManifestGroup,
+} from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
 import { KubernetesManifestGroupStatus } from "../../../resources/kubernetes/kubernetes_manifest_group_status.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
@@ -25,14 +29,10 @@ import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { KubernetesReason } from "../../../resources/reasons/kubernetes.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../cluster/kubernetes_target.ts";
 import { listedNames } from "../../cluster/listed.ts";
+import { findPruning } from "../../risk/pruning.ts";
+import { ACCEPTANCE, findRiskHold, type Risk } from "../../risk/risk.ts";
 import { findWriteBlocker } from "../write_blocker.ts";
-import {
-  type GroupPass,
-  type GroupPorts,
-  isDryRun,
-  type ManifestGroup,
-  syncManifestGroup,
-} from "./group_pass.ts";
+import { type GroupPass, type GroupPorts, syncManifestGroup } from "./group_pass.ts";
 import { detailsOf, digestOfGroup, failureOfGroup, isStatusOf } from "./group_progress.ts";
 import { appliedBeforeMove, isMoving } from "./moved_group.ts";
 
@@ -45,17 +45,21 @@ const INPUTS = {
   statuses: quiet(siblings(KubernetesManifestGroupStatus, LABEL_CLUSTER)),
   secrets: siblings(ConfigSecret, LABEL_CLUSTER),
   current: one(KubernetesManifestGroupStatus),
+  acceptance: ACCEPTANCE,
 };
 
 interface GroupFacts extends FactsOf<typeof INPUTS> {
   readonly target: KubernetesTarget | undefined;
   readonly nowMs: number;
+  readonly risks: readonly Risk[];
 }
 
 type GroupPlan = Plan<typeof KubernetesManifestGroupStatus, GroupPass>;
 
 /** The interval at which drift is corrected. */
 const DRIFT_MS = 5 * 60_000;
+
+const HOLD_MS = 10_000;
 
 /** After this time a deleted group is destroyed, even if some of its objects remain. */
 const REMOVAL_MS = 10 * 60_000;
@@ -70,8 +74,9 @@ export function manifestGroupStatusController(
     output: KubernetesManifestGroupStatus,
     plansTeardown: true,
     actTimeoutMs: 15 * 60_000,
-    gather: async ({ metadata }, reader) => ({
-      target: await findKubernetesTarget(metadata.labels[LABEL_CLUSTER] ?? "", reader),
+    gather: async (group, reader, { inputs: { current, groups } }) => ({
+      target: await findKubernetesTarget(group.metadata.labels[LABEL_CLUSTER] ?? "", reader),
+      risks: findPruning(group, current, groups, ports.manifestText).risks,
     }),
     plan: planManifestGroup,
     act: async (group, pass, { signal }) => ({
@@ -133,6 +138,9 @@ function planPass(group: ManifestGroup, facts: GroupFacts): GroupPlan {
   if (missing !== undefined && group.metadata.phase === "running") {
     return wait(ConfigReason.SecretNotFound(missing));
   }
+  const hold = findRiskHold(facts.risks, facts.acceptance);
+  // Another group may be about to take the objects over, which triggers no reconcile.
+  if (hold !== undefined) return wait(hold, { retryAfterMs: HOLD_MS });
   const sha256 = digestOfGroup(group, found);
   if (current?.spec.sha256 === sha256) {
     const { spec } = current;

@@ -29,6 +29,8 @@ const FACTS = {
   target: undefined,
   secrets: [],
   nowMs: 0,
+  risks: [],
+  acceptance: { cluster: "c", acknowledged: [], requiresAcknowledgement: true },
 };
 
 Deno.test("a one-time group that moves in its template keeps its list of applied objects", () => {

@@ -13,17 +13,15 @@ import type { Resource } from "../../../cosi/resource.ts";
 import type { KubernetesManifestGroupStatusSpec_Item as Item } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../../../proto/gen/omni/specs_pb.ts";
 import type { KubernetesManifestGroupStatus } from "../../../resources/kubernetes/kubernetes_manifest_group_status.ts";
-import type { ManifestGroup } from "./group_pass.ts";
+import {
+  type ManifestGroup,
+  withoutPosition,
+} from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
 
 /** All manifest groups of a cluster and their statuses. */
 interface ClusterGroups {
   readonly groups: readonly ManifestGroup[];
   readonly statuses: readonly Resource<typeof KubernetesManifestGroupStatus>[];
-}
-
-/** The part of a group's ID that stays the same when the group moves within its template. */
-export function withoutPosition(id: string): string {
-  return id.replace(/^\d{3,}(?=-cluster-)/, "*");
 }
 
 /** The one-time groups whose ID differs from that of `group` only by the position. */

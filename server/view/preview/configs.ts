@@ -19,13 +19,15 @@ import type { Resource } from "../../../cosi/resource.ts";
 import { peekResource } from "../../../cosi/typed.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import type { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import type { ManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
 import type { Overlay } from "../../api/overlay.ts";
 import { derive, readerOf } from "./context.ts";
 
 /** The inputs of machine config generation that do not come from the state. */
 export interface ConfigSources {
   readonly installImages: InstallImageSource;
-  readonly patchText: (patch: Resource<typeof ConfigPatch>) => string;
+  /** The text of a patch or a manifest group, which clients may have compressed. */
+  readonly patchText: (resource: Resource<typeof ConfigPatch> | ManifestGroup) => string;
 }
 
 /** A generated configuration with its secrets, a generation error, or the reason for waiting. */

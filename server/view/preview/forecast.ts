@@ -18,6 +18,7 @@ import type { Configs } from "./configs.ts";
 import { type Difference, findDifferences } from "./differences.ts";
 import { dryRun, type DryRunResult } from "./dry_run.ts";
 import { predictMembershipEffects } from "./membership.ts";
+import { predictPruning } from "./pruning.ts";
 import { predictRequestEffects } from "./requests.ts";
 import { counted, type Effect, type Member, type PreviewContext } from "./context.ts";
 import { assessPredictions, type PredictedRisk } from "./risks.ts";
@@ -51,10 +52,12 @@ export async function forecast(
     { problems: { change: number; text: string }[]; risks: PredictedRisk[] }
   >,
 ) {
+  const pruning = await predictPruning(context, configs.patchText);
   const moves = [
     ...await predictMembershipEffects(context, configs),
     ...await predictMaintenanceEffects(context),
     ...await predictRequestEffects(context),
+    ...pruning.effects,
   ];
   const { differences, unseen, risks: predictedRisks } = await findDifferences(context, configs);
   const answered: Answered[] = await Promise.all(
@@ -74,7 +77,7 @@ export async function forecast(
   ]
     .sort((a, b) => (b.weight ?? 0) - (a.weight ?? 0));
   const joining = await checkJoining?.();
-  predictedRisks.push(...joining?.risks ?? []);
+  predictedRisks.push(...joining?.risks ?? [], ...pruning.risks);
   for (const predict of RISK_PREDICTORS) predictedRisks.push(...await predict(context));
   const { risks, problems: refusedRisks } = await assessPredictions(context, predictedRisks);
   const listed = (ids: readonly string[]) => ({

@@ -7,8 +7,6 @@
  * @module
  */
 
-import type { ManifestGroup } from "../../../controllers/kubernetes/manifests/group_pass.ts";
-import { withoutPosition } from "../../../controllers/kubernetes/manifests/moved_group.ts";
 import { refOf, type Resource, type ResourceType } from "../../../cosi/resource.ts";
 import { listResources, peekResource, selectionOf } from "../../../cosi/typed.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
@@ -20,12 +18,18 @@ import { EtcdBackup } from "../../../resources/backup/etcd_backup.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
 import {
-  ANNOTATION_DRY_RUN,
-  ANNOTATION_REPLACE,
-  LABEL_CLUSTER,
-} from "../../../resources/labels.ts";
+  ConfigSecret,
+  listedSecrets,
+  secretNameOf,
+} from "../../../resources/config/config_secret.ts";
+import {
+  isDryRun,
+  KubernetesManifestGroup,
+  type ManifestGroup,
+  withoutPosition,
+} from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { ANNOTATION_REPLACE, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { InfraMachineConfig } from "../../../resources/provider/infra_machine_config.ts";
 import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { MachineRequestSet } from "../../../resources/provider/machine_request_set.ts";
@@ -96,22 +100,27 @@ function findRenumbered(
   );
 }
 
+function applying({ metadata }: ManifestGroup): Pick<Effect, "text" | "weight"> {
+  return { text: `Applies the objects of ${metadata.id} to Kubernetes.`, weight: Weight.RESTART };
+}
+
+/** `pruning.ts` names the objects that a changed group deletes. */
 const ofManifests: Rule<typeof KubernetesManifestGroup> = (from, to, context) => {
   const group = to ?? from;
-  if (group === undefined || ANNOTATION_DRY_RUN in group.metadata.annotations) return [];
-  const { id } = group.metadata;
-  const deletes = from !== undefined && group.spec.mode !== Mode.ONE_TIME;
-  const pruning = ({ metadata }: ManifestGroup) =>
-    deletes && { text: `Objects that ${metadata.id} no longer has are deleted, with their data.` };
-  if (to !== undefined) {
-    const text = `Applies the objects of ${id} to Kubernetes.`;
-    return [{ text, weight: Weight.RESTART }, pruning(to)];
-  }
-  const renumbered = findRenumbered(group, context);
-  if (renumbered === undefined) {
-    return [deletes && loss(`Deletes the objects of ${id} from Kubernetes.`)];
-  }
-  return [renumbered.spec.data !== group.spec.data && pruning(renumbered)];
+  if (group === undefined || isDryRun(group)) return [];
+  if (to !== undefined) return [applying(to)];
+  return [
+    group.spec.mode !== Mode.ONE_TIME && findRenumbered(group, context) === undefined &&
+    loss(`Deletes the objects of ${group.metadata.id} from Kubernetes.`),
+  ];
+};
+
+const ofSecret: Rule<typeof ConfigSecret> = (_from, to, { after }) => {
+  if (to === undefined) return [];
+  return listResources(after, KubernetesManifestGroup, to.metadata.labels).map((group) =>
+    listedSecrets(group.metadata).includes(secretNameOf(to.metadata)) &&
+    group.spec.mode !== Mode.ONE_TIME && !isDryRun(group) && applying(group)
+  );
 };
 
 const ofCluster: Rule<typeof Cluster> = (from, to, { before }) => {
@@ -151,5 +160,6 @@ export async function predictRequestEffects(context: PreviewContext): Promise<Ef
   await add(MachineRequestSet, ofPool);
   await add(MachineRequest, ofRequest);
   await add(KubernetesManifestGroup, ofManifests);
+  await add(ConfigSecret, ofSecret);
   return [...predicted.values()];
 }

@@ -13,6 +13,7 @@ import {
   ANNOTATION_REPLACE,
   LABEL_CLUSTER,
 } from "../../../resources/labels.ts";
+import { KubernetesManifestGroupStatus } from "../../../resources/kubernetes/kubernetes_manifest_group_status.ts";
 import { InfraMachineConfig } from "../../../resources/provider/infra_machine_config.ts";
 import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { MachineRequestSet } from "../../../resources/provider/machine_request_set.ts";
@@ -44,7 +45,11 @@ async function wordsOf<T extends ResourceType>(
     nowMs: 0,
     pause: async () => {},
   };
-  const { actions } = await forecast(context, {} as Configs, {} as TalosApi);
+  const { actions } = await forecast(
+    context,
+    { patchText: ({ spec }) => spec.data } as Configs,
+    {} as TalosApi,
+  );
   return actions.map(({ weight, text }) => `${Weight[weight]} ${text}`).join("\n");
 }
 
@@ -76,29 +81,51 @@ Deno.test("forecast() warns that the backups of a deleted cluster lose their key
   match(await wordsOf(Cluster, { spec: {} }), /^$/);
 });
 
+/** Adds the cluster "c", and a status in which a group has applied one object. */
+function applied(id: string) {
+  return (state: ReturnType<typeof createOverlay>): void => {
+    const objects = [{ kind: "Secret", namespace: "a", name: "b", state: "applied" }];
+    derive(state, Cluster, "c", { spec: {} });
+    derive(state, KubernetesManifestGroupStatus, id, { spec: { objects } });
+  };
+}
+
 Deno.test("forecast() predicts the deletion of Kubernetes objects", async () => {
   const full = { spec: { mode: 1 } };
   match(await wordsOf(Group, full), /^DATA_LOSS Deletes the objects of x/);
-  match(await wordsOf(Group, full, { spec: { mode: 1, data: "{}" } }), /no longer has are deleted/);
+  const emptied = { ...full, labels: { [LABEL_CLUSTER]: "c" } };
+  match(
+    await wordsOf(Group, emptied, emptied, applied("x")),
+    /Deletes from Kubernetes: Secret\/a\/b\./,
+  );
   match(await wordsOf(Group, { spec: { mode: 2 } }), /^$/);
   match(await wordsOf(Group, { ...full, annotations: { [ANNOTATION_DRY_RUN]: "" } }), /^$/);
 });
 
 Deno.test("forecast() predicts no loss for a manifest group that only moves in its template", async () => {
-  const group = (data: string, cluster = "c") => ({
-    spec: { mode: 1, data },
+  const group = (name: string, cluster = "c") => ({
+    spec: {
+      mode: 1,
+      data: `{apiVersion: v1, kind: Secret, metadata: {namespace: a, name: ${name}}}`,
+    },
     labels: { [LABEL_CLUSTER]: cluster },
   });
   const replacedBy = (id: string, content: Content<typeof Group>) =>
     wordsOf(
       Group,
-      group("a"),
+      group("b"),
       undefined,
-      (state) => derive(state, Group, id, content),
+      (state) => {
+        applied("200-cluster-c-web")(state);
+        derive(state, Group, id, content);
+      },
       "200-cluster-c-web",
     );
-  match(await replacedBy("201-cluster-c-web", group("a")), /^$/);
-  match(await replacedBy("201-cluster-c-web", group("b")), /^NOTHING Objects that 201-.*$/);
+  match(await replacedBy("201-cluster-c-web", group("b")), /^$/);
+  match(
+    await replacedBy("201-cluster-c-web", group("c")),
+    /^NOTHING Deletes from .* Secret\/a\/b\.$/,
+  );
   match(await replacedBy("201-cluster-c-db", group("b")), /^DATA_LOSS/);
   match(await replacedBy("201-cluster-c-web", group("a", "other")), /^DATA_LOSS/);
 });

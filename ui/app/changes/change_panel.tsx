@@ -9,6 +9,7 @@ import { sameRecord } from "../../../cosi/state/same_record.ts";
 import { HistoryService, type PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import { State } from "../../../proto/gen/cosi/resource_pb.ts";
 import { nameOf } from "../../../resources/auth/names.ts";
+import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { pastContentText } from "../../../resources/text/past_change.ts";
 import { specOf } from "../../../resources/text/print.ts";
 import { fingerprint } from "../../core/preview/documents.ts";
@@ -110,13 +111,19 @@ function Details({ change }: { change: PastChange }) {
   if (type === undefined) {
     return <Notice title="The server is newer than this page">Reload the page.</Notice>;
   }
+  const isSecret = type === ConfigSecret;
   const isKept = before !== undefined || after !== undefined;
   return (
     <>
       <Facts
         items={[
           ["Action", `${type.display.displayType} ${verb}`],
-          ["ID", verb === "deleted" ? id : <Link key="id" to={pathOf(refOf(type, id))}>{id}</Link>],
+          [
+            "ID",
+            verb === "deleted" || isSecret
+              ? id
+              : <Link key="id" to={pathOf(refOf(type, id))}>{id}</Link>,
+          ],
           ["User", nameOf(change.actor)],
           [
             "Time",
@@ -137,7 +144,9 @@ function Details({ change }: { change: PastChange }) {
           label="Revert"
           icon="history"
           needs={needToWrite(type, cluster)}
-          disabled={!isKept && "The previous content is not in the history"}
+          disabled={isSecret
+            ? "Use batuta ctl secret revert"
+            : !isKept && "The previous content is not in the history"}
           run={() =>
             propose({
               title: `Revert the change of ${id}`,

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Plans, confirms and writes a new value of a secret. @module */
+
+import { CodedError, codeOf } from "../../../base/errors.ts";
+import { sh } from "../../../base/shell.ts";
+import { HistoryService, type PastChange } from "../../../proto/gen/batuta/history_pb.ts";
+import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
+import { SecretService } from "../../../proto/gen/batuta/secret_pb.ts";
+import { HISTORY_VERSION_KEY, secretNameOf } from "../../../resources/config/config_secret.ts";
+import { unacknowledgedOf } from "../../../resources/risk/risk.ts";
+import { type Channel, createClient } from "../../../rpc/client.ts";
+import { writeOutput } from "../../output_write.ts";
+import { checkNotDeclined, confirm, showBeforeQuestion } from "../confirm.ts";
+import { applyChanges, hasChanges, refusalOf } from "../plan/change_set.ts";
+import { formatEffects, printPlan } from "../plan/print.ts";
+import type { ReviewOptions } from "../plan/review.ts";
+import { confirmRisks, parseRiskIds } from "../plan/risks.ts";
+
+/** The options of a command that changes a secret's value. */
+export interface SecretWriteOptions extends ReviewOptions {
+  readonly force?: boolean;
+}
+
+type Request =
+  & { readonly cluster: string; readonly name: string }
+  & ({ readonly value: string } | { readonly restoreVersion: number });
+
+/** Shows the plan, asks if machines may reboot or the change has risks, and writes the value. */
+export async function setSecret(
+  channel: Channel,
+  request: Request,
+  options: SecretWriteOptions,
+): Promise<void> {
+  const secrets = createClient(SecretService, channel);
+  const subject = `secret "${request.name}" of cluster "${request.cluster}"`;
+  // An older server has no plans, but can still store a value.
+  const plan = await secrets.plan(request).catch((error) => {
+    if (options.dryRun || codeOf(error) !== "unimplemented") throw error;
+  });
+  if (plan !== undefined && hasChanges(plan)) {
+    if (options.dryRun) printPlan(plan);
+    const refusal = options.force ? undefined : refusalOf(plan);
+    if (refusal !== undefined) throw refusal;
+    if (options.dryRun) return writeOutput("Dry run: nothing was changed\n");
+    const yes = options.yes ||
+      !plan.preview?.actions.some(({ weight }) => weight >= Weight.REBOOTS);
+    const effects = formatEffects(plan);
+    if (effects !== "") showBeforeQuestion(effects, { yes });
+    if (yes) checkNotDeclined(options);
+    else confirm({ question: `Change ${subject}?` }, options);
+    const accepted = parseRiskIds(options.acceptRisk ?? []);
+    const risks = unacknowledgedOf(plan.preview);
+    const open = risks.filter(({ id }) => !accepted.includes(id));
+    if (open.length > 0) confirmRisks(open, options);
+    if (risks.length > 0) {
+      await applyChanges(channel, [], { acceptRisk: risks.map(({ id }) => id) });
+    }
+  } else if (options.dryRun) return writeOutput("Nothing to change\n");
+  const { version } = await secrets.set({ ...request, force: options.force ?? false });
+  writeOutput(`${subject} is at version ${version}\n`);
+}
+
+/** Reverts a change of a secret from the history, which has its versions but not its values. */
+export async function revertSecretChange(
+  channel: Channel,
+  { number, type, id, cluster, before }: PastChange,
+  options: SecretWriteOptions,
+): Promise<void> {
+  const name = secretNameOf({ id });
+  const refusal = (reason: string) =>
+    new CodedError("failedPrecondition", `Cannot revert change ${number}: ${reason}`);
+  if (before === undefined) {
+    throw refusal(`it created a secret; run "${sh`batuta ctl secret delete ${cluster} ${name}`}"`);
+  }
+  // The versions of a secret that was created again start over.
+  const { changes } = await createClient(HistoryService, channel).listChanges({ type, id });
+  if (changes.some((each) => each.number >= number && each.verb === "deleted")) {
+    throw refusal("the secret was deleted, together with its earlier values");
+  }
+  const restoreVersion = Number(before.annotations[HISTORY_VERSION_KEY]);
+  await setSecret(channel, { cluster, name, restoreVersion }, options);
+}

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Predicts which Kubernetes objects the previewed manifest groups would delete. @module */
+
+import { findPruning, listObjects } from "../../../controllers/risk/pruning.ts";
+import { refOf } from "../../../cosi/resource.ts";
+import { listResources, peekResource } from "../../../cosi/typed.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import {
+  KubernetesManifestGroup,
+  type ManifestGroup,
+} from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesManifestGroupStatus } from "../../../resources/kubernetes/kubernetes_manifest_group_status.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { changesToTypes, type Effect, type PreviewContext } from "./context.ts";
+import type { PredictedRisk } from "./risks.ts";
+
+/** A warning that names the objects of each group, and the risks among them. */
+export async function predictPruning(
+  context: PreviewContext,
+  textOf: (group: ManifestGroup) => string,
+): Promise<{ effects: Effect[]; risks: PredictedRisk[] }> {
+  const { before, after } = context;
+  const [effects, risks]: [Effect[], PredictedRisk[]] = [[], []];
+  for (const { ref, index } of changesToTypes(context, KubernetesManifestGroup)) {
+    await context.pause();
+    const stored = peekResource(before, KubernetesManifestGroup, ref.id);
+    const cluster = stored?.metadata.labels[LABEL_CLUSTER] ?? "";
+    // The objects of a deleted cluster go with it.
+    if (!stored || after.peek(refOf(Cluster, cluster))?.metadata.phase !== "running") continue;
+    const pruning = findPruning(
+      peekResource(after, KubernetesManifestGroup, ref.id) ??
+        { ...stored, metadata: { ...stored.metadata, phase: "tearingDown" } },
+      peekResource(before, KubernetesManifestGroupStatus, ref.id),
+      listResources(after, KubernetesManifestGroup, { [LABEL_CLUSTER]: cluster }),
+      textOf,
+    );
+    if (pruning.objects.length === 0) continue;
+    effects.push({ ref, text: `Deletes from Kubernetes: ${listObjects(pruning.objects)}.` });
+    risks.push(...pruning.risks.map((risk) => ({ risk, machines: [], cluster, change: index })));
+  }
+  return { effects, risks };
+}
