@@ -163,7 +163,7 @@ export class World {
         machineJoinConfigController(),
         clusterMachineConfigPatchesController({ textOf: ({ spec }) => spec.data }),
         clusterMachineConfigController(IMAGES),
-        clusterRiskStatusController(ports),
+        clusterRiskStatusController({ ...ports, manifestText: ({ spec }) => spec.data }),
         machineVolumeStatusController(ports),
         configVerificationController(ports),
         clusterCanariesController(ports),
