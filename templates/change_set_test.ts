@@ -16,9 +16,10 @@ import {
   LABEL_DISABLED,
 } from "../resources/labels.ts";
 import { type ChangeSet, planDeletion } from "./change_set.ts";
+import { findChannelVersions } from "./channel_versions.ts";
 import { keyOf, readExisting, typeOf } from "./existing.ts";
 import { exportTemplate } from "./export.ts";
-import { CLUSTER, CONTROL_PLANE, machine, TestState } from "./testing.ts";
+import { CLUSTER, CONTROL_PLANE, load, machine, TestState } from "./testing.ts";
 import { writeTemplate } from "./write.ts";
 
 const PATCH = "inline: {machine: {certSANs: [a.example.org]}}";
@@ -101,6 +102,12 @@ Deno.test("a sync keeps the patch releases of a channel, unless it pins versions
   deepStrictEqual(lines(await state.plan(at("1.12.9"), { pinsVersions: true })), [
     "update Cluster c",
   ]);
+  const warnings = async (text: string) => {
+    const template = await load(text);
+    return findChannelVersions(template, await readExisting(state, template));
+  };
+  match((await warnings(at("1.12.9"))).join(), /Talos to 1.12.10.* would downgrade it to 1.12.9/);
+  deepStrictEqual(await warnings(at("1.12.11")), []);
   for (const [talos, annotations] of [["1.12.11"], ["1.12.9", ""], ["1.13.0"]] as const) {
     await state.sync(at(talos, annotations));
     strictEqual(stored(state, Cluster, "c").decode(Cluster.schema).talosVersion, talos);

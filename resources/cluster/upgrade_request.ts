@@ -4,10 +4,12 @@
 
 import { CodedError } from "../../base/errors.ts";
 import type { LiveView, Resource } from "../../cosi/resource.ts";
+import { type Risk, RiskVerdict } from "../../proto/gen/batuta/risk_pb.ts";
 import type { ClusterSpec } from "../../proto/gen/omni/specs_pb.ts";
 import { KubernetesUpgradeStatus } from "../kubernetes/kubernetes_upgrade_status.ts";
 import { ANNOTATION_REBOOT_ANYWAY, ANNOTATION_UPGRADE_ATTEMPT } from "../labels.ts";
 import { MachineUpgrade } from "../machine/machine_upgrade.ts";
+import { RiskReason } from "../reasons/risk.ts";
 import { TalosUpgradeStatus } from "../talos/talos_upgrade_status.ts";
 import type { Cluster } from "./cluster.ts";
 
@@ -56,6 +58,18 @@ export function applyUpgradeRequest(
     if (request.rebootAnyway) annotations[ANNOTATION_REBOOT_ANYWAY] = talosVersion;
   }
   return { spec: { ...spec, talosVersion, kubernetesVersion }, annotations };
+}
+
+/** The risks that a request acknowledges by itself, because it asks for that downgrade. */
+export function requestedDowngrades(
+  risks: readonly Risk[],
+  { abort, talos, kubernetes }: UpgradeRequest,
+): Risk[] {
+  return risks.filter(({ code, verdict, count }) =>
+    code === RiskReason.UnrequestedDowngrade.code && verdict !== RiskVerdict.ACKNOWLEDGED &&
+    // A downgrade of Talos concerns machines, and one of Kubernetes the whole cluster.
+    (abort || (count > 0 ? talos : kubernetes) !== undefined)
+  );
 }
 
 /**

@@ -7,6 +7,7 @@
  */
 
 import type { LiveView, Resource } from "../../cosi/resource.ts";
+import { isLowerVersion } from "../../lang/version.ts";
 import {
   type ClusterSpec,
   KubernetesUpgradeStatusSpec_Phase as KubernetesPhase,
@@ -41,7 +42,8 @@ export function withNames(view: LiveView, text: string): string {
 }
 
 function change(from: string | undefined, to: string): string {
-  return !from || from === to ? to : `${from} → ${to}`;
+  if (!from || from === to) return to;
+  return `${from} → ${to}${isLowerVersion(to, from) ? " (downgrade)" : ""}`;
 }
 
 /** The upgrade plan for one machine. */

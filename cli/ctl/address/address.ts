@@ -13,7 +13,7 @@ import { getCluster } from "../cluster/list.ts";
 import { confirm } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { printRows } from "../output/rows.ts";
-import { applyChange, applyChanges } from "../plan/change_set.ts";
+import { applyChange, applyChanges, planChanges, refusalOf } from "../plan/change_set.ts";
 import type { ReviewOptions } from "../plan/review.ts";
 
 const UPDATE_IMAGES = 'run "batuta ctl address update-images CLUSTER"';
@@ -77,16 +77,15 @@ export async function runUpdateImages(word: string, options: ReviewOptions): Pro
           `${machineApiUrl}; see "batuta ctl address status"`,
       );
     }
+    const { metadata, spec } = stored;
+    const annotations = { ...metadata.annotations, [ANNOTATION_IMAGE_JOIN_URL]: machineApiUrl };
+    const changes = [applyChange(draftOf(Cluster, metadata, { spec, annotations }))];
+    const refusal = refusalOf(await planChanges(channel, changes));
+    if (refusal !== undefined) throw refusal;
     console.log(`These machines are drained, upgraded and rebooted: ${names("image", "kms")}`);
     if (options.dryRun) return console.log("Dry run: nothing was changed");
     confirm({ question: `Update the images of cluster ${id}?` }, options);
-    const { metadata, spec } = stored;
-    const annotations = { ...metadata.annotations, [ANNOTATION_IMAGE_JOIN_URL]: machineApiUrl };
-    await applyChanges(
-      channel,
-      [applyChange(draftOf(Cluster, metadata, { spec, annotations }))],
-      options,
-    );
+    await applyChanges(channel, changes, options);
     console.log(
       `the upgrade has started; to follow it, run "${sh`batuta ctl cluster status ${id}`}"`,
     );

@@ -60,6 +60,7 @@ function upgradeCommand(): CommandUnknownOpts {
       "reboot a node even if its drain times out, stopping its remaining pods",
     )
     .option("--dry-run", "show the plan and change nothing")
+    .addOption(acceptRiskOption())
     .option("--wait <duration>", "fail if the upgrade takes longer than this; 0 returns at once")
     .action(async (cluster, options) =>
       (await import("./upgrade.ts")).runClusterUpgrade(cluster, options)

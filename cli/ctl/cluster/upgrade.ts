@@ -31,15 +31,17 @@ import { type Channel, createClient } from "../../../rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
 import { getCluster } from "./list.ts";
 import { pollRollout, readRollout, type Server } from "./rollout.ts";
+import { reviewUpgradeRisks } from "./upgrade_risks.ts";
 import { renderLogs, renderPlan } from "./upgrade_view.ts";
 import { managerOf } from "../../../resources/source/managed.ts";
 import { warnOfManagers } from "../managed.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { liveFrames } from "../live_view.ts";
+import type { RiskOptions } from "../plan/risks.ts";
 import { readWait } from "../usage.ts";
 import { oneLine } from "../../../base/words.ts";
 
-interface UpgradeOptions extends ConnectOptions, UpgradeRequest {
+interface UpgradeOptions extends ConnectOptions, UpgradeRequest, RiskOptions {
   readonly dryRun?: boolean;
   readonly wait?: string;
 }
@@ -64,6 +66,9 @@ export async function runClusterUpgrade(word: string, options: UpgradeOptions): 
       if (isChange) await check(channel, cluster, next, view);
       writeOutput(renderPlan(view, id, next.spec));
       if (isChange) warnOfManagers([managerOf(cluster.metadata)]);
+      if (isChange) {
+        await reviewUpgradeRisks(channel, draftOf(Cluster, cluster.metadata, next), options);
+      }
       if (options.dryRun) return writeOutput("nothing was changed (dry run)\n");
       if (isChange) await replaceResource(state, Cluster, cluster, next);
       wanted = next.spec;

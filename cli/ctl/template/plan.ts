@@ -3,7 +3,7 @@
 /** Combines templates and plain resources into one change set, and gets the server's plan. @module */
 
 import { create } from "@bufbuild/protobuf";
-import type { Ref } from "../../../cosi/resource.ts";
+import { type Ref, refOf } from "../../../cosi/resource.ts";
 import type { ResourceDraft, State } from "../../../cosi/state/state.ts";
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import {
@@ -21,6 +21,7 @@ import { MachineClass } from "../../../resources/machine/machine_class.ts";
 import type { Channel } from "../../../rpc/channel.ts";
 import { changeMessageOf } from "../../../templates/change_messages.ts";
 import { type ChangeSet, planSync, type SyncOptions } from "../../../templates/change_set.ts";
+import { findChannelVersions } from "../../../templates/channel_versions.ts";
 import { keyOf, readExisting, typeOf } from "../../../templates/existing.ts";
 import type { Location } from "../../../templates/faults.ts";
 import type { RenderedTemplate } from "../../../templates/load.ts";
@@ -41,6 +42,8 @@ export interface SyncPlan {
   readonly sets: readonly ChangeSet[];
   readonly changes: readonly Change[];
   readonly plan: ChangePlan;
+  /** The plan's warnings of versions that a git source would lower. Only a dry run has any. */
+  readonly downgrades: readonly Action[];
 }
 
 const MAX_NAMES = 5;
@@ -109,8 +112,14 @@ export async function planTemplates(
   const { state, channel, templates, drafts } = request;
   refuseOverlap(request);
   const sets: ChangeSet[] = [];
+  const downgrades: Action[] = [];
   for (const template of templates) {
-    sets.push(planSync(template, await readExisting(state, template), options));
+    const existing = await readExisting(state, template);
+    sets.push(planSync(template, existing, options));
+    const ref = refOf(Cluster, template.cluster);
+    for (const text of options.dryRun ? findChannelVersions(template, existing) : []) {
+      downgrades.push(create(ActionSchema, { ref, text, isWarning: true }));
+    }
   }
   // A machine set needs its class, and other resources may need their cluster.
   const plain = (isClass: boolean) =>
@@ -129,6 +138,6 @@ export async function planTemplates(
     const source = steps[problem.change]?.source;
     if (source !== undefined) problem.text = `${source.file}:${source.line}: ${problem.text}`;
   }
-  plan.preview?.actions.unshift(...sets.flatMap(notesOf));
-  return { sets, changes, plan };
+  plan.preview?.actions.unshift(...sets.flatMap(notesOf), ...downgrades);
+  return { sets, changes, plan, downgrades };
 }

@@ -196,8 +196,12 @@ export async function diffTemplates(
   request: SyncRequest,
   { prune }: SyncOptions,
 ): Promise<ChangePlan> {
-  const { plan, sets } = await planTemplates(request, { prune, dryRun: true });
+  const { plan, sets, downgrades } = await planTemplates(request, { prune, dryRun: true });
   const waitsFor = sets.flatMap(({ waitsFor }) => waitsFor);
+  // A plan without changes is not printed.
+  for (const { text } of hasChanges(plan) ? [] : downgrades) {
+    console.error(`batuta: warning: ${text}`);
+  }
   // Without this, an unfinished sync would look like a cluster that matches its template.
   if (waitsFor.length > 0 && !hasChanges(plan)) {
     throw new CodedError(

@@ -10,11 +10,15 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   applyUpgradeRequest,
   preCheckEnforcement,
+  requestedDowngrades,
   type UpgradeRequest,
 } from "../../../resources/cluster/upgrade_request.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import type { Api } from "../../core/connection/api.ts";
+import { computePreview } from "../../core/preview/preview_result.ts";
 import type { Proposal } from "../../core/preview/proposal.ts";
-import { call, update } from "../../core/preview/steps.ts";
+import { call, creation, update } from "../../core/preview/steps.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { getCluster } from "../cluster/cluster_proposals.ts";
 
@@ -38,8 +42,13 @@ export function upgradeProposal(
       const { ok, reason } = weight === "none"
         ? { ok: true, reason: "" }
         : await preChecks(api, id, next.spec.kubernetesVersion);
+      const write = update(Cluster, stored, next);
+      const { risks } = await computePreview(api, { steps: [write] });
+      const acknowledgements = requestedDowngrades(risks, request).map((risk) =>
+        creation(RiskAcknowledgement, risk.id, { labels: { [LABEL_CLUSTER]: id } })
+      );
       return {
-        steps: [update(Cluster, stored, next)],
+        steps: [...acknowledgements, write],
         command: ctl("cluster", "upgrade", id, ...flags),
         problems: !ok && weight === "binding" ? [reason] : [],
         notes: [
