@@ -47,9 +47,8 @@ import { KubernetesStatus } from "./kubernetes/kubernetes_status.ts";
 import { KubernetesUpgradeManifestStatus } from "./kubernetes/kubernetes_upgrade_manifest_status.ts";
 import { KubernetesUpgradeStatus } from "./kubernetes/kubernetes_upgrade_status.ts";
 import { ClusterReleaseStatus } from "./release/cluster_release_status.ts";
-import { MachineVolumeStatus } from "./risk/machine_volume_status.ts";
+import { RISK_TYPES } from "./risk/catalogue.ts";
 import { ClusterCanaries, ConfigVerification } from "./config/config_verification.ts";
-import { ClusterRiskStatus, RiskAcknowledgement, RiskPolicy } from "./risk/risk.ts";
 import { RotateTalosCA } from "./rotation/rotate_talos_ca.ts";
 import { RotateKubernetesCA } from "./rotation/rotate_kubernetes_ca.ts";
 import { SecretRotation } from "./rotation/secret_rotation.ts";
@@ -57,11 +56,7 @@ import { ClusterSecretsRotationStatus } from "./rotation/cluster_secrets_rotatio
 import { EtcdBackup } from "./backup/etcd_backup.ts";
 import { RestoreCheck } from "./backup/restore_check.ts";
 import { EtcdBackupKey } from "./backup/etcd_backup_key.ts";
-import { ClusterDiskKey } from "./encryption/cluster_disk_key.ts";
-import { DeletedDiskKey } from "./encryption/deleted_disk_key.ts";
-import { KMSRefusal } from "./encryption/kms_refusal.ts";
-import { KMSRootKey } from "./encryption/kms_root_key.ts";
-import { KMSStatus } from "./encryption/kms_status.ts";
+import { ENCRYPTION_TYPES } from "./encryption/catalogue.ts";
 import { DeletedCluster } from "./backup/deleted_cluster.ts";
 import { EtcdBackupEncryption } from "./backup/etcd_backup_encryption.ts";
 import { EtcdBackupOverallStatus } from "./backup/etcd_backup_overall_status.ts";
@@ -225,15 +220,8 @@ export const CATALOGUE: readonly ResourceType[] = [
   EtcdBackupEncryption,
   DeletedCluster,
   EtcdBackupKey,
-  KMSStatus,
-  RiskAcknowledgement,
-  ClusterRiskStatus,
-  RiskPolicy,
-  MachineVolumeStatus,
-  KMSRootKey,
-  KMSRefusal,
-  DeletedDiskKey,
-  ClusterDiskKey,
+  ...ENCRYPTION_TYPES,
+  ...RISK_TYPES,
   RestoreCheck,
   ...NOTIFICATION_TYPES,
   StagedUpgrade,

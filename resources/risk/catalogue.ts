@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import type { ResourceType } from "../../cosi/resource.ts";
+import { MachineVolumeStatus } from "./machine_volume_status.ts";
+import { ClusterRiskStatus, RiskAcknowledgement, RiskPolicy } from "./risk.ts";
+
+/** The resource types of the risk check. */
+export const RISK_TYPES: readonly ResourceType[] = [
+  RiskAcknowledgement,
+  ClusterRiskStatus,
+  RiskPolicy,
+  MachineVolumeStatus,
+];
