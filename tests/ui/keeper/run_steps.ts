@@ -232,7 +232,8 @@ export async function followsAndUnlocks({ page, folder }: Site): Promise<void> {
   await field(page, "Reason").fill(`Freed ${HOSTILE}`);
   await inspect(page, "unlock");
   await page.keyboard.press("Enter");
-  await shows(page.locator(".page-head"), "Ready");
+  // The earlier repair was limited to one host, and an unlock does not end drift.
+  await shows(page.locator(".page-head"), "Drifted");
 }
 
 export async function cancelsAndRetries({ page, folder }: Site): Promise<void> {
