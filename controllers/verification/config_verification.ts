@@ -52,6 +52,7 @@ import {
   type HealthGate,
   type HealthPorts,
 } from "../health/gate.ts";
+import { CONFIG_RISK_SOURCES, findConfigHold } from "../risk/config/machine_facts.ts";
 import { SLOT_STATE } from "../rollout/slot_state.ts";
 import { LIVE_STATUS } from "../talos/live_status.ts";
 import { BOOT, findTarget, OTHER_TARGETS, TARGET } from "../talos/target.ts";
@@ -88,6 +89,7 @@ const INPUTS = {
     derived({ policy: first(every(RiskPolicy)) }, ({ policy }) => !!policy?.spec.canaryReboots),
   ),
   health: HEALTH_SOURCES,
+  risks: CONFIG_RISK_SOURCES,
   members: lookup(ClusterMachineStatus),
   peers: OTHER_TARGETS,
 };
@@ -114,6 +116,7 @@ export function configVerificationController(ports: VerificationPorts): Controll
       const holdsSlot = isNeeded && options.inputs.slotState.slot !== undefined;
       return {
         ...health,
+        isRefused: isNeeded && !holdsSlot && await isRefused(machine, options.inputs, reader),
         ...holdsSlot ? await findNodes(machine, options.inputs, reader) : {},
         nowMs: ports.clock.nowMs(),
       } as Gathered;
@@ -127,7 +130,7 @@ export function configVerificationController(ports: VerificationPorts): Controll
 }
 
 type Gathered =
-  & Pick<VerificationFacts, "isBroken" | "verdict" | "nowMs">
+  & Pick<VerificationFacts, "isBroken" | "isRefused" | "verdict" | "nowMs">
   & Partial<Awaited<ReturnType<typeof findNodes>>>;
 
 /** The current run of each machine. After a server restart, a run starts again. */
@@ -155,6 +158,22 @@ async function checkHealth(
   const own = isSettling ? regressions(findings, [...slot?.tolerated ?? [], "node"]) : [];
   const isDown = findings.some(({ check }) => VITAL_CHECKS.includes(check));
   return { isBroken: isSettled && (isDown || own.some(({ check }) => check !== "talos-api")) };
+}
+
+/** The others must not wait for a canary that cannot get the change. */
+async function isRefused(
+  machine: Member,
+  { config, applied, current, canaries, boot }: FactsOf<typeof INPUTS>,
+  reader: ReaderOf<typeof INPUTS>,
+): Promise<boolean> {
+  const isCanary = canaries?.spec.canaries.some((each) => each.machine === machine.metadata.id);
+  if (!isCanary && current?.spec.canaryRank !== 0) return false;
+  const { lastConfigError, clusterMachineConfigVersion } = applied?.spec ?? {};
+  if (lastConfigError && clusterMachineConfigVersion === String(config?.metadata.version)) {
+    return true;
+  }
+  const hold = await findConfigHold(machine, { config, current: applied, boot }, reader);
+  return hold?.severity === "actionRequired";
 }
 
 /** The machine's node, and the ready machines that connect to it in its probes. */

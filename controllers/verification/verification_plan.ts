@@ -73,6 +73,8 @@ export interface VerificationFacts extends VerificationInputs {
   readonly isDispensable?: boolean;
   /** The machine has stayed broken, so the change may be its fix. */
   readonly isBroken?: boolean;
+  /** A risk or Talos itself keeps the configuration from this machine. */
+  readonly isRefused?: boolean;
   /** The result of the health checks, once the machine has the configuration. */
   readonly verdict?: Verdict | undefined;
   readonly nowMs: number;
@@ -151,6 +153,9 @@ export function planVerification(
     (isSettling || facts.slotState.slot !== undefined);
   const earlier = isStarted ? stored : create(ConfigVerificationSpecSchema);
   const isSame = earlier.configSha256 === sha256;
+  // The configuration for which the machine was to reboot may never have been sent.
+  const isRebootDropped = earlier.bootToEnd === facts.boot &&
+    facts.applied?.spec.preRebootBootId !== facts.boot;
   const spec = {
     ...earlier,
     configSha256: sha256,
@@ -160,6 +165,7 @@ export function planVerification(
       changes: mergeChanges(earlier.changes, progress, facts),
       probes: earlier.probes.map((probe) => ({ ...probe, result: Result.PENDING })),
       reboots: false,
+      bootToEnd: isRebootDropped ? "" : earlier.bootToEnd,
     },
   };
   if (isApplied) return verify(machine, spec, facts);
@@ -208,7 +214,7 @@ function rankOf({ metadata: { id, labels } }: Member, facts: VerificationFacts):
   const { slotState: { slot, others, machineLock }, live, maintenance, nowMs } = facts;
   if (machineLock !== undefined) return 0;
   if (slot !== undefined) return facts.isBroken ? Rank.FailsWithSlot : Rank.HoldsSlot;
-  if (live === undefined) return 0;
+  if (live === undefined || facts.isRefused) return 0;
   const merits = [
     findMachineHold(maintenance?.spec, id, nowMs) === undefined,
     others.length === 0,

@@ -125,6 +125,19 @@ Deno.test("a machine waits for another canary, unless it is broken", () => {
   deepStrictEqual(broken.actions, ["list"]);
 });
 
+Deno.test("a machine that cannot get the change is no canary", () => {
+  const slotState = {
+    slot: undefined,
+    others: [],
+    joinsEtcd: false,
+    clusterLock: undefined,
+    machineLock: undefined,
+  };
+  const ranks = [{}, { isRefused: true }, { live: undefined }]
+    .map((facts) => startMachine({ slotState, ...facts }).settle(BASE, MIRROR)?.canaryRank !== 0);
+  deepStrictEqual(ranks, [true, false, false]);
+});
+
 Deno.test("a canary passes only in a later boot, and is rebooted only if that is allowed", () => {
   const more = { boot: "boot-1" };
   const { settle } = startMachine(more);
@@ -136,6 +149,12 @@ Deno.test("a canary passes only in a later boot, and is rebooted only if that is
     const spec = startMachine(facts).settle(BASE, MODULE);
     deepStrictEqual([spec?.phase, spec?.reboots], [Phase.VERIFYING, false]);
   }
+});
+
+Deno.test("a canary need not reboot for a change that was reverted before it was sent", () => {
+  const { settle } = startMachine();
+  strictEqual(settle(BASE, MODULE)?.reboots, true);
+  strictEqual(settle(BASE, BASE)?.phase, Phase.PASSED);
 });
 
 Deno.test("each change has one canary, which only a passed reboot and passed probes release", () => {

@@ -4,10 +4,13 @@
 // The stabilization period is 0s throughout: evidence has to stop the rollout, not a timer.
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { removeResource } from "../../cosi/typed.ts";
+import { findResource, removeResource } from "../../cosi/typed.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import { RECENT_TALOS_VERSION, within } from "../support/server_process.ts";
+import { ConfigVerification } from "../../resources/config/config_verification.ts";
+import { ANNOTATION_NOT_READY_REASON } from "../../resources/labels.ts";
+import { listResources, RECENT_TALOS_VERSION, within } from "../support/server_process.ts";
 import { DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
 
 const BAD_FLAG = "no-such-flag";
@@ -65,11 +68,38 @@ Deno.test("a bad patch stops at one machine of each set, with discovery off", as
     deepStrictEqual([ofPlanes.reached.size, ofWorkers.reached.size], [1, 1]);
   });
 
+  await t.step("an audit policy that Talos accepts but cannot render", async () => {
+    using spread = watchSpread(planes);
+    const policy =
+      `cluster: {apiServer: {auditPolicy: {apiVersion: audit.k8s.io/v1, kind: Policy, metadata: {${BAD_FLAG}: x}}}}\n`;
+    await site.patch("500-audit", policy, "control-planes");
+    await site.stopped("control-planes", /Talos cannot render the audit policy/);
+    strictEqual(planes.filter(servesApi).length, 3);
+    const broken = planes.find(has(BAD_FLAG));
+    broken?.reboot();
+    await within(DEADLINE_MS, "a control plane without an API server is not ready", async () => {
+      const status = await findResource(
+        site.server.state,
+        ClusterMachineStatus,
+        broken?.uuid ?? "",
+      );
+      const reason = status?.metadata.annotations[ANNOTATION_NOT_READY_REASON] ?? "";
+      return status?.spec.ready === false && reason.startsWith("kube-apiserver is not ready");
+    });
+    await site.revert("500-audit");
+    await site.settled(() => all.every(isHealthy));
+    strictEqual(spread.reached.size, 1);
+  });
+
   await t.step("a misspelt API server flag in a patch that needs a reboot", async () => {
     using spread = watchSpread(planes);
     const boots = planes.map(({ bootId }) => bootId);
     await site.patch("500-reboot", NEEDS_REBOOT + BAD_API_SERVER, "control-planes");
-    await site.stopped("control-planes", /kube-apiserver/);
+    // The environment takes effect later, so the others wait for the canary and not for a slot.
+    await within(DEADLINE_MS, "the canary's API server crashes", async () => {
+      const verifications = await listResources(site.server.state, ConfigVerification);
+      return verifications.some(({ spec }) => /kube-apiserver .*CrashLoop/.test(spec.reason));
+    });
     strictEqual(planes.filter(servesApi).length, 2);
     await site.revert("500-reboot");
     await site.settled(() => all.every(isHealthy));

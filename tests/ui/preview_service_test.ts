@@ -13,6 +13,7 @@ import {
   listResources,
   newMetadata,
   peekResource,
+  putResource,
   replaceResource,
 } from "../../cosi/typed.ts";
 import { APPLY_DRY_RUN } from "../../lab/api/apply.ts";
@@ -41,6 +42,7 @@ import { MachineClass } from "../../resources/machine/machine_class.ts";
 import { MachineLabel } from "../../resources/machine/machine_label.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
 import { KernelArgs } from "../../resources/talos/kernel_args.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { createChannel, createClient } from "../../rpc/client.ts";
@@ -144,6 +146,32 @@ const STEPS: Record<
       /! 2 machines of one-workers will wait: the cluster is paused/,
     );
     deepStrictEqual(state.snapshot(ConfigPatch), []);
+  },
+
+  async "a plan announces the probes and the canary reboot, or says why there is none"(
+    { state },
+    { preview },
+  ) {
+    const module = "machine: {kernel: {modules: [{name: nbd, parameters: [max_part=8]}]}}";
+    const setPolicy = (canaryReboots: boolean) =>
+      putResource(state, RiskPolicy, { id: RISK_POLICY_ID, spec: { canaryReboots } });
+    match(
+      wordsOf(await preview(patch("time", "machine: {time: {servers: [ntp.example]}}"))),
+      /^NOTHING Tests the change of machine.time on one machine first, with a time query\.$/m,
+    );
+    match(
+      wordsOf(await preview(patch("dns", "machine: {kubelet: {clusterDNS: [10.96.0.53]}}"))),
+      /^! The change of machine.kubelet.clusterDNS takes effect only for new pods/m,
+    );
+    await setPolicy(true);
+    match(wordsOf(await preview(patch("module", module))), /^REBOOTS Reboots one machine first/m);
+    const ofPlane = { ...OF_ONE, [label.LABEL_MACHINE_SET]: "one-control-planes" };
+    match(
+      wordsOf(await preview(put(ConfigPatch, "module", { data: module }, ofPlane))),
+      /^! Only a boot can test .* a reboot would take the Kubernetes API down/m,
+    );
+    await setPolicy(false);
+    match(wordsOf(await preview(patch("module", module))), /^! .* canary reboots are off/m);
   },
 
   async "a previewed configuration equals the applied one, with origins and without secrets"(

@@ -63,7 +63,7 @@ const BAD_VALUES = new RegExp(
 export function simulatePowerCycle(seed: number, rounds = 3): Promise<SimulationResult> {
   return run(seed, undefined, async (life) => {
     const { chance } = life.world;
-    await life.begin((["resolver", "module"] as const).filter(() => chance.happens(0.3)));
+    await life.begin((["mirror", "module"] as const).filter(() => chance.happens(0.3)));
     for (let round = 0; round < rounds && life.world.problems.length === 0; round++) {
       for (let count = 1 + chance.below(3); count > 0; count--) {
         await life.write();
