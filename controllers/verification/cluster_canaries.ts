@@ -36,7 +36,7 @@ const INPUTS = {
 const MAX_CANARIES = 8;
 
 /** A control plane waits this long, in ms, so that a worker with the same change can go first. */
-const WORKER_LEAD_MS = 1_000;
+const WORKER_LEAD_MS = 3_000;
 
 export function clusterCanariesController({ clock }: { readonly clock: Clock }): Controller {
   return defineController({

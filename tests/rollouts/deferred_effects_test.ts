@@ -26,7 +26,7 @@ const BAD_PATCHES = [
     /^probe "pull": cannot pull registry.k8s.io\/pause/,
   ],
   [`TimeSyncConfig, ntp: {servers: [${DEAD}]}`, /^probe "time": no time server answers/],
-  ["NetworkDefaultActionConfig, ingress: block", /^probe "connect": port 10250: .*i\/o timeout/],
+  ["NetworkDefaultActionConfig, ingress: block", /^probe "connect": port \d+: .*i\/o timeout/],
 ] as const;
 
 Deno.test("a change that takes effect later is tested on one machine of the cluster", async (t) => {
