@@ -203,9 +203,17 @@ const STEPS: Record<
     ) ?? [];
     ok(secrets.length > 8);
     deepStrictEqual(secrets.filter((secret) => shown.includes(secret)), []);
+    // The diff starts from what a machine runs, and only the canary gets the credentials at once.
+    await poll(() =>
+      ok(
+        listResources(state, ClusterMachineConfigStatus).some(({ spec }) =>
+          spec.redactedCurrentMachineConfig.includes("username: u")
+        ),
+      )
+    );
     const again = await preview(LABELS, removal(ConfigPatch, "a"));
     deepStrictEqual([again.outcomes, again.versions[0]?.version], [["unchanged", "deleted"], 1]);
-    match(again.effects[0]?.diff ?? "", /^- +username: u$/m);
+    match(again.effects.map(({ diff }) => diff).join("\n"), /^- +username: u$/m);
   },
 
   async "removals, upgrades and restores report their impact"({ ids, state }, { preview }) {
