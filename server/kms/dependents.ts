@@ -6,10 +6,12 @@
  * @module
  */
 
+import { KMS_ENDPOINT } from "../../base/tunnel.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { listResources, peekResource } from "../../cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { encryptedVolumes, isServerKey } from "../../talos/config/encryption.ts";
 import { parseDocuments } from "../../talos/config/documents.ts";
@@ -36,7 +38,13 @@ function hasFeature(state: StateCore, cluster: string): boolean {
   return peekResource(state, Cluster, cluster)?.spec.features?.diskEncryption === true;
 }
 
+/** The applied configurations count too, because a generated one may be refused or still wait. */
 function configsWithKms(state: StateCore, cluster: string): string[] {
-  return listResources(state, ClusterMachineConfig, { [LABEL_CLUSTER]: cluster })
+  const labels = { [LABEL_CLUSTER]: cluster };
+  const generated = listResources(state, ClusterMachineConfig, labels)
     .filter(namesKms).map(({ spec }) => new TextDecoder().decode(spec.data));
+  const applied = listResources(state, ClusterMachineConfigStatus, labels)
+    .map(({ spec }) => spec.redactedCurrentMachineConfig)
+    .filter((text) => text.includes(KMS_ENDPOINT));
+  return [...generated, ...applied];
 }
