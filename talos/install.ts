@@ -40,8 +40,8 @@ const LAST_LINES = 3;
 
 const CALL_TIMEOUT_MS = 30_000;
 const META_NODE_TOKEN = 0x10;
-/** Only a machine that has had a configuration has formatted these partitions. */
-const DATA_PARTITIONS = ["STATE", "EPHEMERAL"];
+/** What an installer formats. A reset keeps user volumes, so any other partition may hold data. */
+const INSTALLER_PARTITIONS = ["EFI", "BIOS", "BOOT", "META", "IMAGECACHE"];
 
 /** The result of an installation. `words` has the installer's last lines. */
 export type InstallResult =
@@ -80,7 +80,7 @@ export async function installSystem(
     if (partial === undefined) return { kind: "wiped", words: "The installation was interrupted" };
     // An upgrade succeeds only on a disk with a bootloader, and writes the whole system again.
     const { exitCode, words } = await followInstaller(lifecycle.upgrade(request, options));
-    const hasData = partial.filledPartitions?.some((label) => DATA_PARTITIONS.includes(label));
+    const hasData = partial.filledPartitions?.some(isDataPartition);
     if (exitCode === undefined || exitCode !== 0 && hasData) return { kind: "failed", words };
     if (exitCode !== 0) {
       // Boot media halt on a disk with a META partition.
@@ -95,6 +95,11 @@ export async function installSystem(
   const value = new TextEncoder().encode(nodeToken.reveal());
   await machine.metaWrite({ key: META_NODE_TOKEN, value }, short);
   return { kind: "installed" };
+}
+
+/** Whether a formatted partition may hold data, so that its disk must not be wiped. */
+export function isDataPartition(label: string): boolean {
+  return !INSTALLER_PARTITIONS.includes(label);
 }
 
 /** Reads the installer's output to its end. The exit code is absent if none was reported. */
