@@ -22,7 +22,7 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterCanaries, ConfigVerification } from "../../resources/config/config_verification.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { msOf } from "../cluster/instant.ts";
-import { keyOf } from "./deferred.ts";
+import { keyOf, openChanges, targetOf } from "./deferred.ts";
 import { Rank } from "./verification_plan.ts";
 
 type Verification = Resource<typeof ConfigVerification>;
@@ -55,7 +55,7 @@ export function planCanaries(
 ): Plan<typeof ClusterCanaries> {
   const granted = new Map(current?.spec.canaries.map(({ machine, changes }) => [machine, changes]));
   const open = verifications.filter(({ spec }) => spec.phase !== Phase.PASSED);
-  const wanted = new Set(open.flatMap(({ spec }) => spec.changes.map(keyOf)));
+  const wanted = new Set(open.flatMap(({ spec }) => openChanges(spec).map(keyOf)));
   if (wanted.size === 0) return { kind: "destroy", reason: "no change needs a canary" };
   const passed = new Set([
     ...current?.spec.passed ?? [],
@@ -70,8 +70,12 @@ export function planCanaries(
     .sort((a, b) => scoreOf(b) - scoreOf(a));
   const canaries: { machine: string; changes: string[] }[] = [];
   for (const { metadata, spec } of candidates) {
-    const changes = spec.changes.map(keyOf).filter((key) => !passed.has(key));
-    const isTaken = canaries.some((each) => each.changes.some((key) => changes.includes(key)));
+    const changes = openChanges(spec).map(keyOf).filter((key) => !passed.has(key));
+    // Machines with different old values need a canary each, but never at the same time.
+    const targets = changes.map(targetOf);
+    const isTaken = canaries.some((each) =>
+      each.changes.some((key) => targets.includes(targetOf(key)))
+    );
     if (changes.length === 0 || isTaken || canaries.length >= MAX_CANARIES) continue;
     canaries.push({ machine: metadata.id, changes });
   }

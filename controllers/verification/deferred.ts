@@ -58,7 +58,19 @@ export function keyOf(
   return `${id} ${before} ${after}`;
 }
 
+/** The part of a key that names the setting and its new value. */
+export function targetOf(key: string): string {
+  return key.replace(/ \S+( \S+)$/, "$1");
+}
+
 /** Whether a cluster keeps its Kubernetes API while a machine reboots only for a test. */
 export function isDispensable(isControlPlane: boolean, controlPlanes: number): boolean {
   return !isControlPlane || controlPlanes >= 3;
+}
+
+/** The changes of a verification that have not been reverted. */
+export function openChanges(
+  { changes }: { readonly changes: readonly DeferredChange[] },
+): DeferredChange[] {
+  return changes.filter(({ before, after }) => before !== after);
 }

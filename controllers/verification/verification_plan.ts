@@ -47,7 +47,7 @@ import { HEALTH_POLL_MS } from "../health/gate.ts";
 import type { Verdict } from "../health/stabilization.ts";
 import type { SlotState } from "../rollout/slot_state.ts";
 import type { LiveStatus } from "../talos/live_status.ts";
-import { findDeferred, hashOf, keyOf } from "./deferred.ts";
+import { findDeferred, hashOf, keyOf, openChanges } from "./deferred.ts";
 
 type Spec = SpecOf<typeof ConfigVerification>;
 type Member = Resource<typeof ClusterMachine>;
@@ -176,7 +176,7 @@ export function planVerification(
   });
 }
 
-/** The changes since the last configuration that passed. A reverted change is none. */
+/** The changes since the last configuration that passed. A reverted one keeps its old value for the next. */
 function mergeChanges(
   earlier: readonly DeferredChange[],
   { deferred, desiredText }: Progress,
@@ -193,7 +193,7 @@ function mergeChanges(
   return [
     ...earlier.map((change) => ({ ...change, after: hashOf(desired.get(change.id)?.value ?? "") })),
     ...added.filter(({ id }) => !earlier.some((change) => change.id === id)),
-  ].filter(({ before, after }) => before !== after);
+  ];
 }
 
 function isTestedByReboot(change: SettingChange, facts: VerificationFacts): boolean {
@@ -237,7 +237,7 @@ function prepare(
   const { id, labels } = machine.metadata;
   const { canaries = [], passed = [] } = facts.canaries?.spec ?? {};
   const own = canaries.find((each) => each.machine === id)?.changes ?? [];
-  const untested = spec.changes.filter((change) => !passed.includes(keyOf(change)));
+  const untested = openChanges(spec).filter((change) => !passed.includes(keyOf(change)));
   const isReady = isListed && spec.phase === Phase.VERIFYING;
   if (!isReady && !facts.isBroken && untested.some((change) => !own.includes(keyOf(change)))) {
     const keys = untested.map(keyOf);
@@ -270,12 +270,15 @@ function prepare(
     const action = { kind: "baseline", probes: spec.probes, run: spec.configSha256 } as const;
     return { ...write(machine, spec), action, retryAfterMs: HEALTH_POLL_MS };
   }
+  // A broken canary has not waited until it was also selected for its new changes.
+  const isOwn = (change: DeferredChange) =>
+    own.includes(keyOf(change)) || facts.isBroken === true && own.length > 0;
   // A canary that has booted with a setting must also boot with its correction.
   const reboots = isReady ? spec.reboots : facts.isDispensable === true &&
     deferred.some((change) =>
       isTestedByReboot(change, facts) &&
       (spec.bootToEnd !== "" ||
-        untested.some((each) => each.id === change.id && own.includes(keyOf(each))))
+        untested.some((each) => each.id === change.id && isOwn(each)))
     );
   const bootToEnd = reboots ? facts.boot : spec.bootToEnd;
   return write(machine, { ...spec, phase: Phase.VERIFYING, reboots, bootToEnd });
@@ -302,6 +305,9 @@ function verify(
   );
   if (probes.length === 0 && spec.bootToEnd === "" && !isCanary) return passed;
   if (live === undefined) return pending("the Talos API is unreachable", SLOW_POLL_MS);
+  // After a restore, the machine may run another configuration than its status says.
+  const { restoreHold } = facts.slotState;
+  if (restoreHold !== undefined) return pending(restoreHold.message, SLOW_POLL_MS);
   if (spec.bootToEnd === boot || applied?.spec.preRebootBootId === boot) {
     return pending("the machine has not rebooted yet");
   }

@@ -17,7 +17,7 @@ import { ClusterCanaries, ConfigVerification } from "../../resources/config/conf
 import { ANNOTATION_SETTLING, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { redactedText } from "../config/apply/config_text.ts";
 import { planCanaries } from "./cluster_canaries.ts";
-import { keyOf } from "./deferred.ts";
+import { keyOf, openChanges } from "./deferred.ts";
 import { planVerification, Rank, type VerificationFacts } from "./verification_plan.ts";
 
 const BASE = "version: v1alpha1\nmachine: {type: worker}\n";
@@ -112,7 +112,9 @@ Deno.test("a revert takes no new baseline, and must repair the probe", () => {
   settle(MIRROR, MIRROR, { result: Result.FAILED });
   actions.length = 0;
   const spec = settle(MIRROR, BASE);
-  deepStrictEqual([spec?.phase, spec?.changes, actions], [Phase.VERIFYING, [], ["list"]]);
+  deepStrictEqual([spec?.phase, spec && openChanges(spec), actions], [Phase.VERIFYING, [], [
+    "list",
+  ]]);
   strictEqual(settle(BASE, BASE, { result: Result.FAILED })?.phase, Phase.VERIFYING);
   strictEqual(settle(BASE, BASE, { result: Result.PASSED })?.phase, Phase.PASSED);
 });

@@ -1,11 +1,17 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match } from "node:assert/strict";
-import { simulateBadPatch } from "../simulation/power_cycle/power_cycle.ts";
+import { simulateBadPatch, simulatePowerCycle } from "../simulation/power_cycle/power_cycle.ts";
 import { simulateSeeds } from "../simulation/simulate.ts";
 
 Deno.test("after any finished rollout, the cluster survives a power cycle of all machines", () =>
   simulateSeeds("power-cycle", 12));
+
+Deno.test("a restore, or a second bad change on a broken canary, spreads no bad change", async () => {
+  for (const seed of [110, 122, 141, 200]) {
+    deepStrictEqual((await simulatePowerCycle(seed)).problems, []);
+  }
+});
 
 const GUARDED = [
   ["firewall", "probes", /has closed port 2380/],

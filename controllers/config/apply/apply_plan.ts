@@ -94,14 +94,16 @@ export function planApply(
   const sha256 = createHash("sha256").update(config.spec.data).digest("hex");
   const applying = current?.metadata.annotations[ANNOTATION_APPLYING_SHA256];
   const trial = readTrial(current?.metadata.annotations[ANNOTATION_CONFIG_TRIAL]);
+  const { restoreHold } = facts.slotState;
   if (current !== undefined && trial !== undefined) {
-    const { restoreHold } = facts.slotState;
     if (restoreHold !== undefined) return { ...kept(machine, current), waiting: restoreHold };
     const plan = trial.step === "undone" ? afterFailedTrial : followTrial;
     return plan(machine, facts, { config, sha256, current, trial });
   }
   const lost = lostConfig(facts);
   if (applying === undefined && current?.spec.clusterMachineConfigSha256 === sha256) {
+    // A write could undo the correction of this status by the restore check.
+    if (restoreHold?.code === RolloutReason.WaitingForRestoreCheck.code) return wait(restoreHold);
     // Only the machine's Talos version and the resource version of an equal configuration can
     // differ.
     const { preRebootBootId, ...back } = planReturn(current, facts);
