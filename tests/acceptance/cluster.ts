@@ -6,7 +6,7 @@ import { deepStrictEqual, ok } from "node:assert/strict";
 import { stringify } from "yaml";
 import type { Clients } from "./clients.ts";
 import type { Options } from "./options.ts";
-import type { Machine, TestPlan } from "./preflight.ts";
+import { isFree, listMachines, type Machine, membersOf, type TestPlan } from "./preflight.ts";
 
 /** The argument of every step. */
 export interface StepContext extends Clients {
@@ -66,20 +66,27 @@ function setDocuments(
 }
 
 /** All resources of the cluster; the site's patches come before the machines that need them. */
-export function clusterDocuments(plan: TestPlan): string {
-  const spec = { talosversion: plan.talos.from, kubernetesversion: plan.kubernetes.from };
+function clusterDocuments(plan: TestPlan): string {
+  const spec = {
+    talosversion: plan.talos.from,
+    kubernetesversion: plan.kubernetes.from,
+    features: { diskencryption: plan.diskEncryption },
+  };
   return [
     document("Clusters", plan.cluster, {}, spec),
     ...plan.sitePatches.map((data, index) =>
       patchDocument(plan, `${100 + index}-${plan.cluster}-site`, data)
     ),
+    ...plan.controlPlanePatches.map((data, index) =>
+      patchDocument(plan, `${200 + index}-${plan.cluster}-site`, data, "control-planes")
+    ),
     setDocuments(plan, "control-planes", plan.controlPlanes),
-    setDocuments(plan, "workers", plan.workers),
+    plan.workers.length > 0 ? setDocuments(plan, "workers", plan.workers) : "",
   ].join("");
 }
 
 /** Sets the time for which a changed machine must stay healthy. */
-export function stabilizationDocument({ cluster }: TestPlan, period: string): string {
+function stabilizationDocument({ cluster }: TestPlan, period: string): string {
   const type = "ClusterMaintenances.batuta.altlinux.org";
   return stringify({
     metadata: { namespace: "default", type, id: cluster },
@@ -105,7 +112,7 @@ export async function listNodes({ kubectl }: StepContext): Promise<KubernetesNod
 }
 
 /** Waits until the server reports `count` machines, all ready and with their desired configuration. */
-export async function waitForMachines(context: StepContext, count: number): Promise<void> {
+async function waitForMachines(context: StepContext, count: number): Promise<void> {
   await context.eventually(`${count} machines are ready and up to date`, async () => {
     const statuses = await context.get<{ ready: boolean; configuptodate: boolean }>(
       "clustermachinestatuses",
@@ -122,7 +129,10 @@ export async function waitForMachines(context: StepContext, count: number): Prom
 }
 
 /** Waits until both the server and Kubernetes report `count` healthy, schedulable machines. */
-export async function waitForHealthy(context: StepContext, count = 5): Promise<void> {
+export async function waitForHealthy(
+  context: StepContext,
+  count = membersOf(context.plan).length,
+): Promise<void> {
   await waitForMachines(context, count);
   await context.eventually(`${count} nodes are Ready`, async () => {
     const nodes = await listNodes(context);
@@ -139,4 +149,58 @@ export async function machinesRunning(context: StepContext, text: string): Promi
   );
   return statuses.filter(({ spec }) => spec.redactedcurrentmachineconfig.includes(text))
     .map(({ metadata }) => metadata.id);
+}
+
+/** The limit for each wait, as a duration for `batuta ctl`. */
+export function timeoutOf({ options }: StepContext): string {
+  return `${Math.ceil(options.timeoutMs / 1000)}s`;
+}
+
+/** Creates the cluster and a kubeconfig with a token. */
+export async function createCluster(context: StepContext): Promise<void> {
+  const { ctl, plan, options, kubeconfig } = context;
+  if (options.resume !== plan.cluster) await ctl(["apply", "-f", "-"], clusterDocuments(plan));
+  if (options.stabilization !== undefined) {
+    await ctl(["apply", "-f", "-"], stabilizationDocument(plan, options.stabilization));
+  }
+  await waitForMachines(context, membersOf(plan).length);
+  await ctl(["kubeconfig", plan.cluster, kubeconfig, "--service-account=acceptance", "--ttl=24h"]);
+  await waitForHealthy(context);
+}
+
+/** Waits until the machines are reset, connected and in no cluster. */
+export async function waitUntilFree(
+  context: StepContext,
+  machines: readonly Machine[],
+): Promise<void> {
+  await context.eventually("the machines are back in maintenance mode", async () => {
+    const free = new Set((await listMachines(context)).filter(isFree).map(({ uuid }) => uuid));
+    deepStrictEqual(machines.map(({ uuid }) => uuid).filter((uuid) => !free.has(uuid)), []);
+  });
+}
+
+/** Deletes the cluster, if it was created, and waits for all its machines. */
+export async function deleteCluster(context: StepContext): Promise<void> {
+  const { cluster } = context.plan;
+  const clusters = await context.get("clusters");
+  if (clusters.some(({ metadata }) => metadata.id === cluster)) {
+    await context.ctl(["cluster", "unprotect", cluster]);
+    await context.ctl(["delete", "cluster", cluster, "--yes"]);
+  }
+  await waitUntilFree(context, membersOf(context.plan));
+}
+
+/** Writes a ConfigMap that shows later whether the cluster has kept its data. */
+export async function applyConfigMap({ kubectl }: StepContext, name: string): Promise<void> {
+  const metadata = { name, namespace: "default" };
+  await kubectl(
+    ["apply", "--server-side", "--validate=false", "-f", "-"],
+    stringify({ apiVersion: "v1", kind: "ConfigMap", metadata, data: { name } }),
+  );
+}
+
+/** The names of the ConfigMaps that the steps have written. */
+export async function listConfigMaps({ kubectl }: StepContext): Promise<string[]> {
+  const names = await kubectl(["get", "configmaps", "-n", "default", "-o", "name"]);
+  return names.match(/acceptance-[\w-]+/g) ?? [];
 }

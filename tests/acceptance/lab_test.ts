@@ -26,7 +26,7 @@ Deno.test("the acceptance suite on the lab (needs kubectl and talosctl)", { igno
   await using cleanup = new AsyncDisposableStack();
   const folder = await Deno.makeTempDir();
   cleanup.defer(() => Deno.remove(folder, { recursive: true }));
-  const lab = cleanup.use(await startLab(["--tls", "--machines", "7", "--state", folder]));
+  const lab = cleanup.use(await startLab(["--tls", "--machines", "8", "--state", folder]));
   await lab.waitFor('cluster "lab" is running', 300_000);
   const server = ["--endpoint", lab.endpoint, "--ca", `${folder}/api/ca.pem`, "--timeout", "9m"];
   if (TEST_PROGRAM !== undefined) server.push("--batuta", TEST_PROGRAM);
@@ -34,13 +34,13 @@ Deno.test("the acceptance suite on the lab (needs kubectl and talosctl)", { igno
   const clients = createClients(options, folder, new AbortController().signal);
   const before = await clients.eventually("all machines have joined", async () => {
     const machines = await listMachines(clients);
-    strictEqual(machines.filter(isFree).length, 6);
+    strictEqual(machines.filter(isFree).length, 7);
     return machines;
   });
-  const chosen = before.filter(isFree).slice(0, 5).map(({ uuid }) => uuid);
+  const [single = "", ...chosen] = before.filter(isFree).slice(0, 6).map(({ uuid }) => uuid);
   const otherLinks = async (): Promise<string[]> =>
     (await clients.get<{ nodepublickey: string }>("links"))
-      .filter(({ metadata }) => !chosen.includes(metadata.id)).map(({ spec }) =>
+      .filter(({ metadata }) => ![single, ...chosen].includes(metadata.id)).map(({ spec }) =>
         spec.nodepublickey
       );
   const bootKeys = await otherLinks();
@@ -54,13 +54,17 @@ Deno.test("the acceptance suite on the lab (needs kubectl and talosctl)", { igno
     deepStrictEqual([unconfirmed.code, refused.code], [2, 2]);
     strictEqual((await clients.get("clusters")).length, 1);
   });
-  await t.step("passes every step", async () => {
+  await t.step("passes on five machines, and on one", async () => {
     // A busy machine can stall the lab for seconds; failed reads still count as downtime.
-    const timing = ["--observe=10s", "--stabilization=1s", "--max-gap=30s"];
-    const { code, output } = await runSuite(
-      [...server, "--yes", ...timing, "--machines", ...chosen],
-    );
-    ok(code === 0 && output.endsWith("15 passed, 0 failed, 0 skipped\n"), output);
+    const common = [...server, "--yes", "--observe=10s", "--stabilization=1s", "--max-gap=30s"];
+    const only = "--only=talosctl,encryption,bad-apiserver,reboot,upgrade-talos,reuse";
+    const [five, one] = await Promise.all([
+      runSuite([...common, "--skip=reuse", "--machines", ...chosen]),
+      runSuite([...common, only, "--disk-encryption", "--machines", single]),
+    ]);
+    ok(five.code === 0 && five.output.endsWith("22 passed, 0 failed, 3 skipped\n"), five.output);
+    ok(one.code === 0 && one.output.endsWith("7 passed, 0 failed, 18 skipped\n"), one.output);
+    match(one.output, /^skip +bad-apiserver +needs 3 machines$/m);
   });
   await t.step("has not rebooted the other machines", async () => {
     ok(bootKeys.length === 2 && bootKeys.every(Boolean));

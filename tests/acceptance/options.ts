@@ -6,29 +6,33 @@ import { parseArgs } from "node:util";
 import { parseDuration } from "../../lang/duration.ts";
 
 /** Three control planes and two workers. */
-const MACHINE_COUNT = 5;
+const MAX_MACHINES = 5;
 
 /** The text of `--help`. */
 export const USAGE = `Usage: deno task test:acceptance --endpoint URL --machines A,B,C,D,E [options]
 
-Tests a running Batuta server with five free machines, through the public CLI.
-THE FIVE MACHINES ARE INSTALLED, REBOOTED AND WIPED. No other machine or cluster is changed.
+Tests a running Batuta server with one to five free machines, through the public CLI.
+THESE MACHINES ARE INSTALLED, REBOOTED AND WIPED. No other machine or cluster is changed.
 Needs kubectl and talosctl, TLS on the server's API, and a store for etcd backups.
 
   --endpoint URL                the server's API; sign in first, or set OMNI_SERVICE_ACCOUNT_KEY
-  --machines LIST               five host names or UUIDs; the first three become control planes
+  --machines LIST               host names or UUIDs, control planes first; four run every step
   --ca FILE                     CA bundle for the endpoint
   --yes                         do not ask for confirmation
   --talos VERSION               initial Talos version (default: the first machine's)
   --kubernetes VERSION          initial Kubernetes version (default: the oldest on offer)
   --upgrade-talos VERSION       upgrade target (default: the next version on offer)
   --upgrade-kubernetes VERSION  upgrade target (default: the next version on offer)
+  --failing-talos VERSION       a version on offer that fails to install or boot, to test recovery
+  --disk-encryption             encrypt the disks; needs kms.enabled on the server
   --patch FILE                  a config patch that your site needs, such as mirrors; repeatable
+  --control-plane-patch FILE    the same, for control planes only
   --observe DURATION            how long a bad patch must stay on one machine (default: 90s)
   --max-gap DURATION            more time without an API answer counts as downtime (default: 5s)
   --stabilization DURATION      the cluster's stabilization period (default: the server's)
   --timeout DURATION            limit for each wait (default: 30m)
   --skip STEPS                  leave out steps, by the names in the report
+  --only STEPS                  run only these steps between "create" and "delete"
   --keep                        keep the cluster after a failure, for debugging
   --resume CLUSTER              continue with a kept cluster; use --skip for the finished steps
   --batuta FILE                 the executable to test (default: this checkout)`;
@@ -43,12 +47,17 @@ export interface Options {
   readonly kubernetes: string | undefined;
   readonly upgradeTalos: string | undefined;
   readonly upgradeKubernetes: string | undefined;
+  readonly failingTalos: string | undefined;
+  readonly diskEncryption: boolean;
   readonly patchFiles: readonly string[];
+  readonly controlPlanePatchFiles: readonly string[];
   readonly observeMs: number;
   readonly maxGapMs: number;
   readonly stabilization: string | undefined;
   readonly timeoutMs: number;
   readonly skip: readonly string[];
+  /** Empty for all steps. */
+  readonly only: readonly string[];
   readonly keep: boolean;
   readonly resume: string | undefined;
   readonly batuta: string | undefined;
@@ -87,11 +96,15 @@ export function parseOptions(args: readonly string[]): Options {
       kubernetes: text,
       "upgrade-talos": text,
       "upgrade-kubernetes": text,
+      "failing-talos": text,
+      "disk-encryption": { type: "boolean", default: false },
       patch: list,
+      "control-plane-patch": list,
       observe: { ...text, default: "90s" },
       "max-gap": { ...text, default: "5s" },
       timeout: { ...text, default: "30m" },
       skip: list,
+      only: list,
       keep: { type: "boolean", default: false },
       stabilization: text,
       resume: text,
@@ -99,12 +112,14 @@ export function parseOptions(args: readonly string[]): Options {
     },
   });
   if (values.endpoint === undefined) throw new Error("--endpoint is required");
-  if (values.resume !== undefined && values.patch.length > 0) {
+  if (
+    values.resume !== undefined && values.patch.length + values["control-plane-patch"].length > 0
+  ) {
     throw new Error("--patch applies only when the cluster is created; leave it out with --resume");
   }
   const machines = splitLists([...values.machines, ...positionals]);
-  if (machines.length !== MACHINE_COUNT) {
-    throw new Error(`--machines needs ${MACHINE_COUNT} machines, got ${machines.length}`);
+  if (machines.length === 0 || machines.length > MAX_MACHINES) {
+    throw new Error(`--machines needs 1 to ${MAX_MACHINES} machines, got ${machines.length}`);
   }
   return {
     endpoint: values.endpoint.trim(),
@@ -115,14 +130,23 @@ export function parseOptions(args: readonly string[]): Options {
     kubernetes: version(values.kubernetes),
     upgradeTalos: version(values["upgrade-talos"]),
     upgradeKubernetes: version(values["upgrade-kubernetes"]),
+    failingTalos: version(values["failing-talos"]),
+    diskEncryption: values["disk-encryption"],
     patchFiles: values.patch,
+    controlPlanePatchFiles: values["control-plane-patch"],
     observeMs: durationMs("--observe", values.observe),
     maxGapMs: durationMs("--max-gap", values["max-gap"]),
     timeoutMs: durationMs("--timeout", values.timeout),
     skip: splitLists(values.skip),
+    only: splitLists(values.only),
     keep: values.keep,
     stabilization: values.stabilization?.trim(),
     resume: values.resume?.trim(),
     batuta: values.batuta,
   };
+}
+
+/** Whether `--skip` or `--only` leaves out a step. */
+export function isLeftOut({ skip, only }: Options, step: string): boolean {
+  return skip.includes(step) || only.length > 0 && !only.includes(step);
 }

@@ -2,78 +2,64 @@
 
 /** The steps that roll out config patches: a good one, and bad ones that must be contained. @module */
 
-import { deepStrictEqual, ok } from "node:assert/strict";
-import { stringify } from "yaml";
+import { deepStrictEqual, match, ok, rejects } from "node:assert/strict";
 import { systemClock } from "../../base/clock.ts";
+import { formatError } from "../../base/errors.ts";
 import {
   listNodes,
-  type MachineSet,
   machinesRunning,
   patchDocument,
   type StepContext,
   waitForHealthy,
 } from "./cluster.ts";
-import { listMachines } from "./preflight.ts";
+import {
+  apiServerFlag,
+  type BadPatch,
+  kubeletFlag,
+  type PatchContent,
+  renderPatch,
+} from "./patches.ts";
+import { listMachines, membersOf } from "./preflight.ts";
 
-const UNKNOWN_FLAG = "no-such-flag";
 const OBSERVE_INTERVAL_MS = 3000;
 
-/** A patch that crashes one component on every machine that gets it. */
-interface BadPatch {
-  readonly name: string;
-  readonly set: MachineSet;
-  /** The word that the explanation of the stopped rollout must contain. */
-  readonly component: string;
-  readonly content: object;
+/** The start of a cause in the output of `explain` that does not resolve by itself. */
+const STOPPED = /^\W*(Blocked|Action required)/im;
+
+function applyPatch(
+  { ctl, plan }: StepContext,
+  id: string,
+  content: PatchContent,
+  set?: BadPatch["set"],
+): Promise<string> {
+  return ctl(
+    ["apply", "-f", "-"],
+    patchDocument(plan, id, renderPatch(content, plan.talos.from), set),
+  );
 }
-
-const apiServer = { extraArgs: { [UNKNOWN_FLAG]: "true" } };
-
-/** Crashes kube-apiserver without a reboot. */
-export const BAD_API_SERVER: BadPatch = {
-  name: "bad-api",
-  set: "control-planes",
-  component: "kube-apiserver",
-  content: { cluster: { apiServer } },
-};
-
-/** Crashes kube-apiserver after a reboot, which `machine.env` requires. */
-export const BAD_API_SERVER_WITH_REBOOT: BadPatch = {
-  ...BAD_API_SERVER,
-  name: "bad-api-reboot",
-  content: { machine: { env: { BATUTA_ACCEPTANCE: "true" } }, cluster: { apiServer } },
-};
-
-/** Crashes the kubelet of workers. */
-export const BAD_KUBELET: BadPatch = {
-  name: "bad-worker",
-  set: "workers",
-  component: "kubelet",
-  content: { machine: { kubelet: { extraArgs: { [UNKNOWN_FLAG]: "true" } } } },
-};
 
 /** Restarts the kubelet of every machine, and the API server of every control plane. */
 export async function rollOutGoodPatch(context: StepContext): Promise<void> {
-  const { plan, ctl, eventually } = context;
-  const [kubeletFlag, apiServerFlag] = ["event-burst", "event-ttl"];
-  const all = { machine: { kubelet: { extraArgs: { [kubeletFlag]: "101" } } } };
-  const controlPlanes = { cluster: { apiServer: { extraArgs: { [apiServerFlag]: "61m" } } } };
-  await ctl(
-    ["apply", "-f", "-"],
-    patchDocument(plan, `500-${plan.cluster}-good`, stringify(all)) +
-      patchDocument(plan, `501-${plan.cluster}-good`, stringify(controlPlanes), "control-planes"),
+  const { plan, eventually } = context;
+  await applyPatch(context, `500-${plan.cluster}-good`, kubeletFlag("event-burst", "101"));
+  await applyPatch(
+    context,
+    `501-${plan.cluster}-good`,
+    apiServerFlag("event-ttl", "61m"),
+    "control-planes",
   );
-  for (const [flag, count] of [[kubeletFlag, 5], [apiServerFlag, 3]] as const) {
-    await eventually(`${count} machines run with --${flag}`, async () => {
-      deepStrictEqual((await machinesRunning(context, flag)).length, count);
+  const expected = { "event-burst": membersOf(plan), "event-ttl": plan.controlPlanes };
+  for (const [flag, { length }] of Object.entries(expected)) {
+    await eventually(`${length} machines run with --${flag}`, async () => {
+      deepStrictEqual((await machinesRunning(context, flag)).length, length);
     });
   }
   await waitForHealthy(context);
 }
 
 /** Fails if the patch is on more than one machine, or more than one node is not Ready. */
-async function checkContained(context: StepContext): Promise<void> {
-  const affected = await machinesRunning(context, UNKNOWN_FLAG);
+async function checkContained(context: StepContext, { marker }: BadPatch): Promise<void> {
+  const affected = await machinesRunning(context, marker);
   ok(affected.length <= 1, `the bad patch has reached ${affected.join(", ")}`);
   // The API probe reports an API that does not answer.
   const nodes = await listNodes(context).catch(() => []);
@@ -81,30 +67,72 @@ async function checkContained(context: StepContext): Promise<void> {
   ok(notReady.length <= 1, `several nodes are not Ready: ${notReady.join(", ")}`);
 }
 
+/** Checks that a stopped rollout stays stopped and is no success, and that deleting the patch heals. */
+async function observeAndRevert(context: StepContext, patch: BadPatch, id: string): Promise<void> {
+  const { plan, ctl, eventually, options, signal } = context;
+  const endMs = performance.now() + options.observeMs;
+  do {
+    await systemClock.sleep(Math.min(OBSERVE_INTERVAL_MS, options.observeMs), signal);
+    await checkContained(context, patch);
+  } while (performance.now() < endMs && !signal.aborted);
+  await rejects(
+    ctl(["cluster", "status", plan.cluster, "--wait", "1s"]),
+    /exited with 1/,
+    "cluster status --wait reports success for a stopped rollout",
+  );
+  await ctl(["delete", "configpatch", id]);
+  await eventually("no machine has the bad patch", async () => {
+    deepStrictEqual(await machinesRunning(context, patch.marker), []);
+  });
+  await waitForHealthy(context);
+}
+
 /** Applies a bad patch, checks that the rollout stops at one machine and says why, then reverts it. */
 export async function containBadPatch(context: StepContext, patch: BadPatch): Promise<void> {
-  const { plan, ctl, eventually, options, signal } = context;
+  const { plan, ctl, eventually } = context;
   const id = `900-${plan.cluster}-${patch.name}`;
-  await ctl(["apply", "-f", "-"], patchDocument(plan, id, stringify(patch.content), patch.set));
+  await applyPatch(context, id, patch.content, patch.set);
   await eventually("the stopped rollout names the machine, component and patch", async () => {
-    const affected = await machinesRunning(context, UNKNOWN_FLAG);
-    // The check below reports a patch that has spread.
+    const affected = await machinesRunning(context, patch.marker);
+    // The observation reports a patch that has spread.
     if (affected.length > 1) return;
     const machine = (await listMachines(context)).find(({ uuid }) => uuid === affected[0]);
     ok(machine !== undefined, "no machine has the patch yet");
     const explanation = await ctl(["explain", "cluster", plan.cluster]);
-    for (const word of [machine.name, patch.component, id]) {
+    for (const word of [machine.name, id]) {
       ok(explanation.includes(word), `"${word}" is missing from:\n${explanation}`);
     }
+    match(explanation, patch.cause);
   });
-  const endMs = performance.now() + options.observeMs;
-  do {
-    await systemClock.sleep(Math.min(OBSERVE_INTERVAL_MS, options.observeMs), signal);
-    await checkContained(context);
-  } while (performance.now() < endMs && !signal.aborted);
-  await ctl(["delete", "configpatch", id]);
-  await eventually("no machine has the bad patch", async () => {
-    deepStrictEqual(await machinesRunning(context, UNKNOWN_FLAG), []);
+  await observeAndRevert(context, patch, id);
+}
+
+/** Applies a patch that breaks nothing at once. It must be refused, or stop at the first machine. */
+export async function containDeferredFailure(
+  context: StepContext,
+  patch: BadPatch,
+): Promise<string> {
+  const { plan, ctl, eventually } = context;
+  // Messages quote the ID, so it must not name the cause.
+  const id = `910-${plan.cluster}-deferred`;
+  const refusal = await applyPatch(context, id, patch.content, patch.set).then(
+    () => undefined,
+    formatError,
+  );
+  if (refusal !== undefined) {
+    // The output also has the diff, in which every patch names its own subject.
+    match(refusal.replace(/^\s*[-+].*/gm, ""), patch.cause);
+    const stored = await context.get("configpatches");
+    ok(stored.every(({ metadata }) => metadata.id !== id), "the refused patch was stored");
+    return "refused";
+  }
+  await eventually("the rollout stops and names the cause", async () => {
+    if ((await machinesRunning(context, patch.marker)).length > 1) return;
+    const explanation = await ctl(["explain", "cluster", plan.cluster]);
+    match(explanation, STOPPED);
+    match(explanation, patch.cause);
   });
-  await waitForHealthy(context);
+  const { length } = await machinesRunning(context, patch.marker);
+  await observeAndRevert(context, patch, id);
+  return length === 0 ? "held back or rolled back" : "stopped at the first machine";
 }

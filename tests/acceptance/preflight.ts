@@ -4,7 +4,7 @@
 
 import { formatError } from "../../base/errors.ts";
 import type { Clients } from "./clients.ts";
-import type { Options } from "./options.ts";
+import { isLeftOut, type Options } from "./options.ts";
 
 /** A row of `ctl machine list -o json`. */
 export interface Machine {
@@ -30,7 +30,9 @@ export interface TestPlan {
   readonly workers: readonly Machine[];
   readonly talos: VersionPair;
   readonly kubernetes: VersionPair;
+  readonly diskEncryption: boolean;
   readonly sitePatches: readonly string[];
+  readonly controlPlanePatches: readonly string[];
 }
 
 interface TalosVersionSpec {
@@ -41,6 +43,16 @@ interface TalosVersionSpec {
 const CLUSTER_PREFIX = "acceptance-";
 
 const byVersion = new Intl.Collator("en", { numeric: true }).compare;
+
+/** A random name cannot meet an existing cluster, its patches or its backups. */
+export function newClusterName(): string {
+  return `${CLUSTER_PREFIX}${crypto.randomUUID().slice(0, 8)}`;
+}
+
+/** The machines of the test cluster, control planes first. */
+export function membersOf({ controlPlanes, workers }: TestPlan): Machine[] {
+  return [...controlPlanes, ...workers];
+}
 
 /** Lists all machines of the server. */
 export async function listMachines({ ctl }: Pick<Clients, "ctl">): Promise<Machine[]> {
@@ -102,21 +114,30 @@ async function chooseVersions(
   }
   const compatible = spec.compatiblekubernetesversions.toSorted(byVersion);
   const kubernetes = options.kubernetes ?? compatible[0] ?? "";
+  const { failingTalos } = options;
+  if (failingTalos !== undefined && !spec.upgradabletalosversions.includes(failingTalos)) {
+    throw new Error(`The server offers no upgrade from Talos ${from} to ${failingTalos}`);
+  }
+  const targets = spec.upgradabletalosversions.filter((version) => version !== failingTalos);
   const versions = {
-    talos: { from, to: options.upgradeTalos ?? nextVersion(spec.upgradabletalosversions, from) },
+    talos: { from, to: options.upgradeTalos ?? nextVersion(targets, from) },
     kubernetes: {
       from: kubernetes,
       to: options.upgradeKubernetes ?? nextVersion(compatible, kubernetes),
     },
   };
   for (const [name, pair] of Object.entries(versions)) {
-    if (pair.to !== undefined || options.skip.includes(`upgrade-${name}`)) continue;
+    if (pair.to !== undefined || isLeftOut(options, `upgrade-${name}`)) continue;
     throw new Error(
       `The server offers no ${name} version after ${pair.from}; ` +
         `start older with --${name}, or pass --skip upgrade-${name}`,
     );
   }
   return versions;
+}
+
+function readFiles(paths: readonly string[]): Promise<string[]> {
+  return Promise.all(paths.map((path) => Deno.readTextFile(path)));
 }
 
 /** Plans a run with read-only calls. */
@@ -127,12 +148,14 @@ export async function planTest(clients: Clients, options: Options): Promise<Test
     });
   }
   const machines = selectMachines(await listMachines(clients), options.machines, options.resume);
+  const controlPlaneCount = machines.length < 3 ? 1 : 3;
   return {
-    // A random name cannot meet an existing cluster, its patches or its backups.
-    cluster: options.resume ?? `${CLUSTER_PREFIX}${crypto.randomUUID().slice(0, 8)}`,
-    controlPlanes: machines.slice(0, 3),
-    workers: machines.slice(3),
+    cluster: options.resume ?? newClusterName(),
+    controlPlanes: machines.slice(0, controlPlaneCount),
+    workers: machines.slice(controlPlaneCount),
+    diskEncryption: options.diskEncryption,
     ...await chooseVersions(clients, options, machines[0]?.talos ?? ""),
-    sitePatches: await Promise.all(options.patchFiles.map((file) => Deno.readTextFile(file))),
+    sitePatches: await readFiles(options.patchFiles),
+    controlPlanePatches: await readFiles(options.controlPlanePatchFiles),
   };
 }

@@ -47,5 +47,6 @@ Deno.test("--machines takes commas, blanks, separate words and any letter case",
     const { machines } = parseOptions(["--endpoint", "https://localhost", "--machines", ...list]);
     deepStrictEqual(machines, ["a", "b", "c", "d", "e"]);
   }
-  throws(() => parseOptions(["--endpoint=x", "--machines=a,b"]), /needs 5 machines, got 2/);
+  throws(() => parseOptions(["--endpoint=x", "--machines=a,b,c,d,e,f"]), /1 to 5 machines, got 6/);
+  throws(() => parseOptions(["--endpoint=x", "--machines=,"]), /1 to 5 machines, got 0/);
 });

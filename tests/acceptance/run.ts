@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * `deno task test:acceptance`: a black-box test of a running server with five free machines.
+ * `deno task test:acceptance`: a black-box test of a running server with one to five free machines.
  *
  * Exits with 0 if every step passed without unexpected downtime of the Kubernetes API, with 1 after
  * a failure, and with 2 if the run could not start and nothing was changed.
@@ -13,20 +13,26 @@ import { parse } from "yaml";
 import { formatError } from "../../base/errors.ts";
 import { type ApiAccess, type ApiProbe, startApiProbe } from "./api_probe.ts";
 import { createClients } from "./clients.ts";
-import type { StepContext } from "./cluster.ts";
+import { reuseMachine } from "./boot_steps.ts";
+import { applyConfigMap, createCluster, deleteCluster, type StepContext } from "./cluster.ts";
 import type { ProbeResults } from "./downtime.ts";
-import { type Options, parseOptions, USAGE } from "./options.ts";
-import { planTest, type TestPlan } from "./preflight.ts";
-import { createCluster, deleteCluster, type Step, STEPS } from "./steps.ts";
+import { isLeftOut, type Options, parseOptions, USAGE } from "./options.ts";
+import { membersOf, planTest, type TestPlan } from "./preflight.ts";
+import { type Step, STEPS } from "./steps.ts";
 
 /** `downtime` is a failure after which the cluster is still healthy, so the run continues. */
 type Outcome = "passed" | "downtime" | "failed" | "skipped";
 
+/** Follows the deletion. */
+const REUSE: Step = { name: "reuse", run: reuseMachine };
+
 function describePlan({ cluster, controlPlanes, workers, talos, kubernetes }: TestPlan): string {
   return [
     `This test creates the cluster "${cluster}" and INSTALLS, REBOOTS AND WIPES these machines:`,
-    ...controlPlanes.map(({ name, uuid }) => `  ${name} (${uuid}), control plane`),
-    ...workers.map(({ name, uuid }) => `  ${name} (${uuid}), worker`),
+    ...controlPlanes.map(({ name, address, uuid }) =>
+      `  ${name || address} (${uuid}), control plane`
+    ),
+    ...workers.map(({ name, address, uuid }) => `  ${name || address} (${uuid}), worker`),
     "All data on their install disks is lost. No other machine or cluster is changed.",
     `Talos ${talos.from} to ${talos.to ?? "-"}, ` +
     `Kubernetes ${kubernetes.from} to ${kubernetes.to ?? "-"}`,
@@ -59,17 +65,49 @@ function describeProbes({ reads, retried, longestGapMs, outages }: ProbeResults)
 
 async function runStep(step: Step, context: StepContext, probe?: ApiProbe): Promise<Outcome> {
   const startMs = performance.now();
-  const failure = await step.run(context).then(() => undefined, formatError);
+  const { remark, failure } = await step.run(context).then(
+    (remark) => ({ remark, failure: undefined }),
+    (error) => ({ remark: undefined, failure: formatError(error) }),
+  );
   const results = probe?.collect();
-  const hasDowntime = results !== undefined && results.outages.length > 0 && !step.allowsDowntime;
+  const mayBeDown = step.allowsDowntime === "always" ||
+    step.allowsDowntime === "withOneControlPlane" && context.plan.controlPlanes.length === 1;
+  const hasDowntime = results !== undefined && results.outages.length > 0 && !mayBeDown;
   const outcome = failure !== undefined ? "failed" : hasDowntime ? "downtime" : "passed";
   const seconds = `${Math.round((performance.now() - startMs) / 1000)} s`.padStart(7);
   const probes = results === undefined ? "" : `  ${describeProbes(results)}`;
   console.log(
     `${outcome === "passed" ? "ok  " : "FAIL"}  ${step.name.padEnd(22)}${seconds}${probes}`,
   );
-  if (failure !== undefined) console.log(failure.replace(/^/gm, "    "));
+  const details = failure ?? remark;
+  if (details) console.log(details.replace(/^/gm, "    "));
   return outcome;
+}
+
+function findSkipReason(
+  step: Step,
+  context: StepContext,
+  outcomes: readonly Outcome[],
+): string | undefined {
+  if (isLeftOut(context.options, step.name)) return "not selected";
+  if (membersOf(context.plan).length < (step.machines ?? 1)) {
+    return `needs ${step.machines} machines`;
+  }
+  const option = step.missingOption?.(context);
+  if (option !== undefined) return `needs ${option}`;
+  return outcomes.includes("failed") ? "an earlier step failed" : undefined;
+}
+
+async function runOrSkip(
+  step: Step,
+  context: StepContext,
+  outcomes: readonly Outcome[],
+  probe?: ApiProbe,
+): Promise<Outcome> {
+  const reason = findSkipReason(step, context, outcomes);
+  if (reason === undefined) return await runStep(step, context, probe);
+  console.log(`skip  ${step.name.padEnd(22)}${reason}`);
+  return "skipped";
 }
 
 /** Creates the cluster and runs the steps until one fails. */
@@ -78,12 +116,7 @@ async function runSteps(context: StepContext): Promise<Outcome[]> {
   await using probe = outcomes[0] === "passed"
     ? startApiProbe(readApiAccess(context.kubeconfig), context.options.maxGapMs)
     : undefined;
-  for (const step of STEPS) {
-    if (outcomes.includes("failed") || context.options.skip.includes(step.name)) {
-      console.log(`skip  ${step.name}`);
-      outcomes.push("skipped");
-    } else outcomes.push(await runStep(step, context, probe));
-  }
+  for (const step of STEPS) outcomes.push(await runOrSkip(step, context, outcomes, probe));
   return outcomes;
 }
 
@@ -103,20 +136,34 @@ async function runSuite(options: Options, folder: string): Promise<number> {
     console.log(await clients.ctl(["explain", "cluster", plan.cluster]).catch(formatError));
   }
   if (stop.signal.aborted || options.keep && count("failed", "downtime") > 0) {
-    console.log(`The cluster is kept. Remove it with: batuta ctl delete cluster ${plan.cluster}`);
+    console.log(
+      `The cluster is kept. To remove it, run:\n  batuta ctl cluster unprotect ${plan.cluster}\n` +
+        `  batuta ctl cluster delete ${plan.cluster}`,
+    );
     outcomes.push("skipped");
-  } else outcomes.push(await runStep({ name: "delete", run: deleteCluster }, context));
+  } else {
+    const run = async (): Promise<void> => {
+      // The step "reuse" must not find this.
+      if (count("failed") === 0) await applyConfigMap(context, "acceptance-before-deletion");
+      await deleteCluster(context);
+    };
+    outcomes.push(await runStep({ name: "delete", run }, context));
+    outcomes.push(await runOrSkip(REUSE, context, outcomes));
+  }
   const failed = count("failed", "downtime");
   console.log(`${count("passed")} passed, ${failed} failed, ${count("skipped")} skipped`);
   return failed > 0 ? 1 : 0;
 }
 
-function checkSkippedSteps({ skip }: Options): void {
-  const names = STEPS.map(({ name }) => name);
-  const unknown = skip.find((name) => !names.includes(name));
-  if (unknown !== undefined) throw new Error(`--skip takes ${names.join(", ")}; got "${unknown}"`);
-  if (skip.includes("backup") && !skip.includes("restore")) {
-    throw new Error("The restore needs the backup; pass --skip backup,restore");
+function checkStepNames(options: Options): void {
+  const names = [...STEPS, REUSE].map(({ name }) => name);
+  for (const option of ["skip", "only"] as const) {
+    const unknown = options[option].find((name) => !names.includes(name));
+    if (unknown === undefined) continue;
+    throw new Error(`--${option} takes ${names.join(", ")}; got "${unknown}"`);
+  }
+  if (isLeftOut(options, "backup") && !isLeftOut(options, "restore")) {
+    throw new Error('The step "restore" needs "backup"; run or skip both');
   }
 }
 
@@ -128,7 +175,7 @@ async function main(args: readonly string[]): Promise<number> {
   const folder = await Deno.makeTempDir({ prefix: "batuta-acceptance-" });
   try {
     const options = parseOptions(args);
-    checkSkippedSteps(options);
+    checkStepNames(options);
     return await runSuite(options, folder);
   } catch (error) {
     console.error(`test:acceptance: ${formatError(error)}`);

@@ -3,55 +3,43 @@
 /** The steps of the acceptance suite, in order. Each leaves a healthy cluster for the next. @module */
 
 import { deepStrictEqual, match, notDeepStrictEqual, ok } from "node:assert/strict";
-import { parse, stringify } from "yaml";
+import { parseAllDocuments } from "yaml";
 import {
-  clusterDocuments,
+  applyConfigMap,
+  listConfigMaps,
   listNodes,
   ofCluster,
-  stabilizationDocument,
   type StepContext,
+  timeoutOf,
   waitForHealthy,
-  waitForMachines,
+  waitUntilFree,
 } from "./cluster.ts";
+import {
+  checkEncryption,
+  rebootMachines,
+  recoverFromFailedUpgrade,
+  upgradeTalos,
+} from "./boot_steps.ts";
 import {
   BAD_API_SERVER,
   BAD_API_SERVER_WITH_REBOOT,
   BAD_KUBELET,
-  containBadPatch,
-  rollOutGoodPatch,
-} from "./patch_steps.ts";
-import { isFree, listMachines, type Machine } from "./preflight.ts";
+  DEFERRED_FAILURES,
+} from "./patches.ts";
+import { containBadPatch, containDeferredFailure, rollOutGoodPatch } from "./patch_steps.ts";
+import { listMachines, type Machine, membersOf } from "./preflight.ts";
 
 /** One row of the report. */
 export interface Step {
   readonly name: string;
-  readonly allowsDowntime?: true;
-  run(context: StepContext): Promise<void>;
-}
-
-/** Creates the cluster and a kubeconfig with a token. */
-export async function createCluster(context: StepContext): Promise<void> {
-  const { ctl, plan, options, kubeconfig } = context;
-  if (options.resume === undefined) await ctl(["apply", "-f", "-"], clusterDocuments(plan));
-  if (options.stabilization !== undefined) {
-    await ctl(["apply", "-f", "-"], stabilizationDocument(plan, options.stabilization));
-  }
-  await waitForMachines(context, 5);
-  await ctl(["kubeconfig", plan.cluster, kubeconfig, "--service-account=acceptance", "--ttl=24h"]);
-  await waitForHealthy(context);
-}
-
-async function applyConfigMap({ kubectl }: StepContext, name: string): Promise<void> {
-  const metadata = { name, namespace: "default" };
-  await kubectl(
-    ["apply", "--server-side", "--validate=false", "-f", "-"],
-    stringify({ apiVersion: "v1", kind: "ConfigMap", metadata, data: { name } }),
-  );
-}
-
-async function listConfigMaps({ kubectl }: StepContext): Promise<string[]> {
-  const names = await kubectl(["get", "configmaps", "-n", "default", "-o", "name"]);
-  return names.match(/acceptance-[\w-]+/g) ?? [];
+  /** When the Kubernetes API may be down; with one control plane, any restart interrupts it. */
+  readonly allowsDowntime?: "always" | "withOneControlPlane";
+  /** The smallest number of machines on which the step proves something. */
+  readonly machines?: number;
+  /** The option that the step needs and the run lacks. */
+  missingOption?(context: StepContext): string | undefined;
+  /** May return a remark for the report. */
+  run(context: StepContext): Promise<string | void>;
 }
 
 async function useKubectl(context: StepContext): Promise<void> {
@@ -74,10 +62,10 @@ async function checkEtcdMembers(context: StepContext, expected: readonly Machine
 async function useTalosctl(context: StepContext): Promise<void> {
   const { talosctl, plan } = context;
   await checkEtcdMembers(context, plan.controlPlanes);
-  const nodes = [...plan.controlPlanes, ...plan.workers].map(({ uuid }) => uuid);
+  const nodes = membersOf(plan).map(({ uuid }) => uuid);
   const versions = await talosctl(["version", "-n", nodes.join(",")]);
   deepStrictEqual(versions.match(/NODE:/g)?.length, nodes.length);
-  match(await talosctl(["services", "-n", nodes[3] ?? ""]), /kubelet\s+Running/);
+  match(await talosctl(["services", "-n", nodes.at(-1) ?? ""]), /kubelet\s+Running/);
   // Without a reachable discovery service, a machine knows no other member of its cluster.
   const machines = await listMachines(context);
   const addresses = (members: readonly Machine[]): string =>
@@ -86,7 +74,7 @@ async function useTalosctl(context: StepContext): Promise<void> {
   await talosctl([
     ...["health", "-n", nodes[0] ?? "", "--wait-timeout", "5m"],
     `--control-plane-nodes=${addresses(plan.controlPlanes)}`,
-    `--worker-nodes=${addresses(plan.workers)}`,
+    ...(plan.workers.length > 0 ? [`--worker-nodes=${addresses(plan.workers)}`] : []),
   ]);
 }
 
@@ -110,10 +98,17 @@ async function readCas(context: StepContext, section: "machine" | "cluster"): Pr
     "clustermachineconfigstatuses",
     ...ofCluster(context.plan),
   );
-  const certificates = statuses.map(({ spec }): string =>
-    parse(spec.redactedcurrentmachineconfig.split(/^---$/m)[0] ?? "")[section].ca.crt
+  const certificates = statuses.flatMap(({ spec }) =>
+    parseAllDocuments(spec.redactedcurrentmachineconfig).map((each) => each.toJS()).flatMap((
+      document,
+    ): string[] =>
+      // From Talos 1.14 on, the Kubernetes CA has its own document.
+      section === "cluster" && document.kind === "KubeAPIServerCAConfig"
+        ? [document.issuingCA?.cert ?? document.acceptedCAs].flat()
+        : [document[section]?.ca?.crt ?? []].flat()
+    )
   );
-  return [...new Set(certificates)];
+  return [...new Set(certificates.map((certificate) => certificate.trim()))];
 }
 
 async function rotateCa(context: StepContext, ca: "talos-ca" | "kubernetes-ca"): Promise<void> {
@@ -126,75 +121,75 @@ async function rotateCa(context: StepContext, ca: "talos-ca" | "kubernetes-ca"):
   notDeepStrictEqual(after, before, "the CA has not changed");
 }
 
-async function upgradeTalos(context: StepContext): Promise<void> {
-  const { cluster, talos: { to = "" } } = context.plan;
-  await context.ctl(["cluster", "upgrade", cluster, "--talos", to, "--wait", timeoutOf(context)]);
-  await waitForHealthy(context);
-  const members = (await listMachines(context)).filter((machine) => machine.cluster === cluster);
-  deepStrictEqual(members.map(({ talos }) => talos), Array(5).fill(`v${to}`));
-}
-
 async function upgradeKubernetes(context: StepContext): Promise<void> {
   const { ctl, kubectl, plan: { cluster, kubernetes: { to = "" } } } = context;
   await ctl(["cluster", "upgrade", cluster, "--kubernetes", to, "--wait", timeoutOf(context)]);
   await waitForHealthy(context);
   const kubelets = (await listNodes(context)).map(({ kubeletVersion }) => kubeletVersion);
-  deepStrictEqual(kubelets, Array(5).fill(`v${to}`));
+  deepStrictEqual(kubelets, membersOf(context.plan).map(() => `v${to}`));
   const { gitVersion } = JSON.parse(await kubectl(["get", "--raw", "/version"]));
   ok(String(gitVersion).startsWith(`v${to}`), `the API server is at ${gitVersion}`);
 }
 
-function timeoutOf({ options }: StepContext): string {
-  return `${Math.ceil(options.timeoutMs / 1000)}s`;
-}
-
-async function waitUntilFree(context: StepContext, machines: readonly Machine[]): Promise<void> {
-  await context.eventually("the machines are back in maintenance mode", async () => {
-    const free = new Set((await listMachines(context)).filter(isFree).map(({ uuid }) => uuid));
-    deepStrictEqual(machines.filter(({ uuid }) => !free.has(uuid)).map(({ name }) => name), []);
-  });
-}
-
 /** Removes a worker, then lets that machine replace the first control plane. */
 async function replaceControlPlane(context: StepContext): Promise<void> {
-  const { ctl, plan: { controlPlanes: [old, ...staying], workers: [, spare] } } = context;
+  const { ctl, plan } = context;
+  const [[old, ...staying], spare] = [plan.controlPlanes, plan.workers.at(-1)];
   ok(old !== undefined && spare !== undefined);
   const timeout = ["--timeout", timeoutOf(context)];
   await ctl(["machine", "wipe", spare.uuid, "--yes", ...timeout]);
   await waitUntilFree(context, [spare]);
   await ctl(["machine", "replace", old.uuid, "--with", spare.uuid, ...timeout]);
   await waitUntilFree(context, [old]);
-  await waitForHealthy(context, 4);
+  await waitForHealthy(context, membersOf(plan).length - 1);
   await checkEtcdMembers(context, [spare, ...staying]);
 }
 
-/** Deletes the cluster, if it was created, and waits for all five machines. */
-export async function deleteCluster(context: StepContext): Promise<void> {
-  const { cluster, controlPlanes, workers } = context.plan;
-  const clusters = await context.get("clusters");
-  if (clusters.some(({ metadata }) => metadata.id === cluster)) {
-    await context.ctl(["cluster", "unprotect", cluster]);
-    await context.ctl(["delete", "cluster", cluster]);
-  }
-  await waitUntilFree(context, [...controlPlanes, ...workers]);
-}
+const RESTARTS = { allowsDowntime: "withOneControlPlane" } as const;
 
 /** The steps between creation and deletion, during which the Kubernetes API is probed. */
 export const STEPS: readonly Step[] = [
   { name: "kubectl", run: useKubectl },
   { name: "talosctl", run: useTalosctl },
-  { name: "good-patch", run: rollOutGoodPatch },
-  { name: "bad-apiserver", run: (context) => containBadPatch(context, BAD_API_SERVER) },
+  {
+    name: "encryption",
+    missingOption: ({ options }) => options.diskEncryption ? undefined : "--disk-encryption",
+    run: checkEncryption,
+  },
+  { name: "good-patch", ...RESTARTS, run: rollOutGoodPatch },
+  {
+    name: "bad-apiserver",
+    machines: 3,
+    run: (context) => containBadPatch(context, BAD_API_SERVER),
+  },
   {
     name: "bad-apiserver-reboot",
+    machines: 3,
     run: (context) => containBadPatch(context, BAD_API_SERVER_WITH_REBOOT),
   },
-  { name: "bad-kubelet", run: (context) => containBadPatch(context, BAD_KUBELET) },
+  { name: "bad-kubelet", machines: 4, run: (context) => containBadPatch(context, BAD_KUBELET) },
+  ...DEFERRED_FAILURES.map((patch): Step => ({
+    name: patch.name,
+    machines: patch.machines ?? 1,
+    ...RESTARTS,
+    run: (context) => containDeferredFailure(context, patch),
+  })),
+  { name: "reboot", ...RESTARTS, run: rebootMachines },
   { name: "backup", run: backUp },
-  { name: "restore", run: restore, allowsDowntime: true },
-  { name: "rotate-talos-ca", run: (context) => rotateCa(context, "talos-ca") },
-  { name: "rotate-kubernetes-ca", run: (context) => rotateCa(context, "kubernetes-ca") },
-  { name: "upgrade-talos", run: upgradeTalos },
-  { name: "upgrade-kubernetes", run: upgradeKubernetes },
-  { name: "replace-control-plane", run: replaceControlPlane },
+  { name: "restore", allowsDowntime: "always", run: restore },
+  { name: "rotate-talos-ca", ...RESTARTS, run: (context) => rotateCa(context, "talos-ca") },
+  {
+    name: "rotate-kubernetes-ca",
+    ...RESTARTS,
+    run: (context) => rotateCa(context, "kubernetes-ca"),
+  },
+  {
+    name: "failed-upgrade",
+    ...RESTARTS,
+    missingOption: ({ options }) => options.failingTalos ? undefined : "--failing-talos",
+    run: recoverFromFailedUpgrade,
+  },
+  { name: "upgrade-talos", ...RESTARTS, run: upgradeTalos },
+  { name: "upgrade-kubernetes", ...RESTARTS, run: upgradeKubernetes },
+  { name: "replace-control-plane", machines: 4, run: replaceControlPlane },
 ];
