@@ -61,7 +61,6 @@ export async function runSequences(boot: Boot, spawn: Spawn): Promise<void> {
   }
   spawn("time", () => synchronizeTime(boot));
   if (!isConfigured(boot)) await waitForConfig(boot);
-  const { core } = boot;
   if (!boot.hasSeenMeta && !isRecentTalos(boot.version)) {
     try {
       await inSequence(boot, "install", () => install(boot));

@@ -14,6 +14,7 @@ import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { CodedError, codeOf, formatError } from "../../base/errors.ts";
 import { asText, asTree, asTrees, parseTree, type Tree } from "../../kubernetes/objects.ts";
+import { classifyHost } from "../../lang/config/address.ts";
 import { MANIFEST_TYPES } from "../../registry/manifest.ts";
 import { type ImageReference, parseReference, splitHost } from "../../registry/reference.ts";
 import { type HttpConnection, openHttpConnection } from "../../rpc/http1/client.ts";
@@ -48,11 +49,36 @@ export async function pullImage(machine: Boot, image: string): Promise<Tree> {
 
 /** The error of a pull from a machine that contacts no registry, if all endpoints are dead. */
 export function deadRegistryError(machine: Boot, image: string): string | undefined {
+  const errors = endpointsOf(machine, image).map(({ url }) => deadHostError(machine, hostOf(url)));
+  return dialError(image, errors);
+}
+
+/** Like {@linkcode deadRegistryError}, and connects to mirrors on loopback, whose port may be closed. */
+export async function closedRegistryError(
+  machine: Boot,
+  image: string,
+): Promise<string | undefined> {
+  const errors = endpointsOf(machine, image).map(({ url }) => {
+    const hostname = hostOf(url);
+    if (classifyHost(hostname) !== "loopback") return deadHostError(machine, hostname);
+    return dialTcp({ hostname, port: portOf(url), signal: machine.signal })
+      .then((stream) => void stream.close(), () => "connect: connection refused");
+  });
+  return dialError(image, await Promise.all(errors));
+}
+
+function endpointsOf(machine: Boot, image: string): RegistryEndpoint[] {
   const host = splitHost(image.replace(/@.*/, "").replace(/:[^:/]*$/, ""))?.host ?? "docker.io";
-  const errors = registryEndpoints(machine.config?.documents ?? [], host)
-    .map(({ url }) => deadHostError(machine, hostOf(url)));
+  return registryEndpoints(machine.config?.documents ?? [], host);
+}
+
+function dialError(image: string, errors: readonly (string | undefined)[]): string | undefined {
   if (errors.includes(undefined)) return undefined;
   return `failed to resolve reference "${image}": dial tcp: ${errors[0] ?? "no endpoint"}`;
+}
+
+function portOf(url: URL): number {
+  return Number(url.port || (url.protocol === "https:" ? 443 : 80));
 }
 
 /** One attempt of {@linkcode pullImage}. */
@@ -82,7 +108,7 @@ async function dial(
   signal: AbortSignal,
 ): Promise<ByteStream> {
   const hostname = hostOf(url);
-  const port = Number(url.port || (url.protocol === "https:" ? 443 : 80));
+  const port = portOf(url);
   const { tunnel } = machine;
   const isInTunnel = hostname === tunnel?.serverAddress;
   if (

@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import { formatError } from "../../base/errors.ts";
 import type { Boot } from "../boot/boot.ts";
 import { defaultEtcdVersion } from "../versions.ts";
-import { deadRegistryError, pullImage, pullOnce } from "./pull.ts";
+import { closedRegistryError, deadRegistryError, pullImage, pullOnce } from "./pull.ts";
 
 /** The sandbox image of every pod. */
 export const PAUSE_IMAGE = "registry.k8s.io/pause:3.10.1";
@@ -52,7 +52,7 @@ export function digestOf(image: string): string {
 export async function pullAgain(boot: Boot, reference: string): Promise<string | undefined> {
   const image = podImagesOf(boot).find((each) => reference.endsWith(`@${digestOf(each)}`)) ??
     reference;
-  if (!boot.core.pullsImages) return deadRegistryError(boot, image);
+  if (!boot.core.pullsImages) return await closedRegistryError(boot, image);
   return await pullOnce(boot, image).then(() => undefined, formatError);
 }
 
