@@ -40,6 +40,8 @@ import type { SlotPurpose } from "./slot_queue.ts";
 export interface SlotState {
   /** The machine's own slot; absent if it has none or has returned it. */
   readonly slot: MachineSlot | undefined;
+  /** The slot under which the machine was last changed, while the set's rollout is stopped. */
+  readonly stoppedSlot?: MachineSlot | undefined;
   /** The other machines of the set that hold a slot. */
   readonly others: readonly string[];
   /** Why waiting machines of the set get no slot; absent while no machine waits. */
@@ -72,12 +74,16 @@ export function slotStateOf<T extends ResourceType>(statusType: T, purpose: Slot
   }, (facts, { metadata: { id, labels } }): SlotState => {
     const { cluster, ofSet, node, status, bootstrap, restore, maintenance } = facts;
     const returned = status?.metadata.annotations[ANNOTATION_RETURNED_SLOT];
-    const { slots = [], reason = "", reasonCode = "" } = ofSet?.spec ?? {};
+    const { slots = [], changed = [], reason = "", reasonCode = "" } = ofSet?.spec ?? {};
     const isControlPlane = LABEL_CONTROL_PLANE_ROLE in labels;
     const slot = slots.find((each) =>
       each.machine === id && each.purpose === purpose && String(each.number) !== returned
     );
+    const last = reasonCode === RolloutReason.RolloutStopped.code
+      ? changed.findLast(({ machine }) => machine === id)
+      : undefined;
     return {
+      ...last && { stoppedSlot: { ...last, tolerated: toleratedOf(last) } },
       joinsEtcd: isControlPlane && cluster !== undefined && bootstrap?.spec.bootstrapped === true,
       slot: slot && { ...slot, tolerated: toleratedOf(slot) },
       others: slots.map(({ machine }) => machine).filter((machine) => machine !== id),

@@ -136,13 +136,14 @@ type Gathered =
 /** The current run of each machine. After a server restart, a run starts again. */
 type Runs = Map<string, { readonly key: string; readonly sinceMs: number }>;
 
-async function checkHealth(
+/** Whether the machine is broken, and the verdict of the health gate once it has the change. */
+export async function checkHealth(
   gate: HealthGate,
   { metadata: { id } }: Member,
   reader: ReaderOf<typeof INPUTS>,
   { inputs, signal }: GatherOptions<typeof INPUTS>,
 ): Promise<Pick<VerificationFacts, "isBroken" | "verdict">> {
-  const { current, live, slotState: { slot } } = inputs;
+  const { current, live, slotState: { slot, stoppedSlot } } = inputs;
   const { isApplied, isSettling, sha256 } = progressOf(inputs);
   const { phase, probes = [], configSha256 } = current?.spec ?? {};
   const isBroken = isSettling && probes.some(hasFailed);
@@ -153,9 +154,12 @@ async function checkHealth(
     return { isBroken, verdict: await gate.check(id, change, reader, signal) };
   }
   const isPrepared = phase === Phase.VERIFYING && configSha256 === sha256;
-  if (isBroken || isPrepared || !isSettling && isTalosReady(live)) return { isBroken };
+  const isUnderTest = isSettling || stoppedSlot !== undefined;
+  if (isBroken || isPrepared || !isUnderTest && isTalosReady(live)) return { isBroken };
   const { findings, isSettled } = await gate.baseline(id, reader, signal);
-  const own = isSettling ? regressions(findings, [...slot?.tolerated ?? [], "node"]) : [];
+  // A stopped rollout gives slots only to the machines that it broke, so no canary could get one.
+  const tolerated = isSettling ? [...slot?.tolerated ?? [], "node"] : stoppedSlot?.tolerated;
+  const own = tolerated === undefined ? [] : regressions(findings, tolerated);
   const isDown = findings.some(({ check }) => VITAL_CHECKS.includes(check));
   return { isBroken: isSettled && (isDown || own.some(({ check }) => check !== "talos-api")) };
 }
@@ -211,7 +215,7 @@ async function findNodes(
     node: target && { name, target, isControlPlane },
     sources: peers,
     cluster: await findKubernetesTarget(cluster, reader),
-    isDispensable: isDispensable(isControlPlane, controlPlanes.length),
+    isDispensable: isDispensable(isControlPlane, controlPlanes),
   };
 }
 

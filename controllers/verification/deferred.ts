@@ -3,7 +3,9 @@
 /** Finds the parts of a pending configuration change that the health checks would not see. @module */
 
 import { createHash } from "node:crypto";
+import type { Resource } from "../../cosi/resource.ts";
 import type { DeferredChange } from "../../proto/gen/batuta/verification_pb.ts";
+import type { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import {
   changesBetween,
   readSettings,
@@ -11,6 +13,7 @@ import {
   type Settings,
 } from "../../talos/config/effects/settings.ts";
 import { REDACTED_VALUE } from "../../talos/config/schema/scalars.ts";
+import { isEtcdMember } from "../cluster/etcd_health.ts";
 import { redactedText } from "../config/apply/config_text.ts";
 
 /** A machine that waits in a rollout is reconciled at each step of every other machine. */
@@ -64,8 +67,12 @@ export function targetOf(key: string): string {
 }
 
 /** Whether a cluster keeps its Kubernetes API while a machine reboots only for a test. */
-export function isDispensable(isControlPlane: boolean, controlPlanes: number): boolean {
-  return !isControlPlane || controlPlanes >= 3;
+export function isDispensable(
+  isControlPlane: boolean,
+  statuses: readonly Resource<typeof ClusterMachineStatus>[],
+): boolean {
+  // A control plane that has not joined etcd yet does not help the quorum.
+  return !isControlPlane || statuses.filter(isEtcdMember).length >= 3;
 }
 
 /** The changes of a verification that have not been reverted. */

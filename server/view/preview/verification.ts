@@ -9,6 +9,7 @@ import { PROBE_KINDS, type ProbeKind } from "../../../lang/probe_kinds.ts";
 import { Reboot, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
@@ -76,14 +77,14 @@ function predictReboots(context: PreviewContext, cluster: string, own: Answered[
   const isEnabled = peekResource(after, RiskPolicy, RISK_POLICY_ID)?.spec.canaryReboots === true;
   const controlPlanes = stayingIn(context, cluster).filter(({ metadata }) =>
     isControlPlane(metadata)
-  );
+  ).flatMap(({ metadata }) => peekResource(after, ClusterMachineStatus, metadata.id) ?? []);
   const changes = Map.groupBy(
     found,
     ({ id, before, after }) => JSON.stringify([id, before, after]),
   );
   const { tested = [], untested = [] } = Object.groupBy(changes.values(), (same) => {
     const hasCanary = same.flatMap(({ members }) => members)
-      .some(({ metadata }) => isDispensable(isControlPlane(metadata), controlPlanes.length));
+      .some(({ metadata }) => isDispensable(isControlPlane(metadata), controlPlanes));
     return isEnabled && hasCanary ? "tested" : "untested";
   });
   const ref = refOf(Cluster, cluster);
