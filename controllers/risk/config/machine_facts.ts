@@ -71,8 +71,13 @@ function isConfigured(status: Status | undefined): status is Status {
   return Boolean(status?.spec.redactedCurrentMachineConfig);
 }
 
-function appliedOf(status: Status): ConfigSummary {
-  return summarizeRedacted(status.spec.redactedCurrentMachineConfig);
+/** The cache by text is too small for a cluster whose machines all differ. */
+const APPLIED = new WeakMap<Status["spec"], ConfigSummary>();
+
+function appliedOf({ spec }: Status): ConfigSummary {
+  const summary = APPLIED.get(spec) ?? summarizeRedacted(spec.redactedCurrentMachineConfig);
+  APPLIED.set(spec, summary);
+  return summary;
 }
 
 const HASHES = new WeakMap<Uint8Array, string>();
@@ -180,10 +185,13 @@ export async function findConfigHold(
   if (hold !== undefined || !isConfigured(current)) return hold;
   const { volumes } = summarize(data);
   const { applied } = volumeFactsOf(current, record);
-  const isUnchanged = [...volumes].every(([id, volume]) =>
-    !applied.has(id) || isSameVolume(volume, applied.get(id)) &&
-      (record !== undefined || volume.keys.every(({ type }) => type !== "static"))
-  );
+  const isUnchanged = [...volumes].every(([id, volume]) => {
+    // An outdated record lacks a volume that the last change added.
+    const before = applied.get(id) ?? appliedOf(current).volumes.get(id);
+    const knowsPassphrases = record !== undefined && applied.has(id);
+    return before === undefined || isSameVolume(volume, before) &&
+        (knowsPassphrases || volume.keys.every(({ type }) => type !== "static"));
+  });
   const isRecorded = record?.spec.boot === boot &&
     record.spec.configSha256 === current.spec.clusterMachineConfigSha256;
   const isTracked = [volumes, appliedOf(current).volumes].some(hasOwnVolumes);
