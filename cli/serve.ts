@@ -97,9 +97,10 @@ function runsServer({ checkConfig, printPermissions }: ServeOptions): boolean {
 async function permissionsOnThisHost(config: Config): Promise<ServerPermissions> {
   const { serverPermissionsOf } = await import("../server/config/permissions.ts");
   const { realPathOf } = await import("../cosi/store/real_path.ts");
+  const sources = fileURLToPath(new URL("..", import.meta.url));
   return serverPermissionsOf(config, {
     credentialsDirectory: Deno.env.get("CREDENTIALS_DIRECTORY"),
-    programFiles: isPacked() ? [] : [fileURLToPath(new URL("..", import.meta.url))],
+    programFiles: isPacked() ? [] : [sources, realPathOf(sources)],
     realPathOf,
   });
 }
