@@ -9,7 +9,11 @@ import { RuntimeMachineStage as Stage } from "../proto/gen/talos/resource/enums_
 import { SystemInformationSpecSchema } from "../proto/gen/talos/resource/hardware_pb.ts";
 import { NodenameSpecSchema } from "../proto/gen/talos/resource/k8s_pb.ts";
 import { HostnameStatusSpecSchema } from "../proto/gen/talos/resource/network_pb.ts";
-import { MachineStatusSpecSchema } from "../proto/gen/talos/resource/runtime_pb.ts";
+import {
+  KernelCmdlineSpecSchema,
+  MachineStatusSpecSchema,
+  PlatformMetadataSpecSchema,
+} from "../proto/gen/talos/resource/runtime_pb.ts";
 import { readTalosVersion } from "./api.ts";
 import { findOnMachine, specOf } from "./components.ts";
 import { canonicalAddress } from "./config/ip.ts";
@@ -41,6 +45,10 @@ export interface NodeFacts {
   readonly config: string;
   /** The configuration for the next boot. It differs in try mode and after a staged change. */
   readonly storedConfig: string;
+  /** Such as `metal` or `nocloud`. */
+  readonly platform?: string;
+  /** The kernel command line. */
+  readonly cmdline?: string;
   /** Empty without cluster discovery. */
   readonly members: readonly ClusterMember[];
 }
@@ -72,7 +80,13 @@ export async function readNodeFacts(session: TalosSession): Promise<NodeFacts> {
     find("runtime", "MachineStatuses.runtime.talos.dev", "machine"),
     find("runtime", "SystemDisks.block.talos.dev", "system-disk"),
   ]);
+  const [platform, cmdline] = await Promise.all([
+    find("runtime", "PlatformMetadatas.talos.dev", "platformmetadata"),
+    find("runtime", "KernelCmdlines.runtime.talos.dev", "cmdline"),
+  ]);
   return {
+    platform: specOf(PlatformMetadataSpecSchema, platform).platform,
+    cmdline: specOf(KernelCmdlineSpecSchema, cmdline).cmdline,
     uuid: specOf(SystemInformationSpecSchema, system).uuid,
     nodeId: specOf(IdentitySpecSchema, identity).nodeId,
     instance: `${identity?.metadata?.created?.seconds}.${identity?.metadata?.created?.nanos}`,

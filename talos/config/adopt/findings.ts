@@ -110,6 +110,20 @@ export function findReplaced(running: ConfigModel, systemDisk: string): string[]
   ].filter((note) => note !== false);
 }
 
+/** Talos loads its configuration from these sources again after a reset, with the old secrets. */
+export function findBootConfig(
+  { platform = "", cmdline = "" }: { readonly platform?: string; readonly cmdline?: string },
+): string[] {
+  const source = /(?:^|\s)talos\.config=(?!none(?:\s|$))\S/.test(cmdline)
+    ? "the kernel argument talos.config"
+    : !["", "metal", "container"].includes(platform) && `the user data of platform ${platform}`;
+  if (source === false) return [];
+  return [
+    `if ${source} has the node's complete configuration, remove it there: after a reset, the ` +
+    "node would load it again and rejoin the cluster",
+  ];
+}
+
 /** Whether the configuration has the main document, which a machine in maintenance mode lacks. */
 export function isComplete(model: ConfigModel): boolean {
   return model.some(({ kind }) => kind === MAIN_KIND);

@@ -20,7 +20,14 @@ import { redactModel } from "../redact.ts";
 import { validateConfig } from "../validate/validate.ts";
 import { comparable, differences, mainValue } from "./compare.ts";
 import { editsBetween } from "./edits.ts";
-import { findForeignKms, findReplaced, isComplete, stringsOf, whyNoPatch } from "./findings.ts";
+import {
+  findBootConfig,
+  findForeignKms,
+  findReplaced,
+  isComplete,
+  stringsOf,
+  whyNoPatch,
+} from "./findings.ts";
 import { type ClusterIdentity, identityOf } from "./identity.ts";
 import { beforeAdoption } from "./join_documents.ts";
 import { type DerivedPatch, derivePatches, patchesFor } from "./patches.ts";
@@ -35,6 +42,8 @@ export interface RunningMachine {
   readonly talosVersion: string;
   readonly systemDisk: string;
   readonly config: string;
+  readonly platform?: string;
+  readonly cmdline?: string;
 }
 
 /** A machine, and the configuration that the server will generate for it. */
@@ -114,7 +123,10 @@ export function planAdoption<M extends RunningMachine>(
     contract: chosen,
     patches,
     machines: planned,
-    notes: findingsOf(planned, ({ model, systemDisk }) => findReplaced(model, systemDisk)),
+    notes: findingsOf(
+      planned,
+      (machine) => [...findReplaced(machine.model, machine.systemDisk), ...findBootConfig(machine)],
+    ),
     blockers: findingsOf(planned, ({ problems }) => problems),
   };
 }
