@@ -8,8 +8,10 @@ import { sh } from "../../../base/shell.ts";
 import { oneLine } from "../../../base/words.ts";
 import { findResource } from "../../../cosi/typed.ts";
 import { ClusterExportService } from "../../../proto/gen/batuta/export_pb.ts";
+import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import { isDetaching } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
 import { createClient } from "../../../rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
@@ -117,6 +119,16 @@ export async function exportCluster(
   server.say(
     `cluster ${cluster} is exported to ${options.to}; these files give full control over it`,
   );
+  // The files have the desired configurations, also those that the server keeps from the machines.
+  const { risks = [] } = (await findResource(server.state, ClusterRiskStatus, cluster))?.spec ?? {};
+  for (const { verdict, message } of risks) {
+    if (verdict < RiskVerdict.UNACKNOWLEDGED) continue;
+    console.error(
+      oneLine(
+        `warning: do not apply these files; they may have a change that is held back: ${message}`,
+      ),
+    );
+  }
 }
 
 /** Checks the options, connects and exports. */
