@@ -232,10 +232,12 @@ export type KeeperConfig = ValueOf<typeof KEEPER_DOCUMENT>;
 
 function checkRedis(
   { addr, sentinel, tls }: Partial<KeeperConfig["redis"]>,
+  source: unknown,
   refuse: (path: string, rule: string) => void,
 ): void {
   const hasSentinels = Boolean(sentinel?.addrs?.length);
-  if (addr === undefined && !hasSentinels) {
+  // An invalid address is absent from the parsed document too, and is reported already.
+  if ((Object(source).redis?.addr ?? undefined) === undefined && !hasSentinels) {
     refuse("redis.addr", "is required without redis.sentinel");
   }
   if (addr !== undefined && hasSentinels) {
@@ -255,7 +257,7 @@ function checkRedis(
 
 function checkRules(
   { vault, listen, postgres, redis }: Partial<KeeperConfig>,
-  _: unknown,
+  source: unknown,
   report: Report,
 ) {
   const refuse = (path: string, rule: string) => report({ path, rule, value: undefined });
@@ -267,7 +269,7 @@ function checkRules(
   const tls = listen?.openapi?.tls;
   if (!tls?.cert !== !tls?.key) refuse("listen.openapi.tls", "needs both cert and key");
   if (tls?.client_ca && !tls.cert) refuse("listen.openapi.tls.client_ca", "needs cert and key");
-  if (redis !== undefined) checkRedis(redis, refuse);
+  if (redis !== undefined) checkRedis(redis, source, refuse);
   if (postgres?.pool && postgres.pool.min > postgres.pool.max) {
     refuse("postgres.pool.min", "must not be above max");
   }
