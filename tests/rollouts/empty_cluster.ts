@@ -3,6 +3,7 @@
 /** A server with one cluster of emulated machines, for the tests of the health gate. @module */
 
 import { findResource, putResource, removeResource } from "../../cosi/typed.ts";
+import { hardwareOf } from "../../lab/hardware.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import type { MachineOptions } from "../../lab/machine_options.ts";
 import { MachineSetSpec_UpdateStrategy as Strategy } from "../../proto/gen/omni/specs_pb.ts";
@@ -40,11 +41,16 @@ export async function startEmptyCluster(
   const spec = { talosVersion, kubernetesVersion: "1.34.1" };
   await putResource(state, Cluster, { id: CLUSTER, spec });
   await putResource(state, ClusterMaintenance, { id: CLUSTER, spec: { controlPlaneWatch: "0s" } });
+  let added = 0;
   return {
     server,
     world,
     add: async (set: SetName, options: Partial<MachineOptions> = {}) => {
-      const machine = startMachine(options);
+      // A probe finds a machine by its address, so each needs its own.
+      const machine = startMachine({
+        hardware: hardwareOf(crypto.randomUUID(), ++added),
+        ...options,
+      });
       const [id, labels] = [`${CLUSTER}-${set}`, { [LABEL_CLUSTER]: CLUSTER, [ROLES[set]]: "" }];
       if (await findResource(state, MachineSet, id) === undefined) {
         await putResource(state, MachineSet, {

@@ -32,8 +32,8 @@ import { createYamlSpecOf } from "../../server/api/yaml.ts";
 import { startServerProcess } from "./server_process.ts";
 import { batutaCommand } from "./program.ts";
 
-/** Intended differences in the output of later releases, by type. There are none so far. */
-const INTENDED_DIFFERENCES: Readonly<Record<string, (text: string) => string>> = {};
+/** The lines of fields that later releases have added. Stored resources must show them as empty. */
+const ADDED_FIELDS = /^ +skippedprobes: \[\]\n/gm;
 
 /** Types whose resources users write, and a server leaves as they are. */
 export const USER_TYPES = [
@@ -71,7 +71,7 @@ async function showAll(state: State, name: string): Promise<string> {
   return resources.map((resource) => {
     const text = yamlSpecOf(resource) ?? resource.yamlSpec;
     return yamlDocument(new RawResource(resource.metadata, resource.protoSpec, text));
-  }).join("---\n");
+  }).join("---\n").replace(ADDED_FIELDS, "");
 }
 
 /**
@@ -89,7 +89,7 @@ async function expectedOf({ folder }: StoredState): Promise<Map<string, string>>
   for await (const { name } of Deno.readDir(new URL("expected/", folder))) {
     const type = name.replace(/\.yaml$/, "");
     const text = await Deno.readTextFile(new URL(`expected/${name}`, folder));
-    found.set(type, INTENDED_DIFFERENCES[type]?.(text) ?? text);
+    found.set(type, text);
   }
   return found;
 }
@@ -185,6 +185,8 @@ export async function checkServerStarts(stored: StoredState): Promise<void> {
     store: (directory) =>
       `kind: ${stored.kind}, ${stored.kind}: {path: ${directory}/state.${stored.kind}}`,
     stateKey: stored.key.toBase64(),
+    // Some stored clusters have encrypted disks, or use the embedded discovery service.
+    settings: { kms: { enabled: true }, discovery: { enabled: true } },
   });
   const expected = await expectedOf(stored);
   const specsOf = (text: string) => text.split("---\n").map((each) => each.split(/^spec:/m)[1]);
