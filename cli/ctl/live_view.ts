@@ -11,6 +11,9 @@ import { decoded } from "../../cosi/typed.ts";
 
 const BACKOFF = { initialMs: 100, maximumMs: 2_000 };
 
+/** About a minute. Until the first read has succeeded, a caller cannot apply its own timeout. */
+const FIRST_READ_ATTEMPTS = 35;
+
 /** Whether a call may have failed only because the server restarts. It then knows no services. */
 export function isServerAway(error: unknown): boolean {
   return ["unavailable", "unimplemented", "internal", "unknown"].includes(codeOf(error) ?? "");
@@ -52,7 +55,8 @@ export async function followTypes(
     for (let attempt = 1; !signal.aborted; attempt++) {
       const batches = await state.watchKind(type, { ...selection, bootstrapContents: true, signal })
         .catch((error) => {
-          if (all.has(type) && (signal.aborted || isServerAway(error))) return [];
+          const mayWait = all.has(type) || attempt < FIRST_READ_ATTEMPTS;
+          if (mayWait && (signal.aborted || isServerAway(error))) return [];
           throw error;
         });
       const resources = new Map<string, Resource<ResourceType>>();

@@ -23,7 +23,7 @@ import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { ControllerWait } from "../../../resources/system/controller_wait.ts";
 import { writeOutput } from "../../output_write.ts";
-import { liveFrames } from "../live_view.ts";
+import { acrossRestarts, liveFrames } from "../live_view.ts";
 import { readHostNames } from "../machine/name.ts";
 import { isSettled, isUpToDate } from "./tree.ts";
 
@@ -114,7 +114,8 @@ export async function followProgress(
   timeoutMs: number,
 ): Promise<void> {
   const untilMs = Date.now() + timeoutMs;
-  const names = await readHostNames(state);
+  const patient = acrossRestarts(state, untilMs);
+  const names = await readHostNames(patient);
   // A starting machine alternates between two stages, so each line is printed once.
   const said = new Set([""]);
   const say = (text: string): void => {
@@ -123,7 +124,7 @@ export async function followProgress(
     writeOutput(`${new Date().toTimeString().slice(0, 8)} ${oneLine(names.inText(text))}\n`);
   };
   // The server delays this read until it has processed the preceding writes.
-  await findResource(state, ClusterStatus, cluster);
+  await findResource(patient, ClusterStatus, cluster);
   const own = selectionOf({ [LABEL_CLUSTER]: cluster });
   const dueWaits = createWaitFilter(cluster);
   let shown: ReadonlyMap<string, string> | undefined;
