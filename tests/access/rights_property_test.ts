@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Property test of authorization: alternates random permission changes and random calls, and
 // compares the results with an independent model. `BATUTA_SEED` replays a run.

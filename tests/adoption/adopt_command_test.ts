@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 /** `batuta ctl cluster adopt` on a server process and emulated self-managed clusters. @module */
 

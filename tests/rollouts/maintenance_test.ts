@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Tests pauses, windows, a patch that breaks the network, repairs and operations through `ctl`.
 
