@@ -47,6 +47,8 @@ const CHANGES: Readonly<Record<number, readonly string[]>> = {
     "A change that would strand a machine is not applied, whoever stored it. An older server " +
     "would apply it, and also the changes that wait for an acknowledgement.",
     "Clusters can be protected from deletion. An older server ignores the protection.",
+    "On a Talos 1.14 cluster, a patch that was refused for its v1alpha1 form is converted and " +
+    "rolled out.",
     "A failed installation is stored and repeated. An older server would boot the machine.",
   ],
 };
