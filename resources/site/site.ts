@@ -29,7 +29,8 @@ export const Site = defineResource({
   namespace: "default",
   schema: SiteSpecSchema,
   writer: "server/seed/site.ts",
-  permissions: OF_SERVER,
+  // An account whose only role is on a cluster needs the current revision to apply it there.
+  permissions: { ...OF_SERVER, read: "None" },
   access: "readOnly",
 });
 

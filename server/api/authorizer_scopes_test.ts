@@ -4,7 +4,13 @@ import { deepEqual, equal, rejects } from "node:assert/strict";
 import { type Metadata, refOf, type ResourceType } from "../../cosi/resource.ts";
 import { RawResource } from "../../cosi/state/raw_resource.ts";
 import type { State, StateEvent } from "../../cosi/state/state.ts";
-import { createResource, newMetadata, putResource, removeResource } from "../../cosi/typed.ts";
+import {
+  createResource,
+  findResource,
+  newMetadata,
+  putResource,
+  removeResource,
+} from "../../cosi/typed.ts";
 import { poll } from "../../cosi/testing_until.ts";
 import { TrialService } from "../../proto/gen/batuta/trial_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
@@ -20,6 +26,7 @@ import { TalosInfo } from "../../resources/mirror/info.ts";
 import { ConfigPatchRequest } from "../../resources/provider/config_patch_request.ts";
 import { MachineRequest } from "../../resources/provider/machine_request.ts";
 import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";
+import { Site, SITE_ID, SiteRevision } from "../../resources/site/site.ts";
 import { createClient } from "../../rpc/client.ts";
 import { grant, startAuthTestServer } from "./testing_auth_server.ts";
 
@@ -69,6 +76,15 @@ Deno.test("a watch shows no version from another cluster, neither live nor from 
     await eventsOf(await state.watchKind(ConfigPatch, { tailEvents: 100, signal })),
     expected,
   );
+});
+
+Deno.test("the Operator of one cluster reads the current site revision, but not its settings", async () => {
+  await using server = startAuthTestServer();
+  await grant(server.state, ["ci", "Operator", "a"]);
+  await putResource(server.state, Site, { id: SITE_ID, spec: { revision: "2" } });
+  const { state } = await server.as("ci", "None");
+  equal((await findResource(state, Site, SITE_ID))?.spec.revision, "2");
+  await rejects(findResource(state, SiteRevision, "2"), { code: "permissionDenied" });
 });
 
 Deno.test("a machine brings no history from its earlier cluster", async () => {
