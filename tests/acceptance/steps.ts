@@ -114,7 +114,7 @@ async function readCas(context: StepContext, section: "machine" | "cluster"): Pr
 async function rotateCa(context: StepContext, ca: "talos-ca" | "kubernetes-ca"): Promise<void> {
   const section = ca === "talos-ca" ? "machine" : "cluster";
   const before = await readCas(context, section);
-  await context.ctl(["cluster", "rotate", context.plan.cluster, ca]);
+  await context.ctl(["cluster", "rotate", context.plan.cluster, ca, "--yes"]);
   await waitForHealthy(context);
   const after = await readCas(context, section);
   ok(after.length === 1, `the machines use ${after.length} different CAs`);

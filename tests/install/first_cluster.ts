@@ -34,7 +34,7 @@ export async function createFirstCluster(
   home: string,
   rootPath: string,
 ): Promise<void> {
-  const { start, run } = openTerminal(home, {
+  const { start, run, fail } = openTerminal(home, {
     SSL_CERT_FILE: rootPath,
     DENO_TLS_CA_STORE: "system",
     NODE_EXTRA_CA_CERTS: rootPath,
@@ -66,4 +66,8 @@ export async function createFirstCluster(
   }));
   await run(commandOf("ctl kubeconfig"));
   match(await run(commandOf("kubectl get nodes")), /(?: Ready [^]*){2}/);
+  const worker = hardwareOf(DEFAULT_SEED, 2).uuid;
+  for (const command of [`machine shutdown ${worker}`, "cluster rotate prod talos-ca"]) {
+    match(await fail(`batuta ctl ${command}`, "n\n"), /Canceled: nothing was changed/);
+  }
 }

@@ -187,6 +187,7 @@ function rotateCommand(): CommandUnknownOpts {
   return onCluster("rotate", "rotate the Talos CA or the Kubernetes CA of a cluster")
     .argument("<ca>", "talos-ca or kubernetes-ca")
     .option("--no-wait", "start the CA rotation and return without waiting for it")
+    .addOption(yesOption())
     .action(async (cluster, ca, options) =>
       (await import("./rotate.ts")).runClusterRotate(cluster, ca, options)
     );

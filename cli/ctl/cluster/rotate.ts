@@ -8,6 +8,7 @@ import { ClusterSecretsRotationStatus } from "../../../resources/rotation/cluste
 import { RotateKubernetesCA } from "../../../resources/rotation/rotate_kubernetes_ca.ts";
 import { RotateTalosCA } from "../../../resources/rotation/rotate_talos_ca.ts";
 import { getCluster } from "./list.ts";
+import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { followCluster } from "./follow.ts";
 import { usageError } from "../../usage.ts";
@@ -15,12 +16,14 @@ import { usageError } from "../../usage.ts";
 const CAS = [
   {
     words: /^talos(?:[-_]?ca)?$/i,
+    name: "Talos",
     type: RotateTalosCA,
     component: Component.TALOS_CA,
     after: "earlier break-glass talosconfigs no longer work",
   },
   {
     words: /^(?:kubernetes|k8s)(?:[-_]?ca)?$/i,
+    name: "Kubernetes",
     type: RotateKubernetesCA,
     component: Component.KUBERNETES_CA,
     after:
@@ -32,7 +35,7 @@ const CAS = [
 export async function runClusterRotate(
   word: string,
   which: string,
-  options: ConnectOptions & { readonly wait?: boolean },
+  options: ConnectOptions & ConfirmOptions & { readonly wait?: boolean },
 ): Promise<void> {
   const ca = CAS.find(({ words }) => words.test(which.trim()));
   if (ca === undefined) {
@@ -44,6 +47,10 @@ export async function runClusterRotate(
     const id = await getCluster(state, word);
     const before = await findResource(state, ClusterSecretsRotationStatus, id);
     if (before?.spec.component !== ca.component) {
+      confirm({
+        question: `Rotate the ${ca.name} CA of cluster "${id}"?`,
+        effects: [`afterwards, ${ca.after}`],
+      }, options);
       await putResource(state, ca.type, {
         id,
         spec: {},

@@ -42,6 +42,7 @@ function powerCommands(): CommandUnknownOpts[] {
         (await import("./power.ts")).runMachineReboot(machine, options)
       ),
     onMachine("shutdown", "drain a machine and power it off")
+      .addOption(yesOption())
       .option("--now", nowHelp)
       .option(
         "--force",

@@ -10,11 +10,12 @@ import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine
 import { isReady, stageOf } from "../../../resources/machine/machine_state.ts";
 import { type CallOptions, type Client, createClient } from "../../../rpc/client.ts";
 import { reasonsOfMember } from "../cluster/tree.ts";
+import { confirm, type ConfirmOptions } from "../confirm.ts";
 import type { ConnectOptions } from "../connect.ts";
 import { readWait } from "../usage.ts";
 import { type OnMachine, withMachine } from "./operations.ts";
 
-interface PowerOptions extends ConnectOptions {
+interface PowerOptions extends ConnectOptions, ConfirmOptions {
   readonly force?: boolean;
   readonly now?: boolean;
 }
@@ -60,6 +61,10 @@ export async function runMachineReboot(word: string, options: RebootOptions): Pr
 export async function runMachineShutdown(word: string, options: PowerOptions): Promise<void> {
   const { now = false, force = false } = options;
   await withMachine(word, options, async ({ operations, machine }) => {
+    confirm({
+      question: `Shut down machine ${word}?`,
+      effects: ["the server can power it on again only through a bare-metal provider"],
+    }, options);
     const { effects } = await operations.shutdown({ machine, now, force });
     console.log(`machine ${word} is shutting down; ${effects.join("; ")}`);
   });
