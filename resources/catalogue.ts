@@ -155,7 +155,7 @@ import { SBCConfig } from "./media/sbc_config.ts";
 import { TalosExtensions } from "./media/talos_extensions.ts";
 import { UNWRITTEN_MEDIA } from "./media/unwritten.ts";
 import { MIRRORED } from "./mirror/mirrored.ts";
-import { NOTIFICATION_TYPES } from "./notification/catalogue.ts";
+import { NOTIFICATION_TYPES } from "./notifications/catalogue.ts";
 import { ClusterMachineRequestStatus } from "./provider/cluster_machine_request_status.ts";
 import { ConfigPatchRequest } from "./provider/config_patch_request.ts";
 import { InfraProvider } from "./provider/infra_provider.ts";
@@ -174,7 +174,7 @@ import { InfraMachineRegistration } from "./provider/infra_machine_registration.
 import { InfraMachineStatus } from "./provider/infra_machine_status.ts";
 import { GitSource } from "./source/git_source.ts";
 import { GitSourceStatus } from "./source/git_source_status.ts";
-import { StagedUpgrade } from "./staged_upgrade/staged_upgrade.ts";
+import { StagedUpgrade } from "./staged_upgrades/staged_upgrade.ts";
 import { ChangePage } from "./system/change_page.ts";
 import { AcmeCertificate } from "./system/acme_certificate.ts";
 import { ClockCheckpoint } from "./system/clock_checkpoint.ts";

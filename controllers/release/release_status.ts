@@ -31,7 +31,7 @@ import { findHold } from "../../resources/maintenance/hold.ts";
 import { releaseDelayOf } from "../../resources/release/channel.ts";
 import { ClusterReleaseStatus } from "../../resources/release/cluster_release_status.ts";
 import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
-import { ownsCluster, StagedUpgrade } from "../../resources/staged_upgrade/staged_upgrade.ts";
+import { ownsCluster, StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import {
   isTalosUpgrading,
   TalosUpgradeStatus,

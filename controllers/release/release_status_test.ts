@@ -22,7 +22,7 @@ import {
 } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterReleaseStatus } from "../../resources/release/cluster_release_status.ts";
-import { StagedUpgrade } from "../../resources/staged_upgrade/staged_upgrade.ts";
+import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { releaseStatusController } from "./release_status.ts";

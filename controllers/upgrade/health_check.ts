@@ -28,7 +28,7 @@ import {
   checkRoundOf,
   hasEnded,
   StagedUpgrade,
-} from "../../resources/staged_upgrade/staged_upgrade.ts";
+} from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { UpgradeRollout } from "../../resources/talos/upgrade_rollout.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
 import { readCheckJob } from "./check_job.ts";

@@ -19,7 +19,7 @@ import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
 import { KubernetesUpgradeStatus } from "../../resources/kubernetes/kubernetes_upgrade_status.ts";
 import { manifestStepOf } from "../../resources/kubernetes/manifest_step.ts";
 import { ClusterReleaseStatus } from "../../resources/release/cluster_release_status.ts";
-import { StagedUpgrade } from "../../resources/staged_upgrade/staged_upgrade.ts";
+import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
 import { type AddSeries, oncePerScrape, scrapedGauge } from "./scraped_gauge.ts";
 

@@ -11,7 +11,7 @@ import {
   type NotificationAlertSpec,
   NotificationAlertSpecSchema,
 } from "../../proto/gen/batuta/notification_pb.ts";
-import { definitionOf, type EventName } from "../../resources/notification/events.ts";
+import { definitionOf, type EventName } from "../../resources/notifications/events.ts";
 
 /** The occurrences of one event in one cluster. */
 export type Alert = NotificationAlertSpec;

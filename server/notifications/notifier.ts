@@ -14,7 +14,7 @@ import { longLoops } from "../../cosi/state/slices.ts";
 import { listResources, putResource, removeResource } from "../../cosi/typed.ts";
 import type { AddNotificationTargetRequest } from "../../proto/gen/batuta/notification_pb.ts";
 import { Link } from "../../resources/link/link.ts";
-import { NotificationTarget } from "../../resources/notification/notification_target.ts";
+import { NotificationTarget } from "../../resources/notifications/notification_target.ts";
 import { createTurns } from "../changes/turns.ts";
 import { keyOf, type Observation } from "./findings.ts";
 import { Outbox, removeOutboxesExcept } from "./outbox.ts";

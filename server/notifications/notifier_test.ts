@@ -12,8 +12,8 @@ import { EtcdBackupStatusSpec_Status as Backup } from "../../proto/gen/omni/spec
 import { EtcdBackupStatus } from "../../resources/backup/etcd_backup_status.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { Link } from "../../resources/link/link.ts";
-import { NotificationAlert } from "../../resources/notification/notification_alert.ts";
-import { NotificationMessage } from "../../resources/notification/notification_message.ts";
+import { NotificationAlert } from "../../resources/notifications/notification_alert.ts";
+import { NotificationMessage } from "../../resources/notifications/notification_message.ts";
 import { GitSourceStatus } from "../../resources/source/git_source_status.ts";
 import { alertOf } from "./findings.ts";
 import { MAX_MESSAGES, Outbox } from "./outbox.ts";

@@ -30,10 +30,10 @@ import {
   EVENT_SEVERITIES,
   UPGRADE_OUTCOMES,
   urgencyOf,
-} from "../../resources/notification/events.ts";
-import { NotificationAlert } from "../../resources/notification/notification_alert.ts";
-import { NotificationMessage } from "../../resources/notification/notification_message.ts";
-import { NotificationTargetStatus } from "../../resources/notification/notification_target_status.ts";
+} from "../../resources/notifications/events.ts";
+import { NotificationAlert } from "../../resources/notifications/notification_alert.ts";
+import { NotificationMessage } from "../../resources/notifications/notification_message.ts";
+import { NotificationTargetStatus } from "../../resources/notifications/notification_target_status.ts";
 import type { Alert } from "./findings.ts";
 
 /** A message in an outbox. */

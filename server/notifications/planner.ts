@@ -20,7 +20,7 @@ import {
   definitionOf,
   type EventDefinition,
   UPGRADE_OUTCOMES,
-} from "../../resources/notification/events.ts";
+} from "../../resources/notifications/events.ts";
 import {
   type Alert,
   alertOf,

@@ -8,7 +8,7 @@ import type {
   NotificationSettings,
   NotificationSilenceSpec,
 } from "../../proto/gen/batuta/notification_pb.ts";
-import { EVENT_SEVERITIES, urgencyOf } from "../../resources/notification/events.ts";
+import { EVENT_SEVERITIES, urgencyOf } from "../../resources/notifications/events.ts";
 import type { Finding, Observation } from "./findings.ts";
 
 /** Whether a target's events and severity include an event. */

@@ -13,7 +13,7 @@ import {
   type NotificationMessageSpec,
   NotificationMessageSpecSchema,
 } from "../../proto/gen/batuta/notification_pb.ts";
-import { TEST_EVENT } from "../../resources/notification/events.ts";
+import { TEST_EVENT } from "../../resources/notifications/events.ts";
 import { createTurns } from "../changes/turns.ts";
 import type { Outbox, StoredMessage } from "./outbox.ts";
 import type { Send, Target } from "./send/delivery.ts";

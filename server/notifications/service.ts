@@ -9,9 +9,9 @@ import {
   NotificationService,
   type NotificationSilenceSpec,
 } from "../../proto/gen/batuta/notification_pb.ts";
-import { definitionOf, urgencyOf } from "../../resources/notification/events.ts";
-import { NotificationSilence } from "../../resources/notification/notification_silence.ts";
-import { NotificationTarget } from "../../resources/notification/notification_target.ts";
+import { definitionOf, urgencyOf } from "../../resources/notifications/events.ts";
+import { NotificationSilence } from "../../resources/notifications/notification_silence.ts";
+import { NotificationTarget } from "../../resources/notifications/notification_target.ts";
 import { type CallContext, implementService, type Service } from "../../rpc/grpc/service.ts";
 import type { Authorizer } from "../api/authorizer.ts";
 import { alertOf, hasAny, type Observation } from "./findings.ts";

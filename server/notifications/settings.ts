@@ -18,7 +18,7 @@ import {
   EVENT_SEVERITIES,
   EVENTS,
   TARGET_TYPES,
-} from "../../resources/notification/events.ts";
+} from "../../resources/notifications/events.ts";
 import { isPublicCaBundle } from "../../rpc/stream/client_certificate.ts";
 import { acceptsEvent } from "./routing.ts";
 import type { Target } from "./send/delivery.ts";

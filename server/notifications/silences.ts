@@ -15,8 +15,8 @@ import {
   type SilenceRequest,
 } from "../../proto/gen/batuta/notification_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { NotificationSilence } from "../../resources/notification/notification_silence.ts";
-import { NotificationTarget } from "../../resources/notification/notification_target.ts";
+import { NotificationSilence } from "../../resources/notifications/notification_silence.ts";
+import { NotificationTarget } from "../../resources/notifications/notification_target.ts";
 import { check, eventsOf, lineOf, quoted } from "./settings.ts";
 
 const MAX_SILENCES = 100;

@@ -36,7 +36,7 @@ import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../resources/maintenance/hold.ts";
 import { StagedUpgradeReason } from "../../resources/reasons/staged_upgrade.ts";
-import { StagedUpgrade } from "../../resources/staged_upgrade/staged_upgrade.ts";
+import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { findDifferences } from "./differences.ts";
 import { readBack, type ReadBackPorts } from "./read_back.ts";
 

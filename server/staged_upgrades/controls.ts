@@ -11,7 +11,7 @@ import {
   StagedUpgradeStep_Kind as Kind,
 } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { StagedUpgradeReason } from "../../resources/reasons/staged_upgrade.ts";
-import { clustersIn, stateWordOf } from "../../resources/staged_upgrade/summary.ts";
+import { clustersIn, stateWordOf } from "../../resources/staged_upgrades/summary.ts";
 import { setReason, setState } from "./cluster_progress.ts";
 
 /** Who controls a staged upgrade, and when. */

@@ -20,7 +20,7 @@ import {
 } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { printTime } from "../../resources/maintenance/hold.ts";
 import { StagedUpgradeReason } from "../../resources/reasons/staged_upgrade.ts";
-import { clustersIn, describeCounts } from "../../resources/staged_upgrade/summary.ts";
+import { clustersIn, describeCounts } from "../../resources/staged_upgrades/summary.ts";
 import {
   type Facts,
   followCluster,

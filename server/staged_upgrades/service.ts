@@ -7,7 +7,7 @@ import {
   StagedUpgradeService,
   StagedUpgradeSettingsSchema,
 } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
-import { StagedUpgrade } from "../../resources/staged_upgrade/staged_upgrade.ts";
+import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { type CallContext, implementService, type Service } from "../../rpc/grpc/service.ts";
 import type { Authorizer } from "../api/authorizer.ts";
 import { abort, type Control, pause, resume, skip } from "./controls.ts";

@@ -33,12 +33,12 @@ import {
   LABEL_CLUSTER,
 } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { checkRoundOf, StagedUpgrade } from "../../resources/staged_upgrade/staged_upgrade.ts";
+import { checkRoundOf, StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import {
   phaseWordOf,
   stateWordOf,
   templateWarningOf,
-} from "../../resources/staged_upgrade/summary.ts";
+} from "../../resources/staged_upgrades/summary.ts";
 import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { createClient } from "../../rpc/client.ts";

@@ -30,8 +30,8 @@ import {
   hasEnded,
   ownsCluster,
   StagedUpgrade,
-} from "../../resources/staged_upgrade/staged_upgrade.ts";
-import { clustersIn, phaseWordOf } from "../../resources/staged_upgrade/summary.ts";
+} from "../../resources/staged_upgrades/staged_upgrade.ts";
+import { clustersIn, phaseWordOf } from "../../resources/staged_upgrades/summary.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { createTurns } from "../changes/turns.ts";
 import { setReason, setState } from "./cluster_progress.ts";

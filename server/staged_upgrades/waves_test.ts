@@ -4,7 +4,7 @@ import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
 import { codeOf } from "../../base/errors.ts";
 import { seededRandom } from "../../base/testing_random.ts";
 import { SEED } from "../../base/testing_seed.ts";
-import { splitWaves } from "../../resources/staged_upgrade/summary.ts";
+import { splitWaves } from "../../resources/staged_upgrades/summary.ts";
 import { assignWaves } from "./waves.ts";
 
 /** `a` to `j`. `a` needs no upgrade, `h` to `j` are for staging, and `h` is unavailable. */

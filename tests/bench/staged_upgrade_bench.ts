@@ -18,8 +18,8 @@ import {
 } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { StagedUpgrade } from "../../resources/staged_upgrade/staged_upgrade.ts";
-import { clustersIn, describeCounts } from "../../resources/staged_upgrade/summary.ts";
+import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
+import { clustersIn, describeCounts } from "../../resources/staged_upgrades/summary.ts";
 import { createChannel, createClient } from "../../rpc/client.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
 import type { ServerProcess } from "../support/server_process.ts";

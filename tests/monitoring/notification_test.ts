@@ -8,7 +8,7 @@ import { NotificationService } from "../../proto/gen/batuta/notification_pb.ts";
 import { EtcdBackupStatusSpec_Status as Backup } from "../../proto/gen/omni/specs_pb.ts";
 import { EtcdBackupStatus } from "../../resources/backup/etcd_backup_status.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { NotificationTarget } from "../../resources/notification/notification_target.ts";
+import { NotificationTarget } from "../../resources/notifications/notification_target.ts";
 import { createClient } from "../../rpc/client.ts";
 import { startReceiver } from "../../server/notifications/send/testing.ts";
 import type { Settings } from "../../server/notifications/testing.ts";

@@ -19,7 +19,7 @@ import { simulateKubernetesUpgrade } from "./kubernetes_upgrade.ts";
 import { simulatePowerCycle } from "./power_cycle/power_cycle.ts";
 import { simulateRollout } from "./rollout.ts";
 import { simulate, type SimulationResult } from "./simulation.ts";
-import { simulateStagedUpgrade } from "./staged/staged_upgrade.ts";
+import { simulateStagedUpgrade } from "./staged_upgrades/staged_upgrade.ts";
 import { simulateUpgrade } from "./upgrade.ts";
 import { simulateRestore } from "./restores/restore.ts";
 import { simulateRotation } from "./restores/rotation.ts";

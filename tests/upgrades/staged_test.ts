@@ -10,7 +10,7 @@ import { EtcdBackup } from "../../resources/backup/etcd_backup.ts";
 import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
 import { KubernetesUpgradeManifestStatus } from "../../resources/kubernetes/kubernetes_upgrade_manifest_status.ts";
 import { ANNOTATION_COMPARED_AT, LABEL_CLUSTER } from "../../resources/labels.ts";
-import { StagedUpgrade } from "../../resources/staged_upgrade/staged_upgrade.ts";
+import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { DEADLINE_MS, startTestMachine } from "../support/emulated_cluster.ts";
 import { createResource, ctl, within } from "../support/server_process.ts";
 import { countReady, createLabeledCluster, startFleetServer } from "../support/staged_fleet.ts";

@@ -27,7 +27,7 @@ import { MachineStatusSnapshot } from "../../../resources/machine/machine_status
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
 import { GitSourceStatus } from "../../../resources/source/git_source_status.ts";
-import { StagedUpgrade } from "../../../resources/staged_upgrade/staged_upgrade.ts";
+import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import {
   ControllerWait,
   LABEL_ITEM_ID,

@@ -17,7 +17,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
 import { manifestStepOf } from "../../../resources/kubernetes/manifest_step.ts";
 import { KubernetesReason } from "../../../resources/reasons/kubernetes.ts";
-import { hasEnded, StagedUpgrade } from "../../../resources/staged_upgrade/staged_upgrade.ts";
+import { hasEnded, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_upgrade_status.ts";
 import { type Alert, type Finding, fingerprintOf } from "../findings.ts";
 import { aboutCluster } from "./clusters.ts";

@@ -9,7 +9,7 @@
 
 import { Buffer } from "node:buffer";
 import { createHmac } from "node:crypto";
-import { definitionOf, type TargetType } from "../../../resources/notification/events.ts";
+import { definitionOf, type TargetType } from "../../../resources/notifications/events.ts";
 import type { Alert } from "../findings.ts";
 import type { Delivery } from "./delivery.ts";
 import type { JsonRequest } from "./http.ts";

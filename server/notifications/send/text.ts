@@ -7,7 +7,7 @@ import {
   EVENT_SEVERITIES,
   summaryOf,
   urgencyOf,
-} from "../../../resources/notification/events.ts";
+} from "../../../resources/notifications/events.ts";
 import { type Alert, plainLine } from "../findings.ts";
 
 const MAX_TITLE_LENGTH = 200;

@@ -6,7 +6,7 @@ import type {
   NotificationAlertSpec,
   NotificationProblem,
 } from "../../../proto/gen/batuta/notification_pb.ts";
-import { definitionOf, summaryOf } from "../../../resources/notification/events.ts";
+import { definitionOf, summaryOf } from "../../../resources/notifications/events.ts";
 import { path } from "../../core/hooks/shell.ts";
 import { Badge } from "../../core/parts/badge.tsx";
 import { Button } from "../../core/parts/button.tsx";

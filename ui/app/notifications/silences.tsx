@@ -10,7 +10,7 @@ import {
 } from "../../../proto/gen/batuta/notification_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
-import { EVENTS } from "../../../resources/notification/events.ts";
+import { EVENTS } from "../../../resources/notifications/events.ts";
 import { useCall } from "../../core/hooks/call.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { Button } from "../../core/parts/button.tsx";

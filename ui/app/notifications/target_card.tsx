@@ -10,7 +10,7 @@ import {
   type NotificationSettings,
   type NotificationTargetInfo,
 } from "../../../proto/gen/batuta/notification_pb.ts";
-import { deliveryStateOf } from "../../../resources/notification/notification_target_status.ts";
+import { deliveryStateOf } from "../../../resources/notifications/notification_target_status.ts";
 import { useHost } from "../../core/hooks/host.ts";
 import { useShell } from "../../core/hooks/shell.ts";
 import { Badge, Notice } from "../../core/parts/badge.tsx";

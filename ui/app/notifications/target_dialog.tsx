@@ -8,7 +8,7 @@ import {
   NotificationService,
   type NotificationTargetInfo,
 } from "../../../proto/gen/batuta/notification_pb.ts";
-import { EVENTS } from "../../../resources/notification/events.ts";
+import { EVENTS } from "../../../resources/notifications/events.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import { Dialog } from "../../core/parts/dialog.tsx";
 import { Checkbox, Form, Select, TextArea, TextField } from "../../core/parts/form.tsx";

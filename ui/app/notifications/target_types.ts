@@ -2,7 +2,7 @@
 
 /** The names and the credential fields of each type of target. @module */
 
-import type { TargetType } from "../../../resources/notification/events.ts";
+import type { TargetType } from "../../../resources/notifications/events.ts";
 
 interface TypeForm {
   readonly label: string;

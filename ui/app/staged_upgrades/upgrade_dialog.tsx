@@ -7,7 +7,7 @@ import type { Resource } from "../../../cosi/resource.ts";
 import { parseDurationOrDays } from "../../../lang/duration.ts";
 import { StagedUpgradeSettingsSchema } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { splitWaves } from "../../../resources/staged_upgrade/summary.ts";
+import { splitWaves } from "../../../resources/staged_upgrades/summary.ts";
 import { newestFirst } from "../../../resources/talos/default_versions.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { useResources } from "../../core/hooks/resources.ts";

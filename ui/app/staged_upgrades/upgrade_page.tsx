@@ -9,12 +9,12 @@ import {
   StagedUpgradeSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
-import { hasEnded } from "../../../resources/staged_upgrade/staged_upgrade.ts";
+import { hasEnded } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import {
   describeCounts,
   describeVersions,
   phaseWordOf,
-} from "../../../resources/staged_upgrade/summary.ts";
+} from "../../../resources/staged_upgrades/summary.ts";
 import { Badge, Notice } from "../../core/parts/badge.tsx";
 import { type Action, Button } from "../../core/parts/button.tsx";
 import { Card, Columns } from "../../core/parts/card.tsx";

@@ -16,7 +16,7 @@ import {
   describeSteps,
   describeVersions,
   templateWarningOf,
-} from "../../../resources/staged_upgrade/summary.ts";
+} from "../../../resources/staged_upgrades/summary.ts";
 import type { Api } from "../../core/connection/api.ts";
 import { Text } from "../../core/parts/text.tsx";
 import { MessageList } from "../../core/preview/preview_view.tsx";

@@ -10,8 +10,8 @@ import {
   StagedUpgradeSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
-import { StagedUpgrade } from "../../../resources/staged_upgrade/staged_upgrade.ts";
-import { clustersIn } from "../../../resources/staged_upgrade/summary.ts";
+import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import { clustersIn } from "../../../resources/staged_upgrades/summary.ts";
 import { mapRemote, type Remote } from "../../core/connection/remote.ts";
 import { useCall } from "../../core/hooks/call.ts";
 import { type RequiredRole, usePermissions } from "../../core/hooks/permissions.ts";

@@ -7,7 +7,7 @@ import {
   describeCounts,
   describeVersions,
   phaseWordOf,
-} from "../../../resources/staged_upgrade/summary.ts";
+} from "../../../resources/staged_upgrades/summary.ts";
 import { path, useHost, useParam } from "../../core/hooks/host.ts";
 import { usePermissions } from "../../core/hooks/permissions.ts";
 import { useResources } from "../../core/hooks/resources.ts";

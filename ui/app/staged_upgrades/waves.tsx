@@ -8,7 +8,7 @@ import {
   StagedCluster_State as State,
   type StagedUpgradeSpec,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
-import { describeSteps, stateWordOf } from "../../../resources/staged_upgrade/summary.ts";
+import { describeSteps, stateWordOf } from "../../../resources/staged_upgrades/summary.ts";
 import { path } from "../../core/hooks/shell.ts";
 import { Button } from "../../core/parts/button.tsx";
 import { Link, Text } from "../../core/parts/text.tsx";

@@ -17,7 +17,7 @@ import {
   phaseWordOf,
   stateWordOf,
   templateWarningOf,
-} from "../../../resources/staged_upgrade/summary.ts";
+} from "../../../resources/staged_upgrades/summary.ts";
 import { createTable } from "../output/table.ts";
 
 function waveOf({ waves }: StagedUpgradeSpec, { wave }: StagedCluster): string {

@@ -35,7 +35,7 @@ function upgradeCommand(): CommandUnknownOpts {
     .addOption(dryRunOption())
     .addOption(yesOption())
     .addOption(waitOption())
-    .action(async (options) => (await import("./fleet.ts")).runUpgrade(options));
+    .action(async (options) => (await import("./staged_upgrades.ts")).runUpgrade(options));
 }
 
 /** The command `fleet`. */
@@ -46,12 +46,14 @@ export function fleetCommand(): CommandUnknownOpts {
     ["abort", "end a staged upgrade; running steps finish, and nothing is rolled back"],
   ] as const).map(([verb, description]) =>
     serverCommand(verb, description).argument("<name>", NAME_HELP)
-      .action(async (name, options) => (await import("./fleet.ts")).runControl(verb, name, options))
+      .action(async (name, options) =>
+        (await import("./staged_upgrades.ts")).runControl(verb, name, options)
+      )
   );
   return commandGroup("fleet", "upgrade many clusters in stages", [
     upgradeCommand(),
     listCommand("list the staged upgrades, newest first")
-      .action(async (options) => (await import("./fleet.ts")).runList(options)),
+      .action(async (options) => (await import("./staged_upgrades.ts")).runList(options)),
     serverCommand("status", "show the waves and clusters of a staged upgrade")
       .addArgument(new Argument("[name]", `${NAME_HELP} (default: the newest)`))
       .addOption(
@@ -59,13 +61,15 @@ export function fleetCommand(): CommandUnknownOpts {
           .default("text" as const),
       )
       .addOption(waitOption())
-      .action(async (name, options) => (await import("./fleet.ts")).runStatus(name, options)),
+      .action(async (name, options) =>
+        (await import("./staged_upgrades.ts")).runStatus(name, options)
+      ),
     ...controls,
     serverCommand("skip", "leave a cluster out, so that its wave can finish without it")
       .argument("<name>", NAME_HELP)
       .argument("<cluster>", "cluster name")
       .action(async (name, cluster, options) =>
-        (await import("./fleet.ts")).runSkip(name, cluster, options)
+        (await import("./staged_upgrades.ts")).runSkip(name, cluster, options)
       ),
   ]);
 }

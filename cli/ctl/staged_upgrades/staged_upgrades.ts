@@ -16,8 +16,8 @@ import {
   StagedUpgradeSpecSchema,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
-import { hasEnded } from "../../../resources/staged_upgrade/staged_upgrade.ts";
-import { clustersIn, phaseWordOf, splitWaves } from "../../../resources/staged_upgrade/summary.ts";
+import { hasEnded } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import { clustersIn, phaseWordOf, splitWaves } from "../../../resources/staged_upgrades/summary.ts";
 import { type Client, createClient } from "../../../rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";

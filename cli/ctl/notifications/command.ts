@@ -3,7 +3,7 @@
 /** Declares `batuta ctl notification` and its subcommands. @module */
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
-import { EVENT_SEVERITIES, EVENTS, TARGET_TYPES } from "../../../resources/notification/events.ts";
+import { EVENT_SEVERITIES, EVENTS, TARGET_TYPES } from "../../../resources/notifications/events.ts";
 import { commandGroup, listCommand, serverCommand } from "../options.ts";
 
 const NAME_HELP = "name of the target";

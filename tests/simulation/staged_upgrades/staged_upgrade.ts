@@ -27,8 +27,8 @@ import { EtcdBackupStoreStatus } from "../../../resources/backup/etcd_backup_sto
 import { EtcdManualBackup } from "../../../resources/backup/etcd_manual_backup.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { StagedUpgrade } from "../../../resources/staged_upgrade/staged_upgrade.ts";
-import { clustersIn } from "../../../resources/staged_upgrade/summary.ts";
+import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import { clustersIn } from "../../../resources/staged_upgrades/summary.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { createAuthorizer } from "../../../server/api/authorizer.ts";
 import { createPolicy } from "../../../server/api/policy.ts";

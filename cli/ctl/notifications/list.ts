@@ -10,8 +10,8 @@ import {
   type NotificationSilenceSpec,
   type NotificationTargetInfo,
 } from "../../../proto/gen/batuta/notification_pb.ts";
-import { definitionOf } from "../../../resources/notification/events.ts";
-import { deliveryStateOf } from "../../../resources/notification/notification_target_status.ts";
+import { definitionOf } from "../../../resources/notifications/events.ts";
+import { deliveryStateOf } from "../../../resources/notifications/notification_target_status.ts";
 import type { ConnectOptions } from "../connect.ts";
 import { printRows, timeOf } from "../output/rows.ts";
 import type { Format } from "../resource/output.ts";
