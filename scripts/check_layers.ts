@@ -124,6 +124,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     ["operations/", "management/", "backups/", "restore/", "metrics/"],
     ["changes/", "export/"],
     ["sources/", "secrets/", "staged_upgrades/", "address/", "notifications/"],
+    ["migrations/"],
     ["start/"],
     ["serve.ts"],
   ],

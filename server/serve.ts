@@ -12,10 +12,10 @@ import { secureRandom } from "../link/addresses.ts";
 import { CATALOGUE } from "../resources/catalogue.ts";
 import { NAMESPACES } from "../resources/namespaces.ts";
 import { checkDroppedUrls } from "./address/dropped.ts";
-import { guardStoredLocks } from "./api/cluster_lock.ts";
 import { publishDefinitions } from "./api/definitions.ts";
 import { createCallObserver } from "./api/call_observer.ts";
 import { openDecompressor } from "./compression/open_decompressor.ts";
+import { migrateState } from "./migrations/migrate.ts";
 import { checkRestoredState, keepRevocations } from "./start/after_restore.ts";
 import { startBackupRetention } from "./start/backups.ts";
 import { startAccess } from "./start/access.ts";
@@ -162,7 +162,6 @@ async function startParts(
     apiAnnotations: await checkDroppedUrls(state, config, log),
   });
   await keepRevocations(context, state);
-  await guardStoredLocks(state);
   warnOfOmittedCa(state, log);
   startAccess(context, apiPort.authorizer, state);
   await startMachineTokens(context, state);
@@ -228,6 +227,7 @@ async function startState(context: Context, apiPort: ApiPort): Promise<WatchedSt
     onFailure: fail,
   });
   cleanup.defer(() => state.close());
+  await migrateState(state, log);
   stateMetrics(registry, state);
   reportWritability(context, { isWritable, failedWrites });
   inBackground(context, keepClockCheckpoint(context, state, isWritable));

@@ -126,9 +126,9 @@ export function decideUpdate(
   }
   const stamps = {
     owner: options.disowns ? "" : owner,
-    version: version + 1,
+    version: options.keepsVersion ? version : version + 1,
     created,
-    updated: now,
+    updated: options.keepsVersion ? stored.metadata.updated : now,
   };
   return new RawResource(stamped(metadata, stamps), protoSpec, yamlSpec);
 }

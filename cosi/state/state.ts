@@ -78,6 +78,8 @@ export interface UpdateOptions extends WriteOptions {
   readonly expectedPhase?: Phase;
   /** Clears the owner, so that users can change the resource. Not available over gRPC. */
   readonly disowns?: boolean;
+  /** Keeps the version and the time of the last write, for migrations. Not available over gRPC. */
+  readonly keepsVersion?: boolean;
 }
 
 /** Reads, writes and watches resources. */

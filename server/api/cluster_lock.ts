@@ -13,10 +13,7 @@
  */
 
 import type { Metadata } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
-import { sameRecord } from "../../cosi/state/same_record.ts";
 import type { ResourceDraft } from "../../cosi/state/state.ts";
-import { listResources, replaceResource } from "../../cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import {
   ANNOTATION_CLUSTER_LOCK_GUARD as GUARD,
@@ -25,7 +22,8 @@ import {
   ANNOTATION_FROM_TEMPLATE as FROM_TEMPLATE,
 } from "../../resources/labels.ts";
 
-function guarded({ annotations }: Metadata): Record<string, string> {
+/** A Cluster's annotations, with the guard if the Cluster needs one. */
+export function guardedAnnotations({ annotations }: Metadata): Record<string, string> {
   const others: Record<string, string> = { ...annotations };
   delete others[GUARD];
   // Other clusters need no guard: a sync adds FROM_TEMPLATE, so it differs from an unlock.
@@ -38,15 +36,9 @@ function guarded({ annotations }: Metadata): Record<string, string> {
 export function withLockGuard(draft: ResourceDraft): ResourceDraft {
   const { metadata, protoSpec, yamlSpec } = draft;
   if (metadata.type !== Cluster.type) return draft;
-  return { metadata: { ...metadata, annotations: guarded(metadata) }, protoSpec, yamlSpec };
-}
-
-/** Adds the guard to the clusters that were locked under an earlier release. */
-export async function guardStoredLocks(state: StateCore): Promise<void> {
-  for (const cluster of listResources(state, Cluster)) {
-    const { metadata, spec } = cluster;
-    const annotations = guarded(metadata);
-    if (metadata.phase !== "running" || sameRecord(annotations, metadata.annotations)) continue;
-    await replaceResource(state, Cluster, cluster, { spec, labels: metadata.labels, annotations });
-  }
+  return {
+    metadata: { ...metadata, annotations: guardedAnnotations(metadata) },
+    protoSpec,
+    yamlSpec,
+  };
 }

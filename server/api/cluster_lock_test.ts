@@ -3,7 +3,7 @@
 import { deepStrictEqual, ok, rejects } from "node:assert/strict";
 import { peekResource, putResource, replaceResource } from "../../cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { guardStoredLocks } from "./cluster_lock.ts";
+import { lockGuards } from "../migrations/lock_guards.ts";
 import { type AuthTestServer, startAuthTestServer } from "./testing_auth_server.ts";
 import { LOCKED, VERSIONS } from "./testing_rules.ts";
 
@@ -42,11 +42,11 @@ Deno.test("the first sync of a locked cluster cannot remove the lock either", as
   deepStrictEqual(await write(server, unlock), {});
 });
 
-Deno.test("guardStoredLocks() protects the locks that an earlier release stored", async () => {
+Deno.test("a migration protects the locks that an earlier release stored", async () => {
   await using server = startAuthTestServer({ mode: "loopback" });
   const annotations = lock(TEMPLATE);
   await putResource(server.state, Cluster, { id: "a", spec: VERSIONS, annotations });
-  await guardStoredLocks(server.state);
+  await lockGuards.run(server.state);
   await rejects(write(server, sync), /template sync/);
   deepStrictEqual(await write(server, unlock), TEMPLATE);
 });

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Converts the resources that earlier releases stored, before anything else reads them.
+ *
+ * Every step runs at every start. No record of finished steps exists that could disagree with the
+ * data after a crash or a restore.
+ *
+ * @module
+ */
+
+import { CodedError } from "../../base/errors.ts";
+import type { Logger } from "../../base/log.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import { lockGuards } from "./lock_guards.ts";
+import type { Migration } from "./migration.ts";
+
+/** The steps, in the order in which they run. */
+const MIGRATIONS: readonly Migration[] = [
+  lockGuards,
+];
+
+/** Runs all steps, and returns the number of converted resources. */
+export async function migrateState(state: StateCore, log: Logger): Promise<number> {
+  let total = 0;
+  for (const { name, run } of MIGRATIONS) {
+    const count = await run(state).catch((cause) => {
+      const text = `Cannot migrate the state (${name}); the next start continues the migration`;
+      throw new CodedError("failedPrecondition", text, { cause });
+    });
+    if (count > 0) log.info("state migrated", { reason: name, count });
+    total += count;
+  }
+  return total;
+}

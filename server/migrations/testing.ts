@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Checks that a migration can be interrupted and repeated. @module */
+
+import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { CodedError } from "../../base/errors.ts";
+import { createState, type StateCore } from "../../cosi/state/core.ts";
+import type { RawResource } from "../../cosi/state/raw_resource.ts";
+import { extendStore } from "../../cosi/state/store.ts";
+import { openMemoryStore } from "../../cosi/store/memory.ts";
+import type { Migration } from "./migration.ts";
+
+function resourcesOf(state: StateCore): RawResource[] {
+  return state.kinds().flatMap((kind) => state.snapshot(kind));
+}
+
+function contentOf(state: StateCore): Record<string, unknown> {
+  return Object.fromEntries(
+    resourcesOf(state).map(({ metadata: { created: _, updated: __, ...metadata }, protoSpec }) => [
+      `${metadata.type}/${metadata.id}`,
+      { ...metadata, spec: protoSpec.toBase64() },
+    ]),
+  );
+}
+
+/** Copies a state into a store that fails after a number of writes. */
+function copyOf(state: StateCore, writes: number): StateCore {
+  const store = extendStore(openMemoryStore(), {
+    immediate: false,
+    batchLimits: { changes: 1, bytes: Infinity },
+    commit: () =>
+      writes-- > 0 ? Promise.resolve() : Promise.reject(new CodedError("unavailable", "Killed")),
+  });
+  return createState({ store }, resourcesOf(state));
+}
+
+/**
+ * Migrates the data that `storeOld` writes, and returns the result. Asserts that a run that is
+ * killed before any of its writes and then repeated gives the same result, and that a further run
+ * writes nothing.
+ */
+export async function migrateWithKills(
+  { run }: Migration,
+  storeOld: (state: StateCore) => Promise<unknown>,
+): Promise<StateCore> {
+  const old = createState({ store: openMemoryStore() }, []);
+  await storeOld(old);
+  const migrated = copyOf(old, Infinity);
+  ok(await run(migrated) > 0, "the step finds old data");
+  strictEqual(await run(copyOf(migrated, 0)), 0);
+  for (let writes = 0;; writes++) {
+    const killed = copyOf(old, writes);
+    const isFinished = await run(killed).then(() => true, () => false);
+    const restarted = copyOf(killed, Infinity);
+    await run(restarted);
+    deepStrictEqual(contentOf(restarted), contentOf(migrated), `killed after ${writes} writes`);
+    if (isFinished) return migrated;
+  }
+}
