@@ -110,7 +110,7 @@ import { machineRequestSetStatusController } from "./provider/machine_request_se
 import { infraMachineController } from "./provider/infra_machine.ts";
 import { bmcConfigController } from "./provider/bmc_config.ts";
 import { type BackendPort, backendStatusController } from "./system/backend_status.ts";
-import { type MirrorPort, talosSessionController } from "./talos/session.ts";
+import { type TalosCachePort, talosSessionController } from "./talos/session.ts";
 import { type SessionHealthPort, talosSessionStatusController } from "./talos/session_status.ts";
 import { healthCheckController } from "./upgrade/health_check.ts";
 import { kernelArgsStatusController } from "./upgrade/kernel_args_status.ts";
@@ -135,7 +135,7 @@ export interface Adapters
   readonly talos: TalosApi & PartialEdits;
   readonly visit: OpenDedicatedSession;
   readonly retention: Retention;
-  readonly mirror: MirrorPort;
+  readonly mirror: TalosCachePort;
   readonly sessions: SessionHealthPort;
   readonly balancers: BalancerPort;
   readonly kubernetes: KubernetesApi;

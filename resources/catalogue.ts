@@ -154,7 +154,7 @@ import { Quirks } from "./media/quirks.ts";
 import { SBCConfig } from "./media/sbc_config.ts";
 import { TalosExtensions } from "./media/talos_extensions.ts";
 import { UNWRITTEN_MEDIA } from "./media/unwritten.ts";
-import { MIRRORED } from "./mirror/mirrored.ts";
+import { CACHED_TYPES } from "./talos_cache/cached_types.ts";
 import { NOTIFICATION_TYPES } from "./notifications/catalogue.ts";
 import { ClusterMachineRequestStatus } from "./provider/cluster_machine_request_status.ts";
 import { ConfigPatchRequest } from "./provider/config_patch_request.ts";
@@ -395,5 +395,5 @@ export const CATALOGUE: readonly ResourceType[] = [
   ...UNWRITTEN_MACHINE,
   ...UNWRITTEN_MEDIA,
   ...UNWRITTEN_SYSTEM,
-  ...MIRRORED,
+  ...CACHED_TYPES,
 ];

@@ -12,9 +12,9 @@ export interface NamespaceDeclaration {
  * The namespace for copies of the machines' Talos resources, with IDs `<machine>/<ID on the
  * machine>`.
  */
-export const TALOS_MIRROR_NAMESPACE = "talos-mirror";
+export const TALOS_CACHE_NAMESPACE = "talos-mirror";
 /** The namespace for copies of each machine's resource type definitions. */
-export const TALOS_MIRROR_TYPES_NAMESPACE = "talos-mirror-types";
+export const TALOS_CACHE_TYPES_NAMESPACE = "talos-mirror-types";
 /** The prefix of the namespace in which a provider stores its own resources. */
 export const PROVIDER_NAMESPACE_PREFIX = "infra-provider:";
 
@@ -32,9 +32,9 @@ export const NAMESPACES: readonly NamespaceDeclaration[] = [
     description: "Resources shared with infrastructure providers, not kept across a restart",
   },
   { name: "oidc", description: "Public keys that verify signed tokens" },
-  { name: TALOS_MIRROR_NAMESPACE, description: "Copies of the Talos resources of machines" },
+  { name: TALOS_CACHE_NAMESPACE, description: "Copies of the Talos resources of machines" },
   {
-    name: TALOS_MIRROR_TYPES_NAMESPACE,
+    name: TALOS_CACHE_TYPES_NAMESPACE,
     description: "Definitions of the Talos resource types of machines",
   },
 ];

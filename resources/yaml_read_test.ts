@@ -17,7 +17,7 @@ import { CATALOGUE } from "./catalogue.ts";
 import { Cluster } from "./cluster/cluster.ts";
 import { MachineSet } from "./cluster/machine_set.ts";
 import { KubernetesManifestGroup } from "./kubernetes/kubernetes_manifest_group.ts";
-import { TALOS_MIRROR_NAMESPACE } from "./namespaces.ts";
+import { TALOS_CACHE_NAMESPACE } from "./namespaces.ts";
 import { readYamlSpec } from "./yaml_read.ts";
 import { encodeYamlSpec } from "./yaml_spec.ts";
 
@@ -80,7 +80,7 @@ function read<S extends DescMessage>(schema: S, source: string): MessageShape<S>
 Deno.test("readYamlSpec() reads back what encodeYamlSpec() wrote", () => {
   const random = seededRandom(1);
   for (const { type, namespace, schema } of CATALOGUE) {
-    if (namespace === TALOS_MIRROR_NAMESPACE || ONE_WAY.has(schema.typeName)) continue;
+    if (namespace === TALOS_CACHE_NAMESPACE || ONE_WAY.has(schema.typeName)) continue;
     // No fields, half of the fields, all fields, and all fields with empty values.
     for (
       const [share, values] of [[0, random], [0.5, random], [1, random], [1, () => 0]] as const

@@ -84,7 +84,7 @@ const CLI_RULE: Rule = {
   // Loaded on demand: the configuration is validated before the server is loaded, and some
   // commands work on machine configurations or a stopped state store without a server.
   dynamic: [
-    "server/bundles/",
+    "server/services/bundles/",
     "server/config/",
     "server/restore/revocations.ts",
     "server/serve.ts",

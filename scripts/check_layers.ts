@@ -13,12 +13,15 @@ import { type Finding, isGenerated, isTest } from "./tree.ts";
 /** Stands for the files directly in a folder that the table does not name. */
 const LOOSE = "*";
 
+/** Stands for each subfolder that the table does not name. */
+const OTHER_FOLDERS = "*/";
+
 /** Layers from the lowest up. Each lists its packages: folders, files or {@linkcode LOOSE}. */
 type Layers = readonly (readonly string[])[];
 
 /** A package imports from itself and from lower layers, not from other packages of its layer. */
 const LAYERS: Readonly<Record<string, Layers>> = {
-  "lang/": [[LOOSE], ["yaml/"], ["template/", "cel/", "config/"]],
+  "lang/": [[LOOSE], ["yaml/", "zstd/"], ["template/", "cel/", "config/"]],
   // No loose files: only the public entry points are at the top.
   "rpc/": [
     ["stream/"],
@@ -115,16 +118,17 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     "program.ts",
   ]],
   "server/view/": [["subscription.ts", "filtered_view.ts"], ["fleet/", "preview/"], [LOOSE]],
+  "server/services/": [["support/"], ["management/"], ["export/"], [OTHER_FOLDERS]],
+  "server/machine_services/": [[OTHER_FOLDERS]],
   "server/": [
     ["config/"],
-    ["acme/", "compression/", "seed/", "ui/"],
+    ["seed/", "ui/"],
     ["join/"],
-    ["mirror/", "providers/", "netboot/", "api/", "discovery/", "usage/"],
-    ["bundles/", "proxy/", "view/", "support/", "history/", "rollout_status/", "kms/"],
-    ["operations/", "management/", "backups/", "restore/", "metrics/"],
-    ["changes/", "export/"],
-    ["sources/", "secrets/", "staged_upgrades/", "address/", "notifications/"],
-    ["migrations/"],
+    ["sessions/", "providers/", "api/"],
+    ["proxy/", "view/", "rollout_status/", "machine_services/"],
+    ["changes/", "restore/", "metrics/"],
+    ["sources/", "staged_upgrades/", "notifications/"],
+    ["services/", "migrations/"],
     ["start/"],
     ["serve.ts"],
   ],
@@ -134,7 +138,9 @@ const LAYERS: Readonly<Record<string, Layers>> = {
 function findLayer(path: string, layers: Layers): { packageName: string; layer: number } {
   const isNamed = layers.some((packages) => packages.includes(path));
   const packageName = isNamed ? path : path.slice(0, path.indexOf("/") + 1) || LOOSE;
-  return { packageName, layer: layers.findIndex((packages) => packages.includes(packageName)) };
+  const isOther = packageName.endsWith("/") && !layers.flat().includes(packageName);
+  const entry = isOther ? OTHER_FOLDERS : packageName;
+  return { packageName, layer: layers.findIndex((packages) => packages.includes(entry)) };
 }
 
 /** Whether a module is a test or a test helper, which may import from any layer. */

@@ -22,7 +22,7 @@ import {
   LABEL_MACHINE,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
-import { TALOS_MIRROR_NAMESPACE } from "../../resources/namespaces.ts";
+import { TALOS_CACHE_NAMESPACE } from "../../resources/namespaces.ts";
 import { permissionsOf, type TypePermissions } from "../../resources/permissions.ts";
 import { LABEL_ITEM_ID, LABEL_ITEM_TYPE } from "../../resources/system/controller_wait.ts";
 import { grantsOf, lacksRole, permissionsOn } from "./cluster_permissions.ts";
@@ -73,9 +73,7 @@ function clusterOfParent(
   metadata: Metadata,
 ): string | undefined {
   // The ID of a mirrored Talos resource is `<machine>/<ID on the machine>`.
-  const id = metadata.namespace === TALOS_MIRROR_NAMESPACE
-    ? metadata.id.split("/")[0]
-    : metadata.id;
+  const id = metadata.namespace === TALOS_CACHE_NAMESPACE ? metadata.id.split("/")[0] : metadata.id;
   const parent = state.peek(refOf(type, id ?? ""))?.metadata;
   if (parent === undefined || isFromBefore(state, metadata, parent)) return undefined;
   return parent.labels[LABEL_CLUSTER];

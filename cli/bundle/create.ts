@@ -107,7 +107,9 @@ function refuseInstallerOptions(options: CreateOptions): void {
 }
 
 async function readContent(options: CreateOptions) {
-  const { parseImageList, RELEASE_NOTES } = await import("../../server/bundles/system_images.ts");
+  const { parseImageList, RELEASE_NOTES } = await import(
+    "../../server/services/bundles/system_images.ts"
+  );
   const talos = itemsOf(options.talos).map(readRelease);
   const kubernetes = itemsOf(options.kubernetes).map((v) => valid("--kubernetes", v, parseVersion));
   const lists = (options.imagesFrom ?? []).map((path) => readText(path));
@@ -146,7 +148,7 @@ async function readContent(options: CreateOptions) {
 }
 
 export async function create(out: string, options: CreateOptions): Promise<void> {
-  const { createBundle } = await import("../../server/bundles/create.ts");
+  const { createBundle } = await import("../../server/services/bundles/create.ts");
   const cacheDirectory = options.cache ?? `${out}.partial`;
   const { description, digest, size } = await createBundle({
     ...await readContent(options),

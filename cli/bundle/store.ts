@@ -29,7 +29,7 @@ function printTable(columns: readonly string[], rows: readonly (readonly string[
 
 /** Prints the versions that the server offers because of its bundles. */
 async function printOffers({ images }: Config, { catalogue }: BundleStore): Promise<void> {
-  const { describeOffers } = await import("../../server/bundles/offers.ts");
+  const { describeOffers } = await import("../../server/services/bundles/offers.ts");
   const { versions, problems } = describeOffers(catalogue, images);
   const rows = versions.map(({ version, kubernetes, architectures, extensionSets }) => [
     version,

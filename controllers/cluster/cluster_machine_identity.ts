@@ -12,19 +12,19 @@ import { type Plan, wait } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
-import { LABEL_MIRROR_MACHINE } from "../../resources/labels.ts";
-import { TalosEtcdMember } from "../../resources/mirror/etcd_member.ts";
-import { TalosIdentity } from "../../resources/mirror/identity.ts";
-import { TalosNodeAddress } from "../../resources/mirror/node_address.ts";
-import { TalosNodename } from "../../resources/mirror/nodename.ts";
+import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
+import { TalosEtcdMember } from "../../resources/talos_cache/etcd_member.ts";
+import { TalosIdentity } from "../../resources/talos_cache/identity.ts";
+import { TalosNodeAddress } from "../../resources/talos_cache/node_address.ts";
+import { TalosNodename } from "../../resources/talos_cache/nodename.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { formatIp, localId } from "../machine/inventory.ts";
 
 const INPUTS = {
-  identities: many(TalosIdentity, LABEL_MIRROR_MACHINE),
-  etcdMembers: many(TalosEtcdMember, LABEL_MIRROR_MACHINE),
-  nodenames: many(TalosNodename, LABEL_MIRROR_MACHINE),
-  addresses: many(TalosNodeAddress, LABEL_MIRROR_MACHINE),
+  identities: many(TalosIdentity, LABEL_CACHED_MACHINE),
+  etcdMembers: many(TalosEtcdMember, LABEL_CACHED_MACHINE),
+  nodenames: many(TalosNodename, LABEL_CACHED_MACHINE),
+  addresses: many(TalosNodeAddress, LABEL_CACHED_MACHINE),
   /** The stored values, which a machine keeps while it is down. */
   current: one(ClusterMachineIdentity),
 };

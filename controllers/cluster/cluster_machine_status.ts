@@ -35,19 +35,19 @@ import {
   ANNOTATION_REMOVAL_STEP,
   ANNOTATION_SILENT_SINCE,
   ANNOTATION_WAS_READY,
+  LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
   LABEL_CONNECTED,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_INFRA_PROVIDER_ID,
   LABEL_MACHINE_REQUEST,
-  LABEL_MIRROR_MACHINE,
   LABEL_NODE_NAME,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
-import { TalosMachineStatus } from "../../resources/mirror/machine_status.ts";
-import { TalosService } from "../../resources/mirror/service.ts";
+import { TalosMachineStatus } from "../../resources/talos_cache/machine_status.ts";
+import { TalosService } from "../../resources/talos_cache/service.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import { localId } from "../machine/inventory.ts";
 import { LIVE_STATUS } from "../talos/live_status.ts";
@@ -68,11 +68,11 @@ const INPUTS = {
   current: one(ClusterMachineStatus),
   /** The last reported state of the `etcd` service. */
   etcd: derived(
-    { services: many(TalosService, LABEL_MIRROR_MACHINE) },
+    { services: many(TalosService, LABEL_CACHED_MACHINE) },
     ({ services }) => services.find(({ metadata }) => localId(metadata.id) === "etcd"),
   ),
   session: one(TalosSessionStatus),
-  copy: first(many(TalosMachineStatus, LABEL_MIRROR_MACHINE)),
+  copy: first(many(TalosMachineStatus, LABEL_CACHED_MACHINE)),
   live: LIVE_STATUS,
   node: one(MachineSetNode),
   link: one(Link),

@@ -17,7 +17,7 @@ import { MachineStatusEvent_MachineStage as Stage } from "../../proto/gen/talos/
 import type { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import type { Machine } from "../../resources/machine/machine.ts";
 import type { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
-import type { TalosMachineStatus } from "../../resources/mirror/machine_status.ts";
+import type { TalosMachineStatus } from "../../resources/talos_cache/machine_status.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { MachineReason } from "../../resources/reasons/machine.ts";
 import type { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";

@@ -29,11 +29,11 @@ import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_st
 import { EtcdRoster } from "../../resources/cluster/etcd_roster.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../resources/cluster/machine_set_rules.ts";
-import { LABEL_CLUSTER, LABEL_MACHINE_SET, LABEL_MIRROR_MACHINE } from "../../resources/labels.ts";
+import { LABEL_CACHED_MACHINE, LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../resources/maintenance/hold.ts";
-import { TalosNodeAddress } from "../../resources/mirror/node_address.ts";
+import { TalosNodeAddress } from "../../resources/talos_cache/node_address.ts";
 import type { EtcdMember, TalosApi } from "../../talos/api.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { msOf } from "../cluster/instant.ts";
@@ -150,7 +150,7 @@ async function gatherAudit(
  * The mirrored addresses, which are known even for a machine that has no ClusterMachineIdentity.
  */
 async function addressesOf(id: string, reader: ReaderOf<typeof INPUTS>): Promise<string[]> {
-  const copies = await reader.list(TalosNodeAddress, { labels: { [LABEL_MIRROR_MACHINE]: id } });
+  const copies = await reader.list(TalosNodeAddress, { labels: { [LABEL_CACHED_MACHINE]: id } });
   return copies.flatMap(({ spec }) => spec.addresses.map(({ ip }) => formatIp(ip))).filter((ip) =>
     ip !== ""
   );

@@ -13,14 +13,14 @@ import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import {
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_ETCD_STRAYS,
+  LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
-  LABEL_MIRROR_MACHINE,
 } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { TalosNodeAddress } from "../../resources/mirror/node_address.ts";
+import { TalosNodeAddress } from "../../resources/talos_cache/node_address.ts";
 import { etcdAuditResultController } from "./etcd_audit_result.ts";
 import { etcdRosterController } from "./etcd_roster.ts";
 import { fakeEtcd, fakeMember } from "./testing.ts";
@@ -124,7 +124,7 @@ Deno.test("a machine without an identity is matched to members by its addresses"
   await using audit = await startAudit("abc", "a b z!");
   await audit.create(TalosNodeAddress, "c/default", {
     addresses: [{ ip: Uint8Array.of(10, 0, 0, 3) }],
-  }, { labels: { [LABEL_MIRROR_MACHINE]: "c" } });
+  }, { labels: { [LABEL_CACHED_MACHINE]: "c" } });
   await audit.destroy(ClusterMachineIdentity, "c");
   strictEqual(await audit.after(301), "a b");
 });

@@ -7,10 +7,10 @@ import type { MachineComponents } from "../../talos/components.ts";
 import type { EvidencePorts } from "./evidence.ts";
 import type { Harness } from "../../cosi/testing.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
-import { ANNOTATION_SESSION_BOOT, LABEL_MIRROR_MACHINE } from "../../resources/labels.ts";
+import { ANNOTATION_SESSION_BOOT, LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { TalosMachineStatus } from "../../resources/mirror/machine_status.ts";
+import { TalosMachineStatus } from "../../resources/talos_cache/machine_status.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 
 /** A healthy kubelet, and on a control plane a ready API server. */
@@ -48,6 +48,6 @@ export async function createRunningMachine(harness: Harness, id: string): Promis
   });
   const spec = { stage: Stage.MACHINE_STAGE_RUNNING, status: { ready: true } };
   await harness.create(TalosMachineStatus, `${id}/machine`, spec, {
-    labels: { [LABEL_MIRROR_MACHINE]: id },
+    labels: { [LABEL_CACHED_MACHINE]: id },
   });
 }

@@ -17,13 +17,13 @@ import {
   ANNOTATION_NODE_TOKEN_KEY,
   ANNOTATION_RECLAIMED_WITHOUT_NODE_TOKEN,
   ANNOTATION_SESSION_BOOT,
-  LABEL_MIRROR_MACHINE,
+  LABEL_CACHED_MACHINE,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { TalosLinkStatus } from "../../resources/mirror/link_status.ts";
-import { TalosVersion } from "../../resources/mirror/version.ts";
+import { TalosLinkStatus } from "../../resources/talos_cache/link_status.ts";
+import { TalosVersion } from "../../resources/talos_cache/version.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { MachineReason } from "../../resources/reasons/machine.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
@@ -35,8 +35,8 @@ const INPUTS = {
   current: one(NodeUniqueToken),
   /** Shows whether the mirrored resources are complete and from the current boot. */
   session: one(TalosSessionStatus),
-  version: first(many(TalosVersion, LABEL_MIRROR_MACHINE)),
-  links: many(TalosLinkStatus, LABEL_MIRROR_MACHINE),
+  version: first(many(TalosVersion, LABEL_CACHED_MACHINE)),
+  links: many(TalosLinkStatus, LABEL_CACHED_MACHINE),
 };
 
 /** The inputs of the decision, besides the machine. */

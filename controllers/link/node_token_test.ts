@@ -7,20 +7,20 @@ import {
   ANNOTATION_NODE_TOKEN_KEY,
   ANNOTATION_RECLAIMED_WITHOUT_NODE_TOKEN,
   ANNOTATION_SESSION_BOOT,
-  LABEL_MIRROR_MACHINE,
+  LABEL_CACHED_MACHINE,
 } from "../../resources/labels.ts";
 import { NodeUniqueTokenStatusSpec_State as State } from "../../proto/gen/omni/specs_pb.ts";
 import { Link } from "../../resources/link/link.ts";
 import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
 import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { TalosVersion } from "../../resources/mirror/version.ts";
+import { TalosVersion } from "../../resources/talos_cache/version.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import { nodeTokenController, planNodeToken } from "./node_token.ts";
 import { nodeTokenStatusController, planNodeTokenStatus } from "./node_token_status.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
-const COPY = { labels: { [LABEL_MIRROR_MACHINE]: ID } };
+const COPY = { labels: { [LABEL_CACHED_MACHINE]: ID } };
 const MACHINE = { managementAddress: "fdae::2", connected: true };
 
 /** A session that has mirrored all resources of a boot. */

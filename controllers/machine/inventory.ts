@@ -17,40 +17,40 @@ import {
   NethelpersLinkType,
   NethelpersOperationalState,
 } from "../../proto/gen/talos/resource/enums_pb.ts";
-import { LABEL_MIRROR_MACHINE } from "../../resources/labels.ts";
-import { TalosAddressStatus } from "../../resources/mirror/address_status.ts";
-import { TalosDiagnostic } from "../../resources/mirror/diagnostic.ts";
-import { TalosDisk } from "../../resources/mirror/disk.ts";
-import { TalosExtensionStatus } from "../../resources/mirror/extension_status.ts";
-import { TalosHostnameStatus } from "../../resources/mirror/hostname_status.ts";
-import { TalosKernelCmdline } from "../../resources/mirror/kernel_cmdline.ts";
-import { TalosLinkStatus } from "../../resources/mirror/link_status.ts";
-import { TalosMemoryModule } from "../../resources/mirror/memory_module.ts";
-import { TalosNodeAddress } from "../../resources/mirror/node_address.ts";
-import { TalosPlatformMetadata } from "../../resources/mirror/platform_metadata.ts";
-import { TalosProcessor } from "../../resources/mirror/processor.ts";
-import { TalosRouteStatus } from "../../resources/mirror/route_status.ts";
-import { TalosSecurityState } from "../../resources/mirror/security_state.ts";
-import { TalosSystemDisk } from "../../resources/mirror/system_disk.ts";
-import { TalosVersion } from "../../resources/mirror/version.ts";
+import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
+import { TalosAddressStatus } from "../../resources/talos_cache/address_status.ts";
+import { TalosDiagnostic } from "../../resources/talos_cache/diagnostic.ts";
+import { TalosDisk } from "../../resources/talos_cache/disk.ts";
+import { TalosExtensionStatus } from "../../resources/talos_cache/extension_status.ts";
+import { TalosHostnameStatus } from "../../resources/talos_cache/hostname_status.ts";
+import { TalosKernelCmdline } from "../../resources/talos_cache/kernel_cmdline.ts";
+import { TalosLinkStatus } from "../../resources/talos_cache/link_status.ts";
+import { TalosMemoryModule } from "../../resources/talos_cache/memory_module.ts";
+import { TalosNodeAddress } from "../../resources/talos_cache/node_address.ts";
+import { TalosPlatformMetadata } from "../../resources/talos_cache/platform_metadata.ts";
+import { TalosProcessor } from "../../resources/talos_cache/processor.ts";
+import { TalosRouteStatus } from "../../resources/talos_cache/route_status.ts";
+import { TalosSecurityState } from "../../resources/talos_cache/security_state.ts";
+import { TalosSystemDisk } from "../../resources/talos_cache/system_disk.ts";
+import { TalosVersion } from "../../resources/talos_cache/version.ts";
 
 /** The mirrored Talos resources of one machine. */
 export const COPY_INPUTS = {
-  addresses: many(TalosAddressStatus, LABEL_MIRROR_MACHINE),
-  diagnostics: many(TalosDiagnostic, LABEL_MIRROR_MACHINE),
-  disks: many(TalosDisk, LABEL_MIRROR_MACHINE),
-  extensions: many(TalosExtensionStatus, LABEL_MIRROR_MACHINE),
-  hostnames: many(TalosHostnameStatus, LABEL_MIRROR_MACHINE),
-  kernelCmdlines: many(TalosKernelCmdline, LABEL_MIRROR_MACHINE),
-  links: many(TalosLinkStatus, LABEL_MIRROR_MACHINE),
-  memoryModules: many(TalosMemoryModule, LABEL_MIRROR_MACHINE),
-  nodeAddresses: many(TalosNodeAddress, LABEL_MIRROR_MACHINE),
-  platformMetadatas: many(TalosPlatformMetadata, LABEL_MIRROR_MACHINE),
-  processors: many(TalosProcessor, LABEL_MIRROR_MACHINE),
-  routes: many(TalosRouteStatus, LABEL_MIRROR_MACHINE),
-  securityStates: many(TalosSecurityState, LABEL_MIRROR_MACHINE),
-  systemDisks: many(TalosSystemDisk, LABEL_MIRROR_MACHINE),
-  versions: many(TalosVersion, LABEL_MIRROR_MACHINE),
+  addresses: many(TalosAddressStatus, LABEL_CACHED_MACHINE),
+  diagnostics: many(TalosDiagnostic, LABEL_CACHED_MACHINE),
+  disks: many(TalosDisk, LABEL_CACHED_MACHINE),
+  extensions: many(TalosExtensionStatus, LABEL_CACHED_MACHINE),
+  hostnames: many(TalosHostnameStatus, LABEL_CACHED_MACHINE),
+  kernelCmdlines: many(TalosKernelCmdline, LABEL_CACHED_MACHINE),
+  links: many(TalosLinkStatus, LABEL_CACHED_MACHINE),
+  memoryModules: many(TalosMemoryModule, LABEL_CACHED_MACHINE),
+  nodeAddresses: many(TalosNodeAddress, LABEL_CACHED_MACHINE),
+  platformMetadatas: many(TalosPlatformMetadata, LABEL_CACHED_MACHINE),
+  processors: many(TalosProcessor, LABEL_CACHED_MACHINE),
+  routes: many(TalosRouteStatus, LABEL_CACHED_MACHINE),
+  securityStates: many(TalosSecurityState, LABEL_CACHED_MACHINE),
+  systemDisks: many(TalosSystemDisk, LABEL_CACHED_MACHINE),
+  versions: many(TalosVersion, LABEL_CACHED_MACHINE),
 };
 
 /** The mirrored resources from which an inventory is built. */

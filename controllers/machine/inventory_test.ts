@@ -3,16 +3,16 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { fakeResource } from "../../cosi/testing.ts";
 import { NethelpersLinkType } from "../../proto/gen/talos/resource/enums_pb.ts";
-import { TalosAddressStatus } from "../../resources/mirror/address_status.ts";
-import { TalosDisk } from "../../resources/mirror/disk.ts";
-import { TalosExtensionStatus } from "../../resources/mirror/extension_status.ts";
-import { TalosKernelCmdline } from "../../resources/mirror/kernel_cmdline.ts";
-import { TalosLinkStatus } from "../../resources/mirror/link_status.ts";
-import { TalosNodeAddress } from "../../resources/mirror/node_address.ts";
-import { TalosProcessor } from "../../resources/mirror/processor.ts";
-import { TalosRouteStatus } from "../../resources/mirror/route_status.ts";
-import { TalosSystemDisk } from "../../resources/mirror/system_disk.ts";
-import { TalosVersion } from "../../resources/mirror/version.ts";
+import { TalosAddressStatus } from "../../resources/talos_cache/address_status.ts";
+import { TalosDisk } from "../../resources/talos_cache/disk.ts";
+import { TalosExtensionStatus } from "../../resources/talos_cache/extension_status.ts";
+import { TalosKernelCmdline } from "../../resources/talos_cache/kernel_cmdline.ts";
+import { TalosLinkStatus } from "../../resources/talos_cache/link_status.ts";
+import { TalosNodeAddress } from "../../resources/talos_cache/node_address.ts";
+import { TalosProcessor } from "../../resources/talos_cache/processor.ts";
+import { TalosRouteStatus } from "../../resources/talos_cache/route_status.ts";
+import { TalosSystemDisk } from "../../resources/talos_cache/system_disk.ts";
+import { TalosVersion } from "../../resources/talos_cache/version.ts";
 import { formatIp, formatMac, inventoryOf, type MachineCopies } from "./inventory.ts";
 
 const NOTHING: MachineCopies = {

@@ -3,18 +3,18 @@
 import { deepStrictEqual, ok } from "node:assert/strict";
 import type { Resource } from "../../cosi/resource.ts";
 import { startHarness } from "../../cosi/testing.ts";
-import { LABEL_INVALID_STATE, LABEL_MIRROR_MACHINE } from "../../resources/labels.ts";
+import { LABEL_CACHED_MACHINE, LABEL_INVALID_STATE } from "../../resources/labels.ts";
 import { JoinRefusal } from "../../resources/link/join_refusal.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
-import { TalosExtensionStatus } from "../../resources/mirror/extension_status.ts";
-import { TalosPlatformMetadata } from "../../resources/mirror/platform_metadata.ts";
+import { TalosExtensionStatus } from "../../resources/talos_cache/extension_status.ts";
+import { TalosPlatformMetadata } from "../../resources/talos_cache/platform_metadata.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
-import { TalosVersion } from "../../resources/mirror/version.ts";
+import { TalosVersion } from "../../resources/talos_cache/version.ts";
 import { machineStatusController } from "./machine_status.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
-const COPY = { labels: { [LABEL_MIRROR_MACHINE]: ID } };
+const COPY = { labels: { [LABEL_CACHED_MACHINE]: ID } };
 
 function schematic(version: string) {
   return { metadata: { name: "schematic", version } };

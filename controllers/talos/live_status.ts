@@ -11,8 +11,8 @@
 
 import { derived, first, many, one } from "../../cosi/inputs.ts";
 import type { SpecOf } from "../../cosi/resource.ts";
-import { ANNOTATION_SESSION_BOOT, LABEL_MIRROR_MACHINE } from "../../resources/labels.ts";
-import { TalosMachineStatus } from "../../resources/mirror/machine_status.ts";
+import { ANNOTATION_SESSION_BOOT, LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
+import { TalosMachineStatus } from "../../resources/talos_cache/machine_status.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import { BOOT } from "./target.ts";
 
@@ -22,7 +22,7 @@ export type LiveStatus = SpecOf<typeof TalosMachineStatus>;
 /** The live status of the machine with the primary's ID. */
 export const LIVE_STATUS = derived({
   session: one(TalosSessionStatus),
-  copy: first(many(TalosMachineStatus, LABEL_MIRROR_MACHINE)),
+  copy: first(many(TalosMachineStatus, LABEL_CACHED_MACHINE)),
   boot: BOOT,
 }, ({ session, copy, boot }): LiveStatus | undefined => {
   const isLive = session?.spec.connected === true &&

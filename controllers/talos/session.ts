@@ -21,7 +21,7 @@ import type { TalosTarget } from "../../talos/target.ts";
 import { TARGET_INPUTS, targetOf } from "./target.ts";
 
 /** Watches machines and mirrors their resources. */
-export interface MirrorPort {
+export interface TalosCachePort {
   /** Starts a session. A different boot, address or cluster replaces the existing session. */
   follow(target: TalosTarget): void;
   /** Ends the session and keeps the mirrored resources. */
@@ -48,7 +48,9 @@ const INPUTS = {
 export type SessionFacts = FactsOf<typeof INPUTS>;
 
 /** Creates the controller. Mirrored resources are deleted before their Machine can be destroyed. */
-export function talosSessionController({ mirror }: { readonly mirror: MirrorPort }): Controller {
+export function talosSessionController(
+  { mirror }: { readonly mirror: TalosCachePort },
+): Controller {
   return defineController({
     name: "talos.SessionController",
     primary: Machine,

@@ -8,9 +8,9 @@ import { type FactsOf, first, many, one } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ANNOTATION_SCHEMATIC_ERROR, LABEL_MIRROR_MACHINE } from "../../resources/labels.ts";
+import { ANNOTATION_SCHEMATIC_ERROR, LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
-import { TalosKernelCmdline } from "../../resources/mirror/kernel_cmdline.ts";
+import { TalosKernelCmdline } from "../../resources/talos_cache/kernel_cmdline.ts";
 import { UpgradeReason } from "../../resources/reasons/upgrade.ts";
 import { KernelArgs } from "../../resources/talos/kernel_args.ts";
 import { KernelArgsStatus } from "../../resources/talos/kernel_args_status.ts";
@@ -22,7 +22,7 @@ const INPUTS = {
   status: one(MachineStatus),
   member: one(ClusterMachine),
   schematic: one(SchematicConfiguration),
-  cmdline: first(many(TalosKernelCmdline, LABEL_MIRROR_MACHINE)),
+  cmdline: first(many(TalosKernelCmdline, LABEL_CACHED_MACHINE)),
 };
 
 export function kernelArgsStatusController(): Controller {

@@ -18,7 +18,7 @@ import {
   ANNOTATION_WANTS_SLOT,
 } from "../../resources/labels.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
-import { TalosMachineStatus } from "../../resources/mirror/machine_status.ts";
+import { TalosMachineStatus } from "../../resources/talos_cache/machine_status.ts";
 import { EtcdReason } from "../../resources/reasons/etcd.ts";
 import { RiskReason } from "../../resources/reasons/risk.ts";
 import { RolloutReason } from "../../resources/reasons/rollout.ts";

@@ -9,7 +9,7 @@ export const DeletedCluster = defineResource({
   type: "DeletedClusters.batuta.altlinux.org",
   namespace: "ephemeral",
   schema: DeletedClusterSpecSchema,
-  writer: "server/backups/deleted_clusters.ts",
+  writer: "server/services/backups/deleted_clusters.ts",
   permissions: OF_SERVER,
   access: "readOnly",
   display: {

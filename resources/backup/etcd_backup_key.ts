@@ -8,7 +8,7 @@ export const EtcdBackupKey = defineResource({
   type: "EtcdBackupKeys.batuta.altlinux.org",
   namespace: "default",
   schema: EtcdBackupKeySpecSchema,
-  writer: "server/backups/retained_keys.ts",
+  writer: "server/services/backups/retained_keys.ts",
   access: "hidden",
   display: { sensitive: true },
 });

@@ -9,7 +9,7 @@ export const ClusterTaint = defineResource({
   type: "ClusterTaints.omni.sidero.dev",
   namespace: "default",
   schema: ClusterTaintSpecSchema,
-  writer: "server/management/break_glass.ts",
+  writer: "server/services/management/break_glass.ts",
   access: "readOnly",
   permissions: OF_CLUSTER,
 });

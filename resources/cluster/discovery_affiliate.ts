@@ -8,6 +8,6 @@ export const DiscoveryAffiliate = defineResource({
   type: "DiscoveryAffiliates.batuta.altlinux.org",
   namespace: "default",
   schema: DiscoveryAffiliateSpecSchema,
-  writer: "server/discovery/persistence.ts",
+  writer: "server/machine_services/discovery/persistence.ts",
   access: "hidden",
 });

@@ -14,7 +14,7 @@ export const ConfigSecret = defineResource({
   type: "ConfigSecrets.batuta.altlinux.org",
   namespace: "default",
   schema: ConfigSecretSpecSchema,
-  writer: "server/secrets/service.ts",
+  writer: "server/services/secrets/service.ts",
   access: "hidden",
   display: { sensitive: true },
 });

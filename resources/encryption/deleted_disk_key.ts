@@ -8,6 +8,6 @@ export const DeletedDiskKey = defineResource({
   type: "DeletedDiskKeys.batuta.altlinux.org",
   namespace: "default",
   schema: DeletedDiskKeySpecSchema,
-  writer: "server/kms/keys.ts",
+  writer: "server/machine_services/kms/keys.ts",
   access: "hidden",
 });

@@ -9,7 +9,7 @@ export const KMSRefusal = defineResource({
   type: "KMSRefusals.batuta.altlinux.org",
   namespace: "ephemeral",
   schema: KMSRefusalSpecSchema,
-  writer: "server/kms/service.ts",
+  writer: "server/machine_services/kms/service.ts",
   permissions: OF_MACHINE,
   access: "readOnly",
   display: { printColumns: [{ name: "Reason", jsonPath: "{.reason}" }] },

@@ -8,7 +8,7 @@ export const KMSRootKey = defineResource({
   type: "KMSRootKeys.batuta.altlinux.org",
   namespace: "default",
   schema: KMSRootKeySpecSchema,
-  writer: "server/kms/keys.ts",
+  writer: "server/machine_services/kms/keys.ts",
   access: "hidden",
   display: { sensitive: true },
 });

@@ -9,7 +9,7 @@ export const DetachedMachine = defineResource({
   type: "DetachedMachines.batuta.altlinux.org",
   namespace: "default",
   schema: DetachedMachineSpecSchema,
-  writer: "server/netboot/detached.ts",
+  writer: "server/machine_services/netboot/detached.ts",
   permissions: OF_MACHINE,
   access: "readOnly",
   display: { printColumns: [{ name: "Cluster", jsonPath: "{.cluster}" }] },

@@ -9,7 +9,7 @@ export const MachineStatusSnapshot = defineResource({
   type: "MachineStatusSnapshots.omni.sidero.dev",
   namespace: "default",
   schema: MachineStatusSnapshotSpecSchema,
-  writer: "server/mirror/reports.ts",
+  writer: "server/sessions/reports.ts",
   permissions: OF_MACHINE,
   access: "readOnly",
 });

@@ -18,7 +18,7 @@ export const MaintenanceTask = defineResource({
   type: "MaintenanceTasks.batuta.altlinux.org",
   namespace: "default",
   schema: MaintenanceTaskSpecSchema,
-  writer: "server/operations/lifecycle.ts",
+  writer: "server/services/operations/lifecycle.ts",
   permissions: OF_MACHINE,
   access: "readOnly",
   display: {

@@ -8,6 +8,6 @@ export const AcmeCertificate = defineResource({
   type: "AcmeCertificates.batuta.altlinux.org",
   namespace: "default",
   schema: AcmeCertificateSpecSchema,
-  writer: "server/acme/renewal.ts",
+  writer: "server/api/acme/renewal.ts",
   access: "hidden",
 });

@@ -11,7 +11,7 @@ export const ChangePage = defineResource({
   type: "ChangePages.batuta.altlinux.org",
   namespace: "default",
   schema: ChangePageSpecSchema,
-  writer: "server/history/change_history.ts",
+  writer: "server/changes/history/change_history.ts",
   access: "hidden",
   display: { sensitive: true },
 });

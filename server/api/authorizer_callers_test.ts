@@ -18,7 +18,7 @@ import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { createClient } from "../../rpc/client.ts";
 import { Metadata } from "../../rpc/grpc/metadata.ts";
 import type { CallContext } from "../../rpc/grpc/service.ts";
-import { createDecompressor } from "../compression/dictionary.ts";
+import { createDecompressor } from "./compression/dictionary.ts";
 import { createAuthorizer } from "./authorizer.ts";
 import { ANYBODY } from "./testing.ts";
 import { grant, outcomeOf, startAuthTestServer } from "./testing_auth_server.ts";

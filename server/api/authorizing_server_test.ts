@@ -18,7 +18,7 @@ import { Machine } from "../../resources/machine/machine.ts";
 import { createChannel, createClient } from "../../rpc/client.ts";
 import type { Caller } from "../../rpc/grpc/caller.ts";
 import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
-import { createDecompressor } from "../compression/dictionary.ts";
+import { createDecompressor } from "./compression/dictionary.ts";
 import { type Authorizer, createAuthorizer } from "./authorizer.ts";
 import { createAuthorizingServer } from "./authorizing_server.ts";
 import { textReply } from "./http.ts";

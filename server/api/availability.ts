@@ -11,10 +11,7 @@ import { isRead } from "../../access/permissions/resource_permissions.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { AccessTarget, AccessVerb } from "../../cosi/remote/access_policy.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
-import {
-  TALOS_MIRROR_NAMESPACE,
-  TALOS_MIRROR_TYPES_NAMESPACE,
-} from "../../resources/namespaces.ts";
+import { TALOS_CACHE_NAMESPACE, TALOS_CACHE_TYPES_NAMESPACE } from "../../resources/namespaces.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
 import { isWrite } from "../../resources/rules.ts";
 import { writesImportedSecrets } from "./cluster_import.ts";
@@ -23,8 +20,8 @@ import { isRemovable } from "./removals.ts";
 /** Namespaces in which only the server writes, whatever the type. */
 const READ_ONLY_NAMESPACES: ReadonlySet<string> = new Set([
   "meta",
-  TALOS_MIRROR_NAMESPACE,
-  TALOS_MIRROR_TYPES_NAMESPACE,
+  TALOS_CACHE_NAMESPACE,
+  TALOS_CACHE_TYPES_NAMESPACE,
 ]);
 
 /** Advice for types that Omni clients try to write. */

@@ -23,7 +23,7 @@ import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER, LABEL_CLUSTER_MACHINE } from "../../resources/labels.ts";
 import { cleanImportedPatch } from "../../talos/config/patch/imported.ts";
 import { bundleFromYaml } from "../../talos/config/secrets/bundle.ts";
-import type { Decompressor } from "../compression/dictionary.ts";
+import type { Decompressor } from "./compression/dictionary.ts";
 
 /** A bundle with RSA keys has about 30 KiB. */
 const MAX_BUNDLE_BYTES = 256 << 10;

@@ -25,7 +25,7 @@ import { isWrite, type RuleContext } from "../../resources/rules.ts";
 import { rejectPaddedAddresses } from "../../talos/config/patch/padded_addresses.ts";
 import { CEL_ENVIRONMENTS } from "../../talos/config/validate/cel_environments.ts";
 import { checkUserPatch } from "../../talos/config/patch/forbidden.ts";
-import type { Decompressor } from "../compression/dictionary.ts";
+import type { Decompressor } from "./compression/dictionary.ts";
 import { validateBySchema } from "./provider_schemas.ts";
 
 const PROBLEM_OF: RuleContext["problemOf"] = {

@@ -11,7 +11,7 @@ import type { ResourceType } from "../../cosi/resource.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { putResource } from "../../cosi/typed.ts";
 import { ResourceDefinitionSpec_Sensitivity as Sensitivity } from "../../proto/gen/cosi/meta_pb.ts";
-import { type NamespaceDeclaration, TALOS_MIRROR_NAMESPACE } from "../../resources/namespaces.ts";
+import { type NamespaceDeclaration, TALOS_CACHE_NAMESPACE } from "../../resources/namespaces.ts";
 import { Namespace } from "../../resources/system/namespace.ts";
 import { ResourceDefinition } from "../../resources/system/resource_definition.ts";
 
@@ -58,11 +58,11 @@ export async function publishDefinitions(
     await putResource(state, Namespace, { id: name, spec: { description } }, OWNER);
   }
   const taken = new Set(
-    types.filter(({ namespace }) => namespace !== TALOS_MIRROR_NAMESPACE)
+    types.filter(({ namespace }) => namespace !== TALOS_CACHE_NAMESPACE)
       .flatMap((type) => namesOf(type).allAliases),
   );
   for (const type of types) {
-    const mirrored = type.namespace === TALOS_MIRROR_NAMESPACE;
+    const mirrored = type.namespace === TALOS_CACHE_NAMESPACE;
     const { aliases, allAliases } = mirrored ? mirrorNames(type, taken) : namesOf(type);
     await putResource(state, ResourceDefinition, {
       id: type.type.toLowerCase(),

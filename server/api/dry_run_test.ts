@@ -18,7 +18,7 @@ import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { createChannel, createClient } from "../../rpc/client.ts";
 import { createRpcServer } from "../../rpc/server.ts";
 import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
-import { createDecompressor } from "../compression/dictionary.ts";
+import { createDecompressor } from "./compression/dictionary.ts";
 import { createAuthorizer } from "./authorizer.ts";
 import { createDryRunService } from "./dry_run.ts";
 

@@ -27,7 +27,7 @@ import { type Channel, createChannel } from "../../rpc/client.ts";
 import type { Service } from "../../rpc/grpc/service.ts";
 import type { Limits } from "../../rpc/http2/limits.ts";
 import { dialTcp, listenTcp } from "../../rpc/stream/tcp.ts";
-import { createDecompressor, type Decompressor } from "../compression/dictionary.ts";
+import { createDecompressor, type Decompressor } from "./compression/dictionary.ts";
 import { type Authorizer, type AuthorizerOptions, createAuthorizer } from "./authorizer.ts";
 import { createAuthorizingServer } from "./authorizing_server.ts";
 import { textReply } from "./http.ts";

@@ -30,7 +30,7 @@ import { MachineLabel } from "../../resources/machine/machine_label.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
 import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
-import { createDecompressor } from "../compression/dictionary.ts";
+import { createDecompressor } from "./compression/dictionary.ts";
 import { createAuthorizer } from "./authorizer.ts";
 import { createPolicy } from "./policy.ts";
 import { ANYBODY } from "./testing.ts";

@@ -5,7 +5,7 @@
 import { fromBinary } from "@bufbuild/protobuf";
 import type { ResourceType } from "../../cosi/resource.ts";
 import type { RawResource } from "../../cosi/state/raw_resource.ts";
-import { TALOS_MIRROR_NAMESPACE } from "../../resources/namespaces.ts";
+import { TALOS_CACHE_NAMESPACE } from "../../resources/namespaces.ts";
 import { type Decompress, encodeYamlSpec } from "../../resources/yaml_spec.ts";
 
 /**
@@ -20,7 +20,7 @@ export function createYamlSpecOf(
   return (resource) => {
     const { metadata } = resource;
     const schema = schemas.get(metadata.type);
-    const isCopy = metadata.namespace === TALOS_MIRROR_NAMESPACE && resource.yamlSpec !== "";
+    const isCopy = metadata.namespace === TALOS_CACHE_NAMESPACE && resource.yamlSpec !== "";
     // A tombstone has version 0 and no spec.
     if (schema === undefined || isCopy || metadata.version === 0) return undefined;
     // Decode without caching the message; only the text is kept.

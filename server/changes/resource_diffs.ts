@@ -13,9 +13,9 @@ import { REDACTED } from "../../base/redact.ts";
 import type { ResourceDraft } from "../../cosi/state/state.ts";
 import type { ChangePlan } from "../../proto/gen/batuta/change_set_pb.ts";
 import { diffTexts } from "../../talos/config/diff.ts";
-import type { Decompressor } from "../compression/dictionary.ts";
-import { KEPT_TYPES } from "../history/recording.ts";
-import { redactDocuments, redactText } from "../support/redaction.ts";
+import type { Decompressor } from "../api/compression/dictionary.ts";
+import { KEPT_TYPES } from "./history/recording.ts";
+import { redactDocuments, redactText } from "../api/redaction.ts";
 import type { Trial } from "../view/preview/trial.ts";
 
 type Decompress = Pick<Decompressor, "decompress">;

@@ -15,15 +15,15 @@ import { NethelpersLinkType } from "../../proto/gen/talos/resource/enums_pb.ts";
 import {
   ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN,
   ANNOTATION_RECLAIMED_WITHOUT_NODE_TOKEN,
-  LABEL_MIRROR_MACHINE,
+  LABEL_CACHED_MACHINE,
 } from "../../resources/labels.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
 import { Link } from "../../resources/link/link.ts";
 import { LinkStatus } from "../../resources/link/link_status.ts";
 import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
 import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
-import { TalosLinkStatus } from "../../resources/mirror/link_status.ts";
-import { TalosSystemDisk } from "../../resources/mirror/system_disk.ts";
+import { TalosLinkStatus } from "../../resources/talos_cache/link_status.ts";
+import { TalosSystemDisk } from "../../resources/talos_cache/system_disk.ts";
 import { JoinRefusal } from "../../resources/link/join_refusal.ts";
 import type { Address } from "./address.ts";
 import { createJoinPort } from "./join.ts";
@@ -120,7 +120,7 @@ const STRANGE_CARD = "525400000009";
 
 /** Writes the data that a Talos API session with a machine would have stored. */
 async function putCopies(state: StateCore, { isInstalled }: { readonly isInstalled: boolean }) {
-  const labels = { [LABEL_MIRROR_MACHINE]: ID };
+  const labels = { [LABEL_CACHED_MACHINE]: ID };
   await putResource(state, TalosLinkStatus, {
     id: `${ID}/eth0`,
     labels,

@@ -23,8 +23,8 @@ import {
   ANNOTATION_NODE_TOKEN_RESET,
   ANNOTATION_READMIT_FROM,
   ANNOTATION_REVOKED_KEY,
+  LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
-  LABEL_MIRROR_MACHINE,
 } from "../../resources/labels.ts";
 import type { Link } from "../../resources/link/link.ts";
 import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
@@ -36,8 +36,8 @@ import {
   MaintenanceTask,
   MaintenanceTaskStatus,
 } from "../../resources/machine/maintenance_task.ts";
-import { TalosLinkStatus } from "../../resources/mirror/link_status.ts";
-import { TalosSystemDisk } from "../../resources/mirror/system_disk.ts";
+import { TalosLinkStatus } from "../../resources/talos_cache/link_status.ts";
+import { TalosSystemDisk } from "../../resources/talos_cache/system_disk.ts";
 import { TalosConfig } from "../../resources/talos/talos_config.ts";
 import type { TalosCredentials } from "../../talos/target.ts";
 import type { HardwareMatch, RegisteredMachine } from "./admission.ts";
@@ -85,7 +85,7 @@ export function isInstalled(
 ): boolean {
   if (isBeingInstalled(state, machineId)) return false;
   if (ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN in annotations) return true;
-  return listResources(state, TalosSystemDisk, { [LABEL_MIRROR_MACHINE]: machineId })
+  return listResources(state, TalosSystemDisk, { [LABEL_CACHED_MACHINE]: machineId })
     .some(({ spec }) => spec.devPath !== "" || spec.diskId !== "");
 }
 
@@ -167,6 +167,6 @@ function fingerprintOfToken(state: StateCore, machineId: string): string {
 }
 
 function storedCards(state: StateCore, machineId: string): readonly string[] {
-  const links = listResources(state, TalosLinkStatus, { [LABEL_MIRROR_MACHINE]: machineId });
+  const links = listResources(state, TalosLinkStatus, { [LABEL_CACHED_MACHINE]: machineId });
   return physicalMacAddresses(links.map(({ spec }) => spec));
 }

@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { Gauge } from "prom-client";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { checkTlsServer } from "../../rpc/stream/tls.ts";
-import { findIssued, type Issued, type Renewal, startRenewal } from "../acme/renewal.ts";
+import { findIssued, type Issued, type Renewal, startRenewal } from "../api/acme/renewal.ts";
 import { acmeNamesOf, apiDirectoryOf } from "../config/api_url.ts";
 import type { Config } from "../config/parse_config.ts";
 import { type Context, inBackground } from "./context.ts";

@@ -6,7 +6,7 @@ import { silentLogger } from "../../base/log.ts";
 import { createChannel } from "../../rpc/client.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
 import { openApiPort } from "./api_port.ts";
-import { createDecompressor } from "../compression/dictionary.ts";
+import { createDecompressor } from "../api/compression/dictionary.ts";
 import { parseConfig } from "../config/parse_config.ts";
 import { createGuardedClock } from "../../base/guarded_clock.ts";
 

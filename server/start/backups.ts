@@ -15,8 +15,8 @@ import { listResources, peekResource, type StateView } from "../../cosi/typed.ts
 import { backupOverdueMs, EtcdBackupStatus } from "../../resources/backup/etcd_backup_status.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
-import { keepDeletedClusters } from "../backups/deleted_clusters.ts";
-import { retainAllKeys, withRetainedKeys } from "../backups/retained_keys.ts";
+import { keepDeletedClusters } from "../services/backups/deleted_clusters.ts";
+import { retainAllKeys, withRetainedKeys } from "../services/backups/retained_keys.ts";
 
 /** Creates the adapters. They open no connection before their first use. */
 export function backupAdapters(

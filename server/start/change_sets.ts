@@ -3,7 +3,7 @@
 /** Connects change sets to the state, the policy and the machines. @module */
 
 import { systemClock } from "../../base/clock.ts";
-import { withBackupChecks } from "../backups/write_checks.ts";
+import { withBackupChecks } from "../services/backups/write_checks.ts";
 import {
   type ChangeSetOptions,
   type ChangeSets,

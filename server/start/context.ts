@@ -16,8 +16,8 @@ import type { RpcServer } from "../../rpc/server.ts";
 import type { CallObserver } from "../../rpc/grpc/call_observer.ts";
 import type { StreamListener } from "../../rpc/stream/stream.ts";
 import type { TlsListener } from "../../rpc/stream/tls_listener.ts";
-import type { offlineFactory } from "../bundles/offline_factory.ts";
-import type { Decompressor } from "../compression/dictionary.ts";
+import type { offlineFactory } from "../services/bundles/offline_factory.ts";
+import type { Decompressor } from "../api/compression/dictionary.ts";
 import type { Config } from "../config/parse_config.ts";
 import type { UiSource } from "../ui/files.ts";
 

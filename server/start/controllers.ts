@@ -29,10 +29,10 @@ import {
   LABEL_OPEN_WAIT,
 } from "../../resources/system/controller_wait.ts";
 import { connectImageFactory } from "../api/schematics.ts";
-import { readInstallerVersion } from "../bundles/installer_version.ts";
+import { readInstallerVersion } from "../services/bundles/installer_version.ts";
 import { knownTokens } from "../join/known_tokens.ts";
-import { deleteDiskKey } from "../kms/keys.ts";
-import { readLastLines } from "../mirror/last_lines.ts";
+import { deleteDiskKey } from "../machine_services/kms/keys.ts";
+import { readLastLines } from "../sessions/last_lines.ts";
 import { followFactoryVersions } from "../seed/versions.ts";
 import type { ConfigSources } from "../view/preview/configs.ts";
 import type { Context } from "./context.ts";

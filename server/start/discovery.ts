@@ -14,11 +14,15 @@ import { createRpcServer } from "../../rpc/server.ts";
 import { EMBEDDED_DISCOVERY_URL } from "../../talos/config/embedded_discovery.ts";
 import { createDiscoveryServices, type DiscoveryServices } from "../../talos/discovery.ts";
 import { DISCOVERY_PORT } from "../config/tunnel_ports.ts";
-import { authorizeByClusterId, authorizeMembers, clusterKeysOf } from "../discovery/callers.ts";
-import { AffiliateStore } from "../discovery/persistence.ts";
-import { discoveryService } from "../discovery/service.ts";
-import { AffiliateTable } from "../discovery/table.ts";
-import { Watchers } from "../discovery/watchers.ts";
+import {
+  authorizeByClusterId,
+  authorizeMembers,
+  clusterKeysOf,
+} from "../machine_services/discovery/callers.ts";
+import { AffiliateStore } from "../machine_services/discovery/persistence.ts";
+import { discoveryService } from "../machine_services/discovery/service.ts";
+import { AffiliateTable } from "../machine_services/discovery/table.ts";
+import { Watchers } from "../machine_services/discovery/watchers.ts";
 import { listenConfigured } from "./api_port.ts";
 import { closeRpc, type Context, inBackground } from "./context.ts";
 import { serveRpcInTunnel } from "./tunnel_services.ts";

@@ -18,7 +18,7 @@ import { createKubernetesCalls } from "../../talos/kubernetes_calls.ts";
 import type { TalosSessions } from "../../talos/session.ts";
 import type { Authorizer } from "../api/authorizer.ts";
 import type { ManagementHandlers } from "../api/management.ts";
-import { kubernetesUpgradeHandlers } from "../management/kubernetes_upgrades.ts";
+import { kubernetesUpgradeHandlers } from "../services/management/kubernetes_upgrades.ts";
 import type { Context } from "./context.ts";
 import type { KubernetesAccess } from "./kubernetes_access.ts";
 

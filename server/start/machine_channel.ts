@@ -30,11 +30,11 @@ import { createTalosSessions, type OpenSessions, type TalosSessions } from "../.
 import { readStateKeys } from "../config/state_key.ts";
 import { closeRpc, type Context, inBackground } from "./context.ts";
 import { createLinkMonitor, type LinkMonitor } from "../join/link_monitor.ts";
-import { createMachineReports } from "../mirror/reports.ts";
+import { createMachineReports } from "../sessions/reports.ts";
 import { machineStoreMetrics } from "./metrics.ts";
-import { MIRRORED_KINDS } from "../mirror/kinds.ts";
+import { CACHED_KINDS } from "../sessions/kinds.ts";
 import type { ServerMaterial } from "../seed/seed.ts";
-import { createTalosMirror, type TalosMirror } from "../mirror/mirror.ts";
+import { createTalosCache, type TalosCache } from "../sessions/talos_cache.ts";
 import { createLiveness } from "../join/liveness.ts";
 import { createQuarantine, type Quarantine } from "../join/quarantine.ts";
 import { serveTrustd } from "../join/trustd.ts";
@@ -53,7 +53,7 @@ export interface MachineChannel {
   readonly talos: TalosApi & PartialEdits;
   readonly discovery: DiscoveryServices;
   readonly sessions: Pick<TalosSessions, "open"> & OpenSessions;
-  readonly mirror: TalosMirror;
+  readonly mirror: TalosCache;
   readonly logs: Pick<MachineStore, "readLog" | "readEvents">;
 }
 
@@ -93,8 +93,8 @@ export async function startMachineChannel(
     signal,
   });
   const answers = createLiveness(state, tunnel.net);
-  const kinds = MIRRORED_KINDS;
-  const mirror = createTalosMirror({
+  const kinds = CACHED_KINDS;
+  const mirror = createTalosCache({
     state,
     sessions,
     askVersion: readTalosVersion,

@@ -8,10 +8,14 @@ import type { Service } from "../../rpc/grpc/service.ts";
 import type { RpcServerOptions } from "../../rpc/server.ts";
 import type { TunnelDialer } from "../../talos/dial.ts";
 import type { ManagementHandlers } from "../api/management.ts";
-import { clientConfigHandlers } from "../management/client_configs.ts";
-import type { OperationParts } from "../operations/operation.ts";
-import { createOperationService, lifecycleHandlers, powerHandlers } from "../operations/service.ts";
-import { keepOff } from "../providers/power.ts";
+import { clientConfigHandlers } from "../services/management/client_configs.ts";
+import type { OperationParts } from "../services/operations/operation.ts";
+import {
+  createOperationService,
+  lifecycleHandlers,
+  powerHandlers,
+} from "../services/operations/service.ts";
+import { keepOff } from "../services/operations/provider_power.ts";
 import { createMachineConnections } from "../proxy/talos/connections.ts";
 import { TalosProxy } from "../proxy/talos/proxy.ts";
 import type { ApiPort } from "./api_port.ts";

@@ -7,7 +7,7 @@ import type { TeardownPort } from "../../controllers/cluster/teardown_port.ts";
 import { refOf } from "../../cosi/resource.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { Link } from "../../resources/link/link.ts";
-import { rememberIfDetached } from "../netboot/detached.ts";
+import { rememberIfDetached } from "../machine_services/netboot/detached.ts";
 
 /** Marks resources of users for removal, on behalf of controllers. */
 export function createTeardownPort(state: State): TeardownPort {

@@ -6,8 +6,8 @@ import { systemClock } from "../../base/clock.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import type { ClusterWatches } from "../../kubernetes/cluster_watches.ts";
 import type { OpenSessions } from "../../talos/session.ts";
-import { UsageSampler } from "../usage/sampler.ts";
-import { createUsageSources } from "../usage/sources.ts";
+import { UsageSampler } from "../sessions/usage/sampler.ts";
+import { createUsageSources } from "../sessions/usage/sources.ts";
 import { type Context, inBackground } from "./context.ts";
 
 /** Samples in the background until the server stops. */

@@ -17,7 +17,7 @@ import type { ResourceQuery } from "../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { TalosExtensions } from "../../resources/media/talos_extensions.ts";
-import type { Decompressor } from "../compression/dictionary.ts";
+import type { Decompressor } from "../api/compression/dictionary.ts";
 import { type Feed, listen, type Subscription, UpdateThrottle } from "./subscription.ts";
 import { readRef } from "./filtered_view.ts";
 

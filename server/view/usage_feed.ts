@@ -10,7 +10,7 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { encodeMessage } from "../../rpc/grpc/service.ts";
 import type { Authorizer } from "../api/authorizer.ts";
-import { LIVE_MS, SECOND_SAMPLE_MS, type UsageSampler } from "../usage/sampler.ts";
+import { LIVE_MS, SECOND_SAMPLE_MS, type UsageSampler } from "../sessions/usage/sampler.ts";
 import { readRef } from "./filtered_view.ts";
 import type { Feed, Subscription } from "./subscription.ts";
 

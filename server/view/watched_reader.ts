@@ -8,7 +8,7 @@ import { longLoops } from "../../cosi/state/slices.ts";
 import { listResources, selectionOf } from "../../cosi/typed.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import type { ExplainReader } from "../../resources/explain/walk.ts";
-import { TALOS_MIRROR_NAMESPACE } from "../../resources/namespaces.ts";
+import { TALOS_CACHE_NAMESPACE } from "../../resources/namespaces.ts";
 import { Controller } from "../../resources/system/controller.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../resources/system/controller_wait.ts";
 import { listen } from "./subscription.ts";
@@ -70,7 +70,7 @@ export function watchReads(
       async labelled(kind, label, value) {
         // Skip mirrored Talos resources: they are many, change often, and no controller waits on
         // them.
-        if (kind.namespace === TALOS_MIRROR_NAMESPACE || looks >= MAX_READS) return [];
+        if (kind.namespace === TALOS_CACHE_NAMESPACE || looks >= MAX_READS) return [];
         labels.add(label);
         await note(kind, value);
         return visible(kind, { [label]: value }).map(({ metadata }) => metadata.id);

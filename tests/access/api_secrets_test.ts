@@ -28,7 +28,7 @@ import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ProviderJoinConfig } from "../../resources/link/provider_join_config.ts";
 import { grant, startAuthTestServer } from "../../server/api/testing_auth_server.ts";
-import { unzip } from "../../server/support/testing.ts";
+import { unzip } from "../../server/services/support/testing.ts";
 
 /** A secret that must not appear anywhere except in the resource types of `allowedIn`. */
 interface Needle {

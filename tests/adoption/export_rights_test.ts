@@ -19,7 +19,7 @@ import {
 import { Link } from "../../resources/link/link.ts";
 import { managerNameOf } from "../../resources/source/managed.ts";
 import { createClient } from "../../rpc/client.ts";
-import { reportDetach } from "../../server/export/detach_report.ts";
+import { reportDetach } from "../../server/services/export/detach_report.ts";
 import { DEADLINE_MS } from "../support/emulated_cluster.ts";
 import { within } from "../support/server_process.ts";
 import { type Connection, startSecured } from "../support/secured_server.ts";

@@ -36,7 +36,7 @@ import { createAuthorizer } from "../../server/api/authorizer.ts";
 import { createManagementServices, schematicHandlers } from "../../server/api/management.ts";
 import { createPolicy } from "../../server/api/policy.ts";
 import { createYamlSpecOf } from "../../server/api/yaml.ts";
-import { createDecompressor } from "../../server/compression/dictionary.ts";
+import { createDecompressor } from "../../server/api/compression/dictionary.ts";
 
 const ROUNDS = Number(Deno.env.get("BATUTA_FUZZ_ROUNDS") ?? 400);
 /** The number of concurrent calls. */

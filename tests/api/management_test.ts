@@ -10,7 +10,7 @@ import { startImageFactory } from "../../lab/images/image_factory.ts";
 import { BootAssetURLRequest_BootAssetKind as Kind } from "../../proto/gen/omni/management_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { type Connection, startSecured } from "../support/secured_server.ts";
-import { unzip } from "../../server/support/testing.ts";
+import { unzip } from "../../server/services/support/testing.ts";
 
 Deno.test("validation of patches and JSON data reports all errors", async () => {
   await using server = await startSecured();

@@ -10,7 +10,7 @@ import { startImageFactory } from "../../lab/images/image_factory.ts";
 import { startSecured } from "../support/secured_server.ts";
 import { buildGo } from "../support/go_program.ts";
 import { hasProgram, startLab } from "../support/lab_server.ts";
-import { unzip } from "../../server/support/testing.ts";
+import { unzip } from "../../server/services/support/testing.ts";
 
 /** Runs an omnictl command line and returns its output. Throws with the output if it fails. */
 type Omnictl = (line: string) => Promise<string>;

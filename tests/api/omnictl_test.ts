@@ -13,7 +13,7 @@ import { readPages } from "../support/manual_pages.ts";
 import { buildGo } from "../support/go_program.ts";
 import { hasProgram, type LabServer, startLab } from "../support/lab_server.ts";
 import { managesAccounts } from "./omnictl_accounts.ts";
-import { DICTIONARY_PATH, findClientModule } from "../../server/compression/testing.ts";
+import { DICTIONARY_PATH, findClientModule } from "../../lang/zstd/testing.ts";
 
 const TEMPLATE = new URL("../support/go/omnictl/template.yaml", import.meta.url).pathname;
 const CLIENT = new URL("../support/go/omnictl/", import.meta.url).pathname;

@@ -9,7 +9,7 @@ import { zstdDecompressSync } from "node:zlib";
 import { NodeText, SPEC_LAYOUT, writeYaml, type YamlValue } from "../../lang/yaml/write.ts";
 import { nodeStyle } from "../../lang/yaml/write_scalar.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
-import { TALOS_MIRROR_NAMESPACE } from "../../resources/namespaces.ts";
+import { TALOS_CACHE_NAMESPACE } from "../../resources/namespaces.ts";
 import { encodeYamlSpec } from "../../resources/yaml_spec.ts";
 import { namesOf } from "../../server/api/definitions.ts";
 import { recordingTest } from "../../base/testing_recordings.ts";
@@ -44,7 +44,7 @@ interface Sample {
 function checkTypes(table: readonly Row[]): void {
   const declared = CATALOGUE
     .filter(({ type, namespace }) =>
-      namespace !== TALOS_MIRROR_NAMESPACE && !type.endsWith(".batuta.altlinux.org")
+      namespace !== TALOS_CACHE_NAMESPACE && !type.endsWith(".batuta.altlinux.org")
     )
     .map(({ type, namespace, schema, display }) => ({
       type,

@@ -21,7 +21,7 @@ import { LABEL_READY_TO_USE } from "../../resources/labels.ts";
 import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
-import { MIRRORED } from "../../resources/mirror/mirrored.ts";
+import { CACHED_TYPES } from "../../resources/talos_cache/cached_types.ts";
 import { type ServerProcess, startServerProcess } from "../support/server_process.ts";
 import { writeExecutable } from "../support/program.ts";
 import { cpuMs, residentKib, sized } from "./figures.ts";
@@ -132,7 +132,7 @@ async function measureRestart(site: Site): Promise<void> {
     peer: "emulated machines",
     peerValue: (await cpuOf(labs) - labMs) / 1000,
   });
-  await inTime(site, Promise.all(labs.map((lab) => lab.ask({ watched: MIRRORED.length }))));
+  await inTime(site, Promise.all(labs.map((lab) => lab.ask({ watched: CACHED_TYPES.length }))));
   show(`${name}: deferred resources read`, secondsSince(startMs), "s");
   // Checks that no machine is missing. Listing them all is not part of the measured restart.
   await until(site, READY);

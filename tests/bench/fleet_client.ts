@@ -20,7 +20,7 @@ import {
   LABEL_WORKER_ROLE,
 } from "../../resources/labels.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
-import { MIRRORED } from "../../resources/mirror/mirrored.ts";
+import { CACHED_TYPES } from "../../resources/talos_cache/cached_types.ts";
 import { createResource, type ServerProcess, TALOS_VERSION } from "../support/server_process.ts";
 
 /** A resource type, and the condition that its resources must meet. */
@@ -101,7 +101,7 @@ export async function countCopyWrites(state: State): Promise<number> {
   const signal = AbortSignal.timeout(1_000);
   let count = 0;
   await Promise.all(
-    MIRRORED.filter(({ access }) => access === "readOnly").map(async (type) => {
+    CACHED_TYPES.filter(({ access }) => access === "readOnly").map(async (type) => {
       for await (const events of await state.watchKind(type, { tailEvents: 4096, signal })) {
         count += events.length;
       }

@@ -11,7 +11,7 @@ import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
 import { KubernetesStatus } from "../../resources/kubernetes/kubernetes_status.ts";
 import { ANNOTATION_SILENT_SINCE } from "../../resources/labels.ts";
 import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
-import { MIRRORED } from "../../resources/mirror/mirrored.ts";
+import { CACHED_TYPES } from "../../resources/talos_cache/cached_types.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import { cpuMs, residentKib, sized } from "./figures.ts";
 import {
@@ -210,7 +210,7 @@ async function measureRestart(site: Site, name: string, clusters: Clusters): Pro
     peerValue: (await cpuOf(labs) - labMs) / 1000,
   });
   using _ = showProgress(site, () => "waiting for deferred resources");
-  await askLabs(site, { watched: MIRRORED.length });
+  await askLabs(site, { watched: CACHED_TYPES.length });
   show(`${name}: deferred resources read`, secondsSince(startMs), "s");
   await askLabs(site, { reboot: crash });
   await untilTrue(site, clusters, new Set());

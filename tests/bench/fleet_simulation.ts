@@ -17,7 +17,7 @@ import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { listResources } from "../../cosi/typed.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
-import { openDecompressor } from "../../server/compression/open_decompressor.ts";
+import { openDecompressor } from "../../server/api/compression/open_decompressor.ts";
 import { createCallObserver } from "../../server/api/call_observer.ts";
 import { type Config, parseConfig } from "../../server/config/parse_config.ts";
 import type { Context } from "../../server/start/context.ts";

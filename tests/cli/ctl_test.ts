@@ -23,7 +23,7 @@ import { createAuthorizer } from "../../server/api/authorizer.ts";
 import { createPolicy } from "../../server/api/policy.ts";
 import { createDryRunService } from "../../server/api/dry_run.ts";
 import { createYamlSpecOf } from "../../server/api/yaml.ts";
-import { createDecompressor } from "../../server/compression/dictionary.ts";
+import { createDecompressor } from "../../server/api/compression/dictionary.ts";
 import { batutaCommand } from "../support/program.ts";
 
 /** What a run printed and how it ended. */

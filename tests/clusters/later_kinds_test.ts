@@ -8,13 +8,11 @@
 
 import { deepStrictEqual } from "node:assert/strict";
 import { declareControllers } from "../../scripts/declared_controllers.ts";
-import { canWait, MIRRORED_KINDS } from "../../server/mirror/kinds.ts";
+import { CACHED_KINDS, canWait } from "../../server/sessions/kinds.ts";
 
 /** Lists the controllers that read a deferred kind, each with that kind. */
 function readersOfWaiting(isMember: boolean): string[] {
-  const waiting = MIRRORED_KINDS.filter((kind) =>
-    canWait(kind, { isMember, hasCopies: () => true })
-  );
+  const waiting = CACHED_KINDS.filter((kind) => canWait(kind, { isMember, hasCopies: () => true }));
   const readers = declareControllers().flatMap(({ name, mapped }) =>
     waiting.filter(({ type }) => mapped.some((input) => input.type.type === type))
       .map(({ type }) => `${name} ${type.split(".")[0]}`)

@@ -14,7 +14,7 @@ import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { MachineMaintenanceConfig } from "../../resources/config/machine_maintenance_config.ts";
 import { createClient } from "../../rpc/client.ts";
-import { unzip } from "../../server/support/testing.ts";
+import { unzip } from "../../server/services/support/testing.ts";
 import { exampleCa } from "../../talos/config/testing_site.ts";
 import { CLUSTER, DEADLINE_MS, startTestMachine } from "../support/emulated_cluster.ts";
 import { startServerProcess, within } from "../support/server_process.ts";

@@ -18,7 +18,7 @@ import * as label from "../../resources/labels.ts";
 import { createClient } from "../../rpc/client.ts";
 import { put, remove } from "../../server/changes/testing.ts";
 import { knownTokens } from "../../server/join/known_tokens.ts";
-import { unzip } from "../../server/support/testing.ts";
+import { unzip } from "../../server/services/support/testing.ts";
 import { CLUSTER } from "../support/emulated_cluster.ts";
 import type { Site } from "./site.ts";
 import { objectText } from "./terraform_steps.ts";

@@ -35,8 +35,8 @@ import { JoinToken } from "../../resources/link/join_token.ts";
 import { Link } from "../../resources/link/link.ts";
 import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
 import { connectImageFactory } from "../../server/api/schematics.ts";
-import { tokenlessSchematic } from "../../server/netboot/schematic.ts";
-import { createBootTokens } from "../../server/netboot/tokens.ts";
+import { tokenlessSchematic } from "../../server/machine_services/netboot/schematic.ts";
+import { createBootTokens } from "../../server/machine_services/netboot/tokens.ts";
 import { startSecuredSite } from "../support/secured_cluster.ts";
 import { DEADLINE_MS, untilInventoried } from "../support/emulated_cluster.ts";
 import {

@@ -14,7 +14,7 @@ import { startSecured } from "../support/secured_server.ts";
 import { endChild } from "../support/child_process.ts";
 import { buildGo } from "../support/go_program.ts";
 import { hasProgram } from "../support/lab_server.ts";
-import { DICTIONARY_PATH } from "../../server/compression/testing.ts";
+import { DICTIONARY_PATH } from "../../lang/zstd/testing.ts";
 
 const SCHEMATIC = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba";
 /** The stage of a request that is done. */

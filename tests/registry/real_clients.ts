@@ -7,7 +7,7 @@ import { listResources } from "../../cosi/typed.ts";
 import { listNames } from "../../registry/blobs.ts";
 import { temporaryDirectory } from "../../registry/testing.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
-import { DICTIONARY_PATH } from "../../server/compression/testing.ts";
+import { DICTIONARY_PATH } from "../../lang/zstd/testing.ts";
 import { isDictionary } from "../../server/config/dictionary_file.ts";
 import { hasProgram, runProgram } from "../support/run_program.ts";
 import { within } from "../support/server_process.ts";

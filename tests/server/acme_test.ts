@@ -16,7 +16,7 @@ import { createGuardedClock } from "../../base/guarded_clock.ts";
 import { createLogger } from "../../base/log.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
 import { wrapTlsClient } from "../../rpc/stream/tls.ts";
-import { findIssued } from "../../server/acme/renewal.ts";
+import { findIssued } from "../../server/api/acme/renewal.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { type Server, startServer } from "../../server/serve.ts";
 import { createCa, issueCertificate } from "../../talos/config/secrets/pki.ts";

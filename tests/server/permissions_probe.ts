@@ -19,10 +19,10 @@ const scope = globalThis as unknown as {
 /** The libraries that a server loads only when a feature is first used. */
 function loadLibraries(): Promise<unknown> {
   return Promise.all([
-    import("../../server/acme/order.ts"),
+    import("../../server/api/acme/order.ts"),
     import("../../server/api/json_schema.ts"),
     import("../../server/notifications/send/email.ts"),
-    import("../../server/support/bundle.ts"),
+    import("../../server/services/support/bundle.ts"),
     import("@node-saml/node-saml"),
     import("@simplewebauthn/server"),
     import("age-encryption"),

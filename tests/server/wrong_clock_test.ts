@@ -29,7 +29,7 @@ import { Link } from "../../resources/link/link.ts";
 import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
 import { TalosConfig } from "../../resources/talos/talos_config.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
-import { ChangeHistory } from "../../server/history/change_history.ts";
+import { ChangeHistory } from "../../server/changes/history/change_history.ts";
 import { runGarbageCollection } from "../../server/join/garbage_collection.ts";
 import { createJoinRefusals } from "../../server/join/refusals.ts";
 import { startServer } from "../../server/serve.ts";

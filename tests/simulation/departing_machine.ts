@@ -15,12 +15,12 @@ import type { EtcdCluster } from "../../lab/etcd/cluster.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import {
   ANNOTATION_SESSION_BOOT,
+  LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
-  LABEL_MIRROR_MACHINE,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { TalosMachineStatus } from "../../resources/mirror/machine_status.ts";
+import { TalosMachineStatus } from "../../resources/talos_cache/machine_status.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import type { Chance } from "./chance.ts";
 import type { VirtualClock } from "./virtual_clock.ts";
@@ -119,7 +119,7 @@ export class DepartingMachine {
     });
     await put(state, TalosMachineStatus, `${this.id}/machine`, {
       spec: { stage: this.#stage() },
-      labels: { [LABEL_MIRROR_MACHINE]: this.id },
+      labels: { [LABEL_CACHED_MACHINE]: this.id },
     });
     await put(state, TalosSessionStatus, this.id, {
       spec: { connected: isReachable },

@@ -28,10 +28,10 @@ import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../controllers/health/test
 import type { EtcdPort } from "../../controllers/rollout/etcd_check.ts";
 import { machineSetSlotsController } from "../../controllers/rollout/machine_set_slots.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
-import { ANNOTATION_SESSION_BOOT, LABEL_MIRROR_MACHINE } from "../../resources/labels.ts";
+import { ANNOTATION_SESSION_BOOT, LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { TalosMachineStatus } from "../../resources/mirror/machine_status.ts";
+import { TalosMachineStatus } from "../../resources/talos_cache/machine_status.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { Chance } from "./chance.ts";
@@ -261,7 +261,7 @@ export class Fleet {
     }
     const status = { ready: isReady, unmetConditions: components.unmetConditions() };
     const spec = { stage: STAGES[stage], status };
-    await this.put(TalosMachineStatus, `${id}/machine`, spec, { [LABEL_MIRROR_MACHINE]: id });
+    await this.put(TalosMachineStatus, `${id}/machine`, spec, { [LABEL_CACHED_MACHINE]: id });
     await this.onSession(machine);
     await session(true);
   }

@@ -30,16 +30,16 @@ import { ClusterMachineConfig } from "../../resources/config/cluster_machine_con
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import {
   ANNOTATION_SESSION_BOOT,
+  LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
-  LABEL_MIRROR_MACHINE,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
-import { TalosMachineStatus } from "../../resources/mirror/machine_status.ts";
-import { TalosService } from "../../resources/mirror/service.ts";
+import { TalosMachineStatus } from "../../resources/talos_cache/machine_status.ts";
+import { TalosService } from "../../resources/talos_cache/service.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import type { Chance } from "./chance.ts";
 import { VirtualClock } from "./virtual_clock.ts";
@@ -161,7 +161,7 @@ export class StatusWorld {
       spec: { connected: isHeard },
       annotations: { [ANNOTATION_SESSION_BOOT]: `boot-${boot}` },
     });
-    const copied = { [LABEL_MIRROR_MACHINE]: id };
+    const copied = { [LABEL_CACHED_MACHINE]: id };
     if (isHeard) {
       const spec = { stage: stage as number, status };
       await this.#put(TalosMachineStatus, { id: `${id}/machine`, spec, labels: copied });

@@ -5,7 +5,7 @@
 import { endChild } from "./child_process.ts";
 import { BATUTA } from "./program.ts";
 import { TextLineStream } from "./line_stream.ts";
-import { DICTIONARY_PATH } from "../../server/compression/testing.ts";
+import { DICTIONARY_PATH } from "../../lang/zstd/testing.ts";
 
 const ROOT = new URL("../..", import.meta.url).pathname;
 

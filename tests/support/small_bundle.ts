@@ -9,7 +9,7 @@ import { imageRegistry } from "../../lab/images/image_registry.ts";
 import { systemImagesOf } from "../../lab/images/workload_images.ts";
 import { DISTRIBUTIONS } from "../../lang/distribution.ts";
 import { parseReference } from "../../registry/reference.ts";
-import { createBundle } from "../../server/bundles/create.ts";
+import { createBundle } from "../../server/services/bundles/create.ts";
 
 /** The `imageFactory.baseUrl` of a server that imports these bundles. Nothing listens there. */
 export const OFFLINE_FACTORY = "http://127.0.0.1:1";

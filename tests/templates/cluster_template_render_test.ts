@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { SEED } from "../../base/testing_seed.ts";
 import type { ResourceDraft } from "../../cosi/state/state.ts";
 import { readDocuments } from "../../resources/text/document.ts";
-import { findClientModule } from "../../server/compression/testing.ts";
+import { findClientModule } from "../../lang/zstd/testing.ts";
 import { typeOf } from "../../templates/existing.ts";
 import { faultsOf } from "../../templates/faults.ts";
 import { loadTemplate } from "../../templates/load.ts";

@@ -16,17 +16,17 @@ import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_ma
 import {
   ANNOTATION_RESET_IN_BOOT,
   ANNOTATION_SESSION_BOOT,
+  LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
-  LABEL_MIRROR_MACHINE,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { TalosEtcdMember } from "../../../resources/mirror/etcd_member.ts";
-import { TalosIdentity } from "../../../resources/mirror/identity.ts";
-import { TalosMachineStatus } from "../../../resources/mirror/machine_status.ts";
+import { TalosEtcdMember } from "../../../resources/talos_cache/etcd_member.ts";
+import { TalosIdentity } from "../../../resources/talos_cache/identity.ts";
+import { TalosMachineStatus } from "../../../resources/talos_cache/machine_status.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
 import { clusterMachineIdentityController } from "../../cluster/cluster_machine_identity.ts";
 import {
@@ -116,7 +116,7 @@ async function createMachine(
     TalosMachineStatus,
     `${ID}/machine`,
     { stage: Stage.MACHINE_STAGE_MAINTENANCE },
-    { labels: { [LABEL_MIRROR_MACHINE]: ID } },
+    { labels: { [LABEL_CACHED_MACHINE]: ID } },
   );
   await harness.create(ClusterMachine, ID, {}, { labels });
   await harness.create(ClusterMachineConfig, ID, { data: new TextEncoder().encode(CONFIG) });
@@ -321,7 +321,7 @@ Deno.test("a control plane's member stays known until the machine has left", asy
   const { calls, machine, harness } = startFixture(clusterMachineIdentityController());
   await using _ = harness;
   machine.members = [1n, 2n];
-  const labels = { [LABEL_MIRROR_MACHINE]: ID };
+  const labels = { [LABEL_CACHED_MACHINE]: ID };
   await harness.create(TalosIdentity, `${ID}/node`, { nodeId: "n" }, { labels });
   await harness.create(TalosEtcdMember, `${ID}/local`, { memberId: "2" }, { labels });
   await createSickControlPlane({ machine, harness });

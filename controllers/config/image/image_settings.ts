@@ -12,12 +12,12 @@ import { derived, many, one, siblings } from "../../../cosi/inputs.ts";
 import {
   ANNOTATION_IMAGE_JOIN_URL,
   ANNOTATION_SCHEMATIC,
+  LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
   LABEL_CLUSTER_MACHINE,
   LABEL_MACHINE_SET,
-  LABEL_MIRROR_MACHINE,
 } from "../../../resources/labels.ts";
-import { TalosExtensionStatus } from "../../../resources/mirror/extension_status.ts";
+import { TalosExtensionStatus } from "../../../resources/talos_cache/extension_status.ts";
 import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
 import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
 import {
@@ -54,7 +54,7 @@ export const REQUESTED_EXTENSIONS = derived(
 
 /** The text of the running schematic; absent if the machine does not report it. */
 export const RUNNING_SCHEMATIC = derived(
-  { extensions: many(TalosExtensionStatus, LABEL_MIRROR_MACHINE) },
+  { extensions: many(TalosExtensionStatus, LABEL_CACHED_MACHINE) },
   ({ extensions }) =>
     extensions.map(({ spec }) => spec.metadata)
       .find((metadata) => metadata?.name === "schematic")?.extraInfo || undefined,

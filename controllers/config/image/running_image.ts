@@ -5,10 +5,10 @@
 import { derived, first, type Found, many, quiet } from "../../../cosi/inputs.ts";
 import { talosMinor } from "../../../lang/version.ts";
 import type { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
-import { LABEL_ARCH, LABEL_MIRROR_MACHINE } from "../../../resources/labels.ts";
-import { TalosExtensionStatus } from "../../../resources/mirror/extension_status.ts";
-import { TalosKernelCmdline } from "../../../resources/mirror/kernel_cmdline.ts";
-import { TalosSecurityState } from "../../../resources/mirror/security_state.ts";
+import { LABEL_ARCH, LABEL_CACHED_MACHINE } from "../../../resources/labels.ts";
+import { TalosExtensionStatus } from "../../../resources/talos_cache/extension_status.ts";
+import { TalosKernelCmdline } from "../../../resources/talos_cache/kernel_cmdline.ts";
+import { TalosSecurityState } from "../../../resources/talos_cache/security_state.ts";
 import { splitArguments } from "../../../resources/talos/upgrade_rules.ts";
 import { PRESENT_STATUS } from "../../machine/present_status.ts";
 import { systemDiskOf } from "../install/installation_plan.ts";
@@ -42,15 +42,15 @@ const GENERATED_EXTENSIONS = ["modules.dep", "embedded-config", "metal-agent"];
  * still needs the image's PCR signing key.
  */
 export const RUNS_SIGNED_IMAGE = derived(
-  { security: first(many(TalosSecurityState, LABEL_MIRROR_MACHINE)) },
+  { security: first(many(TalosSecurityState, LABEL_CACHED_MACHINE)) },
   ({ security }) => Boolean(security?.spec.secureBoot || security?.spec.pcrSigningKeyFingerprint),
 );
 
 /** The image of the machine with the primary's ID. Absent until the machine has reported it. */
 export const RUNNING_IMAGE = derived({
   status: PRESENT_STATUS,
-  layers: quiet(many(TalosExtensionStatus, LABEL_MIRROR_MACHINE)),
-  cmdline: quiet(first(many(TalosKernelCmdline, LABEL_MIRROR_MACHINE))),
+  layers: quiet(many(TalosExtensionStatus, LABEL_CACHED_MACHINE)),
+  cmdline: quiet(first(many(TalosKernelCmdline, LABEL_CACHED_MACHINE))),
   isSigned: quiet(RUNS_SIGNED_IMAGE),
 }, ({ status, layers, cmdline, isSigned }): RunningImage | undefined => {
   if (status?.spec.schematic === undefined) return undefined;

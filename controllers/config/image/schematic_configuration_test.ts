@@ -10,14 +10,14 @@ import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import {
   ANNOTATION_SCHEMATIC,
   ANNOTATION_SCHEMATIC_ERROR,
+  LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
   LABEL_CLUSTER_MACHINE,
-  LABEL_MIRROR_MACHINE,
 } from "../../../resources/labels.ts";
 import { MachineJoinConfig } from "../../../resources/link/machine_join_config.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
-import { TalosExtensionStatus } from "../../../resources/mirror/extension_status.ts";
-import { TalosVersion } from "../../../resources/mirror/version.ts";
+import { TalosExtensionStatus } from "../../../resources/talos_cache/extension_status.ts";
+import { TalosVersion } from "../../../resources/talos_cache/version.ts";
 import { ClusterMachineTalosVersion } from "../../../resources/talos/cluster_machine_talos_version.ts";
 import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
 import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
@@ -74,7 +74,7 @@ async function startWith(
   await harness.create(MachineJoinConfig, ID, { config: { kernelArgs: KERNEL_ARGS } });
   const metadata = { name: "schematic", version: RUNNING, extraInfo };
   await harness.create(TalosExtensionStatus, `${ID}/0`, { metadata }, {
-    labels: { [LABEL_MIRROR_MACHINE]: ID },
+    labels: { [LABEL_CACHED_MACHINE]: ID },
   });
   await harness.create(MachineStatus, ID, { schematic: { fullId: RUNNING }, ...status });
   await harness.create(ClusterMachine, ID, {}, IN_CLUSTER);
@@ -123,7 +123,7 @@ Deno.test("a machine keeps its image while its status is still from the previous
   const factory = fakeFactory();
   await using harness = await startWith(factory, "customization: {}");
   await harness.eventually(SchematicConfiguration, ID);
-  const copy = { labels: { [LABEL_MIRROR_MACHINE]: ID } };
+  const copy = { labels: { [LABEL_CACHED_MACHINE]: ID } };
   await harness.create(TalosVersion, `${ID}/version`, { version: "v1.12.11" }, copy);
   const metadata = { name: "schematic", version: MADE, extraInfo: factory.uploads[0] ?? "" };
   await harness.update(TalosExtensionStatus, `${ID}/0`, { metadata }, copy);

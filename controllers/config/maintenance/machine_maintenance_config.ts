@@ -22,9 +22,9 @@ import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { MachineMaintenanceConfig } from "../../../resources/config/machine_maintenance_config.ts";
-import { LABEL_CLUSTER, LABEL_MACHINE, LABEL_MIRROR_MACHINE } from "../../../resources/labels.ts";
+import { LABEL_CACHED_MACHINE, LABEL_CLUSTER, LABEL_MACHINE } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { TalosVersion } from "../../../resources/mirror/version.ts";
+import { TalosVersion } from "../../../resources/talos_cache/version.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { ClusterSite } from "../../../resources/site/site.ts";
 import { contractOf } from "../../../talos/config/contract.ts";
@@ -45,7 +45,7 @@ const INPUTS = {
   choices: unread(every(ClusterSite)),
   live: LIVE_STATUS,
   target: TARGET,
-  version: first(many(TalosVersion, LABEL_MIRROR_MACHINE)),
+  version: first(many(TalosVersion, LABEL_CACHED_MACHINE)),
   current: one(MachineMaintenanceConfig),
   patches: many(ConfigPatch, LABEL_MACHINE),
   factory: pinnedCredentials(follow(

@@ -12,14 +12,14 @@ import {
   ANNOTATION_APPLY_IN_MAINTENANCE,
   ANNOTATION_IMAGE_SOURCES,
   ANNOTATION_SESSION_BOOT,
+  LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
   LABEL_MACHINE,
-  LABEL_MIRROR_MACHINE,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { TalosMachineStatus } from "../../../resources/mirror/machine_status.ts";
-import { TalosVersion } from "../../../resources/mirror/version.ts";
+import { TalosMachineStatus } from "../../../resources/talos_cache/machine_status.ts";
+import { TalosVersion } from "../../../resources/talos_cache/version.ts";
 import { factorySecretId, SiteSecret } from "../../../resources/site/site.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
 import { redactConfig } from "../../../talos/config/redact.ts";
@@ -34,7 +34,7 @@ async function start() {
     talos: { editConfiguration: (_target, edit) => Promise.resolve(void (config = edit(config))) },
     patchText: ({ spec }) => spec.data,
   }));
-  const copy = { labels: { [LABEL_MIRROR_MACHINE]: "m" } };
+  const copy = { labels: { [LABEL_CACHED_MACHINE]: "m" } };
   await harness.create(Link, "m", { nodePublicKey: "boot" });
   await harness.create(TalosVersion, "m/version", { version: "v1.14.0" }, copy);
   await harness.create(TalosMachineStatus, "m/s", { stage: Stage.MACHINE_STAGE_MAINTENANCE }, copy);

@@ -28,13 +28,13 @@ import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
 import {
   ANNOTATION_SETTLING,
+  LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
-  LABEL_MIRROR_MACHINE,
 } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
-import { TalosSecurityState } from "../../../resources/mirror/security_state.ts";
+import { TalosSecurityState } from "../../../resources/talos_cache/security_state.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_status.ts";
 import { findLastChange } from "../../config/apply/last_change.ts";
@@ -151,7 +151,7 @@ export async function readConfigRisks(
   const changesFirewall = isFiltering(wanted.firewall) &&
     !isDeepStrictEqual(wanted.firewall, applied?.firewall);
   const [security] = await reader.list(TalosSecurityState, {
-    labels: { [LABEL_MIRROR_MACHINE]: id },
+    labels: { [LABEL_CACHED_MACHINE]: id },
   });
   const bootstrap = await reader.find(ClusterBootstrapStatus, cluster);
   return findConfigRisks({

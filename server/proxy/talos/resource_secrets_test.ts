@@ -3,7 +3,7 @@
 import { doesNotMatch, match, strictEqual } from "node:assert/strict";
 import { ListResponseSchema, WatchResponseSchema } from "../../../proto/gen/cosi/resource_pb.ts";
 import { LinkStatusSpecSchema } from "../../../proto/gen/talos/resource/network_pb.ts";
-import { MIRRORED } from "../../../resources/mirror/mirrored.ts";
+import { CACHED_TYPES } from "../../../resources/talos_cache/cached_types.ts";
 import { encodeMessage } from "../../../rpc/grpc/service.ts";
 import { cleanResources } from "./resource_secrets.ts";
 
@@ -28,7 +28,7 @@ Deno.test("cleanResources() knows every copied type that the state API hides", (
   const reply = encodeMessage(ListResponseSchema, {
     resource: { spec: { yamlSpec: "a: jointoken=b\n" } },
   });
-  for (const { type } of MIRRORED.filter(({ access }) => access === "hidden")) {
+  for (const { type } of CACHED_TYPES.filter(({ access }) => access === "hidden")) {
     match(decoder.decode(cleanResources(reply, type, false)), /jointoken=REDACTED/, type);
   }
 });

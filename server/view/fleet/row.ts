@@ -31,7 +31,7 @@ import { listAddresses } from "../../../resources/machine/machine_names.ts";
 import { conditionOf, type MachineCondition } from "../../../resources/machine/machine_state.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
-import { TalosSystemInformation } from "../../../resources/mirror/system_information.ts";
+import { TalosSystemInformation } from "../../../resources/talos_cache/system_information.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
 import { type Fields, partialDecoder } from "./partial_decoder.ts";
 

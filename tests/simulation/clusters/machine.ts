@@ -14,20 +14,20 @@ import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import {
   ANNOTATION_SESSION_BOOT,
+  LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
   LABEL_MACHINE_SET,
-  LABEL_MIRROR_MACHINE,
   LABEL_READY_TO_USE,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
-import { TalosEtcdMember } from "../../../resources/mirror/etcd_member.ts";
-import { TalosIdentity } from "../../../resources/mirror/identity.ts";
-import { TalosMachineStatus } from "../../../resources/mirror/machine_status.ts";
-import { TalosNodeAddress } from "../../../resources/mirror/node_address.ts";
-import { TalosNodename } from "../../../resources/mirror/nodename.ts";
-import { TalosService } from "../../../resources/mirror/service.ts";
+import { TalosEtcdMember } from "../../../resources/talos_cache/etcd_member.ts";
+import { TalosIdentity } from "../../../resources/talos_cache/identity.ts";
+import { TalosMachineStatus } from "../../../resources/talos_cache/machine_status.ts";
+import { TalosNodeAddress } from "../../../resources/talos_cache/node_address.ts";
+import { TalosNodename } from "../../../resources/talos_cache/nodename.ts";
+import { TalosService } from "../../../resources/talos_cache/service.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
 import type { Chance } from "../chance.ts";
 import { Components } from "../components.ts";
@@ -153,7 +153,7 @@ export class SimulatedMachine {
   async #reportCopies(state: StateCore): Promise<void> {
     const { id, role, member, isMember, isReady: ready, isEtcdHealthy: healthy, components } = this;
     const copy = <T extends ResourceType>(type: T, name: string, spec: Content<T>["spec"]) =>
-      this.#put(state, type, { spec, labels: { [LABEL_MIRROR_MACHINE]: id } }, `${id}/${name}`);
+      this.#put(state, type, { spec, labels: { [LABEL_CACHED_MACHINE]: id } }, `${id}/${name}`);
     const running = ready || components?.areServicesHealthy
       ? Stage.MACHINE_STAGE_RUNNING
       : Stage.MACHINE_STAGE_BOOTING;

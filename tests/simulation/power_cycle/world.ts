@@ -34,13 +34,13 @@ import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import {
   ANNOTATION_SESSION_BOOT,
+  LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
-  LABEL_MIRROR_MACHINE,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine as MachineResource } from "../../../resources/machine/machine.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
-import { TalosMachineStatus } from "../../../resources/mirror/machine_status.ts";
+import { TalosMachineStatus } from "../../../resources/talos_cache/machine_status.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
 import { beginRestoreChecks, runRestoreChecks } from "../../../server/restore/restore_checks.ts";
 import { createTeardownPort } from "../../../server/start/teardown_port.ts";
@@ -217,7 +217,7 @@ export class World {
     const unmetConditions = ready ? [] : [{ name: "services", reason: "not running" }];
     await this.put(TalosMachineStatus, `${id}/machine`, {
       spec: { stage: Stage.MACHINE_STAGE_RUNNING, status: { ready, unmetConditions } },
-      labels: { [LABEL_MIRROR_MACHINE]: id },
+      labels: { [LABEL_CACHED_MACHINE]: id },
     });
     await this.put(TalosSessionStatus, id, {
       spec: { connected },

@@ -32,7 +32,7 @@ import { clustersIn } from "../../../resources/staged_upgrades/summary.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { createAuthorizer } from "../../../server/api/authorizer.ts";
 import { createPolicy } from "../../../server/api/policy.ts";
-import { createDecompressor } from "../../../server/compression/dictionary.ts";
+import { createDecompressor } from "../../../server/api/compression/dictionary.ts";
 import { type Control, pause, resume, skip } from "../../../server/staged_upgrades/controls.ts";
 import { StagedUpgrades } from "../../../server/staged_upgrades/staged_upgrades.ts";
 import { Chance } from "../chance.ts";

@@ -14,7 +14,7 @@ import {
   S3_CONFIG_ID,
 } from "../../../resources/backup/etcd_backup_s3_config.ts";
 import { FeaturesConfig } from "../../../resources/system/features_config.ts";
-import { installerName } from "../../../server/bundles/installer_name.ts";
+import { installerName } from "../../../server/services/bundles/installer_name.ts";
 import { assertAccessible } from "../browser.ts";
 import { button, confirmPreview, preview } from "../clusters/page_actions.ts";
 import type { Ui } from "../harness.ts";

@@ -5,7 +5,7 @@
 import { CodedError } from "../../../base/errors.ts";
 import type { Resource, ResourceType } from "../../../cosi/resource.ts";
 import { MachineConfigDiff } from "../../../resources/config/machine_config_diff.ts";
-import { LABEL_MACHINE, LABEL_MIRROR_MACHINE } from "../../../resources/labels.ts";
+import { LABEL_CACHED_MACHINE, LABEL_MACHINE } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import type { Remote } from "../../core/connection/remote.ts";
 import { useResources } from "../../core/hooks/resources.ts";
@@ -38,7 +38,7 @@ export function useCopies<T extends ResourceType>(
   type: T,
   machine: string,
 ): Remote<readonly Resource<T>[]> {
-  return useResources(type, { labels: { [LABEL_MIRROR_MACHINE]: machine } });
+  return useResources(type, { labels: { [LABEL_CACHED_MACHINE]: machine } });
 }
 
 /** Returns the ID that a copied resource has on the machine. */

@@ -10,7 +10,7 @@
 import type { ResourceType } from "../../../cosi/resource.ts";
 import { writableAccess } from "../../../resources/access.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
-import { TALOS_MIRROR_NAMESPACE } from "../../../resources/namespaces.ts";
+import { TALOS_CACHE_NAMESPACE } from "../../../resources/namespaces.ts";
 import { permissionsOf } from "../../../resources/permissions.ts";
 import type { RequiredRole } from "../../core/hooks/permissions.ts";
 import { shortType } from "../../core/text/type_name.ts";
@@ -25,7 +25,7 @@ export const SERVED_TYPES: readonly ResourceType[] = CATALOGUE.filter(({ access 
 export function findType(name: string): ResourceType | undefined {
   return SERVED_TYPES.find(({ type }) => type === name) ??
     SERVED_TYPES.find(({ type, namespace, display }) =>
-      namespace !== TALOS_MIRROR_NAMESPACE &&
+      namespace !== TALOS_CACHE_NAMESPACE &&
       [type, shortType(type), display.displayType, ...display.aliases].some((each) =>
         each.toLowerCase() === name.toLowerCase()
       )

@@ -4,7 +4,7 @@
 
 import { useState } from "react";
 import type { ResourceType } from "../../../cosi/resource.ts";
-import { TALOS_MIRROR_NAMESPACE } from "../../../resources/namespaces.ts";
+import { TALOS_CACHE_NAMESPACE } from "../../../resources/namespaces.ts";
 import { permissionsOf } from "../../../resources/permissions.ts";
 import { path, useHost, useParam } from "../../core/hooks/host.ts";
 import { usePermissions } from "../../core/hooks/permissions.ts";
@@ -45,7 +45,7 @@ const COLUMNS: readonly Column<ResourceType>[] = [
 function writerOf(type: ResourceType): string {
   return isWritable(type)
     ? "clients"
-    : type.namespace === TALOS_MIRROR_NAMESPACE
+    : type.namespace === TALOS_CACHE_NAMESPACE
     ? "machines"
     : "the server";
 }

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Records the changes that clients make in the change history, and selects the types that are
+ * recorded.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import type { AccessPolicy } from "../../../cosi/remote/access_policy.ts";
+import type { ResourceType } from "../../../cosi/resource.ts";
+import type { ResourceDraft } from "../../../cosi/state/state.ts";
+import { hasContent, type StateView } from "../../../cosi/typed.ts";
+import { PastChangeSchema } from "../../../proto/gen/batuta/history_pb.ts";
+import { AccessPolicy as Policy } from "../../../resources/auth/access_policy.ts";
+import { CATALOGUE } from "../../../resources/catalogue.ts";
+import { permissionsOf } from "../../../resources/permissions.ts";
+import type { Authorizer } from "../../api/authorizer.ts";
+import type { ChangeHistory } from "./change_history.ts";
+
+/** Join tokens and credentials are not recorded, so that deleting them removes them completely. */
+function isKept(type: ResourceType): boolean {
+  if (type === Policy) return true;
+  const { read, requiresAuthIfPublic, cluster, provider } = permissionsOf(
+    type,
+  );
+  const isCredential = read === "Admin" ||
+    (read === "Operator" && (requiresAuthIfPublic || !cluster));
+  return type.writer.startsWith("clients") && !type.ephemeral && !isCredential &&
+    provider?.may !== "write";
+}
+
+/** The types whose changes are kept, by name. */
+export const KEPT_TYPES: ReadonlyMap<string, ResourceType> = new Map(
+  CATALOGUE.filter(isKept).map((type) => [type.type, type]),
+);
+
+/** Copies the spec bytes, because a view would keep its larger buffer alive. */
+function contentOf({ metadata: { labels, annotations }, protoSpec }: ResourceDraft) {
+  return { labels, annotations, protoSpec: new Uint8Array(protoSpec) };
+}
+
+/** A policy that also records changes in the history. */
+export function withRecording(
+  policy: AccessPolicy,
+  { authorizer, state, book }: {
+    readonly authorizer: Authorizer;
+    readonly state: StateView;
+    readonly book: ChangeHistory;
+  },
+): AccessPolicy {
+  // A deletion is reported twice, as teardown and as destroy, but recorded once.
+  const removed = new WeakSet<object>();
+  return {
+    ...policy,
+    record(verb, ref, caller, draft) {
+      const audit = policy.record?.(verb, ref, caller, draft);
+      const type = KEPT_TYPES.get(ref.type);
+      if (type?.namespace !== ref.namespace) return audit;
+      const stored = state.peek(ref);
+      if (stored === undefined ? draft === undefined : stored.metadata.phase !== "running") {
+        return audit;
+      }
+      // Older clients tear down by an update.
+      const next = draft?.metadata.phase === "running" ? draft : undefined;
+      if (stored && next && hasContent(type, stored, next)) return audit;
+      const [from, to] = [stored ?? next, next ?? stored].map((each) =>
+        each && authorizer.clusterOf(each.metadata)
+      );
+      const change = create(PastChangeSchema, {
+        actor: authorizer.principalOf(caller).identity,
+        verb: next === undefined ? "deleted" : stored === undefined ? "created" : "updated",
+        type: ref.type,
+        id: ref.id,
+        cluster: from === to ? from ?? "" : "",
+        before: stored && contentOf(stored),
+        after: next && contentOf(next),
+      });
+      return () => {
+        audit?.();
+        if (stored !== undefined && next === undefined) {
+          if (removed.has(stored)) return;
+          removed.add(stored);
+        }
+        book.add(change);
+      };
+    },
+  };
+}

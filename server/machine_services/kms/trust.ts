@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Decides whether a machine without a configuration trusts the server's SideroLink API. Until it has
+ * unlocked STATE, Talos knows only the public root CAs of its image.
+ *
+ * @module
+ */
+
+import { X509Certificate } from "node:crypto";
+import { rootCertificates } from "node:tls";
+import { parseCaBundle } from "../../../rpc/stream/client_certificate.ts";
+import { hasAcmeJoinPort } from "../../config/api_url.ts";
+import type { Config } from "../../config/parse_config.ts";
+
+/** The production directories of public ACME CAs. */
+const PUBLIC_ACME_HOSTS = [
+  "acme-v02.api.letsencrypt.org",
+  "acme.zerossl.com",
+  "dv.acme-v02.api.pki.goog",
+];
+
+/** Why a locked machine could not join; `undefined` if it can. */
+export async function findTrustProblem(
+  config: Config,
+  roots: readonly string[] = rootCertificates,
+): Promise<string | undefined> {
+  const { machineApiAdvertisedUrl, kms, acme, siderolink: { tls: { certificate } } } = config;
+  if (machineApiAdvertisedUrl.scheme !== "https" || kms.assumeTrustedCertificate) return undefined;
+  const isPublic = hasAcmeJoinPort(config)
+    ? PUBLIC_ACME_HOSTS.includes(new URL(acme.directoryUrl).hostname)
+    : certificate !== undefined && chainsTo(roots, await Deno.readTextFile(certificate));
+  if (isPublic) return undefined;
+  return "the certificate at machineApiAdvertisedUrl is not from a public CA, and Talos loads no " +
+    'private CA before it has unlocked its disk; use a "grpc://" URL or a public certificate';
+}
+
+function chainsTo(roots: readonly string[], pem: string): boolean {
+  const [leaf, ...intermediates] = parseCaBundle(pem);
+  const authorities = roots.map((root) => new X509Certificate(root));
+  const unused = new Set(intermediates);
+  for (let current = leaf; current !== undefined;) {
+    const issued = current;
+    const isIssuer = (issuer: X509Certificate): boolean =>
+      issued.issuer === issuer.subject && issued.verify(issuer.publicKey);
+    if (authorities.some(isIssuer)) return true;
+    current = [...unused].find(isIssuer);
+    if (current !== undefined) unused.delete(current);
+  }
+  return false;
+}

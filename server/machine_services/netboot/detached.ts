@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Remembers the machines of detached clusters, which may still try the network first. @module */
+
+import type { State } from "../../../cosi/state/state.ts";
+import { createResource, findResource } from "../../../cosi/typed.ts";
+import { isDetaching } from "../../../resources/cluster/adoption.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { DetachedMachine } from "../../../resources/link/detached_machine.ts";
+
+/** Call it before a machine's Link is deleted. It records nothing unless its cluster is detached. */
+export async function rememberIfDetached(state: State, id: string): Promise<void> {
+  const cluster = (await findResource(state, MachineSetNode, id))?.metadata.labels[LABEL_CLUSTER];
+  if (cluster === undefined || await findResource(state, DetachedMachine, id)) return;
+  const found = await findResource(state, Cluster, cluster);
+  if (found === undefined || !isDetaching(found.metadata)) return;
+  await createResource(state, DetachedMachine, id, { spec: { cluster } });
+}

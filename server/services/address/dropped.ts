@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Warns at each start while machines depend on a join URL that the server no longer serves. @module */
+
+import type { Logger } from "../../../base/log.ts";
+import { plainJoinUrl } from "../../../controllers/config/image/kernel_arguments.ts";
+import type { StateView } from "../../../cosi/typed.ts";
+import { listResources } from "../../../cosi/typed.ts";
+import {
+  ANNOTATION_FORMER_JOIN_URLS,
+  ANNOTATION_SERVED_JOIN_URLS,
+} from "../../../resources/labels.ts";
+import { SiderolinkAPIConfig } from "../../../resources/link/siderolink_api_config.ts";
+import { findMachineUses, type JoinUrls, servedJoinUrls } from "./machine_uses.ts";
+
+const NAMES_SHOWN = 10;
+
+/**
+ * Compares the configuration with that of the last start. It must run before the state is seeded.
+ *
+ * @returns The annotations of the SiderolinkAPIConfig, with the URLs to check at the next start.
+ */
+export async function checkDroppedUrls(
+  state: StateView,
+  config: JoinUrls,
+  log: Pick<Logger, "warn">,
+): Promise<Record<string, string>> {
+  const [stored] = listResources(state, SiderolinkAPIConfig);
+  const [own, ...former] = servedJoinUrls(config);
+  const dropped = [
+    ...stored?.metadata.annotations[ANNOTATION_FORMER_JOIN_URLS]?.split(",") ?? [],
+    ...stored === undefined ? [] : [plainJoinUrl(stored.spec.machineApiAdvertisedUrl)],
+  ].filter((url) => url !== own && !former.includes(url));
+  const uses = dropped.length === 0 ? [] : await findMachineUses(state, config);
+  const needed = Map.groupBy(
+    uses.filter(({ address }) => dropped.includes(address)),
+    (use) => use.address,
+  );
+  for (const [address, group] of needed) {
+    const names = [...new Set(group.map(({ name }) => name))];
+    log.warn("machines depend on a join URL that is no longer configured", {
+      address,
+      reason: `${names.length} machines (${names.slice(0, NAMES_SHOWN).join(", ")}) may not ` +
+        'reconnect after a reboot or a reset; add the URL to formerMachineApiUrls, and run "batuta ctl address status"',
+    });
+  }
+  const urls = [...former, ...needed.keys()];
+  return {
+    ...urls.length > 0 && { [ANNOTATION_FORMER_JOIN_URLS]: urls.join(",") },
+    ...former.length > 0 && { [ANNOTATION_SERVED_JOIN_URLS]: former.join(",") },
+  };
+}

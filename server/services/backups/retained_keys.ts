@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Keeps a copy of the keys that a cluster's etcd backups need, so that the backups stay restorable
+ * after the cluster is deleted. The copy is written before each backup, so no backup file exists
+ * without its key.
+ *
+ * @module
+ */
+
+import type { FindArchive } from "../../../backups/archive.ts";
+import type { StateCore } from "../../../cosi/state/core.ts";
+import { listResources, peekResource, putResource } from "../../../cosi/typed.ts";
+import { EtcdBackupEncryption } from "../../../resources/backup/etcd_backup_encryption.ts";
+import { EtcdBackupKey } from "../../../resources/backup/etcd_backup_key.ts";
+import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
+import { ClusterUUID } from "../../../resources/cluster/cluster_uuid.ts";
+
+async function retainKey(state: StateCore, cluster: string): Promise<void> {
+  const id = peekResource(state, ClusterUUID, cluster)?.spec.uuid;
+  const encryptionKey = peekResource(state, EtcdBackupEncryption, cluster)?.spec.encryptionKey;
+  const secrets = peekResource(state, ClusterSecret, cluster)?.spec.data;
+  if (id === undefined || encryptionKey === undefined || secrets === undefined) return;
+  await putResource(state, EtcdBackupKey, { id, spec: { cluster, encryptionKey, secrets } });
+}
+
+/** Copies the keys of all clusters, including those whose backups an earlier release made. */
+export async function retainAllKeys(state: StateCore): Promise<void> {
+  const keys = listResources(state, EtcdBackupEncryption);
+  await Promise.all(keys.map(({ metadata }) => retainKey(state, metadata.id)));
+}
+
+/** Wraps archives so that they copy a cluster's keys before saving its backup. */
+export function withRetainedKeys(findArchive: FindArchive, state: StateCore): FindArchive {
+  return (bucket) => {
+    const archive = findArchive(bucket);
+    return archive && {
+      ...archive,
+      async save(owner, backup, signal) {
+        await retainKey(state, backup.cluster);
+        return await archive.save(owner, backup, signal);
+      },
+    };
+  };
+}

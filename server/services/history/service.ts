@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The gRPC service for the change history and machine events. Callers see only the resources and
+ * machines that they may read.
+ *
+ * @module
+ */
+
+import { fromBinary } from "@bufbuild/protobuf";
+import { CodedError } from "../../../base/errors.ts";
+import { parseMachineId } from "../../../base/ids.ts";
+import { instantMs, refOf } from "../../../cosi/resource.ts";
+import type { StateView } from "../../../cosi/typed.ts";
+import { redactLogLine } from "../../../link/logs/log_secrets.ts";
+import type { MachineStore } from "../../../link/logs/machine_store.ts";
+import { HistoryService, type PastChange } from "../../../proto/gen/batuta/history_pb.ts";
+import { type Role, satisfies } from "../../../resources/auth/roles.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ConfigSecret } from "../../../resources/config/config_secret.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
+import { permissionsOf } from "../../../resources/permissions.ts";
+import { type Decompress, encodeYamlSpec } from "../../../resources/yaml_spec.ts";
+import { type CallContext, implementService, type Service } from "../../../rpc/grpc/service.ts";
+import type { Authorizer } from "../../api/authorizer.ts";
+import type { ChangeHistory } from "../../changes/history/change_history.ts";
+import { describeEvent } from "../../changes/history/event_text.ts";
+import { KEPT_TYPES } from "../../changes/history/recording.ts";
+
+/** How many of a machine's latest events are read, and how many characters of each are shown. */
+const EVENTS = 1_000;
+const EVENT_LENGTH = 1_000;
+
+/**
+ * Empty if the change predates the current cluster of that name, whose roles may belong to other
+ * users.
+ */
+function presentClusterOf(state: StateView, { cluster, timeMs }: PastChange): string {
+  const present = state.peek(refOf(Cluster, cluster));
+  return present !== undefined && instantMs(present.metadata.created) <= timeMs ? cluster : "";
+}
+
+function roleToRead(change: PastChange): Role | undefined {
+  if (change.type === ConfigSecret.type) return "Operator";
+  const type = KEPT_TYPES.get(change.type);
+  return type && permissionsOf(type).read;
+}
+
+function hasWords({ actor, verb, type, id, cluster }: PastChange, words: string[]): boolean {
+  const text = `${actor} ${verb} ${type} ${id} ${cluster}`.toLowerCase();
+  return words.every((word) => text.includes(word));
+}
+
+/** Creates the service. Without a change history it serves only events. */
+export function createHistoryService({ authorizer, state, book, logs, secretsOf, decompress }: {
+  readonly authorizer: Authorizer;
+  readonly state: StateView;
+  readonly book: ChangeHistory | undefined;
+  readonly logs: Pick<MachineStore, "readEvents">;
+  readonly secretsOf: (machine: string) => readonly string[];
+  readonly decompress: Decompress;
+}): Service {
+  const seenBy = (call: CallContext, isWanted: (change: PastChange) => boolean): PastChange[] => {
+    if (book === undefined) {
+      throw new CodedError(
+        "failedPrecondition",
+        "Cannot show changes: audit.enabled is false in the server configuration, so no change history is recorded",
+      );
+    }
+    const roles = new Map<string, Role>();
+    return book.list().filter(isWanted).flatMap((change) => {
+      const cluster = presentClusterOf(state, change);
+      const role = roles.get(cluster) ??
+        authorizer.permissionsOn(authorizer.principalOf(call), cluster).role;
+      roles.set(cluster, role);
+      const needed = roleToRead(change);
+      if (needed === undefined || !satisfies(role, needed)) return [];
+      return role === "Reader" || role === "None" ? { ...change, actor: "" } : change;
+    });
+  };
+  return implementService(HistoryService, {
+    listChanges: (request, call) => {
+      const words = request.search.slice(0, 256).toLowerCase().split(/\s+/).filter(Boolean);
+      const found = seenBy(call, (change) =>
+        change.timeMs >= request.sinceMs &&
+        (["type", "id", "cluster"] as const).every((key) =>
+          request[key] === "" || request[key] === change[key]
+        )).filter((change) => hasWords(change, words));
+      const changes = found.slice(0, request.limit || undefined)
+        .map((change) => ({ ...change, before: undefined, after: undefined }));
+      return { changes, total: found.length };
+    },
+    readChange: ({ number }, call) => {
+      const [change] = seenBy(call, (each) => each.number === number);
+      if (change?.type === ConfigSecret.type) {
+        const [before, after] = [change.before, change.after]
+          .map((content) => content && { ...content, yamlSpec: "{}" });
+        return { ...change, before, after };
+      }
+      const schema = KEPT_TYPES.get(change?.type ?? "")?.schema;
+      if (change === undefined || schema === undefined) {
+        throw new CodedError(
+          "notFound",
+          `Cannot show change ${number}: it has expired from the change history, or your role may not read it`,
+        );
+      }
+      const [before, after] = [change.before, change.after].map((content) =>
+        content &&
+        {
+          ...content,
+          yamlSpec: encodeYamlSpec(schema, fromBinary(schema, content.protoSpec), decompress),
+        }
+      );
+      return { ...change, before, after };
+    },
+    machineEvents: (request, call) => {
+      const machine = parseMachineId(request.machine);
+      if (machine === undefined) {
+        throw new CodedError(
+          "invalidArgument",
+          'Cannot read machine events: the request field "machine" must be a UUID',
+        );
+      }
+      authorizer.allow(call, "get", refOf(Machine, machine));
+      // Requires a server-wide role, because events may be from the machine's previous cluster.
+      const seesConfig = satisfies(authorizer.principalOf(call).role, "Operator");
+      const secrets = secretsOf(machine);
+      const last = new Map<string, string>();
+      const events = logs.readEvents(machine, EVENTS).flatMap(({ typeUrl, value, receivedMs }) => {
+        const words = describeEvent(typeUrl, value, seesConfig);
+        if (words === undefined || last.get(words.kind) === words.text) return [];
+        last.set(words.kind, words.text);
+        return {
+          ...words,
+          timeMs: receivedMs,
+          text: redactLogLine(words.text, secrets).slice(0, EVENT_LENGTH),
+        };
+      });
+      return { events: events.reverse() };
+    },
+  });
+}

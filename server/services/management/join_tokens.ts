@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The management API methods that create join tokens, return join configurations and reset node
+ * tokens.
+ *
+ * @module
+ */
+
+import { create, toJson } from "@bufbuild/protobuf";
+import type { Clock } from "../../../base/clock.ts";
+import { CodedError } from "../../../base/errors.ts";
+import { parseMachineId } from "../../../base/ids.ts";
+import type { AccessPolicy } from "../../../cosi/remote/access_policy.ts";
+import { refOf } from "../../../cosi/resource.ts";
+import type { StateCore } from "../../../cosi/state/core.ts";
+import { draftOf, listResources, newMetadata, peekResource } from "../../../cosi/typed.ts";
+import { secureRandom } from "../../../link/addresses.ts";
+import { JoinTokenSpecSchema } from "../../../proto/gen/omni/specs_pb.ts";
+import { JoinToken } from "../../../resources/link/join_token.ts";
+import { NodeUniqueToken } from "../../../resources/link/node_unique_token.ts";
+import { SiderolinkAPIConfig } from "../../../resources/link/siderolink_api_config.ts";
+import { whyTokenIsInvalid } from "../../../resources/link/join_token_terms.ts";
+import { type JoinConfig, makeJoinConfig } from "../../../talos/config/join_config.ts";
+import type { Authorizer } from "../../api/authorizer.ts";
+import type { ManagementHandlers } from "../../api/management.ts";
+import { resetNodeToken } from "../../join/revocations.ts";
+import { defaultToken } from "../../join/tokens.ts";
+import { joinConfigWithSite, publicSite } from "../../seed/site_media.ts";
+import { encodeToken } from "../../seed/tokens.ts";
+
+export interface JoinTokenOptions {
+  readonly state: StateCore;
+  readonly authorizer: Authorizer;
+  /** Validates generated tokens by the same rules as tokens that clients write. */
+  readonly policy: Pick<AccessPolicy, "check">;
+  readonly clock: Clock;
+}
+
+/** Creates the handlers. */
+export function joinTokenHandlers(
+  { state, authorizer, policy, clock }: JoinTokenOptions,
+): ManagementHandlers {
+  // Creations are serialized, so that each is checked against the names of earlier tokens.
+  let creating: Promise<unknown> = Promise.resolve();
+  return {
+    createJoinToken: async ({ name, expirationTime }, call) => {
+      const spec = create(JoinTokenSpecSchema, {
+        name: name.trim(),
+        ...(expirationTime && { expirationTime }),
+      });
+      if (whyTokenIsInvalid(spec, clock.nowMs()) !== undefined) {
+        throw new CodedError(
+          "invalidArgument",
+          "Cannot create the join token: its expiry is in the past",
+        );
+      }
+      const id = encodeToken(secureRandom(32));
+      const draft = draftOf(JoinToken, newMetadata(JoinToken, id), { spec });
+      const created = creating.then(() => {
+        policy.check("create", refOf(JoinToken, id), call, draft);
+        return state.create(draft);
+      });
+      creating = created.catch(() => {});
+      await created;
+      authorizer.audit(call, authorizer.principalOf(call), {
+        type: "create",
+        resourceType: JoinToken.type,
+        resourceId: id,
+        details: {
+          join_token: { spec: toJson(JoinTokenSpecSchema, spec, { useProtoFieldName: true }) },
+        },
+      });
+      return { id };
+    },
+    getMachineJoinConfig: (request, call) => {
+      const { token, ...join } = joinConfigOf(state, request, clock.nowMs());
+      const { kernelArgs, config } = joinConfigWithSite(join, publicSite(state));
+      authorizer.audit(call, authorizer.principalOf(call), {
+        type: "management_access",
+        resourceType: JoinToken.type,
+        resourceId: token,
+        details: { management_access: { full_method_name: call.path } },
+      });
+      return { kernelArgs: [...kernelArgs], config };
+    },
+    resetNodeUniqueToken: async (request, call) => {
+      const id = parseMachineId(request.id.trim());
+      if (id === undefined) {
+        throw new CodedError(
+          "invalidArgument",
+          `Cannot reset the node token: id must be a machine's UUID: got "${request.id}"`,
+        );
+      }
+      await resetNodeToken(state, id);
+      authorizer.audit(call, authorizer.principalOf(call), {
+        type: "destroy",
+        resourceType: NodeUniqueToken.type,
+        resourceId: id,
+      });
+      return {};
+    },
+  };
+}
+
+/**
+ * Builds the join configuration for a token. An empty token means the default token.
+ *
+ * @throws CodedError if the token is unknown or no longer valid.
+ */
+export function joinConfigOf(
+  state: StateCore,
+  { joinToken, useGrpcTunnel }: { readonly joinToken: string; readonly useGrpcTunnel: boolean },
+  nowMs: number,
+): JoinConfig & { readonly token: string } {
+  const token = joinToken || defaultToken(state);
+  const found = peekResource(state, JoinToken, token);
+  const doing = "Cannot make a join configuration";
+  if (found?.metadata.phase !== "running") {
+    throw new CodedError(
+      "notFound",
+      `${doing}: the join token is not known; give its ID, not its name`,
+    );
+  }
+  const end = whyTokenIsInvalid(found.spec, nowMs);
+  if (end !== undefined) {
+    throw new CodedError(
+      "failedPrecondition",
+      `${doing}: join token "${found.spec.name}" ${end}; use another token`,
+    );
+  }
+  const api = listResources(state, SiderolinkAPIConfig)[0]?.spec;
+  if (api === undefined) {
+    throw new CodedError("unavailable", `${doing}: the server is still starting`);
+  }
+  return {
+    token,
+    ...makeJoinConfig({
+      apiUrl: api.machineApiAdvertisedUrl,
+      joinToken: token,
+      useGrpcTunnel,
+      eventSinkPort: api.eventsPort,
+      logServerPort: api.logsPort,
+    }),
+  };
+}

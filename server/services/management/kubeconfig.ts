@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Generates kubeconfig files: for the Kubernetes proxy, or with break-glass credentials.
+ *
+ * @module
+ */
+
+import { durationMs } from "@bufbuild/protobuf/wkt";
+import { type IssuerOptions, OUT_OF_BAND } from "../../../access/issuer/oidc.ts";
+import type { TokenRequest, Tokens } from "../../../access/issuer/tokens.ts";
+import { CodedError } from "../../../base/errors.ts";
+import { formatHostPort } from "../../../lang/host_port.ts";
+import type { KubeconfigRequest } from "../../../proto/gen/omni/management_pb.ts";
+import type { Caller } from "../../../rpc/grpc/caller.ts";
+import { issueKubernetesAdminCertificate } from "../../../talos/config/secrets/certificates.ts";
+import {
+  type KubeconfigInput,
+  type KubeUser,
+  writeKubeconfig,
+} from "../../../talos/config/secrets/kubeconfig.ts";
+import { pemToBase64 } from "../../../talos/config/secrets/pem.ts";
+import type { ManagementHandlers } from "../../api/management.ts";
+import { requireGroups } from "../../proxy/kubernetes/admission.ts";
+import { breakGlass, type BreakGlassOptions, directAddresses } from "./break_glass.ts";
+import { instanceNameOf } from "./instance_name.ts";
+
+/** The URL of a port, and the CA that clients need for it. */
+export interface Destination {
+  readonly url: string;
+  readonly caPem: string | undefined;
+}
+
+export interface KubeconfigOptions
+  extends BreakGlassOptions, Pick<IssuerOptions, "issue" | "issuerUrl"> {
+  readonly tokens: Pick<Tokens, "uuidOf">;
+  readonly api: Destination;
+  readonly openProxy: () => Promise<Destination>;
+}
+
+/**
+ * The grant types of `kubectl oidc-login`, plus Batuta's `token`, which embeds a token in the file.
+ */
+const GRANT_TYPES = ["auto", "authcode", "authcode-keyboard", "token"];
+
+const MAX_TTL_HOURS = 87_600;
+const MAX_GROUPS = 100;
+
+/** Matches names that pass through an HTTP header unchanged. */
+const NAME = /^(?! )[^\p{C}]{1,253}(?<! )$/u;
+
+/**
+ * Creates the Kubeconfig handler. Entry names are stable, because clients merge kubeconfigs by
+ * name.
+ */
+export function kubeconfigHandlers(options: KubeconfigOptions): ManagementHandlers {
+  return {
+    kubeconfig: async (request, call) => {
+      const cluster = call.metadata.text("context") ?? "";
+      checkRequest(request, cluster);
+      const name = `${instanceNameOf(options.api.url)}-${cluster}`;
+      const input = request.breakGlass
+        ? await direct(options, call, cluster, `${name}-break-glass`)
+        : await proxied(options, call, cluster, name, request);
+      return { kubeconfig: new TextEncoder().encode(writeKubeconfig(input)) };
+    },
+  };
+}
+
+function lifetimeOf({ serviceAccountTtl }: KubeconfigRequest): number {
+  return serviceAccountTtl === undefined ? 0 : durationMs(serviceAccountTtl);
+}
+
+function checkRequest(request: KubeconfigRequest, cluster: string): void {
+  const { grantType, serviceAccountUser: user, serviceAccountGroups: groups } = request;
+  const faults: string[] = [];
+  const check = (holds: boolean, rule: string, value: string | number): void => {
+    if (!holds) faults.push(`${rule}: got ${JSON.stringify(value).slice(0, 80)}`);
+  };
+  check(cluster !== "", "a cluster must be named", cluster);
+  check(
+    GRANT_TYPES.includes(grantType || "auto"),
+    `the grant type must be one of ${GRANT_TYPES.join(", ")}`,
+    grantType,
+  );
+  if (request.serviceAccount) {
+    const form = "must be 1 to 253 printable characters without spaces at the ends";
+    const hours = lifetimeOf(request) / 3_600_000;
+    if (request.breakGlass) {
+      faults.push("the service account and break-glass options cannot be combined");
+    }
+    check(NAME.test(user), `the user ${form}`, user);
+    check(!user.startsWith("system:"), 'the user must not begin with "system:"', user);
+    check(groups.length <= MAX_GROUPS, `there must be at most ${MAX_GROUPS} groups`, groups.length);
+    for (const group of groups.slice(0, MAX_GROUPS)) {
+      check(NAME.test(group), `a group ${form}`, group);
+    }
+    check(
+      hours > 0 && hours <= MAX_TTL_HOURS,
+      `the ttl must be above 0 and at most ${MAX_TTL_HOURS}h`,
+      `${hours}h`,
+    );
+  }
+  if (faults.length === 0) return;
+  throw new CodedError("invalidArgument", `Cannot make a kubeconfig: ${faults.join("; ")}`);
+}
+
+async function proxied(
+  options: KubeconfigOptions,
+  call: Caller,
+  cluster: string,
+  name: string,
+  request: KubeconfigRequest,
+): Promise<KubeconfigInput> {
+  const { authorizer, tokens, issue, openProxy } = options;
+  const { serviceAccount, serviceAccountUser: user, serviceAccountGroups: groups } = request;
+  const principal = authorizer.principalOf(call);
+  requireGroups(authorizer, principal, cluster);
+  tokens.uuidOf(cluster);
+  const { url, caPem } = await openProxy();
+  const userName = `${name}-${serviceAccount ? user : principal.identity}`;
+  const order: TokenRequest = {
+    principal,
+    cluster,
+    ...(serviceAccount && { as: { user, groups, lifetimeMs: lifetimeOf(request) } }),
+  };
+  // Only a person can sign in with a browser.
+  const signsIn = principal.kind === "user" && !serviceAccount && request.grantType !== "token";
+  return {
+    clusterName: name,
+    contextName: serviceAccount ? userName : name,
+    userName,
+    server: url,
+    ...(caPem !== undefined && { ca: caPem }),
+    user: signsIn
+      ? oidcUser(options, cluster, userName, request)
+      : { kind: "token", token: await issue(call, order) },
+  };
+}
+
+function oidcUser(
+  { issuerUrl, api: { caPem } }: KubeconfigOptions,
+  cluster: string,
+  userName: string,
+  { grantType, oidcCacheBaseDir, oidcCacheIsolation }: KubeconfigRequest,
+): KubeUser {
+  const folder = userName.replace(/[^\w.@-]/g, "_");
+  const flags = {
+    "certificate-authority-data": caPem && pemToBase64(caPem),
+    "grant-type": grantType,
+    "oidc-redirect-url": grantType === "authcode-keyboard" && OUT_OF_BAND,
+    "token-cache-dir": oidcCacheIsolation
+      ? `${oidcCacheBaseDir || "~/.kube/cache/oidc-login"}/${folder}`
+      : oidcCacheBaseDir,
+  };
+  const extraArgs = Object.entries(flags).flatMap(([flag, value]) =>
+    value ? `--${flag}=${value}` : []
+  );
+  return { kind: "oidc", issuerUrl, cluster, extraArgs };
+}
+
+async function direct(
+  options: KubeconfigOptions,
+  call: Caller,
+  cluster: string,
+  name: string,
+): Promise<KubeconfigInput> {
+  const { certs: { k8s } } = await breakGlass(options, call, cluster);
+  // Fall back to "localhost", which every control plane's certificate covers, for the user's own
+  // tunnel.
+  const [host = "localhost"] = directAddresses(options.state, cluster);
+  const client = await issueKubernetesAdminCertificate(k8s, {
+    commonName: `break-glass:${options.authorizer.principalOf(call).identity}`,
+    nowMs: Date.now(),
+  });
+  return {
+    clusterName: name,
+    contextName: name,
+    server: `https://${formatHostPort({ host, port: 6443 })}`,
+    ca: k8s.crt,
+    user: { kind: "certificate", client },
+  };
+}

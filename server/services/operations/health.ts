@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Runs the health gate for machine operations. @module */
+
+import { TOLERABLE_CHECKS } from "../../../controllers/health/checks.ts";
+import type { HealthGate, HealthReader } from "../../../controllers/health/gate.ts";
+import { refOf } from "../../../cosi/resource.ts";
+import { decoded, listResources, peekResource } from "../../../cosi/typed.ts";
+import { type Operation, refusal } from "./operation.ts";
+
+/** Lets the health gate read the server's state. */
+export function healthReaderOf({ state }: Operation): HealthReader {
+  return {
+    find: (type, key) => peekResource(state, type, key),
+    get: async (type, key) => decoded(type, await state.get(refOf(type, key))),
+    list: (type, selection) => listResources(state, type, selection?.labels),
+  };
+}
+
+/** Runs the health gate once. The gate tracks the stabilization period across calls. */
+export async function checkHealth(
+  operation: Operation,
+  gate: HealthGate,
+  failedBefore: readonly string[],
+): Promise<{ passed: boolean; reason: string; failing: string[] }> {
+  const { id, cluster, call: { signal } } = operation;
+  if (cluster === undefined) throw refusal(operation, "it is in no cluster");
+  const reader = healthReaderOf(operation);
+  const tolerated = TOLERABLE_CHECKS.filter((check) => failedBefore.includes(check));
+  const change = { change: "reboot", tolerated };
+  const { findings, verdict: { isPassed, reason } } = await gate.assess(id, change, reader, signal);
+  return { passed: isPassed, reason, failing: findings.map(({ check }) => check) };
+}

@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Locks, replaces and wipes cluster members by editing their MachineSetNode. Controllers do the
+ * rest.
+ *
+ * @module
+ */
+
+import { sh } from "../../../base/shell.ts";
+import { refOf, type Resource } from "../../../cosi/resource.ts";
+import { draftOf, listResources, peekResource } from "../../../cosi/typed.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import {
+  ANNOTATION_MACHINE_LOCKED,
+  ANNOTATION_REPLACE,
+  ANNOTATION_REPLACES,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_FROM_CLASS,
+  LABEL_MACHINE_REQUEST_SET,
+  LABEL_MACHINE_SET,
+  LABEL_STATIC_MACHINE,
+} from "../../../resources/labels.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
+import { type Operation, refusal, writeFor } from "./operation.ts";
+
+type Node = Resource<typeof MachineSetNode>;
+
+function getNode(operation: Operation): Node {
+  const node = peekResource(operation.state, MachineSetNode, operation.id);
+  if (node?.metadata.phase === "running") return node;
+  throw refusal(
+    operation,
+    node === undefined ? "it is in no cluster" : "it is leaving its cluster",
+  );
+}
+
+function getUnlocked(operation: Operation): Node {
+  const node = getNode(operation);
+  if (!(ANNOTATION_MACHINE_LOCKED in node.metadata.annotations)) return node;
+  throw refusal(operation, `it is locked; run "${sh`batuta ctl machine unlock ${operation.id}`}"`);
+}
+
+function listStaying({ state }: Operation, { metadata: { labels } }: Node): Node[] {
+  return listResources(state, MachineSetNode, {
+    [LABEL_MACHINE_SET]: labels[LABEL_MACHINE_SET] ?? "",
+  })
+    .filter(({ metadata }) => metadata.phase === "running");
+}
+
+/** Sets an annotation, or without a value removes it. */
+function annotate(
+  operation: Operation,
+  { metadata, spec }: Node,
+  name: string,
+  value?: string,
+): Promise<void> {
+  const { [name]: _, ...others } = metadata.annotations;
+  const annotations = value === undefined ? others : { ...others, [name]: value };
+  return writeFor(operation, "update", draftOf(MachineSetNode, metadata, { spec, annotations }));
+}
+
+/** Locks or unlocks a worker. */
+export async function setLocked(operation: Operation, isLocked: boolean): Promise<string[]> {
+  const node = getNode(operation);
+  if (isLocked && LABEL_CONTROL_PLANE_ROLE in node.metadata.labels) {
+    throw refusal(
+      operation,
+      'it is a control plane; "batuta ctl cluster pause" pauses the whole cluster',
+    );
+  }
+  await annotate(operation, node, ANNOTATION_MACHINE_LOCKED, isLocked ? "" : undefined);
+  return [
+    isLocked
+      ? "it is not changed, upgraded, repaired or removed"
+      : "it receives its pending changes, and may reboot for them",
+  ];
+}
+
+/** Requests a replacement by the named machine, or else by a machine of the set's class. */
+export async function replace(operation: Operation, successor: string): Promise<string[]> {
+  const { state, policy, call } = operation;
+  const node = getUnlocked(operation);
+  if (successor !== "") {
+    policy.check("get", refOf(MachineStatus, successor), call);
+    if (peekResource(state, MachineStatus, successor) === undefined) {
+      throw refusal(operation, `machine "${successor}" has not joined`);
+    }
+  } else if (!(LABEL_FROM_CLASS in node.metadata.labels)) {
+    throw refusal(operation, "its set has no class; name the new machine by --with");
+  }
+  await annotate(operation, node, ANNOTATION_REPLACE, successor);
+  return [
+    `${successor || "a free machine of its class"} is installed and takes its place`,
+    `then ${describeRemoval(operation, node)}`,
+    ...describeHold(operation),
+  ];
+}
+
+/** Cancels a requested replacement. */
+export async function cancelReplacement(operation: Operation): Promise<string[]> {
+  const node = getNode(operation);
+  const successors = listStaying(operation, node)
+    .filter(({ metadata }) => metadata.annotations[ANNOTATION_REPLACES] === operation.id);
+  await annotate(operation, node, ANNOTATION_REPLACE);
+  return [
+    "it stays in its machine set",
+    ...successors.map(({ metadata }) => `${metadata.id} has joined its set already`),
+  ];
+}
+
+/** Wipes a cluster member by removing it from its cluster, the only way that is safe for etcd. */
+export async function wipeMember(operation: Operation): Promise<string[]> {
+  const node = getUnlocked(operation);
+  const { labels } = node.metadata;
+  if (LABEL_CONTROL_PLANE_ROLE in labels && listStaying(operation, node).length === 1) {
+    throw refusal(
+      operation,
+      `it is the only control plane of cluster "${operation.cluster}"; replace it instead`,
+    );
+  }
+  await writeFor(operation, "teardown", draftOf(MachineSetNode, node.metadata, node));
+  return [
+    describeRemoval(operation, node),
+    ...describeHold(operation),
+    ...(LABEL_FROM_CLASS in labels
+      ? ["its machine set allocates another machine from its class"]
+      : []),
+  ];
+}
+
+function describeRemoval({ state, id, cluster }: Operation, node: Node): string {
+  const labels = peekResource(state, MachineStatus, id)?.metadata.labels ?? {};
+  const leaves = `it is drained, leaves cluster "${cluster}", and`;
+  if (LABEL_STATIC_MACHINE in labels) {
+    return `${leaves} its provider wipes all its disks (only its configuration and /var go ` +
+      `after "${sh`batuta ctl provider cordon ${id}`}")`;
+  }
+  // A machine from a provider's pool returns to the pool.
+  return labels[LABEL_MACHINE_REQUEST_SET] === node.metadata.labels[LABEL_MACHINE_SET]
+    ? `${leaves} its provider destroys it with its disks`
+    : `${leaves} loses its configuration and /var`;
+}
+
+function describeHold({ state, clock, cluster = "" }: Operation): string[] {
+  const hold = findHold(peekResource(state, ClusterMaintenance, cluster)?.spec, clock.nowMs());
+  return hold === undefined
+    ? []
+    : [`it may have to wait before it leaves: ${hold.blocker.message}`];
+}

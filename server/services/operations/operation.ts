@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The context and helpers that all machine operations (reboot, wipe, replace and others) share.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../../base/clock.ts";
+import { CodedError } from "../../../base/errors.ts";
+import type { SurveyPort } from "../../../controllers/etcd/survey.ts";
+import type { AccessPolicy } from "../../../cosi/remote/access_policy.ts";
+import type { StateCore } from "../../../cosi/state/core.ts";
+import type { ResourceDraft } from "../../../cosi/state/state.ts";
+import type { CallContext } from "../../../rpc/grpc/service.ts";
+import type { Authorizer } from "../../api/authorizer.ts";
+import type { MachineConnections } from "../../proxy/talos/connections.ts";
+import type { TalosProxy } from "../../proxy/talos/proxy.ts";
+import type { HealthPorts } from "../../../controllers/health/gate.ts";
+
+/** The parts of the server that operations use. */
+export interface OperationParts {
+  readonly state: StateCore;
+  readonly authorizer: Authorizer;
+  readonly policy: AccessPolicy;
+  readonly proxy: Pick<TalosProxy, "tell">;
+  readonly connections: Pick<MachineConnections, "use">;
+  /** The same object that the controllers use, because it is the key of the etcd mutex. */
+  readonly talos: SurveyPort & HealthPorts["talos"];
+  readonly kubernetes: HealthPorts["kubernetes"];
+  readonly clock: Pick<Clock, "nowMs">;
+}
+
+/** The context of one operation on one machine. */
+export interface Operation extends OperationParts {
+  readonly call: CallContext;
+  /** The operation's name in error messages, such as `reboot` in "Cannot reboot machine". */
+  readonly verb: string;
+  readonly id: string;
+  readonly cluster: string | undefined;
+  readonly dryRun: boolean;
+}
+
+/** The error for a refused operation. */
+export function refusal({ verb, id }: Operation, why: string): CodedError {
+  return new CodedError("failedPrecondition", `Cannot ${verb} machine "${id}": ${why}`);
+}
+
+/** Writes a resource with the caller's permissions, with the usual validation and audit record. */
+export async function writeFor(
+  { state, policy, call, dryRun }: Operation,
+  verb: "create" | "update" | "teardown",
+  draft: ResourceDraft,
+): Promise<void> {
+  const content = verb === "teardown" ? undefined : draft;
+  policy.check(verb, draft.metadata, call, content);
+  if (dryRun) return;
+  const record = policy.record?.(verb, draft.metadata, call, content);
+  if (verb === "create") await state.create(draft);
+  else if (verb === "update") await state.update(draft, { owner: "", expectedPhase: "running" });
+  else await state.teardown(draft.metadata);
+  record?.();
+}

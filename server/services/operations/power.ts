@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Reboots, shuts down and powers on machines, after checking maintenance windows and etcd quorum.
+ *
+ * @module
+ */
+
+import { create, toBinary } from "@bufbuild/protobuf";
+import { CodedError, codeOf } from "../../../base/errors.ts";
+import { sh } from "../../../base/shell.ts";
+import { withEtcdMutex } from "../../../controllers/etcd/mutex.ts";
+import { peekResource } from "../../../cosi/typed.ts";
+import type { PowerRequest } from "../../../proto/gen/batuta/operations_pb.ts";
+import { ShutdownRequestSchema } from "../../../proto/gen/talos/machine_pb.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { findMachineHold } from "../../../resources/maintenance/hold.ts";
+import { InfraMachineConfig } from "../../../resources/provider/infra_machine_config.ts";
+import { switchOn } from "./provider_power.ts";
+import { type Operation, refusal } from "./operation.ts";
+import { countVoters, hasMember, sendAsUnavailable } from "./voters.ts";
+import { isQuorum } from "../../../controllers/etcd/quorum.ts";
+import { whyApiWouldStop } from "./api_servers.ts";
+
+type Urgency = Pick<PowerRequest, "now" | "force">;
+
+/** Reboots a machine. */
+export async function reboot(operation: Operation, urgency: Urgency): Promise<string[]> {
+  const ofEtcd = await takeDown(operation, "Reboot", urgency, new Uint8Array());
+  return [
+    operation.cluster === undefined ? "it reboots" : "it reboots; it is not drained first",
+    ...ofEtcd,
+  ];
+}
+
+/** Drains and shuts down a machine. */
+export async function shutDown(operation: Operation, urgency: Urgency): Promise<string[]> {
+  const { state, id, cluster } = operation;
+  const { force } = urgency;
+  const request = toBinary(ShutdownRequestSchema, create(ShutdownRequestSchema, { force }));
+  const ofEtcd = await takeDown(operation, "Shutdown", urgency, request);
+  return [
+    ...(cluster === undefined ? [] : [force ? "it is not drained first" : "it is drained first"]),
+    ...ofEtcd,
+    peekResource(state, InfraMachineConfig, id) === undefined
+      ? "the server cannot switch it on again"
+      : `"${sh`batuta ctl machine power-on ${id}`}" switches it on again`,
+  ];
+}
+
+/** Powers a machine on through its static provider. */
+export async function powerOn(
+  { state, authorizer, call, id, cluster, dryRun }: Operation,
+): Promise<string[]> {
+  await switchOn(state, id, dryRun);
+  const event = {
+    type: "update",
+    resourceType: InfraMachineConfig.type,
+    resourceId: id,
+    cluster,
+  } as const;
+  if (!dryRun) {
+    authorizer.audit(call, authorizer.principalOf(call), {
+      ...event,
+      details: { machine: { power: "on" } },
+    });
+  }
+  return ["its provider switches it on"];
+}
+
+/** Sends the request, and returns its effects on etcd and the Kubernetes API. */
+async function takeDown(
+  operation: Operation,
+  method: "Reboot" | "Shutdown",
+  { now, force }: Urgency,
+  request: Uint8Array,
+): Promise<string[]> {
+  const { state, talos, clock, id, cluster = "", dryRun } = operation;
+  const anyway = (flag: string) =>
+    `"${sh`batuta ctl machine ${method.toLowerCase()} ${id} ${flag}`}" overrides this check`;
+  const machine = peekResource(state, Machine, id);
+  if (!machine?.spec.connected) {
+    const [code, why] = machine === undefined
+      ? ["notFound", "has not joined"] as const
+      : ["unavailable", "is not connected"] as const;
+    throw new CodedError(code, refusal(operation, `it ${why}`).message);
+  }
+  const hold = findMachineHold(
+    peekResource(state, ClusterMaintenance, cluster)?.spec,
+    id,
+    clock.nowMs(),
+  );
+  if (hold !== undefined && !now && !force) {
+    throw refusal(operation, `${hold.blocker.message}; ${anyway("--now")}`);
+  }
+  if (dryRun && lacksMaintenancePowerApi(operation)) throw unsupported(operation);
+  const send = () => sendPowerRequest(operation, method, request);
+  if (!hasMember(operation)) return dryRun ? [] : await send().then(() => []);
+  // A forced request skips the etcd mutex: it may be needed to unblock the operation that holds it.
+  if (force && !dryRun) return await sendAsUnavailable(operation, send).then(() => []);
+  const judge = async (): Promise<string[]> => {
+    const { all, left: remaining } = await countVoters(operation);
+    const left = remaining.length;
+    if (isQuorum(left, all)) {
+      const effect = `etcd keeps its quorum, with ${left} of ${all} members`;
+      const outage = await whyApiWouldStop(operation, remaining);
+      if (outage === undefined) return [effect];
+      if (force) return [effect, "the Kubernetes API stops until it is back"];
+      throw refusal(operation, `${outage}; ${anyway("--force")}`);
+    }
+    // With one control plane, downtime cannot be avoided. With several, the operator can wait.
+    if (all === 1 || force) return ["etcd and the Kubernetes API stop until it is back"];
+    throw refusal(
+      operation,
+      `etcd of cluster "${cluster}" would have no quorum, with ${left} of ${all} members; ${
+        anyway("--force")
+      }`,
+    );
+  };
+  return dryRun ? await judge() : await withEtcdMutex(talos, cluster, async () => {
+    const effects = await judge();
+    await sendAsUnavailable(operation, send);
+    return effects;
+  });
+}
+
+async function sendPowerRequest(
+  operation: Operation,
+  method: string,
+  request: Uint8Array,
+): Promise<void> {
+  const { proxy, call, id } = operation;
+  try {
+    await proxy.tell(call, id, `/machine.MachineService/${method}`, request);
+  } catch (error) {
+    if (codeOf(error) !== "unimplemented") throw error;
+    throw unsupported(operation);
+  }
+}
+
+/** Whether Talos lacks the call in maintenance mode. Only a dry run needs to predict this. */
+function lacksMaintenancePowerApi({ state, id }: Operation): boolean {
+  const status = peekResource(state, MachineStatus, id)?.spec;
+  return status?.maintenance === true && Number(/^v?1\.(\d+)/.exec(status.talosVersion)?.[1]) < 13;
+}
+
+function unsupported(operation: Operation): CodedError {
+  const why = "in maintenance mode this needs Talos 1.13 or later; use its power switch";
+  return new CodedError("unimplemented", refusal(operation, why).message);
+}

@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual } from "node:assert/strict";
+import { startHarness } from "../../../cosi/testing.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_MACHINE_REQUEST,
+  LABEL_STATIC_MACHINE,
+} from "../../../resources/labels.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
+import { leftBehind } from "./release.ts";
+
+Deno.test("leftBehind() reports that a provider wipes or destroys the disks", async () => {
+  await using harness = startHarness();
+  const told = [];
+  for (const [at, label] of ["rack", LABEL_STATIC_MACHINE, LABEL_MACHINE_REQUEST].entries()) {
+    const id = `m${at}`;
+    await harness.create(Machine, id, {}, { labels: { [label]: "r" } });
+    await harness.create(ClusterMachine, id, {}, { labels: { [LABEL_CLUSTER]: "c" } });
+    const member = await harness.eventually(ClusterMachine, id);
+    const lines = leftBehind(await harness.state(), member, false);
+    told.push(/its provider (\w+)/.exec(lines.join())?.[1]);
+  }
+  deepStrictEqual(told, [undefined, "wipes", "destroys"]);
+});

@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The gRPC handlers of machine operations, for `batuta ctl`, the web interface and Omni API
+ * clients.
+ *
+ * @module
+ */
+
+import { parseMachineId } from "../../../base/ids.ts";
+import { CodedError } from "../../../base/errors.ts";
+import { retryOnConflict } from "../../../base/retry_on_conflict.ts";
+import { withEtcdMutex } from "../../../controllers/etcd/mutex.ts";
+import { createHealthGate } from "../../../controllers/health/gate.ts";
+import { peekResource } from "../../../cosi/typed.ts";
+import {
+  MachineOperationService,
+  type PowerRequest,
+} from "../../../proto/gen/batuta/operations_pb.ts";
+import { MaintenanceTaskStatusSpec_Step as Step } from "../../../proto/gen/batuta/installation_pb.ts";
+import { MaintenanceLifecycleRequest_Operation as LifecycleOperation } from "../../../proto/gen/omni/management_pb.ts";
+import { satisfies } from "../../../resources/auth/roles.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { type CallContext, implementService, type Service } from "../../../rpc/grpc/service.ts";
+import type { ManagementHandlers } from "../../api/management.ts";
+import { findNodes } from "../../proxy/talos/nodes.ts";
+import type { Operation, OperationParts } from "./operation.ts";
+import { wipeDisks } from "./disks.ts";
+import { checkHealth } from "./health.ts";
+import { followTask, startTask } from "./lifecycle.ts";
+import { cancelReplacement, replace, setLocked, wipeMember } from "./membership.ts";
+import { powerOn, reboot, shutDown } from "./power.ts";
+import { release } from "./release.ts";
+
+interface Request {
+  readonly machine: string;
+  readonly dryRun: boolean;
+}
+
+type Work<R> = (operation: Operation, request: R) => Promise<string[]>;
+
+/** Authorizes first, because even a refusal reveals information about the machine. */
+function begin(
+  parts: OperationParts,
+  call: CallContext,
+  verb: string,
+  { machine, dryRun }: Request,
+  role: "Reader" | "Operator" = "Operator",
+): Operation {
+  const { state, authorizer } = parts;
+  const id = machine.trim().toLowerCase();
+  const member = peekResource(state, ClusterMachine, id) ?? peekResource(state, MachineSetNode, id);
+  const cluster = member?.metadata.labels[LABEL_CLUSTER];
+  // Without accounts, anonymous callers reach only methods whose writes they could make directly.
+  if (authorizer.mode !== "exposed") {
+    authorizer.require(authorizer.principalOf(call), role, cluster);
+  }
+  return { ...parts, call, verb, id, cluster, dryRun };
+}
+
+function readId(field: string, text: string): string {
+  const id = parseMachineId(text.trim());
+  if (id !== undefined) return id;
+  throw new CodedError(
+    "invalidArgument",
+    `Cannot choose a machine: ${field} must be a UUID: got ${JSON.stringify(text.slice(0, 80))}`,
+  );
+}
+
+/**
+ * Serializes per cluster, so that two control planes are not each removed because the other
+ * remains.
+ */
+function withClusterMutex(
+  operation: Operation,
+  readAndWrite: () => Promise<string[]>,
+): Promise<string[]> {
+  return withEtcdMutex(
+    operation.state,
+    operation.cluster ?? "",
+    () => retryOnConflict(readAndWrite),
+  );
+}
+
+/** Creates `batuta.MachineOperationService`. */
+export function createOperationService(parts: OperationParts): Service {
+  const serve =
+    <R extends Request>(verb: string, work: Work<R>) => async (request: R, call: CallContext) => {
+      const machine = readId("machine", request.machine);
+      const role = verb === "release" && request.dryRun ? "Reader" : "Operator";
+      return {
+        effects: await work(begin(parts, call, verb, { ...request, machine }, role), request),
+      };
+    };
+  const write = <R extends Request>(verb: string, work: Work<R>) =>
+    serve<R>(
+      verb,
+      (operation, request) => withClusterMutex(operation, () => work(operation, request)),
+    );
+  const healthGate = createHealthGate(parts);
+  return implementService(MachineOperationService, {
+    checkHealth: ({ machine, tolerated }, call) => {
+      const request = { machine: readId("machine", machine), dryRun: true };
+      return checkHealth(begin(parts, call, "check", request), healthGate, tolerated);
+    },
+    reboot: serve<PowerRequest>("reboot", reboot),
+    shutdown: serve<PowerRequest>("shut down", shutDown),
+    powerOn: write("power on", powerOn),
+    lock: write("lock", (operation) => setLocked(operation, true)),
+    unlock: write("unlock", (operation) => setLocked(operation, false)),
+    replace: write(
+      "replace",
+      (operation, { successor }) => replace(operation, successor && readId("successor", successor)),
+    ),
+    cancelReplacement: write("keep", cancelReplacement),
+    wipe: serve(
+      "wipe",
+      (operation, { disks }) =>
+        operation.cluster === undefined || disks.length > 0
+          ? wipeDisks(operation, disks)
+          : withClusterMutex(operation, () => wipeMember(operation)),
+    ),
+    release: write("release", (operation, { loseEtcd }) => release(operation, loseEtcd)),
+  });
+}
+
+/** MachinePowerOff and MachinePowerOn of the Omni API, which has no force option. */
+export function powerHandlers(parts: OperationParts): ManagementHandlers {
+  const { state, authorizer } = parts;
+  return {
+    machinePowerOff: async ({ machineId }, call) => {
+      const maySee = (cluster?: string) =>
+        satisfies(authorizer.permissionsOn(authorizer.principalOf(call), cluster).role, "Reader");
+      for (const node of findNodes(state, { cluster: undefined, names: [machineId] }, maySee)) {
+        await shutDown(
+          begin(parts, call, "shut down", { machine: node.machineId, dryRun: false }),
+          { now: false, force: false },
+        );
+      }
+      return {};
+    },
+    machinePowerOn: async ({ machineId }, call) => {
+      await powerOn(begin(parts, call, "power on", { machine: machineId, dryRun: false }));
+      return {};
+    },
+  };
+}
+
+/** The Omni API's calls that install or upgrade a machine in maintenance mode. */
+export function lifecycleHandlers(parts: OperationParts): ManagementHandlers {
+  const on = (call: CallContext, verb: string, machineId: string) =>
+    begin(parts, call, verb, { machine: readId("machine_id", machineId), dryRun: false });
+  return {
+    maintenanceLifecycle: async function* ({ machineId, operation: kind, version, disk }, call) {
+      const isInstall = kind === LifecycleOperation.INSTALL;
+      const operation = on(call, isInstall ? "install Talos on" : "upgrade", machineId);
+      if (!isInstall && (kind !== LifecycleOperation.UPGRADE || disk !== "")) {
+        const message = "The operation must be INSTALL with a disk, or UPGRADE without a disk";
+        throw new CodedError("invalidArgument", message);
+      }
+      const request = await startTask(operation, isInstall ? { version, disk } : { version });
+      for await (const message of followTask(operation, request)) yield { message };
+    },
+    // This older call returns when the upgrade has started.
+    maintenanceUpgrade: async ({ machineId, version }, call) => {
+      const operation = on(call, "upgrade", machineId);
+      const request = await startTask(operation, { version });
+      await Array.fromAsync(followTask(operation, request, Step.INSTALL));
+      return {};
+    },
+  };
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import assert from "node:assert/strict";
+import { systemClock } from "../../../base/clock.ts";
+import { putResource } from "../../../cosi/typed.ts";
+import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_MACHINE_REQUEST_SET,
+  LABEL_MACHINE_SET,
+  LABEL_STATIC_MACHINE,
+  LABEL_WORKER_ROLE,
+} from "../../../resources/labels.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { createClient } from "../../../rpc/client.ts";
+import { startAuthTestServer } from "../../api/testing_auth_server.ts";
+import { createOperationService } from "./service.ts";
+
+const MEMBER = "1d4f0c6e-0000-4000-8000-000000000001";
+const FREE = "1d4f0c6e-0000-4000-8000-000000000002";
+
+async function startOperationService() {
+  const never = () => assert.fail("a machine was called");
+  const ports = {
+    proxy: { tell: never },
+    connections: { use: never },
+    talos: { etcdStatus: never, etcdMembers: never, readComponents: never },
+    kubernetes: { health: never, readNodeEvidence: never },
+    clock: systemClock,
+  };
+  const gated = startAuthTestServer({
+    extend: (policy, parts) => ({
+      policy,
+      services: [createOperationService({ ...parts, ...ports, policy })],
+    }),
+  });
+  const { state } = gated;
+  const labels = { [LABEL_CLUSTER]: "a", [LABEL_MACHINE_SET]: "a-w", [LABEL_WORKER_ROLE]: "" };
+  await putResource(state, Cluster, { id: "a", spec: {} });
+  await putResource(state, MachineSet, { id: "a-w", spec: {}, labels });
+  await putResource(state, MachineSetNode, { id: MEMBER, spec: {}, labels });
+  await putResource(state, MachineStatus, { id: FREE, spec: {} });
+  const { channel } = await gated.as("operator@example.com", "Operator");
+  return { ...gated, operations: createClient(MachineOperationService, channel) };
+}
+
+Deno.test("wipe and replace report the provider's actions and a cluster pause", async () => {
+  await using site = await startOperationService();
+  const request = { machine: MEMBER, successor: FREE, dryRun: true };
+  const bothTell = async (words: RegExp): Promise<void> => {
+    assert.match((await site.operations.wipe(request)).effects.join(), words);
+    assert.match((await site.operations.replace(request)).effects.join(), words);
+  };
+  const cases = [
+    [LABEL_STATIC_MACHINE, "", /provider wipes all its disks/],
+    [LABEL_MACHINE_REQUEST_SET, "a-w", /provider destroys it/],
+    [LABEL_MACHINE_REQUEST_SET, "pool", /and \/var$/],
+  ] as const;
+  for (const [label, value, words] of cases) {
+    const labels = { [label]: value };
+    await putResource(site.state, MachineStatus, { id: MEMBER, spec: {}, labels });
+    await bothTell(words);
+  }
+  await putResource(site.state, ClusterMaintenance, { id: "a", spec: { pause: {} } });
+  await bothTell(/wait.*paused/);
+});
+
+Deno.test("operations are in the audit log, and their dry runs are not", async () => {
+  await using site = await startOperationService();
+  for (const method of ["lock", "unlock", "wipe"] as const) {
+    for (const dryRun of [true, false]) await site.operations[method]({ machine: MEMBER, dryRun });
+  }
+  assert.deepEqual(
+    site.events.filter(({ resourceId }) => resourceId === MEMBER).map(({ type }) => type),
+    ["update", "update", "teardown"],
+  );
+});

@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Keeps a Talos API session with each connected machine and copies its resources into the state.
+ *
+ * The copies of a disconnected machine stay until its Machine resource is deleted.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../base/clock.ts";
+import { codeOf, formatError } from "../../base/errors.ts";
+import type { Logger } from "../../base/log.ts";
+import { backoffMs } from "../../base/retry.ts";
+import type { TalosCachePort } from "../../controllers/talos/session.ts";
+import type { SessionHealth, SessionHealthPort } from "../../controllers/talos/session_status.ts";
+import type { Observation } from "../../cosi/observation.ts";
+import type { StateCore } from "../../cosi/state/core.ts";
+import type { CachedKind } from "../../talos/reflector.ts";
+import type { readTalosVersion } from "../../talos/api.ts";
+import type { TalosSessions } from "../../talos/session.ts";
+import { canReuseSession, hasSameCredentials, type TalosTarget } from "../../talos/target.ts";
+import { createCachedCopies } from "./copies.ts";
+import { followSession } from "./session.ts";
+import { createSessionStartLimiter, type SessionStartLimiter } from "./starts.ts";
+
+export interface TalosCacheOptions {
+  readonly state: StateCore;
+  readonly sessions: TalosSessions;
+  readonly askVersion: typeof readTalosVersion;
+  /** The kinds to copy, with their namespaces on the machine. */
+  readonly kinds: readonly CachedKind[];
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** The mirror as the controllers and the server see it. */
+export interface TalosCache extends TalosCachePort, SessionHealthPort {
+  /** Whether sessions wait for their turn to start, or many are starting. */
+  readonly isBusy: () => boolean;
+  close(): Promise<void>;
+}
+
+interface Following {
+  /** Renewed credentials take effect with the next connection. */
+  target: TalosTarget;
+  readonly isNewBoot: boolean;
+  readonly stop: AbortController;
+  ended: Promise<void>;
+}
+
+/** A session needs five round trips to start. At 100 ms each, this concurrency fills one core. */
+const STARTS = { atOnce: 128, burst: 16, timeoutMs: 10_000, laterMs: 120_000 };
+
+const BACKOFF = { initialMs: 1_000, maximumMs: 60_000 };
+
+/** Creates a mirror without any sessions. */
+export function createTalosCache(options: TalosCacheOptions): TalosCache {
+  const following = new Map<string, Following>();
+  const ending = new Map<string, Promise<void>>();
+  const copies = createCachedCopies(options.state);
+  const health = createHealthBoard();
+  const starts = createSessionStartLimiter({ ...STARTS, clock: options.clock });
+  const end = (machineId: string): Promise<void> => {
+    const entry = following.get(machineId);
+    if (entry === undefined) return ending.get(machineId) ?? Promise.resolve();
+    following.delete(machineId);
+    entry.stop.abort();
+    const ended = entry.ended.finally(() => {
+      if (ending.get(machineId) === ended) ending.delete(machineId);
+    });
+    ending.set(machineId, ended);
+    return ended;
+  };
+  const stopFollowing = async (machineId: string): Promise<void> => {
+    const ended = end(machineId);
+    options.sessions.close(machineId);
+    await ended;
+  };
+  return {
+    follow: (target) => {
+      const present = following.get(target.machineId);
+      if (present !== undefined && canReuseSession(present.target, target)) {
+        const isSettled = hasSameCredentials(present.target, target) ||
+          health.isConnected(target.machineId);
+        present.target = target;
+        // A machine that does not answer may need the new credentials.
+        if (isSettled) return;
+      }
+      const before = end(target.machineId);
+      const isNewBoot = (health.bootOf(target.machineId) ?? target.boot) !== target.boot;
+      // A missing entry means the same, and triggers no controller when thousands reconnect after a
+      // restart.
+      if (health.has(target.machineId)) health.put(target.machineId, unknownOf(target));
+      const stop = new AbortController();
+      const entry: Following = { target, isNewBoot, stop, ended: Promise.resolve() };
+      // Wait for the old session to end, so that it cannot write after the new one has started.
+      entry.ended = before.then(() => followMachine(entry, options, copies, health, starts));
+      following.set(target.machineId, entry);
+    },
+    pause: (machineId) => {
+      const present = following.get(machineId);
+      if (present === undefined) return;
+      void stopFollowing(machineId);
+      health.put(machineId, unknownOf(present.target));
+    },
+    forget: async (machineId) => {
+      await stopFollowing(machineId);
+      await copies.removeMachine(machineId);
+      health.remove(machineId);
+    },
+    isBusy: starts.isBusy,
+    observe: ({ signal }) => health.observe(signal),
+    close: async () => {
+      await Promise.all([...following.keys()].map(stopFollowing));
+    },
+  };
+}
+
+type Copies = ReturnType<typeof createCachedCopies>;
+type HealthBoard = ReturnType<typeof createHealthBoard>;
+
+async function followMachine(
+  following: Following,
+  options: TalosCacheOptions,
+  copies: Copies,
+  health: HealthBoard,
+  starts: SessionStartLimiter,
+): Promise<void> {
+  const { clock, log } = options;
+  const { isNewBoot, stop: { signal } } = following;
+  for (let attempt = 1; !signal.aborted; attempt++) {
+    const endStart = await starts.begin(signal, { group: following.target.credentials?.ca });
+    const { target } = following;
+    const { machineId } = target;
+    try {
+      signal.throwIfAborted();
+      await followSession(target, { options, copies, starts, isNewBoot, signal }, (told) => {
+        attempt = 0;
+        endStart();
+        // The copies are now up to date, except for the deferred kinds.
+        health.put(machineId, { ...unknownOf(target), connected: true, ...told });
+      });
+    } catch (error) {
+      if (signal.aborted) return;
+      const credentialsRefused = isRefusal(error);
+      const lastError = formatError(error);
+      health.put(machineId, { ...unknownOf(target), lastError, credentialsRefused });
+      log.debug("machine session ended", { machine: machineId, attempt, error });
+    } finally {
+      endStart();
+    }
+    await clock.sleep(backoffMs(Math.max(attempt, 1), BACKOFF), signal);
+  }
+}
+
+/** The health of a session that has not started yet, or has ended. */
+function unknownOf({ boot }: TalosTarget): SessionHealth {
+  return {
+    boot,
+    connected: false,
+    isAuthenticated: false,
+    lastError: "",
+    credentialsRefused: false,
+    architecture: "",
+  };
+}
+
+/**
+ * Whether the machine uses a different PKI: it rejected the server's certificate, or the server
+ * rejected the machine's.
+ */
+function isRefusal(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  const code = codeOf(error);
+  // The channel wraps a refusal as `unavailable`, and errors of the TLS library have only a text.
+  return code === "unauthenticated" || code === "permissionDenied" ||
+    code === undefined && /certificate|CERT_|self-signed/i.test(error.message) ||
+    isRefusal(error.cause);
+}
+
+/** Holds the health of all sessions and tells observers of changes. */
+function createHealthBoard() {
+  const board = new Map<string, SessionHealth>();
+  const observers = new Set<(id: string) => void>();
+  const changed = (id: string): void => observers.forEach((observer) => observer(id));
+  return {
+    has: (id: string): boolean => board.has(id),
+    bootOf: (id: string): string | undefined => board.get(id)?.boot,
+    isConnected: (id: string): boolean => board.get(id)?.connected ?? false,
+    put: (id: string, value: SessionHealth): void => {
+      const before = board.get(id);
+      const isSame = before?.boot === value.boot && before.connected === value.connected &&
+        before.isAuthenticated === value.isAuthenticated &&
+        before.lastError === value.lastError &&
+        before.credentialsRefused === value.credentialsRefused &&
+        before.architecture === value.architecture;
+      if (isSame) return;
+      board.set(id, value);
+      changed(id);
+    },
+    remove: (id: string): void => {
+      if (board.delete(id)) changed(id);
+    },
+    async *observe(signal: AbortSignal): AsyncGenerator<Observation<SessionHealth>> {
+      const pending = new Set(board.keys());
+      let wake = Promise.withResolvers<void>();
+      const observer = (id: string): void => {
+        pending.add(id);
+        wake.resolve();
+      };
+      const onAbort = (): void => wake.resolve();
+      observers.add(observer);
+      signal.addEventListener("abort", onAbort, { once: true });
+      try {
+        while (!signal.aborted) {
+          for (const id of pending) {
+            pending.delete(id);
+            const value = board.get(id);
+            yield value === undefined ? { kind: "gone", id } : { kind: "observed", id, value };
+          }
+          if (pending.size > 0 || signal.aborted) continue;
+          wake = Promise.withResolvers<void>();
+          await wake.promise;
+        }
+      } finally {
+        observers.delete(observer);
+        signal.removeEventListener("abort", onAbort);
+      }
+    },
+  };
+}

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { systemClock } from "../../base/clock.ts";
+import { CodedError } from "../../base/errors.ts";
+import { silentLogger } from "../../base/log.ts";
+import { openState } from "../../cosi/state/core.ts";
+import { openMemoryStore } from "../../cosi/store/memory.ts";
+import { TalosVersion } from "../../resources/talos_cache/version.ts";
+import type { TalosVersionReply } from "../../talos/api.ts";
+import type { TalosSession } from "../../talos/session.ts";
+import type { TalosTarget } from "../../talos/target.ts";
+import { createTalosCache } from "./talos_cache.ts";
+
+const TARGET: TalosTarget = { machineId: "m", address: "fdae::2", boot: "boot-1" };
+const ANSWER: TalosVersionReply = { tag: "v1.12.10", arch: "amd64", platform: "metal" };
+
+/** A mirror of fake machines that have only a version, which they report on demand. */
+async function startFixture(failure?: CodedError) {
+  const state = await openState({ store: openMemoryStore() });
+  const opened: string[] = [];
+  const answers: PromiseWithResolvers<TalosVersionReply>[] = [];
+  const updates = { arrived: Promise.withResolvers<void>() };
+  const notify = (): void => {
+    updates.arrived.resolve();
+    updates.arrived = Promise.withResolvers();
+  };
+  const refusal = new CodedError("permissionDenied", "resource type is not supported");
+  const channel: Pick<TalosSession["channel"], "connect" | "subscribe"> = {
+    connect: () => failure ? Promise.reject(failure) : Promise.resolve(),
+    subscribe: (_path, _request, events) => {
+      events.onEnd(failure ?? refusal);
+      return { pause: () => {}, resume: () => {}, cancel: () => {} };
+    },
+  };
+  const mirror = createTalosCache({
+    state,
+    sessions: {
+      open: ({ boot }) => {
+        opened.push(boot);
+        return {
+          machine: {} as TalosSession["machine"],
+          images: {} as TalosSession["images"],
+          lifecycle: {} as TalosSession["lifecycle"],
+          state: {} as TalosSession["state"],
+          channel: channel as TalosSession["channel"],
+          isAuthenticated: () => false,
+        };
+      },
+      close: () => {},
+      closeAll: () => {},
+    },
+    askVersion: () => {
+      const answer = Promise.withResolvers<TalosVersionReply>();
+      answers.push(answer);
+      notify();
+      return answer.promise;
+    },
+    kinds: [{ namespace: "runtime", type: TalosVersion.type }],
+    clock: systemClock,
+    log: silentLogger,
+  });
+  const stop = new AbortController();
+  const told: string[] = [];
+  const observing = (async () => {
+    for await (const observation of mirror.observe({ signal: stop.signal })) {
+      if (observation.kind !== "observed") continue;
+      const { boot, connected, credentialsRefused } = observation.value;
+      told.push(`${boot} ${connected ? "up" : credentialsRefused ? "refused" : "down"}`);
+      notify();
+    }
+  })();
+  return {
+    mirror,
+    opened,
+    told,
+    answer: (index: number) => answers[index]?.resolve(ANSWER),
+    until: async (isTrue: () => boolean) => {
+      while (!isTrue()) await updates.arrived.promise;
+    },
+    asked: () => answers.length,
+    [Symbol.asyncDispose]: async () => {
+      for (const { resolve } of answers) resolve(ANSWER);
+      await mirror.close();
+      stop.abort();
+      await observing;
+      await state.close();
+    },
+  };
+}
+
+Deno.test("a replaced session no longer reports its health", async () => {
+  await using fixture = await startFixture();
+  const { mirror, told, opened } = fixture;
+  mirror.follow(TARGET);
+  await fixture.until(() => fixture.asked() === 1);
+  mirror.pause(TARGET.machineId);
+  mirror.follow(TARGET);
+  // The new session waits for the old one, which is still writing what it has read.
+  deepStrictEqual(opened, ["boot-1"]);
+  fixture.answer(0);
+  await fixture.until(() => fixture.asked() === 2);
+  strictEqual(told.includes("boot-1 up"), false);
+  fixture.answer(1);
+  await fixture.until(() => told.at(-1) === "boot-1 up");
+});
+
+Deno.test("a rebooted machine is not connected until its resources are copied again", async () => {
+  await using fixture = await startFixture();
+  const { mirror, told } = fixture;
+  mirror.follow(TARGET);
+  await fixture.until(() => fixture.asked() === 1);
+  fixture.answer(0);
+  await fixture.until(() => told.at(-1) === "boot-1 up");
+  mirror.follow({ ...TARGET, boot: "boot-2" });
+  await fixture.until(() => fixture.asked() === 2);
+  await fixture.until(() => told.at(-1) === "boot-2 down");
+  fixture.answer(1);
+  await fixture.until(() => told.at(-1) === "boot-2 up");
+});
+
+Deno.test("a machine of a foreign cluster is reported as refusing, an unreachable one is not", async () => {
+  const causes = {
+    refused: new CodedError("unauthenticated", "The machine runs in another cluster"),
+    down: new CodedError("unavailable", "Cannot dial: connection refused"),
+  };
+  for (const [expected, cause] of Object.entries(causes)) {
+    await using fixture = await startFixture(
+      new CodedError("unavailable", "Cannot reach the machine", { cause }),
+    );
+    fixture.mirror.follow(TARGET);
+    await fixture.until(() => fixture.told.length > 0);
+    strictEqual(fixture.told[0], `boot-1 ${expected}`);
+  }
+});
