@@ -25,7 +25,7 @@ export interface Terminal {
   /** Runs a command that must succeed, and returns its output. */
   run(line: string, input?: string): Promise<string>;
   /** Runs a command that must fail, and returns its output. */
-  fail(line: string): Promise<string>;
+  fail(line: string, input?: string): Promise<string>;
 }
 
 /** Opens a terminal in a directory, isolated from the caller's own configuration. */
