@@ -14,6 +14,7 @@ import type { PeerTable } from "../link/peers.ts";
 import type { ConfigPatch } from "../resources/config/config_patch.ts";
 import type { TalosApi } from "../talos/api.ts";
 import type { OpenDedicatedSession } from "../talos/dedicated_session.ts";
+import type { ChangePort } from "./changes/port.ts";
 import type { SchematicPort } from "./config/image/schematic_change.ts";
 import { etcdBackupController } from "./backup/etcd_backup.ts";
 import { etcdBackupEncryptionController } from "./backup/etcd_backup_encryption.ts";
@@ -119,7 +120,7 @@ import { machineExtensionsStatusController } from "./upgrade/machine_extensions_
 import { machineUpgradeController } from "./upgrade/machine_upgrade.ts";
 import { maintenanceTaskController } from "./upgrade/maintenance_task.ts";
 import { machineUpgradeStatusController } from "./upgrade/machine_upgrade_status.ts";
-import { type ReleasePorts, releaseStatusController } from "./release/release_status.ts";
+import { releaseStatusController } from "./release/release_status.ts";
 import { talosUpgradeStatusController } from "./upgrade/talos_upgrade_status.ts";
 import type { UpgradePorts } from "./upgrade/upgrade_calls.ts";
 import { clusterCanariesController } from "./verification/cluster_canaries.ts";
@@ -144,7 +145,7 @@ export interface Adapters
   readonly schematics: SchematicPort;
   readonly providers: ProviderPort;
   readonly lastLogLines: UpgradePorts["lastLogLines"];
-  readonly followChannel: ReleasePorts["followChannel"];
+  readonly changes: ChangePort;
   readonly teardown: TeardownPort;
   readonly nodes: NodePort;
   readonly annotateCluster: ImportPorts["annotateCluster"];

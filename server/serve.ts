@@ -24,6 +24,7 @@ import { type ApiPort, openApiPort } from "./start/api_port.ts";
 import { formatHostPort } from "../lang/host_port.ts";
 import type { Config } from "./config/parse_config.ts";
 import { openAuditLog } from "./start/audit_log.ts";
+import { openWritePath } from "./start/change_sets.ts";
 import { keepClockCheckpoint } from "./start/clock_checkpoint.ts";
 import { type Context, inBackground } from "./start/context.ts";
 import { keepAgeingHistories } from "./start/histories.ts";
@@ -172,7 +173,9 @@ async function startParts(
   const registryPort = context.bundles && await (await import("./start/registry.ts"))
     .startRegistry(context, context.bundles, state, machines.tunnel.net);
   const kubernetes = openKubernetesAccess(context, state, machines.tunnel.net);
-  const runtime = startControllers(context, { state, backend }, machines, kubernetes);
+  const isIdle = (): boolean => runtime.isIdle;
+  const writes = openWritePath(context, apiPort.authorizer, state, machines, isIdle);
+  const runtime = startControllers(context, { state, backend }, machines, kubernetes, writes);
   startFleetMetrics(context, state, machines.talos);
   const provisionPort = openProvision(context, state, material, machines, audit);
   if (config.netboot.enabled) (await import("./start/netboot.ts")).startNetboot(context, state);
@@ -183,6 +186,7 @@ async function startParts(
     machines,
     kubernetes,
     runtime,
+    writes,
     audit,
   );
   log.info("server started", {

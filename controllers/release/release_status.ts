@@ -13,6 +13,7 @@ import {
   every,
   type FactsOf,
   group,
+  many,
   one,
   outside,
   quiet,
@@ -20,16 +21,19 @@ import {
   unread,
 } from "../../cosi/inputs.ts";
 import type { Resource } from "../../cosi/resource.ts";
+import { draftOf } from "../../cosi/typed.ts";
 import { KubernetesUpgradeStatusSpec_Phase as Phase } from "../../proto/gen/omni/specs_pb.ts";
 import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery_status.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
 import { KubernetesUpgradeStatus } from "../../resources/kubernetes/kubernetes_upgrade_status.ts";
 import { KubernetesVersion } from "../../resources/kubernetes/kubernetes_version.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../resources/maintenance/hold.ts";
 import { releaseDelayOf } from "../../resources/release/channel.ts";
 import { ClusterReleaseStatus } from "../../resources/release/cluster_release_status.ts";
+import { RiskAcknowledgement } from "../../resources/risk/risk.ts";
 import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
 import { ownsCluster, StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import {
@@ -37,18 +41,14 @@ import {
   TalosUpgradeStatus,
 } from "../../resources/talos/talos_upgrade_status.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
+import type { ChangePort } from "../changes/port.ts";
 import { clusterLockOf } from "../rollout/slot_state.ts";
-import type { Versions } from "./newer_versions.ts";
 import { type ChannelUpgrade, planRelease } from "./release_plan.ts";
 
 /** The dependencies of release channels. */
 export interface ReleasePorts {
   readonly clock: Clock;
-  /**
-   * Writes a cluster's versions. Throws `invalidArgument` for versions that a client could not
-   * write, and `conflict` if the cluster has changed since it was read.
-   */
-  readonly followChannel: (cluster: Resource<typeof Cluster>, versions: Versions) => Promise<void>;
+  readonly changes: Pick<ChangePort, "write">;
 }
 
 /** The inputs that are read only for a cluster with a channel. */
@@ -59,6 +59,7 @@ const PRECONDITIONS = {
   kubernetes: one(KubernetesUpgradeStatus),
   rotation: one(ClusterSecretsRotationStatus),
   recovery: one(EtcdRecoveryStatus),
+  acknowledgements: unread(many(RiskAcknowledgement, LABEL_CLUSTER)),
   // Each step of a staged upgrade would requeue every cluster. A blocked channel checks again later.
   staged: quiet(every(StagedUpgrade)),
 };
@@ -78,7 +79,7 @@ function findBlocker(
   return status?.spec.ready && talos !== undefined ? undefined : "the cluster is not ready";
 }
 
-export function releaseStatusController({ clock, followChannel }: ReleasePorts): Controller {
+export function releaseStatusController({ clock, changes }: ReleasePorts): Controller {
   return defineController({
     name: "release.ClusterReleaseStatusController",
     primary: Cluster,
@@ -101,13 +102,20 @@ export function releaseStatusController({ clock, followChannel }: ReleasePorts):
       };
     },
     plan: (cluster, facts) => planRelease(cluster, facts),
-    act: async (cluster, { talos, kubernetes, ...versions }: ChannelUpgrade) => {
+    act: async (
+      { metadata, spec },
+      { talos, kubernetes, ...versions }: ChannelUpgrade,
+      { signal },
+    ) => {
       try {
-        await followChannel(cluster, versions);
+        const draft = draftOf(Cluster, metadata, { spec: { ...spec, ...versions } });
+        await changes.write(draft, { account: "server", purpose: "release channel", signal });
         // The status has the new versions at once, so that even an immediate rollback is noticed.
         return { talos, kubernetes };
       } catch (error) {
-        if (codeOf(error) !== "invalidArgument") throw error;
+        if (codeOf(error) !== "invalidArgument" && codeOf(error) !== "failedPrecondition") {
+          throw error;
+        }
         return { reason: formatError(error) };
       }
     },

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+import { fromBinary } from "@bufbuild/protobuf";
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
@@ -36,10 +37,13 @@ Deno.test("a channel upgrades once, after every blocker is gone, and accepts a r
   const controller = releaseStatusController({
     // A Sunday noon, after the versions were offered.
     clock: { ...systemClock, nowMs: () => Date.UTC(2119, 0, 1, 12) },
-    followChannel: async (_cluster, versions) => {
-      if (isRefused) throw new CodedError("invalidArgument", "two control planes");
-      written.push(versions.talosVersion);
-      await harness.update(Cluster, "c", versions);
+    changes: {
+      write: async ({ protoSpec }) => {
+        const versions = fromBinary(Cluster.schema, protoSpec);
+        if (isRefused) throw new CodedError("invalidArgument", "two control planes");
+        written.push(versions.talosVersion);
+        await harness.update(Cluster, "c", versions);
+      },
     },
   });
   await using harness = startHarness(controller);

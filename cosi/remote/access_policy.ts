@@ -31,7 +31,7 @@ export interface AccessPolicy {
     caller: Caller,
   ): Promise<void> | undefined;
   /** Returns the draft to store for an accepted write. By default, the draft that was sent. */
-  complete?(draft: ResourceDraft): ResourceDraft;
+  complete?(draft: ResourceDraft, caller: Caller): ResourceDraft;
   /** Asynchronous work that must finish before a type is read. Usually none. */
   settle?(type: string, id?: string): Promise<void> | undefined;
   /** Filters the resources that an authorized caller sees. By default, all are visible. */

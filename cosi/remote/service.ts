@@ -213,7 +213,7 @@ class Handlers {
       ? { ...sent, yamlSpec: "" }
       : sent;
     this.#policy?.check(verb, metadata, context, draft);
-    return this.#policy?.complete?.(draft) ?? draft;
+    return this.#policy?.complete?.(draft, context) ?? draft;
   }
 
   async destroy(request: Uint8Array, context: CallContext): Promise<Uint8Array> {

@@ -7,8 +7,8 @@ import { ConfigSecretSpecSchema } from "../../proto/gen/batuta/secret_pb.ts";
 import { ANNOTATION_SECRETS } from "../labels.ts";
 
 /**
- * A write-only secret for the patches and manifests of one cluster; the ID is `CLUSTER/NAME`.
- * Clients use `batuta ctl secret`.
+ * A write-only secret for the patches and manifests of one cluster, or a credential for one origin;
+ * the ID is `CLUSTER/NAME` or `ORIGIN/NAME`. Clients use `batuta ctl secret`.
  */
 export const ConfigSecret = defineResource({
   type: "ConfigSecrets.batuta.altlinux.org",
@@ -30,6 +30,21 @@ export function secretId(cluster: string, name: string): string {
 /** The name of a secret within its cluster. */
 export function secretNameOf({ id }: Pick<Metadata, "id">): string {
   return id.slice(id.lastIndexOf("/") + 1);
+}
+
+/** The cluster or origin that a secret belongs to. */
+export function secretScopeOf({ id }: Pick<Metadata, "id">): string {
+  return id.slice(0, id.lastIndexOf("/"));
+}
+
+/** The cluster of a scope; `undefined` for an origin. */
+export function clusterOfScope(scope: string): string | undefined {
+  return scope.includes("://") ? undefined : scope;
+}
+
+/** Names a secret in a message. */
+export function describeSecret({ cluster, name }: { cluster: string; name: string }): string {
+  return `secret "${name}" of ${clusterOfScope(cluster) ? "cluster " : ""}"${cluster}"`;
 }
 
 /** The distinct names in a resource's secrets annotation. */
@@ -55,4 +70,9 @@ export function selectSecrets(
 /** The current and earlier values of secrets, for masking. */
 export function valuesOf(secrets: readonly Resource<typeof ConfigSecret>[]): string[] {
   return secrets.flatMap(({ spec }) => [spec.value, ...spec.previousValues]);
+}
+
+/** The five earlier values that the next version of a secret keeps. */
+export function previousValuesAfter(stored: Resource<typeof ConfigSecret> | undefined): string[] {
+  return valuesOf(stored ? [stored] : []).slice(0, 5);
 }

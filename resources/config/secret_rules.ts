@@ -15,7 +15,7 @@ import {
 } from "../../lang/secret_references.ts";
 import { ANNOTATION_SECRETS, LABEL_CLUSTER, LABEL_MACHINE } from "../labels.ts";
 import type { RuleContext } from "../rules.ts";
-import { ConfigSecret, listedSecrets, secretId } from "./config_secret.ts";
+import { clusterOfScope, ConfigSecret, listedSecrets, secretId } from "./config_secret.ts";
 
 interface WithText {
   readonly metadata: Metadata;
@@ -31,8 +31,8 @@ export function checkSecrets(
   context: RuleContext,
 ): void {
   if (metadata.annotations[ANNOTATION_SECRETS] === undefined) return;
-  const cluster = metadata.labels[LABEL_CLUSTER];
-  if (cluster === undefined || metadata.labels[LABEL_MACHINE] !== undefined) {
+  const cluster = clusterOfScope(metadata.labels[LABEL_CLUSTER] ?? "");
+  if (!cluster || metadata.labels[LABEL_MACHINE] !== undefined) {
     const rule = `needs the label ${LABEL_CLUSTER} and no label ${LABEL_MACHINE}`;
     return refuse(FIELD, `${rule}, because a secret belongs to one cluster`);
   }

@@ -25,6 +25,7 @@ import { implementService, type Service } from "../../rpc/grpc/service.ts";
 import { createOverlay, type Overlay } from "./overlay.ts";
 import { createPolicy, type PolicyOptions } from "./policy.ts";
 import { isRemovable } from "./removals.ts";
+import { withRunAs } from "./run_as.ts";
 
 export interface DryRunOptions extends PolicyOptions {
   readonly clock: Clock;
@@ -56,6 +57,8 @@ export interface DryRun {
   readonly overlay: Overlay;
   /** Reads a resource as a client would. Otherwise an error could reveal whether it exists. */
   find(ref: Ref): RawResource | undefined;
+  /** The draft with the account that the server would store in it. */
+  withRunAs(draft: ResourceDraft): ResourceDraft;
   create(draft: ResourceDraft): Promise<"created">;
   update(draft: ResourceDraft): Promise<"updated">;
   apply(draft: ResourceDraft): Promise<"created" | "updated" | "unchanged">;
@@ -80,7 +83,7 @@ export function createDryRun(
     checkDraft(draft, LIMITS);
     await policy.prepare?.(verb, draft, context);
     policy.check(verb, draft.metadata, context, draft);
-    return policy.complete?.(draft) ?? draft;
+    return policy.complete?.(draft, context) ?? draft;
   };
   const trial: DryRun = {
     overlay,
@@ -92,6 +95,7 @@ export function createDryRun(
       }
       return overlay.peek(ref);
     },
+    withRunAs: (draft) => withRunAs({ ...options, state: overlay }, draft, context),
     async create(sent) {
       const draft = await accept("create", sent);
       overlay.put(decideCreate(overlay.peek(draft.metadata), draft, {}, now));
@@ -108,7 +112,7 @@ export function createDryRun(
       const draft = { metadata, protoSpec, yamlSpec };
       const stored = trial.find(metadata);
       if (stored === undefined) return await trial.create(draft);
-      if (hasSameContent(stored, draft)) return "unchanged";
+      if (hasSameContent(stored, trial.withRunAs(draft))) return "unchanged";
       const { labels, annotations } = metadata;
       return await trial.update({
         ...draft,

@@ -22,6 +22,7 @@ import { createContentChecks } from "./content_checks.ts";
 import type { Authorizer } from "./authorizer.ts";
 import { createCallerPermissions } from "./caller_permissions.ts";
 import { prepareSchemas } from "./provider_schemas.ts";
+import { withRunAs } from "./run_as.ts";
 
 export interface PolicyOptions {
   readonly authorizer: Authorizer;
@@ -58,7 +59,8 @@ export function createPolicy(
       if (!isRead(verb)) checkContent(verb, target, draft && corrected(draft));
       if (draft !== undefined) checkImportedSecrets(draft);
     },
-    complete: (draft) => withLockGuard(corrected(draft)),
+    complete: (draft, caller) =>
+      withRunAs({ authorizer, types, state }, withLockGuard(corrected(draft)), caller),
     filterOf: (kind, caller) => authorizer.filterOf(caller, kind),
     computed: createCallerPermissions(authorizer, state),
     record: createChangeRecords(authorizer, types, state),

@@ -140,7 +140,7 @@ function tryRepeatable(dryRun: DryRun, change: DecodedChange): string | Promise<
     dryRun.delete(change.ref);
     return stored.metadata.phase === "running" ? "deleted" : "unchanged";
   }
-  if (stored !== undefined && hasSameContent(stored, change.draft)) return "unchanged";
+  if (stored && hasSameContent(stored, dryRun.withRunAs(change.draft))) return "unchanged";
   if (change.verb !== "update" || stored === undefined) return tryChange(dryRun, change);
   // A change set writes only the content, never the phase or the finalizers.
   const { version, labels, annotations } = change.draft.metadata;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
+import { create } from "@bufbuild/protobuf";
+import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { enrol } from "../../access/accounts/testing.ts";
 import type { AuditEvent } from "../../access/audit/event.ts";
 import { systemClock } from "../../base/clock.ts";
@@ -9,7 +10,8 @@ import { refOf, type ResourceType } from "../../cosi/resource.ts";
 import { openState } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { poll } from "../../cosi/testing_until.ts";
-import { peekResource, putResource } from "../../cosi/typed.ts";
+import { draftOf, newMetadata, peekResource, putResource } from "../../cosi/typed.ts";
+import { StoredAccountSchema } from "../../proto/gen/batuta/account_pb.ts";
 import type { ApplyChangesReply } from "../../proto/gen/batuta/change_set_pb.ts";
 import type { Change } from "../../proto/gen/batuta/preview_pb.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
@@ -33,6 +35,7 @@ import { ChangeHistory } from "./history/change_history.ts";
 import { withRecording } from "./history/recording.ts";
 import type { ConfigSources } from "../view/preview/configs.ts";
 import { type ApplyOptions, createChangeSets } from "./change_sets.ts";
+import { createChangePort } from "./port.ts";
 import { put, remove } from "./testing.ts";
 
 const VERSIONS = { talosVersion: "1.12.9", kubernetesVersion: "1.34.1" };
@@ -93,6 +96,12 @@ async function start(role: "None" | "Admin" = "None") {
     book,
     commits,
     hooks,
+    port: createChangePort(authorizer, changeSets),
+    actor: {
+      account: create(StoredAccountSchema, { name: principal.identity, userId: principal.userId }),
+      purpose: "a test",
+      signal,
+    },
     plan: (changes: Change[]) => changeSets.plan(changes, { caller, signal }),
     apply: (changes: Change[], options: ApplyOptions & { signal?: AbortSignal } = {}) =>
       changeSets.apply(changes, { caller, signal: options.signal ?? signal }, options),
@@ -261,4 +270,25 @@ Deno.test("a plan shows diffs without passwords, and warns about patches that se
     'Config patch "member" selects no machine: cluster "a" has no machine with the UUID "nobody".',
   ]);
   strictEqual(site.state.snapshot(ConfigPatch).length, 1);
+});
+
+Deno.test("a controller writes with the current permissions of a stored account", async () => {
+  await using site = await start();
+  const { port, actor, state } = site;
+  const draft = (id: string, talosVersion = VERSIONS.talosVersion) =>
+    draftOf(Cluster, newMetadata(Cluster, id), { spec: { ...VERSIONS, talosVersion } });
+  await rejects(port.write(draft("a", "1.0.0"), actor), { code: "invalidArgument" });
+  await rejects(port.write(draft("b"), actor), { code: "permissionDenied" });
+  await port.write(draft("a"), actor);
+  await port.write(draft("b"), { ...actor, account: "server" });
+  deepStrictEqual(site.book.list().map(({ actor }) => actor), ["server", "ci@example.org"]);
+
+  const { metadata } = await state.get(refOf(Cluster, "a"));
+  const labelled = (env: string) => draftOf(Cluster, metadata, { spec: VERSIONS, labels: { env } });
+  await port.write(labelled("first"), actor);
+  await rejects(port.write(labelled("second"), actor), { code: "conflict" });
+
+  const account = { ...actor.account, userId: "of an earlier account with the name" };
+  deepStrictEqual([port.roleOf(actor.account, "a"), port.roleOf(account)], ["Operator", undefined]);
+  await rejects(port.write(draft("a"), { ...actor, account }), /no longer exists/);
 });

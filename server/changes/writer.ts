@@ -175,7 +175,7 @@ export async function writeAsClient(
   const pending = policy.prepare?.(verb, wanted, caller);
   if (pending !== undefined) await pending;
   policy.check(verb, wanted.metadata, caller, wanted);
-  const draft = policy.complete?.(wanted) ?? wanted;
+  const draft = policy.complete?.(wanted, caller) ?? wanted;
   const record = policy.record?.(verb, draft.metadata, caller, draft);
   if (verb === "create") await state.create(draft);
   else await state.update(draft, { expectedPhase: "running" });

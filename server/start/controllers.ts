@@ -10,10 +10,10 @@ import { controllerCatalogue } from "../../controllers/catalogue.ts";
 import { type Runtime, startRuntime } from "../../cosi/engine/runtime.ts";
 import { createTracer } from "../../cosi/engine/tracing.ts";
 import { selectionOf } from "../../cosi/typed.ts";
-import { installerTemplateOf } from "../../lang/template/installer.ts";
 import { secureRandom, SERVER_ADDRESS } from "../../link/addresses.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { ImportedClusterSecret } from "../../resources/cluster/imported_cluster_secret.ts";
+import { configSources, type WritePath } from "./change_sets.ts";
 import { annotateCluster } from "./cluster_annotations.ts";
 import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
 import { LABEL_READY_TO_USE } from "../../resources/labels.ts";
@@ -34,7 +34,6 @@ import { knownTokens } from "../join/known_tokens.ts";
 import { deleteDiskKey } from "../machine_services/kms/keys.ts";
 import { readLastLines } from "../sessions/last_lines.ts";
 import { followFactoryVersions } from "../seed/versions.ts";
-import type { ConfigSources } from "../view/preview/configs.ts";
 import type { Context } from "./context.ts";
 import type { KubernetesAccess } from "./kubernetes_access.ts";
 import { kubernetesAdapters } from "./kubernetes_upkeep.ts";
@@ -44,7 +43,6 @@ import { startProviders } from "./providers.ts";
 import type { ClusterSecretsPorts } from "../../controllers/cluster/cluster_secrets.ts";
 import { generateKey } from "../../talos/config/secrets/keys.ts";
 import { keepSpareKeys } from "../../talos/config/secrets/spare_keys.ts";
-import { channelWriter } from "./release_channel.ts";
 import { encodeToken } from "../seed/tokens.ts";
 import type { WatchedState } from "./store_health.ts";
 import { createTeardownPort } from "./teardown_port.ts";
@@ -96,6 +94,7 @@ export function startControllers(
   { state, backend }: WatchedState,
   { tunnel, talos, mirror, logs, sessions, discovery }: MachineChannel,
   kubernetes: KubernetesAccess,
+  { changes }: WritePath,
   clock: Clock = context.clock,
 ): Pick<Runtime, "isIdle" | "progressOf" | "stop"> {
   const { config, log, telemetry, cleanup, registry, fail } = context;
@@ -125,7 +124,7 @@ export function startControllers(
         secrets: knownTokens(state, machine),
         signal,
       }),
-    followChannel: channelWriter(context, state),
+    changes,
     teardown: createTeardownPort(state),
     nodes: createNodePort(state),
     annotateCluster: (cluster, annotations) => annotateCluster(state, cluster, annotations),
@@ -160,20 +159,6 @@ export function startControllers(
   waitMetrics(registry, runtime.waits);
   cleanup.defer(() => runtime.stop());
   return runtime;
-}
-
-/** The inputs of machine config generation that do not come from the state. */
-export function configSources({ config, decompressor }: Context): ConfigSources {
-  return {
-    installImages: {
-      factoryHost: new URL(config.unpinnedImages.factory).host,
-      template: installerTemplateOf(config.unpinnedImages.installerImage),
-    },
-    patchText: ({ spec }) =>
-      spec.compressedData.length === 0
-        ? spec.data
-        : new TextDecoder().decode(decompressor.decompress(spec.compressedData)),
-  };
 }
 
 /** Creates the image factory client, and starts polling its Talos versions. */

@@ -4,10 +4,7 @@
 
 import type { AuditLog } from "../../access/audit/log.ts";
 import { systemClock } from "../../base/clock.ts";
-import { codeOf } from "../../base/errors.ts";
 import type { Runtime } from "../../cosi/engine/runtime.ts";
-import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
-import { createStateService } from "../../cosi/remote/service.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { listResources } from "../../cosi/typed.ts";
 import { formatHostPort } from "../../lang/host_port.ts";
@@ -17,22 +14,16 @@ import { wireguardOverGrpcService } from "../../link/grpc/wireguard_over_grpc.ts
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { LABEL_VIRTUAL_ENDPOINT } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import type { Decompress } from "../../resources/yaml_spec.ts";
 import type { HttpRoutes } from "../../rpc/http1/routes.ts";
 import { createRpcServer, type RpcServer } from "../../rpc/server.ts";
 import { servedJoinUrls } from "../services/address/machine_uses.ts";
 import { createAddressService } from "../services/address/service.ts";
 import { createBundleService } from "../services/bundles/service.ts";
 import { describeExposure } from "../api/exposure.ts";
-import { withExtensionLists } from "../api/extension_lists.ts";
-import { withFreshStatuses } from "../api/fresh_statuses.ts";
 import { createHttpRoutes } from "../api/http.ts";
 import { logHandlers } from "../api/machine_logs.ts";
 import { createManagementServices, schematicHandlers } from "../api/management.ts";
-import { createRemovals } from "../api/removals.ts";
-import { connectImageFactory, type ImageFactory } from "../api/schematics.ts";
 import { createDryRunService } from "../api/dry_run.ts";
-import { createYamlSpecOf } from "../api/yaml.ts";
 import { createChangeSetService } from "../changes/service.ts";
 import { hasAcmeJoinPort } from "../config/api_url.ts";
 import { formerJoinPorts } from "../config/former_urls.ts";
@@ -54,10 +45,9 @@ import { createSecretService } from "../services/secrets/service.ts";
 import type { ServerMaterial } from "../seed/seed.ts";
 import { acmeFilesOf } from "./acme.ts";
 import { type ApiPort, listenConfigured } from "./api_port.ts";
-import { openChangeSets } from "./change_sets.ts";
+import type { WritePath } from "./change_sets.ts";
 import { closeRpc, type Context, inBackground } from "./context.ts";
 import { startGitSources } from "./git_sources.ts";
-import { startHistory } from "./history.ts";
 import type { KubernetesAccess } from "./kubernetes_access.ts";
 import { startKubernetesProxy } from "./kubernetes_proxy.ts";
 import { kubernetesUpkeepHandlers } from "./kubernetes_upkeep.ts";
@@ -165,22 +155,19 @@ export async function serveApi(
   { logs, tunnel, sessions, talos: machines }: MachineChannel,
   planes: KubernetesAccess,
   runtime: Pick<Runtime, "isIdle" | "progressOf">,
+  { service, history, book, factory, changeSets, decompress, policy, yamlSpecOf }: WritePath,
   audit: AuditLog | undefined,
 ): Promise<Pick<SignInApis, "adminLink">> {
   const { config, log, decompressor } = context;
   const { authorizer } = apiPort;
   const checks = { authorizer, types: CATALOGUE, state, decompressor };
-  const decompress = readable(decompressor.decompress);
-  const { policy, history, book } = startHistory(context, { ...checks, logs, decompress });
-  const factory = context.offlineFactory ?? connectImageFactory(config.imageFactory);
-  const { service, ...reading } = serveState(context, state, { policy, factory, runtime });
+  const reading = { policy, yamlSpecOf };
   for (const reason of describeExposure(config, CATALOGUE)) log.warn("api is public", { reason });
   const talosParts = { net: tunnel.net, policy, talos: machines, kubernetes: planes.api };
   const talos = openTalosAccess(context, apiPort, state, talosParts);
   const signIn = startSignIn(context, apiPort, state);
   const kubernetes = await startKubernetesProxy(context, apiPort, state, planes);
   const common = { state, authorizer, clock: systemClock };
-  const changeSets = openChangeSets(context, { ...checks, ...reading, talos: machines });
   const git = await startGitSources(context, apiPort, state, { changeSets, decompress });
   await apiPort.handTo({
     divert: talos.divert,
@@ -245,40 +232,4 @@ function monitoringRoutes({ registry, readinessChecks, decompressor }: Context):
       notes: decompressor.note === undefined ? [] : [decompressor.note],
     }),
   });
-}
-
-/** The state service, and the policy and YAML renderer that other services share with it. */
-function serveState(
-  context: Context,
-  state: StateCore,
-  parts: { policy: AccessPolicy; factory: ImageFactory; runtime: Pick<Runtime, "isIdle"> },
-) {
-  const { factory, runtime } = parts;
-  const clock = systemClock;
-  const declared = new Set(CATALOGUE.map(({ type }) => type));
-  const fresh = withFreshStatuses(parts.policy, { isIdle: () => runtime.isIdle, clock });
-  const policy = withExtensionLists(fresh, { ...context, state, factory, clock });
-  const yamlSpecOf = createYamlSpecOf(CATALOGUE, readable(context.decompressor.decompress));
-  const service = createStateService(state, {
-    policy,
-    yamlSpecOf,
-    isDeclared: (type) => declared.has(type),
-    removalOf: createRemovals(state),
-  });
-  return { service, policy, yamlSpecOf };
-}
-
-/**
- * Returns `undefined` for a field that cannot be decompressed, so that one bad resource does not
- * fail a whole read.
- */
-function readable(decompress: (bytes: Uint8Array) => Uint8Array): Decompress {
-  return (bytes) => {
-    try {
-      return decompress(bytes);
-    } catch (error) {
-      if (codeOf(error) === "invalidArgument") return undefined;
-      throw error;
-    }
-  };
 }

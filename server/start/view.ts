@@ -8,7 +8,7 @@ import type { Service } from "../../rpc/grpc/service.ts";
 import { createPreviewService } from "../view/preview/service.ts";
 import { createViewService, type ViewOptions } from "../view/service.ts";
 import type { Context } from "./context.ts";
-import { configSources } from "./controllers.ts";
+import { configSources } from "./change_sets.ts";
 import { sharedFleet } from "./fleet.ts";
 import type { KubernetesAccess } from "./kubernetes_access.ts";
 import type { MachineChannel } from "./machine_channel.ts";

@@ -20,6 +20,7 @@ import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import { openDecompressor } from "../../server/api/compression/open_decompressor.ts";
 import { createCallObserver } from "../../server/api/call_observer.ts";
 import { type Config, parseConfig } from "../../server/config/parse_config.ts";
+import type { WritePath } from "../../server/start/change_sets.ts";
 import type { Context } from "../../server/start/context.ts";
 import { startControllers } from "../../server/start/controllers.ts";
 import { createRegistry } from "../../server/start/metrics.ts";
@@ -101,7 +102,13 @@ async function simulate(request: SimulationRequest): Promise<SimulationFigures> 
   const clock = virtualClock(Date.now());
   const { state, backend } = await loadState(context, clock, request.times);
   const adapters = [simulateMachines(state), simulateKubernetes(state, clock)] as const;
-  const runtime = startControllers(context, { state, backend }, ...adapters, clock);
+  const runtime = startControllers(
+    context,
+    { state, backend },
+    ...adapters,
+    {} as WritePath,
+    clock,
+  );
   const cpuOf = async (seconds: number): Promise<number> => {
     const beforeMs = await cpuMs(Deno.pid);
     for (let second = 0; second < seconds; second++) {

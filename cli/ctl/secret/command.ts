@@ -21,28 +21,35 @@ function writeCommand(name: string, description: string) {
 /** The command `secret`. */
 export function secretCommand(): CommandUnknownOpts {
   const load = () => import("./secret.ts");
-  return commandGroup("secret", "manage write-only secrets for config patches and manifests", [
-    writeCommand("set", "create a secret or replace its value, which is read from standard input")
-      .argument("<cluster>", "cluster name; the cluster need not exist yet")
-      .argument("<name>", "secret name")
-      .option("--from-file <path>", "read the value from a file")
-      .addOption(
-        new Option("--from-env <variable>", "read the value from an environment variable")
-          .conflicts("fromFile"),
-      )
-      .action(async (cluster, name, options) => (await load()).runSet(cluster, name, options)),
-    writeCommand("revert", "give a secret its previous value again, as a new version")
-      .argument("<cluster>", "cluster name")
-      .argument("<name>", "secret name")
-      .option("--to-version <number>", "one of the five earlier versions, instead of the last")
-      .action(async (cluster, name, options) => (await load()).runRevert(cluster, name, options)),
-    listCommand("list secrets and the resources that use them, without their values")
-      .argument("[cluster]", "cluster name (default: all clusters)")
-      .action(async (cluster, options) => (await load()).runList(cluster ?? "", options)),
-    serverCommand("delete", "delete a secret that no patch or manifest uses")
-      .argument("<cluster>", "cluster name")
-      .argument("<name>", "secret name")
-      .addOption(yesOption())
-      .action(async (cluster, name, options) => (await load()).runDelete(cluster, name, options)),
-  ]);
+  return commandGroup(
+    "secret",
+    "manage write-only secrets for clusters, and credentials for URLs",
+    [
+      writeCommand("set", "create a secret or replace its value, which is read from standard input")
+        .argument(
+          "<cluster>",
+          "cluster name, which need not exist yet, or the URL that may get the value",
+        )
+        .argument("<name>", "secret name")
+        .option("--from-file <path>", "read the value from a file")
+        .addOption(
+          new Option("--from-env <variable>", "read the value from an environment variable")
+            .conflicts("fromFile"),
+        )
+        .action(async (cluster, name, options) => (await load()).runSet(cluster, name, options)),
+      writeCommand("revert", "give a secret its previous value again, as a new version")
+        .argument("<cluster>", "cluster name or URL")
+        .argument("<name>", "secret name")
+        .option("--to-version <number>", "one of the five earlier versions, instead of the last")
+        .action(async (cluster, name, options) => (await load()).runRevert(cluster, name, options)),
+      listCommand("list secrets and the resources that use them, without their values")
+        .argument("[cluster]", "cluster name or URL (default: all)")
+        .action(async (cluster, options) => (await load()).runList(cluster ?? "", options)),
+      serverCommand("delete", "delete a secret that no resource uses")
+        .argument("<cluster>", "cluster name or URL")
+        .argument("<name>", "secret name")
+        .addOption(yesOption())
+        .action(async (cluster, name, options) => (await load()).runDelete(cluster, name, options)),
+    ],
+  );
 }

@@ -4,6 +4,7 @@
 
 import { CodedError, codeOf } from "../../../base/errors.ts";
 import { SecretService } from "../../../proto/gen/batuta/secret_pb.ts";
+import { describeSecret } from "../../../resources/config/config_secret.ts";
 import { type Channel, createClient } from "../../../rpc/client.ts";
 import { readText } from "../../input_file.ts";
 import { writeOutput } from "../../output_write.ts";
@@ -65,7 +66,7 @@ export async function runRevert(
   const given = toVersion === undefined ? undefined : readCount("--to-version", toVersion, 1);
   await withSecrets(options, async (secrets, channel) => {
     const found = (await secrets.list({ cluster })).secrets.find((each) => each.name === name);
-    const action = `Cannot revert secret "${name}" of cluster "${cluster}"`;
+    const action = `Cannot revert ${describeSecret({ cluster, name })}`;
     if (found === undefined) throw new CodedError("notFound", `${action}: it does not exist`);
     const restoreVersion = given ?? found.version - 1;
     if (restoreVersion === 0) {
@@ -99,8 +100,8 @@ export async function runDelete(
 ): Promise<void> {
   confirm({
     effects: ["The value cannot be recovered."],
-    question: `Delete secret "${name}" of cluster "${cluster}"?`,
+    question: `Delete ${describeSecret({ cluster, name })}?`,
   }, options);
   await withSecrets(options, (secrets) => secrets.delete({ cluster, name }));
-  writeOutput(`secret "${name}" of cluster "${cluster}" deleted\n`);
+  writeOutput(`${describeSecret({ cluster, name })} deleted\n`);
 }

@@ -7,7 +7,12 @@ import { sh } from "../../../base/shell.ts";
 import { HistoryService, type PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { SecretService } from "../../../proto/gen/batuta/secret_pb.ts";
-import { HISTORY_VERSION_KEY, secretNameOf } from "../../../resources/config/config_secret.ts";
+import {
+  describeSecret,
+  HISTORY_VERSION_KEY,
+  secretNameOf,
+  secretScopeOf,
+} from "../../../resources/config/config_secret.ts";
 import { unacknowledgedOf } from "../../../resources/risk/risk.ts";
 import { type Channel, createClient } from "../../../rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
@@ -33,7 +38,7 @@ export async function setSecret(
   options: SecretWriteOptions,
 ): Promise<void> {
   const secrets = createClient(SecretService, channel);
-  const subject = `secret "${request.name}" of cluster "${request.cluster}"`;
+  const subject = describeSecret(request);
   // An older server has no plans, but can still store a value.
   const plan = await secrets.plan(request).catch((error) => {
     if (options.dryRun || codeOf(error) !== "unimplemented") throw error;
@@ -64,10 +69,10 @@ export async function setSecret(
 /** Reverts a change of a secret from the history, which has its versions but not its values. */
 export async function revertSecretChange(
   channel: Channel,
-  { number, type, id, cluster, before }: PastChange,
+  { number, type, id, before }: PastChange,
   options: SecretWriteOptions,
 ): Promise<void> {
-  const name = secretNameOf({ id });
+  const [cluster, name] = [secretScopeOf({ id }), secretNameOf({ id })];
   const refusal = (reason: string) =>
     new CodedError("failedPrecondition", `Cannot revert change ${number}: ${reason}`);
   if (before === undefined) {

@@ -19,9 +19,12 @@ import { permissionsOf } from "../../../resources/permissions.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { ChangeHistory } from "./change_history.ts";
 
+/** The types that only Admins may read although they have no credentials. */
+const KEPT_ADMIN_TYPES: readonly ResourceType[] = [Policy];
+
 /** Join tokens and credentials are not recorded, so that deleting them removes them completely. */
 function isKept(type: ResourceType): boolean {
-  if (type === Policy) return true;
+  if (KEPT_ADMIN_TYPES.includes(type)) return true;
   const { read, requiresAuthIfPublic, cluster, provider } = permissionsOf(
     type,
   );

@@ -41,7 +41,7 @@ function presentClusterOf(state: StateView, { cluster, timeMs }: PastChange): st
 }
 
 function roleToRead(change: PastChange): Role | undefined {
-  if (change.type === ConfigSecret.type) return "Operator";
+  if (change.type === ConfigSecret.type) return change.cluster ? "Operator" : "Admin";
   const type = KEPT_TYPES.get(change.type);
   return type && permissionsOf(type).read;
 }

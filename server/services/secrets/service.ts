@@ -5,7 +5,7 @@
 import { create } from "@bufbuild/protobuf";
 import { CodedError } from "../../../base/errors.ts";
 import { retryOnConflict } from "../../../base/retry_on_conflict.ts";
-import { refOf, type Resource } from "../../../cosi/resource.ts";
+import { type Metadata, refOf, type Resource } from "../../../cosi/resource.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { RawResource } from "../../../cosi/state/raw_resource.ts";
 import {
@@ -19,16 +19,21 @@ import { isSecretName, SECRET_NAME_RULE } from "../../../lang/secret_references.
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { PastChangeSchema } from "../../../proto/gen/batuta/history_pb.ts";
 import { SecretService, type SetSecretRequest } from "../../../proto/gen/batuta/secret_pb.ts";
-import { satisfies } from "../../../resources/auth/roles.ts";
+import { type Role, satisfies } from "../../../resources/auth/roles.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import {
+  clusterOfScope,
   ConfigSecret,
+  describeSecret,
   HISTORY_VERSION_KEY,
   listedSecrets,
+  previousValuesAfter,
   secretId,
   secretNameOf,
+  secretScopeOf,
   valuesOf,
 } from "../../../resources/config/config_secret.ts";
+import { originOf } from "../../../resources/config/credentials.ts";
 import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { describeRisk, unacknowledgedOf } from "../../../resources/risk/risk.ts";
@@ -50,23 +55,24 @@ export interface SecretServiceOptions {
 type Secret = Resource<typeof ConfigSecret>;
 
 interface Named {
-  readonly cluster: string;
+  /** A cluster or an origin. */
+  cluster: string;
   readonly name: string;
 }
 
 const MAX_VALUE_BYTES = 64 << 10;
 /** Every line of a machine's log is searched for the secrets of its cluster. */
 const MAX_PER_CLUSTER = 100;
-const MAX_PREVIOUS_VALUES = 5;
 
 /** Audits a change, and adds it to the history with only the versions; 0 stands for no secret. */
 function record(
   { authorizer, book }: SecretServiceOptions,
   call: Caller,
-  { cluster, name }: Named,
+  { cluster: scope, name }: Named,
   [before, after]: readonly [number, number],
 ): void {
-  const [id, principal] = [secretId(cluster, name), authorizer.principalOf(call)];
+  const cluster = clusterOfScope(scope) ?? "";
+  const [id, principal] = [secretId(scope, name), authorizer.principalOf(call)];
   const [type, verb] = after === 0
     ? ["destroy", "deleted"] as const
     : before === 0
@@ -95,7 +101,8 @@ function record(
 export function createSecretService(options: SecretServiceOptions): Service {
   const { state, authorizer, changeSets } = options;
   const admit = (call: Caller, named: Named): string => {
-    authorizer.require(authorizer.principalOf(call), "Operator", named.cluster);
+    named.cluster = originOf(named.cluster) || named.cluster;
+    authorizer.require(authorizer.principalOf(call), ...roleFor(named.cluster));
     checkNames(named);
     return secretId(named.cluster, named.name);
   };
@@ -119,20 +126,18 @@ export function createSecretService(options: SecretServiceOptions): Service {
     },
     list({ cluster }, call) {
       const principal = authorizer.principalOf(call);
-      if (cluster !== "") authorizer.require(principal, "Operator", cluster);
-      const secrets = listResources(
-        state,
-        ConfigSecret,
-        cluster ? { [LABEL_CLUSTER]: cluster } : {},
-      )
-        .filter(({ metadata: { labels } }) =>
-          satisfies(authorizer.permissionsOn(principal, labels[LABEL_CLUSTER]).role, "Operator")
-        );
+      const scope = originOf(cluster) || cluster;
+      if (scope !== "") authorizer.require(principal, ...roleFor(scope));
+      const secrets = listResources(state, ConfigSecret).filter(({ metadata }) => {
+        if (scope !== "") return secretScopeOf(metadata) === scope;
+        const [role, cluster] = roleFor(secretScopeOf(metadata));
+        return satisfies(authorizer.permissionsOn(principal, cluster).role, role);
+      });
       return { secrets: secrets.map((secret) => infoOf(state, secret)) };
     },
     async delete(request, call) {
       const ref = refOf(ConfigSecret, admit(call, request));
-      const action = `Cannot delete secret "${request.name}" of cluster "${request.cluster}"`;
+      const action = `Cannot delete ${describeSecret(request)}`;
       const stored = state.peek(ref);
       if (!stored) throw new CodedError("notFound", `${action}: it does not exist`);
       const users = usersOf(state, request);
@@ -149,13 +154,20 @@ export function createSecretService(options: SecretServiceOptions): Service {
   });
 }
 
+function roleFor(scope: string): [role: Role, cluster?: string] {
+  return clusterOfScope(scope) === undefined ? ["Admin"] : ["Operator", scope];
+}
+
 function checkNames({ cluster, name }: Named): void {
   if (!isSecretName(name)) {
     // The name is not quoted, because a value may have been passed in its place.
     throw new CodedError("invalidArgument", `The name of a secret ${SECRET_NAME_RULE}`);
   }
-  if (!/^[^\s/\p{C}]{1,253}$/u.test(cluster)) {
-    throw new CodedError("invalidArgument", `${JSON.stringify(cluster)} is not a cluster name`);
+  if (!/^[^\s/\p{C}]{1,253}$/u.test(originOf(cluster).replace("://", "") || cluster)) {
+    throw new CodedError(
+      "invalidArgument",
+      `${JSON.stringify(cluster)} is not a cluster name or a URL`,
+    );
   }
 }
 
@@ -165,7 +177,7 @@ function valueOf(request: SetSecretRequest, stored: Secret | undefined): string 
   const refuse = (reason: string) =>
     new CodedError(
       "invalidArgument",
-      `Cannot set secret "${name}" of cluster "${cluster}": ${reason}`,
+      `Cannot set ${describeSecret({ cluster, name })}: ${reason}`,
     );
   if (restoreVersion === 0) {
     if (value === "") throw refuse("the value is empty");
@@ -184,17 +196,21 @@ function valueOf(request: SetSecretRequest, stored: Secret | undefined): string 
 /** The next version of a secret; `undefined` if it has the value already. */
 function nextVersionOf(state: StateCore, request: SetSecretRequest): RawResource | undefined {
   const { cluster, name } = request;
-  const [id, labels] = [secretId(cluster, name), { [LABEL_CLUSTER]: cluster }];
+  const id = secretId(cluster, name);
+  const labels = clusterOfScope(cluster) ? { [LABEL_CLUSTER]: cluster } : {};
   const stored = peekResource(state, ConfigSecret, id);
   const value = valueOf(request, stored);
   if (stored?.spec.value === value) return undefined;
-  if (!stored && state.snapshot(ConfigSecret, selectionOf(labels)).length >= MAX_PER_CLUSTER) {
+  const siblings = state.snapshot(ConfigSecret, selectionOf({ [LABEL_CLUSTER]: cluster }));
+  if (!stored && siblings.length >= MAX_PER_CLUSTER) {
     throw new CodedError(
       "invalidArgument",
-      `Cannot set secret "${name}" of cluster "${cluster}": the cluster has ${MAX_PER_CLUSTER} secrets, which is the limit`,
+      `Cannot set ${
+        describeSecret({ cluster, name })
+      }: the cluster has ${MAX_PER_CLUSTER} secrets, which is the limit`,
     );
   }
-  const previousValues = valuesOf(stored ? [stored] : []).slice(0, MAX_PREVIOUS_VALUES);
+  const previousValues = previousValuesAfter(stored);
   const { metadata, protoSpec } = draftOf(
     ConfigSecret,
     stored?.metadata ?? newMetadata(ConfigSecret, id),
@@ -220,11 +236,20 @@ function checkPlan({ cluster, name, force }: SetSecretRequest, { preview }: Chan
   if (reasons.length === 0) return;
   throw new CodedError(
     "failedPrecondition",
-    `Cannot set secret "${name}" of cluster "${cluster}": ${reasons.join("; ")}`,
+    `Cannot set ${describeSecret({ cluster, name })}: ${reasons.join("; ")}`,
   );
 }
 
+/** The resources that refer to credentials, each with the IDs of those. */
+function credentialUsers(_state: StateCore): { metadata: Metadata; ids: string[] }[] {
+  return [];
+}
+
 function usersOf(state: StateCore, { cluster, name }: Named): string[] {
+  if (clusterOfScope(cluster) === undefined) {
+    return credentialUsers(state).filter(({ ids }) => ids.includes(secretId(cluster, name)))
+      .map(({ metadata: { type, id } }) => `${type}/${id}`);
+  }
   return [ConfigPatch, KubernetesManifestGroup]
     .flatMap((type) => state.snapshot(type, selectionOf({ [LABEL_CLUSTER]: cluster })))
     .filter(({ metadata }) =>
@@ -234,7 +259,7 @@ function usersOf(state: StateCore, { cluster, name }: Named): string[] {
 }
 
 function infoOf(state: StateCore, { metadata }: Secret) {
-  const named = { cluster: metadata.labels[LABEL_CLUSTER] ?? "", name: secretNameOf(metadata) };
+  const named = { cluster: secretScopeOf(metadata), name: secretNameOf(metadata) };
   const { version, created, updated } = metadata;
   const updatedMs = Number((version === 1 ? created : updated)?.seconds ?? 0) * 1000;
   return { ...named, version, updatedMs, usedBy: usersOf(state, named) };

@@ -110,3 +110,28 @@ Deno.test("a secret can be set and used only by the Operators of its cluster", a
   );
   doesNotMatch(JSON.stringify(server.events), /zq9/);
 });
+
+Deno.test("a credential belongs to an origin, and neither an Operator nor a patch reaches it", async () => {
+  await using server = start();
+  const [admin, ann] = [await server.as("admin", "Admin"), await server.as("ann", "Operator")];
+  const all = createClient(SecretService, admin.channel);
+  const own = createClient(SecretService, ann.channel);
+  const token = { cluster: "https://Git.test:443/fleet.git", name: "token", value: "zq9" };
+  await all.set(token);
+  await all.set({ ...token, cluster: "git@git.test:fleet.git" });
+  await all.set({ ...token, cluster: "ssh://git.test:22/other", value: "zq9-2" });
+  deepStrictEqual(
+    (await all.list({})).secrets.map(({ cluster, version }) => `${cluster} ${version}`),
+    ["https://git.test 1", "ssh://git.test 2"],
+  );
+  deepStrictEqual((await own.list({})).secrets, []);
+  for (const call of [own.set, own.delete, own.list]) {
+    strictEqual(await outcomeOf(call(token)), "permissionDenied");
+  }
+  const patch = createResource(admin.state, ConfigPatch, "p", {
+    labels: { [LABEL_CLUSTER]: "https://git.test" },
+    annotations: { [ANNOTATION_SECRETS]: "token" },
+    spec: { data: "machine: {env: {A: $(secret:token)}}" },
+  });
+  await rejects(patch, /belongs to one cluster/);
+});

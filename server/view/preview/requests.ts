@@ -116,7 +116,7 @@ const ofManifests: Rule<typeof KubernetesManifestGroup> = (from, to, context) =>
 };
 
 const ofSecret: Rule<typeof ConfigSecret> = (_from, to, { after }) => {
-  if (to === undefined) return [];
+  if (to?.metadata.labels[LABEL_CLUSTER] === undefined) return [];
   return listResources(after, KubernetesManifestGroup, to.metadata.labels).map((group) =>
     listedSecrets(group.metadata).includes(secretNameOf(to.metadata)) &&
     group.spec.mode !== Mode.ONE_TIME && !isDryRun(group) && applying(group)

@@ -108,7 +108,8 @@ export async function tryChanges(
       const replaced = dryRun.overlay.peek(draft?.metadata ?? ref);
       outcomes.push(await run(dryRun, decoded));
       if (draft === undefined) deletions.push(ref);
-      if (outcomes[index] !== "unchanged") steps.push({ index, ref, draft, replaced });
+      if (outcomes[index] === "unchanged") continue;
+      steps.push({ index, ref, draft: draft && dryRun.withRunAs(draft), replaced });
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
       outcomes.push("refused");

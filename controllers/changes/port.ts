@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The port through which controllers write the resources of users. A write passes the
+ * authorization, validation, risk check, audit log and history of a client's change set.
+ *
+ * @module
+ */
+
+import type { ResourceDraft } from "../../cosi/state/state.ts";
+import type { StoredAccount } from "../../proto/gen/batuta/account_pb.ts";
+import type { ApplyChangesReply, ChangePlan } from "../../proto/gen/batuta/change_set_pb.ts";
+import type { Change } from "../../proto/gen/batuta/preview_pb.ts";
+import type { Role } from "../../resources/auth/roles.ts";
+
+/** On whose behalf a controller acts. */
+export interface Actor {
+  /**
+   * The `runAs` of the reconciled resource. "server" is an Operator of all clusters, and only for
+   * a write to the very resource that asks for that write.
+   */
+  readonly account: StoredAccount | undefined | "server";
+  /** Names the work in the audit log. */
+  readonly purpose: string;
+  readonly signal: AbortSignal;
+}
+
+/** Every method with an actor throws `permissionDenied` if the account no longer exists. */
+export interface ChangePort {
+  /** The current role on a cluster or on the server; `undefined` if the account is gone. */
+  roleOf(account: StoredAccount | undefined, cluster?: string): Role | undefined;
+  plan(changes: readonly Change[], actor: Actor): Promise<ChangePlan>;
+  /** Refusals and failures are in the reply. */
+  apply(
+    changes: readonly Change[],
+    actor: Actor,
+    reviewed?: { readonly fingerprint: string },
+  ): Promise<ApplyChangesReply>;
+  /**
+   * Applies one resource; a draft with a version replaces only that version.
+   *
+   * @throws CodedError `conflict` for another version, `permissionDenied`, `invalidArgument` for a
+   * violated rule, and `failedPrecondition` for a risk without an acknowledgement.
+   */
+  write(draft: ResourceDraft, actor: Actor): Promise<void>;
+  /** Records a call to a cluster in the audit log. */
+  audit(
+    actor: Actor,
+    action: { type: "management_access"; cluster: string; details: Record<string, unknown> },
+  ): void;
+}

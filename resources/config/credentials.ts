@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Credentials: write-only secrets that belong to the origin of a URL instead of a cluster.
+ *
+ * A resource names a credential, and the server looks the name up under the origin that it is about
+ * to call. An editor who changes the URL therefore cannot send the value to another host.
+ *
+ * @module
+ */
+
+/** The `scheme://host[:port]` of a URL or of git's `user@host:path`; "" for any other text. */
+export function originOf(text: string): string {
+  const url = URL.parse(text.trim().replace(/^[\w.-]+@(\[.*?\]|[\w.-]+):.*/s, "ssh://$1"));
+  if (!url?.host) return "";
+  return `${url.protocol}//${url.host.toLowerCase()}`.replace(/^(ssh:.*):22$/, "$1");
+}
