@@ -66,10 +66,6 @@ export const ANNOTATION_TALOS_CLUSTER_NAME = "batuta.altlinux.org/talos-cluster-
 export const ANNOTATION_IMAGE_JOIN_URL = "batuta.altlinux.org/image-join-url";
 /** On a Link, while former join URLs are served: the host and port of the last join request. */
 export const ANNOTATION_JOINED_AT = "batuta.altlinux.org/joined-at";
-/** On the SiderolinkAPIConfig: earlier join URLs that are served, or that machines still use. */
-export const ANNOTATION_FORMER_JOIN_URLS = "batuta.altlinux.org/former-join-urls";
-/** On the SiderolinkAPIConfig: the earlier join URLs that are still served. */
-export const ANNOTATION_SERVED_JOIN_URLS = "batuta.altlinux.org/served-join-urls";
 
 // Patches.
 
@@ -86,14 +82,6 @@ export const LABEL_SERVICE_ALIAS = "omni.sidero.dev/exposed-service-alias";
 export const ANNOTATION_SECRETS = "batuta.altlinux.org/secrets";
 /** On a KubernetesManifestGroup: show the diff, but apply and delete nothing. @setting */
 export const ANNOTATION_DRY_RUN = "batuta.altlinux.org/dry-run";
-/** On a ClusterMachine and its configuration: component versions in JSON, after an upgrade. */
-export const ANNOTATION_KUBERNETES_VERSIONS = "batuta.altlinux.org/kubernetes-versions";
-/** On the status of bootstrap manifests: the time of the last diff, in Unix ms. */
-export const ANNOTATION_COMPARED_AT = "batuta.altlinux.org/compared-at";
-/** On the status of bootstrap manifests: the Kubernetes version of the last diff. */
-export const ANNOTATION_COMPARED_VERSION = "batuta.altlinux.org/compared-version";
-/** On the status of bootstrap manifests: the Kubernetes version, once its diff was empty. */
-export const ANNOTATION_SYNCED_VERSION = "batuta.altlinux.org/synced-version";
 /** On a KubernetesUpgradeManifestStatus: the first objects that differ. @status */
 export const ANNOTATION_OUT_OF_SYNC = "batuta.altlinux.org/out-of-sync";
 /**
@@ -193,8 +181,6 @@ export const ANNOTATION_IMPORT_IN_PROGRESS = "omni.sidero.dev/cluster-import-is-
 export const ANNOTATION_VERSION_CONTRACT = "batuta.altlinux.org/version-contract";
 /** On a Cluster that is being imported: unlocking it may change and reboot machines. @setting */
 export const ANNOTATION_ACCEPT_IMPORT_CHANGES = "batuta.altlinux.org/accept-import-changes";
-/** On a ClusterMachineConfigStatus: how an imported machine's configuration would change. */
-export const ANNOTATION_IMPORT_CHECK = "batuta.altlinux.org/import-check";
 /** On a locked Cluster: deleting it leaves its machines running. @setting */
 export const ANNOTATION_CLUSTER_DETACH = "batuta.altlinux.org/detach";
 /** On a locked Cluster of a template: a sync drops it and an unlock keeps it, so they differ. */
@@ -222,8 +208,6 @@ export const ANNOTATION_TALOS_VERSION = "batuta.altlinux.org/talos-version";
 export const ANNOTATION_IMAGE_SOURCES = "batuta.altlinux.org/image-sources";
 /** On the FeaturesConfig: the image sources of clusters that an earlier release created. */
 export const ANNOTATION_UNPINNED_IMAGE_SOURCES = "batuta.altlinux.org/unpinned-image-sources";
-/** On a MachineStatus: the labels from the platform's tags when the machine joined, as JSON. */
-export const ANNOTATION_PLATFORM_LABELS = "batuta.altlinux.org/platform-labels";
 /** On a ConfigPatch of a machine: it also applies while the machine is in maintenance mode. @setting */
 export const ANNOTATION_APPLY_IN_MAINTENANCE = "batuta.altlinux.org/apply-in-maintenance";
 /** On the Link of a long-disconnected machine: when the Link will be deleted. @status */
@@ -244,43 +228,8 @@ export const ANNOTATION_DEPENDENTS = "batuta.altlinux.org/dependents";
 export const LABEL_JOIN_TOKEN = "batuta.altlinux.org/join-token";
 /** On an IssuedJoinToken: it is or was the default, so providers may have signed with it. */
 export const LABEL_WAS_DEFAULT = "batuta.altlinux.org/was-default";
-/** On a node token and its status: the WireGuard key of the boot that it was assigned to. */
-export const ANNOTATION_NODE_TOKEN_KEY = "batuta.altlinux.org/node-token-key";
-/** On a configuration status: the WireGuard key of the boot in which it was applied. */
-export const ANNOTATION_APPLIED_IN_BOOT = "batuta.altlinux.org/applied-in-boot";
-/** On a configuration status: the hash of a configuration that was sent but not confirmed. */
-export const ANNOTATION_APPLYING_SHA256 = "batuta.altlinux.org/applying-sha256";
-/** On a configuration status: the step, start, duration and attempt of try mode. */
-export const ANNOTATION_CONFIG_TRIAL = "batuta.altlinux.org/config-trial";
-/** On a configuration status: the hash, time and diff of the last change. */
-export const ANNOTATION_LAST_CHANGE = "batuta.altlinux.org/last-change";
-/**
- * On a configuration status: the machine needs a rollout slot for a pending change. The value is
- * `well` (healthy) or `unwell` (unhealthy).
- */
-export const ANNOTATION_WANTS_SLOT = "batuta.altlinux.org/wants-slot";
-/** On a configuration status: the number of the last rollout slot that the machine released. */
-export const ANNOTATION_RETURNED_SLOT = "batuta.altlinux.org/returned-slot";
-/**
- * On a configuration status: a change was sent and the machine has not recovered yet. The value is
- * empty, `skipped` (locked while unreachable) or `lost` (timed out).
- */
-export const ANNOTATION_SETTLING = "batuta.altlinux.org/settling";
-/** On a configuration status: the WireGuard key of the boot in which the machine was reset. */
-export const ANNOTATION_RESET_IN_BOOT = "batuta.altlinux.org/reset-in-boot";
-/**
- * On the SchematicConfiguration of a machine that is not installed: the hash of the schematic's
- * inputs. Empty if the machine's own schematic is used.
- */
-export const ANNOTATION_SCHEMATIC_SHA256 = "batuta.altlinux.org/schematic-sha256";
-/** On a SchematicConfiguration: the hash of the requested image settings. */
-export const ANNOTATION_SCHEMATIC_WISH = "batuta.altlinux.org/schematic-wish";
-/** On a SchematicConfiguration: the original schematic, then earlier ones as `hash=schematic`. */
-export const ANNOTATION_EARLIER_SCHEMATICS = "batuta.altlinux.org/earlier-schematics";
 /** On a SchematicConfiguration: why the requested image is unavailable. @status */
 export const ANNOTATION_SCHEMATIC_ERROR = "batuta.altlinux.org/schematic-error";
-/** On a MachineUpgrade: `version=talos` of recent images that have their own version numbers. */
-export const ANNOTATION_EARLIER_IMAGES = "batuta.altlinux.org/earlier-images";
 /** On a Cluster, MachineSet or MachineSetNode: the ID of the base schematic. @setting */
 export const ANNOTATION_SCHEMATIC = "batuta.altlinux.org/schematic";
 /** On a Cluster, MachineSet or MachineSetNode: the drain timeout of upgrades and removals. @setting */
@@ -303,34 +252,12 @@ export const ANNOTATION_RELEASE_CHANNEL = "batuta.altlinux.org/release-channel";
 export const ANNOTATION_RELEASE_DELAY = "batuta.altlinux.org/release-delay";
 /** On a Cluster: set a new value to retry failed upgrades. @setting */
 export const ANNOTATION_UPGRADE_ATTEMPT = "batuta.altlinux.org/upgrade-attempt";
-/** On an UpgradeRollout: space-separated tickets of the machines that may start. */
-export const ANNOTATION_ADMITTED = "batuta.altlinux.org/admitted";
-/** On an UpgradeRollout: the reason that blocks further machines. */
-export const ANNOTATION_HELD_BY = "batuta.altlinux.org/held-by";
-/** On an UpgradeRollout: the code of the reason that blocks further machines. */
-export const ANNOTATION_HELD_BY_CODE = "batuta.altlinux.org/held-by-code";
-/** On an UpgradeRollout and a health check status: identifies one run of the check's Job. */
-export const ANNOTATION_CHECK_ROUND = "batuta.altlinux.org/check-round";
-/** On a configuration status: when the machine last accepted a reset request. */
-export const ANNOTATION_RESET_AT = "batuta.altlinux.org/reset-at";
-/** On a configuration status: in how many boots the machine has accepted a reset request. */
-export const ANNOTATION_RESET_BOOTS = "batuta.altlinux.org/reset-boots";
-/** On a machine's statuses: the current removal step and its start time. */
-export const ANNOTATION_REMOVAL_STEP = "batuta.altlinux.org/removal-step";
-/** On a configuration status: the UIDs of the pods that the drain of a removal waits for. */
-export const ANNOTATION_DRAINING_PODS = "batuta.altlinux.org/draining-pods";
-/** On a TalosSessionStatus: the WireGuard key of the session's boot. */
-export const ANNOTATION_SESSION_BOOT = "batuta.altlinux.org/session-boot";
 /** On a ClusterMachineStatus: why the machine is not ready. @status */
 export const ANNOTATION_NOT_READY_REASON = "batuta.altlinux.org/not-ready-reason";
 /** Set by the server: the reason code that belongs to the message in `not-ready-reason`. */
 export const ANNOTATION_NOT_READY_CODE = "batuta.altlinux.org/not-ready-code";
-/** Set by the server on ClusterMachineConfigPatches: the IDs of the patches in order, as JSON. */
-export const ANNOTATION_PATCH_IDS = "batuta.altlinux.org/patch-ids";
 /** On a machine's or a cluster's status: the machine, or a control plane, has been ready once. */
 export const ANNOTATION_WAS_READY = "batuta.altlinux.org/was-ready";
-/** On a ClusterMachineStatus: since when the Talos API is unreachable, in Unix ms. */
-export const ANNOTATION_SILENT_SINCE = "batuta.altlinux.org/silent-since";
 /** On a control plane's status: `healthy`, or the problem of its etcd member. @status */
 export const ANNOTATION_ETCD_HEALTH = "batuta.altlinux.org/etcd-health";
 /** On an EtcdAuditResult: etcd members without a machine, and why they remain. @status */
@@ -339,28 +266,10 @@ export const ANNOTATION_ETCD_STRAYS = "batuta.altlinux.org/etcd-strays";
 export const ANNOTATION_SITE_REVISION = "batuta.altlinux.org/site-revision";
 /** On a JoinToken that network boot made: the UUID of its machine. */
 export const LABEL_NETBOOT_MACHINE = "batuta.altlinux.org/netboot-machine";
-/** On a configuration and its machine's status: the configured host name. */
-export const ANNOTATION_HOSTNAME = "batuta.altlinux.org/hostname";
 /** On a MachineStatusSnapshot: the last failure that the machine reported. @status */
 export const ANNOTATION_LAST_FAILURE = "batuta.altlinux.org/last-failure";
-/** On a ClusterConfigVersion: `useEmbeddedDiscoveryService` can take effect for the cluster. */
-export const ANNOTATION_EMBEDDED_DISCOVERY = "batuta.altlinux.org/embedded-discovery-allowed";
-/** On a backup status: the backup location that it describes. */
-export const ANNOTATION_BACKUP_STORE = "batuta.altlinux.org/backup-store";
 /** On a backup status: the time of the last handled request, in Unix ms. */
 export const ANNOTATION_BACKUP_REQUEST = "batuta.altlinux.org/backup-request";
-/** On a CA rotation, and on the secrets and configurations made for it: the current step. */
-export const ANNOTATION_ROTATION_STEP = "batuta.altlinux.org/rotation-step";
-/** On a CA rotation: its blockers. */
-export const ANNOTATION_ROTATION_WAITS = "batuta.altlinux.org/rotation-waits";
-/** On a CA rotation: the last handled request for the Talos CA, and its time in Unix ms. */
-export const ANNOTATION_ROTATED_TALOS = "batuta.altlinux.org/rotated-talos";
-/** On a CA rotation: the last handled request for the Kubernetes CA, and its time in Unix ms. */
-export const ANNOTATION_ROTATED_KUBERNETES = "batuta.altlinux.org/rotated-kubernetes";
-/** On a ClusterTaint: when break-glass credentials were last issued, in Unix ms. */
-export const ANNOTATION_LAST_ISSUED = "batuta.altlinux.org/last-issued";
-/** On a bootstrap status: comma-separated UUIDs of the machines that may have etcd data. */
-export const ANNOTATION_ETCD_MACHINES = "batuta.altlinux.org/etcd-machines";
 /** On a Link: the virtual address of a tunnel over gRPC; empty for UDP. */
 export const LABEL_VIRTUAL_ENDPOINT = "batuta.altlinux.org/virtual-endpoint";
 /**

@@ -10,7 +10,7 @@
  */
 
 import type { DescField, DescMessage, DescOneof, Message } from "@bufbuild/protobuf";
-import { ScalarType } from "@bufbuild/protobuf";
+import { isFieldSet, ScalarType } from "@bufbuild/protobuf";
 import { compareKeys } from "../lang/yaml/key_order.ts";
 import { NodeText, RawScalar, SPEC_LAYOUT, writeYaml, type YamlValue } from "../lang/yaml/write.ts";
 import { nodeStyle, writeFloat } from "../lang/yaml/write_scalar.ts";
@@ -122,6 +122,11 @@ function withoutCompression(
   };
 }
 
+/** Whether Batuta has added the field to one of Omni's messages. It is shown only if it is set. */
+export function isAddedField({ number }: DescField): boolean {
+  return number >= 1000;
+}
+
 /** Caches the fields and oneofs of each message type in output order. */
 const layouts = new WeakMap<DescMessage, Layout>();
 
@@ -148,6 +153,7 @@ function messageValue(desc: DescMessage, message: Message, decompress: Decompres
   const fields = withoutCompression(desc, own, decompress);
   const shown = new Map<string, YamlValue>();
   for (const { key, member } of layoutOf(desc)) {
+    if (member.kind === "field" && isAddedField(member) && !isFieldSet(message, member)) continue;
     const value = fields[member.localName];
     shown.set(
       key,

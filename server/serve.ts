@@ -160,7 +160,7 @@ async function startParts(
   const material = await seedState(state, context.offers ?? config, {
     version: VERSION,
     random: secureRandom,
-    apiAnnotations: await checkDroppedUrls(state, config, log),
+    joinUrls: await checkDroppedUrls(state, config, log),
   });
   await keepRevocations(context, state);
   warnOfOmittedCa(state, log);

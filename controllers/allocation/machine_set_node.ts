@@ -28,7 +28,6 @@ import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetAllocation } from "../../resources/cluster/machine_set_allocation.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import {
-  ANNOTATION_ETCD_MACHINES,
   LABEL_CLUSTER,
   LABEL_FROM_CLASS,
   LABEL_MACHINE_REQUEST_SET,
@@ -169,9 +168,7 @@ async function gatherAllocationFacts(
     hold: findHold(inputs.maintenance?.spec, nowMs),
     misfits: demand === undefined ? [] : await listMisfits(demand, reader),
     hasEtcd: bootstrap?.spec.bootstrapped === true,
-    starter: bootstrap?.spec.bootstrapped === false
-      ? bootstrap.metadata.annotations[ANNOTATION_ETCD_MACHINES]
-      : undefined,
+    starter: bootstrap?.spec.bootstrapped === false ? bootstrap.spec.etcdMachines[0] : undefined,
   };
 }
 

@@ -2,7 +2,7 @@
 
 /** Describes the machines of a machine set, and orders them for scale-down. @module */
 
-import type { Resource } from "../../cosi/resource.ts";
+import { instantMs, type Resource } from "../../cosi/resource.ts";
 import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import type { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import type { MachineSet } from "../../resources/cluster/machine_set.ts";
@@ -12,7 +12,6 @@ import {
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_MAY_LEAVE,
   ANNOTATION_REPLACE,
-  ANNOTATION_SILENT_SINCE,
   ANNOTATION_WAS_READY,
   LABEL_CONNECTED,
 } from "../../resources/labels.ts";
@@ -75,7 +74,8 @@ function isReconnecting(
   if (status === undefined || restartedMs === undefined) return false;
   const { labels, annotations } = status.metadata;
   return LABEL_CONNECTED in labels && ANNOTATION_WAS_READY in annotations &&
-    Math.abs(Number(annotations[ANNOTATION_SILENT_SINCE]) - restartedMs) < FIRST_STATUS_MS &&
+    status.spec.silentSince !== undefined &&
+    Math.abs(instantMs(status.spec.silentSince) - restartedMs) < FIRST_STATUS_MS &&
     msOf(status.metadata.created) < restartedMs;
 }
 

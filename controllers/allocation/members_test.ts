@@ -1,15 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { deepStrictEqual } from "node:assert/strict";
 import { fakeResource } from "../../cosi/testing.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
-import {
-  ANNOTATION_SILENT_SINCE,
-  ANNOTATION_WAS_READY,
-  LABEL_CONNECTED,
-} from "../../resources/labels.ts";
+import { ANNOTATION_WAS_READY, LABEL_CONNECTED } from "../../resources/labels.ts";
 import { setMembersOf } from "./members.ts";
 
 const RESTARTED_MS = 1_000_000;
@@ -26,12 +23,12 @@ function countsAsReady(changes: Partial<typeof RECONNECTING>): boolean | undefin
     ...RECONNECTING,
     ...changes,
   };
-  const { metadata, spec } = fakeResource(ClusterMachineStatus, "a", { ready: false }, {
+  const { metadata, spec } = fakeResource(ClusterMachineStatus, "a", {
+    ready: false,
+    silentSince: silentSinceMs === undefined ? undefined : timestampFromMs(silentSinceMs),
+  }, {
     labels: isConnected ? { [LABEL_CONNECTED]: "" } : {},
-    annotations: {
-      ...(wasReady ? { [ANNOTATION_WAS_READY]: "" } : {}),
-      ...(silentSinceMs === undefined ? {} : { [ANNOTATION_SILENT_SINCE]: String(silentSinceMs) }),
-    },
+    annotations: wasReady ? { [ANNOTATION_WAS_READY]: "" } : {},
   });
   const created = { seconds: BigInt(createdMs / 1_000), nanos: 0 };
   const status = { metadata: { ...metadata, created }, spec };

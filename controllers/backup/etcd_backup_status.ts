@@ -24,11 +24,7 @@ import { EtcdManualBackup } from "../../resources/backup/etcd_manual_backup.ts";
 import { EtcdRecoveryStatus, isRecovering } from "../../resources/backup/etcd_recovery_status.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
-import {
-  ANNOTATION_BACKUP_REQUEST,
-  ANNOTATION_BACKUP_STORE,
-  LABEL_CLUSTER,
-} from "../../resources/labels.ts";
+import { ANNOTATION_BACKUP_REQUEST, LABEL_CLUSTER } from "../../resources/labels.ts";
 import { BackupReason } from "../../resources/reasons/backup.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { expiredBackups, type Retention } from "./retention.ts";
@@ -117,8 +113,7 @@ function planEtcdBackupStatus(
   if (backupTarget === undefined) {
     return warning ? wait(warning) : { kind: "destroy", reason: "no backup was asked for" };
   }
-  const marks = current?.metadata.annotations ?? {};
-  const annotations = { ...marks, [ANNOTATION_BACKUP_STORE]: place };
+  const annotations = current?.metadata.annotations ?? {};
   const write = {
     kind: "write",
     labels: { [LABEL_CLUSTER]: cluster.metadata.id },
@@ -126,13 +121,13 @@ function planEtcdBackupStatus(
   } as const;
   if (current?.spec.status === Status.Running) {
     const spec = { ...current.spec, status: Status.Ok, error: "" };
-    return { ...write, annotations: marks, spec, action: "backUp", retryAfterMs: 0 };
+    return { ...write, spec, action: "backUp", retryAfterMs: 0 };
   }
   // A backup from a clock that was ahead must not postpone the next backup.
   const isFromFuture = [current?.spec.lastBackupTime, current?.spec.lastBackupAttempt]
     .some((time) => instantMs(time) > nowMs + JITTER_MS);
-  if (current === undefined || marks[ANNOTATION_BACKUP_STORE] !== place || isFromFuture) {
-    return { ...write, spec: {}, action: "list", retryAfterMs: 0 };
+  if (current?.spec.location !== place || isFromFuture) {
+    return { ...write, spec: { location: place }, action: "list", retryAfterMs: 0 };
   }
   const { spec } = current;
   const begin = {
@@ -142,7 +137,7 @@ function planEtcdBackupStatus(
   };
   const request = manual?.metadata.phase === "running" &&
     String(writtenMs(manual.metadata));
-  if (request && request !== marks[ANNOTATION_BACKUP_REQUEST]) {
+  if (request && request !== annotations[ANNOTATION_BACKUP_REQUEST]) {
     return { ...begin, annotations: { ...annotations, [ANNOTATION_BACKUP_REQUEST]: request } };
   }
   const { enabled, interval } = cluster.spec.backupConfiguration ?? {};

@@ -37,11 +37,7 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
-import {
-  ANNOTATION_ETCD_MACHINES,
-  LABEL_CLUSTER,
-  LABEL_CONTROL_PLANE_ROLE,
-} from "../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { BackupReason } from "../../resources/reasons/backup.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
@@ -172,7 +168,7 @@ async function gatherReady(
     const machine = reached.has(id) ? await reader.find(Machine, id) : undefined;
     if (machine === undefined) continue;
     const target = await findTarget(machine, reader);
-    const isChosen = current?.metadata.annotations[ANNOTATION_ETCD_MACHINES] === id;
+    const isChosen = current?.spec.etcdMachines.includes(id);
     // The status may not show yet that a removal found no etcd data and is about to reset the
     // machine.
     if ((await reader.find(ClusterMachine, id))?.metadata.phase === "running") {
@@ -231,7 +227,7 @@ export function planClusterBootstrapStatus(
   if (release !== undefined) return release;
   const controlPlanes = machines.map(({ metadata }) => metadata)
     .filter(({ labels }) => LABEL_CONTROL_PLANE_ROLE in labels).map(({ id }) => id);
-  const before = current?.metadata.annotations[ANNOTATION_ETCD_MACHINES]?.split(",") ?? [];
+  const before = current?.spec.etcdMachines ?? [];
   const holders = before.filter((id) => controlPlanes.includes(id));
   // The etcd of an imported cluster already runs.
   if (isImporting(cluster.metadata) && controlPlanes.length > 0) {
@@ -281,8 +277,7 @@ export function planClusterBootstrapStatus(
   return { ...writtenFor([chosen], { bootstrapped: true }), action: { kind: "start", target } };
 }
 
-/** The status, annotated with the machines that may have etcd data. */
+/** The status, with the machines that may have etcd data. */
 function writtenFor(machines: readonly string[], spec: { readonly bootstrapped: boolean }) {
-  const annotations = { [ANNOTATION_ETCD_MACHINES]: machines.join(",") };
-  return { kind: "write", spec, annotations } as const;
+  return { kind: "write" as const, spec: { ...spec, etcdMachines: [...machines] } };
 }

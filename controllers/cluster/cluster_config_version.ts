@@ -16,7 +16,7 @@ import type { Resource } from "../../cosi/resource.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
-import { embeddedDiscoveryAnnotations } from "../../resources/cluster/embedded_discovery.ts";
+import { allowsEmbeddedDiscovery } from "../../resources/cluster/embedded_discovery.ts";
 import {
   ANNOTATION_IMAGE_SOURCES,
   ANNOTATION_TALOS_VERSION,
@@ -67,16 +67,18 @@ export function planClusterConfigVersion(
   const annotations = {
     ...sources && { [ANNOTATION_IMAGE_SOURCES]: formatSources(sources) },
     ...pinSiteRevision(cluster, current, site),
-    ...embeddedDiscoveryAnnotations(cluster, current, features),
   };
+  const spec = { allowsEmbeddedDiscovery: allowsEmbeddedDiscovery(cluster, current, features) };
+  const pin = (version: string) =>
+    ({ kind: "write", annotations, spec: { ...spec, version } }) as const;
   // The machines of an imported cluster may have the contract of an earlier Talos version.
   const { metadata } = cluster;
   const imported = isImporting(metadata) && metadata.annotations[ANNOTATION_VERSION_CONTRACT];
-  if (imported) return { kind: "write", annotations, spec: { version: imported } };
-  if (current !== undefined) return { kind: "write", annotations, spec: current.spec };
+  if (imported) return pin(imported);
+  if (current !== undefined) return pin(current.spec.version);
   if (offered === undefined) {
     return wait(ClusterReason.TalosVersionNotOffered(cluster.spec.talosVersion));
   }
   const version = offered.metadata.annotations[ANNOTATION_TALOS_VERSION] ?? offered.spec.version;
-  return { kind: "write", annotations, spec: { version: formatContract(parseContract(version)) } };
+  return pin(formatContract(parseContract(version)));
 }

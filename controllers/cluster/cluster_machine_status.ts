@@ -4,18 +4,20 @@
  * Computes the ClusterMachineStatus: stage, readiness and configuration state of each cluster
  * machine.
  *
- * Values that the public API has no field for are annotations: why the machine is not ready, the
- * health of its etcd member, whether it has ever been ready, and the step of its removal.
+ * Annotations publish why the machine is not ready, the health of its etcd member, and whether it
+ * has ever been ready.
  *
  * @module
  */
 
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../base/clock.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { derived, type FactsOf, first, many, one, outside } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { instantMs, type Resource } from "../../cosi/resource.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import {
   ClusterMachineStatusSpec_Stage as Stage,
   ConfigApplyStatus,
@@ -29,11 +31,8 @@ import { ClusterMachineConfig } from "../../resources/config/cluster_machine_con
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import {
   ANNOTATION_ETCD_HEALTH,
-  ANNOTATION_HOSTNAME,
   ANNOTATION_NOT_READY_CODE,
   ANNOTATION_NOT_READY_REASON,
-  ANNOTATION_REMOVAL_STEP,
-  ANNOTATION_SILENT_SINCE,
   ANNOTATION_WAS_READY,
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
@@ -124,7 +123,7 @@ function silenceOf(
   { live, current }: Pick<FactsOf<typeof INPUTS>, "live" | "current">,
   nowMs: number,
 ) {
-  const since = Number(current?.metadata.annotations[ANNOTATION_SILENT_SINCE] ?? nowMs);
+  const since = current?.spec.silentSince ? instantMs(current.spec.silentSince) : nowMs;
   return {
     silentMs: live === undefined ? Math.max(0, nowMs - since) : 0,
     silentSinceMs: live === undefined ? since : undefined,
@@ -136,7 +135,7 @@ export function planClusterMachineStatus(
   clusterMachine: Resource<typeof ClusterMachine>,
   facts: ClusterMachineStatusFacts,
 ): Plan<typeof ClusterMachineStatus> {
-  const { machine, config, applied, identity, silentMs, live } = facts;
+  const { machine, config, applied, identity, silentMs, silentSinceMs, live, current } = facts;
   const isLeaving = clusterMachine.metadata.phase === "tearingDown";
   const health = healthOf(facts);
   const ready = health.isReady && !isLeaving;
@@ -145,6 +144,8 @@ export function planClusterMachineStatus(
     applied.spec.clusterMachineConfigVersion === String(config.metadata.version) &&
     // A machine that is about to reboot with its configuration does not run it yet.
     applied.spec.preRebootBootId === "";
+  // The configuration status is deleted first, at the end of a removal.
+  const removalStep = applied ? applied.spec.removal?.step : current?.spec.removalStep;
   const nodename = identity?.spec.nodename ?? "";
   return {
     kind: "write",
@@ -164,6 +165,9 @@ export function planClusterMachineStatus(
         ? ConfigApplyStatus.PENDING
         : ConfigApplyStatus.FAILED,
       isRemoved: isLeaving,
+      removalStep: isLeaving && removalStep || RemovalStep.NONE,
+      hostname: config?.spec.hostname,
+      silentSince: silentSinceMs === undefined ? undefined : timestampFromMs(silentSinceMs),
       ...provisionOf(facts),
     },
     labels: {
@@ -191,11 +195,7 @@ function annotationsOf(
   facts: ClusterMachineStatusFacts,
   { isReady, reason }: MachineHealth,
 ): Record<string, string> {
-  const { current, config, applied, silentSinceMs } = facts;
-  // The configuration status is deleted first, at the end of a removal.
-  const removal = clusterMachine.metadata.phase === "tearingDown" ? applied ?? current : undefined;
-  const removalStep = removal?.metadata.annotations[ANNOTATION_REMOVAL_STEP];
-  const hostname = config?.metadata.annotations[ANNOTATION_HOSTNAME];
+  const { current } = facts;
   const wasReady = isReady || current?.spec.ready === true ||
     ANNOTATION_WAS_READY in (current?.metadata.annotations ?? {});
   const isControlPlane = LABEL_CONTROL_PLANE_ROLE in clusterMachine.metadata.labels;
@@ -205,10 +205,7 @@ function annotationsOf(
       [ANNOTATION_NOT_READY_REASON]: reason.message,
       [ANNOTATION_NOT_READY_CODE]: reason.code,
     }),
-    ...(hostname === undefined ? {} : { [ANNOTATION_HOSTNAME]: hostname }),
-    ...(removalStep === undefined ? {} : { [ANNOTATION_REMOVAL_STEP]: removalStep }),
     ...(isControlPlane ? { [ANNOTATION_ETCD_HEALTH]: etcdHealthOf(facts) } : {}),
-    ...(silentSinceMs === undefined ? {} : { [ANNOTATION_SILENT_SINCE]: String(silentSinceMs) }),
   };
 }
 

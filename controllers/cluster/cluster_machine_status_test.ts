@@ -2,6 +2,7 @@
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { fakeResource } from "../../cosi/testing.ts";
+import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
 import { MachineStatusEvent_MachineStage as EventStage } from "../../proto/gen/talos/machine_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
@@ -12,7 +13,6 @@ import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machi
 import {
   ANNOTATION_ETCD_HEALTH,
   ANNOTATION_NOT_READY_REASON,
-  ANNOTATION_REMOVAL_STEP,
   ANNOTATION_WAS_READY,
   LABEL_CONTROL_PLANE_ROLE,
 } from "../../resources/labels.ts";
@@ -154,15 +154,15 @@ Deno.test("planClusterMachineStatus() reports an etcd member that is down", () =
 });
 
 Deno.test("planClusterMachineStatus() publishes the removal step until the machine has left", () => {
-  const annotations = { [ANNOTATION_REMOVAL_STEP]: "reset 2026-01-01T00:00:00.000Z" };
+  const step = RemovalStep.RESET;
   const stepOf = (phase: "running" | "tearingDown", facts: Partial<ClusterMachineStatusFacts>) => {
     const machine = fakeResource(ClusterMachine, "m", {}, { phase });
     const plan = planClusterMachineStatus(machine, { ...RUNNING, ...facts });
-    return plan.kind === "write" && plan.annotations?.[ANNOTATION_REMOVAL_STEP]?.split(" ")[0];
+    return plan.kind === "write" && (plan.spec.removalStep || undefined);
   };
-  const applied = fakeResource(ClusterMachineConfigStatus, "m", {}, { annotations });
-  const current = fakeResource(ClusterMachineStatus, "m", {}, { annotations });
-  strictEqual(stepOf("tearingDown", { applied }), "reset");
-  strictEqual(stepOf("tearingDown", { applied: undefined, current }), "reset");
+  const applied = fakeResource(ClusterMachineConfigStatus, "m", { removal: { step } });
+  const current = fakeResource(ClusterMachineStatus, "m", { removalStep: step });
+  strictEqual(stepOf("tearingDown", { applied }), step);
+  strictEqual(stepOf("tearingDown", { applied: undefined, current }), step);
   strictEqual(stepOf("running", { applied: undefined, current }), undefined);
 });

@@ -7,7 +7,7 @@ import { FeaturesConfig } from "../../resources/system/features_config.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
 import {
-  embeddedDiscoveryAnnotations,
+  allowsEmbeddedDiscovery,
   usesEmbeddedDiscovery,
 } from "../../resources/cluster/embedded_discovery.ts";
 
@@ -18,8 +18,9 @@ function follow(current: Resource<typeof ClusterConfigVersion> | undefined, ...s
   return steps.map(([useEmbeddedDiscoveryService, embeddedDiscoveryService]) => {
     const cluster = fakeResource(Cluster, "c", { features: { useEmbeddedDiscoveryService } });
     const server = fakeResource(FeaturesConfig, "f", { embeddedDiscoveryService });
-    const annotations = embeddedDiscoveryAnnotations(cluster, current, server);
-    current = fakeResource(ClusterConfigVersion, "c", {}, { annotations });
+    current = fakeResource(ClusterConfigVersion, "c", {
+      allowsEmbeddedDiscovery: allowsEmbeddedDiscovery(cluster, current, server),
+    });
     return usesEmbeddedDiscovery(cluster, current);
   });
 }

@@ -21,7 +21,6 @@ import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import { MachineSetStatus } from "../../resources/cluster/machine_set_status.ts";
 import { MachinePendingUpdate } from "../../resources/config/machine_pending_update.ts";
 import {
-  ANNOTATION_HOSTNAME,
   ANNOTATION_REPLACES,
   ANNOTATION_WAS_READY,
   LABEL_CLUSTER,
@@ -235,7 +234,6 @@ function sameNames(
 }
 
 /** The hostname from the machine's configuration, or else its current node name. */
-function nameOf({ metadata }: Resource<typeof ClusterMachineStatus>): string {
-  const { [ANNOTATION_HOSTNAME]: wanted } = metadata.annotations;
-  return (wanted ?? metadata.labels[LABEL_NODE_NAME] ?? "").toLowerCase();
+function nameOf({ metadata, spec }: Resource<typeof ClusterMachineStatus>): string {
+  return (spec.hostname ?? metadata.labels[LABEL_NODE_NAME] ?? "").toLowerCase();
 }

@@ -73,10 +73,11 @@ export interface TrialAction {
   readonly isNetworkAlone: boolean;
 }
 
-/** A plan that keeps the status unchanged. */
+/** A plan that keeps the status, except for `changes`. */
 export function kept(
   { metadata: { labels } }: Resource<typeof ClusterMachine>,
-  { metadata: { annotations }, spec }: Resource<typeof ClusterMachineConfigStatus>,
+  { spec }: Resource<typeof ClusterMachineConfigStatus>,
+  changes: Partial<typeof spec> = {},
 ) {
-  return { kind: "write", spec, labels, annotations } as const;
+  return { kind: "write", spec: { ...spec, ...changes }, labels } as const;
 }

@@ -7,7 +7,7 @@ import type { MachineComponents } from "../../talos/components.ts";
 import type { EvidencePorts } from "./evidence.ts";
 import type { Harness } from "../../cosi/testing.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
-import { ANNOTATION_SESSION_BOOT, LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
+import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { TalosMachineStatus } from "../../resources/talos_cache/machine_status.ts";
@@ -43,9 +43,7 @@ export const HEALTHY_KUBERNETES: EvidencePorts["kubernetes"] = {
 export async function createRunningMachine(harness: Harness, id: string): Promise<void> {
   await harness.create(Link, id, { nodePublicKey: "boot-1" });
   await harness.create(Machine, id, { managementAddress: "fdae::2", connected: true });
-  await harness.create(TalosSessionStatus, id, { connected: true }, {
-    annotations: { [ANNOTATION_SESSION_BOOT]: "boot-1" },
-  });
+  await harness.create(TalosSessionStatus, id, { connected: true, boot: "boot-1" });
   const spec = { stage: Stage.MACHINE_STAGE_RUNNING, status: { ready: true } };
   await harness.create(TalosMachineStatus, `${id}/machine`, spec, {
     labels: { [LABEL_CACHED_MACHINE]: id },

@@ -14,9 +14,7 @@ import { type FactsOf, first, many, one } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import {
-  ANNOTATION_NODE_TOKEN_KEY,
   ANNOTATION_RECLAIMED_WITHOUT_NODE_TOKEN,
-  ANNOTATION_SESSION_BOOT,
   LABEL_CACHED_MACHINE,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
@@ -80,10 +78,10 @@ export function planNodeToken(
   if (link === undefined) return wait(ClusterReason.WaitingForDependency("the machine's Link"));
   const key = link.spec.nodePublicKey;
   if (current !== undefined && !isTokenLost(current, link)) {
-    return { kind: "write", spec: current.spec, annotations: current.metadata.annotations };
+    return { kind: "write", spec: current.spec };
   }
   const isComplete = session?.spec.connected === true &&
-    session.metadata.annotations[ANNOTATION_SESSION_BOOT] === key;
+    session.spec.boot === key;
   // A fingerprint of an incomplete list of interfaces would not match the machine later.
   if (!isComplete || version === undefined) {
     return wait(MachineReason.WaitingForMachineData("Talos version and network interfaces"));
@@ -93,9 +91,8 @@ export function planNodeToken(
   }
   return {
     kind: "write",
-    spec: {},
+    spec: { boot: key },
     action: { fingerprint: fingerprintOf(physicalMacAddresses(links.map(({ spec }) => spec))) },
-    annotations: { [ANNOTATION_NODE_TOKEN_KEY]: key },
   };
 }
 
@@ -108,7 +105,7 @@ function isTokenLost(
 ): boolean {
   const reclaimedBy = link.metadata.annotations[ANNOTATION_RECLAIMED_WITHOUT_NODE_TOKEN];
   return reclaimedBy === link.spec.nodePublicKey &&
-    token.metadata.annotations[ANNOTATION_NODE_TOKEN_KEY] !== reclaimedBy;
+    token.spec.boot !== reclaimedBy;
 }
 
 function tokenValue(fingerprint: string, token: string): string {

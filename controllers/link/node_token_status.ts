@@ -12,10 +12,7 @@ import { derived, type FactsOf, one } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { NodeUniqueTokenStatusSpec_State } from "../../proto/gen/omni/specs_pb.ts";
-import {
-  ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN,
-  ANNOTATION_NODE_TOKEN_KEY,
-} from "../../resources/labels.ts";
+import { ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
 import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
@@ -76,18 +73,13 @@ export function planNodeTokenStatus(
   }
   const boot = link.spec.nodePublicKey;
   // A machine that rejoined without its token is about to get a new one.
-  if (token.metadata.annotations[ANNOTATION_NODE_TOKEN_KEY] !== boot) {
+  if (token.spec.boot !== boot) {
     return wait(ClusterReason.WaitingForDependency("a node token for this boot"));
   }
-  const written = {
-    spec: { state: NodeUniqueTokenStatusSpec_State.EPHEMERAL },
-    annotations: { [ANNOTATION_NODE_TOKEN_KEY]: boot },
-  };
-  if (status?.metadata.annotations[ANNOTATION_NODE_TOKEN_KEY] === boot) {
-    return { kind: "write", ...written };
-  }
+  const spec = { state: NodeUniqueTokenStatusSpec_State.EPHEMERAL, boot };
+  if (status?.spec.boot === boot) return { kind: "write", spec };
   if (target === undefined) {
     return wait(ClusterReason.WaitingForDependency("a Talos API session to write the node token"));
   }
-  return { kind: "write", ...written, action: { target } };
+  return { kind: "write", spec, action: { target } };
 }

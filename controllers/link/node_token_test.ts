@@ -4,9 +4,7 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { fakeResource, startHarness } from "../../cosi/testing.ts";
 import {
   ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN,
-  ANNOTATION_NODE_TOKEN_KEY,
   ANNOTATION_RECLAIMED_WITHOUT_NODE_TOKEN,
-  ANNOTATION_SESSION_BOOT,
   LABEL_CACHED_MACHINE,
 } from "../../resources/labels.ts";
 import { NodeUniqueTokenStatusSpec_State as State } from "../../proto/gen/omni/specs_pb.ts";
@@ -23,18 +21,13 @@ const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 const COPY = { labels: { [LABEL_CACHED_MACHINE]: ID } };
 const MACHINE = { managementAddress: "fdae::2", connected: true };
 
-/** A session that has mirrored all resources of a boot. */
-function sessionWith(boot: string) {
-  return { annotations: { [ANNOTATION_SESSION_BOOT]: boot } };
-}
-
 Deno.test("planNodeToken() gives no token to a machine that cannot keep one", () => {
   const facts = {
     link: fakeResource(Link, ID, { nodePublicKey: "k" }),
     current: undefined,
     version: fakeResource(TalosVersion, `${ID}/version`, { version: "v1.5.5" }),
     links: [],
-    session: fakeResource(TalosSessionStatus, ID, { connected: true }, sessionWith("k")),
+    session: fakeResource(TalosSessionStatus, ID, { connected: true, boot: "k" }),
   };
   strictEqual(planNodeToken(fakeResource(Machine, ID, MACHINE), facts).kind, "destroy");
 });
@@ -46,7 +39,7 @@ Deno.test("planNodeToken() makes no fingerprint before the links of this boot ar
       current: undefined,
       version: fakeResource(TalosVersion, `${ID}/version`, { version: "v1.12.0" }),
       links: [],
-      session: fakeResource(TalosSessionStatus, ID, { connected }, sessionWith(boot)),
+      session: fakeResource(TalosSessionStatus, ID, { connected, boot }),
     }).kind;
   deepStrictEqual([plan(false, "k"), plan(true, "boot before"), plan(true, "k")], [
     "wait",
@@ -88,7 +81,7 @@ Deno.test("a machine gets one token, written once, and a new one when it lost th
   await harness.create(Link, ID, { nodePublicKey: "boot-1" });
   await harness.create(Machine, ID, MACHINE);
   await harness.create(TalosVersion, `${ID}/version`, { version: "v1.12.0" }, COPY);
-  await harness.create(TalosSessionStatus, ID, { connected: true }, sessionWith("boot-1"));
+  await harness.create(TalosSessionStatus, ID, { connected: true, boot: "boot-1" });
   await harness.eventually(
     NodeUniqueTokenStatus,
     ID,
@@ -105,11 +98,11 @@ Deno.test("a machine gets one token, written once, and a new one when it lost th
   await harness.update(Link, ID, { nodePublicKey: "boot-2" }, {
     annotations: { [ANNOTATION_RECLAIMED_WITHOUT_NODE_TOKEN]: "boot-2" },
   });
-  await harness.update(TalosSessionStatus, ID, { connected: true }, sessionWith("boot-2"));
+  await harness.update(TalosSessionStatus, ID, { connected: true, boot: "boot-2" });
   await harness.eventually(
     NodeUniqueTokenStatus,
     ID,
-    ({ metadata }) => strictEqual(metadata.annotations[ANNOTATION_NODE_TOKEN_KEY], "boot-2"),
+    ({ spec }) => strictEqual(spec.boot, "boot-2"),
   );
   await harness.settled();
   const second = await harness.find(NodeUniqueToken, ID);

@@ -16,7 +16,6 @@ import { MachineStatusEvent_MachineStage as Stage } from "../../proto/gen/talos/
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { KMSRefusal } from "../../resources/encryption/kms_refusal.ts";
 import {
-  ANNOTATION_PLATFORM_LABELS,
   LABEL_ARCH,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
@@ -95,9 +94,9 @@ export function planMachineStatus(
     ...(facts.diskKeyRefusal !== undefined && machine.spec.connected
       ? { waiting: EncryptionReason.DiskKeyRefused(facts.diskKeyRefusal) }
       : {}),
-    ...tags === undefined ? {} : { annotations: { [ANNOTATION_PLATFORM_LABELS]: tags } },
     spec: {
       ...inventory,
+      platformLabels: tags && { labels: tags },
       ...(hardware === undefined ? {} : { hardware: { ...hardware, arch } }),
       ...withInitialSchematic(inventory, current),
       initialTalosVersion: current?.spec.initialTalosVersion || inventory.talosVersion || "",
@@ -113,7 +112,7 @@ export function planMachineStatus(
       role: roleOf(clusterMachine),
     },
     labels: {
-      ...tags === undefined ? {} : JSON.parse(tags),
+      ...tags,
       ...imageLabels,
       ...facts.given?.metadata.labels,
       ...withProviderLabels(labelsOf(machine, inventory, arch, facts), machine.metadata, facts),
@@ -143,13 +142,13 @@ function withInitialSchematic(
 function platformLabelsOf(
   { platformMetadata }: MachineInventory,
   current: MachineStatusFacts["current"],
-): string | undefined {
-  const stored = current?.metadata.annotations[ANNOTATION_PLATFORM_LABELS];
+): Record<string, string> | undefined {
+  const stored = current?.spec.platformLabels?.labels;
   if (stored !== undefined) return stored;
   // The metadata may be absent during a reboot, and its return is not a first join.
-  if (current?.spec.platformMetadata !== undefined) return platformMetadata ? undefined : "{}";
+  if (current?.spec.platformMetadata !== undefined) return platformMetadata ? undefined : {};
   const labels = safeLabels(platformMetadata?.tags ?? {});
-  return Object.keys(labels).length === 0 ? undefined : JSON.stringify(labels);
+  return Object.keys(labels).length === 0 ? undefined : labels;
 }
 
 function roleOf(clusterMachine: Resource<typeof ClusterMachine> | undefined): Role {

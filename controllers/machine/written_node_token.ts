@@ -9,7 +9,6 @@
 
 import { derived, one } from "../../cosi/inputs.ts";
 import { NodeUniqueTokenStatusSpec_State as State } from "../../proto/gen/omni/specs_pb.ts";
-import { ANNOTATION_NODE_TOKEN_KEY } from "../../resources/labels.ts";
 import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
 import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
 import { BOOT } from "../talos/target.ts";
@@ -19,7 +18,7 @@ export const WRITTEN_NODE_TOKEN = derived(
   { token: one(NodeUniqueToken), status: one(NodeUniqueTokenStatus), boot: BOOT },
   ({ token, status, boot }): string | undefined => {
     const isWritten = status?.spec.state === State.PERSISTENT ||
-      status?.metadata.annotations[ANNOTATION_NODE_TOKEN_KEY] === boot;
+      status?.spec.boot === boot;
     return isWritten ? token?.spec.token : undefined;
   },
 );

@@ -3,7 +3,6 @@
 /** The first steps of a removal: cordon and drain the node. The removal proceeds on timeout. @module */
 
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
-import { ANNOTATION_DRAINING_PODS, ANNOTATION_RESET_IN_BOOT } from "../../resources/labels.ts";
 import { RemovalReason } from "../../resources/reasons/removal.ts";
 import { drainVerdict, podNames, remainingPods } from "../drain/drain.ts";
 import { DONE, type Outcome, type Situation } from "./step.ts";
@@ -14,13 +13,12 @@ const KUBERNETES_TIMEOUT_MS = 60_000;
 const EVICTION_INTERVAL_MS = 3_000;
 
 /** Whether a drain is useful: the machine runs, and its cluster continues without it. */
-function canDrain({ facts, removal, current }: Situation): boolean {
-  const { annotations } = current.metadata;
+function canDrain({ facts, removal, progress }: Situation): boolean {
   // Evictions need no Talos session, so a started drain continues if the session breaks.
   const isRunning = facts.stage === Stage.MACHINE_STAGE_RUNNING ||
-    facts.stage === undefined && ANNOTATION_DRAINING_PODS in annotations;
+    facts.stage === undefined && progress.drainingPods.length > 0;
   return !removal.isForced && !removal.isClusterLeaving && facts.isConnected && isRunning &&
-    removal.node?.isShared !== true && !(ANNOTATION_RESET_IN_BOOT in annotations);
+    removal.node?.isShared !== true && progress.resetInBoot === undefined;
 }
 
 /** Cordons the node. */
@@ -37,25 +35,24 @@ export function cordonStep(situation: Situation): Outcome {
 
 /** Evicts the pods that were on the node when the drain began. */
 export function drainStep(situation: Situation): Outcome {
-  const { removal: { node, pods, drain }, current, elapsedMs } = situation;
+  const { removal: { node, pods, drain }, progress: { drainingPods }, elapsedMs } = situation;
   if (node === undefined || !canDrain(situation)) return DONE;
   if (drainVerdict(drain, elapsedMs) === "proceed") return DONE;
-  const firstUids = current.metadata.annotations[ANNOTATION_DRAINING_PODS]?.split(" ");
+  const isFirst = drainingPods.length === 0;
   if (pods === undefined) {
-    if (firstUids === undefined && elapsedMs > KUBERNETES_TIMEOUT_MS) return DONE;
+    if (isFirst && elapsedMs > KUBERNETES_TIMEOUT_MS) return DONE;
     return {
       kind: "wait",
       waiting: RemovalReason.DrainingNode(`listing the pods of node "${node.name}"`),
     };
   }
-  const remaining = firstUids === undefined ? pods : remainingPods(pods, firstUids);
+  const remaining = isFirst ? pods : remainingPods(pods, drainingPods);
   if (remaining.length === 0) return DONE;
   const waiting = RemovalReason.DrainingNode(
     `draining node "${node.name}": evicting ${podNames(remaining)}`,
   );
-  if (firstUids === undefined) {
-    const annotations = { [ANNOTATION_DRAINING_PODS]: pods.map(({ uid }) => uid).join(" ") };
-    return { kind: "record", waiting, annotations };
+  if (isFirst) {
+    return { kind: "record", waiting, progress: { drainingPods: pods.map(({ uid }) => uid) } };
   }
   return {
     kind: "act",

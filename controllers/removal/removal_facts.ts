@@ -9,6 +9,7 @@ import type { Reader } from "../../cosi/reader.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import type { KubernetesPod } from "../../kubernetes/objects.ts";
+import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { isDetaching } from "../../resources/cluster/adoption.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
@@ -19,11 +20,7 @@ import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import { NodeForceDestroyRequest } from "../../resources/cluster/node_force_destroy_request.ts";
 import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import { importCheckOf } from "../../resources/config/import_check.ts";
 import {
-  ANNOTATION_ETCD_MACHINES,
-  ANNOTATION_REMOVAL_STEP,
-  ANNOTATION_SESSION_BOOT,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
@@ -166,9 +163,10 @@ export async function gatherRemovalFacts(
   const target = await findKubernetesTarget(clusterId, reader);
   const isClusterLeaving = cluster?.metadata.phase === "tearingDown" ||
     LABEL_CONTROL_PLANE_ROLE in labels && set?.metadata.phase === "tearingDown";
-  const step = current?.metadata.annotations[ANNOTATION_REMOVAL_STEP] ?? "";
+  const step = current?.spec.removal?.step;
   // Once the last control planes are being reset, no API server remains to delete their Nodes.
-  const isApiLost = LABEL_CONTROL_PLANE_ROLE in labels && /^(?:reset|node) /.test(step) &&
+  const isApiLost = LABEL_CONTROL_PLANE_ROLE in labels &&
+    (step === RemovalStep.RESET || step === RemovalStep.NODE) &&
     await isEmptied(labels[LABEL_MACHINE_SET] ?? "", reader);
   const node = target === undefined || nodename === "" || isApiLost ? undefined : {
     cluster: target,
@@ -180,18 +178,18 @@ export async function gatherRemovalFacts(
     uptimeMs: clock.nowMs() - startedMs,
     isForced: forced !== undefined,
     isDetached: cluster === undefined
-      ? importCheckOf(current?.metadata) !== undefined
+      ? current?.spec.importCheck !== undefined
       : isDetaching(cluster.metadata),
     isClusterLeaving,
     isAuthenticated: session?.spec.connected === true && LABEL_CLUSTER in session.metadata.labels &&
-      session.metadata.annotations[ANNOTATION_SESSION_BOOT] === boot,
+      session.spec.boot === boot,
     sessionError: session?.spec.lastError ?? "",
     ...LABEL_CONTROL_PLANE_ROLE in labels && !isClusterLeaving
       ? await findMembership(clusterId, identity, machine, reader)
       : NO_ETCD,
     node,
     drain: drainPolicy(choices, "proceed"),
-    pods: node !== undefined && step.startsWith("drain ")
+    pods: node !== undefined && step === RemovalStep.DRAIN
       ? await kubernetes.listLeavingPods(node.cluster, node.name, options).catch(() => undefined)
       : undefined,
   };
@@ -227,7 +225,7 @@ async function findMembership(
   const isAnyStaying = planes.some(({ metadata }) => metadata.phase === "running");
   if (!isAnyStaying && await isEmptied(labels[LABEL_MACHINE_SET] ?? "", reader)) return NO_ETCD;
   if (!status.spec.bootstrapped) {
-    const chosen = status.metadata.annotations[ANNOTATION_ETCD_MACHINES];
+    const [chosen] = status.spec.etcdMachines;
     return {
       ...NO_ETCD,
       starter: planes.find(({ metadata }) => metadata.id === chosen)?.metadata.id,

@@ -11,20 +11,19 @@
  * @module
  */
 
+import { create } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { sh } from "../../base/shell.ts";
 import type { Plan } from "../../cosi/plan.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { instantMs, type Resource } from "../../cosi/resource.ts";
+import {
+  type MachineRemoval,
+  MachineRemovalSchema,
+  RemovalStep,
+} from "../../proto/gen/batuta/controller_state_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import {
-  ANNOTATION_APPLIED_IN_BOOT,
-  ANNOTATION_APPLYING_SHA256,
-  ANNOTATION_REMOVAL_STEP,
-  ANNOTATION_RESET_AT,
-  ANNOTATION_RESET_BOOTS,
-  ANNOTATION_RESET_IN_BOOT,
-} from "../../resources/labels.ts";
 import { RemovalReason } from "../../resources/reasons/removal.ts";
 import { type ConfigStatusFacts, kept } from "../config/config_facts.ts";
 import { cordonStep, drainStep } from "./drain_steps.ts";
@@ -74,16 +73,13 @@ const WIPE_DAYS = 7;
 const { RemovalBlocked, RemovalTimedOut, RemovingMachine } = RemovalReason;
 const RESETTING = RemovingMachine("the machine is being reset");
 
-const ORDER = ["cordon", "drain", "etcd", "reset", "node"] as const;
-type Step = (typeof ORDER)[number];
-
-const STEPS: Readonly<Record<Step, (situation: Situation) => Outcome>> = {
-  cordon: cordonStep,
-  drain: drainStep,
-  etcd: etcdStep,
-  reset: resetStep,
-  node: nodeStep,
-};
+const STEPS = new Map<RemovalStep, (situation: Situation) => Outcome>([
+  [RemovalStep.CORDON, cordonStep],
+  [RemovalStep.DRAIN, drainStep],
+  [RemovalStep.ETCD, etcdStep],
+  [RemovalStep.RESET, resetStep],
+  [RemovalStep.NODE, nodeStep],
+]);
 
 /** Decides the next step of a removal. */
 export function planRemoval(
@@ -93,45 +89,35 @@ export function planRemoval(
 ): Plan<typeof ClusterMachineConfigStatus, RemovalAction> {
   const { current } = facts;
   if (removal.isDetached) return { kind: "destroy", reason: "the machine keeps running" };
-  if (current === undefined || !mayBeConfigured(current)) {
+  if (
+    current === undefined ||
+    !(current.spec.clusterMachineConfigSha256 || current.spec.applyingSha256)
+  ) {
     return { kind: "destroy", reason: "the machine was never configured" };
   }
-  const { annotations } = current.metadata;
-  const begun = readStep(annotations[ANNOTATION_REMOVAL_STEP]);
+  const progress = current.spec.removal ?? create(MachineRemovalSchema);
   const keep = kept(machine, current);
-  const markOf = (step: Step | "end"): Record<string, string> => ({
-    [ANNOTATION_REMOVAL_STEP]: `${step} ${new Date(removal.nowMs).toISOString()}`,
-  });
+  const store = (changes: Partial<MachineRemoval>) =>
+    kept(machine, current, { removal: { ...progress, ...changes } });
+  const since = timestampFromMs(removal.nowMs);
   if (isReconnecting(facts, removal)) {
     const waiting = RemovalReason.WaitingForReconnect();
     return { ...keep, waiting, retryAfterMs: REQUEUE_MS };
   }
   let skipsReset = false;
-  for (const step of ORDER.slice(begun === undefined ? 0 : begun.position)) {
-    if (skipsReset && step === "reset") continue;
-    const elapsedMs = begun?.step === step ? removal.nowMs - begun.sinceMs : 0;
-    const outcome = STEPS[step]({ facts, removal, current, elapsedMs });
+  for (const [step, planStep] of STEPS) {
+    if (step < progress.step || skipsReset && step === RemovalStep.RESET) continue;
+    const elapsedMs = progress.step === step ? removal.nowMs - instantMs(progress.since) : 0;
+    const outcome = planStep({ facts, removal, current, progress, elapsedMs });
     skipsReset ||= outcome.kind === "letGo";
     if (outcome.kind === "done" || outcome.kind === "letGo") continue;
     const { waiting } = outcome;
-    if (begun?.step !== step) {
-      // The step's start time is stored before any call that may fail.
-      return {
-        ...keep,
-        annotations: { ...annotations, ...markOf(step) },
-        waiting,
-        retryAfterMs: 0,
-      };
-    }
+    // The step's start time is stored before any call that may fail.
+    if (progress.step !== step) return { ...store({ step, since }), waiting, retryAfterMs: 0 };
     if (outcome.kind === "wait") return { ...keep, waiting, retryAfterMs: REQUEUE_MS };
-    if (outcome.kind === "record") {
-      const recorded = { ...annotations, ...outcome.annotations };
-      return { ...keep, annotations: recorded, waiting, retryAfterMs: 0 };
-    }
-    const ended = outcome.endsStep ? markOf(ORDER[ORDER.indexOf(step) + 1] ?? "end") : {};
+    if (outcome.kind === "record") return { ...store(outcome.progress), waiting, retryAfterMs: 0 };
     return {
-      ...keep,
-      annotations: { ...annotations, ...outcome.annotations, ...ended },
+      ...store({ ...outcome.progress, ...outcome.endsStep && { step: step + 1, since } }),
       action: outcome.action,
       waiting,
       retryAfterMs: outcome.endsStep ? 0 : outcome.retryAfterMs ?? REQUEUE_MS,
@@ -148,26 +134,6 @@ function isReconnecting({ isConnected, stage }: ConfigStatusFacts, removal: Remo
   const { uptimeMs, isForced, isClusterLeaving, node, etcd } = removal;
   return isConnected && stage === undefined && uptimeMs < RECONNECT_MS && !isForced &&
     !isClusterLeaving && (node !== undefined || etcd !== undefined);
-}
-
-/** Whether the machine has a configuration, or may have received one without confirming it. */
-function mayBeConfigured(
-  { metadata: { annotations }, spec }: Resource<typeof ClusterMachineConfigStatus>,
-): boolean {
-  return spec.clusterMachineConfigSha256 !== "" ||
-    annotations[ANNOTATION_APPLYING_SHA256] !== undefined;
-}
-
-function readStep(
-  mark = "",
-):
-  | { readonly step: Step | undefined; readonly position: number; readonly sinceMs: number }
-  | undefined {
-  const [name = "", since = ""] = mark.split(" ");
-  const sinceMs = Date.parse(since);
-  if (Number.isNaN(sinceMs)) return undefined;
-  const step = ORDER.find((each) => each === name);
-  return { step, position: step === undefined ? ORDER.length : ORDER.indexOf(step), sinceMs };
 }
 
 /** Removes the machine's etcd member before the reset, because it counts toward the quorum. */
@@ -235,7 +201,7 @@ function resetStep(situation: Situation): Outcome {
   if (removal.starter !== undefined && removal.starter !== facts.target.machineId) {
     return waitForBootstrapResult(situation);
   }
-  if (facts.stage === undefined && resetBootsOf(situation) >= LAST_RESET_BOOT) {
+  if (facts.stage === undefined && situation.progress.resetBoots >= LAST_RESET_BOOT) {
     return { kind: "wait", waiting: RemovalReason.ConfigReturnsAfterReset() };
   }
   if (facts.isConnected) return runningOutcome(situation);
@@ -252,28 +218,23 @@ function resetStep(situation: Situation): Outcome {
   };
 }
 
-function msSinceReset({ removal, current }: Situation): number {
-  return removal.nowMs - (Date.parse(current.metadata.annotations[ANNOTATION_RESET_AT] ?? "") || 0);
+function msSinceReset({ removal, progress }: Situation): number {
+  return removal.nowMs - instantMs(progress.resetAt);
 }
 
-function resetBootsOf({ current }: Situation): number {
-  return Number(current.metadata.annotations[ANNOTATION_RESET_BOOTS] ?? 0);
-}
-
-function disconnectedMessage({ current }: Situation): string {
-  const toldAt = current.metadata.annotations[ANNOTATION_RESET_AT];
+function disconnectedMessage({ progress: { resetAt } }: Situation): string {
+  const toldAt = resetAt && new Date(instantMs(resetAt)).toISOString();
   return toldAt === undefined
     ? "the machine must be reset and is not connected"
     : `the machine accepted a reset at ${toldAt} and has not come back`;
 }
 
-function maintenanceOutcome({ facts, current, elapsedMs }: Situation): Outcome {
+function maintenanceOutcome({ facts, current, progress, elapsedMs }: Situation): Outcome {
   const { target, boot } = facts;
-  const { annotations } = current.metadata;
   // A machine in maintenance mode has no configuration if it has rebooted since the configuration
   // was applied, or if it accepted a reset in this boot.
-  const isAnotherBoot = annotations[ANNOTATION_APPLIED_IN_BOOT] !== boot;
-  if (target === undefined || isAnotherBoot || annotations[ANNOTATION_RESET_IN_BOOT] === boot) {
+  const isAnotherBoot = current.spec.appliedInBoot !== boot;
+  if (target === undefined || isAnotherBoot || progress.resetInBoot === boot) {
     return DONE;
   }
   const hasConfig = current.spec.clusterMachineConfigSha256 !== "";
@@ -289,7 +250,7 @@ function maintenanceOutcome({ facts, current, elapsedMs }: Situation): Outcome {
     kind: "act",
     action: { kind: "check", target },
     waiting: RemovingMachine("checking whether the machine has a configuration"),
-    annotations: { [ANNOTATION_RESET_IN_BOOT]: boot },
+    progress: { resetInBoot: boot },
     endsStep: true,
   };
 }
@@ -301,17 +262,16 @@ const GOING_DOWN: ReadonlySet<Stage | undefined> = new Set([
 ]);
 
 function runningOutcome(situation: Situation): Outcome {
-  const { facts, removal, current, elapsedMs } = situation;
+  const { facts, removal, progress, elapsedMs } = situation;
   const { target, boot, stage } = facts;
-  const { annotations } = current.metadata;
-  const resetIn = annotations[ANNOTATION_RESET_IN_BOOT];
+  const resetIn = progress.resetInBoot;
   const toldMs = msSinceReset(situation);
   const waiting = elapsedMs < RESET_MS || resetIn === undefined ? RESETTING : RemovalTimedOut(
     `the machine accepted a reset and is not wiped yet: restart it, or ${
       forceRemoveAdvice(situation)
     }`,
   );
-  const boots = resetBootsOf(situation) + Number(resetIn !== boot);
+  const boots = progress.resetBoots + Number(resetIn !== boot);
   const resets: Outcome = target === undefined ? DONE : {
     kind: "act",
     action: {
@@ -322,11 +282,7 @@ function runningOutcome(situation: Situation): Outcome {
       powersOff: boots >= LAST_RESET_BOOT,
     },
     waiting,
-    annotations: {
-      [ANNOTATION_RESET_IN_BOOT]: boot,
-      [ANNOTATION_RESET_BOOTS]: String(boots),
-      [ANNOTATION_RESET_AT]: new Date(removal.nowMs).toISOString(),
-    },
+    progress: { resetInBoot: boot, resetBoots: boots, resetAt: timestampFromMs(removal.nowMs) },
   };
   if (stage === undefined) {
     // The machine may be rebooting. A reset can work even if no session is ever established.

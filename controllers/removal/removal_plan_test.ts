@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { messageOf } from "../../base/reason.ts";
 import { Secret } from "../../base/redact.ts";
@@ -7,15 +8,7 @@ import { fakeResource } from "../../cosi/testing.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import {
-  ANNOTATION_APPLIED_IN_BOOT,
-  ANNOTATION_APPLYING_SHA256,
-  ANNOTATION_DRAIN_TIMEOUT,
-  ANNOTATION_DRAINING_PODS,
-  ANNOTATION_REMOVAL_STEP,
-  ANNOTATION_RESET_AT,
-  ANNOTATION_RESET_IN_BOOT,
-} from "../../resources/labels.ts";
+import { ANNOTATION_DRAIN_TIMEOUT } from "../../resources/labels.ts";
 import type { ConfigStatusFacts } from "../config/config_facts.ts";
 import { drainPolicy } from "../drain/drain.ts";
 import type { EtcdMembership, LeavingNode, RemovalFacts } from "./removal_facts.ts";
@@ -40,7 +33,8 @@ const POD = {
   isStatic: false,
   isTerminating: false,
 };
-const LISTED = { [ANNOTATION_DRAINING_PODS]: POD.uid };
+const STEPS = [undefined, "cordon", "drain", "etcd", "reset", "node", "end"];
+const LISTED = { drainingPods: [POD.uid] };
 const ETCD: EtcdMembership = {
   cluster: "c",
   findAway: () => Promise.resolve([]),
@@ -58,21 +52,19 @@ interface Case {
   readonly resetAgo?: number;
   readonly resetIn?: string;
   readonly sha256?: string;
-  readonly annotations?: Readonly<Record<string, string>>;
+  readonly stored?: { appliedInBoot?: string; applyingSha256?: string; drainingPods?: string[] };
   readonly facts?: Partial<ConfigStatusFacts>;
   readonly removal?: Partial<RemovalFacts>;
 }
 
 /** A worker that runs one boot after it got its configuration, in a cluster that stays. */
 function decide({ at, resetAgo, resetIn = "boot-2", sha256 = "hash", ...more }: Case) {
-  const ago = (seconds: number): string => new Date(NOW_MS - seconds * 1_000).toISOString();
-  const annotations = {
-    [ANNOTATION_APPLIED_IN_BOOT]: "boot-1",
-    ...(at === undefined ? {} : { [ANNOTATION_REMOVAL_STEP]: `${at[0]} ${ago(at[1])}` }),
-    ...(resetAgo === undefined
-      ? {}
-      : { [ANNOTATION_RESET_IN_BOOT]: resetIn, [ANNOTATION_RESET_AT]: ago(resetAgo) }),
-    ...more.annotations,
+  const ago = (seconds: number) => timestampFromMs(NOW_MS - seconds * 1_000);
+  const { drainingPods = [], ...applied } = more.stored ?? {};
+  const progress = {
+    ...at && { step: STEPS.indexOf(at[0]), since: ago(at[1]) },
+    ...resetAgo !== undefined && { resetInBoot: resetIn, resetAt: ago(resetAgo) },
+    drainingPods,
   };
   const removal: RemovalFacts = {
     nowMs: NOW_MS,
@@ -92,8 +84,12 @@ function decide({ at, resetAgo, resetIn = "boot-2", sha256 = "hash", ...more }: 
     current: fakeResource(
       ClusterMachineConfigStatus,
       ID,
-      { clusterMachineConfigSha256: sha256 },
-      { annotations },
+      {
+        clusterMachineConfigSha256: sha256,
+        appliedInBoot: "boot-1",
+        ...applied,
+        removal: progress,
+      },
     ),
     status: undefined,
     boot: "boot-2",
@@ -114,7 +110,7 @@ function decide({ at, resetAgo, resetIn = "boot-2", sha256 = "hash", ...more }: 
   return {
     does: plan.action?.kind ?? "wait",
     says: messageOf(plan.waiting),
-    next: plan.annotations?.[ANNOTATION_REMOVAL_STEP]?.split(" ")[0],
+    next: STEPS[plan.spec.removal?.step ?? 0],
   };
 }
 
@@ -211,14 +207,14 @@ Deno.test("planRemoval() repeats the reset request only until the reset begins",
 
 Deno.test("planRemoval() finishes once the machine has lost its configuration", () => {
   const facts = { stage: Stage.MACHINE_STAGE_MAINTENANCE };
-  const inOneBoot = { [ANNOTATION_APPLIED_IN_BOOT]: "boot-2" };
-  const told = { ...inOneBoot, [ANNOTATION_APPLYING_SHA256]: "hash" };
+  const inOneBoot = { appliedInBoot: "boot-2" };
+  const told = { ...inOneBoot, applyingSha256: "hash" };
   const cases: readonly (readonly [string, Case, string])[] = [
     ["in another boot", {}, "destroy"],
-    ["with the same key, after a reset", { annotations: inOneBoot, resetAgo: 20 }, "destroy"],
-    ["with a configuration that is about to take effect", { annotations: inOneBoot }, "wait"],
-    ["when that has had its time", { annotations: inOneBoot, at: ["reset", 60] }, "check"],
-    ["when nobody knows whether it took one", { annotations: told, sha256: "" }, "check"],
+    ["with the same key, after a reset", { stored: inOneBoot, resetAgo: 20 }, "destroy"],
+    ["with a configuration that is about to take effect", { stored: inOneBoot }, "wait"],
+    ["when that has had its time", { stored: inOneBoot, at: ["reset", 60] }, "check"],
+    ["when nobody knows whether it took one", { stored: told, sha256: "" }, "check"],
   ];
   for (const [what, situation, expected] of cases) {
     strictEqual(decide({ at: ["reset", 0], ...situation, facts }).does, expected, what);
@@ -232,7 +228,7 @@ Deno.test("planRemoval() applies each step's timeout, and gives advice while it 
   const cases: readonly (readonly [string, Case, string, RegExp])[] = [
     [
       "pods leave",
-      { at: ["drain", 60], removal, annotations: LISTED },
+      { at: ["drain", 60], removal, stored: LISTED },
       "evict",
       /node-1.*shop\/till/,
     ],
@@ -309,7 +305,7 @@ Deno.test("planRemoval() advises a forced removal if resets never wipe the machi
 Deno.test("planRemoval() finishes a forced removal of a machine stuck in maintenance mode", () => {
   const { does } = decide({
     at: ["reset", 900],
-    annotations: { [ANNOTATION_APPLIED_IN_BOOT]: "boot-2" },
+    stored: { appliedInBoot: "boot-2" },
     facts: { stage: Stage.MACHINE_STAGE_MAINTENANCE },
     removal: { isForced: true },
   });
@@ -356,8 +352,8 @@ Deno.test("planRemoval() never abandons etcd, and asks for an operator after the
 });
 
 Deno.test("planRemoval() drains the pods of the first list, within the drain timeout", () => {
-  const drain = (seconds: number, removal: Partial<RemovalFacts>, annotations = LISTED) => {
-    const situation = { removal: { node: NODE, pods: [POD], ...removal }, annotations };
+  const drain = (seconds: number, removal: Partial<RemovalFacts>, stored = LISTED) => {
+    const situation = { removal: { node: NODE, pods: [POD], ...removal }, stored };
     const { does, next } = decide({ at: ["drain", seconds], ...situation });
     return `${does} ${next}`;
   };
@@ -378,6 +374,6 @@ Deno.test("planRemoval() waits for a machine to reconnect after a server restart
     walk({ facts, removal: { node: NODE, etcd: ETCD, isAuthenticated: false, uptimeMs } });
   deepStrictEqual(after(10_000), []);
   deepStrictEqual(after(61_000), ["leaveEtcd"]);
-  const draining = { removal: { node: NODE, pods: [POD] }, annotations: LISTED, facts };
+  const draining = { removal: { node: NODE, pods: [POD] }, stored: LISTED, facts };
   strictEqual(decide({ at: ["drain", 20], ...draining }).does, "evict");
 });

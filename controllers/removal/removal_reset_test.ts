@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { fakeResource } from "../../cosi/testing.ts";
+import { fakeResource, type SpecInit } from "../../cosi/testing.ts";
+import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import { ANNOTATION_REMOVAL_STEP } from "../../resources/labels.ts";
 import { drainPolicy } from "../drain/drain.ts";
 import { planRemoval } from "./removal_plan.ts";
 
@@ -14,12 +15,14 @@ const RUNNING = Stage.MACHINE_STAGE_RUNNING;
 
 /** Returns a function that plans the next step of one machine's reset. */
 function startReset() {
-  let annotations = { [ANNOTATION_REMOVAL_STEP]: `reset ${new Date(START_MS).toISOString()}` };
+  let spec: SpecInit<typeof ClusterMachineConfigStatus> = {
+    clusterMachineConfigSha256: "a",
+    removal: { step: RemovalStep.RESET, since: timestampFromMs(START_MS) },
+  };
   return (boot: string, stage: Stage | undefined, seconds: number) => {
-    const spec = { clusterMachineConfigSha256: "a" };
     const plan = planRemoval(fakeResource(ClusterMachine, "m", {}), {
       config: undefined,
-      current: fakeResource(ClusterMachineConfigStatus, "m", spec, { annotations }),
+      current: fakeResource(ClusterMachineConfigStatus, "m", spec),
       status: undefined,
       boot,
       isConnected: true,
@@ -39,7 +42,7 @@ function startReset() {
       drain: drainPolicy({}, "proceed"),
     });
     ok(plan.kind === "write");
-    annotations = { ...annotations, ...plan.annotations };
+    spec = plan.spec;
     return plan;
   };
 }

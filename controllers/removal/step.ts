@@ -4,6 +4,7 @@
 
 import type { Reason } from "../../base/reason.ts";
 import type { Resource } from "../../cosi/resource.ts";
+import type { MachineRemoval } from "../../proto/gen/batuta/controller_state_pb.ts";
 import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import type { ConfigStatusFacts } from "../config/config_facts.ts";
 import type { RemovalAction, RemovalFacts } from "./removal_facts.ts";
@@ -14,18 +15,18 @@ export type Outcome =
   /** The removal continues without a reset. */
   | { readonly kind: "letGo" }
   | { readonly kind: "wait"; readonly waiting: Reason }
-  /** Stores annotations that the next action depends on. */
+  /** Stores progress that the next action depends on. */
   | {
     readonly kind: "record";
     readonly waiting: Reason;
-    readonly annotations: Readonly<Record<string, string>>;
+    readonly progress: Partial<MachineRemoval>;
   }
   | {
     readonly kind: "act";
     readonly action: RemovalAction;
     readonly waiting: Reason;
     /** Written once the action has succeeded. */
-    readonly annotations?: Readonly<Record<string, string>>;
+    readonly progress?: Partial<MachineRemoval>;
     /** The step ends when the action succeeds. */
     readonly endsStep?: true;
     readonly retryAfterMs?: number;
@@ -36,6 +37,7 @@ export interface Situation {
   readonly facts: ConfigStatusFacts;
   readonly removal: RemovalFacts;
   readonly current: Resource<typeof ClusterMachineConfigStatus>;
+  readonly progress: MachineRemoval;
   /** The time since the step started. */
   readonly elapsedMs: number;
 }

@@ -15,7 +15,6 @@ import {
   ANNOTATION_NOT_READY_REASON,
   ANNOTATION_REPLACE,
   ANNOTATION_REPLACES,
-  ANNOTATION_SILENT_SINCE,
   ANNOTATION_WAS_READY,
   LABEL_CLUSTER,
   LABEL_CONNECTED,
@@ -177,11 +176,11 @@ function findSkipReason(
 }
 
 async function findRebootable(
-  { metadata, spec: { stage } }: Status,
+  { metadata, spec: { stage, silentSince } }: Status,
   reader: Reader,
 ): Promise<TalosTarget | undefined> {
   const isUp = stage === Stage.RUNNING || stage === Stage.BOOTING;
-  if (!isUp || ANNOTATION_SILENT_SINCE in metadata.annotations) return undefined;
+  if (!isUp || silentSince !== undefined) return undefined;
   const machine = await reader.find(Machine, metadata.id);
   return machine?.spec.connected === true ? await findTarget(machine, reader) : undefined;
 }

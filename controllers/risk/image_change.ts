@@ -28,11 +28,7 @@ import { ClusterMachineConfig } from "../../resources/config/cluster_machine_con
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { MachineConfigGenOption } from "../../resources/config/machine_config_gen_option.ts";
 import { KMSStatus } from "../../resources/encryption/kms_status.ts";
-import {
-  ANNOTATION_SCHEMATIC_WISH,
-  ANNOTATION_SERVED_JOIN_URLS,
-  LABEL_CLUSTER,
-} from "../../resources/labels.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { SiderolinkAPIConfig } from "../../resources/link/siderolink_api_config.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
@@ -105,10 +101,11 @@ export function hasOwnImage(
  * them on purpose. Those of an adopted machine and of a manual upgrade were never listed.
  */
 function isExtensionChoice({ schematic }: RunningImage, { stored, imported }: ImageRiskFacts) {
-  const settings = stored?.metadata.annotations[ANNOTATION_SCHEMATIC_WISH] ?? "";
+  const settings = stored?.spec.settingsHash ?? "";
   const { original, earlier } = schematicHistory(stored, settings, schematic);
-  if (schematic === "" || imported !== undefined && earlier.includes(`=${schematic}`)) return false;
-  return schematic === original || earlier.some((entry) => entry.endsWith(`=${schematic}`));
+  const uses = earlier.filter(({ id }) => id === schematic);
+  if (schematic === "" || imported && uses.some((use) => use.settingsHash === "")) return false;
+  return schematic === original || uses.length > 0;
 }
 
 function installArgsOf(config: string): string[] {
@@ -137,7 +134,7 @@ export function imageRisksOf(
   // The installer reads the configuration that the machine has.
   const config = running.isInstalled && facts.applied?.spec.redactedCurrentMachineConfig ||
     generated;
-  const former = api?.metadata.annotations[ANNOTATION_SERVED_JOIN_URLS]?.split(",") ?? [];
+  const former = api?.spec.servedJoinUrls ?? [];
   return findImageRisks({
     running,
     version,

@@ -15,7 +15,6 @@ import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enu
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import { ANNOTATION_APPLIED_IN_BOOT } from "../../resources/labels.ts";
 import { MachineVolumeStatus } from "../../resources/risk/machine_volume_status.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import { documentsOf } from "../config/apply/config_text.ts";
@@ -94,7 +93,7 @@ async function observe(
     configured: volumesOf(documents),
     reported: await talos.readVolumes(target, { signal }),
     isAssumed: current === undefined && isAssumptionUnsafe(applied) &&
-      applied.metadata.annotations[ANNOTATION_APPLIED_IN_BOOT] === boot,
+      applied.spec.appliedInBoot === boot,
   };
 }
 

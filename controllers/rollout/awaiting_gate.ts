@@ -5,7 +5,6 @@
 import type { Resource } from "../../cosi/resource.ts";
 import type { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import type { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import { ANNOTATION_SETTLING } from "../../resources/labels.ts";
 import { REPAIR_PURPOSE } from "../../resources/maintenance/cluster_repair_status.ts";
 
 /** The IDs of the machines that are being changed, or have not passed the health gate since. */
@@ -15,7 +14,6 @@ export function awaitingGate(
 ): string[] {
   const holders = sets.flatMap(({ spec }) => spec.slots)
     .filter(({ purpose }) => purpose !== REPAIR_PURPOSE).map(({ machine }) => machine);
-  const changed = applied.filter(({ metadata }) => ANNOTATION_SETTLING in metadata.annotations)
-    .map(({ metadata }) => metadata.id);
+  const changed = applied.filter(({ spec }) => spec.gate).map(({ metadata }) => metadata.id);
   return [...new Set([...holders, ...changed])];
 }

@@ -10,6 +10,7 @@
  * @module
  */
 
+import { SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
 import type { MachineSlot } from "../../proto/gen/batuta/rollout_pb.ts";
 import type { Finding } from "../health/checks.ts";
 import type { SlotFacts, SlotMember } from "./slot_queue.ts";
@@ -31,7 +32,7 @@ export function selectForBaseline(
   if (!facts.hasCanary) return candidates;
   const suspects = new Set(
     candidates.filter(({ id, slotRequest, purpose }) =>
-      purpose || slotRequest === "unwell" || findRegression(id, facts) !== undefined
+      purpose || slotRequest === SlotRequest.UNHEALTHY || findRegression(id, facts) !== undefined
     ),
   );
   const others = candidates.filter((member) => !suspects.has(member));

@@ -2,6 +2,7 @@
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { strictEqual } from "node:assert/strict";
+import { SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { MachineSlotSchema } from "../../proto/gen/batuta/rollout_pb.ts";
 import type { Check } from "../health/checks.ts";
 import { planSlots } from "./slot_plan.ts";
@@ -33,7 +34,7 @@ function granted({ slots = [], changed = [], unsettled = [], ...scenario }: Scen
   const { spec } = planSlots({
     members: ids.map((id) => ({
       id,
-      slotRequest: findingsOf(id).length > 0 ? "unwell" : "well",
+      slotRequest: findingsOf(id).length > 0 ? SlotRequest.UNHEALTHY : SlotRequest.HEALTHY,
       returned: undefined,
       isSkipped: false,
       isConnected: true,

@@ -17,15 +17,12 @@ import {
   readInputs,
   unread,
 } from "../../cosi/inputs.ts";
+import { instantMs } from "../../cosi/resource.ts";
 import type { MachineSlot } from "../../proto/gen/batuta/rollout_pb.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
-import {
-  ANNOTATION_SILENT_SINCE,
-  LABEL_CLUSTER,
-  LABEL_MACHINE_SET,
-} from "../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { describeFindings } from "../health/checks.ts";
 import { HEALTH_SOURCES, type HealthGate } from "../health/gate.ts";
 import { machineLockOf, toleratedOf } from "./slot_state.ts";
@@ -131,8 +128,8 @@ function select(
   );
   const statuses = new Map(summaries.map((each) => [each.metadata.id, each]));
   const isOff = (machine: string): boolean => {
-    const silentSince = statuses.get(machine)?.metadata.annotations[ANNOTATION_SILENT_SINCE];
-    return nowMs - Number(silentSince ?? nowMs) >= POWERED_OFF_MS;
+    const silentSince = statuses.get(machine)?.spec.silentSince;
+    return silentSince !== undefined && nowMs - instantMs(silentSince) >= POWERED_OFF_MS;
   };
   const bySet = changed.map((slots) =>
     slots.filter((slot) => active.has(slot.machine) && isUpgraded(slot) && !isOff(slot.machine))

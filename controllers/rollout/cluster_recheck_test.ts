@@ -2,7 +2,7 @@
 
 // The machine "a" of set "one" has passed the health gate in an upgrade, and "b" of set "two" is next.
 
-import { timestampFromMs, timestampNow } from "@bufbuild/protobuf/wkt";
+import { type Timestamp, timestampFromMs, timestampNow } from "@bufbuild/protobuf/wkt";
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../base/clock.ts";
 import type { Controller } from "../../cosi/controller.ts";
@@ -19,11 +19,7 @@ import { ImagePullRequest } from "../../resources/kubernetes/image_pull_request.
 import { ImagePullStatus } from "../../resources/kubernetes/image_pull_status.ts";
 import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
 import {
-  ANNOTATION_ADMITTED,
-  ANNOTATION_HELD_BY,
-  ANNOTATION_HELD_BY_CODE,
   ANNOTATION_MACHINE_LOCKED,
-  ANNOTATION_SILENT_SINCE,
   LABEL_CLUSTER,
   LABEL_CONNECTED,
   LABEL_MACHINE_SET,
@@ -43,8 +39,9 @@ const UPGRADED = { machine: "a", purpose: "upgrade", wasWell: true };
 interface Scenario {
   readonly isHealthy?: boolean;
   readonly slot?: NonNullable<SpecInit<typeof MachineSetSlots>["changed"]>[number];
-  /** The annotations of the MachineSetNode and the ClusterMachineStatus of "a". */
+  /** The annotations of the MachineSetNode of "a". */
   readonly annotations?: Record<string, string>;
+  readonly silentSince?: Timestamp;
   readonly isReverting?: boolean;
   /** "b" was upgraded too, and is due for another image of the same version. */
   readonly isFix?: boolean;
@@ -63,7 +60,10 @@ function createPorts({ isHealthy = false }: Scenario) {
   };
 }
 
-async function start(controller: Controller, { annotations = {} }: Scenario): Promise<Harness> {
+async function start(
+  controller: Controller,
+  { annotations = {}, silentSince }: Scenario,
+): Promise<Harness> {
   const harness = startHarness(controller);
   await harness.create(ClusterBootstrapStatus, "c", { bootstrapped: true });
   for (const id of ["a", "b"] as const) {
@@ -73,7 +73,11 @@ async function start(controller: Controller, { annotations = {} }: Scenario): Pr
     await harness.create(MachineSet, SETS[id], {}, { labels });
     await harness.create(MachineSetNode, id, {}, metadata);
     await harness.create(ClusterMachine, id, { kubernetesVersion: "1.34.1" }, { labels });
-    await harness.create(ClusterMachineStatus, id, { ready: true, configUpToDate: true }, metadata);
+    await harness.create(ClusterMachineStatus, id, {
+      silentSince: id === "a" ? silentSince : undefined,
+      ready: true,
+      configUpToDate: true,
+    }, metadata);
   }
   return harness;
 }
@@ -86,8 +90,7 @@ async function createUpgrades(harness: Harness): Promise<void> {
   await harness.create(MachineUpgrade, "b", due, { labels: labelsOf("b") });
 }
 
-/** The annotations of the UpgradeRollout. */
-async function upgradeTalos(scenario: Scenario): Promise<Record<string, string>> {
+async function upgradeTalos(scenario: Scenario) {
   await using harness = await start(upgradeRolloutController(createPorts(scenario)), scenario);
   await harness.create(MachineSetSlots, "one", { changed: [scenario.slot ?? UPGRADED] });
   await createUpgrades(harness);
@@ -106,7 +109,7 @@ async function upgradeTalos(scenario: Scenario): Promise<Record<string, string>>
   }
   await harness.create(Cluster, "c", { talosVersion: "1.13.0" });
   await harness.settled();
-  return (await harness.find(UpgradeRollout, "c"))?.metadata.annotations ?? {};
+  return (await harness.eventually(UpgradeRollout, "c")).spec;
 }
 
 async function upgradeKubernetes(scenario: Scenario) {
@@ -134,17 +137,17 @@ async function upgradeKubernetes(scenario: Scenario) {
 }
 
 Deno.test("a Talos upgrade waits while an upgraded machine of another set is unhealthy", async () => {
-  const marks = await upgradeTalos({});
-  strictEqual(marks[ANNOTATION_ADMITTED], "");
+  const rollout = await upgradeTalos({});
+  strictEqual(rollout.admitted.join(), "");
   match(
-    marks[ANNOTATION_HELD_BY] ?? "",
+    rollout.heldBy,
     /a is unhealthy after the Talos upgrade to 1.13.0: kubelet/,
   );
-  strictEqual(marks[ANNOTATION_HELD_BY_CODE], "TalosUpgradeInProgress");
+  strictEqual(rollout.heldByCode, "TalosUpgradeInProgress");
 });
 
 Deno.test("a stopped Talos upgrade still lets another image reach an upgraded machine", async () => {
-  strictEqual((await upgradeTalos({ isFix: true }))[ANNOTATION_ADMITTED], "b/0/1.13.0");
+  strictEqual((await upgradeTalos({ isFix: true })).admitted.join(), "b/0/1.13.0");
 });
 
 Deno.test("a Kubernetes upgrade waits while an upgraded machine of another set is unhealthy", async () => {
@@ -158,11 +161,11 @@ Deno.test("a machine of another set stops an upgrade only if the upgrade may hav
     "healthy": { isHealthy: true },
     "unhealthy before": { slot: { ...UPGRADED, wasWell: false, tolerated: ["kubelet"] } },
     "locked": { annotations: { [ANNOTATION_MACHINE_LOCKED]: "" } },
-    "powered off": { annotations: { [ANNOTATION_SILENT_SINCE]: String(Date.now() - 600_000) } },
+    "powered off": { silentSince: timestampFromMs(Date.now() - 600_000) },
     "in a rollback": { isReverting: true },
   };
   for (const [name, scenario] of Object.entries(scenarios)) {
-    strictEqual((await upgradeTalos(scenario))[ANNOTATION_ADMITTED], "b/0/1.13.0", name);
+    strictEqual((await upgradeTalos(scenario)).admitted.join(), "b/0/1.13.0", name);
     strictEqual((await upgradeKubernetes(scenario))?.step?.machine, "b", name);
   }
 });

@@ -4,7 +4,7 @@
  * The controller that grants rollout slots. It alone decides which machines of a set may change
  * now.
  *
- * A machine requests and returns a slot through annotations on its ClusterMachineConfigStatus or
+ * A machine requests and returns a slot through fields of its ClusterMachineConfigStatus or
  * its MachineUpgrade. Any new operation that disrupts machines must be added to {@linkcode
  * memberOf}, and must check that it holds a slot before each call.
  *
@@ -15,21 +15,14 @@ import type { Clock } from "../../base/clock.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { type FactsOf, many, one, parent, quiet, type ReaderOf } from "../../cosi/inputs.ts";
 import type { Resource } from "../../cosi/resource.ts";
+import { GateState, SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../resources/cluster/machine_set_rules.ts";
 import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
-import {
-  ANNOTATION_APPLYING_SHA256,
-  ANNOTATION_RETURNED_SLOT,
-  ANNOTATION_SETTLING,
-  ANNOTATION_WANTS_SLOT,
-  LABEL_CLUSTER,
-  LABEL_CONNECTED,
-  LABEL_MACHINE_SET,
-} from "../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_CONNECTED, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import {
@@ -49,6 +42,7 @@ import { withYieldedRepair } from "./repair_slot.ts";
 import type { SlotFacts, SlotMember } from "./slot_queue.ts";
 import { msOf } from "../cluster/instant.ts";
 import { markUnavailable, withEtcdMutex } from "../etcd/mutex.ts";
+import type { SlotFields } from "./slot_state.ts";
 
 const INPUTS = {
   machines: many(ClusterMachine, LABEL_MACHINE_SET),
@@ -117,8 +111,8 @@ async function gatherSlotFacts(
   const etcd = await findEtcdPeers(set, inputs, reader);
   const members = machines.map((machine) =>
     memberOf(machine, {
-      config: byId.get(machine.metadata.id)?.metadata.annotations ?? {},
-      upgrade: upgrades.get(machine.metadata.id)?.metadata.annotations ?? {},
+      config: byId.get(machine.metadata.id)?.spec,
+      upgrade: upgrades.get(machine.metadata.id)?.spec,
       holds: purposes.get(machine.metadata.id),
     }, {
       isConnected: connected.has(machine.metadata.id),
@@ -150,41 +144,32 @@ function createSkipRule(
   const ready = idsOf(summaries.filter(({ spec }) => spec.ready && spec.configUpToDate));
   if (stored?.spec.changed.some(({ machine }) => ready.has(machine))) return () => true;
   const outdated = idsOf(summaries.filter(({ spec }) => !spec.configUpToDate));
-  const applying = idsOf(
-    statuses.filter(({ metadata }) => ANNOTATION_APPLYING_SHA256 in metadata.annotations),
-  );
+  const applying = idsOf(statuses.filter(({ spec }) => spec.applyingSha256));
   return (machine) => ready.size > 0 && outdated.has(machine) && !applying.has(machine);
 }
 
-/** The annotations of a machine's config status and upgrade, and the purpose of its slot. */
-interface Marks {
-  readonly config: Readonly<Record<string, string>>;
-  readonly upgrade: Readonly<Record<string, string>>;
+/** A machine's config status and upgrade, and the purpose of its slot. */
+interface SlotUsers {
+  readonly config: SlotFields | undefined;
+  readonly upgrade: SlotFields | undefined;
   readonly holds: string | undefined;
 }
 
 function memberOf(
   { metadata: { id, phase } }: Resource<typeof ClusterMachine>,
-  { config, upgrade, holds }: Marks,
+  { config, upgrade, holds }: SlotUsers,
   { isConnected, maySkip }: { readonly isConnected: boolean; readonly maySkip: boolean },
 ): SlotMember {
-  const {
-    [ANNOTATION_SETTLING]: settling,
-    [ANNOTATION_RETURNED_SLOT]: returned,
-  } = holds === "upgrade" ? upgrade : config;
+  const { gate, returnedSlot: returned } = (holds === "upgrade" ? upgrade : config) ?? {};
   // The upgrade goes first: the configuration may need the new Talos version.
-  const slotRequest = upgrade[ANNOTATION_WANTS_SLOT] ?? config[ANNOTATION_WANTS_SLOT];
+  const slotRequest = upgrade?.slotRequest || config?.slotRequest || undefined;
   const isLeaving = phase === "tearingDown";
   return {
     id,
-    slotRequest: isLeaving || slotRequest === undefined
-      ? undefined
-      : slotRequest === "well"
-      ? "well"
-      : "unwell",
-    purpose: ANNOTATION_WANTS_SLOT in upgrade ? "upgrade" : "",
+    slotRequest: isLeaving ? undefined : slotRequest,
+    purpose: upgrade?.slotRequest ? "upgrade" : "",
     returned,
-    isSkipped: settling === "skipped" || settling === "lost" && maySkip,
+    isSkipped: gate === GateState.SKIPPED || gate === GateState.LOST && maySkip,
     isConnected,
     isLeaving,
   };
@@ -196,17 +181,12 @@ function withConfigVersions(
 ): SlotMember[] {
   const desired = new Map(inputs.configs.map(({ metadata }) => [metadata.id, metadata.version]));
   const applied = new Map(
-    inputs.statuses.filter(({ metadata, spec }) =>
-      spec.lastConfigError === "" && !(ANNOTATION_APPLYING_SHA256 in metadata.annotations)
-    ).map(({ metadata, spec }) => [metadata.id, spec.clusterMachineConfigVersion]),
+    inputs.statuses.filter(({ spec }) => spec.lastConfigError === "" && spec.applyingSha256 === "")
+      .map(({ metadata, spec }) => [metadata.id, spec.clusterMachineConfigVersion]),
   );
-  const sent = new Map(inputs.statuses.map(({ metadata: { id, annotations }, spec }) => [
+  const sent = new Map(inputs.statuses.map(({ metadata: { id }, spec }) => [
     id,
-    Number(
-      ANNOTATION_APPLYING_SHA256 in annotations
-        ? desired.get(id)
-        : spec.clusterMachineConfigVersion,
-    ),
+    Number(spec.applyingSha256 ? desired.get(id) : spec.clusterMachineConfigVersion),
   ]));
   const locked = lockedIn(inputs);
   return members.map((member) => {
@@ -221,10 +201,10 @@ function withRepair(member: SlotMember, { repairs, stored }: FactsOf<typeof INPU
   const open = repairs?.spec.cases.find((each) => each.machine === member.id && needsSlot(each));
   const slot = stored?.spec.slots.find(({ machine }) => machine === member.id);
   if (slot?.purpose === REPAIR_PURPOSE) {
-    return { ...member, returned: open === undefined ? String(slot.number) : undefined };
+    return { ...member, returned: open === undefined ? slot.number : undefined };
   }
   if (open?.step !== "queued" || member.isLeaving) return member;
-  return { ...member, slotRequest: "unwell", purpose: REPAIR_PURPOSE };
+  return { ...member, slotRequest: SlotRequest.UNHEALTHY, purpose: REPAIR_PURPOSE };
 }
 
 function withExemption(

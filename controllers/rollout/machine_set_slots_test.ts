@@ -4,12 +4,12 @@ import assert from "node:assert/strict";
 import { systemClock } from "../../base/clock.ts";
 import { formatError } from "../../base/errors.ts";
 import { startHarness } from "../../cosi/testing.ts";
+import { SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import {
-  ANNOTATION_WANTS_SLOT,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
@@ -52,9 +52,8 @@ Deno.test("a removal counts a member as unavailable once its slot is granted, ev
     await harness.create(Machine, id, { connected: true });
     await harness.create(ClusterMachine, id, {}, { labels });
   }
-  await harness.create(ClusterMachineConfigStatus, "b", {}, {
+  await harness.create(ClusterMachineConfigStatus, "b", { slotRequest: SlotRequest.HEALTHY }, {
     labels,
-    annotations: { [ANNOTATION_WANTS_SLOT]: "well" },
   });
   await harness.create(MachineSet, "s", {}, { labels });
   assert.match(await outcome, /no quorum; unavailable: .*"b".*"e"/);

@@ -4,6 +4,7 @@
 
 import type { Reader } from "../../cosi/reader.ts";
 import type { Resource } from "../../cosi/resource.ts";
+import { SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { Link } from "../../resources/link/link.ts";
 import {
   type ClusterRepairStatus,
@@ -26,10 +27,11 @@ export async function withYieldedRepair(
   const holder = members.find(({ id }) => id === slot?.machine);
   if (slot === undefined || holder === undefined || open?.step !== "rebooted") return facts;
   if (
-    holder.slotRequest === undefined && members.every(({ slotRequest }) => slotRequest !== "unwell")
+    holder.slotRequest === undefined &&
+    members.every(({ slotRequest }) => slotRequest !== SlotRequest.UNHEALTHY)
   ) return facts;
   const boot = (await reader.find(Link, holder.id))?.spec.nodePublicKey;
   if (holder.isConnected && boot === open.boot) return facts;
-  const returned = { ...holder, returned: String(slot.number) };
+  const returned = { ...holder, returned: slot.number };
   return { ...facts, members: members.map((member) => member === holder ? returned : member) };
 }

@@ -3,17 +3,13 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { systemClock } from "../../base/clock.ts";
 import { startHarness } from "../../cosi/testing.ts";
+import { SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import {
-  ANNOTATION_WANTS_SLOT,
-  LABEL_CLUSTER,
-  LABEL_CONNECTED,
-  LABEL_MACHINE_SET,
-} from "../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_CONNECTED, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { ClusterRepairStatus } from "../../resources/maintenance/cluster_repair_status.ts";
 import { fakeEtcd } from "../etcd/testing.ts";
 import { createRunningMachine, HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../health/testing.ts";
@@ -25,7 +21,7 @@ const labels = { [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "s", [LABEL_CONNECTE
 async function slotsAfter(
   rebootedIn: string,
   machine: string,
-  slotRequest: string,
+  slotRequest: SlotRequest,
 ): Promise<string[]> {
   await using harness = startHarness(machineSetSlotsController({
     talos: { ...HEALTHY_TALOS, ...fakeEtcd("a") },
@@ -48,19 +44,18 @@ async function slotsAfter(
   await harness.update(ClusterRepairStatus, "c", {
     cases: [{ machine: "a", step: "rebooted", boot: rebootedIn }],
   });
-  const annotations = { [ANNOTATION_WANTS_SLOT]: slotRequest };
-  await harness.create(ClusterMachineConfigStatus, machine, {}, { labels, annotations });
+  await harness.create(ClusterMachineConfigStatus, machine, { slotRequest }, { labels });
   await harness.settled();
   const { slots = [] } = (await harness.find(MachineSetSlots, "s"))?.spec ?? {};
   return slots.map(({ machine, purpose }) => `${machine} ${purpose || "configuration"}`);
 }
 
 Deno.test("after its reboot, a repair gives its slot to a change for a broken machine", async () => {
-  deepStrictEqual(await slotsAfter("boot-0", "a", "unwell"), ["a configuration"]);
-  deepStrictEqual(await slotsAfter("boot-0", "b", "unwell"), ["b configuration"]);
+  deepStrictEqual(await slotsAfter("boot-0", "a", SlotRequest.UNHEALTHY), ["a configuration"]);
+  deepStrictEqual(await slotsAfter("boot-0", "b", SlotRequest.UNHEALTHY), ["b configuration"]);
 });
 
 Deno.test("a repair keeps its slot until the machine goes down, and against healthy machines", async () => {
-  deepStrictEqual(await slotsAfter("boot-1", "a", "unwell"), ["a repair"]);
-  deepStrictEqual(await slotsAfter("boot-0", "b", "well"), ["a repair"]);
+  deepStrictEqual(await slotsAfter("boot-1", "a", SlotRequest.UNHEALTHY), ["a repair"]);
+  deepStrictEqual(await slotsAfter("boot-0", "b", SlotRequest.HEALTHY), ["a repair"]);
 });

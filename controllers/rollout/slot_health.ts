@@ -10,7 +10,8 @@
  */
 
 import { type FactsOf, lookup, many, parent, quiet, type ReaderOf } from "../../cosi/inputs.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { instantMs, type Resource } from "../../cosi/resource.ts";
+import { SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
 import type { MachineSlot } from "../../proto/gen/batuta/rollout_pb.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -21,11 +22,7 @@ import {
   isKubernetesUpgrading,
   KubernetesRollout,
 } from "../../resources/kubernetes/kubernetes_rollout.ts";
-import {
-  ANNOTATION_SILENT_SINCE,
-  LABEL_CLUSTER,
-  LABEL_MACHINE_SET,
-} from "../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { isPending, MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { msOf } from "../cluster/instant.ts";
 import { describeLastChange } from "../config/apply/last_change.ts";
@@ -142,7 +139,8 @@ function selectChanged({ current, members }: SlotFacts, inputs: Members): Machin
   // unready machine is first in the upgrade order, so it still stops the ready machines.
   const isSuperseded = (machine: string): boolean =>
     dueAgain.has(machine) &&
-    (requests.has("unwell") || requests.has("well") && !dueAgain.get(machine)?.ill);
+    (requests.has(SlotRequest.UNHEALTHY) ||
+      requests.has(SlotRequest.HEALTHY) && !dueAgain.get(machine)?.ill);
   // A set that has finished its upgrade keeps these entries only for the other sets.
   const pending = new Set(
     inputs.upgrades.filter(({ spec }) => isPending(spec)).map(({ metadata }) => metadata.id),
@@ -153,10 +151,8 @@ function selectChanged({ current, members }: SlotFacts, inputs: Members): Machin
     !(purpose === "upgrade" && (isSuperseded(machine) || isFinished(machine)))
   );
   const suspects = changed.filter(({ machine, wasWell }) => {
-    const { spec, metadata } = summaries.get(machine) ?? {};
-    return wasWell
-      ? spec?.ready !== true
-      : ANNOTATION_SILENT_SINCE in (metadata?.annotations ?? {});
+    const spec = summaries.get(machine)?.spec;
+    return wasWell ? spec?.ready !== true : spec?.silentSince !== undefined;
   });
   return [...new Set([...suspects.slice(0, BATCH), ...changed.slice(-RECENT)])];
 }
@@ -173,9 +169,9 @@ function isOngoing({ current: { changed = [] }, nowMs }: SlotFacts, members: Mem
   if (isKubernetesUpgrading(rollout)) return true;
   if (members.upgrades.some(({ spec }) => spec.standing === UpgradeState.DUE)) return true;
   const settled = new Set([...lockedIn(members), ...changed.map(({ machine }) => machine)]);
-  return members.summaries.some(({ metadata: { id, annotations }, spec }) =>
+  return members.summaries.some(({ metadata: { id }, spec }) =>
     !settled.has(id) && !spec.configUpToDate && !spec.isRemoved && spec.lastConfigError === "" &&
-    nowMs - Number(annotations[ANNOTATION_SILENT_SINCE] ?? nowMs) < UNREACHABLE_MS
+    (!spec.silentSince || nowMs - instantMs(spec.silentSince) < UNREACHABLE_MS)
   );
 }
 

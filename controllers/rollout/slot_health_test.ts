@@ -3,27 +3,22 @@
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../base/clock.ts";
 import { type Harness, startHarness } from "../../cosi/testing.ts";
+import { GateState, SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import {
-  ANNOTATION_RETURNED_SLOT,
-  ANNOTATION_SETTLING,
-  ANNOTATION_WANTS_SLOT,
-  LABEL_CLUSTER,
-  LABEL_CONNECTED,
-  LABEL_MACHINE_SET,
-} from "../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_CONNECTED, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { fakeEtcd } from "../etcd/testing.ts";
 import { createRunningMachine, fakeComponents, HEALTHY_KUBERNETES } from "../health/testing.ts";
 import { machineSetSlotsController } from "./machine_set_slots.ts";
+import type { SlotFields } from "./slot_state.ts";
 
 const LABELS = { [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "s", [LABEL_CONNECTED]: "" };
-const WANTS = { [ANNOTATION_WANTS_SLOT]: "well" };
+const WANTS = { slotRequest: SlotRequest.HEALTHY };
 
 /** A rolling set of the ready workers a, b and c, in which `a` holds the slot and `b` waits. */
 async function startFixture() {
@@ -45,16 +40,16 @@ async function startFixture() {
     await harness.create(ClusterMachine, id, {}, { labels: LABELS });
     const summary = { ready: true, configUpToDate: id !== "b" };
     await harness.create(ClusterMachineStatus, id, summary, { labels: LABELS });
-    const annotations = id === "c" ? {} : WANTS;
-    await harness.create(ClusterMachineConfigStatus, id, {}, { labels: LABELS, annotations });
+    const slot = id === "c" ? {} : WANTS;
+    await harness.create(ClusterMachineConfigStatus, id, slot, { labels: LABELS });
   }
   await harness.create(MachineSet, "s", { updateStrategy: 1 }, { labels: LABELS });
   await untilSlots(harness, "a", "WaitingForRolloutSlot");
   return { world, harness };
 }
 
-async function annotate(harness: Harness, id: string, annotations: Record<string, string>) {
-  await harness.update(ClusterMachineConfigStatus, id, {}, { labels: LABELS, annotations });
+async function report(harness: Harness, id: string, slot: Partial<SlotFields>) {
+  await harness.update(ClusterMachineConfigStatus, id, slot, { labels: LABELS });
 }
 
 async function untilSlots(harness: Harness, holders: string, code: string, reason = /./) {
@@ -69,11 +64,11 @@ Deno.test("a machine that crashes after the health gate stops the rollout", asyn
   const { world, harness } = await startFixture();
   await using _ = harness;
   world.crashed = "a";
-  await annotate(harness, "a", { [ANNOTATION_RETURNED_SLOT]: "1" });
+  await report(harness, "a", { returnedSlot: 1n });
   await untilSlots(harness, "", "WaitingForHealthyMachine", /a is unhealthy .*kubelet is not/);
   for (const id of "bc") {
     world.offsetMs += 70_000;
-    await annotate(harness, id, { [ANNOTATION_WANTS_SLOT]: "unwell" });
+    await report(harness, id, { slotRequest: SlotRequest.UNHEALTHY });
     await harness.settled();
   }
   await untilSlots(harness, "", "RolloutStopped");
@@ -82,7 +77,7 @@ Deno.test("a machine that crashes after the health gate stops the rollout", asyn
 Deno.test("a lost worker is not skipped for a ready worker that never got its change", async () => {
   const { harness } = await startFixture();
   await using _ = harness;
-  await annotate(harness, "a", { [ANNOTATION_SETTLING]: "lost" });
+  await report(harness, "a", { gate: GateState.LOST });
   await harness.settled();
   const { slots } = (await harness.eventually(MachineSetSlots, "s")).spec;
   deepStrictEqual(slots.map(({ machine }) => machine), ["a"]);
@@ -92,7 +87,7 @@ Deno.test("a lost worker is skipped once its change has been reverted", async ()
   const { harness } = await startFixture();
   await using _ = harness;
   await harness.update(ClusterMachineStatus, "a", { configUpToDate: false }, { labels: LABELS });
-  await annotate(harness, "a", { [ANNOTATION_SETTLING]: "lost" });
+  await report(harness, "a", { gate: GateState.LOST });
   await harness.eventually(MachineSetSlots, "s", ({ spec }) => {
     deepStrictEqual(spec.slots.map(({ machine }) => machine), ["a", "b"]);
   });
@@ -102,15 +97,15 @@ Deno.test("a lost worker is skipped once its change has been reverted", async ()
 async function stopsPatchAfterUpgrade(state: UpgradeState): Promise<void> {
   const { world, harness } = await startFixture();
   await using _ = harness;
-  const upgrade = (standing: UpgradeState, annotations: Record<string, string>) =>
-    [MachineUpgrade, "a", { standing }, { labels: LABELS, annotations }] as const;
+  const upgrade = (standing: UpgradeState, slot: Partial<SlotFields>) =>
+    [MachineUpgrade, "a", { standing, ...slot }, { labels: LABELS }] as const;
   world.crashed = "a";
-  await harness.create(...upgrade(UpgradeState.DUE, { [ANNOTATION_WANTS_SLOT]: "unwell" }));
-  await annotate(harness, "a", { [ANNOTATION_RETURNED_SLOT]: "1" });
+  await harness.create(...upgrade(UpgradeState.DUE, { slotRequest: SlotRequest.UNHEALTHY }));
+  await report(harness, "a", { returnedSlot: 1n });
   await harness.eventually(MachineSetSlots, "s", ({ spec }) => {
     strictEqual(spec.slots[0]?.purpose, "upgrade");
   });
-  await harness.update(...upgrade(state, { [ANNOTATION_RETURNED_SLOT]: "2" }));
+  await harness.update(...upgrade(state, { returnedSlot: 2n }));
   await untilSlots(harness, "", "WaitingForHealthyMachine", /a is unhealthy/);
 }
 
@@ -122,23 +117,20 @@ for (const state of ["FAILED", "DUE", "CHECKING", "AWAY"] as const) {
 Deno.test("no healthy machine is upgraded before a broken one that is due for its rollback", async () => {
   const { world, harness } = await startFixture();
   await using _ = harness;
-  const due = (id: string, ill: boolean, annotations: Record<string, string>) =>
-    [MachineUpgrade, id, { standing: UpgradeState.DUE, ill }, {
-      labels: LABELS,
-      annotations,
-    }] as const;
+  const due = (id: string, ill: boolean, slot: Partial<SlotFields>) =>
+    [MachineUpgrade, id, { standing: UpgradeState.DUE, ill, ...slot }, { labels: LABELS }] as const;
   world.crashed = "a";
-  await harness.create(...due("a", true, { [ANNOTATION_WANTS_SLOT]: "unwell" }));
-  await annotate(harness, "a", { [ANNOTATION_RETURNED_SLOT]: "1" });
+  await harness.create(...due("a", true, { slotRequest: SlotRequest.UNHEALTHY }));
+  await report(harness, "a", { returnedSlot: 1n });
   await harness.eventually(MachineSetSlots, "s", ({ spec }) => {
     strictEqual(spec.slots[0]?.purpose, "upgrade");
   });
   await harness.create(...due("b", false, WANTS));
-  await harness.update(...due("a", true, { [ANNOTATION_RETURNED_SLOT]: "2" }));
+  await harness.update(...due("a", true, { returnedSlot: 2n }));
   await harness.settled();
   deepStrictEqual((await harness.eventually(MachineSetSlots, "s")).spec.slots, []);
   // The upgrade order does not prefer a machine that Talos reports as ready.
-  await harness.update(...due("a", false, { [ANNOTATION_RETURNED_SLOT]: "2" }));
+  await harness.update(...due("a", false, { returnedSlot: 2n }));
   await harness.eventually(MachineSetSlots, "s", ({ spec }) => {
     strictEqual(spec.slots[0]?.machine, "b");
   });

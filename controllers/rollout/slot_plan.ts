@@ -14,6 +14,7 @@ import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { messageOf, type Reason } from "../../base/reason.ts";
 import type { Write } from "../../cosi/plan.ts";
+import { SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { type MachineSlot, MachineSlotSchema } from "../../proto/gen/batuta/rollout_pb.ts";
 import type { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import { EtcdReason } from "../../resources/reasons/etcd.ts";
@@ -69,7 +70,7 @@ export function findEnded(facts: SlotFacts): MachineSlot | undefined {
   const members = new Map(facts.members.map((member) => [member.id, member]));
   return facts.current.slots.find(({ machine, number }) => {
     const member = members.get(machine);
-    return member === undefined || member.isLeaving || member.returned === String(number);
+    return member === undefined || member.isLeaving || member.returned === number;
   });
 }
 
@@ -85,7 +86,10 @@ function releaseSlot(ended: MachineSlot, facts: SlotFacts): SlotPlan {
       : [...changed],
   });
   // The etcd member of a machine that was unhealthy before, or waits for a fix, need not be healthy.
-  if (etcd === undefined || !isPresent || !ended.wasWell || member.slotRequest === "unwell") {
+  if (
+    etcd === undefined || !isPresent || !ended.wasWell ||
+    member.slotRequest === SlotRequest.UNHEALTHY
+  ) {
     return { ...plan, retryAfterMs: 0 };
   }
   return {
@@ -123,7 +127,7 @@ function grant(facts: SlotFacts): SlotPlan {
   if (dependents.length > 0) {
     return waitFor(RolloutReason.LastHealthyApiServer(first.id, dependents), facts);
   }
-  const isReady = first.slotRequest === "well";
+  const isReady = first.slotRequest === SlotRequest.HEALTHY;
   return {
     ...plan,
     action: { kind: "leaves", machine: first.id, isReady, peers: etcd, slots },
@@ -212,7 +216,7 @@ function slotFor(
   const isKnown = baseline?.every(({ check }) => check !== "talos-api") ?? false;
   const before = isKnown
     ? { tolerated, wasWell: tolerated.length === 0 }
-    : earlier ?? { tolerated, wasWell: slotRequest === "well" };
+    : earlier ?? { tolerated, wasWell: slotRequest === SlotRequest.HEALTHY };
   return create(MachineSlotSchema, {
     machine: id,
     purpose,

@@ -3,6 +3,7 @@
 import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { messageOf } from "../../base/reason.ts";
+import { SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { MachineSlotSchema } from "../../proto/gen/batuta/rollout_pb.ts";
 import { RolloutReason } from "../../resources/reasons/rollout.ts";
 import { planSlots } from "./slot_plan.ts";
@@ -48,8 +49,8 @@ function planned(facts: Partial<SlotFacts>) {
   };
 }
 
-const WANTS = { slotRequest: "well" } as const;
-const BACK = { returned: "7" } as const;
+const WANTS = { slotRequest: SlotRequest.HEALTHY } as const;
+const BACK = { returned: 7n } as const;
 const GONE = { isSkipped: true, isConnected: false } as const;
 
 /** Each case: the slot holders, the machines' states, the limit, and the expected slot holders. */
@@ -62,13 +63,13 @@ const CASES:
     [
       "an unhealthy machine first",
       [],
-      [member("a", WANTS), member("b", { slotRequest: "unwell" })],
+      [member("a", WANTS), member("b", { slotRequest: SlotRequest.UNHEALTHY })],
       1,
       "b",
     ],
     ["the next waits", ["a"], [member("a"), member("b", WANTS)], 1, "a"],
     ["a slot that is back", ["a"], [member("a", BACK), member("b", WANTS)], 1, ""],
-    ["an older slot back", ["a"], [member("a", { returned: "6" }), member("b", WANTS)], 1, "a"],
+    ["an older slot back", ["a"], [member("a", { returned: 6n }), member("b", WANTS)], 1, "a"],
     ["a machine that is no more", ["x"], [member("b", WANTS)], 1, ""],
     ["one that is gone holds nobody up", ["a"], [member("a", GONE), member("b", WANTS)], 1, "a b"],
   ];
@@ -158,7 +159,11 @@ function afterRegression(finding: Finding, slots = held()): Partial<SlotFacts> {
 }
 
 Deno.test("planSlots() stops when a changed machine has become unhealthy, and says why", () => {
-  const members = [member("a"), member("b", WANTS), member("c", { slotRequest: "unwell" })];
+  const members = [
+    member("a"),
+    member("b", WANTS),
+    member("c", { slotRequest: SlotRequest.UNHEALTHY }),
+  ];
   const { holders, reason } = planned({ ...afterRegression(NO_KUBELET), members, limit: 3 });
   deepStrictEqual(holders, []);
   match(reason ?? "", /stopped: a is unhealthy after the patch: kubelet is not running/);
@@ -179,7 +184,7 @@ Deno.test("planSlots() tolerates nothing new if the baseline of a changed machin
   const { spec } = planSlots({
     ...FACTS,
     ...afterRegression(NO_KUBELET),
-    members: [member("a", { slotRequest: "unwell" })],
+    members: [member("a", { slotRequest: SlotRequest.UNHEALTHY })],
     baselines: new Map([["a", [{ check: "talos-api", message: "the call timed out" }]]]),
   });
   deepStrictEqual(spec.slots?.map((s) => [s.tolerated, s.wasWell]), [[[], true]]);

@@ -2,6 +2,7 @@
 
 /** The machines of a set that wait for a rollout slot, and the order in which they get one. @module */
 
+import { SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
 import type { MachineSlot } from "../../proto/gen/batuta/rollout_pb.ts";
 import type { Hold } from "../../resources/maintenance/hold.ts";
 import type { TalosTarget } from "../../talos/target.ts";
@@ -17,13 +18,13 @@ export interface SlotMember {
    * Set if the machine requests a slot: `well` if Talos reports it as ready, otherwise `unwell`.
    * Absent if it requests none, for example while it is unreachable or locked.
    */
-  readonly slotRequest: "well" | "unwell" | undefined;
+  readonly slotRequest: SlotRequest | undefined;
   /** The operation that the slot is requested for; absent for a configuration change. */
   readonly purpose?: SlotPurpose;
   /** The machine is exempt from the current pause or closed maintenance window. */
   readonly isExempt?: boolean;
   /** The number of the slot that it returned last. */
-  readonly returned: string | undefined;
+  readonly returned: bigint | undefined;
   /** The machine did not come back after a change, and the rollout continues without it. */
   readonly isSkipped: boolean;
   readonly isConnected: boolean;
@@ -92,7 +93,7 @@ export function queueOf(facts: SlotFacts): SlotMember[] {
       regressed.has(id),
       findings.some(({ check }) => check === "etcd"),
       findings.some(({ check }) => check === "kube-apiserver-readyz"),
-      slotRequest === "unwell",
+      slotRequest === SlotRequest.UNHEALTHY,
       true,
     ].indexOf(true);
   };

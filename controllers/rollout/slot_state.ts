@@ -12,7 +12,7 @@
 
 import type { Reason } from "../../base/reason.ts";
 import { derived, type Found, type Input, one, parent, quiet } from "../../cosi/inputs.ts";
-import type { Metadata, ResourceType } from "../../cosi/resource.ts";
+import type { Metadata, SpecOf } from "../../cosi/resource.ts";
 import type { MachineSlot } from "../../proto/gen/batuta/rollout_pb.ts";
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -23,11 +23,11 @@ import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machi
 import {
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_MACHINE_LOCKED,
-  ANNOTATION_RETURNED_SLOT,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
+import type { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findRestoreHold } from "../../resources/maintenance/hold.ts";
 import { storedReason } from "../../resources/reasons/catalogue.ts";
@@ -59,25 +59,28 @@ export interface SlotState {
 /** The input for a ClusterMachine's configuration changes. */
 export const SLOT_STATE = slotStateOf(ClusterMachineConfigStatus, "");
 
-/**
- * The input for one purpose, whose slots are requested and returned in annotations of `statusType`.
- */
-export function slotStateOf<T extends ResourceType>(statusType: T, purpose: SlotPurpose) {
+type SlotUser = typeof ClusterMachineConfigStatus | typeof MachineUpgrade;
+
+/** The fields through which an operation requests and returns its slot. */
+export type SlotFields = Pick<SpecOf<SlotUser>, "slotRequest" | "returnedSlot" | "gate">;
+
+/** The input for one purpose, whose slots are requested and returned in `statusType`. */
+export function slotStateOf<T extends SlotUser>(statusType: T, purpose: SlotPurpose) {
   return derived({
     cluster: parent(Cluster, LABEL_CLUSTER),
     ofSet: parent(MachineSetSlots, LABEL_MACHINE_SET),
     node: one(MachineSetNode),
-    status: one(statusType) as Input<T, Found<ResourceType>>,
+    status: one(statusType) as Input<T, Found<SlotUser>>,
     bootstrap: quiet(parent(ClusterBootstrapStatus, LABEL_CLUSTER)),
     restore: parent(RestoreCheck, LABEL_CLUSTER),
     maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
   }, (facts, { metadata: { id, labels } }): SlotState => {
     const { cluster, ofSet, node, status, bootstrap, restore, maintenance } = facts;
-    const returned = status?.metadata.annotations[ANNOTATION_RETURNED_SLOT];
+    const returned = status?.spec.returnedSlot;
     const { slots = [], changed = [], reason = "", reasonCode = "" } = ofSet?.spec ?? {};
     const isControlPlane = LABEL_CONTROL_PLANE_ROLE in labels;
     const slot = slots.find((each) =>
-      each.machine === id && each.purpose === purpose && String(each.number) !== returned
+      each.machine === id && each.purpose === purpose && each.number !== returned
     );
     const last = reasonCode === RolloutReason.RolloutStopped.code
       ? changed.findLast(({ machine }) => machine === id)

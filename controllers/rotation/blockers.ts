@@ -26,6 +26,7 @@ import {
 } from "../../cosi/inputs.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { RotationStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
@@ -34,9 +35,7 @@ import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import {
-  ANNOTATION_APPLYING_SHA256,
   ANNOTATION_MACHINE_LOCKED,
-  ANNOTATION_SETTLING,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
 } from "../../resources/labels.ts";
@@ -96,7 +95,11 @@ export async function findBlockers(
     credentials?.spec.ca !== pemToBase64(trustedCaPem(bundleOfSecrets(secrets.spec), "os"))
   ) return [OperationReason.CARotationInProgress("the server's own credentials are being issued")];
   const { name } = rotation.step;
-  const areWorkersBehind = ["accept-first", "issue-first", "drop-control-planes"].includes(name);
+  const areWorkersBehind = [
+    RotationStep.ACCEPT_FIRST,
+    RotationStep.ISSUE_FIRST,
+    RotationStep.DROP_CONTROL_PLANES,
+  ].includes(name);
   const blockers: Reason[] = [];
   const targets: TalosTarget[] = [];
   for (const member of members) {
@@ -108,7 +111,9 @@ export async function findBlockers(
     if (isAsked && facts.target !== undefined) targets.push(facts.target);
   }
   if (blockers.length > 0) return blockers.sort((a, b) => orderOf(a) - orderOf(b));
-  const accepted = name === "accept-first" || name === "accept" ? rotation.old.crt : "";
+  const accepted = name === RotationStep.ACCEPT_FIRST || name === RotationStep.ACCEPT
+    ? rotation.old.crt
+    : "";
   if (rotation.authority === "os") {
     const refusals = await askMachines(targets, rotation, accepted, ports, signal);
     return refusals.map((text) => OperationReason.CARotationInProgress(text));
@@ -155,8 +160,7 @@ function whyBehind(
     return blocked("has config patches that produce an invalid configuration");
   }
   if (config === undefined || stepOf(config) !== step) return queued;
-  const marks = applied?.metadata.annotations ?? {};
-  if (ANNOTATION_APPLYING_SHA256 in marks || ANNOTATION_SETTLING in marks) {
+  if (applied?.spec.applyingSha256 || applied?.spec.gate) {
     return pending("is applying its configuration");
   }
   const sha256 = createHash("sha256").update(config.spec.data).digest("hex");
@@ -188,7 +192,9 @@ async function askMachines(
   };
   const connect = await clientOf(next);
   // Workers copy the trusted CAs from control planes, so those must have dropped the old CA.
-  const connectWithOld = step.name === "drop-control-planes" ? await clientOf(old) : undefined;
+  const connectWithOld = step.name === RotationStep.DROP_CONTROL_PLANES
+    ? await clientOf(old)
+    : undefined;
   const blockers: string[] = [];
   for (let at = 0; at < targets.length && blockers.length === 0; at += PROOFS_AT_ONCE) {
     await Promise.all(

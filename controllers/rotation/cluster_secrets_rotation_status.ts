@@ -9,7 +9,7 @@
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { one } from "../../cosi/inputs.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ANNOTATION_ROTATION_WAITS, LABEL_CLUSTER } from "../../resources/labels.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
 import { SecretRotation } from "../../resources/rotation/secret_rotation.ts";
 import { rotationOf, stepsOf } from "./steps.ts";
@@ -23,7 +23,7 @@ export function clusterSecretsRotationStatusController(): Controller {
     keepsPrimary: false,
     plan: ({ metadata }, { stored }) => {
       const labels = { [LABEL_CLUSTER]: metadata.id };
-      const step = stored?.metadata.annotations[ANNOTATION_ROTATION_WAITS] ?? "";
+      const step = stored?.spec.blockers ?? "";
       const rotation = rotationOf(stored);
       if (stored === undefined || rotation === undefined) {
         return {

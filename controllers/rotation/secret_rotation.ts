@@ -9,6 +9,7 @@
  * @module
  */
 
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { messageOf, type Reason } from "../../base/reason.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { type FactsOf, one } from "../../cosi/inputs.ts";
@@ -26,13 +27,6 @@ import {
   isKubernetesUpgrading,
   KubernetesRollout,
 } from "../../resources/kubernetes/kubernetes_rollout.ts";
-import {
-  ANNOTATION_LAST_ISSUED,
-  ANNOTATION_ROTATED_KUBERNETES,
-  ANNOTATION_ROTATED_TALOS,
-  ANNOTATION_ROTATION_STEP,
-  ANNOTATION_ROTATION_WAITS,
-} from "../../resources/labels.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { OperationReason } from "../../resources/reasons/operation.ts";
 import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
@@ -78,8 +72,8 @@ interface RotationFacts extends FactsOf<typeof INPUTS> {
 type RotationPlan = Plan<typeof SecretRotation, RotatableCa | "untaint">;
 
 const AUTHORITIES = [
-  { name: "os", component: Component.TALOS_CA, mark: ANNOTATION_ROTATED_TALOS },
-  { name: "k8s", component: Component.KUBERNETES_CA, mark: ANNOTATION_ROTATED_KUBERNETES },
+  { name: "os", component: Component.TALOS_CA },
+  { name: "k8s", component: Component.KUBERNETES_CA },
 ] as const;
 
 /** The polling interval, in ms. A machine that becomes reachable triggers no reconciliation. */
@@ -116,28 +110,23 @@ export function secretRotationController(
 
 function planSecretRotation(cluster: Resource<typeof Cluster>, facts: RotationFacts): RotationPlan {
   const { current, blockers, shown } = facts;
-  const { [ANNOTATION_ROTATION_STEP]: _, [ANNOTATION_ROTATION_WAITS]: waited, ...marks } =
-    current?.metadata.annotations ?? {};
   const rotation = rotationOf(current);
-  if (current === undefined || rotation === undefined) return planBeginning(cluster, facts, marks);
+  if (current === undefined || rotation === undefined) return planBeginning(cluster, facts);
   const { authority, step } = rotation;
-  const at = ({ name, phase }: Step) => ({
-    kind: "write",
-    spec: { ...current.spec, phase },
-    annotations: { ...marks, [ANNOTATION_ROTATION_STEP]: name },
-  } as const);
+  const at = (
+    { name: rotationStep, phase }: Step,
+    blockers = "",
+  ) => ({ kind: "write", spec: { ...current.spec, phase, rotationStep, blockers } } as const);
   const [first] = blockers;
   if (first !== undefined) {
     const more = blockers.length - NAMED_BLOCKERS;
     const message = blockers.slice(0, NAMED_BLOCKERS).map(messageOf).join("; ") +
       (more > 0 ? `; and ${more} more` : "");
     const waiting = whyHeld(cluster, facts) ?? { ...first, message };
-    const annotations = { ...at(step).annotations, [ANNOTATION_ROTATION_WAITS]: waiting.message };
-    const isStill = waiting.message === waited &&
+    const isStill = waiting.message === current.spec.blockers &&
       facts.nowMs - writtenMs(current.metadata) > SLOW_REQUEUE_MS;
     return {
-      ...at(step),
-      annotations,
+      ...at(step, waiting.message),
       waiting,
       retryAfterMs: isStill ? SLOW_REQUEUE_MS : REQUEUE_MS,
     };
@@ -146,43 +135,42 @@ function planSecretRotation(cluster: Resource<typeof Cluster>, facts: RotationFa
   if (shown?.spec.phase !== step.phase) return at(step);
   const [next] = stepsOf(authority, step);
   // Clearing the spec deletes the private key of the old CA.
-  const ended = { kind: "write", spec: {}, annotations: marks } as const;
+  const ended = { kind: "write", spec: { started: current.spec.started } } as const;
   return { ...(next === undefined ? ended : at(next)), retryAfterMs: 0 };
 }
 
-function planBeginning(
-  cluster: Resource<typeof Cluster>,
-  facts: RotationFacts,
-  marks: Readonly<Record<string, string>>,
-): RotationPlan {
+function planBeginning(cluster: Resource<typeof Cluster>, facts: RotationFacts): RotationPlan {
   const { current, secrets, shown, taint, nowMs } = facts;
-  const idle = { kind: "write", spec: {}, annotations: marks } as const;
-  for (const { name, component, mark } of AUTHORITIES) {
+  const started = current?.spec.started ?? {};
+  const idle = { kind: "write", spec: { started } } as const;
+  for (const { name, component } of AUTHORITIES) {
     const request = nameOfRequest(facts[name]?.metadata, shown?.metadata);
-    if (request === undefined || marks[mark]?.split(" ")[0] === request) continue;
+    if (request === undefined || started[name]?.request === request) continue;
     const waiting = whyNotYet(cluster, facts);
     if (waiting !== undefined || secrets === undefined) {
       const reason = waiting ?? ClusterReason.WaitingForDependency("the cluster's secrets");
-      const annotations = { ...marks, [ANNOTATION_ROTATION_WAITS]: reason.message };
-      return { ...idle, annotations, waiting: reason, retryAfterMs: SLOW_REQUEUE_MS };
+      const spec = { started, blockers: reason.message };
+      return { ...idle, spec, waiting: reason, retryAfterMs: SLOW_REQUEUE_MS };
     }
     const [first] = stepsOf(name);
     if (first === undefined) throw new TypeError(`The rotation of the ${name} CA has no steps`);
     const certs = { [name]: storedPair(bundleOfSecrets(secrets.spec).certs[name]) };
     return {
       kind: "write",
-      spec: { status: Status.IN_PROGRESS, phase: first.phase, component, certs },
-      annotations: {
-        ...marks,
-        [mark]: `${request} ${nowMs}`,
-        [ANNOTATION_ROTATION_STEP]: first.name,
+      spec: {
+        status: Status.IN_PROGRESS,
+        phase: first.phase,
+        component,
+        certs,
+        rotationStep: first.name,
+        started: { ...started, [name]: { request, time: timestampFromMs(nowMs) } },
       },
       action: name,
     };
   }
   if (current === undefined) return { kind: "destroy", reason: "no rotation was asked for" };
-  const issuedMs = Number(taint?.metadata.annotations[ANNOTATION_LAST_ISSUED] ?? 0);
-  const isClean = AUTHORITIES.every(({ mark }) => Number(marks[mark]?.split(" ")[1]) > issuedMs);
+  const issuedMs = instantMs(taint?.spec.lastIssued);
+  const isClean = AUTHORITIES.every(({ name }) => instantMs(started[name]?.time) > issuedMs);
   return taint?.metadata.phase === "running" && isClean ? { ...idle, action: "untaint" } : idle;
 }
 

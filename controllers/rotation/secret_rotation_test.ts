@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { match, ok, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../base/clock.ts";
 import { type Harness, startHarness } from "../../cosi/testing.ts";
@@ -7,7 +8,7 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
 import { ClusterTaint } from "../../resources/cluster/cluster_taint.ts";
-import { ANNOTATION_CLUSTER_LOCKED, ANNOTATION_LAST_ISSUED } from "../../resources/labels.ts";
+import { ANNOTATION_CLUSTER_LOCKED } from "../../resources/labels.ts";
 import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
 import { RotateKubernetesCA } from "../../resources/rotation/rotate_kubernetes_ca.ts";
 import { RotateTalosCA } from "../../resources/rotation/rotate_talos_ca.ts";
@@ -69,16 +70,13 @@ Deno.test("the taint is removed only when both CAs are newer than the last crede
     await harness.eventually(
       SecretRotation,
       "c",
-      ({ metadata, spec }) =>
-        ok(spec.phase === 0 && Object.keys(metadata.annotations).length === count),
+      ({ spec }) => ok(spec.phase === 0 && Object.keys(spec.started).length === count),
     );
     await harness.settled();
   };
   await harness.create(RotateTalosCA, "c", {});
   await untilRotated(1);
-  await harness.create(ClusterTaint, "c", {}, {
-    annotations: { [ANNOTATION_LAST_ISSUED]: String(Date.now() - 1) },
-  });
+  await harness.create(ClusterTaint, "c", { lastIssued: timestampFromMs(Date.now() - 1) });
   await harness.create(RotateKubernetesCA, "c", {});
   await untilRotated(2);
   strictEqual((await harness.find(ClusterTaint, "c"))?.metadata.phase, "running");

@@ -11,7 +11,8 @@
 
 import type { Found } from "../../cosi/inputs.ts";
 import type { Desired } from "../../cosi/plan.ts";
-import type { Metadata, Resource } from "../../cosi/resource.ts";
+import type { Resource } from "../../cosi/resource.ts";
+import { RotationStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import {
   type ClusterSecretsSpec,
   type ClusterSecretsSpec_Certs_CA as StoredAuthority,
@@ -19,7 +20,6 @@ import {
   SecretRotationSpec_Phase as Phase,
 } from "../../proto/gen/omni/specs_pb.ts";
 import type { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
-import { ANNOTATION_ROTATION_STEP } from "../../resources/labels.ts";
 import type { SecretRotation } from "../../resources/rotation/secret_rotation.ts";
 import {
   type Bundle,
@@ -31,14 +31,7 @@ import type { CertificateAndKey } from "../../talos/config/secrets/pki.ts";
 
 /** One step of a rotation. Its name is stored. */
 export interface Step {
-  readonly name:
-    | "accept-first"
-    | "accept"
-    | "issue-first"
-    | "issue"
-    | "drop-first"
-    | "drop-control-planes"
-    | "drop";
+  readonly name: RotationStep;
   readonly phase: Phase;
   readonly words: string;
   /** The CA that needs this step; absent if both do. */
@@ -56,27 +49,39 @@ export interface Step {
  */
 const STEPS: readonly Step[] = [
   {
-    name: "accept-first",
+    name: RotationStep.ACCEPT_FIRST,
     phase: Phase.PRE_ROTATE,
     words: "control planes start to trust the new CA",
     only: "os",
   },
-  { name: "accept", phase: Phase.PRE_ROTATE, words: "all machines start to trust the new CA" },
-  { name: "issue-first", phase: Phase.ROTATE, words: "control planes switch to the new CA" },
-  { name: "issue", phase: Phase.ROTATE, words: "workers switch to the new CA" },
   {
-    name: "drop-first",
+    name: RotationStep.ACCEPT,
+    phase: Phase.PRE_ROTATE,
+    words: "all machines start to trust the new CA",
+  },
+  {
+    name: RotationStep.ISSUE_FIRST,
+    phase: Phase.ROTATE,
+    words: "control planes switch to the new CA",
+  },
+  { name: RotationStep.ISSUE, phase: Phase.ROTATE, words: "workers switch to the new CA" },
+  {
+    name: RotationStep.DROP_FIRST,
     phase: Phase.POST_ROTATE,
     words: "workers stop trusting the old CA",
     only: "k8s",
   },
   {
-    name: "drop-control-planes",
+    name: RotationStep.DROP_CONTROL_PLANES,
     phase: Phase.POST_ROTATE,
     words: "control planes stop trusting the old CA",
     only: "os",
   },
-  { name: "drop", phase: Phase.POST_ROTATE, words: "all machines stop trusting the old CA" },
+  {
+    name: RotationStep.DROP,
+    phase: Phase.POST_ROTATE,
+    words: "all machines stop trusting the old CA",
+  },
 ];
 
 /** The steps of one CA's rotation in order; with `after`, only those that follow it. */
@@ -97,9 +102,10 @@ export interface Rotation {
 }
 
 /** The step that a resource was written for. */
-export function stepOf(resource: { readonly metadata: Metadata } | undefined): Step | undefined {
-  const marked = resource?.metadata.annotations[ANNOTATION_ROTATION_STEP];
-  return STEPS.find(({ name }) => name === marked);
+export function stepOf(
+  resource: { spec: { rotationStep: RotationStep } } | undefined,
+): Step | undefined {
+  return STEPS.find(({ name }) => name === resource?.spec.rotationStep);
 }
 
 /** Reads the rotation from a SecretRotation; `undefined` if no rotation is in progress. */
@@ -128,18 +134,18 @@ export function secretsDuring(
   spec: ClusterSecretsSpec,
 ): Desired<typeof ClusterSecret> {
   const rotation = rotationOf(stored);
-  if (rotation === undefined) return { spec };
+  if (rotation === undefined) return { spec: { ...spec, rotationStep: RotationStep.NONE } };
   const { authority, step, old, next } = rotation;
   const [issuing, other] = step.phase === Phase.PRE_ROTATE ? [old, next] : [next, old];
   const bundle = bundleOfSecrets(spec);
   const json = bundleToJson({ ...bundle, certs: { ...bundle.certs, [authority]: issuing } });
   const extraCerts = { [authority]: storedPair({ crt: other.crt, key: "" }) };
   return {
-    annotations: { [ANNOTATION_ROTATION_STEP]: step.name },
     spec: {
+      rotationStep: step.name,
       data: new TextEncoder().encode(json),
       imported: spec.imported,
-      ...(step.name === "drop" ? {} : { extraCerts }),
+      ...(step.name === RotationStep.DROP ? {} : { extraCerts }),
     },
   };
 }
@@ -152,11 +158,13 @@ export function bundleOfMachine(
   isControlPlane: boolean,
 ): Bundle {
   const bundle = bundleOfSecrets(secrets.spec);
-  const step = stepOf(secrets)?.name;
+  const step = secrets.spec.rotationStep;
   const { accepted = {}, ...withoutAccepted } = bundle;
-  if (isControlPlane) return step === "drop-control-planes" ? withoutAccepted : bundle;
-  if (step === "accept-first" || step === "drop-first") return withoutAccepted;
-  if (step !== "issue-first") return bundle;
+  if (isControlPlane) return step === RotationStep.DROP_CONTROL_PLANES ? withoutAccepted : bundle;
+  if (step === RotationStep.ACCEPT_FIRST || step === RotationStep.DROP_FIRST) {
+    return withoutAccepted;
+  }
+  if (step !== RotationStep.ISSUE_FIRST) return bundle;
   const { certs } = bundle;
   const authority = accepted.os === undefined ? "k8s" : "os";
   return {

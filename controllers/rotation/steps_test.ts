@@ -10,7 +10,6 @@ import {
   SecretRotationSpec_Component as Component,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_secret.ts";
-import { ANNOTATION_ROTATION_STEP } from "../../resources/labels.ts";
 import { SecretRotation } from "../../resources/rotation/secret_rotation.ts";
 import { parseContract } from "../../talos/config/contract.ts";
 import { bundleToJson, generateBundle, trustedCaPem } from "../../talos/config/secrets/bundle.ts";
@@ -26,8 +25,8 @@ Deno.test("workers drop the old Kubernetes CA one step before the control planes
   for (const { name } of stepsOf("k8s")) {
     await putResource(state, SecretRotation, {
       id: "c",
-      annotations: { [ANNOTATION_ROTATION_STEP]: name },
       spec: {
+        rotationStep: name,
         component: Component.KUBERNETES_CA,
         certs: { k8s: storedPair(old) },
         extraCerts: { k8s: storedPair(next) },

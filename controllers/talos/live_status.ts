@@ -11,7 +11,7 @@
 
 import { derived, first, many, one } from "../../cosi/inputs.ts";
 import type { SpecOf } from "../../cosi/resource.ts";
-import { ANNOTATION_SESSION_BOOT, LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
+import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
 import { TalosMachineStatus } from "../../resources/talos_cache/machine_status.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import { BOOT } from "./target.ts";
@@ -26,6 +26,6 @@ export const LIVE_STATUS = derived({
   boot: BOOT,
 }, ({ session, copy, boot }): LiveStatus | undefined => {
   const isLive = session?.spec.connected === true &&
-    session.metadata.annotations[ANNOTATION_SESSION_BOOT] === boot;
+    session.spec.boot === boot;
   return isLive ? copy?.spec : undefined;
 });

@@ -7,7 +7,7 @@ import type { Observation } from "../../cosi/observation.ts";
 import type { Controller } from "../../cosi/controller.ts";
 import { one } from "../../cosi/inputs.ts";
 import type { CallOptions, Plan } from "../../cosi/plan.ts";
-import { ANNOTATION_SESSION_BOOT, LABEL_CLUSTER } from "../../resources/labels.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { TalosSession } from "../../resources/talos/talos_session.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 
@@ -40,12 +40,11 @@ export function talosSessionStatusController(
     output: TalosSessionStatus,
     observe: (options) => sessions.observe(options),
     plan: (
-      { value: { boot, isAuthenticated, ...spec } },
+      { value: { isAuthenticated, ...spec } },
       { session },
     ): Plan<typeof TalosSessionStatus> => ({
       kind: "write",
       spec,
-      annotations: { [ANNOTATION_SESSION_BOOT]: boot },
       labels: isAuthenticated && session?.spec.cluster
         ? { [LABEL_CLUSTER]: session.spec.cluster }
         : {},

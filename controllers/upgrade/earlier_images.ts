@@ -8,26 +8,19 @@
  */
 
 import type { Found } from "../../cosi/inputs.ts";
-import { ANNOTATION_EARLIER_IMAGES } from "../../resources/labels.ts";
+import type { MachineUpgradeSpec, SystemImage } from "../../proto/gen/batuta/upgrade_pb.ts";
 import type { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
-import type { Image } from "./system_image.ts";
-
-type Upgrade = Found<typeof MachineUpgrade>;
 
 const KEPT = 8;
 
-function pairsOf(upgrade: Upgrade): string[] {
-  return upgrade?.metadata.annotations[ANNOTATION_EARLIER_IMAGES]?.split(" ") ?? [];
-}
-
-/** Adds an image to the annotation. Images whose version equals their Talos version are omitted. */
-export function rememberImage(upgrade: Upgrade, image: Image | undefined): Record<string, string> {
-  const own = image && image.version !== image.talos ? [`${image.version}=${image.talos}`] : [];
-  const pairs = [...new Set([...own, ...pairsOf(upgrade)])].slice(0, KEPT);
-  return pairs.length === 0 ? {} : { [ANNOTATION_EARLIER_IMAGES]: pairs.join(" ") };
+/** Adds the installed image to the earlier ones, unless its version is its Talos version. */
+export function rememberImage({ installed, earlierImages }: MachineUpgradeSpec): SystemImage[] {
+  if (installed === undefined || installed.version === installed.talos) return earlierImages;
+  const others = earlierImages.filter(({ version }) => version !== installed.version);
+  return [{ ...installed, schematic: "" }, ...others].slice(0, KEPT);
 }
 
 /** The Talos version inside an image version. Defaults to the image version. */
-export function rememberedTalos(upgrade: Upgrade, version: string): string {
-  return pairsOf(upgrade).find((pair) => pair.startsWith(`${version}=`))?.split("=")[1] ?? version;
+export function rememberedTalos(upgrade: Found<typeof MachineUpgrade>, version: string): string {
+  return upgrade?.spec.earlierImages.find((image) => image.version === version)?.talos ?? version;
 }

@@ -15,13 +15,7 @@ import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstra
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
-import {
-  ANNOTATION_ADMITTED,
-  ANNOTATION_HELD_BY,
-  ANNOTATION_ROTATED_TALOS,
-  LABEL_CLUSTER,
-  LABEL_CONTROL_PLANE_ROLE,
-} from "../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
@@ -89,9 +83,9 @@ for (const { name, type, words, begin } of [RESTORE, PAUSE, WINDOW, ROTATION, ST
     await using harness = await start(
       upgradeRolloutController({ clock, talos, kubernetes }),
     );
-    const marks = async () => {
+    const rollout = async () => {
       await harness.settled();
-      return (await harness.find(UpgradeRollout, "c"))?.metadata.annotations ?? {};
+      return (await harness.eventually(UpgradeRollout, "c")).spec;
     };
     for (const id of "abc") {
       await harness.create(MachineUpgrade, id, {
@@ -101,10 +95,10 @@ for (const { name, type, words, begin } of [RESTORE, PAUSE, WINDOW, ROTATION, ST
     }
     await begin(harness);
     await createCluster(harness);
-    strictEqual((await marks())[ANNOTATION_ADMITTED], "");
-    match((await marks())[ANNOTATION_HELD_BY] ?? "", words);
+    strictEqual((await rollout()).admitted.join(), "");
+    match((await rollout()).heldBy, words);
     await harness.destroy(type, "c");
-    strictEqual((await marks())[ANNOTATION_ADMITTED], "a/0/1.13.0");
+    strictEqual((await rollout()).admitted.join(), "a/0/1.13.0");
   });
 }
 
@@ -162,7 +156,7 @@ for (const { name, type, words, begin } of [RESTORE, PAUSE, WINDOW, TALOS, STEP,
     await harness.eventually(
       SecretRotation,
       "c",
-      ({ metadata }) => ok(ANNOTATION_ROTATED_TALOS in metadata.annotations),
+      ({ spec }) => ok(spec.started.os),
     );
   });
 }

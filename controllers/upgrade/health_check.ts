@@ -23,7 +23,7 @@ import type { KubernetesTarget } from "../../kubernetes/target.ts";
 import { KubernetesHealthCheckStatusSpec_State as CheckState } from "../../proto/gen/omni/specs_pb.ts";
 import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
 import { KubernetesHealthCheckStatus } from "../../resources/kubernetes/kubernetes_health_check_status.ts";
-import { ANNOTATION_CHECK_ROUND, LABEL_CLUSTER } from "../../resources/labels.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import {
   checkRoundOf,
   hasEnded,
@@ -92,27 +92,21 @@ function planHealthCheck(
   { metadata, spec }: Resource<typeof KubernetesHealthCheck>,
   { rollout, stagedRound, current, target, nowMs }: CheckFacts,
 ): Plan<typeof KubernetesHealthCheckStatus, RunJob> {
-  const round = rollout?.metadata.annotations[ANNOTATION_CHECK_ROUND] ?? stagedRound;
+  const round = rollout?.spec.checkRound ?? stagedRound;
   const labels = { [LABEL_CLUSTER]: metadata.labels[LABEL_CLUSTER] ?? "" };
+  const write = { kind: "write", labels } as const;
   if (round === undefined || target === undefined) {
-    return {
-      kind: "write",
-      labels,
-      spec: current?.spec.state === CheckState.RUNNING ? {} : current?.spec ?? {},
-    };
+    const hasResult = current !== undefined && current.spec.state !== CheckState.RUNNING;
+    return { ...write, spec: hasResult ? { ...current.spec, checkRound: undefined } : {} };
   }
-  const write = {
-    kind: "write",
-    labels,
-    annotations: { [ANNOTATION_CHECK_ROUND]: round },
-  } as const;
-  const before = current?.metadata.annotations[ANNOTATION_CHECK_ROUND] === round
-    ? current.spec
-    : undefined;
+  const before = current?.spec.checkRound === round ? current.spec : undefined;
   if (before?.state === CheckState.PASSED) return { ...write, spec: before };
   const job = readCheckJob(spec.job);
   if (typeof job === "string") {
-    return { ...write, spec: { state: CheckState.FAILED, error: `spec.job ${job}` } };
+    return {
+      ...write,
+      spec: { state: CheckState.FAILED, error: `spec.job ${job}`, checkRound: round },
+    };
   }
   const intervalMs = spec.interval && durationMs(spec.interval) || INTERVAL_MS;
   const leftMs = Number(current?.metadata.updated?.seconds ?? 0n) * 1_000 + intervalMs - nowMs;
@@ -127,6 +121,7 @@ function planHealthCheck(
     output: before?.output ?? "",
     jobNamespace: job.namespace,
     jobName: name,
+    checkRound: round,
   };
   if (before?.state !== CheckState.RUNNING) return { ...write, spec: running, retryAfterMs: 0 };
   const action = { target, job: { ...job, name, mark: shortHash(round + spec.job) } };

@@ -17,7 +17,6 @@ import { ClusterMachineConfig } from "../../resources/config/cluster_machine_con
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { MachineConfigGenOption } from "../../resources/config/machine_config_gen_option.ts";
 import {
-  ANNOTATION_ADMITTED,
   ANNOTATION_REBOOT_ANYWAY,
   ANNOTATION_SCHEMATIC_ERROR,
   ANNOTATION_UPGRADE_ATTEMPT,
@@ -186,7 +185,7 @@ async function gatherFacts(
   };
   const target = inputs.target ?? { machineId, address: "", boot: "" };
   const config = (): string => new TextDecoder().decode(inputs.config?.spec.data);
-  const admitted = inputs.rollout?.metadata.annotations[ANNOTATION_ADMITTED]?.split(" ") ?? [];
+  const admitted = inputs.rollout?.spec.admitted ?? [];
   const rebootsAnyway = ["always", wanted.version].includes(
     choices[ANNOTATION_REBOOT_ANYWAY] ?? "",
   );

@@ -15,12 +15,7 @@ import { every, type FactsOf, many, one } from "../../cosi/inputs.ts";
 import { TalosUpgradeStatusSpec_Phase as Phase } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
-import {
-  ANNOTATION_ADMITTED,
-  ANNOTATION_HELD_BY,
-  ANNOTATION_HELD_BY_CODE,
-  LABEL_CLUSTER,
-} from "../../resources/labels.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import {
   describeUpgrade,
   isPending,
@@ -82,13 +77,9 @@ function planTalosUpgradeStatus(
   const last = current?.spec.lastUpgradeVersion ?? pending[0]?.spec.installed?.version ?? version;
   const failed = listFailed(machines, version);
   const error = describeMachines(failed);
-  const {
-    [ANNOTATION_ADMITTED]: admitted = "",
-    [ANNOTATION_HELD_BY]: heldBy,
-    [ANNOTATION_HELD_BY_CODE]: heldByCode,
-  } = rollout?.metadata.annotations ?? {};
+  const { admitted, heldBy, heldByCode } = rollout?.spec ?? {};
   const active = pending.filter((machine) =>
-    machine.spec.step !== Step.NONE || admitted.includes(ticketOf(machine))
+    machine.spec.step !== Step.NONE || admitted?.includes(ticketOf(machine))
   );
   const isAllAway = pending.every(({ spec }) => spec.standing === UpgradeState.AWAY);
   const step = describeMachines(active) || heldBy ||

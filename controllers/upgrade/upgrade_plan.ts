@@ -16,6 +16,7 @@ import type { Reason } from "../../base/reason.ts";
 import type { Write } from "../../cosi/plan.ts";
 import { EngineReason } from "../../cosi/reasons.ts";
 import type { Resource } from "../../cosi/resource.ts";
+import { GateState, SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
 import {
   type MachineUpgradeSpec,
   MachineUpgradeSpec_Standing as UpgradeState,
@@ -24,18 +25,13 @@ import {
 } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import {
-  ANNOTATION_RETURNED_SLOT,
-  ANNOTATION_SETTLING,
-  ANNOTATION_WANTS_SLOT,
-} from "../../resources/labels.ts";
 import type { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { UpgradeReason } from "../../resources/reasons/upgrade.ts";
 import { isTalosReady } from "../config/apply/return_plan.ts";
 import { storedRisk } from "../risk/pending_upgrades.ts";
 import { READ_AGAIN_MS } from "../risk/schematic_texts.ts";
-import { findChangeBlocker, mayRequestSlot } from "../rollout/slot_state.ts";
+import { findChangeBlocker, mayRequestSlot, type SlotFields } from "../rollout/slot_state.ts";
 import { rememberImage } from "./earlier_images.ts";
 import { whyNewerThanDesired } from "./newer_than_desired.ts";
 import { identify, isSameImage, mayBeRunning } from "./system_image.ts";
@@ -77,11 +73,7 @@ export function planMachineUpgrade(
   return {
     kind: "write",
     labels,
-    spec,
-    annotations: {
-      ...slotMarks(record, move, facts),
-      ...rememberImage(facts.current, record.installed),
-    },
+    spec: { ...spec, ...slotFields(record, move, facts), earlierImages: rememberImage(record) },
     ...(waiting === undefined ? {} : { waiting }),
     ...(move.call === undefined ? {} : { action: { call: move.call, record } }),
     ...(move.retryAfterMs === undefined ? {} : { retryAfterMs: move.retryAfterMs }),
@@ -104,18 +96,15 @@ function firstRecord({ isConfigured, first, wanted }: UpgradeFacts): MachineUpgr
   );
 }
 
-function slotMarks(
-  { step, ill }: MachineUpgradeSpec,
+function slotFields(
+  { step, ill, returnedSlot }: MachineUpgradeSpec,
   { wantsSlot, isSkipped }: UpgradeDecision,
-  { current, slotState: { slot } }: UpgradeFacts,
-): Record<string, string> {
-  const returned = step === Step.NONE && slot !== undefined
-    ? String(slot.number)
-    : current?.metadata.annotations[ANNOTATION_RETURNED_SLOT];
+  { slotState: { slot } }: UpgradeFacts,
+): SlotFields {
   return {
-    ...(returned === undefined ? {} : { [ANNOTATION_RETURNED_SLOT]: returned }),
-    ...(wantsSlot ? { [ANNOTATION_WANTS_SLOT]: ill ? "unwell" : "well" } : {}),
-    ...(step === Step.NONE ? {} : { [ANNOTATION_SETTLING]: isSkipped ? "skipped" : "" }),
+    returnedSlot: step === Step.NONE && slot !== undefined ? slot.number : returnedSlot,
+    slotRequest: !wantsSlot ? SlotRequest.NONE : ill ? SlotRequest.UNHEALTHY : SlotRequest.HEALTHY,
+    gate: step === Step.NONE ? GateState.NONE : isSkipped ? GateState.SKIPPED : GateState.PENDING,
   };
 }
 

@@ -5,6 +5,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { messageOf } from "../../base/reason.ts";
 import { fakeResource } from "../../cosi/testing.ts";
+import { GateState, SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { MachineSlotSchema } from "../../proto/gen/batuta/rollout_pb.ts";
 import {
   MachineUpgradeSpec_Standing as UpgradeState,
@@ -12,11 +13,6 @@ import {
 } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import {
-  ANNOTATION_RETURNED_SLOT,
-  ANNOTATION_SETTLING,
-  ANNOTATION_WANTS_SLOT,
-} from "../../resources/labels.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { TalosMachineStatus } from "../../resources/talos_cache/machine_status.ts";
 import { EtcdReason } from "../../resources/reasons/etcd.ts";
@@ -90,16 +86,16 @@ function recordAfter(record: Changes, facts: Partial<UpgradeFacts>): Changes {
 
 /** Phase, step, call and what becomes of the slot. */
 function decide(record: Changes, facts: Partial<UpgradeFacts>): string {
-  const { spec, action, annotations = {}, waiting } = plan(record, facts);
-  const slot = ANNOTATION_RETURNED_SLOT in annotations
+  const { spec, action, waiting } = plan(record, facts);
+  const slot = spec.returnedSlot !== undefined
     ? "returned"
-    : annotations[ANNOTATION_SETTLING];
+    : spec.gate === GateState.SKIPPED && "skipped";
   const words = [
     UpgradeState[spec.standing ?? 0],
     Step[spec.step ?? 0],
     action?.call,
     slot,
-    annotations[ANNOTATION_WANTS_SLOT],
+    spec.slotRequest && (spec.slotRequest === SlotRequest.HEALTHY ? "well" : "unwell"),
   ];
   return `${words.filter(Boolean).join(" ")}: ${messageOf(waiting)} [${
     waiting ? waiting.code : ""

@@ -22,14 +22,7 @@ import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
 import { KubernetesHealthCheckStatus } from "../../resources/kubernetes/kubernetes_health_check_status.ts";
 import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
-import {
-  ANNOTATION_ADMITTED,
-  ANNOTATION_CHECK_ROUND,
-  ANNOTATION_HELD_BY,
-  ANNOTATION_HELD_BY_CODE,
-  LABEL_CLUSTER,
-  LABEL_MACHINE_SET,
-} from "../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { isPending, MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
@@ -184,12 +177,12 @@ function planUpgradeRollout(
   );
   return {
     kind: "write",
-    spec: { machineSetsUpgradeQuota: Object.fromEntries(quotas) },
-    annotations: {
-      [ANNOTATION_ADMITTED]: admitted.map(ticketOf).join(" "),
-      [ANNOTATION_HELD_BY]: messageOf(reason),
-      [ANNOTATION_HELD_BY_CODE]: reason?.code ?? "",
-      ...(round === undefined ? {} : { [ANNOTATION_CHECK_ROUND]: round }),
+    spec: {
+      machineSetsUpgradeQuota: Object.fromEntries(quotas),
+      admitted: admitted.map(ticketOf),
+      heldBy: messageOf(reason),
+      heldByCode: reason?.code ?? "",
+      checkRound: round,
     },
     // A maintenance window opens and closes without a watch event.
     ...(facts.maintenance === undefined ? {} : { retryAfterMs: hold?.retryAfterMs ?? 60_000 }),
@@ -219,14 +212,14 @@ function whyBusy(
 /** Identifies a health check run. Results expire when a machine finishes or the upgrade waits. */
 function roundOf(version: string, { machines, current, nowMs }: RolloutFacts): string {
   const progress = `${version}/${machines.reduce((sum, { spec }) => sum + spec.rounds, 0)}/`;
-  const before = current?.metadata.annotations[ANNOTATION_CHECK_ROUND];
+  const before = current?.spec.checkRound;
   return before?.startsWith(progress) ? before : `${progress}${nowMs}`;
 }
 
 function whyNotPassed(round: string, { checks, results }: RolloutFacts): Reason | undefined {
   const open = checks.flatMap(({ metadata: { id } }) => {
-    const result = results.find(({ metadata }) =>
-      metadata.id === id && metadata.annotations[ANNOTATION_CHECK_ROUND] === round
+    const result = results.find(({ metadata, spec }) =>
+      metadata.id === id && spec.checkRound === round
     )?.spec;
     if (result?.state === CheckState.PASSED) return [];
     const words = (result?.output || result?.error || "").slice(0, MAX_OUTPUT_LENGTH);

@@ -28,11 +28,7 @@ import type {
   ClusterCanaries,
   ConfigVerification,
 } from "../../resources/config/config_verification.ts";
-import {
-  ANNOTATION_APPLYING_SHA256,
-  ANNOTATION_SETTLING,
-  LABEL_CONTROL_PLANE_ROLE,
-} from "../../resources/labels.ts";
+import { LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import type { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findMachineHold } from "../../resources/maintenance/hold.ts";
 import {
@@ -112,18 +108,17 @@ function sha256Of(data: Uint8Array): string {
 export function progressOf({ config, applied, current }: VerificationInputs) {
   const { clusterMachineConfigSha256: running = "", redactedCurrentMachineConfig: text = "" } =
     applied?.spec ?? {};
-  const annotations = applied?.metadata.annotations ?? {};
   const data = config?.spec.data ?? new Uint8Array();
   // Without a valid configuration, the machine keeps the one that it has.
   const sha256 = data.length === 0 || running === "" ? running : sha256Of(data);
   const deferred = sha256 === running ? [] : findDeferred(data, text);
-  const isSettling = ANNOTATION_SETTLING in annotations;
+  const isSettling = Boolean(applied?.spec.gate);
   return {
     sha256,
     deferred,
     desiredText: () => sha256 === running ? text : redactedText(data),
     isSettling,
-    isApplied: sha256 === running && !(ANNOTATION_APPLYING_SHA256 in annotations),
+    isApplied: sha256 === running && !applied?.spec.applyingSha256,
     isNeeded: running !== "" && (deferred.length > 0 || current !== undefined),
   };
 }

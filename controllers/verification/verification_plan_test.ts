@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { fakeResource } from "../../cosi/testing.ts";
+import { GateState } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { MachineSlotSchema } from "../../proto/gen/batuta/rollout_pb.ts";
 import {
   ConfigVerificationSpec_Phase as Phase,
@@ -14,7 +15,7 @@ import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { ClusterCanaries, ConfigVerification } from "../../resources/config/config_verification.ts";
-import { ANNOTATION_SETTLING, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
+import { LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { redactedText } from "../config/apply/config_text.ts";
 import { planCanaries } from "./cluster_canaries.ts";
 import { keyOf, openChanges } from "./deferred.ts";
@@ -45,12 +46,10 @@ function startMachine(more: Partial<VerificationFacts> = {}) {
         applied: fakeResource(ClusterMachineConfigStatus, "m", {
           clusterMachineConfigSha256: createHash("sha256").update(running).digest("hex"),
           redactedCurrentMachineConfig: redactedText(bytes(running)),
-        }, {
-          annotations:
-            current?.spec.phase === Phase.VERIFYING || current?.spec.phase === Phase.PASSED ||
+          gate: current?.spec.phase === Phase.VERIFYING || current?.spec.phase === Phase.PASSED ||
               running !== BASE
-              ? { [ANNOTATION_SETTLING]: "" }
-              : {},
+            ? GateState.PENDING
+            : GateState.NONE,
         }),
         current,
         canaries: fakeResource(ClusterCanaries, "c", { canaries: [{ machine: "m", changes }] }),

@@ -5,13 +5,12 @@
  *
  * Release 0.1.0 stored the feature and ignored it. Enabling the service must not reconfigure such a
  * cluster, and disabling the service must not reconfigure any cluster. So the decision does not read
- * the server's configuration, but a permanent annotation of the ClusterConfigVersion.
+ * the server's configuration, but a permanent field of the ClusterConfigVersion.
  *
  * @module
  */
 
 import type { Resource } from "../../cosi/resource.ts";
-import { ANNOTATION_EMBEDDED_DISCOVERY } from "../labels.ts";
 import type { FeaturesConfig } from "../system/features_config.ts";
 import type { Cluster } from "./cluster.ts";
 import type { ClusterConfigVersion } from "./cluster_config_version.ts";
@@ -23,25 +22,20 @@ export function usesEmbeddedDiscovery(
   cluster: Resource<typeof Cluster> | undefined,
   version: Version,
 ): boolean {
-  return isRequested(cluster) && isAllowed(version);
+  return isRequested(cluster) && version.spec.allowsEmbeddedDiscovery;
 }
 
-/** The annotations that the cluster's ClusterConfigVersion must have for the feature. */
-export function embeddedDiscoveryAnnotations(
+/** Whether the feature can take effect for the cluster from now on. */
+export function allowsEmbeddedDiscovery(
   cluster: Resource<typeof Cluster> | undefined,
   current: Version | undefined,
   server: Resource<typeof FeaturesConfig> | undefined,
-): Record<string, string> {
+): boolean {
   const changesNothing = current === undefined || !isRequested(cluster);
-  return isAllowed(current) || server?.spec.embeddedDiscoveryService === true && changesNothing
-    ? { [ANNOTATION_EMBEDDED_DISCOVERY]: "" }
-    : {};
+  return current?.spec.allowsEmbeddedDiscovery ||
+    server?.spec.embeddedDiscoveryService === true && changesNothing;
 }
 
 function isRequested(cluster: Resource<typeof Cluster> | undefined): boolean {
   return cluster?.spec.features?.useEmbeddedDiscoveryService === true;
-}
-
-function isAllowed(version: Version | undefined): boolean {
-  return Object.hasOwn(version?.metadata.annotations ?? {}, ANNOTATION_EMBEDDED_DISCOVERY);
 }

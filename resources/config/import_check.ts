@@ -2,25 +2,7 @@
 
 /** The result of comparing an imported machine's running configuration with the generated one. @module */
 
-import type { Metadata } from "../../cosi/resource.ts";
-import { ANNOTATION_IMPORT_CHECK } from "../labels.ts";
-
-/** The value of {@linkcode ANNOTATION_IMPORT_CHECK}, as JSON. */
-export interface ImportCheck {
-  /** The resource version of the generated configuration. */
-  readonly version: number;
-  /** The paths of the settings that differ. */
-  readonly differences: readonly string[];
-  readonly reboots: boolean;
-  /** Why there is no valid configuration for the machine; empty if there is one. */
-  readonly error: string;
-}
-
-/** Reads the check from a ClusterMachineConfigStatus. It has none once the import has finished. */
-export function importCheckOf(status: Metadata | undefined): ImportCheck | undefined {
-  const text = status?.annotations[ANNOTATION_IMPORT_CHECK];
-  return text === undefined ? undefined : JSON.parse(text);
-}
+import type { ImportCheck } from "../../proto/gen/batuta/controller_state_pb.ts";
 
 /** What applying the generated configuration would change; empty if nothing. */
 export function describeChanges({ differences, reboots }: ImportCheck): string {

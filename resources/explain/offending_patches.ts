@@ -16,7 +16,6 @@ import { MachineSetSlots } from "../cluster/machine_set_slots.ts";
 import { ClusterMachineConfigStatus } from "../config/cluster_machine_config_status.ts";
 import { ConfigPatch } from "../config/config_patch.ts";
 import {
-  ANNOTATION_LAST_CHANGE,
   LABEL_CLUSTER,
   LABEL_CLUSTER_MACHINE,
   LABEL_DISABLED,
@@ -50,8 +49,9 @@ function containsSetting(patch: string, setting: string): boolean {
 async function patchesBehindLastChange(reader: Reader, machine: string): Promise<string[]> {
   const status = await reader.look(refOf(ClusterMachineConfigStatus, machine));
   if (typeof status === "string") return [];
-  const { labels: own, annotations } = status.metadata;
-  const settings = addedSettings(annotations[ANNOTATION_LAST_CHANGE] ?? "");
+  const own = status.metadata.labels;
+  const { lastChange } = fromBinary(ClusterMachineConfigStatus.schema, status.protoSpec);
+  const settings = addedSettings(lastChange?.diff ?? "");
   if (settings.length === 0) return [];
   const found: string[] = [];
   for (

@@ -7,7 +7,7 @@ import { ControllerWaitSpecSchema } from "../../proto/gen/batuta/engine_pb.ts";
 import { MachineSetSlots } from "../cluster/machine_set_slots.ts";
 import { ClusterMachineConfigStatus } from "../config/cluster_machine_config_status.ts";
 import { ConfigPatch } from "../config/config_patch.ts";
-import { ANNOTATION_LAST_CHANGE, LABEL_CLUSTER, LABEL_MACHINE_SET } from "../labels.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../labels.ts";
 import { describeOffendingPatches } from "./offending_patches.ts";
 
 const DIFF = 'sum time\n@@ -1 +1,3 @@\n   kubelet:\n+    extraArgs:\n+      no-such-flag: "true"\n';
@@ -19,14 +19,13 @@ function stored<T extends ResourceType>(
   spec: MessageInitShape<T["schema"]>,
 ) {
   const labels = { [LABEL_CLUSTER]: "prod", ...set && { [LABEL_MACHINE_SET]: set } };
-  const annotations = { [ANNOTATION_LAST_CHANGE]: DIFF };
-  const metadata = { type, id, labels, annotations } as unknown as Metadata;
+  const metadata = { type, id, labels } as unknown as Metadata;
   return { metadata, protoSpec: toBinary(schema, create(schema, spec)) };
 }
 
 const BAD = "machine: {kubelet: {extraArgs: {no-such-flag:  'true'}}}";
 const STATE = [
-  stored(ClusterMachineConfigStatus, "w1", "workers", {}),
+  stored(ClusterMachineConfigStatus, "w1", "workers", { lastChange: { diff: DIFF } }),
   stored(MachineSetSlots, "workers", undefined, { changed: [{ machine: "w1" }] }),
   stored(ConfigPatch, "bad", "workers", { data: BAD }),
   stored(ConfigPatch, "other-set", "gpu", { data: BAD }),

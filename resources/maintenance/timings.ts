@@ -33,7 +33,7 @@ export function findMs(text = ""): number | undefined {
 
 /** The time after which Talos rolls back an unconfirmed network change; 0 disables try mode. */
 export function trialMsOf(maintenance: ClusterMaintenanceSpec | undefined): number {
-  return findMs(maintenance?.networkTrial) ?? TRIAL_MS;
+  return Math.round(findMs(maintenance?.networkTrial) ?? TRIAL_MS);
 }
 
 /** The stabilization period of a control plane. */

@@ -50,6 +50,7 @@ const CHANGES: Readonly<Record<number, readonly string[]>> = {
     "On a Talos 1.14 cluster, a patch that was refused for its v1alpha1 form is converted and " +
     "rolled out.",
     "A failed installation is stored and repeated. An older server would boot the machine.",
+    "Controllers keep their progress in fields. An older server would repeat their steps.",
   ],
 };
 

@@ -14,10 +14,12 @@ import type { Logger } from "../../base/log.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { lockGuards } from "./lock_guards.ts";
 import type { Migration } from "./migration.ts";
+import { typedFields } from "./typed_fields.ts";
 
 /** The steps, in the order in which they run. */
 const MIGRATIONS: readonly Migration[] = [
   lockGuards,
+  typedFields,
 ];
 
 /** Runs all steps, and returns the number of converted resources. */

@@ -9,6 +9,7 @@ import { openState } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { fakeResource } from "../../cosi/testing.ts";
 import { type Content, putResource } from "../../cosi/typed.ts";
+import { GateState } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { RolloutBlocker_Kind as Kind } from "../../proto/gen/batuta/rollout_status_pb.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -70,8 +71,7 @@ Deno.test("a machine with its last configuration blocks while the next cannot be
 
 Deno.test("a ready machine blocks until it has passed the health gate or is locked", async () => {
   await using site = await start();
-  const annotations = { [label.ANNOTATION_SETTLING]: "" };
-  await site.put(ClusterMachineConfigStatus, "m", { spec: {}, annotations });
+  await site.put(ClusterMachineConfigStatus, "m", { spec: { gate: GateState.PENDING } });
   deepStrictEqual(site.blockers(), ["HEALTH_GATE m"]);
   site.wait(ClusterMachineConfigStatus, RolloutReason.HealthGateFailed("a patch", "no API", true));
   deepStrictEqual(site.blockers(), ["HEALTH_GATE m failed"]);

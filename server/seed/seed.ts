@@ -57,8 +57,8 @@ export interface SeedOptions {
   /** The version of this program. */
   readonly version: string;
   readonly random: RandomBytes;
-  /** The annotations of the SiderolinkAPIConfig. */
-  readonly apiAnnotations?: Readonly<Record<string, string>>;
+  /** The earlier join URLs for the SiderolinkAPIConfig. */
+  readonly joinUrls?: { formerJoinUrls: string[]; servedJoinUrls: string[] };
 }
 
 /** The keys from the seeded state that the rest of the server needs. */
@@ -79,7 +79,7 @@ export async function seedState(
   refuseFactoryChange(state, config);
   const { initial, current } = await seedJoinToken(state, config, options.random);
   const keys = await seedIdentity(state, config, initial, options.random);
-  await seedConnection(state, config, current, options.apiAnnotations);
+  await seedConnection(state, config, current, options.joinUrls);
   await putResource(state, FeaturesConfig, {
     id: "features-config",
     annotations: imageSourceAnnotations(config, await seedFactoryCredentials(state, config)),
@@ -174,7 +174,7 @@ export async function seedConnection(
   state: StateCore,
   config: Config,
   joinToken: Secret,
-  annotations = peekResource(state, SiderolinkAPIConfig, SIDEROLINK_ID)?.metadata.annotations ?? {},
+  joinUrls: SeedOptions["joinUrls"] = peekResource(state, SiderolinkAPIConfig, SIDEROLINK_ID)?.spec,
 ): Promise<void> {
   const apiUrl = formatMachineApiUrl(config.machineApiAdvertisedUrl);
   const { kernelArgs } = makeJoinConfig({
@@ -196,8 +196,8 @@ export async function seedConnection(
   });
   await putResource(state, SiderolinkAPIConfig, {
     id: SIDEROLINK_ID,
-    annotations,
     spec: {
+      ...joinUrls,
       machineApiAdvertisedUrl: apiUrl,
       wireguardAdvertisedEndpoint: advertisedEndpoints(config),
       eventsPort: EVENTS_PORT,

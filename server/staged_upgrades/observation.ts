@@ -27,9 +27,7 @@ import { KubernetesUpgradeStatus } from "../../resources/kubernetes/kubernetes_u
 import { manifestStepOf } from "../../resources/kubernetes/manifest_step.ts";
 import {
   ANNOTATION_BACKUP_REQUEST,
-  ANNOTATION_CHECK_ROUND,
   ANNOTATION_FROM_TEMPLATE,
-  ANNOTATION_HELD_BY_CODE,
   ANNOTATION_OUT_OF_SYNC,
   LABEL_CLUSTER,
 } from "../../resources/labels.ts";
@@ -150,8 +148,7 @@ function talosProgress(state: StateView, cluster: Resource<typeof Cluster>): Pro
   }
   if (phase === TalosPhase.Failed) return { kind: "error", text: withNames(view, error) };
   const text = phase === TalosPhase.Done ? "starting" : withNames(view, `${count}; ${step}`);
-  const code = peekResource(state, UpgradeRollout, id)?.metadata
-    .annotations[ANNOTATION_HELD_BY_CODE];
+  const code = peekResource(state, UpgradeRollout, id)?.spec.heldByCode;
   if (code === UpgradeReason.UpgradeCheckFailed.code) return { kind: "checkFailed", text };
   const { severity } = storedReason(code ?? "", text);
   if (code === RolloutReason.RolloutStopped.code || severity === "actionRequired") {
@@ -194,9 +191,7 @@ function checksProgress(
 ): Progress {
   const open = checks.flatMap(({ metadata: { id } }) => {
     const status = peekResource(state, KubernetesHealthCheckStatus, id);
-    const result = status?.metadata.annotations[ANNOTATION_CHECK_ROUND] === round
-      ? status.spec
-      : undefined;
+    const result = status?.spec.checkRound === round ? status.spec : undefined;
     return result?.state === CheckState.PASSED
       ? []
       : { id, output: result?.output || result?.error };

@@ -24,7 +24,6 @@ import { KubernetesUpgradeManifestStatus } from "../../resources/kubernetes/kube
 import { KubernetesUpgradeStatus } from "../../resources/kubernetes/kubernetes_upgrade_status.ts";
 import {
   ANNOTATION_BACKUP_REQUEST,
-  ANNOTATION_CHECK_ROUND,
   ANNOTATION_FROM_TEMPLATE,
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_MANAGED_BY_GITOPS,
@@ -107,8 +106,7 @@ async function startFleet() {
       ok(round);
       return putResource(state, KubernetesHealthCheckStatus, {
         id: "ceph",
-        spec: { state: output ? CheckState.FAILED : CheckState.PASSED, output },
-        annotations: { [ANNOTATION_CHECK_ROUND]: round },
+        spec: { state: output ? CheckState.FAILED : CheckState.PASSED, output, checkRound: round },
       });
     },
     recover: () => upgrades?.recover(),

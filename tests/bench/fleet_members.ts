@@ -9,7 +9,6 @@ import { hardwareOf } from "../../lab/hardware.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
 import { KubernetesStatus } from "../../resources/kubernetes/kubernetes_status.ts";
-import { ANNOTATION_SILENT_SINCE } from "../../resources/labels.ts";
 import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
 import { CACHED_TYPES } from "../../resources/talos_cache/cached_types.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
@@ -152,7 +151,7 @@ function goalsOf(clusters: Clusters, crashed: ReadonlySet<string>): [string, Goa
     ["statuses of members", {
       type: ClusterMachineStatus,
       holds: (raw) =>
-        !(ANNOTATION_SILENT_SINCE in raw.metadata.annotations) &&
+        !raw.decode(ClusterMachineStatus.schema).silentSince &&
         raw.decode(ClusterMachineStatus.schema).ready !== crashed.has(raw.metadata.id),
     }, machines],
     ["statuses of clusters", {

@@ -13,11 +13,7 @@ import type { ResourceType } from "../../cosi/resource.ts";
 import type { Content } from "../../cosi/typed.ts";
 import type { EtcdCluster } from "../../lab/etcd/cluster.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
-import {
-  ANNOTATION_SESSION_BOOT,
-  LABEL_CACHED_MACHINE,
-  LABEL_CLUSTER,
-} from "../../resources/labels.ts";
+import { LABEL_CACHED_MACHINE, LABEL_CLUSTER } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { TalosMachineStatus } from "../../resources/talos_cache/machine_status.ts";
@@ -122,9 +118,8 @@ export class DepartingMachine {
       labels: { [LABEL_CACHED_MACHINE]: this.id },
     });
     await put(state, TalosSessionStatus, this.id, {
-      spec: { connected: isReachable },
+      spec: { connected: isReachable, boot },
       labels: isReachable && this.#isConfigured ? { [LABEL_CLUSTER]: cluster } : {},
-      annotations: { [ANNOTATION_SESSION_BOOT]: boot },
     });
   }
 

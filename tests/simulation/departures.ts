@@ -25,11 +25,7 @@ import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstra
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import {
-  ANNOTATION_APPLIED_IN_BOOT,
-  LABEL_CLUSTER,
-  LABEL_CONTROL_PLANE_ROLE,
-} from "../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { Chance } from "./chance.ts";
 import { DepartingMachine } from "./departing_machine.ts";
@@ -176,9 +172,11 @@ class Departures {
         ...metadata,
         ...refOf(ClusterMachineConfigStatus, id),
         owner: CONTROLLER,
-        annotations: { [ANNOTATION_APPLIED_IN_BOOT]: "first" },
       },
-      protoSpec: toBinary(schema, create(schema, { clusterMachineConfigSha256: "hash" })),
+      protoSpec: toBinary(
+        schema,
+        create(schema, { clusterMachineConfigSha256: "hash", appliedInBoot: "first" }),
+      ),
       yamlSpec: "",
     }, { owner: CONTROLLER });
   }

@@ -28,7 +28,7 @@ import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../controllers/health/test
 import type { EtcdPort } from "../../controllers/rollout/etcd_check.ts";
 import { machineSetSlotsController } from "../../controllers/rollout/machine_set_slots.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
-import { ANNOTATION_SESSION_BOOT, LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
+import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { TalosMachineStatus } from "../../resources/talos_cache/machine_status.ts";
@@ -251,7 +251,7 @@ export class Fleet {
     const { id, boot, stage, isReady, components } = machine;
     const isReachable = machine.isUp && !machine.isUnplugged;
     const session = (connected: boolean): Promise<void> =>
-      this.put(TalosSessionStatus, id, { connected }, {}, { [ANNOTATION_SESSION_BOOT]: boot });
+      this.put(TalosSessionStatus, id, { connected, boot });
     await this.put(Machine, id, { managementAddress: id, connected: isReachable });
     if (!isReachable) return await session(false);
     if (this.#known.get(id) !== boot) {

@@ -9,7 +9,7 @@
 
 import {
   componentsOf,
-  formatDesiredVersions,
+  desiredComponents,
 } from "../../controllers/kubernetes/upgrade/desired_versions.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
@@ -24,7 +24,6 @@ import {
   KubernetesRollout,
 } from "../../resources/kubernetes/kubernetes_rollout.ts";
 import {
-  ANNOTATION_KUBERNETES_VERSIONS,
   ANNOTATION_MACHINE_LOCKED,
   LABEL_CLUSTER,
   LABEL_CONNECTED,
@@ -90,14 +89,14 @@ export class KubernetesMachine {
         app,
       ) => [app, rollout ? desiredVersion(rollout, app, id) : first]),
     );
-    const told = rollout && formatDesiredVersions(rollout, id, isControlPlane);
+    const components = rollout && desiredComponents(rollout, id, isControlPlane);
     await this.#put(ClusterMachineConfig, {
       spec: {
         data: new TextEncoder().encode(
           `machine: {kubelet: {image: "k:v${this.#generated.get("kubelet")}"}}`,
         ),
+        components,
       },
-      annotations: told ? { [ANNOTATION_KUBERNETES_VERSIONS]: told } : {},
     });
   }
 

@@ -23,10 +23,7 @@ import { MachineSetSlots } from "../../resources/cluster/machine_set_slots.ts";
 import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import {
-  ANNOTATION_APPLIED_IN_BOOT,
   ANNOTATION_MACHINE_LOCKED,
-  ANNOTATION_SETTLING,
-  ANNOTATION_WANTS_SLOT,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
@@ -140,11 +137,11 @@ export class Life {
     const applied = {
       clusterMachineConfigVersion: "1",
       clusterMachineConfigSha256: createHash("sha256").update(data).digest("hex"),
+      appliedInBoot: boot,
     };
-    const annotations = { [ANNOTATION_APPLIED_IN_BOOT]: boot };
     await fleet.put(MachineSetNode, id, {}, labels);
     await fleet.put(ClusterMachineConfig, id, { data }, labels);
-    await fleet.put(ClusterMachineConfigStatus, id, applied, labels, annotations, OWNER);
+    await fleet.put(ClusterMachineConfigStatus, id, applied, labels, {}, OWNER);
     await fleet.put(ClusterMachine, id, {}, labels);
   }
 
@@ -272,8 +269,8 @@ export class Life {
     const wanted = this.#config;
     const behind = fleet.machines.filter(({ config }) => config !== wanted);
     const unhealthy = fleet.machines.filter(({ isDown, isReady }) => isDown || !isReady);
-    const marked = fleet.list(ClusterMachineConfigStatus).filter(({ metadata }) =>
-      ANNOTATION_SETTLING in metadata.annotations || ANNOTATION_WANTS_SLOT in metadata.annotations
+    const marked = fleet.list(ClusterMachineConfigStatus).filter(({ spec }) =>
+      spec.gate || spec.slotRequest
     );
     const held = fleet.list(MachineSetSlots).flatMap(({ spec }) => spec.slots);
     return [

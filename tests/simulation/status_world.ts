@@ -29,7 +29,6 @@ import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import {
-  ANNOTATION_SESSION_BOOT,
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
@@ -158,8 +157,7 @@ export class StatusWorld {
     machine.wasReady ||= isReady && isHeard;
     await this.#put(TalosSessionStatus, {
       id,
-      spec: { connected: isHeard },
-      annotations: { [ANNOTATION_SESSION_BOOT]: `boot-${boot}` },
+      spec: { connected: isHeard, boot: `boot-${boot}` },
     });
     const copied = { [LABEL_CACHED_MACHINE]: id };
     if (isHeard) {

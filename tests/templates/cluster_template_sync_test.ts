@@ -12,7 +12,6 @@ import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { KubernetesManifestGroupStatus } from "../../resources/kubernetes/kubernetes_manifest_group_status.ts";
 import {
   ANNOTATION_CLUSTER_LOCKED,
-  ANNOTATION_PATCH_IDS,
   LABEL_CLUSTER,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
@@ -165,7 +164,7 @@ const STEPS: Readonly<Record<string, (site: Site) => Promise<void>>> = {
       async () =>
         await areApplied("200-cluster-shop-first", "201-cluster-shop-seed") &&
         (await listResources(state, ClusterMachineConfigPatch))
-          .every(({ metadata }) => metadata.annotations[ANNOTATION_PATCH_IDS]?.includes("first")),
+          .every(({ spec }) => spec.patchIds.join().includes("first")),
     );
     // One new version means that no list had a patch twice, or lacked one.
     deepStrictEqual(await listVersions(), lists.map((each) => each + 1));

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
-import type { MessageInitShape } from "@bufbuild/protobuf";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { enrol } from "../../access/accounts/testing.ts";
 import { redactedText } from "../../controllers/config/apply/config_text.ts";
 import { refOf, type ResourceType } from "../../cosi/resource.ts";
@@ -17,6 +17,7 @@ import {
   replaceResource,
 } from "../../cosi/typed.ts";
 import { APPLY_DRY_RUN } from "../../lab/api/apply.ts";
+import { ConfigTrialSchema, TrialStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import {
   type ChangeSchema,
   Operation,
@@ -348,8 +349,10 @@ const STEPS: Record<
     const before = dryRuns();
     for (const status of listResources(state, ClusterMachineConfigStatus, OF_ONE)) {
       await replaceResource(state, ClusterMachineConfigStatus, status, {
-        spec: status.spec,
-        annotations: { [label.ANNOTATION_CONFIG_TRIAL]: "told 1 60000 1" },
+        spec: {
+          ...status.spec,
+          trial: create(ConfigTrialSchema, { step: TrialStep.SENT, lengthMs: 60_000, attempt: 1 }),
+        },
       });
     }
     match(wordsOf(await preview(patch("env", "machine: {env: {A: b}}"))), /may reboot 2 machines/);

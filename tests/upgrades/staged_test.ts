@@ -9,7 +9,7 @@ import { createWorld } from "../../lab/world.ts";
 import { EtcdBackup } from "../../resources/backup/etcd_backup.ts";
 import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
 import { KubernetesUpgradeManifestStatus } from "../../resources/kubernetes/kubernetes_upgrade_manifest_status.ts";
-import { ANNOTATION_COMPARED_AT, LABEL_CLUSTER } from "../../resources/labels.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { DEADLINE_MS, startTestMachine } from "../support/emulated_cluster.ts";
 import { createResource, ctl, within } from "../support/server_process.ts";
@@ -67,8 +67,8 @@ Deno.test("a cluster crosses two minor versions, and waits for its health check"
     DEADLINE_MS,
     "kube-proxy is up to date",
     async () =>
-      (await findResources(state, KubernetesUpgradeManifestStatus)).filter(({ metadata, spec }) =>
-        ANNOTATION_COMPARED_AT in metadata.annotations && spec.outOfSync === 0 &&
+      (await findResources(state, KubernetesUpgradeManifestStatus)).filter(({ spec }) =>
+        spec.comparedAt && spec.outOfSync === 0 &&
         !spec.lastFatalError
       ).length === 1,
   );

@@ -30,13 +30,8 @@ import { ImportedClusterSecret } from "../../../resources/cluster/imported_clust
 import { isEndpointUrl } from "../../../resources/cluster/own_endpoint.ts";
 import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import { importCheckOf } from "../../../resources/config/import_check.ts";
 import {
   ANNOTATION_ENDPOINT,
-  ANNOTATION_PATCH_IDS,
-  ANNOTATION_ROTATED_KUBERNETES,
-  ANNOTATION_ROTATED_TALOS,
-  ANNOTATION_ROTATION_STEP,
   ANNOTATION_VERSION_CONTRACT,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
@@ -79,9 +74,8 @@ const INPUTS = {
   current: one(ClusterImportStatus),
   /** Both CAs were rotated, and no rotation is in progress. */
   isRotated: derived({ rotation: one(SecretRotation) }, ({ rotation }) => {
-    const marks = rotation?.metadata.annotations ?? {};
-    return ANNOTATION_ROTATED_TALOS in marks && ANNOTATION_ROTATED_KUBERNETES in marks &&
-      !(ANNOTATION_ROTATION_STEP in marks);
+    const { started = {}, rotationStep } = rotation?.spec ?? {};
+    return "os" in started && "k8s" in started && !rotationStep;
   }),
   reported: unread(group(REPORT_INPUTS)),
   sampled: unread(group(SAMPLE_INPUTS)),
@@ -156,10 +150,10 @@ async function learnSettings(
   const sample = patches.find(({ metadata }) => connected.includes(metadata.id));
   const machine = sample && await reader.find(Machine, sample.metadata.id);
   if (sample === undefined || machine === undefined || contract === undefined) return {};
-  const { id, annotations } = sample.metadata;
+  const { id } = sample.metadata;
   const hasEndpoint = ANNOTATION_ENDPOINT in cluster.metadata.annotations;
-  const hasOmnictlPatches = annotations[ANNOTATION_PATCH_IDS]?.includes(`"10-${id}"`) === true;
-  const check = importCheckOf((await reader.find(ClusterMachineConfigStatus, id))?.metadata);
+  const hasOmnictlPatches = sample.spec.patchIds.includes(`10-${id}`);
+  const check = (await reader.find(ClusterMachineConfigStatus, id))?.spec.importCheck;
   const differs = check !== undefined && (check.error !== "" || check.differences.length > 0);
   if (hasEndpoint && !(hasOmnictlPatches && differs)) return {};
   const running = await talos.readConfiguration(await findTarget(machine, reader), { signal });

@@ -3,19 +3,14 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../../base/clock.ts";
 import { type Harness, startHarness } from "../../../cosi/testing.ts";
+import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
 import { ClusterImportStatus } from "../../../resources/cluster/cluster_import_status.ts";
 import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
 import { EtcdRoster } from "../../../resources/cluster/etcd_roster.ts";
 import { ImportedClusterSecret } from "../../../resources/cluster/imported_cluster_secret.ts";
-import {
-  ANNOTATION_IMPORT_IN_PROGRESS,
-  ANNOTATION_ROTATED_KUBERNETES,
-  ANNOTATION_ROTATED_TALOS,
-  ANNOTATION_ROTATION_STEP,
-  LABEL_CLUSTER,
-} from "../../../resources/labels.ts";
+import { ANNOTATION_IMPORT_IN_PROGRESS, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { SecretRotation } from "../../../resources/rotation/secret_rotation.ts";
 import { parseContract } from "../../../talos/config/contract.ts";
 import {
@@ -81,17 +76,19 @@ Deno.test("an imported cluster is tainted until both CAs have been rotated", asy
   }));
   await harness.create(ClusterSecret, "c", { imported: true });
   await harness.create(Cluster, "c", {});
-  const isTaintedWith = async (...marks: string[]): Promise<boolean> => {
-    const annotations = Object.fromEntries(marks.map((mark) => [mark, "1"]));
-    await harness.create(SecretRotation, "c", {}, { annotations });
+  const isTaintedWith = async (
+    started: Record<string, { request: string }>,
+    rotationStep = RotationStep.NONE,
+  ): Promise<boolean> => {
+    await harness.create(SecretRotation, "c", { started, rotationStep });
     await harness.settled();
     const { spec } = await harness.eventually(ClusterImportStatus, "c");
     await harness.destroy(SecretRotation, "c");
     return spec.tainted;
   };
-  const both = [ANNOTATION_ROTATED_TALOS, ANNOTATION_ROTATED_KUBERNETES];
-  strictEqual(await isTaintedWith(ANNOTATION_ROTATED_TALOS), true);
-  strictEqual(await isTaintedWith(...both, ANNOTATION_ROTATION_STEP), true);
-  strictEqual(await isTaintedWith(...both), false);
-  strictEqual(await isTaintedWith(...both, ANNOTATION_ROTATION_STEP), false);
+  const both = { os: { request: "1" }, k8s: { request: "1" } };
+  strictEqual(await isTaintedWith({ os: both.os }), true);
+  strictEqual(await isTaintedWith(both, RotationStep.DROP), true);
+  strictEqual(await isTaintedWith(both), false);
+  strictEqual(await isTaintedWith(both, RotationStep.DROP), false);
 });

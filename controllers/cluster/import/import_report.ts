@@ -9,7 +9,7 @@ import { EtcdRoster } from "../../../resources/cluster/etcd_roster.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import { describeChanges, importCheckOf } from "../../../resources/config/import_check.ts";
+import { describeChanges } from "../../../resources/config/import_check.ts";
 import { LABEL_CLUSTER, LABEL_CONNECTED, LABEL_NODE_NAME } from "../../../resources/labels.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { installerOf } from "../../../talos/config/adopt/findings.ts";
@@ -46,7 +46,7 @@ export function reportImport(facts: FactsOf<typeof REPORT_INPUTS>): ImportReport
     const labels = summaries.get(id)?.metadata.labels ?? {};
     const name = labels[LABEL_NODE_NAME];
     const machine = `machine ${name ?? id}`;
-    const check = importCheckOf(statuses.get(id)?.metadata);
+    const check = statuses.get(id)?.spec.importCheck;
     const { installed, target } = upgrades.get(id)?.spec ?? {};
     const isChecked = check !== undefined && check.version === configs.get(id)?.metadata.version;
     if (!(LABEL_CONNECTED in labels)) report.blockers.push(`${machine} is not connected`);

@@ -13,22 +13,23 @@
  * @module
  */
 
+import { create } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { createHash } from "node:crypto";
 import type { Reason } from "../../../base/reason.ts";
 import { type Plan, type Wait, wait, type Write } from "../../../cosi/plan.ts";
 import type { Resource } from "../../../cosi/resource.ts";
+import {
+  type ConfigTrial,
+  ConfigTrialSchema,
+  GateState,
+  SlotRequest,
+  TrialStep,
+} from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import type { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import type { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import {
-  ANNOTATION_APPLIED_IN_BOOT,
-  ANNOTATION_APPLYING_SHA256,
-  ANNOTATION_CONFIG_TRIAL,
-  ANNOTATION_RETURNED_SLOT,
-  ANNOTATION_SETTLING,
-  ANNOTATION_WANTS_SLOT,
-} from "../../../resources/labels.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
 import { trialMsOf } from "../../../resources/maintenance/timings.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
@@ -42,7 +43,7 @@ import { changesNetwork } from "../../../talos/config/effects/settings.ts";
 import type { Admission } from "../../verification/admission.ts";
 import { redactedText } from "./config_text.ts";
 import { findEtcdJoinRisk } from "./etcd_join.ts";
-import { lastChangeMark } from "./last_change.ts";
+import { changeOf } from "./last_change.ts";
 import {
   isTalosReady,
   LOST_MS,
@@ -50,14 +51,7 @@ import {
   type ReturnFacts,
   wasSkippedByRollout,
 } from "./return_plan.ts";
-import {
-  planTrial,
-  printTrial,
-  readTrial,
-  type Trial,
-  type TrialAnswer,
-  trialFailure,
-} from "./trial_plan.ts";
+import { planTrial, type TrialAnswer, trialFailure } from "./trial_plan.ts";
 import type { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { type EtcdLoss, lostConfig } from "./etcd_loss.ts";
 
@@ -92,24 +86,22 @@ export function planApply(
     );
   }
   const sha256 = createHash("sha256").update(config.spec.data).digest("hex");
-  const applying = current?.metadata.annotations[ANNOTATION_APPLYING_SHA256];
-  const trial = readTrial(current?.metadata.annotations[ANNOTATION_CONFIG_TRIAL]);
+  const { applyingSha256: applying = "", trial } = current?.spec ?? {};
   const { restoreHold } = facts.slotState;
   if (current !== undefined && trial !== undefined) {
     if (restoreHold !== undefined) return { ...kept(machine, current), waiting: restoreHold };
-    const plan = trial.step === "undone" ? afterFailedTrial : followTrial;
+    const plan = trial.step === TrialStep.UNDONE ? afterFailedTrial : followTrial;
     return plan(machine, facts, { config, sha256, current, trial });
   }
   const lost = lostConfig(facts);
-  if (applying === undefined && current?.spec.clusterMachineConfigSha256 === sha256) {
+  if (applying === "" && current?.spec.clusterMachineConfigSha256 === sha256) {
     // A write could undo the correction of this status by the restore check.
     if (restoreHold?.code === RolloutReason.WaitingForRestoreCheck.code) return wait(restoreHold);
     // Only the machine's Talos version and the resource version of an equal configuration can
     // differ.
-    const { preRebootBootId, ...back } = planReturn(current, facts);
-    const { redactedCurrentMachineConfig: shown } = current.spec;
-    const spec = { ...appliedSpec(config, sha256, facts, shown), preRebootBootId };
-    return { kind: "write", labels: machine.metadata.labels, spec, ...back, ...lost };
+    const { changes, ...back } = planReturn(current, facts);
+    const applied = appliedSpec(config, sha256, facts, current.spec.redactedCurrentMachineConfig);
+    return { ...kept(machine, current, { ...applied, ...changes }), ...back, ...lost };
   }
   if (current !== undefined && isRefused(current, config)) {
     return pause(machine, facts, ConfigReason.InvalidConfig(current.spec.lastConfigError));
@@ -122,11 +114,11 @@ export function planApply(
   }
   if (lost.waiting !== undefined) return pause(machine, facts, lost.waiting);
   const isRunning = current !== undefined && facts.stage !== Stage.MACHINE_STAGE_MAINTENANCE &&
-    (applying !== undefined || current.spec.clusterMachineConfigSha256 !== "");
+    (applying !== "" || current.spec.clusterMachineConfigSha256 !== "");
   if (facts.riskHold !== undefined) {
     return { retryAfterMs: 10_000, ...pause(machine, facts, facts.riskHold) };
   }
-  if (wasSkippedByRollout(current?.metadata.annotations[ANNOTATION_SETTLING], facts)) {
+  if (wasSkippedByRollout(current?.spec.gate, facts)) {
     return pause(machine, facts, RolloutReason.WaitingForRolloutSlot(), true);
   }
   const { canaryWait, baselineWait } = isRunning && facts.admission || {};
@@ -182,19 +174,23 @@ function planApplyCall(
 ): Plan<typeof ClusterMachineConfigStatus, ConfigAction> {
   const { config, sha256, target, isRunning } = pending;
   const { current, boot } = facts;
-  const applying = current?.metadata.annotations[ANNOTATION_APPLYING_SHA256];
+  const applying = current?.spec.applyingSha256;
   // A pending reboot is still needed after another configuration is applied.
   const preRebootBootId = current?.spec.preRebootBootId === boot ? boot : "";
   if (
-    applying !== sha256 || current?.metadata.annotations[ANNOTATION_APPLIED_IN_BOOT] !== boot ||
-    isRunning && !(ANNOTATION_SETTLING in (current?.metadata.annotations ?? {}))
+    applying !== sha256 || current?.spec.appliedInBoot !== boot ||
+    isRunning && current.spec.gate === GateState.NONE
   ) {
     // The reply may be lost, so the hash of the configuration is stored before the call.
     return {
       kind: "write",
       labels: machine.metadata.labels,
-      spec: current === undefined ? {} : { ...current.spec, preRebootBootId },
-      annotations: { ...marksOf(facts, isRunning), [ANNOTATION_APPLYING_SHA256]: sha256 },
+      spec: {
+        ...current?.spec ?? create(ClusterMachineConfigStatus.schema),
+        ...newChange(facts, isRunning),
+        preRebootBootId,
+        applyingSha256: sha256,
+      },
       retryAfterMs: 0,
       ...(isRunning ? { action: { kind: "try", target, config: config.spec.data } } : {}),
     };
@@ -206,19 +202,24 @@ function planApplyCall(
     current.spec.clusterMachineConfigSha256 !== "" &&
     changesNetwork(current.spec.redactedCurrentMachineConfig, spec.redactedCurrentMachineConfig)
   ) {
-    const trial = { step: "due", sinceMs: facts.nowMs, lengthMs, attempt: 1 } as const;
-    return { ...withTrial(machine, current, trial), retryAfterMs: 0 };
+    const trial = create(ConfigTrialSchema, {
+      since: timestampFromMs(facts.nowMs),
+      lengthMs,
+      attempt: 1,
+    });
+    return { ...kept(machine, current, { trial }), retryAfterMs: 0 };
   }
   return applyPermanently(machine, facts, pending, spec);
 }
 
-/** The annotations of a machine whose configuration is being applied. */
-function marksOf({ current, boot }: ApplyFacts, isRunning: boolean): Record<string, string> {
-  const returned = current?.metadata.annotations[ANNOTATION_RETURNED_SLOT];
+/** The fields that start a change, and clear those of the previous one. */
+function newChange({ current, boot }: ApplyFacts, isRunning: boolean) {
   return {
-    ...(returned === undefined ? {} : { [ANNOTATION_RETURNED_SLOT]: returned }),
-    [ANNOTATION_APPLIED_IN_BOOT]: boot,
-    ...(isRunning ? { [ANNOTATION_SETTLING]: "" } : {}),
+    appliedInBoot: boot,
+    gate: isRunning ? GateState.PENDING : GateState.NONE,
+    returnedSlot: current?.spec.returnedSlot,
+    slotRequest: SlotRequest.NONE,
+    lastChange: undefined,
   };
 }
 
@@ -233,12 +234,11 @@ function applyPermanently(
     clusterMachineConfigSha256: current?.spec.clusterMachineConfigSha256 ?? "",
     redactedCurrentMachineConfig: current?.spec.redactedCurrentMachineConfig ?? "",
   };
-  const isConfirmation = ANNOTATION_CONFIG_TRIAL in (current?.metadata.annotations ?? {});
+  const isConfirmation = current?.spec.trial !== undefined;
   return {
     kind: "write",
     labels: machine.metadata.labels,
-    spec,
-    annotations: { ...marksOf(facts, isRunning), ...lastChangeMark(previous, spec, nowMs) },
+    spec: { ...spec, ...newChange(facts, isRunning), lastChange: changeOf(previous, spec, nowMs) },
     // Without a reboot, no event may trigger the next reconcile.
     ...(isRunning ? { retryAfterMs: 1_000 } : {}),
     action: {
@@ -251,16 +251,10 @@ function applyPermanently(
   };
 }
 
-function withTrial(machine: Resource<typeof ClusterMachine>, current: Status, trial?: Trial) {
-  const { [ANNOTATION_CONFIG_TRIAL]: _, ...others } = current.metadata.annotations;
-  const mark = trial === undefined ? {} : { [ANNOTATION_CONFIG_TRIAL]: printTrial(trial) };
-  return { ...kept(machine, current), annotations: { ...others, ...mark } };
-}
-
 /** The try-mode state and the desired configuration. */
 interface Trying extends Pick<PendingApply, "config" | "sha256"> {
   readonly current: Status;
-  readonly trial: Trial;
+  readonly trial: ConfigTrial;
 }
 
 /** Completes try mode, even if the cluster was locked or paused in the meantime. */
@@ -270,10 +264,10 @@ function followTrial(
   { config, sha256, current, trial }: Trying,
 ): Plan<typeof ClusterMachineConfigStatus, ConfigAction> {
   const { target, nowMs, trialAnswer: answer = "none", startedMs = 0 } = facts;
-  const dropped = { ...withTrial(machine, current), retryAfterMs: 0 };
+  const dropped = { ...kept(machine, current, { trial: undefined }), retryAfterMs: 0 };
   if (isRefused(current, config) || facts.stage === Stage.MACHINE_STAGE_MAINTENANCE) return dropped;
   if (target === undefined) return pause(machine, facts, MachineReason.MachineDisconnected());
-  const isOutdated = current.metadata.annotations[ANNOTATION_APPLYING_SHA256] !== sha256;
+  const isOutdated = current.spec.applyingSha256 !== sha256;
   const next = planTrial(trial, { answer, isOutdated, nowMs, startedMs });
   const version = String(config.metadata.version);
   switch (next.kind) {
@@ -297,13 +291,17 @@ function followTrial(
         lastConfigError: trialFailure(trial),
         preRebootBootId: "",
         clusterMachineConfigVersion: version,
+        trial: { ...trial, step: TrialStep.UNDONE },
       };
-      const undone = withTrial(machine, current, { ...trial, step: "undone" });
-      return { ...undone, spec: { ...current.spec, ...failure }, retryAfterMs: 0 };
+      return { ...kept(machine, current, failure), retryAfterMs: 0 };
     }
     default: {
       const { waiting } = next;
-      const plan = { ...withTrial(machine, current, next.trial), waiting, retryAfterMs: 1_000 };
+      const plan = {
+        ...kept(machine, current, { trial: next.trial }),
+        waiting,
+        retryAfterMs: 1_000,
+      };
       if (next.kind === "wait") return plan;
       const action = { target, config: config.spec.data, version, trialMs: trial.lengthMs };
       return {
@@ -330,14 +328,14 @@ function afterFailedTrial(
     };
   }
   return {
-    ...kept(machine, current),
-    spec: { ...current.spec, lastConfigError: "", clusterMachineConfigVersion: "" },
-    annotations: {
-      ...marksOf(facts, false),
-      ...(slot === undefined ? {} : { [ANNOTATION_RETURNED_SLOT]: String(slot.number) }),
-      // Keep the boot in which try mode ran: in a later boot the configuration may have been lost.
-      [ANNOTATION_APPLIED_IN_BOOT]: current.metadata.annotations[ANNOTATION_APPLIED_IN_BOOT] ?? "",
-    },
+    ...kept(machine, current, {
+      lastConfigError: "",
+      clusterMachineConfigVersion: "",
+      applyingSha256: "",
+      trial: undefined,
+      gate: GateState.NONE,
+      returnedSlot: slot?.number ?? current.spec.returnedSlot,
+    }),
     retryAfterMs: 0,
   };
 }
@@ -353,6 +351,7 @@ function appliedSpec(
     redactedCurrentMachineConfig: shown || redactedText(data),
     clusterMachineConfigVersion: String(version),
     clusterMachineConfigSha256: sha256,
+    lastConfigError: "",
     talosVersion: status?.spec.talosVersion ?? "",
     schematicId: status?.spec.schematic?.fullId ?? "",
   };
@@ -367,18 +366,17 @@ function pause(
 ): Write<typeof ClusterMachineConfigStatus, ConfigAction> | Wait {
   const { current, live, slotState, boot } = facts;
   if (current === undefined) return wait(waiting);
-  const { preRebootBootId, annotations, retryAfterMs } = planReturn(current, facts);
+  const { changes, retryAfterMs } = planReturn(current, facts);
   // If only the reboot call failed, the machine has the configuration, and no later dry run will
   // report the reboot again.
-  const isRebootPending = ANNOTATION_APPLYING_SHA256 in annotations &&
-    current.spec.preRebootBootId === boot;
-  const slotRequest = isReachable && mayRequestSlot(slotState)
-    ? { [ANNOTATION_WANTS_SLOT]: isTalosReady(live) ? "well" : "unwell" }
-    : {};
+  const isRebootPending = current.spec.applyingSha256 && current.spec.preRebootBootId === boot;
+  const request = isTalosReady(live) ? SlotRequest.HEALTHY : SlotRequest.UNHEALTHY;
   return {
-    ...kept(machine, current),
-    spec: { ...current.spec, preRebootBootId: isRebootPending ? boot : preRebootBootId },
-    annotations: { ...annotations, ...slotRequest },
+    ...kept(machine, current, {
+      ...changes,
+      preRebootBootId: isRebootPending ? boot : changes.preRebootBootId,
+      slotRequest: isReachable && mayRequestSlot(slotState) ? request : SlotRequest.NONE,
+    }),
     waiting,
     ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
   };

@@ -2,27 +2,21 @@
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { create } from "@bufbuild/protobuf";
+import { create, type Message } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { messageOf, type Reason } from "../../../base/reason.ts";
-import { fakeResource } from "../../../cosi/testing.ts";
+import { fakeResource, type SpecInit } from "../../../cosi/testing.ts";
+import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { MachineStatusSpecSchema } from "../../../proto/gen/talos/resource/runtime_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import {
-  ANNOTATION_APPLIED_IN_BOOT,
-  ANNOTATION_APPLYING_SHA256,
-  ANNOTATION_CONFIG_TRIAL,
-  ANNOTATION_RETURNED_SLOT,
-  ANNOTATION_SETTLING,
-  ANNOTATION_WANTS_SLOT,
-} from "../../../resources/labels.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import { isAddedField } from "../../../resources/yaml_spec.ts";
 import type { SlotState } from "../../rollout/slot_state.ts";
 import { type ApplyFacts, planApply } from "./apply_plan.ts";
 
@@ -58,22 +52,29 @@ const FACTS: ApplyFacts = {
 function applied(spec: { clusterMachineConfigSha256: string; lastConfigError?: string }) {
   return fakeResource(ClusterMachineConfigStatus, ID, {
     clusterMachineConfigVersion: "7",
+    appliedInBoot: "boot-1",
     ...spec,
-  }, { annotations: { [ANNOTATION_APPLIED_IN_BOOT]: "boot-1" } });
+  });
 }
 
 /** A status in which the apply call is recorded, but its result is unknown. */
 function applying(sha256: string, spec: { clusterMachineConfigSha256?: string } = {}) {
-  const settling = spec.clusterMachineConfigSha256 === undefined
-    ? {}
-    : { [ANNOTATION_SETTLING]: "" };
-  return fakeResource(ClusterMachineConfigStatus, ID, spec, {
-    annotations: {
-      [ANNOTATION_APPLIED_IN_BOOT]: "boot-1",
-      [ANNOTATION_APPLYING_SHA256]: sha256,
-      ...settling,
-    },
+  const gate = spec.clusterMachineConfigSha256 === undefined ? GateState.NONE : GateState.PENDING;
+  return fakeResource(ClusterMachineConfigStatus, ID, {
+    ...spec,
+    appliedInBoot: "boot-1",
+    applyingSha256: sha256,
+    gate,
   });
+}
+
+/** The fields that track a change, if they are set. */
+function progressOf(spec: SpecInit<typeof ClusterMachineConfigStatus>) {
+  const { fields } = ClusterMachineConfigStatus.schema;
+  const names = fields.filter(isAddedField).map(({ localName }) => localName);
+  return Object.fromEntries(
+    Object.entries(spec).filter(([key, set]) => set && names.includes(key)),
+  );
 }
 
 Deno.test("planApply() records a configuration before it applies it", () => {
@@ -84,10 +85,10 @@ Deno.test("planApply() records a configuration before it applies it", () => {
     if (plan.kind !== "write") return;
     strictEqual(plan.action?.kind, current === undefined ? undefined : "try");
     strictEqual(plan.spec.clusterMachineConfigSha256 ?? "", current === undefined ? "" : "old");
-    deepStrictEqual(plan.annotations, {
-      [ANNOTATION_APPLIED_IN_BOOT]: "boot-2",
-      [ANNOTATION_APPLYING_SHA256]: SHA256,
-      ...(current === undefined ? {} : { [ANNOTATION_SETTLING]: "" }),
+    deepStrictEqual(progressOf(plan.spec), {
+      appliedInBoot: "boot-2",
+      applyingSha256: SHA256,
+      ...(current === undefined ? {} : { gate: GateState.PENDING }),
     });
   }
 });
@@ -96,7 +97,7 @@ Deno.test("planApply() applies the old configuration again over one that may hav
   const current = applying("new", { clusterMachineConfigSha256: SHA256 });
   const facts = { ...FACTS, current, stage: Stage.MACHINE_STAGE_RUNNING };
   const first = planApply(MACHINE, facts);
-  strictEqual(first.kind === "write" && first.annotations?.[ANNOTATION_APPLYING_SHA256], SHA256);
+  strictEqual(first.kind === "write" && first.spec.applyingSha256, SHA256);
   const second = planApply(MACHINE, {
     ...facts,
     current: applying(SHA256, { clusterMachineConfigSha256: SHA256 }),
@@ -111,10 +112,7 @@ Deno.test("planApply() goes on with a machine that rebooted and has no configura
     const plan = planApply(MACHINE, { ...FACTS, ...facts, boot: "boot-2" });
     strictEqual(plan.kind, "write");
     if (plan.kind !== "write") return;
-    deepStrictEqual(plan.annotations, {
-      [ANNOTATION_APPLIED_IN_BOOT]: "boot-2",
-      [ANNOTATION_APPLYING_SHA256]: SHA256,
-    });
+    deepStrictEqual(progressOf(plan.spec), { appliedInBoot: "boot-2", applyingSha256: SHA256 });
   }
 });
 
@@ -128,7 +126,7 @@ Deno.test("planApply() applies to a machine in maintenance and remembers the boo
     config: DATA,
     previous: { clusterMachineConfigSha256: "", redactedCurrentMachineConfig: "" },
   });
-  deepStrictEqual(plan.annotations, { [ANNOTATION_APPLIED_IN_BOOT]: "boot-1" });
+  deepStrictEqual(progressOf(plan.spec), { appliedInBoot: "boot-1" });
   strictEqual(plan.spec.clusterMachineConfigSha256, SHA256);
 });
 
@@ -144,10 +142,7 @@ Deno.test("planApply() applies nothing that is applied, in whatever boot", () =>
     strictEqual(plan.kind, "write");
     if (plan.kind !== "write") return;
     strictEqual(plan.action, undefined);
-    deepStrictEqual(plan.annotations, {
-      [ANNOTATION_APPLIED_IN_BOOT]: "boot-1",
-      [ANNOTATION_RETURNED_SLOT]: "7",
-    });
+    deepStrictEqual(progressOf(plan.spec), { appliedInBoot: "boot-1", returnedSlot: 7n });
   }
 });
 
@@ -184,7 +179,7 @@ Deno.test("planApply() tries again when a refused configuration has changed", ()
   const current = applied({ clusterMachineConfigSha256: "", lastConfigError: "bad disk" });
   const config = fakeResource(ClusterMachineConfig, ID, { data: DATA }, { version: 8 });
   const plan = planApply(MACHINE, { ...FACTS, current, config });
-  strictEqual(plan.kind === "write" && plan.annotations?.[ANNOTATION_APPLYING_SHA256], SHA256);
+  strictEqual(plan.kind === "write" && plan.spec.applyingSha256, SHA256);
 });
 
 Deno.test("planApply() waits for missing inputs and reports the reason", () => {
@@ -202,15 +197,13 @@ Deno.test("planApply() waits for missing inputs and reports the reason", () => {
   }
 });
 
-/**
- * Why a running machine does not get its new configuration, and the annotations that are written.
- */
-const QUEUED: readonly (readonly [Partial<SlotState>, RegExp, string | undefined])[] = [
-  [{ slot: undefined }, /waiting for a rollout slot/, "well"],
+/** Why a running machine does not get its new configuration, and its slot request. */
+const QUEUED: readonly (readonly [Partial<SlotState>, RegExp, SlotRequest | undefined])[] = [
+  [{ slot: undefined }, /waiting for a rollout slot/, SlotRequest.HEALTHY],
   [
     { slot: undefined, blocker: RolloutReason.WaitingForRolloutSlot(["x"]) },
     /x must finish first/,
-    "well",
+    SlotRequest.HEALTHY,
   ],
   [{ machineLock: RolloutReason.MachineLocked() }, /the machine is locked/, undefined],
   [{ clusterLock: RolloutReason.ClusterLocked() }, /the cluster is locked/, undefined],
@@ -239,7 +232,7 @@ Deno.test("planApply() applies nothing to a running machine without a rollout sl
       if (plan.kind !== "write") return;
       strictEqual(plan.action, undefined);
       match(messageOf(plan.waiting), reason);
-      strictEqual(plan.annotations?.[ANNOTATION_WANTS_SLOT], wants);
+      strictEqual(plan.spec.slotRequest, wants ?? SlotRequest.NONE);
     }
   }
 });
@@ -268,7 +261,8 @@ Deno.test("planApply() gives a locked machine its first configuration, but none 
 Deno.test("planApply() requests no slot for a change that was reverted while queued", () => {
   const current = fakeResource(ClusterMachineConfigStatus, ID, {
     clusterMachineConfigSha256: SHA256,
-  }, { annotations: { [ANNOTATION_WANTS_SLOT]: "well" } });
+    slotRequest: SlotRequest.HEALTHY,
+  });
   const slotState = { ...TURN, slot: undefined };
   const plan = planApply(MACHINE, {
     ...FACTS,
@@ -276,7 +270,7 @@ Deno.test("planApply() requests no slot for a change that was reverted while que
     slotState,
     stage: Stage.MACHINE_STAGE_RUNNING,
   });
-  deepStrictEqual(plan.kind === "write" && plan.annotations, {});
+  deepStrictEqual(plan.kind === "write" && progressOf(plan.spec), {});
 });
 
 Deno.test("planApply() does not use try mode for a first configuration whose reply was lost", () => {
@@ -298,25 +292,29 @@ Deno.test("planApply() does not use try mode for a first configuration whose rep
 });
 
 /** The call, or else the reason code and what becomes of the slot, for a running slot holder. */
-function nextStep(annotations: Record<string, string>, facts: Partial<ApplyFacts>): string {
+function nextStep(
+  progress: Exclude<SpecInit<typeof ClusterMachineConfigStatus>, Message>,
+  facts: Partial<ApplyFacts>,
+): string {
   const stage = Stage.MACHINE_STAGE_RUNNING;
   const plan = planApply(MACHINE, {
     ...FACTS,
     stage,
     live: create(MachineStatusSpecSchema, { stage }),
-    current: fakeResource(ClusterMachineConfigStatus, ID, { clusterMachineConfigSha256: "old" }, {
-      annotations: { [ANNOTATION_APPLIED_IN_BOOT]: "boot-1", ...annotations },
+    current: fakeResource(ClusterMachineConfigStatus, ID, {
+      clusterMachineConfigSha256: "old",
+      appliedInBoot: "boot-1",
+      ...progress,
     }),
     ...facts,
   });
   if (plan.kind !== "write") return plan.kind;
-  const { [ANNOTATION_RETURNED_SLOT]: returned, [ANNOTATION_WANTS_SLOT]: wants } =
-    plan.annotations ?? {};
+  const { returnedSlot: returned, slotRequest: wants } = plan.spec;
   return plan.action?.kind ??
     [plan.waiting?.code, returned && "returned", wants && "wants"].filter(Boolean).join(" ");
 }
 
-const SETTLING = { [ANNOTATION_SETTLING]: "" };
+const SETTLING = { gate: GateState.PENDING };
 
 Deno.test("planApply() does not use a slot for a change that no canary has passed", () => {
   const turnFor = (configVersion: string, others = ["x"]) => ({
@@ -334,7 +332,7 @@ Deno.test("planApply() does not use a slot for a change that no canary has passe
   const verdict = { isPassed: false, reason: "kubelet is not running", isOverdue: true };
   strictEqual(nextStep(SETTLING, { slotState, verdict }), "try");
   strictEqual(
-    nextStep({ ...SETTLING, [ANNOTATION_APPLYING_SHA256]: SHA256 }, { slotState }),
+    nextStep({ ...SETTLING, applyingSha256: SHA256 }, { slotState }),
     "apply",
   );
   strictEqual(nextStep(SETTLING, { slotState: turnFor("6", []) }), "try");
@@ -342,8 +340,8 @@ Deno.test("planApply() does not use a slot for a change that no canary has passe
 
 Deno.test("planApply() continues no change after a state restore until the machine is read", () => {
   const slotState = { ...TURN, restoreHold: RolloutReason.WaitingForRestoreCheck() };
-  const begun = { ...SETTLING, [ANNOTATION_APPLYING_SHA256]: SHA256 };
-  const inTryMode = { ...begun, [ANNOTATION_CONFIG_TRIAL]: "due 0 60000 1" };
+  const begun = { ...SETTLING, applyingSha256: SHA256 };
+  const inTryMode = { ...begun, trial: { lengthMs: 60_000, attempt: 1 } };
   strictEqual(nextStep({}, { slotState }), "WaitingForRestoreCheck returned");
   strictEqual(nextStep(begun, { slotState }), "WaitingForRestoreCheck");
   strictEqual(nextStep(inTryMode, { trialAnswer: "other" }), "trial");
@@ -374,7 +372,7 @@ Deno.test("planApply() remembers a pending reboot when an unfinished change retu
         nowMs: 600_000,
       });
       ok(plan.kind === "write");
-      strictEqual(plan.annotations?.[ANNOTATION_RETURNED_SLOT], "7");
+      strictEqual(plan.spec.returnedSlot, 7n);
       strictEqual(plan.spec.preRebootBootId, expected);
     }
   }

@@ -22,21 +22,19 @@ import {
 import type { Plan } from "../../../cosi/plan.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { codeOf, formatError } from "../../../base/errors.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import {
+  GateState,
+  SlotRequest,
+  TrialStep,
+} from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import {
-  ANNOTATION_APPLYING_SHA256,
-  ANNOTATION_CONFIG_TRIAL,
-  ANNOTATION_SETTLING,
-  ANNOTATION_SILENT_SINCE,
-  ANNOTATION_WANTS_SLOT,
-  LABEL_CLUSTER,
-} from "../../../resources/labels.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { MachineInstallation } from "../../../resources/machine/machine_installation.ts";
@@ -69,7 +67,7 @@ import {
 } from "../../risk/image_change.ts";
 import { ENCRYPTION_SOURCES, findEncryptionRisk } from "../image/encryption_gate.ts";
 import { confirmDisk, type GateFacts, planInstalled } from "../install/installation_gate.ts";
-import { isTrialInEffect, readTrial, type TrialAnswer } from "./trial_plan.ts";
+import { isTrialInEffect, type TrialAnswer } from "./trial_plan.ts";
 import { withNetworkOf } from "../../../talos/config/network_only.ts";
 import {
   createHealthGate,
@@ -137,7 +135,7 @@ const INPUTS = {
   admission: ADMISSION,
   awaitsUpgrade: derived(
     { upgrade: one(MachineUpgrade) },
-    ({ upgrade }) => upgrade?.metadata.annotations[ANNOTATION_WANTS_SLOT] === "unwell",
+    ({ upgrade }) => upgrade?.spec.slotRequest === SlotRequest.UNHEALTHY,
   ),
   maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
   target: TARGET,
@@ -234,26 +232,25 @@ async function checkHealth(
   const { id, phase } = machine.metadata;
   const { current, live, slotState, boot } = inputs;
   if (phase !== "running" || current === undefined || live === undefined) return {};
-  const { annotations, version } = current.metadata;
-  const isApplying = ANNOTATION_APPLYING_SHA256 in annotations &&
+  if (current.spec.gate === GateState.NONE) return {};
+  const isApplying = current.spec.applyingSha256 !== "" &&
     current.spec.lastConfigError === "" && findChangeBlocker(slotState) === undefined &&
     inputs.admission.canaryWait === undefined;
-  if (!(ANNOTATION_SETTLING in annotations)) return {};
   const willReboot = isApplying && current.spec.preRebootBootId === boot &&
-    !(ANNOTATION_CONFIG_TRIAL in annotations);
+    !current.spec.trial;
   const quorumRisk = willReboot
     ? await findQuorumRisk(machine, slotState, { talos, gate, reader, signal })
     : undefined;
   if (isApplying && quorumRisk === undefined && !isSlotOutdated(inputs)) return {};
   // Every call that changes the machine is preceded by a write of its status.
-  const change = { change: String(version), tolerated: slotState.slot?.tolerated };
+  const change = { change: String(current.metadata.version), tolerated: slotState.slot?.tolerated };
   const verdict = await gate.check(id, change, reader, signal);
   return { quorumRisk, verdict: withProbes(verdict, inputs.admission) };
 }
 
 function silentSince({ summary }: FactsOf<typeof INPUTS>): number | undefined {
-  const since = summary?.metadata.annotations[ANNOTATION_SILENT_SINCE];
-  return since === undefined ? undefined : Number(since);
+  const since = summary?.spec.silentSince;
+  return since && instantMs(since);
 }
 
 /** Whether the server must reboot the machine for a change, because Talos does not. */
@@ -297,9 +294,10 @@ async function readTryModeConfig(
 ): Promise<TrialAnswer> {
   const { inputs: { current, config, target, live, admission: { lookups = [] } }, signal } =
     options;
-  const trial = readTrial(current?.metadata.annotations[ANNOTATION_CONFIG_TRIAL]);
+  const trial = current?.spec.trial;
   if (
-    trial === undefined || trial.step === "undone" || target === undefined || live === undefined
+    trial === undefined || trial.step === TrialStep.UNDONE || target === undefined ||
+    live === undefined
   ) {
     return "none";
   }

@@ -14,8 +14,6 @@ import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
 import {
-  ANNOTATION_RESET_IN_BOOT,
-  ANNOTATION_SESSION_BOOT,
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
@@ -111,7 +109,7 @@ async function createMachine(
 ): Promise<void> {
   await harness.create(Link, ID, { nodePublicKey: "boot-1" });
   await harness.create(Machine, ID, { managementAddress: "fdae::2", connected: true });
-  await harness.create(TalosSessionStatus, ID, { connected: true }, sessionWith("boot-1"));
+  await harness.create(TalosSessionStatus, ID, { connected: true, boot: "boot-1" });
   await harness.create(
     TalosMachineStatus,
     `${ID}/machine`,
@@ -122,16 +120,12 @@ async function createMachine(
   await harness.create(ClusterMachineConfig, ID, { data: new TextEncoder().encode(CONFIG) });
 }
 
-function sessionWith(boot: string, labels: Readonly<Record<string, string>> = {}) {
-  return { annotations: { [ANNOTATION_SESSION_BOOT]: boot }, labels };
-}
-
 async function enterStage(harness: Harness, boot: string, stage: Stage): Promise<void> {
   await harness.update(Link, ID, { nodePublicKey: boot });
   await harness.update(TalosMachineStatus, `${ID}/machine`, { stage });
   // Only a machine that runs its configuration takes the cluster's credentials.
   const labels = stage === Stage.MACHINE_STAGE_MAINTENANCE ? {} : { [LABEL_CLUSTER]: "c" };
-  await harness.update(TalosSessionStatus, ID, { connected: true }, sessionWith(boot, labels));
+  await harness.update(TalosSessionStatus, ID, { connected: true, boot }, { labels });
 }
 
 Deno.test("a machine whose apply reply was lost is reset when it is removed", async () => {
@@ -249,7 +243,7 @@ Deno.test("a control plane leaves etcd only after etcd was started", async () =>
     await harness.eventually(
       ClusterMachineConfigStatus,
       ID,
-      ({ metadata }) => strictEqual(metadata.annotations[ANNOTATION_RESET_IN_BOOT], "boot-2"),
+      ({ spec }) => strictEqual(spec.removal?.resetInBoot, "boot-2"),
     );
     deepStrictEqual(calls, bootstrapped ? ["apply", "leave", "reset"] : ["apply", "reset"]);
   }
@@ -300,7 +294,7 @@ async function becomesReset(harness: Harness): Promise<void> {
   await harness.eventually(
     ClusterMachineConfigStatus,
     ID,
-    ({ metadata }) => strictEqual(metadata.annotations[ANNOTATION_RESET_IN_BOOT], "boot-2"),
+    ({ spec }) => strictEqual(spec.removal?.resetInBoot, "boot-2"),
   );
 }
 

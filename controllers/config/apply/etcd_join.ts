@@ -8,12 +8,7 @@ import { instantMs, type Resource } from "../../../cosi/resource.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine_identity.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import {
-  ANNOTATION_APPLYING_SHA256,
-  ANNOTATION_REMOVAL_STEP,
-  LABEL_CLUSTER,
-  LABEL_CONTROL_PLANE_ROLE,
-} from "../../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { SlotState } from "../../rollout/slot_state.ts";
@@ -75,11 +70,11 @@ export function whyNotJoining(
   );
   const own = queue.findIndex(({ metadata }) => metadata.id === id);
   const joining = queue.filter(({ metadata, spec }, index) => {
-    const { annotations, created, updated } = metadata;
+    const { created, updated } = metadata;
     const isAhead = spec.clusterMachineConfigSha256 !== "" ||
-      (own < 0 || index < own) && ANNOTATION_APPLYING_SHA256 in annotations;
+      (own < 0 || index < own) && spec.applyingSha256 !== "";
     return isAhead && index !== own && !members.includes(metadata.id) &&
-      spec.lastConfigError === "" && !(ANNOTATION_REMOVAL_STEP in annotations) &&
+      spec.lastConfigError === "" && spec.removal === undefined &&
       nowMs - instantMs(updated ?? created) < JOIN_MS;
   });
   return joining.length < (members.length === 0 ? 2 : 1)

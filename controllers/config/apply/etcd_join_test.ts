@@ -3,15 +3,13 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { fakeResource } from "../../../cosi/testing.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import { ANNOTATION_APPLYING_SHA256 } from "../../../resources/labels.ts";
 import { whyNotJoining } from "./etcd_join.ts";
 
 function status(id: string, second: number, isApplied = true) {
   const { metadata, spec } = fakeResource(
     ClusterMachineConfigStatus,
     id,
-    { clusterMachineConfigSha256: isApplied ? "a" : "" },
-    { annotations: isApplied ? {} : { [ANNOTATION_APPLYING_SHA256]: "a" } },
+    { clusterMachineConfigSha256: isApplied ? "a" : "", applyingSha256: isApplied ? "" : "a" },
   );
   const created = { seconds: BigInt(second), nanos: 0 };
   return { metadata: { ...metadata, created, updated: created }, spec };

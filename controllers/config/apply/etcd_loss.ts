@@ -16,11 +16,7 @@ import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/
 import { EtcdBackupStatus } from "../../../resources/backup/etcd_backup_status.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
-import {
-  ANNOTATION_APPLIED_IN_BOOT,
-  LABEL_CLUSTER,
-  LABEL_CONTROL_PLANE_ROLE,
-} from "../../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import type { ConfigStatusFacts } from "../config_facts.ts";
@@ -65,7 +61,7 @@ export function lostConfig(
 ): { readonly waiting?: Reason; readonly retryAfterMs?: number } {
   const wasConfigured = current !== undefined && current.spec.clusterMachineConfigSha256 !== "";
   const isLost = wasConfigured && stage === Stage.MACHINE_STAGE_MAINTENANCE &&
-    current.metadata.annotations[ANNOTATION_APPLIED_IN_BOOT] !== boot;
+    current.spec.appliedInBoot !== boot;
   if (!isLost) return {};
   const waiting = etcdLoss === undefined
     ? ConfigReason.ConfigLost()

@@ -10,24 +10,21 @@
  * @module
  */
 
+import { create } from "@bufbuild/protobuf";
 import { createHash } from "node:crypto";
 import { codeOf, formatError } from "../../../base/errors.ts";
 import { type Plan, wait } from "../../../cosi/plan.ts";
 import type { Metadata, Resource } from "../../../cosi/resource.ts";
+import {
+  type ImportCheck,
+  ImportCheckSchema,
+} from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import type { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import {
-  describeChanges,
-  type ImportCheck,
-  importCheckOf,
-} from "../../../resources/config/import_check.ts";
-import {
-  ANNOTATION_ACCEPT_IMPORT_CHANGES,
-  ANNOTATION_APPLIED_IN_BOOT,
-  ANNOTATION_IMPORT_CHECK,
-} from "../../../resources/labels.ts";
+import { describeChanges } from "../../../resources/config/import_check.ts";
+import { ANNOTATION_ACCEPT_IMPORT_CHANGES } from "../../../resources/labels.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
@@ -64,7 +61,7 @@ const REREAD_MS = 60_000;
 const NAMED = 12;
 
 function isBeingImported({ cluster, current }: Facts): boolean {
-  return isImporting(cluster) || importCheckOf(current?.metadata) !== undefined;
+  return isImporting(cluster) || current?.spec.importCheck !== undefined;
 }
 
 function isAccepted({ cluster }: Facts): boolean {
@@ -83,7 +80,7 @@ export async function readRunningConfig(
   const text = await talos.readConfiguration(target, { signal });
   if (text === undefined) return;
   const sha256 = createHash("sha256").update(text).digest("hex");
-  const stored = importCheckOf(current?.metadata);
+  const stored = current?.spec.importCheck;
   if (stored !== undefined && current?.spec.clusterMachineConfigSha256 === sha256) {
     // Once the unlock was accepted with this result, a newer configuration is a user's own change.
     const hasPassed = !isImporting(facts.cluster) && stored.error + describeChanges(stored) === "";
@@ -96,7 +93,8 @@ export async function readRunningConfig(
     ? await compare(talos, target, text, data, signal)
     : { differences: [], reboots: false, error: generationError };
   const redacted = redactedText(new TextEncoder().encode(text));
-  return { sha256, redacted, check: { version: config.metadata.version, ...result } };
+  const check = create(ImportCheckSchema, { version: config.metadata.version, ...result });
+  return { sha256, redacted, check };
 }
 
 async function compare(
@@ -105,7 +103,7 @@ async function compare(
   running: string,
   data: Uint8Array,
   signal: AbortSignal,
-): Promise<Omit<ImportCheck, "version">> {
+): Promise<Pick<ImportCheck, "differences" | "reboots" | "error">> {
   const generated = new TextDecoder().decode(data);
   try {
     const paths = differences(loadConfig(generated), loadConfig(running));
@@ -147,8 +145,8 @@ export function planImport(
       redactedCurrentMachineConfig: running.redacted,
       talosVersion: status?.spec.talosVersion ?? "",
       schematicId: status?.spec.schematic?.fullId ?? "",
+      appliedInBoot: boot,
     },
-    annotations: { [ANNOTATION_APPLIED_IN_BOOT]: boot },
   } as const;
   const waiting = check.error !== ""
     ? ConfigReason.InvalidConfig(check.error)
@@ -160,7 +158,7 @@ export function planImport(
   if (waiting === undefined) return { ...recorded, retryAfterMs: 0 };
   return {
     ...recorded,
-    annotations: { ...recorded.annotations, [ANNOTATION_IMPORT_CHECK]: JSON.stringify(check) },
+    spec: { ...recorded.spec, importCheck: check },
     waiting,
     retryAfterMs: REREAD_MS,
   };

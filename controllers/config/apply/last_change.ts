@@ -1,15 +1,20 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Stores the diff of a machine's last configuration change in an annotation of its status. The diff
+ * Stores the diff of a machine's last configuration change in its status. The diff
  * is written with the new configuration, so the history needs no copy of the old one.
  *
  * @module
  */
 
-import type { Resource } from "../../../cosi/resource.ts";
+import { create } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import {
+  type LastConfigChange,
+  LastConfigChangeSchema,
+} from "../../../proto/gen/batuta/controller_state_pb.ts";
 import type { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import { ANNOTATION_LAST_CHANGE } from "../../../resources/labels.ts";
 import { diffTexts } from "../../../talos/config/diff.ts";
 import type { AppliedConfig } from "../config_facts.ts";
 
@@ -17,30 +22,30 @@ const MAX_LENGTH = 64 << 10;
 /** The maximum number of changed keys in a message. */
 const MAX_KEYS = 6;
 
-/** The annotation for a change. Empty for a first or an unchanged configuration. */
-export function lastChangeMark(
+/** The record of a change. Absent for a first or an unchanged configuration. */
+export function changeOf(
   before: AppliedConfig,
   after: AppliedConfig,
   nowMs: number,
-): Record<string, string> {
+): LastConfigChange | undefined {
   const sha256 = after.clusterMachineConfigSha256;
-  if (["", sha256].includes(before.clusterMachineConfigSha256)) return {};
+  if (["", sha256].includes(before.clusterMachineConfigSha256)) return undefined;
   const whole =
     diffTexts(before.redactedCurrentMachineConfig, after.redactedCurrentMachineConfig) ||
     "@@ -0,0 +0,0 @@ only secrets differ\n";
   const diff = whole.length <= MAX_LENGTH
     ? whole
     : `${whole.slice(0, whole.lastIndexOf("\n", MAX_LENGTH))}\n\\ the rest is too large to keep\n`;
-  return { [ANNOTATION_LAST_CHANGE]: `${sha256} ${new Date(nowMs).toISOString()}\n${diff}` };
+  return create(LastConfigChangeSchema, { sha256, time: timestampFromMs(nowMs), diff });
 }
 
 /** The change that produced the applied configuration. A rejected change is not returned. */
 export function findLastChange(
-  { metadata, spec }: Resource<typeof ClusterMachineConfigStatus>,
+  { spec }: Resource<typeof ClusterMachineConfigStatus>,
 ): { readonly time: string; readonly diff: string } | undefined {
-  const mark = metadata.annotations[ANNOTATION_LAST_CHANGE] ?? "";
-  const [, sha256, time = "", diff = ""] = /^(\S+) (\S+)\n(.*)$/s.exec(mark) ?? [];
-  return sha256 === spec.clusterMachineConfigSha256 ? { time, diff } : undefined;
+  if (spec.lastChange?.sha256 !== spec.clusterMachineConfigSha256) return undefined;
+  const { time, diff } = spec.lastChange;
+  return { time: new Date(instantMs(time)).toISOString(), diff };
 }
 
 /** Names the last change by its time and the keys that it touched. Values stay out of messages. */

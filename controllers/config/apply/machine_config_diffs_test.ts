@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { fakeResource } from "../../../cosi/testing.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
 import { MachineConfigDiff } from "../../../resources/config/machine_config_diff.ts";
-import { lastChangeMark } from "./last_change.ts";
+import { changeOf } from "./last_change.ts";
 import { planMachineConfigDiffs } from "./machine_config_diffs.ts";
 
 const NOW_MS = Date.UTC(2026, 5, 1);
@@ -13,12 +13,12 @@ const NEW = { clusterMachineConfigSha256: "new", redactedCurrentMachineConfig: "
 const DIFF = "@@ -1 +1 @@\n-a: 1\n+a: 2\n";
 
 function historyOf(runs: typeof OLD, agesInHours: readonly number[]) {
-  const annotations = lastChangeMark(OLD, NEW, NOW_MS);
+  const lastChange = changeOf(OLD, NEW, NOW_MS);
   const stored = agesInHours.map((age) => {
     const id = `m-${new Date(NOW_MS - age * 3_600_000).toISOString()}`;
     return fakeResource(MachineConfigDiff, id, { diff: String(age) });
   });
-  const status = fakeResource(ClusterMachineConfigStatus, "m", runs, { annotations });
+  const status = fakeResource(ClusterMachineConfigStatus, "m", { ...runs, lastChange });
   const plan = planMachineConfigDiffs(status, { stored, nowMs: NOW_MS });
   assert.ok(plan.kind === "write");
   return [...plan.outputs.values()].map(({ spec }) => spec.diff);

@@ -11,13 +11,9 @@
 
 import type { Reason } from "../../../base/reason.ts";
 import type { Resource } from "../../../cosi/resource.ts";
+import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import {
-  ANNOTATION_RETURNED_SLOT,
-  ANNOTATION_SETTLING,
-  ANNOTATION_WANTS_SLOT,
-} from "../../../resources/labels.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { isBooted } from "../../health/checks.ts";
 import { HEALTH_POLL_MS } from "../../health/gate.ts";
@@ -45,8 +41,10 @@ export interface ReturnFacts {
 
 /** The status fields that track a change until it is complete. */
 interface Return {
-  readonly annotations: Readonly<Record<string, string>>;
-  readonly preRebootBootId: string;
+  readonly changes: Pick<
+    Status["spec"],
+    "gate" | "slotRequest" | "returnedSlot" | "preRebootBootId"
+  >;
   readonly waiting?: Reason;
   readonly retryAfterMs?: number;
 }
@@ -69,34 +67,28 @@ export function isTalosReady(live: LiveStatus | undefined): boolean {
 
 /** Whether a machine that the rollout skipped is ready again. Its old slot is no longer valid. */
 export function wasSkippedByRollout(
-  settling: string | undefined,
+  gate: GateState | undefined,
   { live, slotState }: ReturnFacts,
 ): boolean {
-  return (settling === "skipped" || settling === "lost") && !isLocked(slotState) &&
+  return (gate === GateState.SKIPPED || gate === GateState.LOST) && !isLocked(slotState) &&
     isTalosReady(live);
 }
 
 /** Returns the slot once the machine has passed the health gate, or has nothing to apply. */
 export function planReturn(status: Status, facts: ReturnFacts): Return {
-  const { metadata, spec: { preRebootBootId } } = status;
-  // Each plan that still wants a slot requests it again.
-  const { [ANNOTATION_SETTLING]: settling, [ANNOTATION_WANTS_SLOT]: _, ...annotations } =
-    metadata.annotations;
+  const { metadata, spec: { preRebootBootId, gate, returnedSlot } } = status;
   const { live, boot, verdict, slotState: { slot } } = facts;
-  const atRest = {
-    annotations: slot === undefined
-      ? annotations
-      : { ...annotations, [ANNOTATION_RETURNED_SLOT]: String(slot.number) },
-    preRebootBootId: "",
-  };
-  if (settling === undefined || wasSkippedByRollout(settling, facts)) return atRest;
+  // Each plan that still wants a slot requests it again.
+  const changes = { slotRequest: SlotRequest.NONE, gate: GateState.NONE, preRebootBootId: "" };
+  const atRest = { changes: { ...changes, returnedSlot: slot?.number ?? returnedSlot } };
+  if (gate === GateState.NONE || wasSkippedByRollout(gate, facts)) return atRest;
   // The status was last written when the configuration was applied.
   const elapsedMs = metadata.updated === undefined
     ? 0
     : facts.nowMs - Number(metadata.updated.seconds) * 1000;
   const isRebooting = preRebootBootId === boot && !(isBooted(live) && elapsedMs > REBOOT_MS);
   if (live !== undefined && !isRebooting && verdict?.isPassed) return atRest;
-  const isFailed = settling === "lost" ||
+  const isFailed = gate === GateState.LOST ||
     elapsedMs > (live !== undefined && preRebootBootId === "" ? FAILED_MS : LOST_MS);
   // The Talos version may be the cause, so release the slot for the upgrade. The machine stays in
   // the list of changed machines, which are rechecked.
@@ -108,8 +100,7 @@ export function planReturn(status: Status, facts: ReturnFacts): Return {
     : verdict?.reason ?? "the machine has not been checked yet";
   const change = describeLastChange(status);
   return {
-    annotations: { ...annotations, [ANNOTATION_SETTLING]: absenceOf(settling, elapsedMs, facts) },
-    preRebootBootId,
+    changes: { ...changes, returnedSlot, preRebootBootId, gate: absenceOf(gate, elapsedMs, facts) },
     waiting: isFailed
       ? RolloutReason.HealthGateFailed(change, finding, !facts.slotState.joinsEtcd)
       : RolloutReason.HealthGatePending(change, finding),
@@ -117,11 +108,14 @@ export function planReturn(status: Status, facts: ReturnFacts): Return {
   };
 }
 
-/** How the rollout treats a machine that has not passed: see {@linkcode ANNOTATION_SETTLING}. */
-function absenceOf(before: string, elapsedMs: number, facts: ReturnFacts): string {
+/** How the rollout treats a machine that has not passed. */
+function absenceOf(before: GateState, elapsedMs: number, facts: ReturnFacts): GateState {
   const { live, slotState, nowMs, silentSinceMs = 0 } = facts;
-  if (live !== undefined && slotState.machineLock === undefined) return "";
+  if (live !== undefined && slotState.machineLock === undefined) return GateState.PENDING;
   // Writing the value restarts the elapsed time, so a value that is set stays set.
-  if (isLocked(slotState) && (before !== "" || elapsedMs > SKIPPED_MS)) return "skipped";
-  return before !== "" || Math.min(elapsedMs, nowMs - silentSinceMs) > LOST_MS ? "lost" : "";
+  const isSet = before !== GateState.PENDING;
+  if (isLocked(slotState) && (isSet || elapsedMs > SKIPPED_MS)) return GateState.SKIPPED;
+  return isSet || Math.min(elapsedMs, nowMs - silentSinceMs) > LOST_MS
+    ? GateState.LOST
+    : GateState.PENDING;
 }

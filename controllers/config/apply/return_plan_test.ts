@@ -4,11 +4,11 @@ import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { messageOf } from "../../../base/reason.ts";
 import { fakeResource } from "../../../cosi/testing.ts";
+import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { MachineStatusSpecSchema } from "../../../proto/gen/talos/resource/runtime_pb.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import { ANNOTATION_RETURNED_SLOT, ANNOTATION_SETTLING } from "../../../resources/labels.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { SlotState } from "../../rollout/slot_state.ts";
 import { planReturn } from "./return_plan.ts";
@@ -42,7 +42,7 @@ function returned(
     boot = "boot-2",
     afterMs = 0,
     silentSinceMs = 0,
-    settling = "",
+    gate = GateState.PENDING,
     preRebootBootId = "boot-1",
     awaitsUpgrade = false,
     verdict = live === WELL ? PASSED : FAILING,
@@ -51,8 +51,7 @@ function returned(
   const status = fakeResource(
     ClusterMachineConfigStatus,
     "a",
-    { preRebootBootId },
-    { annotations: { [ANNOTATION_SETTLING]: settling } },
+    { preRebootBootId, gate },
   );
   const updated = { seconds: 0n, nanos: 0 };
   const current = { ...status, metadata: { ...status.metadata, updated } };
@@ -70,8 +69,12 @@ function returned(
 
 Deno.test("planReturn() returns the slot of a machine that is ready in a new boot", () => {
   deepStrictEqual(returned(WELL), {
-    annotations: { [ANNOTATION_RETURNED_SLOT]: "7" },
-    preRebootBootId: "",
+    changes: {
+      returnedSlot: 7n,
+      preRebootBootId: "",
+      gate: GateState.NONE,
+      slotRequest: SlotRequest.NONE,
+    },
     message: "",
   });
   // It was ready before it rebooted, too.
@@ -85,15 +88,15 @@ Deno.test("planReturn() keeps the slot of a ready machine that fails the health 
     const late = returned(WELL, { preRebootBootId, verdict: FAILING, afterMs: 1000 * MINUTE_MS });
     strictEqual(late.waiting?.code, "HealthGateFailed");
     match(late.message, /kubelet is not running/);
-    deepStrictEqual(late.annotations, { [ANNOTATION_SETTLING]: "" });
+    deepStrictEqual([late.changes.gate, late.changes.returnedSlot], [GateState.PENDING, undefined]);
   }
 });
 
 Deno.test("planReturn() passes the slot of a failed machine on to its Talos rollback", () => {
   const slotAfter = (afterMs: number) =>
     returned(UNREADY, { preRebootBootId: "", awaitsUpgrade: true, afterMs })
-      .annotations[ANNOTATION_RETURNED_SLOT];
-  deepStrictEqual([slotAfter(MINUTE_MS), slotAfter(6 * MINUTE_MS)], [undefined, "7"]);
+      .changes.returnedSlot;
+  deepStrictEqual([slotAfter(MINUTE_MS), slotAfter(6 * MINUTE_MS)], [undefined, 7n]);
 });
 
 Deno.test("planReturn() does not wait for ever for a reboot that never comes", () => {
@@ -103,25 +106,25 @@ Deno.test("planReturn() does not wait for ever for a reboot that never comes", (
 
 Deno.test("planReturn() marks a machine that is unreachable for long, or was locked", () => {
   const mark = (options: Parameters<typeof returned>[1]) =>
-    returned(undefined, options).annotations[ANNOTATION_SETTLING];
-  strictEqual(mark({}), "");
-  strictEqual(mark({ slotState: LOCKED }), "");
-  strictEqual(mark({ slotState: LOCKED, afterMs: 3 * MINUTE_MS }), "skipped");
-  strictEqual(mark({ afterMs: 16 * MINUTE_MS }), "lost");
-  strictEqual(mark({ afterMs: 16 * MINUTE_MS, silentSinceMs: 15 * MINUTE_MS }), "");
-  strictEqual(mark({ settling: "lost" }), "lost");
-  strictEqual(returned(UNREADY, { settling: "lost" }).annotations[ANNOTATION_SETTLING], "");
+    returned(undefined, options).changes.gate;
+  strictEqual(mark({}), GateState.PENDING);
+  strictEqual(mark({ slotState: LOCKED }), GateState.PENDING);
+  strictEqual(mark({ slotState: LOCKED, afterMs: 3 * MINUTE_MS }), GateState.SKIPPED);
+  strictEqual(mark({ afterMs: 16 * MINUTE_MS }), GateState.LOST);
+  strictEqual(mark({ afterMs: 16 * MINUTE_MS, silentSinceMs: 15 * MINUTE_MS }), GateState.PENDING);
+  strictEqual(mark({ gate: GateState.LOST }), GateState.LOST);
+  strictEqual(returned(UNREADY, { gate: GateState.LOST }).changes.gate, GateState.PENDING);
 });
 
 Deno.test("planReturn() lets others go on without a locked machine that never gets ready", () => {
-  const { annotations } = returned(UNREADY, { slotState: LOCKED, afterMs: 3 * MINUTE_MS });
-  strictEqual(annotations[ANNOTATION_SETTLING], "skipped");
+  const { changes } = returned(UNREADY, { slotState: LOCKED, afterMs: 3 * MINUTE_MS });
+  strictEqual(changes.gate, GateState.SKIPPED);
 });
 
 Deno.test("planReturn() does not advise locking a control plane, which cannot be locked", () => {
   const slotState = { ...TURN, joinsEtcd: true };
   match(
-    returned(undefined, { slotState, settling: "lost" }).message,
+    returned(undefined, { slotState, gate: GateState.LOST }).message,
     /change, or remove the machine/,
   );
 });

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+import { create } from "@bufbuild/protobuf";
 import assert from "node:assert/strict";
+import { ConfigTrialSchema, TrialStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { changesNetwork } from "../../../talos/config/effects/settings.ts";
-import { planTrial, type Trial, type TrialAnswer, type TrialFacts } from "./trial_plan.ts";
+import { planTrial, type TrialAnswer, type TrialFacts } from "./trial_plan.ts";
 
 const RESTARTED = { startedMs: 1 };
 const OUTDATED = { isOutdated: true };
@@ -10,37 +12,42 @@ const OUTDATED = { isOutdated: true };
 /**
  * Each case: the step, the machine's reply, the seconds since the step, and the expected result.
  */
-const CASES: readonly [Trial["step"], TrialAnswer, number, string, Partial<TrialFacts>?][] = [
-  ["due", "other", 0, "tell told"],
-  ["due", "wanted", 30, "wait told", RESTARTED],
-  ["due", "none", 30, "wait due", RESTARTED],
-  ["due", "other", 500, "wait told", OUTDATED],
-  ["told", "wanted", 9, "wait told"],
-  ["told", "wanted", 10, "confirm"],
-  ["told", "none", 10, "wait silent"],
-  ["told", "none", 10, "wait told", RESTARTED],
-  ["told", "other", 61, "wait due"],
-  ["told", "wanted", 61, "wait told", OUTDATED],
-  ["told", "other", 71, "drop", OUTDATED],
-  ["silent", "wanted", 40, "confirm"],
-  ["silent", "other", 20, "wait due"],
-  ["silent", "other", 61, "fail"],
-  ["silent", "other", 61, "wait due", RESTARTED],
-  ["silent", "none", 71, "overdue"],
-  ["told", "none", 71, "wait told", { startedMs: 70_000 }],
+const CASES: readonly [TrialStep, TrialAnswer, number, string, Partial<TrialFacts>?][] = [
+  [TrialStep.DUE, "other", 0, "tell sent"],
+  [TrialStep.DUE, "wanted", 30, "wait sent", RESTARTED],
+  [TrialStep.DUE, "none", 30, "wait due", RESTARTED],
+  [TrialStep.DUE, "other", 500, "wait sent", OUTDATED],
+  [TrialStep.SENT, "wanted", 9, "wait sent"],
+  [TrialStep.SENT, "wanted", 10, "confirm"],
+  [TrialStep.SENT, "none", 10, "wait silent"],
+  [TrialStep.SENT, "none", 10, "wait sent", RESTARTED],
+  [TrialStep.SENT, "other", 61, "wait due"],
+  [TrialStep.SENT, "wanted", 61, "wait sent", OUTDATED],
+  [TrialStep.SENT, "other", 71, "drop", OUTDATED],
+  [TrialStep.SILENT, "wanted", 40, "confirm"],
+  [TrialStep.SILENT, "other", 20, "wait due"],
+  [TrialStep.SILENT, "other", 61, "fail"],
+  [TrialStep.SILENT, "other", 61, "wait due", RESTARTED],
+  [TrialStep.SILENT, "none", 71, "overdue"],
+  [TrialStep.SENT, "none", 71, "wait sent", { startedMs: 70_000 }],
 ];
 
 Deno.test("planTrial() confirms a reachable configuration, and fails only on observed errors", () => {
   for (const [step, answer, seconds, expected, more] of CASES) {
     const facts = { answer, nowMs: seconds * 1000, isOutdated: false, startedMs: 0, ...more };
-    const next = planTrial({ step, sinceMs: 0, lengthMs: 60_000, attempt: 1 }, facts);
-    const actual = "trial" in next ? `${next.kind} ${next.trial.step}` : next.kind;
+    const next = planTrial(
+      create(ConfigTrialSchema, { step, lengthMs: 60_000, attempt: 1 }),
+      facts,
+    );
+    const actual = "trial" in next
+      ? `${next.kind} ${TrialStep[next.trial.step].toLowerCase()}`
+      : next.kind;
     assert.equal(actual, expected, `${step} ${JSON.stringify(facts)}`);
   }
 });
 
 Deno.test("planTrial() gives up on a machine that never keeps the configuration", () => {
-  let trial: Trial = { step: "due", sinceMs: 0, lengthMs: 60_000, attempt: 1 };
+  let trial = create(ConfigTrialSchema, { lengthMs: 60_000, attempt: 1 });
   const kinds = Array.from({ length: 6 }, () => {
     const next = planTrial(trial, { answer: "other", nowMs: 0, isOutdated: false, startedMs: 0 });
     if ("trial" in next) trial = next.trial;

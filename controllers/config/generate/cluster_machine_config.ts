@@ -31,8 +31,6 @@ import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { ConfigSecret, selectSecrets } from "../../../resources/config/config_secret.ts";
 import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
 import {
-  ANNOTATION_HOSTNAME,
-  ANNOTATION_KUBERNETES_VERSIONS,
   ANNOTATION_TALOS_CLUSTER_NAME,
   ANNOTATION_TALOS_VERSION,
   LABEL_CLUSTER,
@@ -169,18 +167,13 @@ function validConfig(
   text: string,
   disk: string,
 ): Write<typeof ClusterMachineConfig> {
-  const hostname = configFacts(parseDocuments(text)).hostname;
   return {
     kind: "write",
     labels: machine.metadata.labels,
-    annotations: {
-      // Records the CA rotation step that this configuration belongs to.
-      ...secrets.metadata.annotations,
-      // Records the Kubernetes upgrade step that this configuration belongs to.
-      ...machine.metadata.annotations,
-      ...(hostname === undefined ? {} : { [ANNOTATION_HOSTNAME]: hostname }),
-    },
     spec: {
+      rotationStep: secrets.spec.rotationStep,
+      components: machine.spec.components,
+      hostname: configFacts(parseDocuments(text)).hostname,
       data: new TextEncoder().encode(text),
       withoutComments: true,
       grubUseUkiCmdline: since(parseContract(version.spec.version), 12),
@@ -200,12 +193,12 @@ function keepLastValid(
   error: string,
   patchId: string | undefined,
 ): Write<typeof ClusterMachineConfig> {
-  const { data = new Uint8Array(), installDisk = "" } = current?.spec ?? {};
+  const { data = new Uint8Array(), installDisk = "", rotationStep = 0, components, hostname } =
+    current?.spec ?? {};
   const generationError = patchId === undefined ? error : `${error} (config patch "${patchId}")`;
   return {
     kind: "write",
-    annotations: current?.metadata.annotations ?? {},
-    spec: { data, installDisk, generationError },
+    spec: { data, installDisk, rotationStep, components, hostname, generationError },
     ...(patchId === undefined ? { waiting: ConfigReason.InvalidConfig(generationError) } : {
       waiting: ConfigReason.InvalidConfigPatch(generationError),
       blockers: [refOf(ConfigPatch, patchId)],
@@ -263,8 +256,8 @@ function generate(
   const apply = install.isEncrypted ? applyWithEncryption : applyConvertedPatches;
   const merged = apply(base, [...join, ...discovery, ...moved, ...content, ...own]);
   const patched = install.site ? withSite(merged, install.site, contract) : merged;
-  const told = machine.metadata.annotations[ANNOTATION_KUBERNETES_VERSIONS];
-  const text = told === undefined ? patched : withVersions(patched, JSON.parse(told));
+  const { components } = machine.spec;
+  const text = components === undefined ? patched : withVersions(patched, components);
   // Patches may use fields of the upgraded Talos version; generated fields follow the contract.
   const isNewer = talosMinor(install.upgradedTo) > talosMinor(version.spec.version);
   return completeConfig(text, values, isNewer ? install.upgradedTo : version.spec.version);

@@ -18,7 +18,6 @@ import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_mac
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { listedSecrets } from "../../../resources/config/config_secret.ts";
 import {
-  ANNOTATION_PATCH_IDS,
   ANNOTATION_SECRETS,
   LABEL_CLUSTER,
   LABEL_CLUSTER_MACHINE,
@@ -67,16 +66,12 @@ export function planClusterMachineConfigPatches(
     text: enableReferences(textOf(patch), listedSecrets(patch.metadata)),
   }))
     .filter(({ text }) => text.trim() !== "");
-  const ids = JSON.stringify(used.map(({ id }) => id));
   const secrets = [...new Set(used.flatMap(({ secrets }) => secrets))].join();
   return {
     kind: "write",
-    spec: { patches: used.map(({ text }) => text) },
+    spec: { patches: used.map(({ text }) => text), patchIds: used.map(({ id }) => id) },
     labels: machine.metadata.labels,
-    annotations: {
-      ...(used.length === 0 ? {} : { [ANNOTATION_PATCH_IDS]: ids }),
-      ...(secrets === "" ? {} : { [ANNOTATION_SECRETS]: secrets }),
-    },
+    annotations: secrets === "" ? {} : { [ANNOTATION_SECRETS]: secrets },
   };
 }
 

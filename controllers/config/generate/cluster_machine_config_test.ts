@@ -12,12 +12,7 @@ import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_con
 import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
 import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
-import {
-  ANNOTATION_EMBEDDED_DISCOVERY,
-  ANNOTATION_PATCH_IDS,
-  ANNOTATION_SECRETS,
-  LABEL_CLUSTER,
-} from "../../../resources/labels.ts";
+import { ANNOTATION_SECRETS, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineJoinConfig } from "../../../resources/link/machine_join_config.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
 import { TalosConfig } from "../../../resources/talos/talos_config.ts";
@@ -123,9 +118,11 @@ Deno.test("planClusterMachineConfig() uses the cluster's own endpoint", async ()
 
 Deno.test("planClusterMachineConfig() selects the discovery services in both layouts", async () => {
   const servicesOf = async (contract: string, isEmbedded: boolean, isPublic: boolean) => {
-    const annotations = { [ANNOTATION_EMBEDDED_DISCOVERY]: "" };
     const plan = await planWorker({
-      version: fakeResource(ClusterConfigVersion, "c", { version: contract }, { annotations }),
+      version: fakeResource(ClusterConfigVersion, "c", {
+        version: contract,
+        allowsEmbeddedDiscovery: true,
+      }),
       cluster: fakeResource(Cluster, "c", {
         features: {
           useEmbeddedDiscoveryService: isEmbedded,
@@ -168,10 +165,8 @@ Deno.test("planClusterMachineConfig() names the patch that makes the configurati
     [[bad, fix, good], undefined],
   ] as const;
   for (const [texts, culprit] of cases) {
-    const annotations = { [ANNOTATION_PATCH_IDS]: JSON.stringify(texts.map((_, at) => `p${at}`)) };
-    const patches = fakeResource(ClusterMachineConfigPatch, ID, { patches: [...texts] }, {
-      annotations,
-    });
+    const patchIds = texts.map((_, at) => `p${at}`);
+    const patches = fakeResource(ClusterMachineConfigPatch, ID, { patches: [...texts], patchIds });
     const plan = await planWorker({
       patches,
       version: fakeResource(ClusterConfigVersion, "c", { version: "v1.12" }),

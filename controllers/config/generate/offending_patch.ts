@@ -5,7 +5,6 @@
 import { formatError } from "../../../base/errors.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import type { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
-import { ANNOTATION_PATCH_IDS } from "../../../resources/labels.ts";
 
 /**
  * Bisects the list of patches for the patch that introduces `error`.
@@ -13,7 +12,7 @@ import { ANNOTATION_PATCH_IDS } from "../../../resources/labels.ts";
  * @returns The ID of the patch, or `undefined` if the error also occurs without any patch.
  */
 export function findOffendingPatch(
-  { metadata, spec: { patches } }: Resource<typeof ClusterMachineConfigPatch>,
+  { spec: { patches, patchIds } }: Resource<typeof ClusterMachineConfigPatch>,
   error: unknown,
   generateWith: (patches: readonly string[]) => unknown,
 ): string | undefined {
@@ -31,6 +30,5 @@ export function findOffendingPatch(
     if (failsAlike(middle)) failing = middle;
     else passing = middle;
   }
-  const ids: readonly string[] = JSON.parse(metadata.annotations[ANNOTATION_PATCH_IDS] ?? "[]");
-  return ids[failing - 1];
+  return patchIds[failing - 1];
 }

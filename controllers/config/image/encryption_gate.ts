@@ -28,7 +28,6 @@ import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
 import { KMSStatus } from "../../../resources/encryption/kms_status.ts";
-import { ANNOTATION_APPLIED_IN_BOOT } from "../../../resources/labels.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { EncryptionReason } from "../../../resources/reasons/encryption.ts";
 import type { TalosApi } from "../../../talos/api.ts";
@@ -77,7 +76,7 @@ export async function findEncryptionRisk(
     readonly signal: AbortSignal;
   },
 ): Promise<Reason | undefined> {
-  const isApplied = current?.metadata.annotations[ANNOTATION_APPLIED_IN_BOOT] === boot;
+  const isApplied = current?.spec.appliedInBoot === boot;
   if (machine.metadata.phase !== "running" || isApplied) return undefined;
   if (live?.stage !== Stage.MACHINE_STAGE_MAINTENANCE || target === undefined) return undefined;
   const text = new TextDecoder().decode(config?.spec.data);

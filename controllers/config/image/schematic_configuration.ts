@@ -22,13 +22,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
-import {
-  ANNOTATION_EARLIER_SCHEMATICS,
-  ANNOTATION_SCHEMATIC_ERROR,
-  ANNOTATION_SCHEMATIC_SHA256,
-  ANNOTATION_SCHEMATIC_WISH,
-  LABEL_CLUSTER,
-} from "../../../resources/labels.ts";
+import { ANNOTATION_SCHEMATIC_ERROR, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineJoinConfig } from "../../../resources/link/machine_join_config.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
@@ -173,7 +167,7 @@ function installerCheck(
  */
 function storedSettingsKey({ current, given, requested }: ChangeFacts): string {
   if (current === undefined && given === undefined) return "";
-  return current?.metadata.annotations[ANNOTATION_SCHEMATIC_WISH] ?? settingsKey(requested);
+  return current?.spec.settingsHash ?? settingsKey(requested);
 }
 
 function hasChanged(facts: ChangeFacts): boolean {
@@ -214,8 +208,8 @@ function questionOf(
   // From Talos 1.10 on, the image itself must contain the server's address.
   const losesArgs = minor >= 0 && minor <= LAST_MINOR_THAT_COPIES &&
     talosMinor(talos) > LAST_MINOR_THAT_COPIES;
-  const known = earlier.filter((each) => each.startsWith(`${settingsKey(requested)}=`))
-    .map((each) => each.split("=")[1]);
+  const known = earlier.filter((each) => each.settingsHash === settingsKey(requested))
+    .map((each) => each.id);
   const { fullId } = status.spec.schematic;
   const isCurrent = Boolean(systemDiskOf(status)) && runsClusterVersion(facts);
   // What the running image lacks is no reason to reboot an installed machine.
@@ -259,7 +253,7 @@ function planChange(
   const error = found !== undefined && "id" in found ? facts.whyMissing?.(found.id) : undefined;
   const answer = error === undefined ? found : { error };
   const { labels } = machine.metadata;
-  const requestedValue = { [ANNOTATION_SCHEMATIC_WISH]: settingsKey(facts.requested) };
+  const settingsHash = settingsKey(facts.requested);
   if (cluster === undefined || !hasChanged(facts)) {
     const plan = planSchematicConfiguration(machine, facts, template);
     if (plan.kind !== "write") return plan;
@@ -268,21 +262,16 @@ function planChange(
     if (missing !== undefined) {
       return wait(UpgradeReason.SchematicUnavailable(missing), { retryAfterMs: ASK_AGAIN_MS });
     }
-    const { [ANNOTATION_SCHEMATIC_ERROR]: _, ...annotations } = plan.annotations ?? {};
-    return { ...plan, annotations: { ...annotations, ...requestedValue } };
+    return { ...plan, spec: { ...plan.spec, settingsHash } };
   }
   if (answer === undefined) return wait(MachineReason.WaitingForMachineData("extensions"));
   if ("error" in answer) {
     const waiting = UpgradeReason.SchematicUnavailable(answer.error);
     if (current === undefined) return wait(waiting, { retryAfterMs: ASK_AGAIN_MS });
-    const annotations = {
-      ...current.metadata.annotations,
-      [ANNOTATION_SCHEMATIC_ERROR]: answer.error,
-    };
     return {
       kind: "write",
       labels,
-      annotations,
+      annotations: { [ANNOTATION_SCHEMATIC_ERROR]: answer.error },
       spec: current.spec,
       waiting,
       retryAfterMs: ASK_AGAIN_MS,
@@ -292,11 +281,13 @@ function planChange(
   return {
     kind: "write",
     labels,
-    annotations: {
-      ...requestedValue,
-      [ANNOTATION_EARLIER_SCHEMATICS]: [original, ...earlier.slice(0, EARLIER_KEPT)].join(" "),
+    spec: {
+      schematicId: answer.id,
+      talosVersion: cluster.spec.talosVersion,
+      settingsHash,
+      originalId: original,
+      earlier: earlier.slice(0, EARLIER_KEPT),
     },
-    spec: { schematicId: answer.id, talosVersion: cluster.spec.talosVersion },
   };
 }
 
@@ -311,13 +302,13 @@ export function planSchematicConfiguration(
     return wait(ClusterReason.ParentNotFound("cluster", labels[LABEL_CLUSTER] ?? ""));
   }
   const { talosVersion } = cluster.spec;
-  const decided = (schematicId: string, annotations = {}) =>
-    ({ kind: "write", labels, annotations, spec: { schematicId, talosVersion } }) as const;
-  const made = current?.metadata.annotations[ANNOTATION_SCHEMATIC_SHA256];
+  const decided = (schematicId: string, inputsHash?: string) =>
+    ({ kind: "write", labels, spec: { schematicId, talosVersion, inputsHash } }) as const;
+  const made = current?.spec.inputsHash;
   const isInstalled = status?.spec.hardware?.blockdevices.some(({ systemDisk }) => systemDisk);
   // The schematic of an installed machine changes only through an upgrade.
   if (current !== undefined && (made === undefined || isInstalled)) {
-    return decided(current.spec.schematicId, current.metadata.annotations);
+    return { kind: "write", labels, spec: { ...current.spec, talosVersion } };
   }
   if (current === undefined && given !== undefined) return decided(given.spec.schematicId);
   if (status?.spec.schematic === undefined) {
@@ -334,7 +325,7 @@ export function planSchematicConfiguration(
   const minor = talosMinor(talosVersion);
   const isCopied = minor >= 0 && minor <= LAST_MINOR_THAT_COPIES;
   if (isCopied || !namesSchematic(template)) {
-    return decided(fullId, { [ANNOTATION_SCHEMATIC_SHA256]: "" });
+    return decided(fullId, "");
   }
   const serverArgs = joinConfig?.spec.config?.kernelArgs ?? [];
   if (serverArgs.length === 0) {
@@ -343,7 +334,7 @@ export function planSchematicConfiguration(
   const joinArgs = [...serverArgs, ...missingFrom(running ?? "", facts.siteArgs ?? [])];
   const extensions = fullId === "" ? facts.image?.extensions ?? [] : [];
   if (running !== undefined && rejoinSchematic(running, joinArgs) === undefined) {
-    return decided(fullId, { [ANNOTATION_SCHEMATIC_SHA256]: "" });
+    return decided(fullId, "");
   }
   const action: MakeSchematic = {
     unreadId: running === undefined && !PLAIN.test(fullId) ? fullId : "",
@@ -353,7 +344,7 @@ export function planSchematicConfiguration(
   };
   const sha256 = createHash("sha256").update(JSON.stringify(action)).digest("hex");
   if (made === sha256 && current !== undefined) {
-    return decided(current.spec.schematicId, current.metadata.annotations);
+    return { kind: "write", labels, spec: { ...current.spec, talosVersion } };
   }
-  return { ...decided("", { [ANNOTATION_SCHEMATIC_SHA256]: sha256 }), action };
+  return { ...decided("", sha256), action };
 }

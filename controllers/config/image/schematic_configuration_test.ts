@@ -176,8 +176,9 @@ Deno.test("planSchematicConfiguration() needs a factory only where an image must
 });
 
 Deno.test("planSchematicConfiguration() keeps what a machine was installed with", () => {
-  const current = fakeResource(SchematicConfiguration, ID, { schematicId: MADE }, {
-    annotations: { "batuta.altlinux.org/schematic-sha256": "old" },
+  const current = fakeResource(SchematicConfiguration, ID, {
+    schematicId: MADE,
+    inputsHash: "old",
   });
   const status = fakeResource(MachineStatus, ID, {
     // Between the installation and the reboot, the machine reports the schematic of its boot media.

@@ -3,13 +3,13 @@
 /** Reads which schematics a machine had, and for which settings. @module */
 
 import type { Found } from "../../../cosi/inputs.ts";
-import { ANNOTATION_EARLIER_SCHEMATICS } from "../../../resources/labels.ts";
+import type { EarlierSchematic } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import type { SchematicConfiguration } from "../../../resources/talos/schematic_configuration.ts";
 
-/** The original schematic, and later ones as `settings=schematic`, latest first. */
+/** The original schematic, and later ones with their settings, latest first. */
 export interface SchematicHistory {
   readonly original: string;
-  readonly earlier: readonly string[];
+  readonly earlier: readonly Pick<EarlierSchematic, "settingsHash" | "id">[];
 }
 
 /**
@@ -23,8 +23,8 @@ export function schematicHistory(
   settings: string,
   running: string,
 ): SchematicHistory {
-  const stored = current?.metadata.annotations[ANNOTATION_EARLIER_SCHEMATICS]?.split(" ");
-  const [original = current?.spec.schematicId ?? running, ...earlier] = stored ?? [];
-  const present = current === undefined ? [] : [`${settings}=${current.spec.schematicId}`];
-  return { original, earlier: [...new Set([...present, ...earlier])] };
+  if (current === undefined) return { original: running, earlier: [] };
+  const { schematicId: id, originalId = id, earlier } = current.spec;
+  const others = earlier.filter((each) => each.id !== id || each.settingsHash !== settings);
+  return { original: originalId, earlier: [{ settingsHash: settings, id }, ...others] };
 }

@@ -15,7 +15,6 @@ import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/
 import type { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import type { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import { ANNOTATION_APPLIED_IN_BOOT } from "../../../resources/labels.ts";
 import type { MachineInstallation } from "../../../resources/machine/machine_installation.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import type { TalosApi } from "../../../talos/api.ts";
@@ -84,7 +83,7 @@ export function planInstalled<F extends GateFacts>(
   if (stage !== Stage.MACHINE_STAGE_MAINTENANCE && !isNew) return planApply(machine, facts);
   const pause = (reason: Reason) =>
     current === undefined ? wait(reason) : { ...kept(machine, current), waiting: reason };
-  const isAppliedNow = current?.metadata.annotations[ANNOTATION_APPLIED_IN_BOOT] === boot;
+  const isAppliedNow = current?.spec.appliedInBoot === boot;
   if (facts.imageHold !== undefined && !isAppliedNow && !installation?.spec.systemDisk) {
     return { ...pause(facts.imageHold), retryAfterMs: RECHECK_MS };
   }
@@ -102,8 +101,7 @@ export function planInstalled<F extends GateFacts>(
       ),
     );
   }
-  const annotations = current?.metadata.annotations ?? {};
-  const hasFailed = wasConfigured(current) && annotations[ANNOTATION_APPLIED_IN_BOOT] !== boot &&
+  const hasFailed = wasConfigured(current) && !isAppliedNow &&
     installation?.spec.systemDisk === "" && systemDiskOf(facts.status) === "";
   const isFirst = hasFailed
     ? installation.spec.retryInBoot === boot

@@ -7,7 +7,6 @@ import { testReason } from "../../../cosi/testing_reason.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import { ANNOTATION_APPLIED_IN_BOOT } from "../../../resources/labels.ts";
 import { MachineInstallation } from "../../../resources/machine/machine_installation.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { type GateFacts, planInstalled } from "./installation_gate.ts";
@@ -25,8 +24,9 @@ function decide(
 ): string {
   const facts: GateFacts = {
     config: undefined,
-    current: fakeResource(ClusterMachineConfigStatus, ID, { clusterMachineConfigSha256: "a" }, {
-      annotations: { [ANNOTATION_APPLIED_IN_BOOT]: "first" },
+    current: fakeResource(ClusterMachineConfigStatus, ID, {
+      clusterMachineConfigSha256: "a",
+      appliedInBoot: "first",
     }),
     status: fakeResource(MachineStatus, ID, {
       talosVersion: version,

@@ -22,10 +22,6 @@ import type { MachineInstallationSpecSchema } from "../../../proto/gen/batuta/in
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import type { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import {
-  ANNOTATION_APPLIED_IN_BOOT,
-  ANNOTATION_APPLYING_SHA256,
-} from "../../../resources/labels.ts";
 import type { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
 import type { MachineInstallation } from "../../../resources/machine/machine_installation.ts";
 import type { MachineStatus } from "../../../resources/machine/machine_status.ts";
@@ -106,8 +102,7 @@ export function needsInstallCall(
 export function wasConfigured(
   told: Resource<typeof ClusterMachineConfigStatus> | undefined,
 ): boolean {
-  return told !== undefined && (told.spec.clusterMachineConfigSha256 !== "" ||
-    ANNOTATION_APPLYING_SHA256 in told.metadata.annotations);
+  return Boolean(told?.spec.clusterMachineConfigSha256 || told?.spec.applyingSha256);
 }
 
 /** Why an installation that has failed is not finished; absent if it has not failed. */
@@ -240,7 +235,7 @@ function installStep(before: Progress, target: TalosTarget, facts: InstallationF
 /** Allows the configuration to be applied again after a failed installation. */
 function retryStep(before: Progress, facts: InstallationFacts): Step {
   const { told, boot, nowMs, words } = facts;
-  if (!wasConfigured(told) || told?.metadata.annotations[ANNOTATION_APPLIED_IN_BOOT] === boot) {
+  if (!wasConfigured(told) || told?.spec.appliedInBoot === boot) {
     return { spec: before };
   }
   if (before.failedInBoot !== boot) {

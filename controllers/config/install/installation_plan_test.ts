@@ -8,7 +8,6 @@ import { MachineStatusSpecSchema } from "../../../proto/gen/talos/resource/runti
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import { ANNOTATION_APPLIED_IN_BOOT } from "../../../resources/labels.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/machine_install_disk_status.ts";
 import { MachineInstallation } from "../../../resources/machine/machine_installation.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
@@ -31,8 +30,9 @@ const FAILED: InstallationFacts = {
   current: undefined,
   contract: "v1.12",
   status: statusOf("v1.12.11", false),
-  told: fakeResource(ClusterMachineConfigStatus, ID, { clusterMachineConfigSha256: "a" }, {
-    annotations: { [ANNOTATION_APPLIED_IN_BOOT]: "first" },
+  told: fakeResource(ClusterMachineConfigStatus, ID, {
+    clusterMachineConfigSha256: "a",
+    appliedInBoot: "first",
   }),
   disk: fakeResource(MachineInstallDiskStatus, ID, { disk: "/dev/sda" }),
   image: "factory.example/metal-installer/a:v1.14.0",

@@ -11,7 +11,6 @@ import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import {
   ANNOTATION_APPLY_IN_MAINTENANCE,
   ANNOTATION_IMAGE_SOURCES,
-  ANNOTATION_SESSION_BOOT,
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
   LABEL_MACHINE,
@@ -38,9 +37,7 @@ async function start() {
   await harness.create(Link, "m", { nodePublicKey: "boot" });
   await harness.create(TalosVersion, "m/version", { version: "v1.14.0" }, copy);
   await harness.create(TalosMachineStatus, "m/s", { stage: Stage.MACHINE_STAGE_MAINTENANCE }, copy);
-  await harness.create(TalosSessionStatus, "m", { connected: true }, {
-    annotations: { [ANNOTATION_SESSION_BOOT]: "boot" },
-  });
+  await harness.create(TalosSessionStatus, "m", { connected: true, boot: "boot" });
   await harness.create(Machine, "m", { managementAddress: "fdae::2" });
   return Object.assign(harness, { config: () => harness.settled().then(() => config) });
 }

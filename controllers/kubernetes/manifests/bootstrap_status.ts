@@ -2,22 +2,18 @@
 
 /** Lists, after an upgrade, the bootstrap manifests that differ from the cluster. @module */
 
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../../base/clock.ts";
 import { formatError } from "../../../base/errors.ts";
 import { type Controller, defineController } from "../../../cosi/controller.ts";
 import { type Found, one, outside, quiet, type ReaderOf } from "../../../cosi/inputs.ts";
 import type { Plan } from "../../../cosi/plan.ts";
+import { instantMs } from "../../../cosi/resource.ts";
 import type { ManifestApi } from "../../../kubernetes/manifests/manifest_api.ts";
 import { formatObjectName } from "../../../lang/yaml/manifests.ts";
 import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
 import { KubernetesUpgradeManifestStatus } from "../../../resources/kubernetes/kubernetes_upgrade_manifest_status.ts";
-import {
-  ANNOTATION_COMPARED_AT,
-  ANNOTATION_COMPARED_VERSION,
-  ANNOTATION_OUT_OF_SYNC,
-  ANNOTATION_SYNCED_VERSION,
-  LABEL_CLUSTER,
-} from "../../../resources/labels.ts";
+import { ANNOTATION_OUT_OF_SYNC, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { KubernetesReason } from "../../../resources/reasons/kubernetes.ts";
 import type { KubernetesCalls } from "../../../talos/kubernetes_calls.ts";
 import { BOOTSTRAP_DRY_RUN, BOOTSTRAP_INPUTS, readBootstrapManifests } from "./bootstrap.ts";
@@ -68,18 +64,18 @@ export function bootstrapManifestStatusController(ports: Ports): Controller {
         ? KubernetesReason.BootstrapManifestsUnknown(lastFatalError)
         : outOfSync > 0 && KubernetesReason.BootstrapManifestsOutOfSync(outOfSync, objects);
       const isSynced = spec.knownVersions.length === 0 || atMs > 0 && !waiting ||
-        current?.metadata.annotations[ANNOTATION_SYNCED_VERSION] === spec.version;
-      const annotations = Object.entries({
-        [ANNOTATION_COMPARED_AT]: atMs === 0 ? "" : String(atMs),
-        [ANNOTATION_COMPARED_VERSION]: version,
-        [ANNOTATION_SYNCED_VERSION]: isSynced ? spec.version : "",
-        [ANNOTATION_OUT_OF_SYNC]: objects,
-      });
+        current?.spec.syncedVersion === spec.version;
       return {
         kind: "write",
         labels: { [LABEL_CLUSTER]: id },
-        annotations: Object.fromEntries(annotations.filter(([, value]) => value !== "")),
-        spec: { outOfSync, lastFatalError },
+        annotations: objects === "" ? {} : { [ANNOTATION_OUT_OF_SYNC]: objects },
+        spec: {
+          outOfSync,
+          lastFatalError,
+          comparedAt: atMs === 0 ? undefined : timestampFromMs(atMs),
+          comparedVersion: version,
+          syncedVersion: isSynced ? spec.version : "",
+        },
         ...(waiting ? { waiting, retryAfterMs: REQUEUE_MS } : {}),
       };
     },
@@ -88,14 +84,13 @@ export function bootstrapManifestStatusController(ports: Ports): Controller {
 
 /** An older release stored neither the version nor the objects, so its differences are found again. */
 function lastComparison(status: Found<typeof KubernetesUpgradeManifestStatus>, version: string) {
-  const { outOfSync = 0, lastFatalError = "" } = status?.spec ?? {};
-  const annotations = status?.metadata.annotations ?? {};
+  const { outOfSync = 0, lastFatalError = "", comparedAt, comparedVersion } = status?.spec ?? {};
   return {
     outOfSync,
     lastFatalError,
-    objects: annotations[ANNOTATION_OUT_OF_SYNC] ?? "",
-    atMs: Number(annotations[ANNOTATION_COMPARED_AT] ?? 0),
-    version: annotations[ANNOTATION_COMPARED_VERSION] ?? (outOfSync === 0 ? version : ""),
+    objects: status?.metadata.annotations[ANNOTATION_OUT_OF_SYNC] ?? "",
+    atMs: instantMs(comparedAt),
+    version: comparedVersion || (outOfSync === 0 ? version : ""),
   };
 }
 

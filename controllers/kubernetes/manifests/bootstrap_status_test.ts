@@ -5,10 +5,6 @@ import { systemClock } from "../../../base/clock.ts";
 import { startHarness } from "../../../cosi/testing.ts";
 import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
 import { KubernetesUpgradeManifestStatus } from "../../../resources/kubernetes/kubernetes_upgrade_manifest_status.ts";
-import {
-  ANNOTATION_COMPARED_VERSION,
-  ANNOTATION_SYNCED_VERSION,
-} from "../../../resources/labels.ts";
 import { bootstrapManifestStatusController } from "./bootstrap_status.ts";
 
 const [OLD, NEW] = ["1.35.0", "1.35.1"];
@@ -17,17 +13,17 @@ Deno.test("after a rollback, the manifests of the old version must be compared a
   // The cluster has no control plane, so each comparison fails before its first call.
   const ports = { clock: systemClock, manifests: { changedMs: () => 0 } };
   await using harness = startHarness(bootstrapManifestStatusController(ports as never));
-  const until = (annotation: string, version: string) =>
+  const until = (field: "syncedVersion" | "comparedVersion", version: string) =>
     harness.eventually(
       KubernetesUpgradeManifestStatus,
       "c",
-      ({ metadata }) => strictEqual(metadata.annotations[annotation], version),
+      ({ spec }) => strictEqual(spec[field], version),
     );
   await harness.create(KubernetesRollout, "c", { version: OLD });
-  await until(ANNOTATION_SYNCED_VERSION, OLD);
+  await until("syncedVersion", OLD);
   for (const version of [NEW, OLD]) {
     await harness.update(KubernetesRollout, "c", { version, knownVersions: [OLD, NEW] });
-    const { metadata } = await until(ANNOTATION_COMPARED_VERSION, version);
-    strictEqual(metadata.annotations[ANNOTATION_SYNCED_VERSION], undefined);
+    const { spec } = await until("comparedVersion", version);
+    strictEqual(spec.syncedVersion, "");
   }
 });

@@ -2,6 +2,7 @@
 
 /** Reads the state of a cluster's machines that a Kubernetes upgrade depends on. @module */
 
+import { isDeepStrictEqual } from "node:util";
 import {
   type FactsOf,
   lookup,
@@ -22,9 +23,6 @@ import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
 import {
-  ANNOTATION_APPLYING_SHA256,
-  ANNOTATION_KUBERNETES_VERSIONS,
-  ANNOTATION_SETTLING,
   LABEL_CLUSTER,
   LABEL_CONNECTED,
   LABEL_CONTROL_PLANE_ROLE,
@@ -34,7 +32,7 @@ import {
 import { parseDocuments } from "../../../talos/config/documents.ts";
 import { COMPONENTS, settingsOf } from "../../../talos/config/kubernetes_components.ts";
 import { machineLockOf } from "../../rollout/slot_state.ts";
-import { formatDesiredVersions } from "./desired_versions.ts";
+import { desiredComponents } from "./desired_versions.ts";
 
 /** A Kubernetes component as the cluster's API reports it. */
 export interface Running {
@@ -109,7 +107,7 @@ function memberOf(
 ): Omit<Member, "running"> {
   const { status, config, applied, slots } = facts;
   const isControlPlane = LABEL_CONTROL_PLANE_ROLE in labels;
-  const marks = applied?.metadata.annotations ?? {};
+
   const isAnswered = applied?.spec.clusterMachineConfigVersion === String(config?.metadata.version);
   const configError = config?.spec.generationError ||
     (isAnswered ? applied.spec.lastConfigError : "");
@@ -122,10 +120,9 @@ function memberOf(
     name: status?.metadata.labels[LABEL_NODE_NAME] ?? id,
     isControlPlane,
     absence: absenceOf(facts),
-    hasConfig: isAnswered && configError === "" && !(ANNOTATION_APPLYING_SHA256 in marks) &&
-      config?.metadata.annotations[ANNOTATION_KUBERNETES_VERSIONS] ===
-        formatDesiredVersions(rollout, id, isControlPlane),
-    isSettling: ANNOTATION_SETTLING in marks,
+    hasConfig: isAnswered && configError === "" && !applied?.spec.applyingSha256 &&
+      isDeepStrictEqual(config?.spec.components, desiredComponents(rollout, id, isControlPlane)),
+    isSettling: Boolean(applied?.spec.gate),
     configError,
     queueReason: slots?.spec.reason ?? "",
   };

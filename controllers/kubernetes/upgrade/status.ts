@@ -19,10 +19,8 @@ import { KubernetesUpgradeManifestStatus } from "../../../resources/kubernetes/k
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
 import type { ManifestStep } from "../../../resources/kubernetes/manifest_step.ts";
 import {
-  ANNOTATION_COMPARED_VERSION,
   ANNOTATION_MANIFEST_STEP,
   ANNOTATION_OUT_OF_SYNC,
-  ANNOTATION_SYNCED_VERSION,
   LABEL_CLUSTER,
 } from "../../../resources/labels.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
@@ -87,9 +85,8 @@ function findManifestStep(
   version: string,
   manifests: Found<typeof KubernetesUpgradeManifestStatus>,
 ): { readonly step: ManifestStep; readonly text: string } | undefined {
-  const annotations = manifests?.metadata.annotations ?? {};
-  if (annotations[ANNOTATION_SYNCED_VERSION] === version) return undefined;
-  if (manifests === undefined || annotations[ANNOTATION_COMPARED_VERSION] !== version) {
+  if (manifests?.spec.syncedVersion === version) return undefined;
+  if (manifests?.spec.comparedVersion !== version) {
     return { step: "checking", text: "comparing the bootstrap manifests with the cluster" };
   }
   const { lastFatalError } = manifests.spec;
@@ -97,7 +94,7 @@ function findManifestStep(
     const text = `the Kubernetes upgrade may still need a manifest step: ${lastFatalError}`;
     return { step: "unknown", text };
   }
-  const objects = annotations[ANNOTATION_OUT_OF_SYNC] ?? "";
+  const objects = manifests.metadata.annotations[ANNOTATION_OUT_OF_SYNC] ?? "";
   return {
     step: "pending",
     text: `the Kubernetes upgrade is not complete until these manifests are applied: ${objects}; ` +

@@ -8,11 +8,7 @@ import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_roll
 import { KubernetesUpgradeManifestStatus as Manifests } from "../../../resources/kubernetes/kubernetes_upgrade_manifest_status.ts";
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
 import { manifestStepOf } from "../../../resources/kubernetes/manifest_step.ts";
-import {
-  ANNOTATION_COMPARED_VERSION,
-  ANNOTATION_OUT_OF_SYNC,
-  ANNOTATION_SYNCED_VERSION,
-} from "../../../resources/labels.ts";
+import { ANNOTATION_OUT_OF_SYNC } from "../../../resources/labels.ts";
 import { kubernetesUpgradeStatusController } from "./status.ts";
 
 const [OLD, NEW] = ["1.34.1", "1.35.0"];
@@ -21,11 +17,13 @@ Deno.test("a finished rollout has a manifest step until the new version's manife
   await using harness = startHarness(kubernetesUpgradeStatusController());
   const compared = async (version: string, synced: string, spec: object) => {
     const annotations = {
-      [ANNOTATION_COMPARED_VERSION]: version,
-      [ANNOTATION_SYNCED_VERSION]: synced,
       [ANNOTATION_OUT_OF_SYNC]: "DaemonSet/kube-system/kube-proxy",
     };
-    await harness.update(Manifests, "c", spec, { annotations });
+    await harness.update(Manifests, "c", {
+      ...spec,
+      comparedVersion: version,
+      syncedVersion: synced,
+    }, { annotations });
     await harness.settled();
     const status = await harness.eventually(KubernetesUpgradeStatus, "c");
     strictEqual(status.spec.phase, Phase.Done);

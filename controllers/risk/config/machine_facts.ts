@@ -27,7 +27,6 @@ import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
 import {
-  ANNOTATION_SETTLING,
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
@@ -90,7 +89,7 @@ export function isApplied(config: Uint8Array, status: Status | undefined): boole
 }
 
 function configBeforeLastChange(status: Status): string | undefined {
-  const diff = ANNOTATION_SETTLING in status.metadata.annotations && findLastChange(status)?.diff;
+  const diff = status.spec.gate && findLastChange(status)?.diff;
   if (!diff || !/^[+-]/m.test(diff) || /^\\ the rest/m.test(diff)) return undefined;
   const [patch] = parsePatch(diff);
   return patch && applyPatch(status.spec.redactedCurrentMachineConfig, reversePatch(patch)) ||

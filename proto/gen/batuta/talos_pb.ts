@@ -16,7 +16,9 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/talos.proto.
  */
 export const file_batuta_talos: GenFile = /*@__PURE__*/
-  fileDesc("ChJiYXR1dGEvdGFsb3MucHJvdG8SBmJhdHV0YSJVChBUYWxvc1Nlc3Npb25TcGVjEg8KB2FkZHJlc3MYASABKAkSDwoHY2x1c3RlchgCIAEoCRIfChdjZXJ0aWZpY2F0ZV9maW5nZXJwcmludBgDIAEoCSJyChZUYWxvc1Nlc3Npb25TdGF0dXNTcGVjEhEKCWNvbm5lY3RlZBgBIAEoCBISCgpsYXN0X2Vycm9yGAIgASgJEhsKE2NyZWRlbnRpYWxzX3JlZnVzZWQYAyABKAgSFAoMYXJjaGl0ZWN0dXJlGAQgASgJYgZwcm90bzM");
+  fileDesc(
+    "ChJiYXR1dGEvdGFsb3MucHJvdG8SBmJhdHV0YSJVChBUYWxvc1Nlc3Npb25TcGVjEg8KB2FkZHJlc3MYASABKAkSDwoHY2x1c3RlchgCIAEoCRIfChdjZXJ0aWZpY2F0ZV9maW5nZXJwcmludBgDIAEoCSKAAQoWVGFsb3NTZXNzaW9uU3RhdHVzU3BlYxIRCgljb25uZWN0ZWQYASABKAgSEgoKbGFzdF9lcnJvchgCIAEoCRIbChNjcmVkZW50aWFsc19yZWZ1c2VkGAMgASgIEhQKDGFyY2hpdGVjdHVyZRgEIAEoCRIMCgRib290GAogASgJYgZwcm90bzM",
+  );
 
 /**
  * How the server talks to a machine's API.
@@ -86,6 +88,13 @@ export type TalosSessionStatusSpec = Message<"batuta.TalosSessionStatusSpec"> & 
    * @generated from field: string architecture = 4;
    */
   architecture: string;
+
+  /**
+   * The WireGuard key of the session's boot.
+   *
+   * @generated from field: string boot = 10;
+   */
+  boot: string;
 };
 
 /**
@@ -94,4 +103,3 @@ export type TalosSessionStatusSpec = Message<"batuta.TalosSessionStatusSpec"> & 
  */
 export const TalosSessionStatusSpecSchema: GenMessage<TalosSessionStatusSpec> = /*@__PURE__*/
   messageDesc(file_batuta_talos, 1);
-

@@ -10,6 +10,8 @@
 
 import type { GenEnum, GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
+import type { GateState, SlotRequest } from "./controller_state_pb.ts";
+import { file_batuta_controller_state } from "./controller_state_pb.ts";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
 import type { Message } from "@bufbuild/protobuf";
@@ -18,7 +20,10 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/upgrade.proto.
  */
 export const file_batuta_upgrade: GenFile = /*@__PURE__*/
-  fileDesc("ChRiYXR1dGEvdXBncmFkZS5wcm90bxIGYmF0dXRhIpUIChJNYWNoaW5lVXBncmFkZVNwZWMSNQoIc3RhbmRpbmcYASABKA4yIy5iYXR1dGEuTWFjaGluZVVwZ3JhZGVTcGVjLlN0YW5kaW5nEi0KBHN0ZXAYAiABKA4yHy5iYXR1dGEuTWFjaGluZVVwZ3JhZGVTcGVjLlN0ZXASKQoFc2luY2UYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiYKCWluc3RhbGxlZBgEIAEoCzITLmJhdHV0YS5TeXN0ZW1JbWFnZRIjCgZ0YXJnZXQYBSABKAsyEy5iYXR1dGEuU3lzdGVtSW1hZ2USDwoHYWRvcHRlZBgGIAEoCBIMCgRib290GAcgASgJEgsKA2lsbBgIIAEoCBIQCghjb3Jkb25lZBgJIAEoCBIUCgxoYXNfZmFsbGJhY2sYCiABKAgSDgoGcm91bmRzGAsgASgNEg4KBnN0YXR1cxgMIAEoCRIQCghvYnN0YWNsZRgNIAEoCRIsCghyZXRyeV9hdBgOIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDQoFZXJyb3IYDyABKAkSDwoHZmFpbHVyZRgQIAEoCRIPCgdhdHRlbXB0GBEgASgJEgsKA2xvZxgSIAMoCRIVCg1kcmFpbmluZ19wb2RzGBMgAygJEh4KFmNhbmNlbHNfZXRjZF9kb3duZ3JhZGUYFCABKAgSEwoLcmVhc29uX2NvZGUYFSABKAkSLAoPdW5oZWFsdGh5X2ltYWdlGBYgASgLMhMuYmF0dXRhLlN5c3RlbUltYWdlEhcKD25lZWRzX3JlaW5zdGFsbBgXIAEoCBI5CgtpbWFnZV9yaXNrcxgeIAMoCzIkLmJhdHV0YS5NYWNoaW5lVXBncmFkZVNwZWMuSW1hZ2VSaXNrGnEKCUltYWdlUmlzaxIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSDgoGYWR2aWNlGAMgASgJEhIKCmlzX2NlcnRhaW4YBCABKAgSEQoJaXNfc3RyaWN0GAUgASgIEg4KBmNoYW5nZRgGIAEoCSJzCghTdGFuZGluZxIHCgNORVcQABILCgdDVVJSRU5UEAESDAoIQ0hFQ0tJTkcQAhIJCgVVTkZJVBADEgcKA0RVRRAEEggKBEFXQVkQBRIKCgZMT0NLRUQQBhINCglVUEdSQURJTkcQBxIKCgZGQUlMRUQQCCJ5CgRTdGVwEggKBE5PTkUQABILCgdJTlNQRUNUEAESCQoFRFJBSU4QAhILCgdJTlNUQUxMEAMSCgoGUkVCT09UEAQSCgoGUkVUVVJOEAUSCwoHUkVDT1ZFUhAGEgsKB1JFTEVBU0UQBxIQCgxQUkVQQVJFX0VUQ0QQCCJACgtTeXN0ZW1JbWFnZRIPCgd2ZXJzaW9uGAEgASgJEg0KBXRhbG9zGAIgASgJEhEKCXNjaGVtYXRpYxgDIAEoCWIGcHJvdG8z", [file_google_protobuf_timestamp]);
+  fileDesc(
+    "ChRiYXR1dGEvdXBncmFkZS5wcm90bxIGYmF0dXRhIrwJChJNYWNoaW5lVXBncmFkZVNwZWMSNQoIc3RhbmRpbmcYASABKA4yIy5iYXR1dGEuTWFjaGluZVVwZ3JhZGVTcGVjLlN0YW5kaW5nEi0KBHN0ZXAYAiABKA4yHy5iYXR1dGEuTWFjaGluZVVwZ3JhZGVTcGVjLlN0ZXASKQoFc2luY2UYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiYKCWluc3RhbGxlZBgEIAEoCzITLmJhdHV0YS5TeXN0ZW1JbWFnZRIjCgZ0YXJnZXQYBSABKAsyEy5iYXR1dGEuU3lzdGVtSW1hZ2USDwoHYWRvcHRlZBgGIAEoCBIMCgRib290GAcgASgJEgsKA2lsbBgIIAEoCBIQCghjb3Jkb25lZBgJIAEoCBIUCgxoYXNfZmFsbGJhY2sYCiABKAgSDgoGcm91bmRzGAsgASgNEg4KBnN0YXR1cxgMIAEoCRIQCghvYnN0YWNsZRgNIAEoCRIsCghyZXRyeV9hdBgOIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDQoFZXJyb3IYDyABKAkSDwoHZmFpbHVyZRgQIAEoCRIPCgdhdHRlbXB0GBEgASgJEgsKA2xvZxgSIAMoCRIVCg1kcmFpbmluZ19wb2RzGBMgAygJEh4KFmNhbmNlbHNfZXRjZF9kb3duZ3JhZGUYFCABKAgSEwoLcmVhc29uX2NvZGUYFSABKAkSLAoPdW5oZWFsdGh5X2ltYWdlGBYgASgLMhMuYmF0dXRhLlN5c3RlbUltYWdlEhcKD25lZWRzX3JlaW5zdGFsbBgXIAEoCBI5CgtpbWFnZV9yaXNrcxgeIAMoCzIkLmJhdHV0YS5NYWNoaW5lVXBncmFkZVNwZWMuSW1hZ2VSaXNrEikKDHNsb3RfcmVxdWVzdBgoIAEoDjITLmJhdHV0YS5TbG90UmVxdWVzdBIaCg1yZXR1cm5lZF9zbG90GCkgASgESACIAQESHwoEZ2F0ZRgqIAEoDjIRLmJhdHV0YS5HYXRlU3RhdGUSKwoOZWFybGllcl9pbWFnZXMYKyADKAsyEy5iYXR1dGEuU3lzdGVtSW1hZ2UacQoJSW1hZ2VSaXNrEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCRIOCgZhZHZpY2UYAyABKAkSEgoKaXNfY2VydGFpbhgEIAEoCBIRCglpc19zdHJpY3QYBSABKAgSDgoGY2hhbmdlGAYgASgJInMKCFN0YW5kaW5nEgcKA05FVxAAEgsKB0NVUlJFTlQQARIMCghDSEVDS0lORxACEgkKBVVORklUEAMSBwoDRFVFEAQSCAoEQVdBWRAFEgoKBkxPQ0tFRBAGEg0KCVVQR1JBRElORxAHEgoKBkZBSUxFRBAIInkKBFN0ZXASCAoETk9ORRAAEgsKB0lOU1BFQ1QQARIJCgVEUkFJThACEgsKB0lOU1RBTEwQAxIKCgZSRUJPT1QQBBIKCgZSRVRVUk4QBRILCgdSRUNPVkVSEAYSCwoHUkVMRUFTRRAHEhAKDFBSRVBBUkVfRVRDRBAIQhAKDl9yZXR1cm5lZF9zbG90IkAKC1N5c3RlbUltYWdlEg8KB3ZlcnNpb24YASABKAkSDQoFdGFsb3MYAiABKAkSEQoJc2NoZW1hdGljGAMgASgJYgZwcm90bzM",
+    [file_batuta_controller_state, file_google_protobuf_timestamp],
+  );
 
 /**
  * The progress of a Talos upgrade on a cluster machine. A boot is identified by its WireGuard key.
@@ -190,6 +195,30 @@ export type MachineUpgradeSpec = Message<"batuta.MachineUpgradeSpec"> & {
    * @generated from field: repeated batuta.MachineUpgradeSpec.ImageRisk image_risks = 30;
    */
   imageRisks: MachineUpgradeSpec_ImageRisk[];
+
+  /**
+   * @generated from field: batuta.SlotRequest slot_request = 40;
+   */
+  slotRequest: SlotRequest;
+
+  /**
+   * The number of the last rollout slot that the machine released.
+   *
+   * @generated from field: optional uint64 returned_slot = 41;
+   */
+  returnedSlot?: bigint | undefined;
+
+  /**
+   * @generated from field: batuta.GateState gate = 42;
+   */
+  gate: GateState;
+
+  /**
+   * Recent images that have their own version numbers, latest first.
+   *
+   * @generated from field: repeated batuta.SystemImage earlier_images = 43;
+   */
+  earlierImages: SystemImage[];
 };
 
 /**
@@ -240,7 +269,9 @@ export type MachineUpgradeSpec_ImageRisk = Message<"batuta.MachineUpgradeSpec.Im
  * Describes the message batuta.MachineUpgradeSpec.ImageRisk.
  * Use `create(MachineUpgradeSpec_ImageRiskSchema)` to create a new message.
  */
-export const MachineUpgradeSpec_ImageRiskSchema: GenMessage<MachineUpgradeSpec_ImageRisk> = /*@__PURE__*/
+export const MachineUpgradeSpec_ImageRiskSchema: GenMessage<
+  MachineUpgradeSpec_ImageRisk
+> = /*@__PURE__*/
   messageDesc(file_batuta_upgrade, 0, 0);
 
 /**
@@ -403,4 +434,3 @@ export type SystemImage = Message<"batuta.SystemImage"> & {
  */
 export const SystemImageSchema: GenMessage<SystemImage> = /*@__PURE__*/
   messageDesc(file_batuta_upgrade, 1);
-

@@ -6,10 +6,6 @@ import type { Logger } from "../../../base/log.ts";
 import { plainJoinUrl } from "../../../controllers/config/image/kernel_arguments.ts";
 import type { StateView } from "../../../cosi/typed.ts";
 import { listResources } from "../../../cosi/typed.ts";
-import {
-  ANNOTATION_FORMER_JOIN_URLS,
-  ANNOTATION_SERVED_JOIN_URLS,
-} from "../../../resources/labels.ts";
 import { SiderolinkAPIConfig } from "../../../resources/link/siderolink_api_config.ts";
 import { findMachineUses, type JoinUrls, servedJoinUrls } from "./machine_uses.ts";
 
@@ -18,17 +14,17 @@ const NAMES_SHOWN = 10;
 /**
  * Compares the configuration with that of the last start. It must run before the state is seeded.
  *
- * @returns The annotations of the SiderolinkAPIConfig, with the URLs to check at the next start.
+ * @returns The fields of the SiderolinkAPIConfig, with the URLs to check at the next start.
  */
 export async function checkDroppedUrls(
   state: StateView,
   config: JoinUrls,
   log: Pick<Logger, "warn">,
-): Promise<Record<string, string>> {
+): Promise<{ formerJoinUrls: string[]; servedJoinUrls: string[] }> {
   const [stored] = listResources(state, SiderolinkAPIConfig);
   const [own, ...former] = servedJoinUrls(config);
   const dropped = [
-    ...stored?.metadata.annotations[ANNOTATION_FORMER_JOIN_URLS]?.split(",") ?? [],
+    ...stored?.spec.formerJoinUrls ?? [],
     ...stored === undefined ? [] : [plainJoinUrl(stored.spec.machineApiAdvertisedUrl)],
   ].filter((url) => url !== own && !former.includes(url));
   const uses = dropped.length === 0 ? [] : await findMachineUses(state, config);
@@ -44,9 +40,5 @@ export async function checkDroppedUrls(
         'reconnect after a reboot or a reset; add the URL to formerMachineApiUrls, and run "batuta ctl address status"',
     });
   }
-  const urls = [...former, ...needed.keys()];
-  return {
-    ...urls.length > 0 && { [ANNOTATION_FORMER_JOIN_URLS]: urls.join(",") },
-    ...former.length > 0 && { [ANNOTATION_SERVED_JOIN_URLS]: former.join(",") },
-  };
+  return { formerJoinUrls: [...former, ...needed.keys()], servedJoinUrls: former };
 }

@@ -14,10 +14,8 @@ import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
 import {
-  ANNOTATION_APPLYING_SHA256,
   ANNOTATION_ENDPOINT,
   ANNOTATION_IMPORT_IN_PROGRESS,
-  ANNOTATION_SETTLING,
   LABEL_CLUSTER,
   LABEL_INFRA_PROVIDER_ID,
 } from "../../../resources/labels.ts";
@@ -96,8 +94,7 @@ function hasPendingChange(state: StateView, { metadata }: Resource<typeof Cluste
   const config = peekResource(state, ClusterMachineConfig, metadata.id)?.spec;
   const applied = peekResource(state, ClusterMachineConfigStatus, metadata.id);
   if (metadata.phase !== "running" || !config || !applied || config.generationError) return true;
-  const { annotations } = applied.metadata;
-  return ANNOTATION_APPLYING_SHA256 in annotations || ANNOTATION_SETTLING in annotations ||
+  return Boolean(applied.spec.applyingSha256 || applied.spec.gate) ||
     applied.spec.clusterMachineConfigSha256 !==
       createHash("sha256").update(config.data).digest("hex");
 }

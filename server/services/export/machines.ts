@@ -10,7 +10,7 @@ import { withoutJoinToken } from "../../../controllers/config/image/rejoin_schem
 import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
-import { ANNOTATION_PATCH_IDS, LABEL_CACHED_MACHINE } from "../../../resources/labels.ts";
+import { LABEL_CACHED_MACHINE } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { TalosExtensionStatus } from "../../../resources/talos_cache/extension_status.ts";
 import { installDiskOf } from "../../../talos/config/patch/forbidden.ts";
@@ -30,7 +30,7 @@ export function configOfMachine(state: StateView, id: string): string {
 /** The patches that `talosctl` can apply as they are. */
 export function plainPatchesOf(state: StateView, id: string): { id: string; text: string }[] {
   const stored = peekResource(state, ClusterMachineConfigPatch, id);
-  const ids: string[] = JSON.parse(stored?.metadata.annotations[ANNOTATION_PATCH_IDS] ?? "[]");
+  const ids = stored?.spec.patchIds ?? [];
   return (stored?.spec.patches ?? []).map((text, at) => ({ id: ids[at] ?? `${id}-${at}`, text }))
     .filter(({ text }) => !text.includes("$(secret:@") && installDiskOf(text) === undefined);
 }

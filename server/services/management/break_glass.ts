@@ -7,6 +7,7 @@
  * @module
  */
 
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { CodedError, codeOf } from "../../../base/errors.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { listResources, peekResource, putResource } from "../../../cosi/typed.ts";
@@ -14,11 +15,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
 import { ClusterTaint } from "../../../resources/cluster/cluster_taint.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import {
-  ANNOTATION_LAST_ISSUED,
-  LABEL_CLUSTER,
-  LABEL_CONTROL_PLANE_ROLE,
-} from "../../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { findMainAddress } from "../../../resources/machine/machine_names.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import type { Caller } from "../../../rpc/grpc/caller.ts";
@@ -80,10 +77,8 @@ export async function taintCluster(
     );
   }
   const mark = {
-    spec: {},
+    spec: { lastIssued: timestampFromMs(Date.now()) },
     labels: { [LABEL_CLUSTER]: cluster },
-    // Only CA rotations that start after this time remove the taint.
-    annotations: { [ANNOTATION_LAST_ISSUED]: String(Date.now()) },
   };
   try {
     await putResource(state, ClusterTaint, { id: cluster, ...mark });

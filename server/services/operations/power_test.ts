@@ -13,7 +13,6 @@ import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
 import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import {
-  ANNOTATION_SESSION_BOOT,
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
@@ -92,12 +91,11 @@ async function startCluster(cleanup: AsyncDisposableStack, site: Site) {
     const id = idOf(number);
     const labels = { [LABEL_CLUSTER]: "a", [LABEL_CONTROL_PLANE_ROLE]: "" };
     const spec = { managementAddress: `fdae::${number}`, connected: true };
-    const annotations = { [ANNOTATION_SESSION_BOOT]: "boot" };
     await putResource(state, MachineSetNode, { id, spec: {}, labels });
     await putResource(state, ClusterMachine, { id, spec: {}, labels });
     await putResource(state, Link, { id, spec: { nodePublicKey: "boot" } });
     await putResource(state, Machine, { id, spec });
-    await putResource(state, TalosSessionStatus, { id, spec: { connected: true }, annotations });
+    await putResource(state, TalosSessionStatus, { id, spec: { connected: true, boot: "boot" } });
     await putResource(state, TalosMachineStatus, {
       id: `${id}/machine`,
       spec: { stage: Stage.MACHINE_STAGE_RUNNING, status: { ready: true } },

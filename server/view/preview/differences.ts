@@ -22,7 +22,6 @@ import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { ConfigSecret, selectSecrets } from "../../../resources/config/config_secret.ts";
 import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
 import {
-  ANNOTATION_APPLYING_SHA256,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_TALOS_VERSION,
@@ -144,8 +143,7 @@ export function findLagging({ before }: Pick<PreviewContext, "before">, id: stri
   const status = peekResource(before, ClusterMachineConfigStatus, id);
   const data = peekResource(before, ClusterMachineConfig, id)?.spec.data;
   if (!status?.spec.redactedCurrentMachineConfig || !data || isApplied(data, status)) return;
-  const isReceiving = ANNOTATION_APPLYING_SHA256 in status.metadata.annotations;
-  return isReceiving ? undefined : status;
+  return status.spec.applyingSha256 ? undefined : status;
 }
 
 /** Returns a hash of a member's configuration inputs, or `undefined` if none of them changes. */

@@ -21,11 +21,7 @@ import { Reboot } from "../../../proto/gen/batuta/preview_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
-import {
-  ANNOTATION_APPLYING_SHA256,
-  ANNOTATION_CONFIG_TRIAL,
-  LABEL_NODE_NAME,
-} from "../../../resources/labels.ts";
+import { LABEL_NODE_NAME } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import { changedSettings, needsRebootByServer } from "../../../talos/config/effects/settings.ts";
@@ -43,10 +39,8 @@ export interface DryRunResult {
 const TIMEOUT_MS = 5_000;
 
 function isAtRest(state: StateView, { metadata: { id } }: Member): boolean {
-  const marks = state.peek(refOf(ClusterMachineConfigStatus, id))?.metadata.annotations;
-  if (!marks || ANNOTATION_CONFIG_TRIAL in marks || ANNOTATION_APPLYING_SHA256 in marks) {
-    return false;
-  }
+  const applied = peekResource(state, ClusterMachineConfigStatus, id)?.spec;
+  if (!applied || applied.trial || applied.applyingSha256) return false;
   return peekResource(state, ClusterMachineStatus, id)?.spec.ready === true;
 }
 

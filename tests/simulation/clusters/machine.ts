@@ -13,7 +13,6 @@ import { type Content, peekResource, putResource, removeResource } from "../../.
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import {
-  ANNOTATION_SESSION_BOOT,
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
   LABEL_MACHINE_SET,
@@ -144,9 +143,8 @@ export class SimulatedMachine {
     });
     if (power === "on") await this.#reportCopies(state);
     await this.#put(state, TalosSessionStatus, {
-      spec: { connected: power === "on" },
+      spec: { connected: power === "on", boot },
       labels: role === undefined ? {} : { [LABEL_CLUSTER]: role.cluster },
-      annotations: { [ANNOTATION_SESSION_BOOT]: boot },
     });
   }
 

@@ -32,11 +32,7 @@ import { faultyState } from "../../../cosi/testing_faults.ts";
 import { type Content, listResources, putResource } from "../../../cosi/typed.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
-import {
-  ANNOTATION_SESSION_BOOT,
-  LABEL_CACHED_MACHINE,
-  LABEL_CLUSTER,
-} from "../../../resources/labels.ts";
+import { LABEL_CACHED_MACHINE, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine as MachineResource } from "../../../resources/machine/machine.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
@@ -220,9 +216,8 @@ export class World {
       labels: { [LABEL_CACHED_MACHINE]: id },
     });
     await this.put(TalosSessionStatus, id, {
-      spec: { connected },
+      spec: { connected, boot },
       labels: { [LABEL_CLUSTER]: CLUSTER },
-      annotations: { [ANNOTATION_SESSION_BOOT]: boot },
     });
   }
 }

@@ -3,17 +3,14 @@
 /** The progress of machines that join or leave a cluster: creation, scaling and deletion. @module */
 
 import { instantMs, type Resource, writtenMs } from "../../../cosi/resource.ts";
+import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
 import { isDetaching, isImporting } from "../../../resources/cluster/adoption.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import {
-  ANNOTATION_ETCD_HEALTH,
-  ANNOTATION_REMOVAL_STEP,
-  ANNOTATION_WAS_READY,
-} from "../../../resources/labels.ts";
+import { ANNOTATION_ETCD_HEALTH, ANNOTATION_WAS_READY } from "../../../resources/labels.ts";
 import { count } from "../../core/text/format.ts";
 import { isControlPlane, machineAt, type ProgressFacts, taskStartMs } from "./facts.ts";
 import { DONE, type Operation, type Position, stepsOf, summarize } from "./operation.ts";
@@ -118,18 +115,17 @@ const REMOVAL_STEPS = [
 const DELETION_STEPS = stepsOf("Preparing", "Wiping", "Deleted");
 
 /** For each stored step: its index in a removal, its index in a deletion, and its description. */
-const REMOVAL_POSITIONS = new Map<string, readonly [number, number, string]>([
-  ["cordon", [0, 0, "cordoning the node"]],
-  ["drain", [0, 0, "evicting pods"]],
-  ["etcd", [1, 0, "removing the member"]],
-  ["reset", [2, 1, "erasing the disk and rebooting"]],
-  ["node", [3, 2, "deleting the node"]],
-  ["end", [3, 2, "finishing"]],
+const REMOVAL_POSITIONS = new Map<RemovalStep, readonly [number, number, string]>([
+  [RemovalStep.CORDON, [0, 0, "cordoning the node"]],
+  [RemovalStep.DRAIN, [0, 0, "evicting pods"]],
+  [RemovalStep.ETCD, [1, 0, "removing the member"]],
+  [RemovalStep.RESET, [2, 1, "erasing the disk and rebooting"]],
+  [RemovalStep.NODE, [3, 2, "deleting the node"]],
+  [RemovalStep.END, [3, 2, "finishing"]],
 ]);
 
 function leavePosition(member: Member, isDeletion: boolean): Position {
-  const [name = ""] = member.metadata.annotations[ANNOTATION_REMOVAL_STEP]?.split(" ") ?? [];
-  const [inRemoval, inDeletion, text] = REMOVAL_POSITIONS.get(name) ?? [];
+  const [inRemoval, inDeletion, text] = REMOVAL_POSITIONS.get(member.spec.removalStep) ?? [];
   const step = isDeletion ? inDeletion : inRemoval;
   if (step === undefined) return { state: "waiting", step: 0 };
   return { state: "active", step, text };

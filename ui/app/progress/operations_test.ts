@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { EtcdRecoveryStatusSpec_Phase as Restore } from "../../../proto/gen/batuta/recovery_pb.ts";
 import {
   MachineUpgradeSpec_Standing as UpgradeState,
@@ -15,7 +16,9 @@ import {
 } from "../../../proto/gen/omni/specs_pb.ts";
 import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery_status.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
 import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
@@ -23,7 +26,6 @@ import {
   ANNOTATION_ETCD_HEALTH,
   ANNOTATION_IMPORT_IN_PROGRESS,
   ANNOTATION_MANIFEST_STEP,
-  ANNOTATION_REMOVAL_STEP,
   ANNOTATION_WAS_READY,
 } from "../../../resources/labels.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
@@ -93,13 +95,16 @@ Deno.test("scaling to 500 machines counts those of the request, ready or not yet
 });
 
 Deno.test("a removal and a deletion follow the stored step of each machine", () => {
-  const leaving = (id: string, step?: string) =>
-    machineOf(id, "ready", step ? { [ANNOTATION_REMOVAL_STEP]: `${step} 2026-01-01` } : {}, {
-      phase: "tearingDown",
-      version: 2,
-      updated: at(7_000),
-    });
-  const all = [...RUNNING, ...leaving("cp3", "etcd"), ...leaving("w2", "reset"), ...leaving("w3")];
+  const leaving = (id: string, removalStep = RemovalStep.NONE) => [
+    resourceOf(MachineSetNode, id, {}, { phase: "tearingDown", version: 2, updated: at(7_000) }),
+    resourceOf(ClusterMachineStatus, id, { ready: true, configUpToDate: true, removalStep }),
+  ];
+  const all = [
+    ...RUNNING,
+    ...leaving("cp3", RemovalStep.ETCD),
+    ...leaving("w2", RemovalStep.RESET),
+    ...leaving("w3"),
+  ];
   const [removal, ...others] = listOperations(factsOf(all));
   deepStrictEqual([removal?.summary, removal?.startedMs, others], [
     "3 machines remaining",

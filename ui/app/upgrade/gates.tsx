@@ -18,7 +18,6 @@ import { withNames } from "../../../resources/cluster/upgrade_summary.ts";
 import { preCheckEnforcement } from "../../../resources/cluster/upgrade_request.ts";
 import { KubernetesHealthCheck } from "../../../resources/kubernetes/kubernetes_health_check.ts";
 import { KubernetesHealthCheckStatus } from "../../../resources/kubernetes/kubernetes_health_check_status.ts";
-import { ANNOTATION_HELD_BY } from "../../../resources/labels.ts";
 import { UpgradeRollout } from "../../../resources/talos/upgrade_rollout.ts";
 import { useCall } from "../../core/hooks/call.ts";
 import { Card } from "../../core/parts/card.tsx";
@@ -96,7 +95,7 @@ export function Gates({ cluster, view, wanted }: GatesProps) {
                   "Blocked by",
                   withNames(
                     view,
-                    gates(UpgradeRollout).get(id)?.metadata.annotations[ANNOTATION_HELD_BY] ?? "",
+                    gates(UpgradeRollout).get(id)?.spec.heldBy ?? "",
                   ),
                 ],
               ]}
