@@ -40,6 +40,7 @@ import { findHold } from "../../resources/maintenance/hold.ts";
 import { allocationOf } from "../../resources/cluster/set_allocation.ts";
 import { msOf } from "../cluster/instant.ts";
 import { clusterLockOf } from "../rollout/slot_state.ts";
+import { OBSERVED_SOURCES } from "../talos/observed.ts";
 import {
   type AllocationFacts,
   countMissing,
@@ -68,6 +69,7 @@ const INPUTS = {
   recovery: parent(EtcdRecoveryStatus, LABEL_CLUSTER),
   bootstrap: parent(ClusterBootstrapStatus, LABEL_CLUSTER),
   health: HEALTH_SOURCES,
+  observed: OBSERVED_SOURCES,
   current: one(MachineSetAllocation),
   ...CANDIDATE_INPUTS,
 };
@@ -85,13 +87,9 @@ export interface AllocationPorts extends HealthPorts {
 
 const SETTLE_MS = 1_500;
 
-/** After a server restart, machines have this time to reconnect, in ms. */
-const RECONNECT_MS = 60_000;
-
 /** Creates the controller that scales machine sets. */
 export function machineSetNodeController(ports: AllocationPorts): Controller {
   const gate = createHealthGate(ports);
-  const startedMs = ports.clock.nowMs();
   return defineController({
     name: "cluster.MachineSetNodeController",
     primary: MachineSet,
@@ -100,12 +98,10 @@ export function machineSetNodeController(ports: AllocationPorts): Controller {
     // Two sets must not allocate the same machine.
     concurrency: 1,
     gather: async (set, reader, { inputs, signal }) => {
-      const isStarting = ports.clock.nowMs() - startedMs < RECONNECT_MS;
-      const restartedMs = isStarting ? startedMs : undefined;
-      const facts = await gatherAllocationFacts(set, inputs, reader, { ...ports, restartedMs });
+      const facts = await gatherAllocationFacts(set, inputs, reader, ports);
       const hasEtcd = facts.hasEtcd && isControlPlane(set.metadata) &&
         set.metadata.phase === "running";
-      const checking = { hasEtcd, isStarting, gate, reader, signal };
+      const checking = { hasEtcd, gate, reader, signal };
       const members = await withHealth(facts.members, checking);
       return { ...facts, members };
     },
@@ -134,12 +130,10 @@ async function gatherAllocationFacts(
   set: Resource<typeof MachineSet>,
   inputs: FactsOf<typeof INPUTS>,
   reader: ReaderOf<typeof INPUTS>,
-  { clock, settleMs = SETTLE_MS, restartedMs }: AllocationPorts & {
-    readonly restartedMs: number | undefined;
-  },
+  { clock, settleMs = SETTLE_MS }: AllocationPorts,
 ): Promise<AllocationFacts> {
   const { nodes, machines, statuses, cluster, bootstrap, current } = inputs;
-  const members = setMembersOf(nodes, machines, statuses, restartedMs);
+  const members = setMembersOf(nodes, machines, statuses);
   const lock = clusterLockOf(cluster?.metadata) ?? recoveryLockOf(inputs.recovery);
   const demand = await findDemand(set, reader);
   const count = lock === undefined ? countMissing(set, members) : 0;

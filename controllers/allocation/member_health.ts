@@ -2,8 +2,10 @@
 
 /** Runs the health gate on the machines that take over from a leaving machine. @module */
 
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { type Check, mayServeApi } from "../health/checks.ts";
 import type { HealthGate, HealthReader } from "../health/gate.ts";
+import { findUnobserved } from "../talos/observed.ts";
 import type { SetMember } from "./members.ts";
 import { replacementsOf } from "./replacements.ts";
 
@@ -17,8 +19,6 @@ const BATCH = 16;
 export interface Checking {
   /** The set has the cluster's etcd members. */
   readonly hasEtcd: boolean;
-  /** The server has just started, so machines may still be reconnecting. */
-  readonly isStarting: boolean;
   readonly gate: HealthGate;
   readonly reader: HealthReader;
   readonly signal: AbortSignal;
@@ -27,13 +27,15 @@ export interface Checking {
 /** Adds health to the members. Nothing is checked unless a machine is about to leave. */
 export async function withHealth(
   members: readonly SetMember[],
-  { hasEtcd, isStarting, gate, reader, signal }: Checking,
+  { hasEtcd, gate, reader, signal }: Checking,
 ): Promise<readonly SetMember[]> {
   const removed = hasEtcd ? members.filter(({ membership }) => membership === "removed") : [];
   const ready = replacementsOf(members).flatMap(({ successor }) =>
     successor?.isReady ? [successor] : []
   );
   if (removed.length + ready.length === 0) return members;
+  const cluster = removed[0]?.node.metadata.labels[LABEL_CLUSTER];
+  const unobserved = cluster === undefined ? [] : await findUnobserved(reader, cluster);
   const leavers = new Map(
     await Promise.all(
       removed.map(async ({ id }) => [id, await gate.inspect(id, reader, signal)] as const),
@@ -61,7 +63,7 @@ export async function withHealth(
       healthGateReason: verdicts.get(member.id)?.reason ?? "it has not been checked yet",
       ...(findings && hasSession ? { servesApi: mayServeApi(findings) } : {}),
       // A machine that was never ready, for example without a CNI, may still serve the API.
-      ...(findings && !hasSession && isStarting && member.isConnected ? { servesApi: true } : {}),
+      ...(findings && !hasSession && unobserved.includes(member.id) ? { servesApi: true } : {}),
     };
   });
 }

@@ -2,7 +2,7 @@
 
 /** Describes the machines of a machine set, and orders them for scale-down. @module */
 
-import { instantMs, type Resource } from "../../cosi/resource.ts";
+import type { Resource } from "../../cosi/resource.ts";
 import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import type { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import type { MachineSet } from "../../resources/cluster/machine_set.ts";
@@ -12,7 +12,6 @@ import {
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_MAY_LEAVE,
   ANNOTATION_REPLACE,
-  ANNOTATION_WAS_READY,
   LABEL_CONNECTED,
 } from "../../resources/labels.ts";
 import { etcdFaultOf, isEtcdMember } from "../cluster/etcd_health.ts";
@@ -37,16 +36,11 @@ export interface SetMember {
   readonly servesApi?: boolean;
 }
 
-/** After a restart, the server records within this time that a machine has no session, in ms. */
-const FIRST_STATUS_MS = 10_000;
-
 /** Joins the nodes of a set with their machines and statuses. */
 export function setMembersOf(
   nodes: readonly Resource<typeof MachineSetNode>[],
   machines: readonly Resource<typeof ClusterMachine>[],
   statuses: readonly Resource<typeof ClusterMachineStatus>[],
-  /** The server's start time; set only while machines may still be reconnecting. */
-  restartedMs?: number,
 ): SetMember[] {
   const phases = new Map(machines.map(({ metadata }) => [metadata.id, metadata.phase]));
   const statusById = new Map(statuses.map((status) => [status.metadata.id, status]));
@@ -59,24 +53,11 @@ export function setMembersOf(
       node,
       membership: phase === "running" ? "staying" : mayLeave ? "leaving" : "removed",
       isConnected: status !== undefined && LABEL_CONNECTED in status.metadata.labels,
-      isReady: status?.spec.ready === true || isReconnecting(status, restartedMs),
+      isReady: status?.spec.ready === true,
       isLocked: ANNOTATION_MACHINE_LOCKED in annotations,
       etcd: etcdOf(status),
     };
   });
-}
-
-/** A machine that has been silent only since the server restarted must not be treated as broken. */
-function isReconnecting(
-  status: Resource<typeof ClusterMachineStatus> | undefined,
-  restartedMs: number | undefined,
-): boolean {
-  if (status === undefined || restartedMs === undefined) return false;
-  const { labels, annotations } = status.metadata;
-  return LABEL_CONNECTED in labels && ANNOTATION_WAS_READY in annotations &&
-    status.spec.silentSince !== undefined &&
-    Math.abs(instantMs(status.spec.silentSince) - restartedMs) < FIRST_STATUS_MS &&
-    msOf(status.metadata.created) < restartedMs;
 }
 
 function etcdOf(status: Resource<typeof ClusterMachineStatus> | undefined): SetMember["etcd"] {

@@ -57,6 +57,7 @@ import {
   ownApiServer,
 } from "./kubernetes_target.ts";
 import { type HealthFacts, healthOf, type MachineHealth, SILENCE_MS } from "./machine_health.ts";
+import { isObserved } from "../talos/observed.ts";
 
 const INPUTS = {
   machine: one(Machine),
@@ -100,7 +101,7 @@ export function clusterMachineStatusController(
     output: ClusterMachineStatus,
     plansTeardown: true,
     keepsPrimary: false,
-    // A restart ends every session, and the grace period counts from then.
+    // A restart ends every session, and with it the evidence of etcd's health.
     isEager: true,
     // Talos is ready while it has no static pod at all, so a control plane's API server is asked.
     gather: async ({ metadata: { labels } }, reader, { inputs, signal }) => {
@@ -205,7 +206,7 @@ function annotationsOf(
       [ANNOTATION_NOT_READY_REASON]: reason.message,
       [ANNOTATION_NOT_READY_CODE]: reason.code,
     }),
-    ...(isControlPlane ? { [ANNOTATION_ETCD_HEALTH]: etcdHealthOf(facts) } : {}),
+    ...(isControlPlane ? { [ANNOTATION_ETCD_HEALTH]: etcdHealthOf(facts, isObserved(facts)) } : {}),
   };
 }
 

@@ -116,6 +116,25 @@ Deno.test("planClusterMachineStatus() is not ready after the Talos API timeout",
   strictEqual(after.etcd, "the machine is unreachable");
 });
 
+Deno.test("planClusterMachineStatus() keeps the stored readiness until the machine is observed", () => {
+  const after = (facts: Partial<ClusterMachineStatusFacts>, ready = true) => {
+    const current = fakeResource(ClusterMachineStatus, "m", { ready });
+    const queued = { live: undefined, session: undefined, silentMs: 600_000, silentSinceMs: 1 };
+    const status = statusOf({ ...queued, current, ...facts });
+    return [status.ready, status.waiting?.code, status.etcd];
+  };
+  const failed = (reconnecting: boolean) => ({
+    session: fakeResource(TalosSessionStatus, "m", { lastError: "no answer", reconnecting }),
+  });
+  const [unknown, down] = ["the health of etcd is not known yet", "the machine is unreachable"];
+  deepStrictEqual(after({}), [true, undefined, unknown]);
+  deepStrictEqual(after(failed(true)), [true, undefined, unknown]);
+  deepStrictEqual(after({}, false), [false, "WaitingForMachineData", unknown]);
+  deepStrictEqual(after(failed(false)), [false, "TalosAPIUnreachable", down]);
+  const machine = fakeResource(Machine, "m", { connected: false });
+  deepStrictEqual(after({ machine }), [false, "MachineDisconnected", down]);
+});
+
 Deno.test("planClusterMachineStatus() lets an old report keep a machine ready, not make it ready", () => {
   // The event that reported the machine as not ready was lost.
   const after = (ready: boolean) => {

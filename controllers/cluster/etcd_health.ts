@@ -38,8 +38,12 @@ export interface EtcdHealthFacts {
 }
 
 /** Returns the value of a control plane's etcd health annotation. */
-export function etcdHealthOf({ identity, live, etcd }: EtcdHealthFacts): EtcdHealth {
+export function etcdHealthOf(
+  { identity, live, etcd }: EtcdHealthFacts,
+  isObserved: boolean,
+): EtcdHealth {
   if ((identity?.spec.etcdMemberId ?? 0n) === 0n) return NO_MEMBER;
+  if (!isObserved) return "the health of etcd is not known yet";
   if (live === undefined) return "the machine is unreachable";
   if (etcd?.spec.running !== true) return "etcd is not running";
   if (etcd.spec.unknown) return "the health of etcd is not known yet";

@@ -6,7 +6,7 @@
  * The live status counts while the Talos API is reachable. After the session ends, the last report
  * counts for a short grace period, because the session may reconnect; then the machine is not
  * ready. An old report can keep a machine ready but never make it ready, because a later event may
- * have been lost.
+ * have been lost. After a server start, a ready machine stays ready until it is observed.
  *
  * @module
  */
@@ -22,6 +22,7 @@ import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { MachineReason } from "../../resources/reasons/machine.ts";
 import type { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import type { LiveStatus } from "../talos/live_status.ts";
+import { isObserved } from "../talos/observed.ts";
 
 /** The inputs of a machine's readiness. */
 export interface HealthFacts {
@@ -81,6 +82,10 @@ export function healthOf(facts: HealthFacts): MachineHealth {
   if (health.stage !== Stage.RUNNING || status?.ready !== true) {
     const ofStage = unmet.length === 0 ? STAGE_REASONS[health.stage] : undefined;
     return { ...health, reason: ofStage ?? MachineReason.MachineNotReady(unmet.join("; ")) };
+  }
+  if (!isObserved(facts)) {
+    if (current?.spec.ready) return { ...health, isReady: true };
+    return { ...health, reason: MachineReason.WaitingForMachineData("status") };
   }
   if (live === undefined && (silentMs >= SILENCE_MS || current?.spec.ready === false)) {
     return { ...health, reason: MachineReason.TalosAPIUnreachable(session?.spec.lastError) };

@@ -33,6 +33,7 @@ import type { TalosTarget } from "../../talos/target.ts";
 import { sizeOf } from "../../resources/cluster/set_allocation.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
 import { type DrainPolicy, drainPolicy, type NodeReference } from "../drain/drain.ts";
+import { OBSERVED } from "../talos/observed.ts";
 import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
 import { MERGED_ANNOTATIONS } from "../upgrade/merged_annotations.ts";
 
@@ -49,6 +50,7 @@ export const REMOVAL_INPUTS = {
   // The etcd member ID and the node name are needed until the removal ends.
   identity: held(ClusterMachineIdentity),
   session: one(TalosSessionStatus),
+  isObserved: OBSERVED,
   peers: OTHER_TARGETS,
   ...KUBERNETES_TARGET_INPUTS,
 };
@@ -56,8 +58,8 @@ export const REMOVAL_INPUTS = {
 /** The inputs of a removal, in addition to the machine's configuration status. */
 export interface RemovalFacts {
   readonly nowMs: number;
-  /** The time since the server started. */
-  readonly uptimeMs: number;
+  /** The machine has been observed since the server started. */
+  readonly isObserved: boolean;
   /** The user has forced the removal with a NodeForceDestroyRequest. */
   readonly isForced: boolean;
   /** The cluster leaves this server and keeps running, so the machine must not be touched. */
@@ -137,8 +139,6 @@ export interface LeaveEtcd {
 export interface RemovalSources {
   readonly clock: Pick<Clock, "nowMs">;
   readonly kubernetes: Pick<KubernetesApi, "listLeavingPods">;
-  /** When the server started. */
-  readonly startedMs: number;
 }
 
 /** Reads the inputs of a removal. */
@@ -149,12 +149,12 @@ export async function gatherRemovalFacts(
     readonly boot: string;
   },
   reader: ReaderOf<typeof REMOVAL_INPUTS>,
-  { clock, kubernetes, startedMs }: RemovalSources,
+  { clock, kubernetes }: RemovalSources,
   options: CallOptions,
 ): Promise<RemovalFacts> {
   const { labels } = machine.metadata;
   const clusterId = labels[LABEL_CLUSTER] ?? "";
-  const { forced, cluster, set, session, identity, choices } = await readInputs(
+  const { forced, cluster, set, session, identity, choices, isObserved } = await readInputs(
     REMOVAL_INPUTS,
     machine,
     reader,
@@ -175,7 +175,7 @@ export async function gatherRemovalFacts(
   };
   return {
     nowMs: clock.nowMs(),
-    uptimeMs: clock.nowMs() - startedMs,
+    isObserved,
     isForced: forced !== undefined,
     isDetached: cluster === undefined
       ? current?.spec.importCheck !== undefined

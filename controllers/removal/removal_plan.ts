@@ -34,9 +34,6 @@ import { describeForceRemoval, OPERATOR_TIMEOUT_MS, withTimeoutNotice } from "..
 /** The requeue interval, in ms; a watch event usually comes first. */
 const REQUEUE_MS = 10_000;
 
-/** Time for a machine to get a session again after a server restart, in ms. */
-const RECONNECT_MS = 60_000;
-
 /** If the Node cannot be deleted within this time, it is left in Kubernetes. */
 const REMOVE_NODE_MS = 3 * 60_000;
 
@@ -100,7 +97,7 @@ export function planRemoval(
   const store = (changes: Partial<MachineRemoval>) =>
     kept(machine, current, { removal: { ...progress, ...changes } });
   const since = timestampFromMs(removal.nowMs);
-  if (isReconnecting(facts, removal)) {
+  if (isReconnecting(removal)) {
     const waiting = RemovalReason.WaitingForReconnect();
     return { ...keep, waiting, retryAfterMs: REQUEUE_MS };
   }
@@ -130,9 +127,9 @@ export function planRemoval(
  * After a server restart a machine without a session may be healthy. Treating it as dead would skip
  * its drain and remove its etcd member without a leadership transfer.
  */
-function isReconnecting({ isConnected, stage }: ConfigStatusFacts, removal: RemovalFacts): boolean {
-  const { uptimeMs, isForced, isClusterLeaving, node, etcd } = removal;
-  return isConnected && stage === undefined && uptimeMs < RECONNECT_MS && !isForced &&
+function isReconnecting(removal: RemovalFacts): boolean {
+  const { isObserved, isForced, isClusterLeaving, node, etcd } = removal;
+  return !isObserved && !isForced &&
     !isClusterLeaving && (node !== undefined || etcd !== undefined);
 }
 

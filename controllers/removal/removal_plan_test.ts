@@ -68,7 +68,7 @@ function decide({ at, resetAgo, resetIn = "boot-2", sha256 = "hash", ...more }: 
   };
   const removal: RemovalFacts = {
     nowMs: NOW_MS,
-    uptimeMs: 3_600_000,
+    isObserved: true,
     isForced: false,
     isClusterLeaving: false,
     isAuthenticated: true,
@@ -370,10 +370,10 @@ Deno.test("planRemoval() drains the pods of the first list, within the drain tim
 
 Deno.test("planRemoval() waits for a machine to reconnect after a server restart", () => {
   const facts = { stage: undefined };
-  const after = (uptimeMs: number) =>
-    walk({ facts, removal: { node: NODE, etcd: ETCD, isAuthenticated: false, uptimeMs } });
-  deepStrictEqual(after(10_000), []);
-  deepStrictEqual(after(61_000), ["leaveEtcd"]);
+  const after = (isObserved: boolean) =>
+    walk({ facts, removal: { node: NODE, etcd: ETCD, isAuthenticated: false, isObserved } });
+  deepStrictEqual(after(false), []);
+  deepStrictEqual(after(true), ["leaveEtcd"]);
   const draining = { removal: { node: NODE, pods: [POD] }, stored: LISTED, facts };
   strictEqual(decide({ at: ["drain", 20], ...draining }).does, "evict");
 });

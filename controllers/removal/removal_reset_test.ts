@@ -31,7 +31,7 @@ function startReset() {
       target: { machineId: "m", address: "fdae::2", boot },
     }, {
       nowMs: START_MS + seconds * 1_000,
-      uptimeMs: 3_600_000,
+      isObserved: true,
       isForced: false,
       isClusterLeaving: true,
       isAuthenticated: stage === RUNNING,

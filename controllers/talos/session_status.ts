@@ -22,6 +22,8 @@ export interface SessionHealth {
   readonly lastError: string;
   /** The machine refused the credentials. */
   readonly credentialsRefused: boolean;
+  /** No attempt has succeeded since the server started, but the tunnel may still be coming up. */
+  readonly reconnecting: boolean;
   /** The Go architecture name, for example `amd64`; empty until the machine has reported it. */
   readonly architecture: string;
 }

@@ -39,8 +39,7 @@ export const RemovalReason = defineReasons({
     severity: "progress",
     message: "the server has restarted, and the machine has not reconnected yet",
     description:
-      "For a minute after a server restart, a machine without a session is not treated " +
-      "as dead.",
+      "A machine is not treated as dead before the restarted server has tried to reach it.",
     nextStep: "Batuta continues automatically.",
   },
   RemovingMachine: {

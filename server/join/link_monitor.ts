@@ -23,11 +23,8 @@ import { peekResource, replaceResource } from "../../cosi/typed.ts";
  */
 export const PEER_SILENT_MS = 49_000;
 
-/**
- * After a start, a peer without a handshake keeps its stored status for this long after another
- * peer's first handshake: the handshakes of a large fleet can take longer than `PEER_SILENT_MS`.
- */
-const RECONNECT_GRACE_MS = 30_000;
+/** After a start, the fleet has reconnected once no first handshake has arrived for this long. */
+const HANDSHAKE_GAP_MS = 30_000;
 
 /** The polling interval for all peers, in ms. It grows above 5,000 peers, to use 1% of a core. */
 const POLL_INTERVAL = { leastMs: 10_000, perPeerMs: 2 };
@@ -73,14 +70,13 @@ export function createLinkMonitor({ state, peers, clock }: LinkMonitorOptions): 
   const heard = new Map<string, PeerActivity>();
   let peerCount = 0;
   let isFirst = true;
-  // Talos redials only after 10 s, so silence since the server's start counts like any other.
-  let graceUntilMs = startMs + PEER_SILENT_MS;
+  let lastReturnMs = -Infinity;
   let nap = new AbortController();
   const everyMs = (): number =>
     Math.max(POLL_INTERVAL.leastMs, peerCount * POLL_INTERVAL.perPeerMs);
   const note = (id: string, peer: PeerStats, nowMs: number): Promise<void> | undefined => {
     if (peer.lastHandshakeMs > 0 && !heard.get(id)?.lastHandshakeMs && !admitted.has(id)) {
-      graceUntilMs = Math.max(graceUntilMs, peer.lastHandshakeMs + RECONNECT_GRACE_MS);
+      lastReturnMs = Math.max(lastReturnMs, peer.lastHandshakeMs);
     }
     const last = listen(heard, id, peer, nowMs);
     const connected = isUp(peer, nowMs) && nowMs - last.atMs < PEER_SILENT_MS;
@@ -90,8 +86,12 @@ export function createLinkMonitor({ state, peers, clock }: LinkMonitorOptions): 
       const { spec } = peekResource(state, Link, id) ?? {};
       if (spec?.connected && spec.nodePublicKey === peer.publicKey) expected.delete(id);
     }
-    const isStarting = nowMs < Math.min(graceUntilMs, startMs + PEER_DOWN_MS);
-    if (isStarting && peer.lastHandshakeMs === 0 && !admitted.has(id)) return undefined;
+    // A stored status stands until the peer is observed. Its silence counts from when it was added
+    // to the device, and proves less while the handshakes of other peers still arrive.
+    const silenceMs = nowMs - lastReturnMs < HANDSHAKE_GAP_MS ? PEER_DOWN_MS : PEER_SILENT_MS;
+    const isObserved = peer.lastHandshakeMs > 0 || admitted.has(id) ||
+      nowMs - last.addedMs >= silenceMs;
+    if (!isObserved) return undefined;
     const link = state.peek(refOf(Link, id));
     if (link === undefined) return undefined;
     const isChecked = last.link === link.metadata && last.connected === connected &&
@@ -167,6 +167,8 @@ export function createLinkMonitor({ state, peers, clock }: LinkMonitorOptions): 
 /** The polled statistics of one peer key. */
 interface PeerActivity {
   readonly publicKey: string;
+  /** When a poll first found the peer on the device. */
+  readonly addedMs: number;
   receivedBytes: number;
   /** When the received byte count last changed. */
   atMs: number;
@@ -188,7 +190,7 @@ function listen(
   const { publicKey, receivedBytes, lastHandshakeMs } = peer;
   let last = heard.get(id);
   if (last?.publicKey !== publicKey) {
-    const unchecked = { link: undefined, connected: false, endpoint: "" };
+    const unchecked = { link: undefined, connected: false, endpoint: "", addedMs: nowMs };
     heard.set(id, last = { publicKey, receivedBytes, atMs: nowMs, lastHandshakeMs, ...unchecked });
   }
   if (last.receivedBytes !== receivedBytes) last.atMs = nowMs;

@@ -179,8 +179,10 @@ Deno.test("a machine stays connected after a server restart until it can have re
     await fixture.look();
     return peekResource(state, Link, ID)?.spec.connected;
   };
-  strictEqual(await isConnectedAfter(48_999), true);
-  strictEqual(await isConnectedAfter(49_000), false);
+  // The peer waited for five minutes to be added to the device.
+  strictEqual(await isConnectedAfter(300_000), true);
+  strictEqual(await isConnectedAfter(348_999), true);
+  strictEqual(await isConnectedAfter(349_000), false);
 });
 
 /** Polls every 10 s after a restart. Returns when a machine without a handshake is disconnected. */
@@ -189,6 +191,7 @@ async function secondsUntilDisconnected(othersReconnectForS: number): Promise<nu
   const { state, stats, time, look } = fixture;
   await putResource(state, Link, { id: ID, spec: { nodePublicKey: "key-1", connected: true } });
   stats.set(ID, peer("key-1", 0));
+  await look();
   for (let seconds = 10;; seconds += 10) {
     time.nowMs = START_MS + seconds * 1000;
     if (seconds <= othersReconnectForS) {

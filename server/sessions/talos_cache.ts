@@ -8,6 +8,7 @@
  * @module
  */
 
+import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../base/clock.ts";
 import { codeOf, formatError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
@@ -54,7 +55,13 @@ const STARTS = { atOnce: 128, burst: 16, timeoutMs: 10_000, laterMs: 120_000 };
 
 const BACKOFF = { initialMs: 1_000, maximumMs: 60_000 };
 
-/** Creates a mirror without any sessions. */
+/**
+ * After a start, an attempt proves a machine unreachable only if it began this long after the
+ * machine's first attempt, in ms. Behind NAT the tunnel needs a keepalive (25 s) and a rekey (15 s).
+ */
+const TUNNEL_RETURN_MS = 40_000;
+
+/** Creates a cache without any sessions. */
 export function createTalosCache(options: TalosCacheOptions): TalosCache {
   const following = new Map<string, Following>();
   const ending = new Map<string, Promise<void>>();
@@ -82,16 +89,19 @@ export function createTalosCache(options: TalosCacheOptions): TalosCache {
       const present = following.get(target.machineId);
       if (present !== undefined && canReuseSession(present.target, target)) {
         const isSettled = hasSameCredentials(present.target, target) ||
-          health.isConnected(target.machineId);
+          health.get(target.machineId)?.connected;
         present.target = target;
         // A machine that does not answer may need the new credentials.
         if (isSettled) return;
       }
       const before = end(target.machineId);
-      const isNewBoot = (health.bootOf(target.machineId) ?? target.boot) !== target.boot;
+      const last = health.get(target.machineId);
+      const isNewBoot = (last?.boot ?? target.boot) !== target.boot;
       // A missing entry means the same, and triggers no controller when thousands reconnect after a
       // restart.
-      if (health.has(target.machineId)) health.put(target.machineId, unknownOf(target));
+      if (last !== undefined) {
+        health.put(target.machineId, { ...unknownOf(target), reconnecting: last.reconnecting });
+      }
       const stop = new AbortController();
       const entry: Following = { target, isNewBoot, stop, ended: Promise.resolve() };
       // Wait for the old session to end, so that it cannot write after the new one has started.
@@ -129,10 +139,13 @@ async function followMachine(
 ): Promise<void> {
   const { clock, log } = options;
   const { isNewBoot, stop: { signal } } = following;
+  let firstMs: number | undefined;
   for (let attempt = 1; !signal.aborted; attempt++) {
     const endStart = await starts.begin(signal, { group: following.target.credentials?.ca });
     const { target } = following;
     const { machineId } = target;
+    firstMs ??= clock.nowMs();
+    const isEarly = Math.abs(clock.nowMs() - firstMs) < TUNNEL_RETURN_MS;
     try {
       signal.throwIfAborted();
       await followSession(target, { options, copies, starts, isNewBoot, signal }, (told) => {
@@ -145,7 +158,9 @@ async function followMachine(
       if (signal.aborted) return;
       const credentialsRefused = isRefusal(error);
       const lastError = formatError(error);
-      health.put(machineId, { ...unknownOf(target), lastError, credentialsRefused });
+      const reconnecting = isEarly && !credentialsRefused &&
+        health.get(machineId)?.reconnecting !== false;
+      health.put(machineId, { ...unknownOf(target), lastError, credentialsRefused, reconnecting });
       log.debug("machine session ended", { machine: machineId, attempt, error });
     } finally {
       endStart();
@@ -162,6 +177,7 @@ function unknownOf({ boot }: TalosTarget): SessionHealth {
     isAuthenticated: false,
     lastError: "",
     credentialsRefused: false,
+    reconnecting: false,
     architecture: "",
   };
 }
@@ -185,17 +201,9 @@ function createHealthBoard() {
   const observers = new Set<(id: string) => void>();
   const changed = (id: string): void => observers.forEach((observer) => observer(id));
   return {
-    has: (id: string): boolean => board.has(id),
-    bootOf: (id: string): string | undefined => board.get(id)?.boot,
-    isConnected: (id: string): boolean => board.get(id)?.connected ?? false,
+    get: (id: string): SessionHealth | undefined => board.get(id),
     put: (id: string, value: SessionHealth): void => {
-      const before = board.get(id);
-      const isSame = before?.boot === value.boot && before.connected === value.connected &&
-        before.isAuthenticated === value.isAuthenticated &&
-        before.lastError === value.lastError &&
-        before.credentialsRefused === value.credentialsRefused &&
-        before.architecture === value.architecture;
-      if (isSame) return;
+      if (isDeepStrictEqual(board.get(id), value)) return;
       board.set(id, value);
       changed(id);
     },

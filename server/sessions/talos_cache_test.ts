@@ -16,7 +16,7 @@ const TARGET: TalosTarget = { machineId: "m", address: "fdae::2", boot: "boot-1"
 const ANSWER: TalosVersionReply = { tag: "v1.12.10", arch: "amd64", platform: "metal" };
 
 /** A mirror of fake machines that have only a version, which they report on demand. */
-async function startFixture(failure?: CodedError) {
+async function startFixture(failure?: CodedError, clock = systemClock) {
   const state = await openState({ store: openMemoryStore() });
   const opened: string[] = [];
   const answers: PromiseWithResolvers<TalosVersionReply>[] = [];
@@ -57,7 +57,7 @@ async function startFixture(failure?: CodedError) {
       return answer.promise;
     },
     kinds: [{ namespace: "runtime", type: TalosVersion.type }],
-    clock: systemClock,
+    clock,
     log: silentLogger,
   });
   const stop = new AbortController();
@@ -65,8 +65,9 @@ async function startFixture(failure?: CodedError) {
   const observing = (async () => {
     for await (const observation of mirror.observe({ signal: stop.signal })) {
       if (observation.kind !== "observed") continue;
-      const { boot, connected, credentialsRefused } = observation.value;
-      told.push(`${boot} ${connected ? "up" : credentialsRefused ? "refused" : "down"}`);
+      const { boot, connected, credentialsRefused, reconnecting } = observation.value;
+      const down = reconnecting ? "reconnecting" : "down";
+      told.push(`${boot} ${connected ? "up" : credentialsRefused ? "refused" : down}`);
       notify();
     }
   })();
@@ -122,7 +123,7 @@ Deno.test("a rebooted machine is not connected until its resources are copied ag
 Deno.test("a machine of a foreign cluster is reported as refusing, an unreachable one is not", async () => {
   const causes = {
     refused: new CodedError("unauthenticated", "The machine runs in another cluster"),
-    down: new CodedError("unavailable", "Cannot dial: connection refused"),
+    reconnecting: new CodedError("unavailable", "Cannot dial: connection refused"),
   };
   for (const [expected, cause] of Object.entries(causes)) {
     await using fixture = await startFixture(
@@ -132,4 +133,20 @@ Deno.test("a machine of a foreign cluster is reported as refusing, an unreachabl
     await fixture.until(() => fixture.told.length > 0);
     strictEqual(fixture.told[0], `boot-1 ${expected}`);
   }
+});
+
+Deno.test("a machine is down only after attempts that span the return of its tunnel", async () => {
+  let nowMs = 0;
+  const clock = {
+    nowMs: () => nowMs,
+    sleep: (_ms: number, signal?: AbortSignal) => systemClock.sleep(1, signal),
+  };
+  await using fixture = await startFixture(new CodedError("unavailable", "No route"), clock);
+  // The time before the machine's first attempt does not count.
+  nowMs = 600_000;
+  fixture.mirror.follow(TARGET);
+  await fixture.until(() => fixture.told.length > 0);
+  deepStrictEqual(fixture.told, ["boot-1 reconnecting"]);
+  nowMs += 40_000;
+  await fixture.until(() => fixture.told.at(-1) === "boot-1 down");
 });

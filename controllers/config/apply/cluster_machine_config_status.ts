@@ -187,7 +187,7 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
         machine,
         options.inputs,
         reader,
-        { ...ports, startedMs },
+        ports,
         options,
       ),
     }),

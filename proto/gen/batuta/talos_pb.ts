@@ -17,7 +17,7 @@ import type { Message } from "@bufbuild/protobuf";
  */
 export const file_batuta_talos: GenFile = /*@__PURE__*/
   fileDesc(
-    "ChJiYXR1dGEvdGFsb3MucHJvdG8SBmJhdHV0YSJVChBUYWxvc1Nlc3Npb25TcGVjEg8KB2FkZHJlc3MYASABKAkSDwoHY2x1c3RlchgCIAEoCRIfChdjZXJ0aWZpY2F0ZV9maW5nZXJwcmludBgDIAEoCSKAAQoWVGFsb3NTZXNzaW9uU3RhdHVzU3BlYxIRCgljb25uZWN0ZWQYASABKAgSEgoKbGFzdF9lcnJvchgCIAEoCRIbChNjcmVkZW50aWFsc19yZWZ1c2VkGAMgASgIEhQKDGFyY2hpdGVjdHVyZRgEIAEoCRIMCgRib290GAogASgJYgZwcm90bzM",
+    "ChJiYXR1dGEvdGFsb3MucHJvdG8SBmJhdHV0YSJVChBUYWxvc1Nlc3Npb25TcGVjEg8KB2FkZHJlc3MYASABKAkSDwoHY2x1c3RlchgCIAEoCRIfChdjZXJ0aWZpY2F0ZV9maW5nZXJwcmludBgDIAEoCSKWAQoWVGFsb3NTZXNzaW9uU3RhdHVzU3BlYxIRCgljb25uZWN0ZWQYASABKAgSEgoKbGFzdF9lcnJvchgCIAEoCRIbChNjcmVkZW50aWFsc19yZWZ1c2VkGAMgASgIEhQKDHJlY29ubmVjdGluZxgFIAEoCBIUCgxhcmNoaXRlY3R1cmUYBCABKAkSDAoEYm9vdBgKIAEoCWIGcHJvdG8z",
   );
 
 /**
@@ -81,6 +81,13 @@ export type TalosSessionStatusSpec = Message<"batuta.TalosSessionStatusSpec"> & 
    * @generated from field: bool credentials_refused = 3;
    */
   credentialsRefused: boolean;
+
+  /**
+   * No attempt has succeeded since the server started, but the tunnel may still be coming up.
+   *
+   * @generated from field: bool reconnecting = 5;
+   */
+  reconnecting: boolean;
 
   /**
    * The architecture of the machine's processors as Go calls it, for example `amd64`.
