@@ -9,6 +9,7 @@
 
 import type { Clock } from "../base/clock.ts";
 import { CodedError, codeOf } from "../base/errors.ts";
+import { createKeyedLock } from "../base/keyed_lock.ts";
 import { type Chunks, readChunks } from "./chunks.ts";
 import { openFolderStore } from "./folder_store.ts";
 import { type Backup, type BackupHeader, decryptBackup, openBackup, sealBackup } from "./format.ts";
@@ -83,7 +84,7 @@ export function nameOfBackup(createdMs: number): string {
 export function createArchives(options: ArchiveOptions): FindArchive {
   const { folder, s3Addressing: addressing } = options;
   const pace = createPace(options);
-  const saving = new Map<string, Promise<unknown>>();
+  const withClusterLock = createKeyedLock();
   return (bucket) => {
     const store = folder === undefined
       ? bucket && openS3Store({ ...bucket, addressing })
@@ -94,19 +95,11 @@ export function createArchives(options: ArchiveOptions): FindArchive {
       check: (signal) => check(store, signal),
       probe: (signal) => probe(store, signal),
       list: (uuid, signal) => list(store, uuid, signal),
-      save: async (owner, backup, signal) => {
+      save: (owner, backup, signal) => {
         // Concurrent backups of one cluster could get the same name, and delete each other's
         // partial uploads.
-        while (saving.has(owner.uuid)) await saving.get(owner.uuid);
-        const saved = save(
-          store,
-          owner,
-          { ...backup, snapshot: pace(backup.snapshot, signal) },
-          options,
-          signal,
-        );
-        saving.set(owner.uuid, saved.catch(() => {}).then(() => saving.delete(owner.uuid)));
-        return await saved;
+        const paced = { ...backup, snapshot: pace(backup.snapshot, signal) };
+        return withClusterLock(owner.uuid, () => save(store, owner, paced, options, signal));
       },
       verify: (owner, name, signal) => drain(read(store, owner, name, signal)),
       read: (owner, name, signal) => read(store, owner, name, signal),

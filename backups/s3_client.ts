@@ -10,8 +10,10 @@
  */
 
 import { createHash } from "node:crypto";
-import { systemClock } from "../base/clock.ts";
+import { readAtMost } from "../base/bytes.ts";
 import { CodedError, codeOf } from "../base/errors.ts";
+import { fetchBuffered, fetchStream } from "../base/http_client.ts";
+import { retry } from "../base/retry.ts";
 import { withStallTimeout } from "../base/stall.ts";
 import type { EtcdBackupS3ConfSpec } from "../proto/gen/omni/specs_pb.ts";
 import type { BorrowedChunks } from "./chunks.ts";
@@ -47,7 +49,7 @@ interface Answer {
 const REQUEST_TIMEOUT_MS = 30_000;
 /** The timeout of a request grows by the time needed to upload its body at 32 KB/s. */
 const BYTES_PER_MS = 32;
-const ATTEMPTS = 3;
+const RETRY = { attempts: 3, backoff: { initialMs: 500, maximumMs: 1000 } };
 const MAX_ANSWER_BYTES = 4 << 20;
 const READ_BYTES = 512 * 1024;
 
@@ -79,29 +81,18 @@ function regionOf({ region }: Bucket): string {
 }
 
 /** Sends a request with a small response, with retries: one of a thousand upload parts may fail. */
-export async function callS3(
+export function callS3(
   bucket: Bucket,
   request: S3Request,
   signal: AbortSignal,
 ): Promise<Answer & { readonly etag: string }> {
-  for (let attempt = 1;; attempt++) {
-    const late = new AbortController();
-    const timer = setTimeout(
-      () => late.abort(new Error("the S3 request timed out")),
-      // Completing a multipart upload of gigabytes can take minutes.
-      (request.method === "POST" ? 10 : 1) * REQUEST_TIMEOUT_MS +
-        (request.body?.length ?? 0) / BYTES_PER_MS,
-    );
-    try {
-      const response = await send(bucket, request, AbortSignal.any([signal, late.signal]));
-      return { ...await readAnswer(bucket, response), etag: response.headers.get("etag") ?? "" };
-    } catch (error) {
-      if (attempt === ATTEMPTS || signal.aborted || codeOf(error) !== "unavailable") throw error;
-    } finally {
-      clearTimeout(timer);
-    }
-    await systemClock.sleep(250 * attempt ** 2, signal);
-  }
+  // Completing a multipart upload of gigabytes can take minutes.
+  const timeoutMs = (request.method === "POST" ? 10 : 1) * REQUEST_TIMEOUT_MS +
+    Math.ceil((request.body?.length ?? 0) / BYTES_PER_MS);
+  return retry({ ...RETRY, on: ["unavailable"], signal }, async () => {
+    const response = await send(bucket, request, signal, timeoutMs);
+    return { ...await readAnswer(bucket, response), etag: response.headers.get("etag") ?? "" };
+  });
 }
 
 /** Streams the content of an S3 object. */
@@ -120,10 +111,12 @@ export function downloadS3(bucket: Bucket, path: string, signal: AbortSignal): B
   });
 }
 
+/** With `timeoutMs`, the whole response is read. */
 async function send(
   bucket: Bucket,
   { method, path, query = {}, body }: S3Request,
   signal: AbortSignal,
+  timeoutMs?: number,
 ): Promise<Response> {
   const keys = {
     accessKeyId: bucket.accessKeyId.trim(),
@@ -154,41 +147,20 @@ async function send(
     },
   }).sign();
   try {
-    return await fetch(url, { method, headers, body: body ?? null, signal, redirect: "manual" });
+    const request = { method, headers, body: body ?? null, signal };
+    return await (timeoutMs
+      ? fetchBuffered(url, { ...request, timeoutMs })
+      : fetchStream(url, request));
   } catch (cause) {
-    throw new CodedError("unavailable", `Cannot reach ${urlOfBucket(bucket)}`, { cause });
+    const code = codeOf(cause) === "resourceExhausted" ? "resourceExhausted" : "unavailable";
+    throw new CodedError(code, `Cannot reach ${urlOfBucket(bucket)}`, { cause });
   }
-}
-
-async function readBody(bucket: Bucket, { body }: Response): Promise<string> {
-  let text = "";
-  try {
-    for await (const piece of body?.pipeThrough(new TextDecoderStream()) ?? []) {
-      text += piece;
-      if (text.length > MAX_ANSWER_BYTES) break;
-    }
-  } catch (cause) {
-    throw new CodedError(
-      "unavailable",
-      `The response of S3 bucket ${urlOfBucket(bucket)} is incomplete`,
-      {
-        cause,
-      },
-    );
-  }
-  if (text.length <= MAX_ANSWER_BYTES) return text;
-  throw new CodedError(
-    "resourceExhausted",
-    `S3 bucket ${
-      urlOfBucket(bucket)
-    } answers with more than 4 MiB, the size limit for an S3 API response`,
-  );
 }
 
 async function readAnswer(bucket: Bucket, response: Response): Promise<Answer> {
   const { ok, status } = response;
-  const text = await readBody(bucket, response);
-  const answer = await parseAnswer(text);
+  const body = await readAtMost(response.body, MAX_ANSWER_BYTES, "The S3 response", "unavailable");
+  const answer = await parseAnswer(new TextDecoder().decode(body));
   // Completing a multipart upload can return status 200 with an error in the body.
   if (ok && answer.Error === undefined) return answer;
   // Only the code is shown, because the rest of the error may echo the request with its token.

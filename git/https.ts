@@ -4,6 +4,7 @@
 
 import { Buffer } from "node:buffer";
 import { CodedError } from "../base/errors.ts";
+import { createHttpClient, fetchStream } from "../base/http_client.ts";
 import { VERSION } from "../base/version.ts";
 import type { Remote, Transport } from "./remote.ts";
 
@@ -18,14 +19,14 @@ export async function connectHttps(
   signal: AbortSignal,
 ): Promise<Transport> {
   await using cleanup = new AsyncDisposableStack();
-  const client = cleanup.use(Deno.createHttpClient({ caCerts: ca === "" ? [] : [ca] }));
+  const client = cleanup.use(createHttpClient(ca));
   const headers: Record<string, string> = { "user-agent": `git/batuta-${VERSION}` };
   if (password !== "") {
     const pair = Buffer.from(`${username || "git"}:${password}`);
     headers["authorization"] = `Basic ${pair.toString("base64")}`;
   }
   const send = (url: string, init: RequestInit = {}): Promise<Response> =>
-    fetch(url, { headers, ...init, client, signal, redirect: "manual" });
+    fetchStream(url, { headers, ...init, client, signal });
   let base = href;
   let response = await send(base + REFS_PATH);
   for (let count = 0; count < MAX_REDIRECTS && isRedirect(response); count++) {

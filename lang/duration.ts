@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Durations in Go syntax, such as `1h30m`. @module */
+/** Durations in Go syntax with days, such as `1h30m` or `7d`. @module */
 
 const UNIT_SECONDS: Readonly<Record<string, number>> = {
   ns: 1e-9,
@@ -11,24 +11,25 @@ const UNIT_SECONDS: Readonly<Record<string, number>> = {
   s: 1,
   m: 60,
   h: 3600,
+  d: 86_400,
 };
 
 /** Parses a duration into seconds; `undefined` if it is invalid. Only zero may omit the unit. */
-export function parseDuration(text: string): number | undefined {
+export function parseDuration(typed: string): number | undefined {
+  const text = typed.trim().toLowerCase();
   const body = text.replace(/^[-+]/, "");
   if (body === "0") return 0;
-  if (!/^(?:(?:\d+\.?\d*|\.\d+)(?:ns|us|\xb5s|\u03bcs|ms|s|m|h))+$/.test(body)) return undefined;
+  if (!/^(?:(?:\d+\.?\d*|\.\d+)(?:ns|us|\xb5s|\u03bcs|ms|s|m|h|d))+$/.test(body)) return undefined;
   let seconds = 0;
-  for (const [, amount, unit] of body.matchAll(/([\d.]+)(ns|us|\xb5s|\u03bcs|ms|s|m|h)/g)) {
+  for (const [, amount, unit] of body.matchAll(/([\d.]+)(ns|us|\xb5s|\u03bcs|ms|s|m|h|d)/g)) {
     seconds += Number(amount) * (UNIT_SECONDS[unit ?? ""] ?? 0);
   }
   return text.startsWith("-") ? -seconds : seconds;
 }
 
-/** Like {@linkcode parseDuration}, but also accepts days such as `7d`, in any letter case. */
-export function parseDurationOrDays(text: string): number | undefined {
-  const word = text.trim().toLowerCase();
-  return /^\d{1,6}d$/.test(word) ? parseInt(word) * 86_400 : parseDuration(word);
+/** Accepts only what Go does, for a text that Talos or another Go program reads too. */
+export function parseGoDuration(text: string): number | undefined {
+  return /[d\s\p{Lu}]/u.test(text) ? undefined : parseDuration(text);
 }
 
 /** Prints seconds as a duration: `1h30m0s`, `1.5s`, `20ms`. */

@@ -8,6 +8,7 @@
  */
 
 import { CodedError } from "../base/errors.ts";
+import { formatIp, parseIp } from "../lang/ip.ts";
 
 /** The prefix of all tunnel addresses; fixed by the siderolink protocol. */
 export const TUNNEL_PREFIX = "fdae:41e4:649b:9303::/64";
@@ -30,74 +31,16 @@ export type RandomBytes = (size: number) => Uint8Array;
 /** The runtime's cryptographically secure random number generator. */
 export const secureRandom: RandomBytes = (size) => crypto.getRandomValues(new Uint8Array(size));
 
-const DECIMAL_BYTE = /^(?:0|[1-9][0-9]{0,2})$/;
-
 /** Parses an IPv6 address in any form of RFC 4291. Returns `undefined` if it is invalid. */
 export function parseIpv6(text: string): Uint8Array | undefined {
-  const bytes = new Uint8Array(16);
-  let length = 0;
-  let gap = text.startsWith("::") ? 0 : -1;
-  let at = gap === 0 ? 2 : 0;
-  while (at < text.length) {
-    const colon = text.indexOf(":", at);
-    const end = colon < 0 ? text.length : colon;
-    const group = parseGroup(text, at, end);
-    const dotted = group < 0 && colon < 0 ? parseIpv4(text.slice(at)) : undefined;
-    if (dotted !== undefined && length <= 12) {
-      bytes.set(dotted, length);
-      length += 4;
-      break;
-    }
-    if (group < 0 || length === 16 || colon === text.length - 1) return undefined;
-    bytes[length++] = group >> 8;
-    bytes[length++] = group;
-    at = end + 1;
-    if (text[at] !== ":") continue;
-    if (gap >= 0) return undefined;
-    gap = length;
-    at++;
-  }
-  if (gap < 0) return length === 16 ? bytes : undefined;
-  // "::" stands for at least one group.
-  if (length === 16) return undefined;
-  const tail = 16 - (length - gap);
-  return bytes.copyWithin(tail, gap, length).fill(0, gap, tail);
-}
-
-/** One to four hexadecimal digits as a number; -1 for anything else. */
-function parseGroup(text: string, start: number, end: number): number {
-  if (end === start || end - start > 4) return -1;
-  let value = 0;
-  for (let at = start; at < end; at++) {
-    const digit = "0123456789abcdefABCDEF".indexOf(text.charAt(at));
-    if (digit < 0) return -1;
-    value = 16 * value + (digit < 16 ? digit : digit - 6);
-  }
-  return value;
+  const ip = parseIp(text);
+  return ip?.kind() === "ipv6" ? Uint8Array.from(ip.toByteArray()) : undefined;
 }
 
 /** Parses a dotted IPv4 address. Returns `undefined` if it is invalid. */
 export function parseIpv4(text: string): Uint8Array | undefined {
-  const parts = text.split(".");
-  if (parts.length !== 4 || !parts.every((part) => DECIMAL_BYTE.test(part))) return undefined;
-  const bytes = parts.map(Number);
-  return bytes.every((byte) => byte <= 255) ? Uint8Array.from(bytes) : undefined;
-}
-
-/** Writes an address in the canonical form of RFC 5952. */
-export function formatIpv6(bytes: Uint8Array): string {
-  const groups = Array.from({ length: 8 }, (_, i) => pairAt(bytes, 2 * i));
-  let bestStart = -1;
-  let bestLength = 1;
-  for (let start = 0; start < 8; start++) {
-    let length = 0;
-    while (start + length < 8 && groups[start + length] === 0) length++;
-    if (length > bestLength) [bestStart, bestLength] = [start, length];
-  }
-  const hex = (from: number, to: number): string =>
-    groups.slice(from, to).map((group) => group.toString(16)).join(":");
-  if (bestStart < 0) return hex(0, 8);
-  return `${hex(0, bestStart)}::${hex(bestStart + bestLength, 8)}`;
+  const ip = parseIp(text);
+  return ip?.kind() === "ipv4" ? Uint8Array.from(ip.toByteArray()) : undefined;
 }
 
 function pairAt(bytes: Uint8Array, at: number): number {
@@ -110,7 +53,7 @@ function pairAt(bytes: Uint8Array, at: number): number {
  * @throws CodedError `invalidArgument` if the text is not an IPv6 address.
  */
 export function canonicalIpv6(text: string): string {
-  return formatIpv6(ipv6Bytes(text));
+  return formatIp(ipv6Bytes(text));
 }
 
 /**
@@ -156,7 +99,7 @@ function randomIn(prefix: string, random: RandomBytes): string {
   // Host parts 0 (the subnet's anycast address) and 1 (the server) are reserved. All host parts
   // below 256 are skipped with them.
   do bytes.set(random(8), 8); while (bytes.subarray(8, 15).every((byte) => byte === 0));
-  return formatIpv6(bytes);
+  return formatIp(bytes);
 }
 
 /** A short string that uniquely identifies an address; faster as a map key than its text form. */

@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { SEED } from "../base/testing_seed.ts";
 import { seededRandom } from "../base/testing_random.ts";
+import { formatIp } from "../lang/ip.ts";
 import {
   addressKey,
   canonicalIpv6,
-  formatIpv6,
   ipv6Bytes,
   isTunnelAddress,
   isVirtualAddress,
@@ -62,7 +62,7 @@ Deno.test("addressKey() is equal only for equal addresses", () => {
   assert.equal(addressKey(bytes), addressKey(shifted, 3));
   bytes[15] = 2;
   assert.notEqual(addressKey(bytes), addressKey(shifted, 3));
-  assert.equal(formatIpv6(bytes), "fdae:41e4:649b:9303::2");
+  assert.equal(formatIp(bytes), "fdae:41e4:649b:9303::2");
 });
 
 Deno.test(`parseIpv6() accepts the same addresses as the URL parser (BATUTA_SEED=${SEED})`, () => {
@@ -74,7 +74,7 @@ Deno.test(`parseIpv6() accepts the same addresses as the URL parser (BATUTA_SEED
     const text = Array.from({ length: 1 + 9 * random() }, word)
       .reduce((all, next) => `${all}${random() < 0.15 ? "::" : ":"}${next}`) ?? "";
     const bytes = parseIpv6(text);
-    assert.equal(bytes && `[${formatIpv6(bytes)}]`, URL.parse(`http://[${text}]`)?.hostname, text);
+    assert.equal(bytes && `[${formatIp(bytes)}]`, URL.parse(`http://[${text}]`)?.hostname, text);
     if (bytes !== undefined) addresses++;
   }
   assert.ok(addresses > 1_000);

@@ -10,11 +10,11 @@
  */
 
 import { createTarDecoder, createTarPacker, type ParsedTarEntry } from "modern-tar";
+import { readAtMost } from "../base/bytes.ts";
 import { CodedError } from "../base/errors.ts";
 import {
   blobPath,
   measure,
-  readAtMost,
   readChunks,
   verifyContent,
   writeAtomically,

@@ -108,24 +108,6 @@ export function writeBlob(
   });
 }
 
-/** Collects a stream in memory. Throws `invalidArgument` if it is longer than the limit. */
-export async function readAtMost(
-  chunks: AsyncIterable<Uint8Array> | null,
-  maxBytes: number,
-  subject: string,
-): Promise<Uint8Array<ArrayBuffer>> {
-  const parts: Uint8Array[] = [];
-  let size = 0;
-  for await (const chunk of chunks ?? []) {
-    size += chunk.length;
-    if (size > maxBytes) {
-      throw new CodedError("invalidArgument", `${subject} is larger than ${maxBytes} bytes`);
-    }
-    parts.push(chunk);
-  }
-  return await new Blob(parts as BlobPart[]).bytes();
-}
-
 /** Runs `work` while no other process changes the layout. Waits for the lock. */
 export async function withLock<T>(root: string, work: () => Promise<T>): Promise<T> {
   await Deno.mkdir(root, { recursive: true });

@@ -4,7 +4,8 @@
 
 import { dirname } from "node:path";
 import type { Clock } from "../base/clock.ts";
-import { CodedError, codeOf } from "../base/errors.ts";
+import { CodedError } from "../base/errors.ts";
+import { NO_JITTER, retry } from "../base/retry.ts";
 import {
   blobDirectory,
   blobPath,
@@ -35,8 +36,7 @@ export interface Download extends Transfer {
   onProgress?(bytes: number): void;
 }
 
-const ATTEMPTS = 5;
-const RETRY_MS = 1000;
+const RETRY = { attempts: 5, backoff: { initialMs: 1000, maximumMs: 8000, random: NO_JITTER } };
 /** The longest silence in a response body, and before the response: a factory builds on demand. */
 const [STALL_MS, FIRST_BYTE_MS] = [60_000, 600_000];
 /** The limit for a file of unknown size. Boot files have a few hundred megabytes. */
@@ -46,21 +46,12 @@ const MAX_FILE_BYTES = 8 * 2 ** 30;
  * Repeats an operation that fails with `unavailable`, with growing pauses. The attempts are counted
  * anew whenever `progress` has grown.
  */
-export async function withRetries<T>(
+export function withRetries<T>(
   { clock, signal }: Transfer,
   run: () => Promise<T>,
   progress: () => number = () => 0,
 ): Promise<T> {
-  for (let attempt = 1;; attempt++) {
-    const before = progress();
-    try {
-      return await run();
-    } catch (error) {
-      if (progress() > before) attempt = 1;
-      if (codeOf(error) !== "unavailable" || attempt === ATTEMPTS || signal.aborted) throw error;
-      await clock.sleep(RETRY_MS * 2 ** (attempt - 1), signal);
-    }
-  }
+  return retry({ ...RETRY, on: ["unavailable"], progress, clock, signal }, run);
 }
 
 /**

@@ -3,9 +3,10 @@
 /** A client for pulling from OCI registries, with their bearer and basic authentication. @module */
 
 import { z } from "zod";
+import { readAtMost } from "../base/bytes.ts";
 import { CodedError } from "../base/errors.ts";
+import { fetchStream } from "../base/http_client.ts";
 import type { Secret } from "../base/redact.ts";
-import { readAtMost } from "./blobs.ts";
 import {
   describeManifest,
   type Descriptor,
@@ -79,10 +80,9 @@ export async function request(
     const own = authorization !== undefined && url.origin === new URL(first).origin;
     let response: Response;
     try {
-      response = await fetch(url, {
+      response = await fetchStream(url, {
         method,
         headers: { ...headers, "accept-encoding": "identity", ...own && { authorization } },
-        redirect: "manual",
         signal,
       });
     } catch (error) {

@@ -213,7 +213,7 @@ const MAX_DURATION_SECONDS = 315_576_000_000;
 function readDuration(node: ScalarNode, path: string, context: Context) {
   const seconds = parseDuration(node.text.trim());
   if (seconds === undefined || !(Math.abs(seconds) <= MAX_DURATION_SECONDS)) {
-    report(context, node, `${path} must be a duration in h, m or s, such as 24h or 1m30s`);
+    report(context, node, `${path} must be a duration in d, h, m or s, such as 24h or 1m30s`);
     return {};
   }
   const total = BigInt(Math.trunc(seconds)) * 1_000_000_000n +

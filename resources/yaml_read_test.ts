@@ -115,10 +115,11 @@ Deno.test("readYamlSpec() reads durations as text", () => {
   };
   strictEqual(intervalOf("24h"), "86400 0");
   strictEqual(intervalOf('"1m30.25s"'), "90 250000000");
+  strictEqual(intervalOf("1d"), "86400 0");
   strictEqual(intervalOf("0"), "0 0");
   strictEqual(intervalOf("{seconds: 5}"), "5 0");
-  for (const text of ["24", "1d", "soon", `${"9".repeat(400)}h`]) {
-    throws(() => intervalOf(text), /interval must be a duration in h, m or s/);
+  for (const text of ["24", "1w", "soon", `${"9".repeat(400)}h`]) {
+    throws(() => intervalOf(text), /interval must be a duration in d, h, m or s/);
   }
 });
 

@@ -3,6 +3,7 @@
 /** Starts and stops the server, and connects all its components. @module */
 
 import { createGuardedClock, type GuardedClock } from "../base/guarded_clock.ts";
+import { trustAuthorities } from "../base/http_client.ts";
 import type { Logger } from "../base/log.ts";
 import type { Secret } from "../base/redact.ts";
 import { runtimeTelemetry } from "../base/telemetry.ts";
@@ -11,6 +12,7 @@ import { openState, type StateCore } from "../cosi/state/core.ts";
 import { secureRandom } from "../link/addresses.ts";
 import { CATALOGUE } from "../resources/catalogue.ts";
 import { NAMESPACES } from "../resources/namespaces.ts";
+import { readCaBundle } from "./config/ca_bundle.ts";
 import { checkDroppedUrls } from "./services/address/dropped.ts";
 import { publishDefinitions } from "./api/definitions.ts";
 import { createCallObserver } from "./api/call_observer.ts";
@@ -106,6 +108,8 @@ export async function startServer(
   signal?.addEventListener("abort", () => stop.abort(), { once: true });
   const failure = Promise.withResolvers<never>();
   failure.promise.catch(() => {});
+  const { caBundle } = config.outbound;
+  if (caBundle) cleanup.use(trustAuthorities(readCaBundle(caBundle, "outbound")));
   const registry = createRegistry();
   const decompressor = await openDecompressor(config, { log, signal: stop.signal, mayDownload });
   const telemetry = runtimeTelemetry();

@@ -2,6 +2,7 @@
 
 /** Reads what an adoption needs to know about a node that no server manages. @module */
 
+import { canonicalAddress } from "../lang/ip.ts";
 import { MachineConfigSpecSchema } from "../proto/gen/talos/config_pb.ts";
 import { SystemDiskSpecSchema } from "../proto/gen/talos/resource/block_pb.ts";
 import { IdentitySpecSchema, MemberSpecSchema } from "../proto/gen/talos/resource/cluster_pb.ts";
@@ -16,7 +17,6 @@ import {
 } from "../proto/gen/talos/resource/runtime_pb.ts";
 import { readTalosVersion } from "./api.ts";
 import { findOnMachine, specOf } from "./components.ts";
-import { canonicalAddress } from "./config/ip.ts";
 import type { TalosSession } from "./session.ts";
 
 /** A node as the discovery service lists it. */

@@ -51,7 +51,7 @@ export function parseCount(text: string): number | undefined {
   return /^\d+$/.test(text) && Number(text) < 2 ** 32 ? Number(text) : undefined;
 }
 
-/** A duration in Go syntax. */
+/** A duration. Unlike `omnictl`, this accepts days. */
 export const DURATION: Field<string> = scalar(
   "a duration such as 30s or 1h",
   (text) => Math.abs(parseDuration(text) ?? Infinity) < 2 ** 63 / 1e9 ? text : undefined,

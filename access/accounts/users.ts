@@ -12,6 +12,7 @@
  */
 
 import { CodedError } from "../../base/errors.ts";
+import { createKeyedLock } from "../../base/keyed_lock.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import {
   createResource,
@@ -55,14 +56,8 @@ const KIND_LABELS: Readonly<Record<AccountKind, Labels>> = {
   provider: { "type-service-account": "", "omni.sidero.dev/infra-provider": "" },
 };
 
-const lastChanges = new WeakMap<StateCore, Promise<unknown>>();
-
 /** Changes accounts one at a time: two Admins who remove each other must not both succeed. */
-export function withAccountLock<T>(state: StateCore, change: () => Promise<T>): Promise<T> {
-  const done = (lastChanges.get(state) ?? Promise.resolve()).then(change);
-  lastChanges.set(state, done.catch(() => {}));
-  return done;
-}
+export const withAccountLock = createKeyedLock<StateCore>();
 
 /** Looks up an account by e-mail address or by a service account's short name, ignoring case. */
 export function findAccount(state: StateView, name: string): Account | undefined {

@@ -2,20 +2,19 @@
 
 /** Rate limits for unauthenticated clients of the sign-in endpoints. @module */
 
-import { isIPv6 } from "node:net";
 import type { Clock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
 import { createRateLimit } from "../../base/rate_limit.ts";
+import { parsePeerIp } from "../../lang/ip.ts";
 
 /**
  * The rate limit key of a client: its IPv4 address, or its IPv6 /64, which one host may own
  * entirely.
  */
 export function sourceOf(remoteAddress: string): string {
-  const address = remoteAddress.replace(/%.*/, "").replace(/^::ffff:(?=\d+\.)/, "");
-  if (!isIPv6(address)) return address;
-  const [head = [], tail = []] = address.split("::").map((half) => half.split(":").filter(Boolean));
-  const groups = [...head, ...Array(8 - head.length - tail.length).fill("0"), ...tail];
+  const ip = parsePeerIp(remoteAddress);
+  if (ip?.kind() !== "ipv6") return ip?.toString() ?? remoteAddress;
+  const groups = ip.toNormalizedString().split(":");
   return `${groups.slice(0, 4).join(":")}::/64`;
 }
 

@@ -11,6 +11,7 @@
 
 import type { ClientAuth, Configuration } from "openid-client";
 import { CodedError } from "../../base/errors.ts";
+import { fetchBuffered } from "../../base/http_client.ts";
 import type { Secret } from "../../base/redact.ts";
 import { OIDC_LABEL_PREFIX } from "../../resources/auth/saml_label_rule.ts";
 import type { Assertion, IdentityProvider } from "./provider.ts";
@@ -68,12 +69,8 @@ async function discover(settings: OidcSettings): Promise<Configuration> {
     (secret === undefined ? oidc.None() : method(secret))(server, ...rest);
   }, {
     timeout: TIMEOUT_S,
-    [oidc.customFetch]: async (url, init) => {
-      const reply = await fetch(url, { ...init as RequestInit, client });
-      // The library does not read the body of an error response, which would keep the connection
-      // open.
-      return new Response(reply.body && await reply.arrayBuffer(), reply);
-    },
+    // The library does not read the body of an error response, which would keep the connection open.
+    [oidc.customFetch]: (url, init) => fetchBuffered(url, { ...init as RequestInit, client }),
     // The configuration allows http on loopback only.
     execute: [
       oidc.enableNonRepudiationChecks,

@@ -4,6 +4,7 @@
 
 import { Buffer } from "node:buffer";
 import { randomBytes, scrypt, timingSafeEqual } from "node:crypto";
+import { limitConcurrency } from "../../base/concurrency_limit.ts";
 import { CodedError } from "../../base/errors.ts";
 import { identityOf } from "../../resources/auth/names.ts";
 import { createLimit, sourceOf } from "./limits.ts";
@@ -65,16 +66,14 @@ export function createPasswords(
     createLimit(clock, "attempts for this account", { burst: 10, everyMs: 60_000 });
   // Separate limiters, so that made-up names cannot evict the counters of real accounts.
   const [byAccount, byMadeUpName] = [perAccount(), perAccount()];
-  let last: Promise<unknown> = Promise.resolve();
+  const oneAtATime = limitConcurrency(1);
   let waiting = 0;
   const deriveInTurn = (password: string, settings: string): Promise<Buffer> => {
     if (waiting >= MAX_WAITING) {
       throw new CodedError("resourceExhausted", "Too many sign-ins are in progress: try again");
     }
     waiting++;
-    const derived = last.then(() => derive(password, settings)).finally(() => waiting--);
-    last = derived.catch(() => {});
-    return derived;
+    return oneAtATime(() => derive(password, settings)).finally(() => waiting--);
   };
   return {
     async hash(password, email) {

@@ -12,6 +12,7 @@
 import { Buffer } from "node:buffer";
 import type { Profile, SAML } from "@node-saml/node-saml";
 import { CodedError } from "../../base/errors.ts";
+import { fetchBuffered } from "../../base/http_client.ts";
 import { showText } from "../../lang/yaml/shown.ts";
 import { foldCase } from "../../resources/auth/names.ts";
 import { SAML_LABEL_PREFIX } from "../../resources/auth/saml_label_rule.ts";
@@ -65,9 +66,7 @@ async function loadMetadata(
 ): Promise<SamlMetadata> {
   try {
     if (metadataXml !== undefined) return await parseMetadata(metadataXml);
-    // A redirect could lead to a URL without TLS.
-    const signal = AbortSignal.timeout(TIMEOUT_MS);
-    const reply = await fetch(url, { client, signal, redirect: "manual" });
+    const reply = await fetchBuffered(url, { client, timeoutMs: TIMEOUT_MS, maxBytes: 128 << 20 });
     const text = await reply.text();
     if (!reply.ok) throw new Error(`it returned HTTP status ${reply.status}`);
     return await parseMetadata(text);

@@ -10,7 +10,7 @@ import { formatError } from "../../base/errors.ts";
 import type { LabelQuery } from "../../cosi/state/label_query.ts";
 import { parseSelector } from "../../cosi/state/label_selector.ts";
 import { usageError } from "../usage.ts";
-import { parseDurationOrDays } from "../../lang/duration.ts";
+import { parseDuration } from "../../lang/duration.ts";
 
 /** Reads a label selector of the command line. */
 export function readSelector(selector: string): LabelQuery {
@@ -34,14 +34,14 @@ export function readCount(option: string, text: string, least = 0): number {
 
 /** Parses a duration that may be zero, and returns milliseconds. */
 export function readWait(option: string, text: string): number {
-  const seconds = parseDurationOrDays(text);
+  const seconds = parseDuration(text);
   if (seconds !== undefined && seconds >= 0) return seconds * 1000;
   throw usageError(`${option} must be a duration such as 90s or 10m: got "${text}"`);
 }
 
 /** Parses a duration of at least one second, and returns seconds. Errors show `examples`. */
 export function readSeconds(option: string, text: string, examples: string): number {
-  const seconds = parseDurationOrDays(text) ?? 0;
+  const seconds = parseDuration(text) ?? 0;
   if (seconds >= 1) return seconds;
   throw usageError(`${option} must be a duration such as ${examples}: got "${text}"`);
 }

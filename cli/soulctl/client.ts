@@ -3,7 +3,7 @@
 /** The HTTP client for the Keeper's REST API. @module */
 
 import { CodedError, type ErrorCode } from "../../base/errors.ts";
-import { explainTlsError } from "../../base/tls_error.ts";
+import { createHttpClient, fetchStream } from "../../base/http_client.ts";
 import { oneLine } from "../../base/words.ts";
 
 /** A JSON object. */
@@ -37,10 +37,7 @@ export class KeeperClient {
   constructor(credentials: Credentials) {
     this.#credentials = credentials;
     const { ca, cert, key } = credentials;
-    this.#http = Deno.createHttpClient({
-      caCerts: ca ? [ca] : [],
-      ...cert && key && { cert, key },
-    });
+    this.#http = createHttpClient(ca, cert && key ? { cert, key } : undefined);
   }
 
   /**
@@ -65,11 +62,10 @@ export class KeeperClient {
     );
     const hasBody = method !== "GET" && method !== "DELETE";
     for (const [name, value] of hasBody ? [] : rest) url.searchParams.set(name, String(value));
-    const response = await fetch(url, {
+    const response = await fetchStream(url, {
       method,
       signal,
       client: this.#http,
-      redirect: "manual",
       headers: {
         ...headers,
         authorization: `Bearer ${archon_jwt}`,
@@ -77,9 +73,7 @@ export class KeeperClient {
       },
       body: hasBody ? JSON.stringify(Object.fromEntries(rest)) : null,
     }).catch((cause) => {
-      throw new CodedError("unavailable", `Cannot reach the Keeper at "${keeper_url}"`, {
-        cause: explainTlsError(cause),
-      });
+      throw new CodedError("unavailable", `Cannot reach the Keeper at "${keeper_url}"`, { cause });
     });
     if (response.ok) return response;
     const { status } = response;

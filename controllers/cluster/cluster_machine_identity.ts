@@ -10,6 +10,7 @@ import { type Controller, defineController } from "../../cosi/controller.ts";
 import { type FactsOf, many, one } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
+import { formatIp } from "../../lang/ip.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
 import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
@@ -18,7 +19,7 @@ import { TalosIdentity } from "../../resources/talos_cache/identity.ts";
 import { TalosNodeAddress } from "../../resources/talos_cache/node_address.ts";
 import { TalosNodename } from "../../resources/talos_cache/nodename.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
-import { formatIp, localId } from "../machine/inventory.ts";
+import { localId } from "../machine/inventory.ts";
 
 const INPUTS = {
   identities: many(TalosIdentity, LABEL_CACHED_MACHINE),

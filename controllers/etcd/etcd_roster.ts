@@ -21,6 +21,7 @@ import {
 } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
+import { formatIp } from "../../lang/ip.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
@@ -37,7 +38,6 @@ import { TalosNodeAddress } from "../../resources/talos_cache/node_address.ts";
 import type { EtcdMember, TalosApi } from "../../talos/api.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { msOf } from "../cluster/instant.ts";
-import { formatIp } from "../machine/inventory.ts";
 import { clusterLockOf } from "../rollout/slot_state.ts";
 import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
 import { type AuditedMachine, type AuditFacts, planAudit } from "./audit_plan.ts";

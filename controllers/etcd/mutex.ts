@@ -13,28 +13,22 @@
  * @module
  */
 
-/**
- * The last queued operation of each cluster, keyed by the Talos adapter that all controllers share.
- */
-const QUEUES = new WeakMap<object, Map<string, Promise<unknown>>>();
+import { createKeyedLock, type KeyedLock } from "../../base/keyed_lock.ts";
+
+/** The lock of each server, keyed by the Talos adapter that all its controllers share. */
+const LOCKS = new WeakMap<object, KeyedLock<string>>();
 
 /**
  * Runs a quorum check and the operation that depends on it, after all earlier ones have finished.
  */
-export async function withEtcdMutex<T>(
+export function withEtcdMutex<T>(
   adapter: object,
   cluster: string,
   change: () => Promise<T>,
 ): Promise<T> {
-  const lines = QUEUES.get(adapter) ?? new Map<string, Promise<unknown>>();
-  QUEUES.set(adapter, lines);
-  const own = (lines.get(cluster) ?? Promise.resolve()).then(change, change);
-  lines.set(cluster, own);
-  try {
-    return await own;
-  } finally {
-    if (lines.get(cluster) === own) lines.delete(cluster);
-  }
+  const withLock = LOCKS.get(adapter) ?? createKeyedLock();
+  LOCKS.set(adapter, withLock);
+  return withLock(cluster, change);
 }
 
 /** A control plane that may go down at any moment. */

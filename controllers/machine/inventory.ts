@@ -11,6 +11,7 @@ import type { Message, MessageInitShape } from "@bufbuild/protobuf";
 import { redactParameters } from "../../base/redact.ts";
 import { type FactsOf, many } from "../../cosi/inputs.ts";
 import type { SpecOf } from "../../cosi/resource.ts";
+import { formatIp } from "../../lang/ip.ts";
 import type { NetIPPrefix } from "../../proto/gen/talos/common_pb.ts";
 import type { MachineStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import {
@@ -253,22 +254,6 @@ export function schematicOf(
       raw: redactParameters(schematic?.spec.metadata?.extraInfo ?? ""),
     },
   };
-}
-
-/** Formats the bytes of an IP address. Returns an empty string for an invalid length. */
-export function formatIp(bytes: Uint8Array): string {
-  if (bytes.length === 4) return bytes.join(".");
-  if (bytes.length !== 16) return "";
-  const groups = Array.from(
-    { length: 8 },
-    (_, i) => (((bytes[2 * i] ?? 0) << 8) | (bytes[2 * i + 1] ?? 0)).toString(16),
-  );
-  const zeros = [...groups.join(":").matchAll(/\b0(?::0)+\b/g)]
-    .sort((a, b) => b[0].length - a[0].length)[0];
-  if (zeros === undefined) return groups.join(":");
-  const text = groups.join(":");
-  return `${text.slice(0, zeros.index)}::${text.slice(zeros.index + zeros[0].length)}`
-    .replace(/:{3,}/, "::");
 }
 
 function formatPrefix(prefix: NetIPPrefix | undefined): string {

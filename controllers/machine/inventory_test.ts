@@ -2,6 +2,7 @@
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { fakeResource } from "../../cosi/testing.ts";
+import { formatIp } from "../../lang/ip.ts";
 import { NethelpersLinkType } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { TalosAddressStatus } from "../../resources/talos_cache/address_status.ts";
 import { TalosDisk } from "../../resources/talos_cache/disk.ts";
@@ -13,7 +14,7 @@ import { TalosProcessor } from "../../resources/talos_cache/processor.ts";
 import { TalosRouteStatus } from "../../resources/talos_cache/route_status.ts";
 import { TalosSystemDisk } from "../../resources/talos_cache/system_disk.ts";
 import { TalosVersion } from "../../resources/talos_cache/version.ts";
-import { formatIp, formatMac, inventoryOf, type MachineCopies } from "./inventory.ts";
+import { formatMac, inventoryOf, type MachineCopies } from "./inventory.ts";
 
 const NOTHING: MachineCopies = {
   addresses: [],

@@ -10,6 +10,7 @@ import { create } from "@bufbuild/protobuf";
 import { codeOf, formatError } from "../../base/errors.ts";
 import type { ContainerResult, ProbeContainer, ProbePodCalls } from "../../kubernetes/probe_pod.ts";
 import type { KubernetesTarget } from "../../kubernetes/target.ts";
+import { canonicalAddress } from "../../lang/ip.ts";
 import {
   type Probe,
   Probe_Result as Result,
@@ -17,7 +18,6 @@ import {
 } from "../../proto/gen/batuta/verification_pb.ts";
 import { type ConfigDocument, configFacts } from "../../talos/config/documents.ts";
 import type { ProbeKind } from "../../lang/probe_kinds.ts";
-import { canonicalAddress } from "../../talos/config/ip.ts";
 import { settingsOf } from "../../talos/config/kubernetes_components.ts";
 import type { ProbeCalls } from "../../talos/probes.ts";
 import type { TalosTarget } from "../../talos/target.ts";

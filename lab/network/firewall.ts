@@ -7,8 +7,8 @@
  * @module
  */
 
-import { BlockList, isIP } from "node:net";
 import { asText, asTrees, type Tree, valueAt } from "../../kubernetes/objects.ts";
+import { subnetContains } from "../../lang/ip.ts";
 import type { ConfigDocument } from "../../talos/config/documents.ts";
 
 /** Whether a machine with this configuration accepts a new TCP connection. */
@@ -24,7 +24,7 @@ export function admits(
     .filter(({ kind, value }) => kind === "NetworkRuleConfig" && selects(value, port))
     .map(({ value }) => {
       const listed = (field: string) =>
-        asTrees(value.ingress).some((rule) => contains(asText(rule[field]), source));
+        asTrees(value.ingress).some((rule) => subnetContains(asText(rule[field]), source));
       return listed("subnet") && !listed("except");
     });
   // With the default action "accept", a rule drops the sources that it does not list.
@@ -38,13 +38,4 @@ function selects(rule: Tree, port: number): boolean {
       const [low = 0, high = low] = String(range).split("-").map(Number);
       return low <= port && port <= high;
     });
-}
-
-function contains(prefix: string, address: string): boolean {
-  const [network = "", bits] = prefix.split("/");
-  if (isIP(network) !== isIP(address)) return false;
-  const family = isIP(address) === 4 ? "ipv4" : "ipv6";
-  const list = new BlockList();
-  list.addSubnet(network, Number(bits), family);
-  return list.check(address, family);
 }

@@ -12,7 +12,7 @@
 import type { DescEnum, DescField, DescMessage, Message, MessageShape } from "@bufbuild/protobuf";
 import { isFieldSet } from "@bufbuild/protobuf";
 import { reflect } from "@bufbuild/protobuf/reflect";
-import { formatIpv6 } from "../../link/addresses.ts";
+import { formatIp } from "../../lang/ip.ts";
 import { writeYaml, type YamlValue } from "../../lang/yaml/write.ts";
 
 const PACKAGE = "talos.resource.definitions.";
@@ -137,9 +137,4 @@ function specialValue(schema: DescMessage, message: Message): YamlValue | undefi
     return `${formatIp(ip)}/${prefixLength}`;
   }
   return undefined;
-}
-
-/** Writes an IPv4 or IPv6 address from its bytes. */
-export function formatIp(bytes: Uint8Array): string {
-  return bytes.length === 4 ? bytes.join(".") : formatIpv6(bytes);
 }

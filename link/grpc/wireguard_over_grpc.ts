@@ -11,13 +11,14 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { type Clock, systemClock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
 import { backoffMs } from "../../base/retry.ts";
+import { formatIp } from "../../lang/ip.ts";
 import {
   type PeerPacketSchema,
   WireGuardOverGRPCService,
 } from "../../proto/gen/siderolink/link_pb.ts";
 import { type Channel, createClient } from "../../rpc/client.ts";
 import { type CallContext, implementService, type Service } from "../../rpc/grpc/service.ts";
-import { formatIpv6, isVirtualAddress, parseIpv6 } from "../addresses.ts";
+import { isVirtualAddress, parseIpv6 } from "../addresses.ts";
 import type { PacketStreams } from "./packet_streams.ts";
 import { formatEndpoint, parseEndpoint } from "../udp/udp.ts";
 
@@ -111,7 +112,7 @@ function readEndpoint({ metadata }: CallContext): string {
   if (address === undefined || !isVirtualAddress(address)) {
     throw new CodedError("permissionDenied", "peer not allowed");
   }
-  return formatEndpoint({ hostname: formatIpv6(address), port: endpoint.port });
+  return formatEndpoint({ hostname: formatIp(address), port: endpoint.port });
 }
 
 /** Receives packets until the client's stream ends, and then also ends the outgoing queue. */

@@ -7,7 +7,8 @@
  */
 
 import { CodedError } from "../../base/errors.ts";
-import { formatIpv6, parseIpv4, parseIpv6 } from "../addresses.ts";
+import { formatIp } from "../../lang/ip.ts";
+import { parseIpv4, parseIpv6 } from "../addresses.ts";
 import { formatEndpoint, type UdpEndpoint } from "../udp/udp.ts";
 import { viewOf } from "./netlink.ts";
 import { AF_INET6 } from "../system/linux.ts";
@@ -50,7 +51,7 @@ export function readSocketAddress(bytes: Uint8Array): UdpEndpoint | undefined {
     return { hostname: bytes.subarray(4, 8).join("."), port: view.getUint16(2) };
   }
   if (family === AF_INET6 && bytes.length >= IPV6_SIZE) {
-    return { hostname: formatIpv6(bytes.subarray(8, 24)), port: view.getUint16(2) };
+    return { hostname: formatIp(bytes.subarray(8, 24)), port: view.getUint16(2) };
   }
   return undefined;
 }

@@ -8,7 +8,8 @@
  */
 
 import { CodedError } from "../../base/errors.ts";
-import { addressKey, formatIpv6, type RandomBytes } from "../addresses.ts";
+import { formatIp } from "../../lang/ip.ts";
+import { addressKey, type RandomBytes } from "../addresses.ts";
 import type { TimerQueue } from "../../base/timers.ts";
 import type { DialOptions } from "../tunnel_net.ts";
 import { mac } from "../wireguard/primitives.ts";
@@ -154,7 +155,7 @@ export class TcpStack implements TcpHost {
     const { signal } = options;
     return new Promise((resolve, reject) => {
       this.#assertOpen("dial");
-      const action = `dial [${formatIpv6(address)}]:${port}`;
+      const action = `dial [${formatIp(address)}]:${port}`;
       const cancelled = (): CodedError =>
         new CodedError("cancelled", `Cannot ${action}: it was cancelled`, {
           cause: signal?.reason,
@@ -276,7 +277,7 @@ export class TcpStack implements TcpHost {
       settle();
       listener.queue.push({
         stream: entry.stream,
-        remoteAddress: formatIpv6(path.remoteAddress),
+        remoteAddress: formatIp(path.remoteAddress),
         remotePort: path.remotePort,
       });
     }, settle);

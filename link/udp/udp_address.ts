@@ -2,7 +2,8 @@
 
 /** Converts endpoints to and from the `struct sockaddr_in6` of a dual-stack UDP socket. @module */
 
-import { addressKey, formatIpv6, parseIpv4, parseIpv6 } from "../addresses.ts";
+import { formatIp } from "../../lang/ip.ts";
+import { addressKey, parseIpv4, parseIpv6 } from "../addresses.ts";
 import { uint32 } from "../net/bytes.ts";
 import type { UdpEndpoint } from "./udp.ts";
 import { AF_INET6 } from "../system/linux.ts";
@@ -43,7 +44,7 @@ export function endpointAt(bytes: Uint8Array, offset: number): UdpEndpoint {
   const address = bytes.subarray(offset + ADDRESS_OFFSET, offset + ADDRESS_OFFSET + 16);
   const hostname = isMapped(address, 0)
     ? address.subarray(MAPPED_SIZE).join(".")
-    : formatIpv6(address);
+    : formatIp(address);
   return { hostname, port: portAt(bytes, offset) };
 }
 

@@ -12,7 +12,7 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Reason } from "../../base/reason.ts";
 import { nextCronMs } from "../../lang/cron.ts";
-import { parseDurationOrDays } from "../../lang/duration.ts";
+import { parseDuration } from "../../lang/duration.ts";
 import type { RestoreCheckSpec } from "../../proto/gen/batuta/durability_pb.ts";
 import type {
   ClusterMaintenanceSpec,
@@ -113,7 +113,7 @@ export function findOpening(
   { cron, duration, timeZone }: MaintenanceWindow,
   nowMs: number,
 ): { readonly fromMs: number; readonly toMs: number } | undefined {
-  const lengthMs = (parseDurationOrDays(duration) ?? 0) * 1000;
+  const lengthMs = (parseDuration(duration) ?? 0) * 1000;
   const fromMs = nextCronMs(cron, timeZone.trim() || "UTC", nowMs - lengthMs);
   return fromMs === undefined ? undefined : { fromMs, toMs: fromMs + lengthMs };
 }

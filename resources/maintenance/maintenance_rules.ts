@@ -11,7 +11,7 @@ import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import type { Refuse } from "../../cosi/resource.ts";
 import { findCronProblem, isTimeZone } from "../../lang/cron.ts";
 import { PROBE_KINDS } from "../../lang/probe_kinds.ts";
-import { parseDurationOrDays } from "../../lang/duration.ts";
+import { parseDuration } from "../../lang/duration.ts";
 import type { ClusterMaintenanceSpecSchema } from "../../proto/gen/batuta/maintenance_pb.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { MachineSetNode } from "../cluster/machine_set_node.ts";
@@ -32,7 +32,7 @@ function checkDuration(
   [least, most]: readonly [string, string],
   refuse: Refuse,
 ): void {
-  const secondsOf = (duration: string): number => parseDurationOrDays(duration) ?? NaN;
+  const secondsOf = (duration: string): number => parseDuration(duration) ?? NaN;
   if (secondsOf(text) >= secondsOf(least) && secondsOf(text) <= secondsOf(most)) return;
   refuse(
     field,
@@ -71,7 +71,7 @@ const checkPause: MaintenanceRule = ({ spec: { pause } }, refuse) => {
 };
 
 const checkTimings: MaintenanceRule = ({ spec: { networkTrial, controlPlaneWatch } }, refuse) => {
-  if (networkTrial !== "" && parseDurationOrDays(networkTrial) !== 0) {
+  if (networkTrial !== "" && parseDuration(networkTrial) !== 0) {
     checkDuration("spec.networkTrial", networkTrial, ["5s", "30m"], refuse);
   }
   if (controlPlaneWatch !== "") {

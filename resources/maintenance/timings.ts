@@ -7,7 +7,7 @@
  * @module
  */
 
-import { parseDurationOrDays } from "../../lang/duration.ts";
+import { parseDuration } from "../../lang/duration.ts";
 import type { ClusterMaintenanceSpec } from "../../proto/gen/batuta/maintenance_pb.ts";
 
 /** The default try mode timeout, the same as in Talos. */
@@ -27,7 +27,7 @@ const WORKER_STABILIZATION_MS = 10_000;
 
 /** Parses a validated duration; `undefined` for an empty one. */
 export function findMs(text = ""): number | undefined {
-  const seconds = parseDurationOrDays(text);
+  const seconds = parseDuration(text);
   return seconds === undefined ? undefined : Math.round(seconds * 1000);
 }
 

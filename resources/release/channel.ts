@@ -3,7 +3,7 @@
 /** Reads and validates the annotations that make a cluster follow a release channel. @module */
 
 import type { Metadata, Refuse } from "../../cosi/resource.ts";
-import { parseDurationOrDays } from "../../lang/duration.ts";
+import { parseDuration } from "../../lang/duration.ts";
 import { parseVersion } from "../../lang/version.ts";
 import { ANNOTATION_RELEASE_CHANNEL, ANNOTATION_RELEASE_DELAY } from "../labels.ts";
 
@@ -20,7 +20,7 @@ const DAY_S = 86_400;
 
 /** Parses a duration that may also be a number of days, and returns milliseconds. */
 export function parseReleaseDelay(text: string): number | undefined {
-  const seconds = parseDurationOrDays(text) ?? -1;
+  const seconds = parseDuration(text) ?? -1;
   return seconds >= 0 && seconds <= 366 * DAY_S ? seconds * 1000 : undefined;
 }
 

@@ -8,7 +8,8 @@
  */
 
 import { Buffer } from "node:buffer";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError, codeOf } from "../../base/errors.ts";
+import { fetchBuffered } from "../../base/http_client.ts";
 import type { Secret } from "../../base/redact.ts";
 
 /** The image factory, which stores schematics and builds images from them. */
@@ -55,19 +56,6 @@ const MAX_REPLY_BYTES = 8 * MAX_SCHEMATIC_BYTES;
 const MAX_ERROR_LENGTH = 2000;
 const TIMEOUT_MS = 30_000;
 const SHARED_MS = 20_000;
-
-async function readReply(response: Response): Promise<string> {
-  const parts: Uint8Array[] = [];
-  let total = 0;
-  for await (const part of response.body ?? []) {
-    total += part.length;
-    if (total > MAX_REPLY_BYTES) {
-      throw new CodedError("unavailable", "The reply of the image factory is too long");
-    }
-    parts.push(part);
-  }
-  return await new Blob(parts as BlobPart[]).text();
-}
 
 function readId(text: string): string {
   let id: unknown;
@@ -133,29 +121,27 @@ export function connectImageFactory(
     authorization: `Basic ${Buffer.from(`${username}:${password.reveal()}`).toString("base64")}`,
   };
   const call = async (path: string, init: RequestInit, signal: AbortSignal): Promise<string> => {
-    const timeout = AbortSignal.timeout(timeoutMs);
-    let response: Response;
-    let text: string;
-    try {
-      response = await fetch(`${baseUrl}${path}`, {
-        ...init,
-        headers: { ...init.headers, ...authorization },
-        // Following a redirect would send a request to an address that is not configured.
-        redirect: "manual",
-        signal: AbortSignal.any([signal, timeout]),
-      });
-      text = await readReply(response);
-    } catch (cause) {
-      if (cause instanceof CodedError) throw cause;
+    const headers = { ...init.headers, ...authorization };
+    const request = { ...init, headers, signal, timeoutMs, maxBytes: MAX_REPLY_BYTES };
+    const response = await fetchBuffered(`${baseUrl}${path}`, request).catch((cause) => {
+      if (codeOf(cause) === "resourceExhausted") {
+        throw new CodedError("unavailable", "The reply of the image factory is too long");
+      }
       if (signal.aborted) {
         throw new CodedError(
           "cancelled",
           "The call was cancelled before the image factory answered",
         );
       }
-      const why = timeout.aborted ? `did not answer within ${timeoutMs} ms` : "cannot be reached";
-      throw new CodedError("unavailable", `The image factory at ${baseUrl} ${why}`, { cause });
-    }
+      const isLate = codeOf(cause) === "deadlineExceeded";
+      const why = isLate ? `did not answer within ${timeoutMs} ms` : "cannot be reached";
+      throw new CodedError(
+        "unavailable",
+        `The image factory at ${baseUrl} ${why}`,
+        isLate ? {} : { cause },
+      );
+    });
+    const text = await response.text();
     const what = path.startsWith("/schematics")
       ? "the schematic"
       : `the list of ${path.split("/")[3] ?? "versions"}`;

@@ -9,6 +9,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { CodedError } from "../../base/errors.ts";
+import { createKeyedLock } from "../../base/keyed_lock.ts";
 import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
 import { refOf } from "../../cosi/resource.ts";
 import type { RawResource } from "../../cosi/state/raw_resource.ts";
@@ -34,7 +35,6 @@ import {
 import { checkJoiningMachines } from "./joining_machines.ts";
 import { planOf } from "./plan.ts";
 import { addResourceDiffs } from "./resource_diffs.ts";
-import { createTurns } from "./turns.ts";
 import { createWriter, type WriterOptions } from "./writer.ts";
 
 export interface ChangeSetOptions extends Omit<PreviewOptions, "state">, WriterOptions {
@@ -74,7 +74,7 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
   const { authorizer, talos, decompressor, extendPolicyToApply: extendPolicy } = options;
   const configs = createConfigs(options);
   const write = createWriter(options);
-  const turns = createTurns(PLANS_PER_IDENTITY);
+  const turns = createKeyedLock(PLANS_PER_IDENTITY);
   const inTurn = <T>({ caller }: Requester, work: () => Promise<T>): Promise<T> =>
     turns(authorizer.principalOf(caller).identity, work);
   const predict = ({ context }: Trial) =>

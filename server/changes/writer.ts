@@ -12,7 +12,7 @@
 
 import type { Clock } from "../../base/clock.ts";
 import { CodedError, codeOf } from "../../base/errors.ts";
-import { retryOnConflict } from "../../base/retry_on_conflict.ts";
+import { retryOnConflict } from "../../base/retry.ts";
 import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
 import type { Ref, ResourceType } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Reads the file that `site.caBundle` names. @module */
+/** Reads the file that `site.caBundle` or `outbound.caBundle` names. @module */
 
 import { X509Certificate } from "node:crypto";
 import { CodedError } from "../../base/errors.ts";
@@ -13,9 +13,9 @@ const MAX_BYTES = 64 << 10;
  *
  * @throws CodedError `invalidArgument` if the file is missing, too large or has no valid certificate.
  */
-export function readCaBundle(path: string): string {
+export function readCaBundle(path: string, section: "site" | "outbound" = "site"): string {
   const refusal = (why: string, cause?: unknown): CodedError =>
-    new CodedError("invalidArgument", `Cannot read site.caBundle "${path}"${why}`, { cause });
+    new CodedError("invalidArgument", `Cannot read ${section}.caBundle "${path}"${why}`, { cause });
   const certificates = new Set<string>();
   try {
     const blocks = Deno.readTextFileSync(path).split("-----BEGIN CERTIFICATE-----").slice(1);
@@ -30,7 +30,7 @@ export function readCaBundle(path: string): string {
   }
   const bundle = [...certificates].join("");
   if (bundle === "") throw refusal(": the file contains no PEM certificate");
-  if (bundle.length <= MAX_BYTES) return bundle;
+  if (section === "outbound" || bundle.length <= MAX_BYTES) return bundle;
   throw refusal(
     `: its certificates have ${bundle.length} bytes, the limit is ${MAX_BYTES}; ` +
       "leave out the public CAs, which Talos already trusts",

@@ -38,7 +38,7 @@ export function checkHost(config: Config, configDirectory: string, nowMs: number
     ...fileChecks(config),
     ...keyChecks(config, configDirectory),
     ...certificateChecks(config, nowMs),
-    ...siteChecks(config),
+    ...caBundleChecks(config),
     ...portChecks(config),
   ];
   return checks.flatMap(([setting, run]) => {
@@ -116,8 +116,11 @@ function certificateChecks(config: Config, nowMs: number): Check[] {
   ];
 }
 
-function siteChecks({ site: { caBundle } }: Config): Check[] {
-  return caBundle === undefined ? [] : [["site.caBundle", () => void readCaBundle(caBundle)]];
+function caBundleChecks(config: Config): Check[] {
+  return (["site", "outbound"] as const).flatMap((section): Check[] => {
+    const path = config[section].caBundle;
+    return path ? [[`${section}.caBundle`, () => void readCaBundle(path, section)]] : [];
+  });
 }
 
 function readCertificate(path: string): X509Certificate {

@@ -9,6 +9,7 @@
 
 import { createHash } from "node:crypto";
 import { CodedError } from "../../base/errors.ts";
+import { fetchBuffered } from "../../base/http_client.ts";
 
 /** The only supported dictionary. Frames refer to it by its ID. */
 export const DICTIONARY = {
@@ -37,12 +38,9 @@ const MAX_BYTES = 1 << 20;
  */
 export async function downloadDictionary(url: string, signal: AbortSignal): Promise<Uint8Array> {
   try {
-    const response = await fetch(url, { signal });
-    const bytes = response.ok ? await readBounded(response) : undefined;
-    if (bytes === undefined) {
-      await response.body?.cancel();
-      throw new Error(`the response has HTTP status ${response.status}`);
-    }
+    const response = await fetchBuffered(url, { signal, redirect: "follow", maxBytes: MAX_BYTES });
+    if (!response.ok) throw new Error(`the response has HTTP status ${response.status}`);
+    const bytes = await response.bytes();
     if (!isDictionary(bytes)) throw new Error(`its SHA-256 is not ${DICTIONARY.sha256}`);
     return bytes;
   } catch (cause) {
@@ -52,23 +50,6 @@ export async function downloadDictionary(url: string, signal: AbortSignal): Prom
       { cause },
     );
   }
-}
-
-async function readBounded({ body }: Response): Promise<Uint8Array> {
-  const parts: Uint8Array[] = [];
-  let size = 0;
-  for await (const part of body ?? []) {
-    parts.push(part);
-    size += part.length;
-    if (size > MAX_BYTES) throw new Error(`it has more than ${MAX_BYTES} bytes`);
-  }
-  const bytes = new Uint8Array(size);
-  let offset = 0;
-  for (const part of parts) {
-    bytes.set(part, offset);
-    offset += part.length;
-  }
-  return bytes;
 }
 
 /** Saves the dictionary atomically. */

@@ -272,6 +272,12 @@ export const DOCUMENT = section({
   ...DISTRIBUTION_KEYS,
   imageFactory: IMAGE_FACTORY,
   site: SITE,
+  outbound: section({
+    caBundle: optionalText(
+      "path",
+      "PEM file with further CA certificates that the server trusts in its HTTPS requests.",
+    ),
+  }),
   registry: REGISTRY,
   netboot: NETBOOT,
   compression: section({

@@ -2,7 +2,6 @@
 
 /** The `netboot` section of the server configuration. @module */
 
-import { isIP } from "node:net";
 import { dirname, join } from "node:path";
 import {
   key,
@@ -21,13 +20,12 @@ import {
   parseVersion,
 } from "../../lang/config/values.ts";
 import { formatHostPort } from "../../lang/host_port.ts";
+import { parsePrefix } from "../../lang/ip.ts";
 import { bind, flag, optionalText } from "./keys.ts";
 
 function parseNetwork(value: unknown): Parsed<string> {
   const text = typeof value === "string" ? value.trim().toLowerCase() : "";
-  const [, address = "", bits = ""] = /^([\da-f.:]+)\/(\d{1,3})$/.exec(text) ?? [];
-  const family = isIP(address);
-  if (family !== 0 && Number(bits) <= (family === 4 ? 32 : 128)) return { ok: text };
+  if (parsePrefix(text)) return { ok: text };
   return { rule: "must be one network in CIDR notation, such as 192.0.2.0/24" };
 }
 

@@ -11,6 +11,7 @@ import {
   type Schema,
   section,
 } from "../../lang/config/schema.ts";
+import { parsePrefix } from "../../lang/ip.ts";
 
 const NAME = /^(?:\*\.)?[a-z\d_-]+(?:\.[a-z\d_-]+)*$/;
 
@@ -25,12 +26,9 @@ export function parseAllowedHost(value: unknown): Parsed<string> {
   }
   if (isIP(text) === 6) return { ok: `[${text}]` };
   const [, host = "", port] = /^(\[.*\]|[^:]*?)\.?(?::(\d{1,5}))?$/.exec(text) ?? [];
-  const [address = "", bits, ...rest] = host.split("/");
   const isHost = host.startsWith("[")
     ? isIP(host.slice(1, -1)) === 6
-    : bits === undefined
-    ? NAME.test(host)
-    : isIP(address) === 4 && /^(?:[12]?\d|3[0-2])$/.test(bits) && rest.length === 0;
+    : NAME.test(host) || parsePrefix(host) !== undefined;
   if (!isHost || Number(port ?? 0) > 65535) return { rule: RULE };
   return { ok: port === undefined ? host : `${host}:${Number(port)}` };
 }

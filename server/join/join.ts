@@ -9,6 +9,7 @@
 import type { AuditAction } from "../../access/audit/event.ts";
 import type { Clock } from "../../base/clock.ts";
 import { CodedError, codeOf } from "../../base/errors.ts";
+import { createKeyedLock } from "../../base/keyed_lock.ts";
 import type { Logger } from "../../base/log.ts";
 import { refOf, type Resource } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
@@ -84,12 +85,13 @@ const RATE_OF_A_MACHINE = { ...RATE, burst: 1_000 } as const;
 /** Creates the handler of join requests for the SideroLink provision service. */
 export function createJoinPort(options: JoinOptions): JoinPort & Pick<AdmissionQueue, "run"> {
   const { state, monitor, metrics, log, rules, clock, quarantine } = options;
-  const turns = new Map<string, Promise<unknown>>();
+  // Each request of a machine must see the writes of the previous one.
+  const withMachineLock = createKeyedLock();
   const books = { ...options, uses: createTokenUses(state) };
   const mayAsk = createRateLimit({ ...RATE, clock });
   const mayAskFor = createRateLimit({ ...RATE_OF_A_MACHINE, clock });
   const take = (request: JoinRequest, findings: Findings): Promise<Outcome> =>
-    withMachineLock(turns, request.machineId, async () => {
+    withMachineLock(request.machineId, async () => {
       const outcome = await admit(request, findings, () => void takeAgain(request), books);
       if (outcome.kind === "refused") {
         if (isTemporaryRefusal(outcome)) line.add(request);
@@ -161,22 +163,6 @@ export function createJoinPort(options: JoinOptions): JoinPort & Pick<AdmissionQ
       return replyTo(outcome.address, options);
     },
   };
-}
-
-/** Serializes the requests of one machine, so that each sees the writes of the previous one. */
-async function withMachineLock<T>(
-  turns: Map<string, Promise<unknown>>,
-  id: string,
-  work: () => Promise<T>,
-): Promise<T> {
-  const turn = (turns.get(id) ?? Promise.resolve()).then(work);
-  const settled = turn.catch(() => {});
-  turns.set(id, settled);
-  try {
-    return await turn;
-  } finally {
-    if (turns.get(id) === settled) turns.delete(id);
-  }
 }
 
 /** The result of processing a join request. */

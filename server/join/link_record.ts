@@ -2,7 +2,7 @@
 
 /** Creates or updates the Link of an admitted machine. @module */
 
-import { retryOnConflict } from "../../base/retry_on_conflict.ts";
+import { retryOnConflict } from "../../base/retry.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { createResource, peekResource, removeResource, replaceResource } from "../../cosi/typed.ts";

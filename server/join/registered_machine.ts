@@ -6,13 +6,13 @@
  * @module
  */
 
-import { BlockList, isIP } from "node:net";
 import { KMS_ENDPOINT } from "../../base/tunnel.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { listResources, peekResource } from "../../cosi/typed.ts";
 import { isFingerprintOf, physicalMacAddresses } from "../../controllers/link/hardware.ts";
 import { credentialsOf } from "../../controllers/talos/target.ts";
+import { parsePeerIp } from "../../lang/ip.ts";
 import { MaintenanceTaskStatusSpec_Step as Step } from "../../proto/gen/batuta/installation_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
@@ -128,11 +128,8 @@ export function isReadmittedFrom(state: StateCore, machineId: string, address: s
   const allowed = peekResource(state, MachineReadmission, machineId)?.metadata
     .annotations[ANNOTATION_READMIT_FROM];
   if (allowed === undefined) return true;
-  if (isIP(allowed) === 0 || isIP(address) === 0) return false;
-  const familyOf = (ip: string) => isIP(ip) === 4 ? "ipv4" : "ipv6";
-  const list = new BlockList();
-  list.addAddress(allowed, familyOf(allowed));
-  return list.check(address, familyOf(address));
+  const ip = parsePeerIp(address)?.toString();
+  return ip !== undefined && ip === parsePeerIp(allowed)?.toString();
 }
 
 /** Returns the Talos credentials of the machine's cluster. */

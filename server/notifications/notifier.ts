@@ -8,6 +8,7 @@
  */
 
 import { CodedError, codeOf, formatError } from "../../base/errors.ts";
+import { createKeyedLock } from "../../base/keyed_lock.ts";
 import { sh } from "../../base/shell.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { longLoops } from "../../cosi/state/slices.ts";
@@ -15,7 +16,6 @@ import { listResources, putResource, removeResource } from "../../cosi/typed.ts"
 import type { AddNotificationTargetRequest } from "../../proto/gen/batuta/notification_pb.ts";
 import { Link } from "../../resources/link/link.ts";
 import { NotificationTarget } from "../../resources/notifications/notification_target.ts";
-import { createTurns } from "../changes/turns.ts";
 import { keyOf, type Observation } from "./findings.ts";
 import { Outbox, removeOutboxesExcept } from "./outbox.ts";
 import { AlertPlanner } from "./planner.ts";
@@ -53,7 +53,7 @@ const JOINED_KEY = keyOf({ event: "MachineJoined", cluster: "" });
 export class Notifier {
   readonly #options: NotifierOptions;
   readonly #targets = new Map<string, ActiveTarget>();
-  readonly #turns = createTurns(1);
+  readonly #turns = createKeyedLock(1);
   #graceEndMs = 0;
   #pause = new AbortController();
   #scanning: Promise<void> | undefined;

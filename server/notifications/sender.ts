@@ -5,6 +5,7 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import type { Clock } from "../../base/clock.ts";
 import { CodedError, detailOf, formatError } from "../../base/errors.ts";
+import { createKeyedLock } from "../../base/keyed_lock.ts";
 import type { Logger } from "../../base/log.ts";
 import { backoffMs } from "../../base/retry.ts";
 import { newUlid } from "../../base/ulid.ts";
@@ -14,7 +15,6 @@ import {
   NotificationMessageSpecSchema,
 } from "../../proto/gen/batuta/notification_pb.ts";
 import { TEST_EVENT } from "../../resources/notifications/events.ts";
-import { createTurns } from "../changes/turns.ts";
 import type { Outbox, StoredMessage } from "./outbox.ts";
 import type { Send, Target } from "./send/delivery.ts";
 
@@ -43,7 +43,7 @@ export class Sender {
   readonly #outbox: Outbox;
   readonly #stop = new AbortController();
   /** Keeps a test message and the loop from writing the status at once. */
-  readonly #turns = createTurns(1);
+  readonly #turns = createKeyedLock(1);
   readonly #running: Promise<void>;
   #pause = new AbortController();
   #failures = 0;

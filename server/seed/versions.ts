@@ -11,6 +11,7 @@
 
 import type { Clock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
+import { createKeyedLock } from "../../base/keyed_lock.ts";
 import type { Logger } from "../../base/log.ts";
 import type { ResourceType } from "../../cosi/resource.ts";
 import type { State } from "../../cosi/state/state.ts";
@@ -38,7 +39,7 @@ const ASK_AGAIN_MS = 3_600_000;
 const RETRY_MS = 300_000;
 
 /** Serializes the writes for the factory and for bundles, which would remove each other's versions. */
-const lastWrites = new WeakMap<State, Promise<void>>();
+const withWriteLock = createKeyedLock<State>();
 
 /**
  * Writes the resources of each offered version and removes those that are no longer offered.
@@ -52,10 +53,7 @@ export function seedTalosVersions(
   releases?: readonly string[],
   inspected: ReadonlyMap<string, string> = new Map(),
 ): Promise<void> {
-  const write = () => writeVersions(state, config, releases, inspected);
-  const writing = (lastWrites.get(state) ?? Promise.resolve()).then(write, write);
-  lastWrites.set(state, writing);
-  return writing;
+  return withWriteLock(state, () => writeVersions(state, config, releases, inspected));
 }
 
 async function writeVersions(

@@ -9,7 +9,7 @@
  * @module
  */
 
-import { retryOnConflict } from "../../base/retry_on_conflict.ts";
+import { retryOnConflict } from "../../base/retry.ts";
 import type { Ref } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";

@@ -3,12 +3,12 @@
 /** Adds, replaces and removes git sources, and runs a poller for each. @module */
 
 import { CodedError, codeOf } from "../../base/errors.ts";
+import { createKeyedLock } from "../../base/keyed_lock.ts";
 import { sh } from "../../base/shell.ts";
 import { listResources, peekResource, putResource, removeResource } from "../../cosi/typed.ts";
 import type { AddGitSourceRequest, GitSourceSpec } from "../../proto/gen/batuta/git_source_pb.ts";
 import { SourceReason } from "../../resources/reasons/source.ts";
 import { GitSource } from "../../resources/source/git_source.ts";
-import { createTurns } from "../changes/turns.ts";
 import { releaseResources } from "./ownership.ts";
 import type { Poller, PollerOptions } from "./poller.ts";
 import { specOf } from "./settings.ts";
@@ -20,7 +20,7 @@ const MAX_SOURCES = 100;
 export class GitSources {
   readonly #options: PollerOptions;
   readonly #pollers = new Map<string, Poller>();
-  readonly #turns = createTurns(1);
+  readonly #turns = createKeyedLock(1);
 
   constructor(options: Omit<PollerOptions, "exclusively">) {
     this.#options = { ...options, exclusively: (work) => this.#turns("inventories", work) };

@@ -13,6 +13,7 @@ import { createHash } from "node:crypto";
 import { clone, create, equals } from "@bufbuild/protobuf";
 import type { Principal } from "../../access/permissions/principal.ts";
 import { CodedError, codeOf, formatError } from "../../base/errors.ts";
+import { createKeyedLock } from "../../base/keyed_lock.ts";
 import type { Logger } from "../../base/log.ts";
 import { sh } from "../../base/shell.ts";
 import { listResources, peekResource, putResource, removeResource } from "../../cosi/typed.ts";
@@ -33,7 +34,6 @@ import {
 } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { clustersIn, phaseWordOf } from "../../resources/staged_upgrades/summary.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
-import { createTurns } from "../changes/turns.ts";
 import { setReason, setState } from "./cluster_progress.ts";
 import type { Control } from "./controls.ts";
 import { observeCluster } from "./observation.ts";
@@ -61,7 +61,7 @@ const REFUSALS = ["invalidArgument", "failedPrecondition", "permissionDenied", "
 export class StagedUpgrades {
   readonly #options: StepOptions & { readonly log: Logger };
   readonly #steps: StepRunner;
-  readonly #turns = createTurns(1);
+  readonly #turns = createKeyedLock(1);
   /** When the server started, for each staged upgrade that it found. */
   readonly #restartedMs = new Map<string, number>();
   #wake = new AbortController();

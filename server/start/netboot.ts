@@ -3,10 +3,11 @@
 /** Opens the port from which machines boot. @module */
 
 import { Buffer } from "node:buffer";
-import { BlockList, isIP } from "node:net";
+import { fetchStream } from "../../base/http_client.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { formatMachineApiUrl } from "../../lang/config/address.ts";
 import { bootFileName } from "../../lang/distribution.ts";
+import { parsePeerIp, subnetContains } from "../../lang/ip.ts";
 import { writeYaml } from "../../lang/yaml/write.ts";
 import { serveFiles } from "../../registry/http.ts";
 import type { StreamListener } from "../../rpc/stream/stream.ts";
@@ -100,7 +101,7 @@ function factoryFiles(
     const file = bootFileName(config.images.filePrefix, version, name);
     const url = `${config.factoryUrls.base}/image/${schematic}/v${version}/${file}`;
     // A redirect to another origin drops the credentials.
-    return fetch(url, { headers: headers ?? {}, signal });
+    return fetchStream(url, { headers: headers ?? {}, signal, redirect: "follow" });
   };
   const { schematic } = config.netboot;
   return {
@@ -115,18 +116,13 @@ function factoryFiles(
 
 /** Closes connections from other networks before anything is read from them. */
 function onlyFrom(listener: StreamListener, networks: readonly string[]): StreamListener {
-  const familyOf = (address: string) => isIP(address) === 4 ? "ipv4" : "ipv6";
-  const allowed = new BlockList();
-  for (const [address = "", bits] of networks.map((network) => network.split("/"))) {
-    allowed.addSubnet(address, Number(bits), familyOf(address));
-  }
   return {
     port: listener.port,
     close: () => listener.close(),
     async *[Symbol.asyncIterator]() {
       for await (const incoming of listener) {
-        const address = incoming.remoteAddress.replace(/^::ffff:(?=.*\.)|%.*/g, "");
-        if (isIP(address) !== 0 && allowed.check(address, familyOf(address))) {
+        const address = parsePeerIp(incoming.remoteAddress)?.toString() ?? "";
+        if (networks.some((network) => subnetContains(network, address))) {
           yield { ...incoming, remoteAddress: address };
         } else incoming.stream.close();
       }

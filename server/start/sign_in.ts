@@ -14,6 +14,7 @@ import { createSignInServices } from "../../access/sign_in/services.ts";
 import type { SignInContext } from "../../access/sign_in/site.ts";
 import { systemClock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
+import { createHttpClient } from "../../base/http_client.ts";
 import { Secret } from "../../base/redact.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { AuthService } from "../../proto/gen/omni/auth_pb.ts";
@@ -107,7 +108,7 @@ function clientOf({ config, cleanup }: Context, protocol: "oidc" | "saml"): Deno
   if (ca !== undefined && caCerts.length === 0) {
     throw new CodedError("invalidArgument", `Cannot use ${key}: it contains no PEM certificate`);
   }
-  return cleanup.use(Deno.createHttpClient({ caCerts }));
+  return cleanup.use(createHttpClient(caCerts.join("\n")));
 }
 
 function providerOf(context: Context, site: SignInContext): IdentityProvider | undefined {

@@ -8,7 +8,7 @@
  */
 
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
-import { retryOnConflict } from "../../base/retry_on_conflict.ts";
+import { retryOnConflict } from "../../base/retry.ts";
 import { refOf, type ResourceType } from "../../cosi/resource.ts";
 import type { ResourceDraft } from "../../cosi/state/state.ts";
 import { type Content, draftOf, findResource, newMetadata } from "../../cosi/typed.ts";

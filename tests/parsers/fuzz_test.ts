@@ -21,7 +21,7 @@ import { parseMachineId } from "../../base/ids.ts";
 import { SEED } from "../../base/testing_seed.ts";
 import { createCodec } from "../../cosi/store/codec.ts";
 import { parseGitUrl, parseHostKeys } from "../../git/remote.ts";
-import { parseDurationOrDays } from "../../lang/duration.ts";
+import { parseDuration } from "../../lang/duration.ts";
 import { parseHostPort } from "../../lang/host_port.ts";
 import { parseSize } from "../../lang/size.ts";
 import { parseTemplate } from "../../lang/template/template.ts";
@@ -149,7 +149,7 @@ const TARGETS: Readonly<Record<string, Target>> = {
     "1h30m 1.5GiB v1.2.3-rc.1 [::1]:80",
     (input) =>
       input.split(" ").map((word) =>
-        [parseDurationOrDays, parseSize, parseVersion, parseHostPort].map((parse) => parse(word))
+        [parseDuration, parseSize, parseVersion, parseHostPort].map((parse) => parse(word))
       ),
   ),
   "Soul Stack expressions": text(

@@ -9,7 +9,8 @@
  * @module
  */
 
-import { CodedError, codeOf } from "../../../base/errors.ts";
+import { CodedError } from "../../../base/errors.ts";
+import { retryOnConflict } from "../../../base/retry.ts";
 import type { Resource, ResourceType } from "../../../cosi/resource.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import {
@@ -140,7 +141,7 @@ export class NodeGroups {
     id: string,
     decide: (found: NodeGroup) => { size: number; leaving: readonly GroupMember[] },
   ): Promise<void> {
-    for (let attempt = 1;; attempt++) {
+    await retryOnConflict(async () => {
       await this.refresh();
       const found = await this.get(id);
       const { size, leaving } = decide(found);
@@ -149,14 +150,9 @@ export class NodeGroups {
       if (cluster && ANNOTATION_CLUSTER_LOCKED in cluster.metadata.annotations) {
         throw refusal(id, "its cluster is locked");
       }
-      try {
-        await replaceResource(this.#state, MachineSet, found.set, resized(found, size, leaving));
-        this.#known.atMs = -Infinity;
-        return;
-      } catch (error) {
-        if (codeOf(error) !== "conflict" || attempt === 20) throw error;
-      }
-    }
+      await replaceResource(this.#state, MachineSet, found.set, resized(found, size, leaving));
+      this.#known.atMs = -Infinity;
+    }, 20);
   }
 }
 

@@ -3,7 +3,7 @@
 /** `batuta ctl cluster channel`: shows or sets the release channel of a cluster. @module */
 
 import { CodedError } from "../../../base/errors.ts";
-import { retryOnConflict } from "../../../base/retry_on_conflict.ts";
+import { retryOnConflict } from "../../../base/retry.ts";
 import { oneLine } from "../../../base/words.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import { sameRecord } from "../../../cosi/state/same_record.ts";

@@ -2,7 +2,7 @@
 
 /** Builds the cluster template that the options of `batuta ctl cluster create` describe. @module */
 
-import { parseDuration, printDuration } from "../../../lang/duration.ts";
+import { parseGoDuration, printDuration } from "../../../lang/duration.ts";
 import { basename, extname } from "node:path";
 import { CodedError } from "../../../base/errors.ts";
 import { findNearest } from "../../../base/nearest.ts";
@@ -193,5 +193,5 @@ export async function buildTemplate(
 /** Templates take only Go's syntax, which has no days. */
 function readInterval(text: string): string {
   const seconds = readSeconds("--backup-interval", text, "1h or 24h");
-  return parseDuration(text.trim()) === undefined ? printDuration(seconds) : text.trim();
+  return parseGoDuration(text.trim()) === undefined ? printDuration(seconds) : text.trim();
 }

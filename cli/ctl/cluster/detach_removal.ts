@@ -3,7 +3,7 @@
 /** Deletes a cluster whose machines must keep running. @module */
 
 import { CodedError } from "../../../base/errors.ts";
-import { retryOnConflict } from "../../../base/retry_on_conflict.ts";
+import { retryOnConflict } from "../../../base/retry.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { findResource, replaceResource } from "../../../cosi/typed.ts";
 import { isDetaching } from "../../../resources/cluster/adoption.ts";

@@ -3,7 +3,7 @@
 /** `batuta ctl cluster lock` and `unlock`. @module */
 
 import { CodedError } from "../../../base/errors.ts";
-import { retryOnConflict } from "../../../base/retry_on_conflict.ts";
+import { retryOnConflict } from "../../../base/retry.ts";
 import { sameRecord } from "../../../cosi/state/same_record.ts";
 import { findResource, replaceResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";

@@ -3,7 +3,7 @@
 /** `batuta ctl cluster protect` and `unprotect`. @module */
 
 import { CodedError } from "../../../base/errors.ts";
-import { retryOnConflict } from "../../../base/retry_on_conflict.ts";
+import { retryOnConflict } from "../../../base/retry.ts";
 import { findResource, replaceResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ANNOTATION_DELETION_PROTECTION } from "../../../resources/labels.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { retryOnConflict } from "../../../base/retry_on_conflict.ts";
+import { retryOnConflict } from "../../../base/retry.ts";
 import { CodedError } from "../../../base/errors.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import { type Content, findResource, replaceResource } from "../../../cosi/typed.ts";

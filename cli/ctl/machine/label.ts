@@ -3,7 +3,7 @@
 /** `batuta ctl machine label`. @module */
 
 import { CodedError } from "../../../base/errors.ts";
-import { retryOnConflict } from "../../../base/retry_on_conflict.ts";
+import { retryOnConflict } from "../../../base/retry.ts";
 import { sameRecord } from "../../../cosi/state/same_record.ts";
 import { createResource, findResource, replaceResource } from "../../../cosi/typed.ts";
 import { MachineLabel } from "../../../resources/machine/machine_label.ts";

@@ -4,6 +4,7 @@
 
 import { create, equals, type MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { retryOnConflict } from "../../../base/retry.ts";
 import { createResource, findResource, replaceResource } from "../../../cosi/typed.ts";
 import {
   type ClusterMaintenanceSpec as Spec,
@@ -16,7 +17,6 @@ import { getCluster } from "../cluster/list.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { resolveMachine } from "../machine/name.ts";
 import { showMaintenance, showRepairs } from "./show.ts";
-import { retryOnConflict } from "../../../base/retry_on_conflict.ts";
 import { readSeconds, readWait } from "../usage.ts";
 
 /** The options of all maintenance commands. */

@@ -4,6 +4,7 @@
 
 import { systemClock } from "../../../base/clock.ts";
 import { CodedError, codeOf } from "../../../base/errors.ts";
+import { retryOnConflict } from "../../../base/retry.ts";
 import { sh } from "../../../base/shell.ts";
 import { type Ref, refOf } from "../../../cosi/resource.ts";
 import type { State } from "../../../cosi/state/state.ts";
@@ -68,20 +69,16 @@ export async function runProviderRemove(id: string, options: RemoveOptions): Pro
 }
 
 async function abandon(state: State, ref: Ref): Promise<void> {
-  for (let attempt = 1;; attempt++) {
-    try {
-      const { metadata, protoSpec } = await state.get(ref);
-      const annotations = { ...metadata.annotations, [ANNOTATION_ABANDONED]: "" };
-      await state.update({ metadata: { ...metadata, annotations }, protoSpec, yamlSpec: "" }, {
-        owner: metadata.owner,
-        expectedPhase: "tearingDown",
-      });
-      return;
-    } catch (error) {
-      if (codeOf(error) === "notFound") return;
-      if (codeOf(error) !== "conflict" || attempt === 10) throw error;
-    }
-  }
+  await retryOnConflict(async () => {
+    const { metadata, protoSpec } = await state.get(ref);
+    const annotations = { ...metadata.annotations, [ANNOTATION_ABANDONED]: "" };
+    await state.update({ metadata: { ...metadata, annotations }, protoSpec, yamlSpec: "" }, {
+      owner: metadata.owner,
+      expectedPhase: "tearingDown",
+    });
+  }, 10).catch((error) => {
+    if (codeOf(error) !== "notFound") throw error;
+  });
 }
 
 async function untilGone(state: State, ref: Ref, word: string, untilMs: number): Promise<void> {

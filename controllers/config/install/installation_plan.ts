@@ -16,6 +16,7 @@ import type { Message, MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Reason } from "../../../base/reason.ts";
 import { Secret } from "../../../base/redact.ts";
+import { backoffMs, NO_JITTER } from "../../../base/retry.ts";
 import type { Plan, Write } from "../../../cosi/plan.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import type { MachineInstallationSpecSchema } from "../../../proto/gen/batuta/installation_pb.ts";
@@ -118,8 +119,8 @@ export function installationFailure(
 /** The changes that record one more failure. */
 export function afterFailure(failuresBefore: number, error: string, nowMs: number) {
   const failures = failuresBefore + 1;
-  const pauseMs = Math.min(FIRST_PAUSE_MS * 2 ** Math.min(failures - 1, 20), LONGEST_PAUSE_MS);
-  return { failures, error, retryAt: timestampFromMs(nowMs + pauseMs) };
+  const backoff = { initialMs: FIRST_PAUSE_MS, maximumMs: LONGEST_PAUSE_MS, random: NO_JITTER };
+  return { failures, error, retryAt: timestampFromMs(nowMs + backoffMs(failures, backoff)) };
 }
 
 /** The system disk. Empty if there is none, and `undefined` until the disks are known. */

@@ -7,11 +7,11 @@
  * @module
  */
 
+import { subnetContains } from "../../../lang/ip.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { pickList, pickText } from "../../../talos/config/validate/checks.ts";
 import type { Risk } from "../risk.ts";
 import { type Documents, mainValueOf, valueOf } from "./fields.ts";
-import { contains } from "./subnets.ts";
 
 interface Rule {
   readonly protocol: string;
@@ -118,8 +118,8 @@ function admits({ blocksByDefault, rules }: Firewall, need: Need, address: strin
     ports.some(([low = 0, high = low]) => low <= need.port && need.port <= high)
   );
   const lists = ({ subnets, exceptions }: Rule): boolean =>
-    subnets.some((subnet) => contains(subnet, address)) &&
-    !exceptions.some((subnet) => contains(subnet, address));
+    subnets.some((subnet) => subnetContains(subnet, address)) &&
+    !exceptions.some((subnet) => subnetContains(subnet, address));
   return blocksByDefault ? relevant.some(lists) : relevant.every(lists);
 }
 

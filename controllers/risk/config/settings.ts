@@ -3,6 +3,7 @@
 /** Finds changes to settings on which the objects and pods of a running cluster depend. @module */
 
 import { createHash } from "node:crypto";
+import { subnetContains } from "../../../lang/ip.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import type { Risk } from "../risk.ts";
 import {
@@ -14,7 +15,6 @@ import {
   textsOf,
   valueOf,
 } from "./fields.ts";
-import { contains } from "./subnets.ts";
 
 interface Setting {
   readonly name: string;
@@ -40,7 +40,7 @@ function networkOf(documents: Documents, field: string, fallback: string): strin
 
 function keepsSubnets(before: readonly string[], after: readonly string[]): boolean {
   return before.every((subnet) =>
-    after.some((other) => other === subnet || contains(other, subnet))
+    after.some((other) => other === subnet || subnetContains(other, subnet))
   );
 }
 

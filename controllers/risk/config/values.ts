@@ -4,9 +4,9 @@
 
 import { posix } from "node:path";
 import { KMS_PORT, SERVER_TUNNEL_ADDRESS } from "../../../base/tunnel.ts";
+import { canonicalAddress, subnetContains } from "../../../lang/ip.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { encryptedVolumes, fieldsOf, isServerKey } from "../../../talos/config/encryption.ts";
-import { canonicalAddress } from "../../../talos/config/ip.ts";
 import { pick, pickList, pickText } from "../../../talos/config/validate/checks.ts";
 import type { Risk } from "../risk.ts";
 import {
@@ -27,7 +27,6 @@ import {
   RESOURCES,
   type Shape,
 } from "./kubernetes_shapes.ts";
-import { contains } from "./subnets.ts";
 
 /** A value that Talos cannot use. */
 export interface UnusableValue extends Mismatch {
@@ -128,7 +127,7 @@ function findProxiedKms(documents: Documents): Mismatch[] {
   const isExempt = String(variables.NO_PROXY || variables.no_proxy || "").split(",")
     .map((entry) => entry.trim()).some((entry) =>
       isHidden(entry) || ["*", `[${SERVER_TUNNEL_ADDRESS}]:${KMS_PORT}`].includes(entry) ||
-      contains(entry.includes("/") ? entry : `${entry}/128`, SERVER_TUNNEL_ADDRESS)
+      subnetContains(entry.includes("/") ? entry : `${entry}/128`, SERVER_TUNNEL_ADDRESS)
     );
   const path = variables.NO_PROXY ? "NO_PROXY" : "no_proxy";
   return isExempt ? [] : [{ path, problem: `must contain ${SERVER_TUNNEL_ADDRESS}` }];

@@ -9,6 +9,7 @@
 
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import { limitConcurrency } from "../../../base/concurrency_limit.ts";
 import { pipeBoth } from "../../../rpc/stream/pipe.ts";
 import type { ByteStream } from "../../../rpc/stream/stream.ts";
 import { dialTcp } from "../../../rpc/stream/tcp.ts";
@@ -47,12 +48,7 @@ export function createRealCluster(
   let members = 0;
   let isWiped = false;
   // Operations are serialized: they take seconds, and two etcds cannot share the directory.
-  let last: Promise<unknown> = Promise.resolve();
-  const inTurn = <T>(work: () => Promise<T>): Promise<T> => {
-    const done = last.then(work);
-    last = done.catch(() => {});
-    return done;
-  };
+  const inTurn = limitConcurrency(1);
   const stop = async (): Promise<void> => {
     await running?.close();
     running = undefined;

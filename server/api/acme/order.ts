@@ -5,6 +5,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import acme from "acme-client";
 import { CodedError } from "../../../base/errors.ts";
+import { createHttpClient, fetchBuffered } from "../../../base/http_client.ts";
 import type { Logger } from "../../../base/log.ts";
 import { plain } from "../../../rpc/http1/routes.ts";
 import { createRpcServer } from "../../../rpc/server.ts";
@@ -30,23 +31,21 @@ async function send(config: LibraryRequest) {
   const { url = "", method = "get", data } = config;
   const order = transport.getStore();
   if (order === undefined) throw new CodedError("internal", "An ACME request belongs to no order");
-  const timeout = new AbortController();
-  const timer = setTimeout(() => timeout.abort(), REQUEST_TIMEOUT_MS);
   try {
-    const reply = await fetch(url, {
+    const reply = await fetchBuffered(url, {
       method: method.toUpperCase(),
       headers: { "content-type": "application/jose+json", "user-agent": "batuta" },
       body: data ?? null,
       client: order.client,
-      signal: AbortSignal.any([order.signal, timeout.signal]),
+      signal: order.signal,
+      redirect: "follow",
+      timeoutMs: REQUEST_TIMEOUT_MS,
     });
     const { status, statusText, headers } = reply;
     const text = await reply.text();
     return { status, statusText, headers: Object.fromEntries(headers), data: text, config };
   } catch (cause) {
     throw new CodedError("unavailable", `Cannot reach the ACME CA at ${url}`, { cause });
-  } finally {
-    clearTimeout(timer);
   }
 }
 
@@ -71,8 +70,7 @@ export async function orderCertificate(
   { settings, names, accountKey, log, signal }: Order,
 ): Promise<{ certificate: string; key: string }> {
   const { directoryUrl, directoryCa, email, externalAccount: { keyId, hmacKey } } = settings;
-  const caCerts = directoryCa === undefined ? [] : [Deno.readTextFileSync(directoryCa)];
-  using client = Deno.createHttpClient({ caCerts });
+  using client = createHttpClient(directoryCa && Deno.readTextFileSync(directoryCa));
   const answers = new Map<string, string>();
   await using _server = serveChallenges(settings.bindAddress, answers, log);
   const key = await createKey();

@@ -5,6 +5,7 @@
 import { X509Certificate } from "node:crypto";
 import type { Clock } from "../../../base/clock.ts";
 import type { Logger } from "../../../base/log.ts";
+import { backoffMs, NO_JITTER } from "../../../base/retry.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { peekResource, putResource } from "../../../cosi/typed.ts";
 import { AcmeCertificate } from "../../../resources/system/acme_certificate.ts";
@@ -99,8 +100,9 @@ export function startRenewal(options: RenewalOptions): Renewal {
         failures++;
         log.error("acme order failed; the previous certificate stays in use", { error });
       }
-      const retryMs = failures === 0 ? CHECK_MS : FIRST_RETRY_MS * 2 ** (failures - 1);
-      await clock.sleep(Math.min(retryMs, CHECK_MS), AbortSignal.any([signal, pause.signal]));
+      const backoff = { initialMs: FIRST_RETRY_MS, maximumMs: CHECK_MS, random: NO_JITTER };
+      const pauseMs = failures === 0 ? CHECK_MS : backoffMs(failures, backoff);
+      await clock.sleep(pauseMs, AbortSignal.any([signal, pause.signal]));
     }
   };
   installStored();

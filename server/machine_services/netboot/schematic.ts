@@ -7,9 +7,9 @@
  * @module
  */
 
+import { readAtMost } from "../../../base/bytes.ts";
 import { CodedError, codeOf } from "../../../base/errors.ts";
 import { withoutJoinToken } from "../../../controllers/config/image/rejoin_schematic.ts";
-import { readAtMost } from "../../../registry/blobs.ts";
 import { requireSuccess } from "../../../registry/origin.ts";
 import { type FactoryFiles, MAX_BYTES } from "./boot_files.ts";
 

@@ -10,6 +10,7 @@
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../../base/clock.ts";
+import { limitConcurrency } from "../../../base/concurrency_limit.ts";
 import { CodedError } from "../../../base/errors.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import {
@@ -55,12 +56,8 @@ export function createBootTokens(options: BootTokenOptions): IssueBootToken {
       return machineId === undefined ? [] : [[id, machineId] as const];
     }),
   );
-  let last: Promise<unknown> = Promise.resolve();
-  return (machineId) => {
-    const issued = last.then(() => issue(options, pending, machineId));
-    last = issued.catch(() => {});
-    return issued;
-  };
+  const oneAtATime = limitConcurrency(1);
+  return (machineId) => oneAtATime(() => issue(options, pending, machineId));
 }
 
 async function issue(options: BootTokenOptions, pending: Map<string, string>, machineId: string) {

@@ -5,7 +5,7 @@
 import { Buffer } from "node:buffer";
 import { unescape } from "node:querystring";
 import { CodedError } from "../../../base/errors.ts";
-import { fetchSecretUrl } from "../../../base/telemetry.ts";
+import { createHttpClient, fetchStream } from "../../../base/http_client.ts";
 import { VERSION } from "../../../base/version.ts";
 
 /** A request to a target. */
@@ -22,23 +22,11 @@ const REJECTIONS = [400, 413, 422];
 
 /** Sends the request, and throws unless the status is 2xx. */
 export async function post(request: JsonRequest, ca: string, signal: AbortSignal): Promise<void> {
-  const client = Deno.createHttpClient({ caCerts: ca === "" ? [] : [ca] });
-  try {
-    await checkStatus(await startRequest(request, client, signal));
-  } finally {
-    client.close();
-  }
-}
-
-function startRequest(
-  request: JsonRequest,
-  client: Deno.HttpClient,
-  signal: AbortSignal,
-): Promise<Response> {
+  using client = createHttpClient(ca);
   const url = new URL(request.url);
   const user = url.username && `${unescape(url.username)}:${unescape(url.password)}`;
   url.username = url.password = "";
-  return fetchSecretUrl(url, {
+  const response = await fetchStream(url, {
     method: "POST",
     headers: {
       "content-type": "application/json",
@@ -47,10 +35,11 @@ function startRequest(
       ...request.headers,
     },
     body: request.body,
-    redirect: "manual",
+    isUrlSecret: true,
     client,
     signal,
   });
+  await checkStatus(response);
 }
 
 async function checkStatus(response: Response): Promise<void> {

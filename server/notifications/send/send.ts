@@ -5,7 +5,6 @@
 import type { Clock } from "../../../base/clock.ts";
 import { CodedError, detailOf, formatError } from "../../../base/errors.ts";
 import { REDACTED } from "../../../base/redact.ts";
-import { explainTlsError } from "../../../base/tls_error.ts";
 import { plainLine } from "../findings.ts";
 import { type Delivery, destinationOf, type Send, type Target } from "./delivery.ts";
 import { post } from "./http.ts";
@@ -28,7 +27,7 @@ export function createSend(serverUrl: string, clock: Pick<Clock, "nowMs">): Send
     } catch (error) {
       const text = attempt.signal.aborted
         ? `no answer within ${TIMEOUT_MS / 1000}s`
-        : withoutCredentials(formatError(explainTlsError(error)), target);
+        : withoutCredentials(formatError(error), target);
       const [isRejected, retryAfterMs] = ["isRejected", "retryAfterMs"].map((name) =>
         detailOf(error, name)
       );

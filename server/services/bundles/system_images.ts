@@ -2,9 +2,10 @@
 
 /** Finds the images whose versions are built into a Talos release, such as etcd and CoreDNS. @module */
 
+import { readAtMost } from "../../../base/bytes.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { decodeText } from "../../../lang/text_encoding.ts";
-import { readAtMost, readChunks } from "../../../registry/blobs.ts";
+import { readChunks } from "../../../registry/blobs.ts";
 import { type Transfer, withRetries } from "../../../registry/download.ts";
 import { readSmallBody, request } from "../../../registry/origin.ts";
 import { type ImageReference, parseReference } from "../../../registry/reference.ts";

@@ -9,6 +9,7 @@
 
 import { create, toJson } from "@bufbuild/protobuf";
 import type { Clock } from "../../../base/clock.ts";
+import { limitConcurrency } from "../../../base/concurrency_limit.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { parseMachineId } from "../../../base/ids.ts";
 import type { AccessPolicy } from "../../../cosi/remote/access_policy.ts";
@@ -42,7 +43,7 @@ export function joinTokenHandlers(
   { state, authorizer, policy, clock }: JoinTokenOptions,
 ): ManagementHandlers {
   // Creations are serialized, so that each is checked against the names of earlier tokens.
-  let creating: Promise<unknown> = Promise.resolve();
+  const oneAtATime = limitConcurrency(1);
   return {
     createJoinToken: async ({ name, expirationTime }, call) => {
       const spec = create(JoinTokenSpecSchema, {
@@ -57,12 +58,10 @@ export function joinTokenHandlers(
       }
       const id = encodeToken(secureRandom(32));
       const draft = draftOf(JoinToken, newMetadata(JoinToken, id), { spec });
-      const created = creating.then(() => {
+      await oneAtATime(() => {
         policy.check("create", refOf(JoinToken, id), call, draft);
         return state.create(draft);
       });
-      creating = created.catch(() => {});
-      await created;
       authorizer.audit(call, authorizer.principalOf(call), {
         type: "create",
         resourceType: JoinToken.type,

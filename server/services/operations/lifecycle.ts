@@ -10,7 +10,7 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { systemClock } from "../../../base/clock.ts";
 import { CodedError } from "../../../base/errors.ts";
-import { retryOnConflict } from "../../../base/retry_on_conflict.ts";
+import { retryOnConflict } from "../../../base/retry.ts";
 import { sh } from "../../../base/shell.ts";
 import { checkDisks, chooseInstallDisk } from "../../../controllers/config/install/install_disk.ts";
 import {

@@ -9,7 +9,7 @@
 
 import { parseMachineId } from "../../../base/ids.ts";
 import { CodedError } from "../../../base/errors.ts";
-import { retryOnConflict } from "../../../base/retry_on_conflict.ts";
+import { retryOnConflict } from "../../../base/retry.ts";
 import { withEtcdMutex } from "../../../controllers/etcd/mutex.ts";
 import { createHealthGate } from "../../../controllers/health/gate.ts";
 import { peekResource } from "../../../cosi/typed.ts";

@@ -4,7 +4,6 @@
 
 import { create } from "@bufbuild/protobuf";
 import { CodedError } from "../../../base/errors.ts";
-import { retryOnConflict } from "../../../base/retry_on_conflict.ts";
 import { type Metadata, refOf, type Resource } from "../../../cosi/resource.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { RawResource } from "../../../cosi/state/raw_resource.ts";
@@ -43,6 +42,7 @@ import type { Authorizer } from "../../api/authorizer.ts";
 import type { ChangeSets } from "../../changes/change_sets.ts";
 import type { ChangeHistory } from "../../changes/history/change_history.ts";
 import { requesterOf } from "../../view/preview/trial.ts";
+import { retryOnConflict } from "../../../base/retry.ts";
 
 export interface SecretServiceOptions {
   readonly state: StateCore;

@@ -3,6 +3,7 @@
 /** The string formats, such as `ipv4` or `semver`, that an input field can require. @module */
 
 import { isIPv4, isIPv6 } from "node:net";
+import { parsePrefix } from "../../../lang/ip.ts";
 import { parseDurationMs } from "../modules/forms.ts";
 
 const NUMBER = "(?:0|[1-9]\\d*)";
@@ -23,8 +24,7 @@ function isDomain(text: string): boolean {
 }
 
 function isNetwork(text: string): boolean {
-  const [, address = "", bits] = /^([^/%]+)\/(0|[1-9]\d*)$/.exec(text) ?? [];
-  return Number(bits) <= (isIPv4(address) ? 32 : isIPv6(address) ? 128 : -1);
+  return parsePrefix(text) !== undefined;
 }
 
 /** The formats by name, each with a validator and an example for error messages. */

@@ -15,10 +15,10 @@ export function matching(pattern: RegExp, wanted: string): Form {
   return { wanted, fits: (text) => pattern.test(text) };
 }
 
-/** Parses a Go duration or whole days. Returns `undefined` for an invalid or negative duration. */
+/** Parses a duration. Returns `undefined` for an invalid or negative duration. */
 export function parseDurationMs(text: string): number | undefined {
   if (text.length > 32) return undefined;
-  const seconds = /^\d+d$/.test(text) ? parseInt(text) * 86_400 : parseDuration(text);
+  const seconds = parseDuration(text);
   return seconds === undefined || seconds < 0 ? undefined : seconds * 1000;
 }
 

@@ -18,13 +18,9 @@ import {
 import type { HostPort } from "../../../lang/host_port.ts";
 import { parseReference, VAULT_PREFIX } from "../../destiny/secrets.ts";
 
-/** Declares a duration key, parsed into milliseconds. Whole days may be written as `30d`. */
+/** Declares a duration key, parsed into milliseconds. */
 export function duration(fallback: string, doc: string): Schema<number> {
-  const parse = (value: unknown) =>
-    parseTimeSpan(1, "above zero")(
-      typeof value === "string" ? value.replace(/^(\d+)d$/, (_, days) => `${days * 24}h`) : value,
-    );
-  return key({ syntax: "duration", doc, fallback, parse });
+  return key({ syntax: "duration", doc, fallback, parse: parseTimeSpan(1, "above zero") });
 }
 
 export function whole(fallback: number, least: number, most: number, doc: string): Schema<number> {

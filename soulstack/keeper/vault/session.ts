@@ -3,8 +3,8 @@
 /** The HTTP client for Vault. It logs in and keeps its token renewed. @module */
 
 import { CodedError, codeOf, type ErrorCode } from "../../../base/errors.ts";
+import { createHttpClient, fetchBuffered } from "../../../base/http_client.ts";
 import type { Logger } from "../../../base/log.ts";
-import { explainTlsError } from "../../../base/tls_error.ts";
 import type { Json } from "../../destiny/value.ts";
 import type { KeeperConfig } from "../config/config.ts";
 
@@ -40,9 +40,7 @@ export class VaultSession {
   #isClosed = false;
 
   constructor(readonly config: KeeperConfig["vault"], readonly log: Logger) {
-    this.#client = Deno.createHttpClient({
-      caCerts: config.ca ? [Deno.readTextFileSync(config.ca)] : [],
-    });
+    this.#client = createHttpClient(config.ca && Deno.readTextFileSync(config.ca));
   }
 
   async logIn(): Promise<void> {
@@ -135,17 +133,17 @@ export class VaultSession {
   ): Promise<Answer | undefined> {
     const { addr, timeout, namespace } = this.config;
     const stop = new AbortController();
-    const timer = setTimeout(
-      () => stop.abort(new Error(`No answer within ${timeout} ms`)),
-      timeout,
-    );
     this.#calls.add(stop);
     let status: number, text: string;
     try {
-      const response = await fetch(`${addr}/v1/${path}`, {
+      const response = await fetchBuffered(`${addr}/v1/${path}`, {
         method,
         client: this.#client,
         signal: stop.signal,
+        timeoutMs: timeout,
+        maxBytes: 64 << 20,
+        // A standby redirects to the active node.
+        redirect: "follow",
         headers: {
           ...(token === "" ? {} : { "x-vault-token": token }),
           ...(namespace === undefined ? {} : { "x-vault-namespace": namespace }),
@@ -154,11 +152,8 @@ export class VaultSession {
       });
       [status, text] = [response.status, await response.text()];
     } catch (cause) {
-      throw new CodedError("unavailable", `Cannot reach Vault at "${addr}"`, {
-        cause: explainTlsError(cause),
-      });
+      throw new CodedError("unavailable", `Cannot reach Vault at "${addr}"`, { cause });
     } finally {
-      clearTimeout(timer);
       this.#calls.delete(stop);
     }
     if (status === 404 && method === "GET") return undefined;

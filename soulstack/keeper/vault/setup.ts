@@ -9,8 +9,8 @@
  */
 
 import { isIP } from "node:net";
-import { systemClock } from "../../../base/clock.ts";
 import { CodedError, codeOf } from "../../../base/errors.ts";
+import { NO_JITTER, retry } from "../../../base/retry.ts";
 import type { KeeperConfig } from "../config/config.ts";
 import { formatPolicy, listPolicyRules, pathOfReference } from "./policy.ts";
 import type { Fields } from "./session.ts";
@@ -134,17 +134,12 @@ async function storeDsn({ admin, config: { postgres }, dsn, report }: VaultSetup
     pathOfReference(postgres.dsn_ref),
     postgres.dsn_ref.split("#")[1] ?? "dsn",
   ];
-  let fields: Fields | undefined;
   // A new key-value mount refuses requests for a moment.
-  for (let attempt = 1;; attempt++) {
-    try {
-      fields = await admin.read(path);
-      break;
-    } catch (error) {
-      if (codeOf(error) !== "invalidArgument" || attempt === MOUNT_ATTEMPTS) throw error;
-      await systemClock.sleep(200);
-    }
-  }
+  const backoff = { initialMs: 200, maximumMs: 200, random: NO_JITTER };
+  const fields = await retry(
+    { on: ["invalidArgument"], attempts: MOUNT_ATTEMPTS, backoff },
+    () => admin.read(path),
+  );
   const stored = fields?.[field];
   if (stored && (dsn === undefined || dsn === stored)) return;
   if (stored || dsn === undefined) {

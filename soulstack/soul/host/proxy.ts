@@ -8,8 +8,9 @@
  */
 
 import { Buffer } from "node:buffer";
-import { BlockList, isIP, type Socket } from "node:net";
+import { isIP, type Socket } from "node:net";
 import { unescape } from "node:querystring";
+import { parseIp, subnetContains } from "../../../lang/ip.ts";
 import { failure } from "./failure.ts";
 
 /** The address of a proxy, and the headers that are sent only to the proxy. */
@@ -39,12 +40,7 @@ function covers(item: string, url: URL): boolean {
     : item.replace(new RegExp(`^\\*?\\.|[[\\]]|:${portOf(url)}$`, "g"), "");
   if (bare === "*") return true;
   if (!isIP(name)) return `.${name}`.endsWith(`.${bare}`);
-  const [family, width] = isIP(name) === 4 ? ["ipv4", 32] as const : ["ipv6", 128] as const;
-  const [, network = "", bits = width] = /^([^/]+)(?:\/(\d+))?$/.exec(bare) ?? [];
-  if (isIP(network) !== isIP(name) || Number(bits) > width) return false;
-  const list = new BlockList();
-  list.addSubnet(network, Number(bits), family);
-  return list.check(name, family);
+  return subnetContains(bare, name) || parseIp(bare)?.toString() === name;
 }
 
 export function findProxy(url: URL, env: Readonly<Record<string, string>>): HttpProxy | undefined {

@@ -9,9 +9,9 @@
  * @module
  */
 
-import { parseDuration, printDuration } from "../../../lang/duration.ts";
+import { parseGoDuration, printDuration } from "../../../lang/duration.ts";
+import { canonicalAddress, canonicalAddressPort, canonicalPrefix } from "../../../lang/ip.ts";
 import { parseSize } from "../../../lang/size.ts";
-import { canonicalAddress, canonicalAddressPort, canonicalPrefix } from "../ip.ts";
 import type { ScalarName } from "./schema.ts";
 import type { ScalarNode } from "../../../lang/yaml/node.ts";
 import { resolveScalar } from "../../../lang/yaml/resolve.ts";
@@ -207,7 +207,7 @@ function readDiskMatcher(text: string): string {
 }
 
 function readDuration(text: string): string {
-  const seconds = parseDuration(text);
+  const seconds = parseGoDuration(text);
   return seconds === undefined
     ? refuse("a duration with its unit, such as 30s or 1h30m")
     : printDuration(seconds);

@@ -3,9 +3,9 @@
 /** Shared helpers of the document validators, for reading values and reporting findings. @module */
 
 import { redactUrl } from "../../../base/redact.ts";
+import { canonicalAddress, canonicalPrefix } from "../../../lang/ip.ts";
 import { showText } from "../../../lang/yaml/shown.ts";
 import type { Fields } from "../schema/decode.ts";
-import { canonicalAddress, canonicalPrefix } from "../ip.ts";
 
 /** Collects the errors and warnings of one document. */
 export interface Checks {

@@ -2,6 +2,7 @@
 
 /** Validates `machine.network.interfaces` in the v1alpha1 document. @module */
 
+import { canonicalAddress, canonicalPrefix } from "../../../lang/ip.ts";
 import {
   addError,
   addWarning,
@@ -17,7 +18,6 @@ import {
   quote,
 } from "./checks.ts";
 import { ENUMERATIONS } from "../schema/enumerations.ts";
-import { canonicalAddress, canonicalPrefix } from "../ip.ts";
 import { fromStrictBase64 } from "../secrets/pem.ts";
 
 const EXCLUSIVE = "config sections are mutually exclusive";

@@ -7,6 +7,7 @@
  */
 
 import { celProblem } from "../../../lang/cel/check.ts";
+import { canonicalAddress } from "../../../lang/ip.ts";
 import { CEL_ENVIRONMENTS } from "./cel_environments.ts";
 import {
   addError,
@@ -22,7 +23,6 @@ import {
   requireName,
 } from "./checks.ts";
 import type { Fields } from "../schema/decode.ts";
-import { canonicalAddress } from "../ip.ts";
 import { wireguardKeyProblem } from "./interfaces.ts";
 
 /** Checks by kind. */

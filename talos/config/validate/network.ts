@@ -6,6 +6,7 @@
  * @module
  */
 
+import { canonicalAddress, canonicalPrefix } from "../../../lang/ip.ts";
 import {
   addError,
   addWarning,
@@ -23,7 +24,6 @@ import {
   splitUrl,
 } from "./checks.ts";
 import type { Fields } from "../schema/decode.ts";
-import { canonicalAddress, canonicalPrefix } from "../ip.ts";
 import { MIN_KUBESPAN_MTU } from "./v1alpha1.ts";
 
 /** Checks by kind. */

@@ -6,6 +6,7 @@
  * @module
  */
 
+import { parsePrefix, subnetContains } from "../../../lang/ip.ts";
 import { addError, type Checks, pickNumber, pickTexts } from "./checks.ts";
 import type { Fields } from "../schema/decode.ts";
 
@@ -26,7 +27,6 @@ interface Subnet {
   readonly family: 4 | 6;
   readonly bits: number;
   readonly length: number;
-  readonly address: bigint;
   readonly isMasked: boolean;
 }
 
@@ -59,7 +59,7 @@ export function findSubnetProblems(
   services: readonly string[],
 ): { readonly pods: string | undefined; readonly services: string | undefined } {
   const check = (texts: readonly string[], sizeProblem: (subnet: Subnet) => string | undefined) => {
-    const wrong = texts.find((text) => !isPrefix(text));
+    const wrong = texts.find((text) => !parsePrefix(text));
     return wrong === undefined
       ? listProblem(texts, sizeProblem)
       : `"${wrong}" is not a CIDR such as 10.128.0.0/16`;
@@ -73,15 +73,6 @@ export function findSubnetProblems(
     : { ...problems, services: pairProblem(pods.map(parseSubnet), services.map(parseSubnet)) };
 }
 
-function isPrefix(text: string): boolean {
-  const [, address = "", length = ""] = /^([\da-f:]+|[\d.]+)\/(0|[1-9]\d*)$/i.exec(text) ?? [];
-  // The URL parser also takes short and octal forms of IPv4 addresses, but rewrites them.
-  return address.includes(":")
-    ? URL.canParse(`http://[${address}]`) && Number(length) <= 128
-    : URL.parse(`http://${address}`)?.host === address && address.includes(".") &&
-      Number(length) <= 32;
-}
-
 function pairProblem(pods: readonly Subnet[], services: readonly Subnet[]): string | undefined {
   const families = (subnets: readonly Subnet[]) =>
     subnets.map(({ family }) => family).sort().join();
@@ -89,9 +80,8 @@ function pairProblem(pods: readonly Subnet[], services: readonly Subnet[]): stri
     return "the pod and service subnets must have the same IP families";
   }
   for (const pod of pods) {
-    const overlapping = services.find(({ family, length, address }) =>
-      family === pod.family &&
-      (address ^ pod.address) >> BigInt(pod.bits - Math.min(length, pod.length)) === 0n
+    const overlapping = services.find(({ text }) =>
+      subnetContains(text, pod.text) || subnetContains(pod.text, text)
     );
     if (overlapping) return `${overlapping.text} overlaps with the pod subnet ${pod.text}`;
   }
@@ -143,26 +133,8 @@ function serviceSizeProblem({ text, bits, length }: Subnet): string | undefined 
 
 /** Reads a canonical prefix, which the loader has checked. */
 function parseSubnet(text: string): Subnet {
-  const [address = "", suffix = ""] = text.split("/");
-  const family = address.includes(":") ? 6 : 4;
-  const bits = family === 6 ? 128 : 32;
-  const length = Number(suffix);
-  const number = family === 6 ? ipv6Number(address) : ipv4Number(address);
-  const isMasked = number % (1n << BigInt(bits - length)) === 0n;
-  return { text, family, bits, length, address: number, isMasked };
-}
-
-function ipv4Number(address: string): bigint {
-  return address.split(".").reduce((number, part) => number * 256n + BigInt(part), 0n);
-}
-
-function ipv6Number(address: string): bigint {
-  const [head = "", tail] = address.split("::");
-  const groups = (text: string) => text === "" ? [] : text.split(":");
-  const left = groups(head);
-  const right = tail === undefined ? [] : groups(tail);
-  const missing = Math.max(0, 8 - left.length - right.length);
-  const zeros = tail === undefined ? [] : Array<string>(missing).fill("0");
-  return [...left, ...zeros, ...right]
-    .reduce((number, group) => number * 65_536n + BigInt(parseInt(group, 16) || 0), 0n);
+  const [ip, length = 0] = parsePrefix(text) ?? [];
+  const bytes = ip?.toByteArray() ?? [];
+  const isMasked = bytes.every((byte, at) => byte % 2 ** Math.max(0, 8 * at + 8 - length) === 0);
+  return { text, family: bytes.length === 16 ? 6 : 4, bits: 8 * bytes.length, length, isMasked };
 }

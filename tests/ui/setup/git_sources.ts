@@ -5,8 +5,8 @@
 import { deepStrictEqual, doesNotMatch, strictEqual } from "node:assert/strict";
 import type { Page } from "playwright-core";
 import { enrol } from "../../../access/accounts/testing.ts";
+import { retryOnConflict } from "../../../base/retry.ts";
 import { peekResource, replaceResource } from "../../../cosi/typed.ts";
-import { retryOnConflict } from "../../../base/retry_on_conflict.ts";
 import { createRepository, GIT_PASSWORD, serveHttps } from "../../../git/testing.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineClass } from "../../../resources/machine/machine_class.ts";

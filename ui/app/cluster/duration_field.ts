@@ -2,13 +2,13 @@
 
 /** Parses durations that users type into forms. @module */
 
-import { parseDuration, parseDurationOrDays, printDuration } from "../../../lang/duration.ts";
+import { parseDuration, parseGoDuration, printDuration } from "../../../lang/duration.ts";
 
 /** Parses a duration. An empty field is 0 ms; `word` is in Go's syntax, which has no days. */
 export function parseDurationField(text: string): { ms: number; word: string; error: string } {
   const typed = text.replace(/\s/g, "").toLowerCase();
-  const seconds = parseDurationOrDays(typed);
-  const isInDays = seconds !== undefined && parseDuration(typed) === undefined;
+  const seconds = parseDuration(typed);
+  const isInDays = seconds !== undefined && parseGoDuration(typed) === undefined;
   const word = isInDays ? formatDurationField(seconds) : typed;
   const ms = Math.round((seconds ?? 0) * 1000);
   return {

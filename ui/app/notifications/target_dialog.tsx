@@ -3,7 +3,7 @@
 /** The form that adds or edits a notification target. @module */
 
 import { useState } from "react";
-import { parseDurationOrDays } from "../../../lang/duration.ts";
+import { parseDuration } from "../../../lang/duration.ts";
 import {
   NotificationService,
   type NotificationTargetInfo,
@@ -50,7 +50,7 @@ function planOf(values: Values, replace: boolean): Plan {
   const secret = formOf(type).secret ? values.secret : "";
   const chat = type === "telegram" ? values.chat : "";
   const { from = "", to = "", username = "", plaintext = false } = type === "email" ? values : {};
-  const delaySeconds = Math.min(Math.round(parseDurationOrDays(delay) ?? 0), 2 ** 31);
+  const delaySeconds = Math.min(Math.round(parseDuration(delay) ?? 0), 2 ** 31);
   const routing = { selector, severity, events, delaySeconds };
   const settings = { type, ...routing, ca, chat, from, to: [to], username, plaintext };
   const step = call(
@@ -102,7 +102,7 @@ export function TargetDialog(
   const title = target ? `Edit ${target.name}` : "Add notification target";
   const nameError = !/^(?:[a-z0-9][-a-z0-9]*)?$/.test(values.name.trim()) &&
     'Use only lower-case letters, digits and "-"';
-  const delayError = !((parseDurationOrDays(values.delay) ?? -1) >= 0) &&
+  const delayError = !((parseDuration(values.delay) ?? -1) >= 0) &&
     "Enter a duration such as 90s or 5m";
   const plan = () => planOf(values, target !== undefined);
   return (

@@ -4,7 +4,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import type { Resource } from "../../../cosi/resource.ts";
-import { parseDurationOrDays } from "../../../lang/duration.ts";
+import { parseDuration } from "../../../lang/duration.ts";
 import { StagedUpgradeSettingsSchema } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { splitWaves } from "../../../resources/staged_upgrades/summary.ts";
@@ -105,7 +105,7 @@ export function UpgradeDialog(
   const propose = usePropose();
   const clusters = useResources(Cluster).value ?? [];
   const [fields, bind] = useFields(DEFAULTS);
-  const soakSeconds = parseDurationOrDays(parseDurationField(fields.soak).word) ?? -1;
+  const soakSeconds = parseDuration(parseDurationField(fields.soak).word) ?? -1;
   const error = soakSeconds < 0 && "Enter a soak time, such as 2h, 30m or 0";
   const missing = fields.talos + fields.kubernetes === "" && "Choose a Talos or Kubernetes version";
   const preview = () =>
