@@ -25,7 +25,9 @@ export function backoffMs(attempt: number, options: BackoffOptions): number {
 }
 
 /** The `random` of a backoff without jitter. */
-export const NO_JITTER = (): number => 0;
+export function noJitter(): number {
+  return 0;
+}
 
 export interface RetryOptions {
   /** The error codes after which another attempt may succeed. */

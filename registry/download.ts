@@ -5,7 +5,7 @@
 import { dirname } from "node:path";
 import type { Clock } from "../base/clock.ts";
 import { CodedError } from "../base/errors.ts";
-import { NO_JITTER, retry } from "../base/retry.ts";
+import { noJitter, retry } from "../base/retry.ts";
 import {
   blobDirectory,
   blobPath,
@@ -36,7 +36,7 @@ export interface Download extends Transfer {
   onProgress?(bytes: number): void;
 }
 
-const RETRY = { attempts: 5, backoff: { initialMs: 1000, maximumMs: 8000, random: NO_JITTER } };
+const RETRY = { attempts: 5, backoff: { initialMs: 1000, maximumMs: 8000, random: noJitter } };
 /** The longest silence in a response body, and before the response: a factory builds on demand. */
 const [STALL_MS, FIRST_BYTE_MS] = [60_000, 600_000];
 /** The limit for a file of unknown size. Boot files have a few hundred megabytes. */

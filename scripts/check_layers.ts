@@ -124,7 +124,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     ["config/"],
     ["seed/", "ui/"],
     ["join/"],
-    ["sessions/", "providers/", "api/"],
+    ["sessions/", "api/"],
     ["proxy/", "view/", "rollout_status/", "machine_services/"],
     ["changes/", "restore/", "metrics/"],
     ["sources/", "staged_upgrades/", "notifications/"],

@@ -8,6 +8,7 @@ import type { Logger } from "../base/log.ts";
 import type { Secret } from "../base/redact.ts";
 import { runtimeTelemetry } from "../base/telemetry.ts";
 import { VERSION } from "../base/version.ts";
+import { periodic } from "../cosi/engine/reconciler.ts";
 import { openState, type StateCore } from "../cosi/state/core.ts";
 import { secureRandom } from "../link/addresses.ts";
 import { CATALOGUE } from "../resources/catalogue.ts";
@@ -28,14 +29,13 @@ import type { Config } from "./config/parse_config.ts";
 import { openAuditLog } from "./start/audit_log.ts";
 import { openWritePath } from "./start/change_sets.ts";
 import { keepClockCheckpoint } from "./start/clock_checkpoint.ts";
-import { type Context, inBackground } from "./start/context.ts";
-import { keepAgeingHistories } from "./start/histories.ts";
+import { type Context, inBackground, startReconcilers } from "./start/context.ts";
 import { startKms } from "./start/kms.ts";
 import { openKubernetesAccess } from "./start/kubernetes_access.ts";
 import { startMachineChannel } from "./start/machine_channel.ts";
 import { startMachineTokens } from "./start/machine_tokens.ts";
 import { processMetrics, startFleetMetrics } from "./start/fleet_metrics.ts";
-import { createRegistry, stateMetrics } from "./start/metrics.ts";
+import { createRegistry, engineMetrics, stateMetrics } from "./start/metrics.ts";
 import { startNtp } from "./start/ntp.ts";
 import { openProvision, serveApi } from "./start/ports.ts";
 import { seedState } from "./seed/seed.ts";
@@ -120,6 +120,7 @@ export async function startServer(
     clock,
     readinessChecks: [],
     tlsListeners: [],
+    engineMetrics: engineMetrics(registry),
     signal: stop.signal,
     registry,
     telemetry,
@@ -239,7 +240,9 @@ async function startState(context: Context, apiPort: ApiPort): Promise<WatchedSt
   stateMetrics(registry, state);
   reportWritability(context, { isWritable, failedWrites });
   inBackground(context, keepClockCheckpoint(context, state, isWritable));
-  inBackground(context, keepAgeingHistories(state, context.signal));
+  // Frees the watch histories after a burst, down to 30,000 events of about a kilobyte each.
+  const ageing = periodic("state.WatchHistories", 5 * 60_000, () => state.ageHistories(30_000));
+  startReconcilers(context, state, ageing);
   await publishDefinitions(state, CATALOGUE, NAMESPACES);
   return { state, backend };
 }

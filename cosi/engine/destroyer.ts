@@ -10,112 +10,42 @@
  */
 
 import { codeOf } from "../../base/errors.ts";
-import { backoffMs } from "../../base/retry.ts";
-import type { ResourceType } from "../resource.ts";
-import type { RawResource } from "../state/raw_resource.ts";
+import type { Metadata, ResourceType } from "../resource.ts";
 import { findRaw } from "../typed.ts";
 import type { RunShared } from "./controller_run.ts";
-import type { Subscription } from "./subscriptions.ts";
-import { WorkQueue } from "./work_queue.ts";
-
-const CONCURRENCY = 16;
+import type { Reconciler } from "./reconciler.ts";
 
 /** Removes torn-down resources of some types. */
-export class Destroyer {
-  readonly name = "engine.Destroyer";
-  readonly subscriptions: readonly Subscription[];
-  readonly #shared: RunShared;
-  readonly #types: readonly ResourceType[];
-  readonly #queue: WorkQueue;
-  readonly #attempts = new Map<string, number>();
-
-  constructor(types: readonly ResourceType[], shared: RunShared) {
-    this.#types = types;
-    this.#shared = shared;
-    this.#queue = new WorkQueue({
-      concurrency: CONCURRENCY,
-      timers: shared.timers,
-      slicer: shared.slicer,
-      onFault: shared.onFatal,
-      run: (key) => this.#work(key),
-    });
-    this.subscriptions = types.map((type, at) => ({
-      kind: { namespace: type.namespace, type: type.type },
-      subscriber: {
-        onSnapshot: (resources) => resources.forEach((resource) => this.#offer(at, resource)),
-        onEvent: ({ type, resource }) => {
-          if (type !== "destroyed") this.#offer(at, resource);
-        },
-      },
-    }));
-  }
-
-  get queueDepth(): number {
-    return this.#queue.depth;
-  }
-
-  get isIdle(): boolean {
-    return this.#queue.isIdle;
-  }
-
-  start(): void {
-    this.#queue.start();
-  }
-
-  /** Watch events cover every change, so no resync is needed. */
-  resync(): Promise<void> {
-    return Promise.resolve();
-  }
-
-  async stop(): Promise<void> {
-    await this.#queue.close();
-  }
-
-  #offer(at: number, resource: RawResource): void {
-    if (isAbandoned(resource)) this.#queue.add(`${at}/${resource.metadata.id}`);
-  }
-
-  async #work(key: string): Promise<number | undefined> {
-    const { state, logger, metrics, signal, backoff, random } = this.#shared;
-    const slash = key.indexOf("/");
-    const type = this.#types[Number(key.slice(0, slash))];
-    const id = key.slice(slash + 1);
-    if (type === undefined) {
-      throw new Error(`Queue key "${key}" does not refer to a known resource type`);
-    }
-    metrics.countWakeup(this.name);
-    try {
-      const ref = { namespace: type.namespace, type: type.type, id };
+export function destroyer(
+  types: readonly ResourceType[],
+  { state, logger, metrics }: RunShared,
+): Reconciler {
+  const name = "engine.Destroyer";
+  const prefixOf = ({ namespace, type }: ResourceType): string => `${namespace}/${type}/`;
+  return {
+    name,
+    concurrency: 16,
+    watches: types.map((
+      type,
+    ) => [type, (metadata) => isAbandoned(metadata) ? [prefixOf(type) + metadata.id] : []]),
+    reconcile: async (key) => {
+      const [namespace = "", type = "", ...rest] = key.split("/");
+      const ref = { namespace, type, id: rest.join("/") };
       const stored = await findRaw(state, ref);
-      metrics.countRead(this.name);
-      if (stored !== undefined && isAbandoned(stored)) {
+      metrics.countRead(name);
+      if (stored === undefined || !isAbandoned(stored.metadata)) return;
+      try {
         await state.destroy(ref, { owner: "" });
-        metrics.countWrite(this.name);
-        logger.info("resource removed", { type: type.type, id });
+        metrics.countWrite(name);
+        logger.info("resource removed", { type, id: ref.id });
+      } catch (error) {
+        // The resource is already deleted or has a new finalizer; the next event handles that.
+        if (codeOf(error) !== "notFound" && codeOf(error) !== "conflict") throw error;
       }
-      this.#attempts.delete(key);
-      return undefined;
-    } catch (error) {
-      const code = codeOf(error);
-      // The resource is already deleted or has a new finalizer; the next watch event handles that.
-      if (code === "notFound" || code === "conflict" || signal.aborted) {
-        this.#attempts.delete(key);
-        return undefined;
-      }
-      const attempt = (this.#attempts.get(key) ?? 0) + 1;
-      this.#attempts.set(key, attempt);
-      logger.warn("reconcile failed", {
-        controller: this.name,
-        type: type.type,
-        id,
-        attempt,
-        error,
-      });
-      return backoffMs(attempt, { ...backoff, random });
-    }
-  }
+    },
+  };
 }
 
-function isAbandoned({ metadata: { phase, owner, finalizers } }: RawResource): boolean {
+function isAbandoned({ phase, owner, finalizers }: Metadata): boolean {
   return phase === "tearingDown" && owner === "" && finalizers.length === 0;
 }

@@ -13,10 +13,11 @@ import type { Kind, ResourceType } from "../resource.ts";
 import type { State } from "../state/state.ts";
 import { type BackoffBounds, ControllerRun, type RunShared } from "./controller_run.ts";
 import { requireCompatible } from "./dependencies.ts";
-import { Destroyer } from "./destroyer.ts";
+import { destroyer } from "./destroyer.ts";
 import { type KindSubscriber, watchKind } from "./kind_watch.ts";
 import { type EngineMetrics, noMetrics } from "./metrics.ts";
 import { Slicer } from "../../base/slicer.ts";
+import { type Reconciler, ReconcilerRun } from "./reconciler.ts";
 import { type StartupOptions, whenStartupEnds } from "./startup.ts";
 import { StatusPublisher, type StatusTypes } from "./status_publisher.ts";
 import type { Subscription } from "./subscriptions.ts";
@@ -31,6 +32,7 @@ const SLICE_MS = 8;
 export interface RuntimeOptions {
   readonly state: State;
   readonly controllers: readonly Controller[];
+  readonly reconcilers?: readonly Reconciler[];
   readonly clock?: Clock;
   /** A number in [0, 1), for jitter. */
   readonly random?: () => number;
@@ -88,7 +90,7 @@ export interface Runtime extends AsyncDisposable {
   stop(): Promise<void>;
 }
 
-/** A component that the runtime runs: a controller, the destroyer or the status publisher. */
+/** A component that the runtime runs: a controller, a reconciler or the status publisher. */
 interface Run {
   readonly name: string;
   readonly subscriptions: readonly Subscription[];
@@ -115,7 +117,10 @@ export function startRuntime(options: RuntimeOptions): Runtime {
   const controllers = options.controllers.map((each) => new ControllerRun(each, shared));
   const runs: Run[] = [...controllers];
   if (publisher !== undefined) runs.push(publisher);
-  if (options.destroys !== undefined) runs.push(new Destroyer(options.destroys, shared));
+  if (options.destroys !== undefined) {
+    runs.push(new ReconcilerRun(destroyer(options.destroys, shared), shared));
+  }
+  for (const each of options.reconcilers ?? []) runs.push(new ReconcilerRun(each, shared));
   const { ready, watching } = startWatches(runs, shared);
   if (options.startup) postponeResync(controllers, options.startup, ready, shared);
   const resync = async (): Promise<void> => {

@@ -13,6 +13,7 @@
 import { type Clock, earliestMs, latestMs } from "../../base/clock.ts";
 import { codeOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
+import { periodic, type Reconciler } from "../../cosi/engine/reconciler.ts";
 import { refOf, type Resource } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { longLoops } from "../../cosi/state/slices.ts";
@@ -92,25 +93,22 @@ export interface GarbageCollectionOptions {
 /** The interval between garbage collection runs, in ms. */
 const ROUND_MS = 60_000;
 
-/** Runs garbage collection periodically until the signal aborts. */
-export async function runGarbageCollection(
-  options: GarbageCollectionOptions,
-  signal: AbortSignal,
-): Promise<void> {
+/** Runs garbage collection periodically. */
+export function garbageCollector(options: GarbageCollectionOptions): Reconciler {
   // The monitor measures silence by the system clock. Cap it by the number of runs, which a clock
   // jump cannot increase.
   let rounds = new Map<string, number>();
-  while (!signal.aborted) {
-    const before = rounds;
-    rounds = new Map();
+  return periodic("join.GarbageCollector", ROUND_MS, async () => {
+    const next = new Map<string, number>();
     const silentMs = (id: string): number => {
-      const count = before.get(id) ?? 0;
-      rounds.set(id, count + 1);
+      const count = rounds.get(id) ?? 0;
+      next.set(id, count + 1);
       return Math.min(options.monitor.silentMs(id) ?? 0, count * ROUND_MS);
     };
     await collectGarbage({ ...options, monitor: { silentMs } });
-    await options.clock.sleep(ROUND_MS, signal);
-  }
+    // A failed run is retried sooner, and does not count.
+    rounds = next;
+  });
 }
 
 /** Runs garbage collection once. */

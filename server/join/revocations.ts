@@ -8,32 +8,25 @@
  * @module
  */
 
-import type { Clock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { sh } from "../../base/shell.ts";
+import type { Reconciler, Watch } from "../../cosi/engine/reconciler.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { peekResource, putResource, removeResource, replaceResource } from "../../cosi/typed.ts";
 import { ANNOTATION_NODE_TOKEN_RESET, ANNOTATION_REVOKED_KEY } from "../../resources/labels.ts";
 import { hasRevokedKey, Link } from "../../resources/link/link.ts";
 import { MachineReadmission } from "../../resources/link/machine_readmission.ts";
 import { MachineRevocation } from "../../resources/link/machine_revocation.ts";
-import { followChanges } from "./changes.ts";
-import { createWorkLoop } from "./work_loop.ts";
 
 /** Whether an operator has revoked this UUID. */
 export function isRevoked(state: StateCore, machineId: string): boolean {
   return peekResource(state, MachineRevocation, machineId)?.metadata.phase === "running";
 }
 
-/**
- * Marks the keys of revoked machines, which removes their WireGuard peers, until the signal aborts.
- */
-export async function disconnectRevokedMachines(
-  { state, clock, log }: { readonly state: StateCore; readonly clock: Clock; readonly log: Logger },
-  signal: AbortSignal,
-): Promise<void> {
-  const work = async (id: string): Promise<void> => {
+/** Marks the keys of revoked machines, which removes their WireGuard peers. */
+export function revocationReconciler(state: StateCore, log: Logger): Reconciler {
+  const reconcile = async (id: string): Promise<void> => {
     const link = peekResource(state, Link, id);
     if (link === undefined || hasRevokedKey(link) || !isRevoked(state, id)) return;
     await replaceResource(state, Link, link, {
@@ -45,16 +38,13 @@ export async function disconnectRevokedMachines(
     });
     log.info("revoked the WireGuard key of a machine", { machine: id });
   };
-  const workLoop = createWorkLoop({ type: MachineRevocation.type, work, clock, log });
-  const tell = (id: string): void => {
-    if (isRevoked(state, id)) workLoop.hurry(id);
+  const keysOf: Watch[1] = ({ id }) => isRevoked(state, id) ? [id] : [];
+  // Watch Links too, because a first join may have been in progress during the revocation.
+  return {
+    name: "join.Revocations",
+    watches: [[MachineRevocation, keysOf], [Link, keysOf]],
+    reconcile,
   };
-  await Promise.all([
-    workLoop.run(signal),
-    followChanges(state, MachineRevocation, { signal, tell }),
-    // Watch Links too, because a first join may have been in progress during the revocation.
-    followChanges(state, Link, { signal, tell }),
-  ]);
 }
 
 /**

@@ -3,17 +3,19 @@
 /**
  * Maintains the JoinTokenStatus of each join token.
  *
- * This is not a controller, because the engine writes item IDs to logs, spans and waits, and the ID
- * of a token is the secret. A status is updated at once when its token changes, and once a second
+ * The ID of a token is the secret, so the engine, which logs keys and errors, gets only fingerprints
+ * and error codes. A status is updated at once when its token changes, and at most once a second
  * when its machines change.
  *
  * @module
  */
 
 import type { Clock } from "../../base/clock.ts";
-import type { Logger } from "../../base/log.ts";
+import { CodedError, codeOf } from "../../base/errors.ts";
+import type { Reconciler, Watch } from "../../cosi/engine/reconciler.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
+import { longLoops } from "../../cosi/state/slices.ts";
 import {
   type Content,
   peekResource,
@@ -34,84 +36,105 @@ import { JoinToken } from "../../resources/link/join_token.ts";
 import { JoinTokenStatus } from "../../resources/link/join_token_status.ts";
 import { JoinTokenUse } from "../../resources/link/join_token_use.ts";
 import { expiryMs, limitsOf, tokenFingerprint } from "../../resources/link/join_token_terms.ts";
-import { followChanges } from "./changes.ts";
-import { createWorkLoop } from "./work_loop.ts";
 import { createTokenDependents, DEPENDENCE_TYPES, type TokenMachines } from "./token_dependents.ts";
 import { defaultToken } from "./tokens.ts";
 
 /** The maximum number of machines listed in a status. An annotation has the total count. */
 const WARNINGS = 500;
 
+/** The queue key that indexes the changed machines, and its shortest interval. */
+const [MACHINES, MACHINES_MS] = ["machines", 1_000];
+
 export interface TokenStatusesOptions {
   readonly state: StateCore;
   /** Updates the other resources that contain the default token. Idempotent. */
   readonly onDefault: (token: string) => Promise<void>;
   readonly clock: Clock;
-  readonly log: Logger;
 }
 
-/** Keeps the statuses up to date until the signal aborts. */
-export async function keepTokenStatuses(
-  options: TokenStatusesOptions,
-  signal: AbortSignal,
-): Promise<void> {
-  const { state, clock, log } = options;
+/** Keeps the statuses up to date. */
+export function tokenStatusReconciler(options: TokenStatusesOptions): Reconciler {
+  const { state } = options;
   const dependents = createTokenDependents(state);
-  const expiries = new Map<string, number>();
-  const work = async (id: string): Promise<void> => {
-    const token = peekResource(state, JoinToken, id);
-    expiries.delete(id);
-    if (token?.metadata.phase !== "running") {
-      await removeResource(state, JoinTokenStatus, id);
-      if (token !== undefined) await removeResource(state, JoinToken, id, token.metadata.owner);
-      return;
-    }
-    const [nowMs, endMs] = [clock.nowMs(), expiryMs(token.spec)];
-    if (nowMs < endMs && endMs < Infinity) expiries.set(id, endMs);
-    await putResource(state, JoinTokenStatus, {
-      id,
-      ...statusOf(state, token, dependents.of(id), nowMs),
-    });
-    if (id === defaultToken(state)) {
-      await options.onDefault(id);
-      await putResource(state, IssuedJoinToken, {
-        id,
-        labels: { [LABEL_WAS_DEFAULT]: "" },
-        spec: {},
-      });
-    } else if (peekResource(state, IssuedJoinToken, id) === undefined) {
-      await putResource(state, IssuedJoinToken, { id, spec: {} });
-    }
+  const tokens = new Map<string, string>();
+  const keyOf = (token: string): string => {
+    const key = tokenFingerprint(token);
+    tokens.set(key, token);
+    return key;
   };
-  const due = (): Iterable<string> => {
-    const nowMs = clock.nowMs();
-    return expiries.entries().filter(([, endMs]) => endMs <= nowMs).map(([id]) => id);
+  const changed = new Set<string>();
+  let isIndexQueued = false;
+  const onMachine: Watch[1] = ({ id }) => {
+    changed.add(id);
+    if (isIndexQueued) return [];
+    isIndexQueued = true;
+    return [MACHINES];
   };
-  const workLoop = createWorkLoop({ type: JoinToken.type, work, due, clock, log });
   let shownDefault = defaultToken(state);
-  await Promise.all([
-    workLoop.run(signal),
-    followChanges(state, JoinToken, {
-      signal,
-      tell: workLoop.hurry,
-      known: () => state.snapshot(JoinTokenStatus).map(({ metadata }) => metadata.id),
-    }),
-    followChanges(state, DefaultJoinToken, {
-      signal,
-      tell: () => {
-        workLoop.add(shownDefault);
-        shownDefault = defaultToken(state);
-        workLoop.hurry(shownDefault);
-      },
-    }),
-    ...DEPENDENCE_TYPES.map((type) =>
-      followChanges(state, type, {
-        signal,
-        tell: (machineId) => dependents.update(machineId).forEach(workLoop.add),
-        known: dependents.machines,
-      })
-    ),
-  ]);
+  return {
+    name: "join.TokenStatuses",
+    watches: [
+      [JoinToken, ({ id }) => [keyOf(id)]],
+      [DefaultJoinToken, () => [keyOf(shownDefault), keyOf(shownDefault = defaultToken(state))]],
+      ...DEPENDENCE_TYPES.map((type): Watch => [type, onMachine]),
+    ],
+    keys: () => {
+      for (const id of dependents.machines()) changed.add(id);
+      return [
+        MACHINES,
+        ...state.snapshot(JoinTokenStatus).map(({ metadata }) => keyOf(metadata.id)),
+      ];
+    },
+    reconcile: async (key, _signal, enqueue) => {
+      if (key === MACHINES) {
+        isIndexQueued = changed.size > 0;
+        for (const [step, id] of [...changed].entries()) {
+          changed.delete(id);
+          for (const token of dependents.update(id)) enqueue(keyOf(token));
+          await longLoops.step(step);
+        }
+        return isIndexQueued ? MACHINES_MS : undefined;
+      }
+      const id = tokens.get(key);
+      if (!id) return;
+      const expiresInMs = await updateStatus(id, dependents.of(id), options).catch((error) => {
+        const code = codeOf(error) ?? "internal";
+        throw new CodedError(code, `Cannot update the status of a join token: ${code}`);
+      });
+      if (!peekResource(state, JoinToken, id) && !peekResource(state, JoinTokenStatus, id)) {
+        tokens.delete(key);
+      }
+      return expiresInMs;
+    },
+  };
+}
+
+/** Returns the time until the token expires, in ms, if it will. */
+async function updateStatus(
+  id: string,
+  machines: Readonly<TokenMachines>,
+  { state, clock, onDefault }: TokenStatusesOptions,
+): Promise<number | undefined> {
+  const token = peekResource(state, JoinToken, id);
+  if (token?.metadata.phase !== "running") {
+    await removeResource(state, JoinTokenStatus, id);
+    if (token !== undefined) await removeResource(state, JoinToken, id, token.metadata.owner);
+    return undefined;
+  }
+  const [nowMs, endMs] = [clock.nowMs(), expiryMs(token.spec)];
+  await putResource(state, JoinTokenStatus, { id, ...statusOf(state, token, machines, nowMs) });
+  if (id === defaultToken(state)) {
+    await onDefault(id);
+    await putResource(state, IssuedJoinToken, {
+      id,
+      labels: { [LABEL_WAS_DEFAULT]: "" },
+      spec: {},
+    });
+  } else if (peekResource(state, IssuedJoinToken, id) === undefined) {
+    await putResource(state, IssuedJoinToken, { id, spec: {} });
+  }
+  // A timer does not notice when the clock is set, so it is renewed every minute.
+  return nowMs < endMs && endMs < Infinity ? Math.min(endMs - nowMs, 60_000) : undefined;
 }
 
 function statusOf(

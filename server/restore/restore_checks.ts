@@ -16,6 +16,7 @@ import type { Clock } from "../../base/clock.ts";
 import { formatError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { sh } from "../../base/shell.ts";
+import type { Reconciler } from "../../cosi/engine/reconciler.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import {
@@ -100,22 +101,21 @@ async function setPause(state: StateCore, id: string, pause: Pause | undefined):
   else await replaceResource(state, ClusterMaintenance, stored, { spec });
 }
 
-/** Continues all checks until none is left or the signal aborts. */
-export async function runRestoreChecks(
-  options: RestoreCheckOptions,
-  signal: AbortSignal,
-): Promise<void> {
-  const { state, clock, log } = options;
-  while (!signal.aborted && state.snapshot(RestoreCheck).length > 0) {
-    await Promise.all(
-      listResources(state, RestoreCheck).map((check) =>
-        continueCheck(check, options, signal).catch((error) => {
-          if (!signal.aborted) log.warn("restore check failed", { id: check.metadata.id, error });
-        })
-      ),
-    );
-    await clock.sleep(ROUND_MS, signal);
-  }
+/** Continues each stored check until it ends. */
+export function restoreCheckReconciler(options: RestoreCheckOptions): Reconciler {
+  const { state } = options;
+  return {
+    name: "restore.Checks",
+    // A cluster with unreachable machines must not keep the others paused.
+    concurrency: Infinity,
+    keys: () => state.snapshot(RestoreCheck).map(({ metadata }) => metadata.id),
+    reconcile: async (id, signal) => {
+      const check = peekResource(state, RestoreCheck, id);
+      if (check === undefined) return;
+      await continueCheck(check, options, signal);
+      return ROUND_MS;
+    },
+  };
 }
 
 async function continueCheck(

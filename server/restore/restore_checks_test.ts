@@ -26,7 +26,7 @@ import { findRestoreHold } from "../../resources/maintenance/hold.ts";
 import { SchematicConfiguration } from "../../resources/talos/schematic_configuration.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import type { TalosVersionReply } from "../../talos/api.ts";
-import { beginRestoreChecks, runRestoreChecks } from "./restore_checks.ts";
+import { beginRestoreChecks, restoreCheckReconciler } from "./restore_checks.ts";
 
 function configOf(kubernetes: string, ca = "old"): string {
   return `version: v1alpha1
@@ -84,11 +84,10 @@ async function restore(running: Running) {
   await beginRestoreChecks(state, Date.now());
   match(pause() ?? "", new RegExp(!isAutomatic && pausedFor || "restored from a backup"));
   const runRound = async () => {
-    const stop = new AbortController();
-    await runRestoreChecks({
+    await restoreCheckReconciler({
       state,
       log,
-      clock: { ...systemClock, sleep: () => Promise.resolve(stop.abort()) },
+      clock: systemClock,
       talos: {
         readConfiguration: () => Promise.resolve(config),
         version: () => Promise.resolve({ tag: `v${talos}` } as TalosVersionReply),
@@ -98,7 +97,7 @@ async function restore(running: Running) {
             members.map((id) => ({ id, hostname: "h", isLearner: false, peerUrls: [] })),
           ),
       },
-    }, stop.signal);
+    }).reconcile("one", new AbortController().signal, () => {});
   };
   await runRound();
   return {

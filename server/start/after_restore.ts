@@ -9,9 +9,9 @@
 import { existsSync } from "node:fs";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { readRestoreNotes, restoreMarkerOf } from "../../cosi/store/backup/restore.ts";
-import { beginRestoreChecks, runRestoreChecks } from "../restore/restore_checks.ts";
+import { beginRestoreChecks, restoreCheckReconciler } from "../restore/restore_checks.ts";
 import { applyRevocations } from "../restore/revocations.ts";
-import { type Context, inBackground } from "./context.ts";
+import { type Context, startReconcilers } from "./context.ts";
 import type { MachineChannel } from "./machine_channel.ts";
 import { stateFileOf } from "./store.ts";
 
@@ -33,7 +33,7 @@ export async function checkRestoredState(
   { talos }: MachineChannel,
   isRestored: boolean,
 ): Promise<void> {
-  const { config, clock, log, signal } = context;
+  const { config, clock, log } = context;
   const file = stateFileOf(config);
   const marker = file && restoreMarkerOf(file.path);
   const isMarked = marker !== undefined && existsSync(marker);
@@ -51,5 +51,5 @@ export async function checkRestoredState(
     await beginRestoreChecks(state, clock.nowMs());
     if (isMarked) await Deno.remove(marker);
   }
-  inBackground(context, runRestoreChecks({ state, talos, clock, log }, signal));
+  startReconcilers(context, state, restoreCheckReconciler({ state, talos, clock, log }));
 }

@@ -9,6 +9,7 @@ import { openApiPort } from "./api_port.ts";
 import { createDecompressor } from "../api/compression/dictionary.ts";
 import { parseConfig } from "../config/parse_config.ts";
 import { createGuardedClock } from "../../base/guarded_clock.ts";
+import { engineMetrics } from "./metrics.ts";
 
 Deno.test("the API port counts the calls that it refuses while the server starts", async () => {
   const config = parseConfig(JSON.stringify({
@@ -25,6 +26,7 @@ Deno.test("the API port counts the calls that it refuses while the server starts
     clock: createGuardedClock(),
     readinessChecks: [],
     tlsListeners: [],
+    engineMetrics: engineMetrics(new Registry()),
     signal: new AbortController().signal,
     registry: new Registry(),
     telemetry: undefined,

@@ -10,12 +10,12 @@ import type { TalosApi } from "../../talos/api.ts";
 import type { TunnelDialer } from "../../talos/dial.ts";
 import { createEtcdDiskApi } from "../../talos/etcd_disk.ts";
 import { createDedicatedSessionOpener } from "../../talos/dedicated_session.ts";
-import { type Context, inBackground } from "./context.ts";
+import { type Context, startReconcilers } from "./context.ts";
 import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
 import { backupOverdueMs, EtcdBackupStatus } from "../../resources/backup/etcd_backup_status.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
-import { keepDeletedClusters } from "../services/backups/deleted_clusters.ts";
+import { deletedClusterReconciler } from "../services/backups/deleted_clusters.ts";
 import { retainAllKeys, withRetainedKeys } from "../services/backups/retained_keys.ts";
 
 /** Creates the adapters. They open no connection before their first use. */
@@ -49,13 +49,11 @@ export function archivesOf({ etcdBackup }: Context["config"]): FindArchive {
 
 /** Keeps the backups of deleted clusters. Must finish before a controller can delete a cluster. */
 export async function startBackupRetention(context: Context, state: StateCore): Promise<void> {
-  const { config, clock, log, signal } = context;
+  const { config, clock, log } = context;
   await retainAllKeys(state);
   const [findArchive, retentionMs] = [archivesOf(config), config.etcdBackup.keepAfterDeletion];
-  inBackground(
-    context,
-    keepDeletedClusters({ state, findArchive, retentionMs, clock, log }, signal),
-  );
+  const reconciler = deletedClusterReconciler({ state, findArchive, retentionMs, clock, log });
+  startReconcilers(context, state, reconciler);
 }
 
 function countOverdue(state: StateView): number {

@@ -11,6 +11,10 @@ import type { Registry } from "prom-client";
 import type { GuardedClock } from "../../base/guarded_clock.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Telemetry } from "../../base/telemetry.ts";
+import type { EngineMetrics } from "../../cosi/engine/metrics.ts";
+import type { Reconciler } from "../../cosi/engine/reconciler.ts";
+import { startRuntime } from "../../cosi/engine/runtime.ts";
+import type { State } from "../../cosi/state/state.ts";
 import type { BundleStore } from "../../registry/store.ts";
 import type { RpcServer } from "../../rpc/server.ts";
 import type { CallObserver } from "../../rpc/grpc/call_observer.ts";
@@ -42,6 +46,7 @@ export interface Context {
   /** Aborts when the server stops. */
   readonly signal: AbortSignal;
   readonly registry: Registry;
+  readonly engineMetrics: EngineMetrics;
   /** Reads the compressed fields of clients. */
   readonly decompressor: Decompressor;
   /** The destination of tracing spans, if the process environment enables tracing. */
@@ -62,6 +67,16 @@ export async function closeRpc(server: RpcServer, listener: StreamListener): Pro
   listener.close();
   await server.drain(DRAIN_MS);
   server.close();
+}
+
+/** Runs reconcilers until the server stops. They do not wait for the controllers to start. */
+export function startReconcilers(
+  context: Context,
+  state: State,
+  ...reconcilers: Reconciler[]
+): void {
+  const { log: logger, engineMetrics: metrics, fail: onFatal, cleanup } = context;
+  cleanup.use(startRuntime({ state, controllers: [], reconcilers, logger, metrics, onFatal }));
 }
 
 /** Runs a background task. If it fails, the server exits so that its supervisor restarts it. */

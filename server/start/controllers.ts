@@ -38,7 +38,7 @@ import type { Context } from "./context.ts";
 import type { KubernetesAccess } from "./kubernetes_access.ts";
 import { kubernetesAdapters } from "./kubernetes_upkeep.ts";
 import type { MachineChannel } from "./machine_channel.ts";
-import { assignmentMetrics, engineMetrics, waitMetrics } from "./metrics.ts";
+import { assignmentMetrics, waitMetrics } from "./metrics.ts";
 import { startProviders } from "./providers.ts";
 import type { ClusterSecretsPorts } from "../../controllers/cluster/cluster_secrets.ts";
 import { generateKey } from "../../talos/config/secrets/keys.ts";
@@ -135,7 +135,6 @@ export function startControllers(
     onTokenAssigned: assignmentMetrics(registry),
     newToken: () => encodeToken(secureRandom(32)),
   });
-  const metrics = engineMetrics(registry);
   const runtime = startRuntime({
     state,
     controllers,
@@ -152,7 +151,7 @@ export function startControllers(
       : { isBusy: mirror.isBusy, maxMs: MAX_RESYNC_DELAY_MS },
     destroys: DESTROYED_TYPES,
     logger: log,
-    metrics,
+    metrics: context.engineMetrics,
     tracer: createTracer(telemetry),
     onFatal: fail,
   });

@@ -6,6 +6,7 @@ import { createIssuerRoutes, type IssuerOptions } from "../../access/issuer/oidc
 import { Tokens } from "../../access/issuer/tokens.ts";
 import { systemClock as clock } from "../../base/clock.ts";
 import { CodedError, formatError } from "../../base/errors.ts";
+import { periodic } from "../../cosi/engine/reconciler.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { formatHostPort } from "../../lang/host_port.ts";
 import type { Service } from "../../rpc/grpc/service.ts";
@@ -20,7 +21,7 @@ import { serveKubernetesProxy } from "../proxy/kubernetes/proxy.ts";
 import type { ControlPlanes } from "../proxy/kubernetes/upstreams.ts";
 import { readConfiguredCa } from "./api_certificate.ts";
 import { type ApiPort, listenConfigured } from "./api_port.ts";
-import { type Context, inBackground } from "./context.ts";
+import { type Context, inBackground, startReconcilers } from "./context.ts";
 
 /** The handlers that the API port serves for the Kubernetes proxy. */
 export interface KubernetesApis {
@@ -51,7 +52,11 @@ export async function startKubernetesProxy(
     issuerUrl,
     findPrincipal: (name) => authorizer.findPrincipal(name),
   });
-  inBackground(context, keepPruned(context, tokens));
+  startReconcilers(
+    context,
+    state,
+    periodic("access.TokenPruning", PRUNE_EVERY_MS, () => tokens.prune()),
+  );
   let opened: Promise<Destination> | undefined;
   const openProxy = (): Promise<Destination> =>
     opened ??= openPort(context, apiPort, tokens, planes).catch((error) => {
@@ -142,15 +147,4 @@ async function openPort(
   log.info("kubernetes proxy started", { address: url });
   const { externalTls } = config.kubernetesProxy;
   return { url, caPem: externalTls ? await readConfiguredCa(context) : tls.caPem };
-}
-
-async function keepPruned({ signal, log }: Context, tokens: Tokens): Promise<void> {
-  while (!signal.aborted) {
-    await tokens.prune().catch((error) =>
-      log.warn("kubernetes tokens not pruned: failed to delete expired kubeconfig tokens", {
-        error,
-      })
-    );
-    await clock.sleep(PRUNE_EVERY_MS, signal);
-  }
 }

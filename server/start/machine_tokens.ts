@@ -9,21 +9,20 @@
 import { systemClock } from "../../base/clock.ts";
 import { Secret } from "../../base/redact.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
-import { disconnectRevokedMachines } from "../join/revocations.ts";
-import { keepTokenStatuses } from "../join/token_statuses.ts";
+import { revocationReconciler } from "../join/revocations.ts";
+import { tokenStatusReconciler } from "../join/token_statuses.ts";
 import { adoptMachines } from "../join/token_uses.ts";
 import { seedConnection } from "../seed/seed.ts";
-import { type Context, inBackground } from "./context.ts";
+import { type Context, startReconcilers } from "./context.ts";
 
 /**
  * Starts the tasks. Call it before the controllers start, because they configure each machine with
  * its own token.
  */
 export async function startMachineTokens(context: Context, state: StateCore): Promise<void> {
-  const { config, log, signal } = context;
+  const { config, log } = context;
   await adoptMachines(state);
-  const parts = { state, log, clock: systemClock };
   const onDefault = (token: string) => seedConnection(state, config, new Secret(token));
-  inBackground(context, keepTokenStatuses({ ...parts, onDefault }, signal));
-  inBackground(context, disconnectRevokedMachines(parts, signal));
+  const statuses = tokenStatusReconciler({ state, clock: systemClock, onDefault });
+  startReconcilers(context, state, statuses, revocationReconciler(state, log));
 }

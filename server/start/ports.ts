@@ -30,7 +30,6 @@ import { formerJoinPorts } from "../config/former_urls.ts";
 import { createExportService } from "../services/export/service.ts";
 import { createJoinPort } from "../join/join.ts";
 import { knownTokens } from "../join/known_tokens.ts";
-import { runGarbageCollection } from "../join/garbage_collection.ts";
 import { withJoinAddresses } from "../join/link_record.ts";
 import { createJoinRefusals } from "../join/refusals.ts";
 import { createRecoveryKeyService } from "../machine_services/kms/recovery.ts";
@@ -46,7 +45,7 @@ import type { ServerMaterial } from "../seed/seed.ts";
 import { acmeFilesOf } from "./acme.ts";
 import { type ApiPort, listenConfigured } from "./api_port.ts";
 import type { WritePath } from "./change_sets.ts";
-import { closeRpc, type Context, inBackground } from "./context.ts";
+import { closeRpc, type Context, inBackground, startReconcilers } from "./context.ts";
 import { startGitSources } from "./git_sources.ts";
 import type { KubernetesAccess } from "./kubernetes_access.ts";
 import { startKubernetesProxy } from "./kubernetes_proxy.ts";
@@ -60,6 +59,7 @@ import { startStagedUpgrades } from "./staged_upgrades.ts";
 import { uiRoutes } from "./ui.ts";
 import { viewServices } from "./view.ts";
 import { startWorkloadProxy } from "./workload_proxy.ts";
+import { garbageCollector } from "../join/garbage_collection.ts";
 
 /** Opens the provision port and returns its number. */
 export function openProvision(
@@ -71,16 +71,17 @@ export function openProvision(
 ): number {
   const { config, log, observer, registry } = context;
   const refusals = createJoinRefusals(state, context.clock);
-  inBackground(
+  startReconcilers(
     context,
-    runGarbageCollection({
+    state,
+    garbageCollector({
       state,
       monitor,
       refusals,
       clock: context.clock,
       log,
       forgetAfterMs: config.siderolink.forgetInstalledAfter,
-    }, context.signal),
+    }),
   );
   const port = createJoinPort({
     state,

@@ -8,17 +8,16 @@ import type { ProviderPort } from "../../controllers/provider/combined_status.ts
 import type { StateCore } from "../../cosi/state/core.ts";
 import { secureRandom } from "../../link/addresses.ts";
 import { PROVIDER_PREFIX } from "../../resources/auth/names.ts";
-import { keepProvidedLinks } from "../providers/links.ts";
-import { releaseStuckRequests } from "../providers/stuck_requests.ts";
+import { providedLinkReconcilers } from "../join/provider_links.ts";
+import { stuckRequestReconciler } from "../join/stuck_requests.ts";
 import { clearProvider, seedJoinConfig } from "../seed/providers.ts";
-import { type Context, inBackground } from "./context.ts";
+import { type Context, startReconcilers } from "./context.ts";
 
 /** Starts the tasks, and returns the provider operations that controllers use. */
 export function startProviders(context: Context, state: StateCore): ProviderPort {
-  const { config, log, signal } = context;
-  const parts = { state, log, clock: systemClock };
-  inBackground(context, keepProvidedLinks(parts, signal));
-  inBackground(context, releaseStuckRequests(parts, signal));
+  const { config, log } = context;
+  const stuckRequests = stuckRequestReconciler(state, systemClock, log);
+  startReconcilers(context, state, ...providedLinkReconcilers(state), stuckRequests);
   return {
     enrol: (id) => seedJoinConfig(state, config, id, secureRandom, "api"),
     dismiss: async (id) => {

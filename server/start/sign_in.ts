@@ -12,10 +12,10 @@ import type { IdentityProvider } from "../../access/sign_in/provider.ts";
 import { createSamlProvider } from "../../access/sign_in/saml.ts";
 import { createSignInServices } from "../../access/sign_in/services.ts";
 import type { SignInContext } from "../../access/sign_in/site.ts";
-import { systemClock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
 import { createHttpClient } from "../../base/http_client.ts";
 import { Secret } from "../../base/redact.ts";
+import { periodic } from "../../cosi/engine/reconciler.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { AuthService } from "../../proto/gen/omni/auth_pb.ts";
 import { SignInService } from "../../proto/gen/batuta/sign_in_pb.ts";
@@ -24,7 +24,7 @@ import type { HttpRoutes } from "../../rpc/http1/routes.ts";
 import { parseCaBundle } from "../../rpc/stream/client_certificate.ts";
 import { apiDirectoryOf } from "../config/api_url.ts";
 import type { ApiPort } from "./api_port.ts";
-import { type Context, inBackground } from "./context.ts";
+import { type Context, startReconcilers } from "./context.ts";
 
 const SWEEP_EVERY_MS = 10 * 60_000;
 
@@ -61,22 +61,14 @@ export function startSignIn(context: Context, apiPort: ApiPort, state: StateCore
     sourceUrl,
     log,
   });
-  inBackground(context, sweep(context, state));
+  const sweep = periodic("access.SignInPruning", SWEEP_EVERY_MS, () => forgetRemovedPeople(state));
+  startReconcilers(context, state, sweep);
   const first = links.createFirst();
   return {
     services: createSignInServices(site, links, confirmations),
     http: { ...pages, ...forAll },
     adminLink: first === undefined ? undefined : new Secret(first),
   };
-}
-
-async function sweep({ signal, log }: Context, state: StateCore): Promise<void> {
-  while (!signal.aborted) {
-    await forgetRemovedPeople(state).catch((error) =>
-      log.warn("sign-in data of deleted users not removed: the periodic cleanup failed", { error })
-    );
-    await systemClock.sleep(SWEEP_EVERY_MS, signal);
-  }
 }
 
 function refusingServices(): Service[] {

@@ -23,7 +23,7 @@ import { type Config, parseConfig } from "../../server/config/parse_config.ts";
 import type { WritePath } from "../../server/start/change_sets.ts";
 import type { Context } from "../../server/start/context.ts";
 import { startControllers } from "../../server/start/controllers.ts";
-import { createRegistry } from "../../server/start/metrics.ts";
+import { createRegistry, engineMetrics } from "../../server/start/metrics.ts";
 import { openStore } from "../../server/start/store.ts";
 import { watchStore } from "../../server/start/store_health.ts";
 import { cpuMs, residentKib, sized } from "./figures.ts";
@@ -70,6 +70,7 @@ async function createContext(config: Config): Promise<Context> {
     clock: createGuardedClock(),
     readinessChecks: [],
     tlsListeners: [],
+    engineMetrics: engineMetrics(registry),
     telemetry: undefined,
     observer: createCallObserver(registry, log, undefined),
     decompressor: await openDecompressor(config, { log, signal, mayDownload: false }),

@@ -30,7 +30,7 @@ import { MachineReadmission } from "../../resources/link/machine_readmission.ts"
 import { TalosConfig } from "../../resources/talos/talos_config.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { ChangeHistory } from "../../server/changes/history/change_history.ts";
-import { runGarbageCollection } from "../../server/join/garbage_collection.ts";
+import { garbageCollector } from "../../server/join/garbage_collection.ts";
 import { createJoinRefusals } from "../../server/join/refusals.ts";
 import { startServer } from "../../server/serve.ts";
 import { pemFromBase64 } from "../../talos/config/secrets/pem.ts";
@@ -106,19 +106,17 @@ Deno.test("Kubernetes tokens, Links and readmissions outlast a clock that is ahe
   await tokens.issue({ principal: ANONYMOUS, cluster: "one" });
   const leftAfter = async (rounds: number): Promise<number[]> => {
     await tokens.prune();
-    const stop = new AbortController();
-    const sleep = (ms: number): Promise<void> => {
-      clock.pass(ms);
-      return Promise.resolve(void (--rounds === 0 && stop.abort()));
-    };
-    await runGarbageCollection({
+    const collector = garbageCollector({
       state,
       monitor: { silentMs: () => ERROR_MS },
       refusals: createJoinRefusals(state, clock),
-      clock: { ...clock, sleep },
+      clock,
       log: silentLogger,
       forgetAfterMs: 0,
-    }, stop.signal);
+    });
+    while (rounds-- > 0) {
+      clock.pass(await collector.reconcile("all", new AbortController().signal, () => {}) ?? 0);
+    }
     return [KubernetesToken, Link, MachineReadmission].map((type) =>
       state.snapshot(type).filter(({ metadata }) => metadata.phase === "running").length
     );

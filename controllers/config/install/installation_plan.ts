@@ -16,7 +16,7 @@ import type { Message, MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Reason } from "../../../base/reason.ts";
 import { Secret } from "../../../base/redact.ts";
-import { backoffMs, NO_JITTER } from "../../../base/retry.ts";
+import { backoffMs, noJitter } from "../../../base/retry.ts";
 import type { Plan, Write } from "../../../cosi/plan.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import type { MachineInstallationSpecSchema } from "../../../proto/gen/batuta/installation_pb.ts";
@@ -119,7 +119,7 @@ export function installationFailure(
 /** The changes that record one more failure. */
 export function afterFailure(failuresBefore: number, error: string, nowMs: number) {
   const failures = failuresBefore + 1;
-  const backoff = { initialMs: FIRST_PAUSE_MS, maximumMs: LONGEST_PAUSE_MS, random: NO_JITTER };
+  const backoff = { initialMs: FIRST_PAUSE_MS, maximumMs: LONGEST_PAUSE_MS, random: noJitter };
   return { failures, error, retryAt: timestampFromMs(nowMs + backoffMs(failures, backoff)) };
 }
 

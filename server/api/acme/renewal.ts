@@ -5,7 +5,7 @@
 import { X509Certificate } from "node:crypto";
 import type { Clock } from "../../../base/clock.ts";
 import type { Logger } from "../../../base/log.ts";
-import { backoffMs, NO_JITTER } from "../../../base/retry.ts";
+import { backoffMs, noJitter } from "../../../base/retry.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { peekResource, putResource } from "../../../cosi/typed.ts";
 import { AcmeCertificate } from "../../../resources/system/acme_certificate.ts";
@@ -100,7 +100,7 @@ export function startRenewal(options: RenewalOptions): Renewal {
         failures++;
         log.error("acme order failed; the previous certificate stays in use", { error });
       }
-      const backoff = { initialMs: FIRST_RETRY_MS, maximumMs: CHECK_MS, random: NO_JITTER };
+      const backoff = { initialMs: FIRST_RETRY_MS, maximumMs: CHECK_MS, random: noJitter };
       const pauseMs = failures === 0 ? CHECK_MS : backoffMs(failures, backoff);
       await clock.sleep(pauseMs, AbortSignal.any([signal, pause.signal]));
     }

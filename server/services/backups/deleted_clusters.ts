@@ -12,6 +12,7 @@ import type { FindArchive } from "../../../backups/archive.ts";
 import { type Clock, earliestMs, latestMs } from "../../../base/clock.ts";
 import { CodedError, formatError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log.ts";
+import { periodic, type Reconciler } from "../../../cosi/engine/reconciler.ts";
 import { instantMs, type Resource } from "../../../cosi/resource.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { listResources, peekResource, putResource, removeResource } from "../../../cosi/typed.ts";
@@ -40,18 +41,13 @@ const ROUND_MS = 2_000;
 /** The backup store is listed every ten minutes. */
 const ROUNDS_PER_LISTING = 300;
 
-/** Runs until the signal aborts. */
-export async function keepDeletedClusters(
-  options: DeletedClustersOptions,
-  signal: AbortSignal,
-): Promise<void> {
-  for (let round = 0; !signal.aborted; round++) {
-    await updateDeletedClusters(options, round % ROUNDS_PER_LISTING === 0, signal).catch((error) =>
-      signal.aborted ||
-      options.log.warn("failed to update the list of deleted clusters that have backups", { error })
-    );
-    await options.clock.sleep(ROUND_MS, signal);
-  }
+export function deletedClusterReconciler(options: DeletedClustersOptions): Reconciler {
+  let round = 0;
+  return periodic(
+    "backup.DeletedClusters",
+    ROUND_MS,
+    (signal) => updateDeletedClusters(options, round++ % ROUNDS_PER_LISTING === 0, signal),
+  );
 }
 
 /** Runs one update. Unless `listsAll` is set, it lists backups only for newly deleted clusters. */

@@ -10,7 +10,7 @@
 
 import { isIP } from "node:net";
 import { CodedError, codeOf } from "../../../base/errors.ts";
-import { NO_JITTER, retry } from "../../../base/retry.ts";
+import { noJitter, retry } from "../../../base/retry.ts";
 import type { KeeperConfig } from "../config/config.ts";
 import { formatPolicy, listPolicyRules, pathOfReference } from "./policy.ts";
 import type { Fields } from "./session.ts";
@@ -135,7 +135,7 @@ async function storeDsn({ admin, config: { postgres }, dsn, report }: VaultSetup
     postgres.dsn_ref.split("#")[1] ?? "dsn",
   ];
   // A new key-value mount refuses requests for a moment.
-  const backoff = { initialMs: 200, maximumMs: 200, random: NO_JITTER };
+  const backoff = { initialMs: 200, maximumMs: 200, random: noJitter };
   const fields = await retry(
     { on: ["invalidArgument"], attempts: MOUNT_ATTEMPTS, backoff },
     () => admin.read(path),

@@ -38,7 +38,10 @@ import { Machine as MachineResource } from "../../../resources/machine/machine.t
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { TalosMachineStatus } from "../../../resources/talos_cache/machine_status.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
-import { beginRestoreChecks, runRestoreChecks } from "../../../server/restore/restore_checks.ts";
+import {
+  beginRestoreChecks,
+  restoreCheckReconciler,
+} from "../../../server/restore/restore_checks.ts";
 import { createTeardownPort } from "../../../server/start/teardown_port.ts";
 import { Chance } from "../chance.ts";
 import { VirtualClock } from "../virtual_clock.ts";
@@ -169,6 +172,7 @@ export class World {
         machineUpgradeController(ports),
         upgradeRolloutController(ports),
       ],
+      reconcilers: [restoreCheckReconciler({ ...ports, state, log: silentLogger })],
       clock,
       random: this.chance.next,
       backoff: { initialMs: 2_000, maximumMs: 20_000 },
@@ -177,15 +181,7 @@ export class World {
       sliceMs: Infinity,
       onFatal: (error) => this.violate(`fatal: ${error}`),
     });
-    const abort = new AbortController();
-    const checks = runRestoreChecks({ ...ports, state, log: silentLogger }, abort.signal);
-    return {
-      runtime,
-      stop: () => {
-        abort.abort();
-        return Promise.all([runtime.stop(), checks]);
-      },
-    };
+    return { runtime, stop: runtime.stop };
   }
 
   async #kill(): Promise<void> {

@@ -14,6 +14,7 @@
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import { REQUEST_STATUS_CONTROLLER } from "../../controllers/provider/cluster_machine_request_status.ts";
+import type { Reconciler } from "../../cosi/engine/reconciler.ts";
 import { refOf } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import type { RawResource } from "../../cosi/state/raw_resource.ts";
@@ -26,21 +27,17 @@ import {
 import { ConfigPatchRequest } from "../../resources/provider/config_patch_request.ts";
 import { MachineRequest } from "../../resources/provider/machine_request.ts";
 import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";
-import { followChanges } from "../join/changes.ts";
-import { createWorkLoop } from "../join/work_loop.ts";
 import { dropFinalizers, forceDelete, kindsOfProvider } from "../seed/providers.ts";
 
 /** A running provider removes its finalizer within this time. */
 const GRACE_MS = 5_000;
 
-/** Runs until the signal aborts. */
-export async function releaseStuckRequests(
-  { state, clock, log }: { readonly state: StateCore; readonly clock: Clock; readonly log: Logger },
-  signal: AbortSignal,
-): Promise<void> {
+const POLL_MS = 1_000;
+
+export function stuckRequestReconciler(state: StateCore, clock: Clock, log: Logger): Reconciler {
   /** For each request that is being removed, when it was last seen to need its provider. */
   const neededMs = new Map<string, number>();
-  const work = async (id: string): Promise<void> => {
+  const reconcile = async (id: string): Promise<number | void> => {
     const request = state.peek(refOf(MachineRequest, id))?.metadata;
     if (request?.phase !== "tearingDown" || request.finalizers.length === 0) {
       return void neededMs.delete(id);
@@ -56,7 +53,7 @@ export async function releaseStuckRequests(
       if (!neededMs.has(id) || !tracesOf(state, provider, id).next().done) {
         neededMs.set(id, clock.nowMs());
       }
-      if (clock.nowMs() - (neededMs.get(id) ?? 0) < GRACE_MS) return;
+      if (clock.nowMs() - (neededMs.get(id) ?? 0) < GRACE_MS) return POLL_MS;
     }
     await dropFinalizers(state, request);
     const reason = isAbandoned
@@ -67,17 +64,11 @@ export async function releaseStuckRequests(
       { id, reason },
     );
   };
-  const workLoop = createWorkLoop({
-    type: MachineRequest.type,
-    work,
-    due: () => neededMs.keys(),
-    clock,
-    log,
-  });
-  await Promise.all([
-    workLoop.run(signal),
-    followChanges(state, MachineRequest, { signal, tell: workLoop.add }),
-  ]);
+  return {
+    name: "provider.StuckRequests",
+    watches: [[MachineRequest, ({ id }) => [id]]],
+    reconcile,
+  };
 }
 
 function* tracesOf(state: StateCore, provider: string, id: string): Generator<RawResource> {
