@@ -113,10 +113,11 @@ export class StateWriter {
       const finalizers = edit(current);
       if (finalizers === undefined || current === undefined) return;
       const { metadata, protoSpec, yamlSpec }: RawResource = current;
+      const addsFinalizer = finalizers.length > metadata.finalizers.length;
       try {
         await this.#state.update(
           { metadata: { ...metadata, finalizers }, protoSpec, yamlSpec },
-          { owner: metadata.owner, expectedPhase: metadata.phase },
+          { owner: metadata.owner, expectedPhase: metadata.phase, addsFinalizer },
         );
         this.#onWrite();
         return;

@@ -28,7 +28,7 @@ import {
   type WatchRequest,
 } from "./requests.ts";
 import { checkDraft, checkNames, type NameLimits, withNameLimits } from "./request_limits.ts";
-import { notFound } from "../state/rules.ts";
+import { notFound, rebased } from "../state/rules.ts";
 import { longLoops } from "../state/slices.ts";
 import type { ResourceDraft, StateEvent } from "../state/state.ts";
 import { filterEvents } from "./watch_filter.ts";
@@ -184,7 +184,7 @@ class Handlers {
     { draft: sent, owner, expectedPhase }: ReturnType<typeof readWriteRequest>,
     context: CallContext,
   ): Uint8Array | Promise<Uint8Array> {
-    const draft = this.#accept("update", sent, context);
+    const draft = this.#accept("update", rebased(this.#state.peek(sent.metadata), sent), context);
     const options = expectedPhase === undefined ? { owner } : { owner, expectedPhase };
     const reply = replyAfter(this.#policy?.record?.("update", draft.metadata, context, draft));
     try {

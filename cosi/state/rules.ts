@@ -104,6 +104,23 @@ export function decideCreate(
   return new RawResource(made, protoSpec, yamlSpec, wire);
 }
 
+/** For a user's resource: how many of its latest versions have only appended a finalizer. */
+const appendedFinalizers = new WeakMap<RawResource, number>();
+
+/**
+ * Moves a draft to the stored version if controllers have only added finalizers since it was read.
+ * A new Cluster gets a dozen of them, and `omnictl` does not retry a conflict.
+ */
+export function rebased(stored: RawResource | undefined, draft: ResourceDraft): ResourceDraft {
+  const { metadata, protoSpec, yamlSpec } = draft;
+  if (stored === undefined || metadata.phase !== "running") return draft;
+  const { version, finalizers: all } = stored.metadata;
+  const missed = version - metadata.version;
+  if (missed <= 0 || missed > (appendedFinalizers.get(stored) ?? 0)) return draft;
+  const finalizers = [...new Set([...metadata.finalizers, ...all.slice(-missed)])];
+  return { metadata: { ...metadata, version, finalizers }, protoSpec, yamlSpec };
+}
+
 /** Validates an update and returns the resource to store. */
 export function decideUpdate(
   stored: RawResource | undefined,
@@ -111,7 +128,7 @@ export function decideUpdate(
   options: UpdateOptions,
   now: Instant,
 ): RawResource {
-  const { metadata, protoSpec, yamlSpec } = draft;
+  const { metadata, protoSpec, yamlSpec } = options.addsFinalizer ? draft : rebased(stored, draft);
   if (stored === undefined) throw notFound(metadata);
   const { owner, version, phase, created } = stored.metadata;
   requireOwner("update", stored.metadata, options.owner ?? "");
@@ -130,7 +147,11 @@ export function decideUpdate(
     created,
     updated: options.keepsVersion ? stored.metadata.updated : now,
   };
-  return new RawResource(stamped(metadata, stamps), protoSpec, yamlSpec);
+  const updated = new RawResource(stamped(metadata, stamps), protoSpec, yamlSpec);
+  if (options.addsFinalizer && owner === "") {
+    appendedFinalizers.set(updated, (appendedFinalizers.get(stored) ?? 0) + 1);
+  }
+  return updated;
 }
 
 /** Validates a teardown and returns the marked resource, or `stored` if it is already marked. */

@@ -80,6 +80,8 @@ export interface UpdateOptions extends WriteOptions {
   readonly disowns?: boolean;
   /** Keeps the version and the time of the last write, for migrations. Not available over gRPC. */
   readonly keepsVersion?: boolean;
+  /** The write only appends one finalizer, and makes no other update stale. Not over gRPC. */
+  readonly addsFinalizer?: boolean;
 }
 
 /** Reads, writes and watches resources. */

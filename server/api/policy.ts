@@ -10,9 +10,10 @@
 
 import { isRead } from "../../access/permissions/resource_permissions.ts";
 import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
-import type { ResourceType } from "../../cosi/resource.ts";
+import { refOf, type ResourceType } from "../../cosi/resource.ts";
 import type { ResourceDraft } from "../../cosi/state/state.ts";
 import type { StateView } from "../../cosi/typed.ts";
+import { Controller } from "../../resources/system/controller.ts";
 import type { Decompressor } from "./compression/dictionary.ts";
 import { createChangeRecords } from "./change_records.ts";
 import { checkImportedSecrets, withImportDefaults } from "./cluster_import.ts";
@@ -31,6 +32,19 @@ export interface PolicyOptions {
   /** The stored state, if `state` is an overlay. */
   readonly committed?: StateView;
   readonly decompressor: Decompressor;
+}
+
+/**
+ * Keeps the controllers' finalizers on a running resource. `omnictl apply` sends none, so every
+ * controller would write its own again, and a deletion in between would skip their cleanup.
+ */
+function withControllerFinalizers(draft: ResourceDraft, state: StateView): ResourceDraft {
+  const { metadata, protoSpec, yamlSpec } = draft;
+  const stored = state.peek(metadata)?.metadata;
+  if (stored?.phase !== "running" || stored.finalizers.length === 0) return draft;
+  const kept = stored.finalizers.filter((name) => state.peek(refOf(Controller, name)));
+  const finalizers = [...new Set([...metadata.finalizers, ...kept])];
+  return { metadata: { ...metadata, finalizers }, protoSpec, yamlSpec };
 }
 
 /** Creates the policy of a state. */
@@ -60,7 +74,11 @@ export function createPolicy(
       if (draft !== undefined) checkImportedSecrets(draft);
     },
     complete: (draft, caller) =>
-      withRunAs({ authorizer, types, state }, withLockGuard(corrected(draft)), caller),
+      withRunAs(
+        { authorizer, types, state },
+        withControllerFinalizers(withLockGuard(corrected(draft)), state),
+        caller,
+      ),
     filterOf: (kind, caller) => authorizer.filterOf(caller, kind),
     computed: createCallerPermissions(authorizer, state),
     record: createChangeRecords(authorizer, types, state),

@@ -111,6 +111,21 @@ spec:
   ok(gone.code !== 0 && gone.errors.includes("NotFound"), gone.errors);
 }
 
+/** Controllers add their finalizers to the new Cluster between the two documents. */
+async function keepsSettings(omnictl: Omnictl, home: string): Promise<void> {
+  const file = `${home}/cluster.yaml`;
+  const get = (id: string) => succeed(omnictl, ["get", "cluster", id, "-o", "yaml"]);
+  const setting = "batuta.altlinux.org/drain-timeout: 7m";
+  const cluster = "metadata: {namespace: default, type: Clusters.omni.sidero.dev, id: edited, " +
+    `annotations: {${setting}}}\nspec:${(await get("lab")).split(/^spec:/m)[1]}`;
+  await Deno.writeTextFile(file, `${cluster}---\n${cluster}`);
+  await succeed(omnictl, ["apply", "-f", file]);
+  await Deno.writeTextFile(file, await get("edited"));
+  await succeed(omnictl, ["apply", "-f", file]);
+  ok((await get("edited")).includes(setting));
+  await succeed(omnictl, ["cluster", "delete", "edited"]);
+}
+
 async function watches(binary: string, lab: LabServer, home: string): Promise<void> {
   const child = new Deno.Command(binary, {
     args: ["get", "clusters", "-w"],
@@ -298,6 +313,10 @@ Deno.test({
       await test.step("get shows every type in every format", () => getsEveryType(omnictl));
       await test.step("apply, edit and delete change a resource", () =>
         appliesEditsAndDeletes(omnictl, home));
+      await test.step(
+        "applies a new cluster again, and keeps its settings",
+        () => keepsSettings(omnictl, home),
+      );
       await test.step("cluster template creates, shows and removes a cluster", () =>
         managesAClusterByTemplate(omnictl));
       await test.step("cluster template accepts the client's own examples", () =>
