@@ -4,7 +4,8 @@
  * The labels and annotations that the server reads or writes.
  *
  * Each comment is published in `docs/reference/annotations.md`. The tag "setting" marks a key that
- * users write, and "status" a key that users may read. A key without a tag is internal state.
+ * users write, and "status" a key that users may read. A key without a tag is internal state;
+ * new state belongs in spec fields. A cluster's settings are in `cluster/settings.ts`.
  *
  * @module
  */
@@ -49,21 +50,8 @@ export const ANNOTATION_MAY_LEAVE = "batuta.altlinux.org/may-leave";
 /** On a MachineSet: comma-separated machine UUIDs to remove first on scale-down. @setting */
 export const ANNOTATION_LEAVE_FIRST = "batuta.altlinux.org/leave-first";
 
-// The control plane endpoint.
-
-/** On a Cluster: the URL of its Kubernetes API, in place of the server's load balancer. @setting */
-export const ANNOTATION_ENDPOINT = "batuta.altlinux.org/endpoint";
-/** On a Cluster: the issuer and audience of service account tokens, if not the endpoint. @setting */
-export const ANNOTATION_ISSUER = "batuta.altlinux.org/service-account-issuer";
-/** On a Cluster: comma-separated earlier endpoints, whose hosts stay in the certificates. @setting */
-export const ANNOTATION_FORMER_ENDPOINTS = "batuta.altlinux.org/former-endpoints";
-/** On a Cluster: its name in the machine configurations, if that is not its ID. @setting */
-export const ANNOTATION_TALOS_CLUSTER_NAME = "batuta.altlinux.org/talos-cluster-name";
-
 // Changes of the server's address.
 
-/** On a Cluster: a new value rebuilds the installed images with the server's join URL. @setting */
-export const ANNOTATION_IMAGE_JOIN_URL = "batuta.altlinux.org/image-join-url";
 /** On a Link, while former join URLs are served: the host and port of the last join request. */
 export const ANNOTATION_JOINED_AT = "batuta.altlinux.org/joined-at";
 
@@ -123,6 +111,8 @@ export const ANNOTATION_ABANDONED = "batuta.altlinux.org/abandoned";
 export const ANNOTATION_PROVIDER_ORIGIN = "batuta.altlinux.org/origin";
 /** The MachineSetNode for which a static machine was wiped and started. */
 export const ANNOTATION_TAKEN_BY = "batuta.altlinux.org/taken-by";
+/** The ID of a power-off request that ended when a cluster allocated or released the machine. */
+export const ANNOTATION_ENDED_POWER_OFF = "batuta.altlinux.org/ended-power-off";
 /** The version of a static machine's status when its wipe was requested. */
 export const ANNOTATION_STATUS_BEFORE_WIPE = "batuta.altlinux.org/status-before-wipe";
 
@@ -230,28 +220,6 @@ export const LABEL_JOIN_TOKEN = "batuta.altlinux.org/join-token";
 export const LABEL_WAS_DEFAULT = "batuta.altlinux.org/was-default";
 /** On a SchematicConfiguration: why the requested image is unavailable. @status */
 export const ANNOTATION_SCHEMATIC_ERROR = "batuta.altlinux.org/schematic-error";
-/** On a Cluster, MachineSet or MachineSetNode: the ID of the base schematic. @setting */
-export const ANNOTATION_SCHEMATIC = "batuta.altlinux.org/schematic";
-/** On a Cluster, MachineSet or MachineSetNode: the drain timeout of upgrades and removals. @setting */
-export const ANNOTATION_DRAIN_TIMEOUT = "batuta.altlinux.org/drain-timeout";
-/**
- * On a Cluster, MachineSet or MachineSetNode: `always`, or a Talos version. The upgrade then
- * continues when the drain times out.
- *
- * @setting
- */
-export const ANNOTATION_REBOOT_ANYWAY = "batuta.altlinux.org/reboot-anyway";
-/**
- * On a Cluster: `true` refuses its deletion, and that of its whole control plane; `false` allows it.
- * The default is the server's `risks.deletionProtection`. @setting
- */
-export const ANNOTATION_DELETION_PROTECTION = "batuta.altlinux.org/deletion-protection";
-/** On a Cluster: `patch` upgrades it to the newest patch releases automatically. @setting */
-export const ANNOTATION_RELEASE_CHANNEL = "batuta.altlinux.org/release-channel";
-/** On a Cluster: how long its release channel waits after a release; `7d` by default. @setting */
-export const ANNOTATION_RELEASE_DELAY = "batuta.altlinux.org/release-delay";
-/** On a Cluster: set a new value to retry failed upgrades. @setting */
-export const ANNOTATION_UPGRADE_ATTEMPT = "batuta.altlinux.org/upgrade-attempt";
 /** On a ClusterMachineStatus: why the machine is not ready. @status */
 export const ANNOTATION_NOT_READY_REASON = "batuta.altlinux.org/not-ready-reason";
 /** Set by the server: the reason code that belongs to the message in `not-ready-reason`. */

@@ -6,10 +6,10 @@ import { draftOf, newMetadata } from "../cosi/typed.ts";
 import { Cluster } from "../resources/cluster/cluster.ts";
 import { MachineSet } from "../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../resources/cluster/machine_set_node.ts";
+import { SETTINGS } from "../resources/cluster/settings.ts";
 import { ConfigPatch } from "../resources/config/config_patch.ts";
 import {
   ANNOTATION_CLUSTER_LOCKED,
-  ANNOTATION_DRAIN_TIMEOUT,
   ANNOTATION_IMAGE_SOURCES,
   ANNOTATION_MACHINE_LOCKED,
   LABEL_CLUSTER,
@@ -60,7 +60,7 @@ async function synced(text: string): Promise<TestState> {
 
 Deno.test("a sync keeps locks and server annotations, unless the template had set them", async () => {
   const state = await synced(BASE);
-  const annotations = { [ANNOTATION_CLUSTER_LOCKED]: "", [ANNOTATION_DRAIN_TIMEOUT]: "1m" };
+  const annotations = { [ANNOTATION_CLUSTER_LOCKED]: "", [SETTINGS.drainTimeoutMs.key]: "1m" };
   edit(state, Cluster, "c", { annotations });
   edit(state, MachineSetNode, machine(2), { annotations: { [ANNOTATION_MACHINE_LOCKED]: "" } });
   deepStrictEqual(lines(await state.plan(BASE)), []);

@@ -15,6 +15,7 @@ import {
 import { Cluster } from "../resources/cluster/cluster.ts";
 import { MachineSet } from "../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../resources/cluster/machine_set_node.ts";
+import { SETTINGS } from "../resources/cluster/settings.ts";
 import { ConfigPatch } from "../resources/config/config_patch.ts";
 import { KubernetesHealthCheck } from "../resources/kubernetes/kubernetes_health_check.ts";
 import { KubernetesManifestGroup } from "../resources/kubernetes/kubernetes_manifest_group.ts";
@@ -26,7 +27,6 @@ import {
   ANNOTATION_MAY_LEAVE,
   ANNOTATION_REPLACE,
   ANNOTATION_REPLACES,
-  ANNOTATION_UPGRADE_ATTEMPT,
   LABEL_CLUSTER,
   LABEL_CLUSTER_MACHINE,
   LABEL_CONTROL_PLANE_ROLE,
@@ -82,7 +82,7 @@ const TRANSIENT = [
   ANNOTATION_MAY_LEAVE,
   ANNOTATION_REPLACE,
   ANNOTATION_REPLACES,
-  ANNOTATION_UPGRADE_ATTEMPT,
+  SETTINGS.upgradeAttempt.key,
 ];
 
 function describedOf({ labels, annotations }: Metadata, ...omitted: readonly string[]): Described {

@@ -17,7 +17,8 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterEndpoint } from "../../resources/cluster/cluster_endpoint.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
-import { ANNOTATION_ENDPOINT, LABEL_CLUSTER } from "../../resources/labels.ts";
+import { settingsOf } from "../../resources/cluster/settings.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { planRelease } from "./release.ts";
 
@@ -76,7 +77,7 @@ export function planLoadBalancerConfig(
   const current = balancers.find(({ metadata }) => metadata.id === cluster.metadata.id);
   const takenPorts = new Set(balancers.map(({ spec }) => Number(spec.bindPort)));
   // A cluster from another server keeps its endpoint, which has the same address in the tunnel.
-  const own = cluster.metadata.annotations[ANNOTATION_ENDPOINT]?.split(`https://[${address}]:`);
+  const own = settingsOf(cluster.metadata).endpoint?.split(`https://[${address}]:`);
   const wanted = Number(own?.[1]);
   const isFree = Number.isInteger(wanted) && wanted >= firstPort && wanted <= lastPort &&
     !takenPorts.has(wanted);

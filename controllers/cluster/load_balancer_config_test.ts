@@ -5,7 +5,7 @@ import { fakeResource, startHarness } from "../../cosi/testing.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterEndpoint } from "../../resources/cluster/cluster_endpoint.ts";
 import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
-import { ANNOTATION_ENDPOINT } from "../../resources/labels.ts";
+import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { loadBalancerConfigController, planLoadBalancerConfig } from "./load_balancer_config.ts";
 
 const ADDRESSES = { address: "fdae::1", firstPort: 10_000, lastPort: 10_002 };
@@ -43,7 +43,7 @@ Deno.test("planLoadBalancerConfig() keeps the port, though it may be outside a c
 
 Deno.test("planLoadBalancerConfig() takes the port of an endpoint in the tunnel, if it is free", () => {
   const portOf = (endpoint: string) => {
-    const annotations = { [ANNOTATION_ENDPOINT]: endpoint };
+    const annotations = { [SETTINGS.endpoint.key]: endpoint };
     const cluster = { ...CLUSTER, metadata: { ...CLUSTER.metadata, annotations } };
     const facts = { ...NOTHING, balancers: taken(10_001) };
     const plan = planLoadBalancerConfig(cluster, facts, ADDRESSES);

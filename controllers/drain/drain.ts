@@ -16,8 +16,6 @@ import type { Reason } from "../../base/reason.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import type { KubernetesPod } from "../../kubernetes/objects.ts";
 import type { KubernetesTarget } from "../../kubernetes/target.ts";
-import { parseDuration } from "../../lang/duration.ts";
-import { ANNOTATION_DRAIN_TIMEOUT } from "../../resources/labels.ts";
 import { RemovalReason } from "../../resources/reasons/removal.ts";
 import { listedNames } from "../cluster/listed.ts";
 
@@ -37,18 +35,8 @@ export interface DrainPolicy {
   readonly onTimeout: "block" | "proceed";
 }
 
-const DEFAULT_TIMEOUT_SECONDS = 300;
 /** Evictions in flight for one node; each may wait for an admission webhook. */
 const PARALLEL_EVICTIONS = 8;
-
-/** The policy of a machine, from the annotations of its cluster, machine set and MachineSetNode. */
-export function drainPolicy(
-  annotations: Readonly<Record<string, string>>,
-  onTimeout: DrainPolicy["onTimeout"],
-): DrainPolicy {
-  const seconds = parseDuration(annotations[ANNOTATION_DRAIN_TIMEOUT] ?? "");
-  return { timeoutMs: (seconds ?? DEFAULT_TIMEOUT_SECONDS) * 1_000, onTimeout };
-}
 
 /** Decides whether an unfinished drain continues, blocks or proceeds after `elapsedMs`. */
 export function drainVerdict(

@@ -26,6 +26,7 @@ import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import {
+  ANNOTATION_ENDED_POWER_OFF as ENDED_POWER_OFF,
   ANNOTATION_LAST_FAILURE,
   ANNOTATION_NOT_READY_CODE,
   ANNOTATION_NOT_READY_REASON,
@@ -49,12 +50,6 @@ import { ProviderReason } from "../../resources/reasons/provider.ts";
 import type { TeardownPort } from "../cluster/teardown_port.ts";
 import { membershipLabels, originLabels } from "./provider_labels.ts";
 import { allocationKey } from "./static_machine.ts";
-
-/**
- * The annotation with the ID of a power-off request that no longer applies. Such a request ends
- * when a cluster allocates or releases the machine.
- */
-const ENDED_POWER_OFF = "batuta.altlinux.org/ended-power-off";
 
 const NODE = one(MachineSetNode);
 

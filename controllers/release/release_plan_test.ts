@@ -10,19 +10,15 @@ import {
   ClusterReleaseStatusSpecSchema,
 } from "../../proto/gen/batuta/release_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
+import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { KubernetesVersion } from "../../resources/kubernetes/kubernetes_version.ts";
-import {
-  ANNOTATION_MANAGED_BY_GITOPS,
-  ANNOTATION_RELEASE_CHANNEL,
-  ANNOTATION_RELEASE_DELAY,
-  ANNOTATION_TALOS_VERSION,
-} from "../../resources/labels.ts";
+import { ANNOTATION_MANAGED_BY_GITOPS, ANNOTATION_TALOS_VERSION } from "../../resources/labels.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { planRelease, type ReleaseFacts } from "./release_plan.ts";
 
 const DAY_MS = 86_400_000;
 const NOW_MS = 100 * DAY_MS;
-const FOLLOWS = { [ANNOTATION_RELEASE_CHANNEL]: "patch" };
+const FOLLOWS = { [SETTINGS.releaseChannel.key]: "patch" };
 const KUBERNETES = ["1.34.1", "1.34.2", "1.34.10", "1.35.0", "1.35.1", "1.36.0"];
 
 function aged<T extends ResourceType>(resource: Resource<T>, days: number): Resource<T> {
@@ -84,7 +80,7 @@ Deno.test("a channel takes the newest patch release whose delay has passed, Talo
   strictEqual(plan("1.12.2 1.34.1").target, "1.12.9 1.34.1");
   strictEqual(plan("1.12.9 1.34.1").target, "1.12.9 1.34.10");
   strictEqual(
-    plan("1.12.2 1.34.1", { ...FOLLOWS, [ANNOTATION_RELEASE_DELAY]: "48h" }).target,
+    plan("1.12.2 1.34.1", { ...FOLLOWS, [SETTINGS.releaseDelayMs.key]: "48h" }).target,
     "1.12.10 1.34.1",
   );
   strictEqual(plan("1.13.4-rc.1 1.36.0").target, "1.13.4 1.36.0");
@@ -122,7 +118,7 @@ Deno.test("a cluster that git manages is reported as outdated and stays unchange
 });
 
 Deno.test("a release that was rolled back is skipped, with all older ones", () => {
-  const now = { ...FOLLOWS, [ANNOTATION_RELEASE_DELAY]: "0" };
+  const now = { ...FOLLOWS, [SETTINGS.releaseDelayMs.key]: "0" };
   const follow = (...history: string[]) =>
     history.reduce(
       ({ status }, version) => plan(`${version} 1.34.10`, now, { before: status }),

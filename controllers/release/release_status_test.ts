@@ -15,12 +15,9 @@ import {
 } from "../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
+import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { KubernetesUpgradeStatus } from "../../resources/kubernetes/kubernetes_upgrade_status.ts";
-import {
-  ANNOTATION_CLUSTER_LOCKED,
-  ANNOTATION_RELEASE_CHANNEL,
-  ANNOTATION_RELEASE_DELAY,
-} from "../../resources/labels.ts";
+import { ANNOTATION_CLUSTER_LOCKED } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterReleaseStatus } from "../../resources/release/cluster_release_status.ts";
 import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
@@ -29,7 +26,7 @@ import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { releaseStatusController } from "./release_status.ts";
 
 const VERSIONS = { talosVersion: "1.12.1", kubernetesVersion: "1.34.1" };
-const FOLLOWS = { [ANNOTATION_RELEASE_CHANNEL]: "patch", [ANNOTATION_RELEASE_DELAY]: "0s" };
+const FOLLOWS = { [SETTINGS.releaseChannel.key]: "patch", [SETTINGS.releaseDelayMs.key]: "0s" };
 
 Deno.test("a channel upgrades once, after every blocker is gone, and accepts a rollback", async () => {
   const written: string[] = [];

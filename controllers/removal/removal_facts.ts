@@ -32,17 +32,17 @@ import { TalosSessionStatus } from "../../resources/talos/talos_session_status.t
 import type { TalosTarget } from "../../talos/target.ts";
 import { sizeOf } from "../../resources/cluster/set_allocation.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
-import { type DrainPolicy, drainPolicy, type NodeReference } from "../drain/drain.ts";
+import type { DrainPolicy, NodeReference } from "../drain/drain.ts";
 import { OBSERVED } from "../talos/observed.ts";
 import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
-import { MERGED_ANNOTATIONS } from "../upgrade/merged_annotations.ts";
+import { MACHINE_SETTINGS } from "../upgrade/machine_settings.ts";
 
 /** Inputs that are read only for machines that are being removed. */
 export const REMOVAL_INPUTS = {
   forced: one(NodeForceDestroyRequest),
   cluster: quiet(parent(Cluster, LABEL_CLUSTER)),
   set: quiet(parent(MachineSet, LABEL_MACHINE_SET)),
-  choices: quiet(MERGED_ANNOTATIONS),
+  settings: quiet(MACHINE_SETTINGS),
   ofSet: lookup(MachineSetSlots, MachineSetNode),
   // Triggers no reconcile: a call that fails because of this status is retried anyway.
   bootstrap: lookup(ClusterBootstrapStatus),
@@ -154,7 +154,7 @@ export async function gatherRemovalFacts(
 ): Promise<RemovalFacts> {
   const { labels } = machine.metadata;
   const clusterId = labels[LABEL_CLUSTER] ?? "";
-  const { forced, cluster, set, session, identity, choices, isObserved } = await readInputs(
+  const { forced, cluster, set, session, identity, settings, isObserved } = await readInputs(
     REMOVAL_INPUTS,
     machine,
     reader,
@@ -188,7 +188,7 @@ export async function gatherRemovalFacts(
       ? await findMembership(clusterId, identity, machine, reader)
       : NO_ETCD,
     node,
-    drain: drainPolicy(choices, "proceed"),
+    drain: { timeoutMs: settings.drainTimeoutMs, onTimeout: "proceed" },
     pods: node !== undefined && step === RemovalStep.DRAIN
       ? await kubernetes.listLeavingPods(node.cluster, node.name, options).catch(() => undefined)
       : undefined,

@@ -7,10 +7,9 @@ import { Secret } from "../../base/redact.ts";
 import { fakeResource } from "../../cosi/testing.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { SETTINGS, settingsOf } from "../../resources/cluster/settings.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import { ANNOTATION_DRAIN_TIMEOUT } from "../../resources/labels.ts";
 import type { ConfigStatusFacts } from "../config/config_facts.ts";
-import { drainPolicy } from "../drain/drain.ts";
 import type { EtcdMembership, LeavingNode, RemovalFacts } from "./removal_facts.ts";
 import { planRemoval } from "./removal_plan.ts";
 
@@ -76,7 +75,7 @@ function decide({ at, resetAgo, resetIn = "boot-2", sha256 = "hash", ...more }: 
     etcd: undefined,
     node: undefined,
     pods: undefined,
-    drain: drainPolicy({}, "proceed"),
+    drain: { timeoutMs: settingsOf().drainTimeoutMs, onTimeout: "proceed" },
     ...more.removal,
   };
   const facts: ConfigStatusFacts = {
@@ -363,7 +362,10 @@ Deno.test("planRemoval() drains the pods of the first list, within the drain tim
   strictEqual(drain(1, { pods: [{ ...POD, uid: "tolerates the cordon" }] }), "wait reset");
   // One failed list does not end a drain that has begun.
   strictEqual(drain(90, { pods: undefined }), "wait drain");
-  const longer = drainPolicy({ [ANNOTATION_DRAIN_TIMEOUT]: "20m" }, "proceed");
+  const longer = {
+    timeoutMs: settingsOf({ annotations: { [SETTINGS.drainTimeoutMs.key]: "20m" } }).drainTimeoutMs,
+    onTimeout: "proceed",
+  } as const;
   strictEqual(drain(1_199, { drain: longer }), "evict drain");
   strictEqual(drain(1_201, { drain: longer }), "wait reset");
 });

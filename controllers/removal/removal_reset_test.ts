@@ -6,8 +6,8 @@ import { fakeResource, type SpecInit } from "../../cosi/testing.ts";
 import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { settingsOf } from "../../resources/cluster/settings.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
-import { drainPolicy } from "../drain/drain.ts";
 import { planRemoval } from "./removal_plan.ts";
 
 const START_MS = Date.parse("2026-01-01T12:00:00Z");
@@ -39,7 +39,7 @@ function startReset() {
       etcd: undefined,
       node: undefined,
       pods: undefined,
-      drain: drainPolicy({}, "proceed"),
+      drain: { timeoutMs: settingsOf().drainTimeoutMs, onTimeout: "proceed" },
     });
     ok(plan.kind === "write");
     spec = plan.spec;

@@ -16,12 +16,7 @@ import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_
 import { ClusterMachineConfig } from "../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
 import { MachineConfigGenOption } from "../../resources/config/machine_config_gen_option.ts";
-import {
-  ANNOTATION_REBOOT_ANYWAY,
-  ANNOTATION_SCHEMATIC_ERROR,
-  ANNOTATION_UPGRADE_ATTEMPT,
-  LABEL_CLUSTER,
-} from "../../resources/labels.ts";
+import { ANNOTATION_SCHEMATIC_ERROR, LABEL_CLUSTER } from "../../resources/labels.ts";
 import { MachineInstallation } from "../../resources/machine/machine_installation.ts";
 import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
@@ -48,7 +43,7 @@ import {
 } from "../health/gate.ts";
 import { WRITTEN_NODE_TOKEN } from "../machine/written_node_token.ts";
 import { PRESENT_STATUS } from "../machine/present_status.ts";
-import { drainPolicy, type NodeReference } from "../drain/drain.ts";
+import type { NodeReference } from "../drain/drain.ts";
 import { hasOwnImage } from "../risk/image_change.ts";
 import { createSchematicReader } from "../risk/schematic_texts.ts";
 import type { EtcdPort } from "../rollout/etcd_check.ts";
@@ -56,7 +51,7 @@ import { findQuorumRisk, QUORUM_SOURCES } from "../rollout/quorum_recheck.ts";
 import { slotStateOf } from "../rollout/slot_state.ts";
 import { LIVE_STATUS } from "../talos/live_status.ts";
 import { TARGET } from "../talos/target.ts";
-import { MERGED_ANNOTATIONS } from "./merged_annotations.ts";
+import { MACHINE_SETTINGS } from "./machine_settings.ts";
 import { rememberedTalos } from "./earlier_images.ts";
 import { isTooOld, pinsEtcdImage, whyUnfit } from "./fitness.ts";
 import { type Image, isSameImage } from "./system_image.ts";
@@ -68,7 +63,7 @@ import { prepareRiskCheck, UPGRADE_RISK_INPUTS } from "./upgrade_risks.ts";
 const INPUTS = {
   current: one(MachineUpgrade),
   cluster: parent(Cluster, LABEL_CLUSTER),
-  choices: MERGED_ANNOTATIONS,
+  settings: MACHINE_SETTINGS,
   contract: quiet(parent(ClusterConfigVersion, LABEL_CLUSTER)),
   rollout: parent(UpgradeRollout, LABEL_CLUSTER),
   schematic: one(SchematicConfiguration),
@@ -161,7 +156,7 @@ async function gatherFacts(
   source: InstallImageSource,
   nowMs: number,
 ): Promise<Omit<CallFacts, "health" | "findRisks"> | undefined> {
-  const { current, cluster, choices, contract, schematic, status, live, told } = inputs;
+  const { current, cluster, settings, contract, schematic, status, live, told } = inputs;
   if (cluster === undefined || schematic === undefined || contract === undefined) return undefined;
   const imageOf = async (version: string, schematic: string): Promise<Image> => {
     const offered = await reader.find(OfferedTalosVersion, version);
@@ -186,9 +181,7 @@ async function gatherFacts(
   const target = inputs.target ?? { machineId, address: "", boot: "" };
   const config = (): string => new TextDecoder().decode(inputs.config?.spec.data);
   const admitted = inputs.rollout?.spec.admitted ?? [];
-  const rebootsAnyway = ["always", wanted.version].includes(
-    choices[ANNOTATION_REBOOT_ANYWAY] ?? "",
-  );
+  const rebootsAnyway = ["always", wanted.version].includes(settings.rebootAnyway ?? "");
   return {
     current,
     wanted,
@@ -210,8 +203,8 @@ async function gatherFacts(
       inputs.snapshot?.spec.machineStatus?.stage === EventStage.REBOOTING,
     hasNodeToken: inputs.nodeToken !== undefined,
     isAdmitted: current !== undefined && admitted.includes(ticketOf(current)),
-    attempt: cluster.metadata.annotations[ANNOTATION_UPGRADE_ATTEMPT] ?? "",
-    drain: drainPolicy(choices, rebootsAnyway ? "proceed" : "block"),
+    attempt: settings.upgradeAttempt ?? "",
+    drain: { timeoutMs: settings.drainTimeoutMs, onTimeout: rebootsAnyway ? "proceed" : "block" },
     hasPinnedEtcd: () => pinsEtcdImage(config()),
     node: await findNode(cluster.metadata.id, inputs, reader),
     ...installerFacts(inputs, contract, source),

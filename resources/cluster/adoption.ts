@@ -7,9 +7,9 @@ import {
   ANNOTATION_CLUSTER_DETACH,
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_CLUSTER_LOCKED_BY_APPLY,
-  ANNOTATION_ENDPOINT,
   ANNOTATION_IMPORT_IN_PROGRESS,
 } from "../labels.ts";
+import { SETTINGS } from "./settings.ts";
 
 type Annotated = Pick<Metadata, "annotations"> | undefined;
 
@@ -28,7 +28,7 @@ export function isImporting(cluster: Annotated): boolean {
 
 /** Whether the endpoint of an imported Cluster has yet to be read from a control plane. */
 export function awaitsEndpoint(cluster: Annotated): boolean {
-  return isImporting(cluster) && cluster?.annotations[ANNOTATION_ENDPOINT] === undefined;
+  return isImporting(cluster) && cluster?.annotations[SETTINGS.endpoint.key] === undefined;
 }
 
 /**

@@ -9,8 +9,6 @@ import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { ANNOTATION_CLUSTER_LOCK_GUARD, ANNOTATION_CLUSTER_LOCKED } from "../labels.ts";
 import { defineRules, hasChanged, onRemoval, onWrite, type Rule } from "../rules.ts";
 import { FeaturesConfig } from "../system/features_config.ts";
-import { checkReleaseChannel } from "../release/channel.ts";
-import { checkUpgradeAnnotations } from "../talos/upgrade_rules.ts";
 import { isDetaching, REMOVED_BY_UNLOCK } from "./adoption.ts";
 import { checkAdoptionAnnotations, checkDetach, checkImport } from "./adoption_rules.ts";
 import { Cluster } from "./cluster.ts";
@@ -18,6 +16,7 @@ import { checkClusterProtection } from "./deletion_protection.ts";
 import { checkEndpointChange, checkEndpointSyntax, checkTalosName } from "./endpoint_rules.ts";
 import { checkImageSources } from "./image_source_rules.ts";
 import { checkDiskEncryption } from "./encryption_rules.ts";
+import { checkSettings } from "./settings.ts";
 import { checkVersionChoice } from "./version_rules.ts";
 import { checkBackupSchedule, checkRestoreFrom } from "../backup/backup_rules.ts";
 
@@ -121,8 +120,7 @@ export const clusterRules = defineRules({
     onWrite(checkWorkloadProxy),
     onWrite(checkEmbeddedDiscovery),
     onWrite(checkDiskEncryption),
-    checkUpgradeAnnotations(),
-    onWrite(checkReleaseChannel),
+    onWrite(checkSettings("cluster")),
     onWrite(checkVersions),
     onWrite(checkLock),
     onWrite(checkAdoptionAnnotations),

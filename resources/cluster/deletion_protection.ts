@@ -5,18 +5,14 @@
 import { sh } from "../../base/shell.ts";
 import type { Metadata, Refuse, Resource } from "../../cosi/resource.ts";
 import type { ClusterSpecSchema, MachineSetSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
-import {
-  ANNOTATION_DELETION_PROTECTION as PROTECTION,
-  LABEL_CLUSTER,
-  LABEL_CONTROL_PLANE_ROLE,
-  LABEL_MACHINE_SET,
-} from "../labels.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE, LABEL_MACHINE_SET } from "../labels.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../risk/risk.ts";
 import { annotationField, isWrite, type Rule, type RuleContext } from "../rules.ts";
 import { isDetaching } from "./adoption.ts";
 import { Cluster } from "./cluster.ts";
 import { MachineSetNode } from "./machine_set_node.ts";
 import { allocationOf, sizeOf } from "./set_allocation.ts";
+import { SETTINGS, settingsOf } from "./settings.ts";
 
 /** The parts of a {@linkcode RuleContext} that the protection reads. */
 type Context = Pick<RuleContext, "find" | "findCommitted" | "list">;
@@ -27,8 +23,7 @@ export function isProtected(
   policy: Resource<typeof RiskPolicy> | undefined,
 ): boolean {
   if (cluster === undefined) return false;
-  const value = cluster.annotations[PROTECTION];
-  return value === undefined ? policy?.spec.deletionProtection === true : value !== "false";
+  return settingsOf(cluster).deletionProtection ?? policy?.spec.deletionProtection === true;
 }
 
 function unprotect(cluster: string): string {
@@ -53,16 +48,13 @@ function refuseIfProtected(name: string, subject: string, refuse: Refuse, contex
 export const checkClusterProtection: Rule<typeof ClusterSpecSchema> = (change, refuse, context) => {
   const { metadata, stored } = change;
   if (!isWrite(change)) return refuseIfProtected(metadata.id, "the cluster", refuse, context);
-  const value = metadata.annotations[PROTECTION];
-  if (value !== undefined && value !== "true" && value !== "false") {
-    return refuse(annotationField(PROTECTION), 'must be "true" or "false"', value);
-  }
+  const value = settingsOf(metadata).deletionProtection;
   const policy = context.find(RiskPolicy, RISK_POLICY_ID);
   if (
     value === undefined && isProtected(stored?.metadata, policy) && !isProtected(metadata, policy)
   ) {
     refuse(
-      annotationField(PROTECTION),
+      annotationField(SETTINGS.deletionProtection.key),
       `is missing, which would end the deletion protection; add it with the value "true", or run ${
         unprotect(metadata.id)
       } first`,

@@ -9,40 +9,21 @@
 
 import { sh } from "../../base/shell.ts";
 import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
-import {
-  ANNOTATION_CLUSTER_LOCKED,
-  ANNOTATION_ENDPOINT,
-  ANNOTATION_FORMER_ENDPOINTS,
-  ANNOTATION_ISSUER,
-  ANNOTATION_TALOS_CLUSTER_NAME,
-} from "../labels.ts";
+import { ANNOTATION_CLUSTER_LOCKED } from "../labels.ts";
 import { annotationField, hasChanged, type Rule } from "../rules.ts";
 import { isImporting } from "./adoption.ts";
 import { ClusterBootstrapStatus } from "./cluster_bootstrap_status.ts";
 import { LoadBalancerConfig } from "./load_balancer_config.ts";
-import { addressOf, isEndpointUrl } from "./own_endpoint.ts";
+import { addressOf } from "./own_endpoint.ts";
+import { SETTINGS, settingsOf } from "./settings.ts";
 
 type ClusterRule = Rule<typeof ClusterSpecSchema>;
 
-/** Checks the URLs in the annotations. */
-export const checkEndpointSyntax: ClusterRule = ({ metadata: { annotations } }, refuse) => {
-  const urls = [
-    [ANNOTATION_ENDPOINT, annotations[ANNOTATION_ENDPOINT]],
-    [ANNOTATION_ISSUER, annotations[ANNOTATION_ISSUER]],
-    ...addressOf(annotations, "").formerEndpoints.map((url) => [ANNOTATION_FORMER_ENDPOINTS, url]),
-  ];
-  for (const [name = "", url] of urls) {
-    if (url === undefined || isEndpointUrl(url)) continue;
-    refuse(
-      annotationField(name),
-      "must be a URL such as https://192.0.2.10:6443",
-      url.slice(0, 200),
-    );
-  }
-  // Talos merges URLs by component, so the issuer would inherit the endpoint's path.
-  const endpoint = annotations[ANNOTATION_ENDPOINT] ?? "";
-  if (ANNOTATION_ISSUER in annotations && /^https:\/\/.*\//i.test(endpoint)) {
-    refuse(annotationField(ANNOTATION_ENDPOINT), "must have no path or trailing slash", endpoint);
+/** Talos merges URLs by component, so an issuer would inherit the endpoint's path. */
+export const checkEndpointSyntax: ClusterRule = ({ metadata }, refuse) => {
+  const { endpoint = "", issuer } = settingsOf(metadata);
+  if (issuer !== undefined && /^https:\/\/.*\//i.test(endpoint)) {
+    refuse(annotationField(SETTINGS.endpoint.key), "must have no path or trailing slash", endpoint);
   }
 };
 
@@ -58,10 +39,10 @@ export const checkEndpointChange: ClusterRule = ({ metadata, stored }, refuse, {
     return refuse("the endpoint", `of a locked cluster must not change; run "${unlock}" first`);
   }
   if (find(ClusterBootstrapStatus, metadata.id)?.spec.bootstrapped !== true) return;
-  if (!(ANNOTATION_ENDPOINT in metadata.annotations) && after.formerEndpoints.length === 0) {
+  if (!(SETTINGS.endpoint.key in metadata.annotations) && after.formerEndpoints.length === 0) {
     if (after.endpoint !== before.endpoint) {
       return refuse(
-        annotationField(ANNOTATION_ENDPOINT),
+        annotationField(SETTINGS.endpoint.key),
         `must stay "${before.endpoint}": add it to the template, or run ` +
           `"${sh`batuta ctl cluster endpoint ${metadata.id} server`}" to use the server's load balancer`,
       );
@@ -69,13 +50,13 @@ export const checkEndpointChange: ClusterRule = ({ metadata, stored }, refuse, {
   }
   if (after.issuer !== before.issuer) {
     refuse(
-      annotationField(ANNOTATION_ISSUER),
+      annotationField(SETTINGS.issuer.key),
       `must be "${before.issuer}", or the service account tokens of all pods become invalid`,
     );
   }
   if (after.endpoint !== before.endpoint && !after.formerEndpoints.includes(before.endpoint)) {
     refuse(
-      annotationField(ANNOTATION_FORMER_ENDPOINTS),
+      annotationField(SETTINGS.formerEndpoints.key),
       `must list "${before.endpoint}", which nodes and kubeconfigs use until the rollout ends`,
     );
   }
@@ -84,12 +65,12 @@ export const checkEndpointChange: ClusterRule = ({ metadata, stored }, refuse, {
 /** Refuses to rename an adopted cluster in its machine configurations and kubeconfigs. */
 export const checkTalosName: ClusterRule = ({ metadata, stored }, refuse) => {
   if (stored === undefined || isImporting(stored.metadata)) return;
-  const [before, after] = [stored.metadata, metadata].map(({ id, annotations }) =>
-    annotations[ANNOTATION_TALOS_CLUSTER_NAME] ?? id
+  const [before, after] = [stored.metadata, metadata].map((each) =>
+    settingsOf(each).talosClusterName ?? each.id
   );
   if (after === before) return;
   refuse(
-    annotationField(ANNOTATION_TALOS_CLUSTER_NAME),
+    annotationField(SETTINGS.talosClusterName.key),
     `must stay "${before}", the name by which the machines know their cluster: add it to the template`,
   );
 };

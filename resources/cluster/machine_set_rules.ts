@@ -31,7 +31,6 @@ import {
   type Rule,
   type RuleContext,
 } from "../rules.ts";
-import { checkUpgradeAnnotations } from "../talos/upgrade_rules.ts";
 import { isDetaching } from "./adoption.ts";
 import { Cluster } from "./cluster.ts";
 import { checkLastControlPlane, checkSetProtection } from "./deletion_protection.ts";
@@ -40,6 +39,7 @@ import { MachineSetNode } from "./machine_set_node.ts";
 import { checkProvisionedSet } from "../provider/machine_request_rules.ts";
 import { readAutoscaling } from "../provider/autoscaling.ts";
 import { checkBootstrapSpec } from "../backup/backup_rules.ts";
+import { checkSettings } from "./settings.ts";
 
 type SetRule = Rule<typeof MachineSetSpecSchema>;
 type NodeRule = Rule<typeof MachineSetNodeSpecSchema>;
@@ -166,7 +166,7 @@ function checkLocks(
 export const machineSetRules = defineRules({
   type: MachineSet,
   form: [
-    checkUpgradeAnnotations(),
+    onWrite(checkSettings("machine")),
     onWrite(checkSetLabels),
     onWrite(fixedLabels(LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE, LABEL_WORKER_ROLE)),
     onWrite(checkAllocation),
@@ -269,7 +269,7 @@ const checkSuccessor: NodeRule = ({ metadata, stored }, refuse, context) => {
 export const machineSetNodeRules = defineRules({
   type: MachineSetNode,
   form: [
-    checkUpgradeAnnotations(),
+    onWrite(checkSettings("machine")),
     requireMachineId(),
     onWrite(checkNodeLabels),
     onWrite(

@@ -2,7 +2,7 @@
 
 /** Reads and changes the annotations that give a cluster its own control plane endpoint. @module */
 
-import { ANNOTATION_ENDPOINT, ANNOTATION_FORMER_ENDPOINTS, ANNOTATION_ISSUER } from "../labels.ts";
+import { SETTINGS, settingsOf } from "./settings.ts";
 
 type Annotations = Readonly<Record<string, string>>;
 
@@ -22,12 +22,10 @@ export function addressOf(
   annotations: Annotations | undefined,
   balancerUrl: string,
 ): ClusterAddress {
-  const endpoint = annotations?.[ANNOTATION_ENDPOINT] ?? balancerUrl;
-  return {
-    endpoint,
-    issuer: annotations?.[ANNOTATION_ISSUER] ?? endpoint,
-    formerEndpoints: annotations?.[ANNOTATION_FORMER_ENDPOINTS]?.match(/[^\s,]+/g) ?? [],
-  };
+  const { endpoint = balancerUrl, issuer = endpoint, formerEndpoints } = settingsOf(
+    annotations && { annotations },
+  );
+  return { endpoint, issuer, formerEndpoints };
 }
 
 /**
@@ -44,17 +42,11 @@ export function withEndpoint(
   const former = [...new Set([...formerEndpoints, endpoint])].filter((url) => url !== target);
   const moved: Record<string, string> = {
     ...annotations,
-    [ANNOTATION_ENDPOINT]: target,
-    [ANNOTATION_ISSUER]: issuer,
-    [ANNOTATION_FORMER_ENDPOINTS]: former.join(","),
+    [SETTINGS.endpoint.key]: target,
+    [SETTINGS.issuer.key]: issuer,
+    [SETTINGS.formerEndpoints.key]: former.join(","),
   };
-  if (target === balancerUrl) delete moved[ANNOTATION_ENDPOINT];
-  if (target === issuer) delete moved[ANNOTATION_ISSUER];
+  if (target === balancerUrl) delete moved[SETTINGS.endpoint.key];
+  if (target === issuer) delete moved[SETTINGS.issuer.key];
   return moved;
-}
-
-/** Whether a text is an HTTPS URL without credentials, a query or a fragment. */
-export function isEndpointUrl(text: string): boolean {
-  return /^https:\/\/(?:\[[\da-f:.]+\]|[\w.-]+)(?::[1-9]\d*)?(?:\/[\w.~%/:-]*)?$/i.test(text) &&
-    text.length <= 512 && URL.canParse(text);
 }

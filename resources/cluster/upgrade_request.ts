@@ -7,11 +7,11 @@ import type { LiveView, Resource } from "../../cosi/resource.ts";
 import { type Risk, RiskVerdict } from "../../proto/gen/batuta/risk_pb.ts";
 import type { ClusterSpec } from "../../proto/gen/omni/specs_pb.ts";
 import { KubernetesUpgradeStatus } from "../kubernetes/kubernetes_upgrade_status.ts";
-import { ANNOTATION_REBOOT_ANYWAY, ANNOTATION_UPGRADE_ATTEMPT } from "../labels.ts";
 import { MachineUpgrade } from "../machine/machine_upgrade.ts";
 import { RiskReason } from "../reasons/risk.ts";
 import { TalosUpgradeStatus } from "../talos/talos_upgrade_status.ts";
 import type { Cluster } from "./cluster.ts";
+import { SETTINGS } from "./settings.ts";
 
 /** The options of `ctl cluster upgrade`. */
 export interface UpgradeRequest {
@@ -52,10 +52,10 @@ export function applyUpgradeRequest(
     );
   }
   const annotations = { ...metadata.annotations };
-  if (request.retry) annotations[ANNOTATION_UPGRADE_ATTEMPT] = now.toISOString();
-  if (annotations[ANNOTATION_REBOOT_ANYWAY] !== "always") {
-    if (talosVersion !== spec.talosVersion) delete annotations[ANNOTATION_REBOOT_ANYWAY];
-    if (request.rebootAnyway) annotations[ANNOTATION_REBOOT_ANYWAY] = talosVersion;
+  if (request.retry) annotations[SETTINGS.upgradeAttempt.key] = now.toISOString();
+  if (annotations[SETTINGS.rebootAnyway.key] !== "always") {
+    if (talosVersion !== spec.talosVersion) delete annotations[SETTINGS.rebootAnyway.key];
+    if (request.rebootAnyway) annotations[SETTINGS.rebootAnyway.key] = talosVersion;
   }
   return { spec: { ...spec, talosVersion, kubernetesVersion }, annotations };
 }

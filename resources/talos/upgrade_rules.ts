@@ -1,23 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/**
- * Validates system extensions, kernel arguments, health checks and the annotations that control
- * upgrades.
- *
- * @module
- */
+/** Validates system extensions, kernel arguments and health checks. @module */
 
-import type { DescMessage } from "@bufbuild/protobuf";
 import { durationMs } from "@bufbuild/protobuf/wkt";
-import { parseDuration, printDuration } from "../../lang/duration.ts";
+import { printDuration } from "../../lang/duration.ts";
 import { KubernetesHealthCheck } from "../kubernetes/kubernetes_health_check.ts";
-import {
-  ANNOTATION_DRAIN_TIMEOUT,
-  ANNOTATION_REBOOT_ANYWAY,
-  ANNOTATION_SCHEMATIC,
-  LABEL_CLUSTER,
-} from "../labels.ts";
-import { defineRules, onWrite, requireLabel, requireMachineId, type Rule } from "../rules.ts";
+import { LABEL_CLUSTER } from "../labels.ts";
+import { defineRules, onWrite, requireLabel, requireMachineId } from "../rules.ts";
 import { ExtensionsConfiguration } from "./extensions_configuration.ts";
 import { KernelArgs } from "./kernel_args.ts";
 
@@ -112,33 +101,3 @@ export const healthCheckRules = defineRules({
     }
   })],
 });
-
-const CHOICES: readonly (readonly [string, string, (value: string) => boolean])[] = [
-  [
-    ANNOTATION_DRAIN_TIMEOUT,
-    "a duration such as 10m",
-    (value) => (parseDuration(value) ?? -1) >= 0,
-  ],
-  [
-    ANNOTATION_REBOOT_ANYWAY,
-    '"always" or a version without a leading v',
-    (value) => /^(?:always|\d+\.\d+\S*)$/.test(value),
-  ],
-  [
-    ANNOTATION_SCHEMATIC,
-    "the ID of a schematic, 64 lower-case hexadecimal digits",
-    (value) => /^[0-9a-f]{64}$/.test(value),
-  ],
-];
-
-/** A rule that validates the drain timeout, reboot-anyway and schematic annotations. */
-export function checkUpgradeAnnotations<S extends DescMessage>(): Rule<S> {
-  return onWrite(({ metadata: { annotations } }, refuse) => {
-    for (const [name, syntax, isValid] of CHOICES) {
-      const value = annotations[name];
-      if (value !== undefined && !isValid(value)) {
-        refuse(`metadata.annotations["${name}"]`, `must be ${syntax}`, value);
-      }
-    }
-  });
-}

@@ -2,6 +2,7 @@
 
 /** Renders the reference of labels and annotations from the comments of their constants. @module */
 
+import { type Setting, SETTINGS } from "../../resources/cluster/settings.ts";
 import { isTest, listFiles, readFiles } from "../tree.ts";
 import { code, commentText, page, prose, table } from "./markdown.ts";
 
@@ -35,11 +36,26 @@ export function findKeys(source: string): MetadataKey[] {
   });
 }
 
+/** All labels, annotations and settings that `resources/` declares, sorted. */
+export function declaredKeys(): MetadataKey[] {
+  const files = listFiles().filter((file) => /^resources\/.*\.ts$/.test(file) && !isTest(file));
+  const settings = Object.values<Setting>(SETTINGS).map((
+    { key, description, isPerMachine },
+  ): MetadataKey => ({
+    key,
+    kind: "annotation",
+    audience: "setting",
+    description: `On a Cluster${
+      isPerMachine ? ", MachineSet or MachineSetNode" : ""
+    }: ${description}`,
+  }));
+  return [...readFiles(files).values()].flatMap(findKeys).concat(settings)
+    .toSorted((a, b) => a.key < b.key ? -1 : 1);
+}
+
 /** Renders `docs/reference/annotations.md`. */
 export function renderAnnotations(): string {
-  const files = listFiles().filter((file) => /^resources\/.*\.ts$/.test(file) && !isTest(file));
-  const keys = [...readFiles(files).values()].flatMap(findKeys)
-    .toSorted((a, b) => a.key < b.key ? -1 : 1);
+  const keys = declaredKeys();
   const section = (audience: MetadataKey["audience"]): string =>
     table(
       ["Key", "Kind", "Description"],

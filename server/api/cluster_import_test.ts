@@ -9,11 +9,11 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterImportStatus } from "../../resources/cluster/cluster_import_status.ts";
 import { ImportedClusterSecret } from "../../resources/cluster/imported_cluster_secret.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { SETTINGS } from "../../resources/cluster/settings.ts";
 import {
   ANNOTATION_ACCEPT_IMPORT_CHANGES,
   ANNOTATION_CLUSTER_DETACH,
   ANNOTATION_IMPORT_IN_PROGRESS,
-  ANNOTATION_TALOS_CLUSTER_NAME,
   LABEL_INFRA_PROVIDER_ID,
 } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
@@ -69,7 +69,7 @@ Deno.test("no write turns an abort or a detach into a deletion that resets machi
 });
 
 Deno.test("an adopted cluster keeps the name that its machines know", async () => {
-  const named = { [ANNOTATION_TALOS_CLUSTER_NAME]: "home.lab" };
+  const named = { [SETTINGS.talosClusterName.key]: "home.lab" };
   await using server = await startWith(named);
   await rejects(write(server, {}), /must stay "home\.lab"/);
   await write(server, { ...named, note: "kept" });

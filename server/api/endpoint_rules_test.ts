@@ -4,15 +4,11 @@
 
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { withEndpoint } from "../../resources/cluster/own_endpoint.ts";
-import {
-  ANNOTATION_ENDPOINT as ENDPOINT,
-  ANNOTATION_FORMER_ENDPOINTS as FORMER,
-  ANNOTATION_ISSUER as ISSUER,
-} from "../../resources/labels.ts";
+import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { BALANCER, LOCKED, of, OWN_ENDPOINT, testRules, VERSIONS } from "./testing_rules.ts";
 
 const NAME = "https://k8s.example.com:6443";
-const OWN = { [ENDPOINT]: OWN_ENDPOINT };
+const OWN = { [SETTINGS.endpoint.key]: OWN_ENDPOINT };
 
 function write(id: string, annotations: Readonly<Record<string, string>>, ...refused: string[]) {
   return of({
@@ -26,20 +22,45 @@ function write(id: string, annotations: Readonly<Record<string, string>>, ...ref
 }
 
 testRules([
-  write("new", { [ENDPOINT]: NAME, [ISSUER]: "https://oidc.example.com/prod" }),
-  write("new", { [ENDPOINT]: "https://[2001:db8::1]:6443/" }),
-  write("new", { [ENDPOINT]: `${NAME}/`, [ISSUER]: OWN_ENDPOINT }, ENDPOINT),
-  write("new", { [ENDPOINT]: "k8s.example.com", [ISSUER]: "" }, ENDPOINT, ISSUER),
-  write("new", { [ENDPOINT]: "https://a:99999", [FORMER]: `${NAME},http://a` }, ENDPOINT, FORMER),
+  write("new", {
+    [SETTINGS.endpoint.key]: NAME,
+    [SETTINGS.issuer.key]: "https://oidc.example.com/prod",
+  }),
+  write("new", { [SETTINGS.endpoint.key]: "https://[2001:db8::1]:6443/" }),
+  write(
+    "new",
+    { [SETTINGS.endpoint.key]: `${NAME}/`, [SETTINGS.issuer.key]: OWN_ENDPOINT },
+    SETTINGS.endpoint.key,
+  ),
+  write(
+    "new",
+    { [SETTINGS.endpoint.key]: "k8s.example.com", [SETTINGS.issuer.key]: "" },
+    SETTINGS.endpoint.key,
+    SETTINGS.issuer.key,
+  ),
+  write(
+    "new",
+    {
+      [SETTINGS.endpoint.key]: "https://a:99999",
+      [SETTINGS.formerEndpoints.key]: `${NAME},http://a`,
+    },
+    SETTINGS.endpoint.key,
+    SETTINGS.formerEndpoints.key,
+  ),
   // No token exists before the bootstrap.
-  write("empty", { [ENDPOINT]: NAME }),
-  write("locked", { ...LOCKED, [ENDPOINT]: NAME }, "the endpoint"),
-  write("balanced", { [ENDPOINT]: NAME }, ISSUER, FORMER),
-  write("balanced", { [ISSUER]: NAME }, ISSUER),
+  write("empty", { [SETTINGS.endpoint.key]: NAME }),
+  write("locked", { ...LOCKED, [SETTINGS.endpoint.key]: NAME }, "the endpoint"),
+  write(
+    "balanced",
+    { [SETTINGS.endpoint.key]: NAME },
+    SETTINGS.issuer.key,
+    SETTINGS.formerEndpoints.key,
+  ),
+  write("balanced", { [SETTINGS.issuer.key]: NAME }, SETTINGS.issuer.key),
   write("balanced", withEndpoint({}, BALANCER, NAME)),
   write("independent", OWN),
   // A sync of a template without the annotation.
-  write("independent", {}, ENDPOINT),
+  write("independent", {}, SETTINGS.endpoint.key),
   write("independent", withEndpoint(OWN, BALANCER, NAME)),
   write("independent", withEndpoint(OWN, BALANCER, BALANCER)),
 ]);

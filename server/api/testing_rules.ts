@@ -23,8 +23,8 @@ import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { LoadBalancerConfig } from "../../resources/cluster/load_balancer_config.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
-import { ANNOTATION_ENDPOINT } from "../../resources/labels.ts";
 import { MachineClass } from "../../resources/machine/machine_class.ts";
 import { MachineLabel } from "../../resources/machine/machine_label.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
@@ -119,7 +119,7 @@ async function fill(state: StateCore): Promise<void> {
   await put(MachineLabel, MACHINE, {}, { "old key": "a,b" });
   await put(InfraProvider, "proxmox", {});
   await put(Cluster, "balanced", VERSIONS);
-  await put(Cluster, "independent", VERSIONS, {}, { [ANNOTATION_ENDPOINT]: OWN_ENDPOINT });
+  await put(Cluster, "independent", VERSIONS, {}, { [SETTINGS.endpoint.key]: OWN_ENDPOINT });
   for (const id of ["balanced", "independent"]) {
     await put(LoadBalancerConfig, id, { siderolinkEndpoint: BALANCER });
     await put(ClusterBootstrapStatus, id, { bootstrapped: true });

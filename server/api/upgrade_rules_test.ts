@@ -1,12 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { Cluster } from "../../resources/cluster/cluster.ts";
+import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
-import {
-  ANNOTATION_REBOOT_ANYWAY,
-  ANNOTATION_RELEASE_CHANNEL,
-  ANNOTATION_RELEASE_DELAY,
-} from "../../resources/labels.ts";
 import { ExtensionsConfiguration } from "../../resources/talos/extensions_configuration.ts";
 import { KernelArgs } from "../../resources/talos/kernel_args.ts";
 import { CLUSTER, MACHINE, of, testRules, VERSIONS } from "./testing_rules.ts";
@@ -42,14 +38,14 @@ testRules([
     type: Cluster,
     id: "n",
     spec: VERSIONS,
-    annotations: { [ANNOTATION_REBOOT_ANYWAY]: "true" },
-    refused: [`${ANNOTATION_REBOOT_ANYWAY}"]`],
+    annotations: { [SETTINGS.rebootAnyway.key]: "true" },
+    refused: [`${SETTINGS.rebootAnyway.key}"]`],
   }),
   of({
     type: Cluster,
     id: "n",
     spec: VERSIONS,
-    annotations: { [ANNOTATION_RELEASE_CHANNEL]: "stable", [ANNOTATION_RELEASE_DELAY]: "-1h" },
-    refused: [`${ANNOTATION_RELEASE_CHANNEL}"]`, `${ANNOTATION_RELEASE_DELAY}"]`],
+    annotations: { [SETTINGS.releaseChannel.key]: "stable", [SETTINGS.releaseDelayMs.key]: "-1h" },
+    refused: [`${SETTINGS.releaseChannel.key}"]`, `${SETTINGS.releaseDelayMs.key}"]`],
   }),
 ]);

@@ -18,8 +18,8 @@ import { CATALOGUE } from "../../resources/catalogue.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
-import { ANNOTATION_DELETION_PROTECTION } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { MachineClass } from "../../resources/machine/machine_class.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
@@ -138,7 +138,10 @@ Deno.test("deletion protection refuses every way to lose the control plane", asy
   await using site = await start("Admin");
   const [planes, second] = [CP_NODE[SET], MACHINE.replace("d", "e")];
   const protection = (value: string) =>
-    put(Cluster, "a", { spec: VERSIONS, annotations: { [ANNOTATION_DELETION_PROTECTION]: value } });
+    put(Cluster, "a", {
+      spec: VERSIONS,
+      annotations: { [SETTINGS.deletionProtection.key]: value },
+    });
   const refusalOf = async (...changes: Change[]): Promise<string> =>
     (await site.apply(changes, { force: true })).plan?.preview?.problems[0]?.text ?? "";
   strictEqual(

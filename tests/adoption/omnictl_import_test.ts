@@ -21,12 +21,12 @@ import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_st
 import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
 import { ImportedClusterSecret } from "../../resources/cluster/imported_cluster_secret.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { MachinePendingUpdate } from "../../resources/config/machine_pending_update.ts";
 import {
   ANNOTATION_CLUSTER_DETACH,
   ANNOTATION_CLUSTER_LOCKED,
-  ANNOTATION_ENDPOINT,
   LABEL_TAINTED_BY_IMPORT,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
@@ -152,7 +152,7 @@ async function importAndUnlock(bench: Bench): Promise<Imported> {
   });
   await untilChecked(bench, cluster, /^$/);
   const stored = await findResource(state, Cluster, "one");
-  strictEqual(stored?.metadata.annotations[ANNOTATION_ENDPOINT], cluster.endpoint);
+  strictEqual(stored?.metadata.annotations[SETTINGS.endpoint.key], cluster.endpoint);
   await rejects(state.get(refOf(ImportedClusterSecret, "one")), failsWith("permissionDenied"));
   for (const { spec } of await listResources(state, ConfigPatch)) {
     doesNotMatch(spec.data, /installer|EventSinkConfig/);
@@ -184,7 +184,7 @@ async function importAndUnlock(bench: Bench): Promise<Imported> {
 }
 
 async function upgradeAndDetach({ state }: Bench, cluster: Imported): Promise<void> {
-  await setVersion({ state }, "1.12.12", { [ANNOTATION_ENDPOINT]: cluster.endpoint });
+  await setVersion({ state }, "1.12.12", { [SETTINGS.endpoint.key]: cluster.endpoint });
   await untilStatus({ state }, /^Done 1\.12\.12/);
   // The new image lets a machine rejoin after a reset.
   for (const { installation } of cluster.machines) {

@@ -11,9 +11,9 @@ import type { ClusterWorld } from "../../lab/world.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
+import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
 import {
-  ANNOTATION_DRAIN_TIMEOUT,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
@@ -171,7 +171,7 @@ async function changesAnImage(site: Pair): Promise<void> {
 
 async function stopsAtABudget(site: Pair): Promise<void> {
   site.cluster.pods.deploy({ namespace: "shop", name: "db", replicas: 1, minAvailable: 1 });
-  await setVersion(site, "1.13.9", { [ANNOTATION_DRAIN_TIMEOUT]: "1s" });
+  await setVersion(site, "1.13.9", { [SETTINGS.drainTimeoutMs.key]: "1s" });
   await untilStatus(site, /^Failed .*shop\/db-\d+ \(PodDisruptionBudget "db"\)/);
   deepStrictEqual(versionsOf(site), ["v1.13.9", "v1.12.11"]);
   const output = await upgrade(site, 0, "--reboot-anyway", "--kubernetes", "1.35.0");

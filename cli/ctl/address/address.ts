@@ -7,7 +7,7 @@ import { sh } from "../../../base/shell.ts";
 import { draftOf, findResource } from "../../../cosi/typed.ts";
 import { AddressService } from "../../../proto/gen/batuta/address_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ANNOTATION_IMAGE_JOIN_URL } from "../../../resources/labels.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { createClient } from "../../../rpc/client.ts";
 import { getCluster } from "../cluster/list.ts";
 import { confirm } from "../confirm.ts";
@@ -78,7 +78,7 @@ export async function runUpdateImages(word: string, options: ReviewOptions): Pro
       );
     }
     const { metadata, spec } = stored;
-    const annotations = { ...metadata.annotations, [ANNOTATION_IMAGE_JOIN_URL]: machineApiUrl };
+    const annotations = { ...metadata.annotations, [SETTINGS.imageJoinUrl.key]: machineApiUrl };
     const changes = [applyChange(draftOf(Cluster, metadata, { spec, annotations }))];
     const refusal = refusalOf(await planChanges(channel, changes));
     if (refusal !== undefined) throw refusal;

@@ -6,7 +6,8 @@ import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { findResources } from "../../../cosi/typed.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
-import { ANNOTATION_ENDPOINT, ANNOTATION_VERSION_CONTRACT } from "../../../resources/labels.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
+import { ANNOTATION_VERSION_CONTRACT } from "../../../resources/labels.ts";
 import { SiderolinkAPIConfig } from "../../../resources/link/siderolink_api_config.ts";
 import { talosOf } from "../../../resources/talos/compatibility.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
@@ -69,7 +70,7 @@ function checkTarget({ name, cluster, members }: Target, adoption: Adoption): vo
   }
   const ids = new Set(adoption.machines.map(({ id }) => id));
   const isSame = members.every((id) => ids.has(id)) &&
-    annotations[ANNOTATION_ENDPOINT] === adoption.endpoint &&
+    annotations[SETTINGS.endpoint.key] === adoption.endpoint &&
     cluster.spec.talosVersion === adoption.release &&
     cluster.spec.kubernetesVersion === adoption.kubernetesVersion;
   if (isSame) return;

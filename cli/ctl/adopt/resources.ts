@@ -22,13 +22,12 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ImportedClusterSecret } from "../../../resources/cluster/imported_cluster_secret.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import {
   ANNOTATION_CLUSTER_LOCKED,
-  ANNOTATION_ENDPOINT,
   ANNOTATION_FOR_MACHINES,
   ANNOTATION_IMPORT_IN_PROGRESS,
-  ANNOTATION_TALOS_CLUSTER_NAME,
   ANNOTATION_VERSION_CONTRACT,
   LABEL_CLUSTER,
   LABEL_CLUSTER_MACHINE,
@@ -69,7 +68,7 @@ const ROLES = {
 
 /** The weights are lower than those of all patches that users add, so those win in their scope. */
 const PREPARATION = { name: "adopted-deletions", weight: 10 };
-const SETTINGS = { name: "adopted", weight: 20 };
+const ADOPTED = { name: "adopted", weight: 20 };
 
 function wanted<T extends ResourceType>(type: T, id: string, content: Content<T>): Wanted {
   return { type, id, content };
@@ -82,7 +81,7 @@ function setOf(cluster: string, machineType: MachineType): string {
 /** The ConfigPatch for a derived patch. */
 export function patchResourceOf(cluster: string, patch: DerivedPatch): Wanted {
   const { machineId, machineType, isPreparation, text } = patch;
-  const { name, weight } = isPreparation ? PREPARATION : SETTINGS;
+  const { name, weight } = isPreparation ? PREPARATION : ADOPTED;
   const labels = {
     [LABEL_CLUSTER]: cluster,
     ...(machineType === undefined ? {} : { [LABEL_MACHINE_SET]: setOf(cluster, machineType) }),
@@ -105,8 +104,8 @@ function clusterOf({ name, release, ...plan }: Adoption, marks: Record<string, s
     annotations: {
       ...marks,
       [ANNOTATION_VERSION_CONTRACT]: formatContract(plan.contract),
-      [ANNOTATION_ENDPOINT]: plan.endpoint,
-      ...(plan.clusterName === name ? {} : { [ANNOTATION_TALOS_CLUSTER_NAME]: plan.clusterName }),
+      [SETTINGS.endpoint.key]: plan.endpoint,
+      ...(plan.clusterName === name ? {} : { [SETTINGS.talosClusterName.key]: plan.clusterName }),
     },
   });
 }
@@ -160,7 +159,7 @@ export async function writeResources(state: State, adoption: Adoption): Promise<
   const ids = new Set(parts.map(({ id }) => id));
   const stored = await findResources(state, ConfigPatch, selectionOf({ [LABEL_CLUSTER]: name }));
   for (const { metadata: { id, annotations } } of stored) {
-    const isOwn = [PREPARATION.name, SETTINGS.name].includes(annotations[NAME_ANNOTATION] ?? "");
+    const isOwn = [PREPARATION.name, ADOPTED.name].includes(annotations[NAME_ANNOTATION] ?? "");
     if (isOwn && !ids.has(id)) await removeResource(state, ConfigPatch, id);
   }
   for (const { type, id, content } of parts) await putResource(state, type, { id, ...content });

@@ -11,14 +11,8 @@ import type { State } from "../../../cosi/state/state.ts";
 import { findResource, replaceResource } from "../../../cosi/typed.ts";
 import type { ComponentReleases } from "../../../proto/gen/batuta/release_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ANNOTATION_RELEASE_CHANNEL, ANNOTATION_RELEASE_DELAY } from "../../../resources/labels.ts";
-import {
-  DEFAULT_RELEASE_DELAY,
-  isNewerPatch,
-  parseReleaseDelay,
-  PATCH_CHANNEL,
-  RELEASE_DELAY_SYNTAX,
-} from "../../../resources/release/channel.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
+import { isNewerPatch, PATCH_CHANNEL } from "../../../resources/release/channel.ts";
 import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
 import { managerOf } from "../../../resources/source/managed.ts";
 import { writeOutput } from "../../output_write.ts";
@@ -37,8 +31,9 @@ export async function runClusterChannel(
   if (channel !== undefined && channel !== PATCH_CHANNEL && channel !== "none") {
     throw usageError(`the channel must be "${PATCH_CHANNEL}" or "none": got "${word}"`);
   }
-  if (delay !== undefined && parseReleaseDelay(delay) === undefined) {
-    throw usageError(`--delay must be ${RELEASE_DELAY_SYNTAX}: got "${options.delay}"`);
+  const [syntax, isValid] = SETTINGS.releaseDelayMs.syntax;
+  if (delay !== undefined && !isValid(delay)) {
+    throw usageError(`--delay must be ${syntax}: got "${options.delay}"`);
   }
   if (delay !== undefined && channel !== PATCH_CHANNEL) {
     throw usageError(`--delay needs the channel "${PATCH_CHANNEL}" after the cluster's name`);
@@ -50,10 +45,10 @@ export async function runClusterChannel(
     const status = (await findResource(state, ClusterReleaseStatus, id))?.spec;
     const { annotations } = (await readCluster(state, id)).metadata;
     const lines = [
-      annotations[ANNOTATION_RELEASE_CHANNEL] === undefined
+      annotations[SETTINGS.releaseChannel.key] === undefined
         ? `cluster ${id} follows no release channel`
         : `cluster ${id} follows patch releases with a delay of ${
-          annotations[ANNOTATION_RELEASE_DELAY] ?? DEFAULT_RELEASE_DELAY
+          annotations[SETTINGS.releaseDelayMs.key] ?? SETTINGS.releaseDelayMs.fallback
         }`,
       status?.talos && describe("Talos", status.talos),
       status?.kubernetes && describe("Kubernetes", status.kubernetes),
@@ -78,11 +73,11 @@ async function setChannel(
   const cluster = await readCluster(state, id);
   const annotations = { ...cluster.metadata.annotations };
   if (channel === PATCH_CHANNEL) {
-    annotations[ANNOTATION_RELEASE_CHANNEL] = channel;
-    if (delay !== undefined) annotations[ANNOTATION_RELEASE_DELAY] = delay;
+    annotations[SETTINGS.releaseChannel.key] = channel;
+    if (delay !== undefined) annotations[SETTINGS.releaseDelayMs.key] = delay;
   } else {
-    delete annotations[ANNOTATION_RELEASE_CHANNEL];
-    delete annotations[ANNOTATION_RELEASE_DELAY];
+    delete annotations[SETTINGS.releaseChannel.key];
+    delete annotations[SETTINGS.releaseDelayMs.key];
   }
   if (sameRecord(annotations, cluster.metadata.annotations)) return;
   await replaceResource(state, Cluster, cluster, { spec: cluster.spec, annotations });

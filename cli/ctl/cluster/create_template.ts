@@ -8,7 +8,7 @@ import { CodedError } from "../../../base/errors.ts";
 import { findNearest } from "../../../base/nearest.ts";
 import type { State } from "../../../cosi/state/state.ts";
 import { findResources } from "../../../cosi/typed.ts";
-import { ANNOTATION_ENDPOINT, ANNOTATION_ISSUER } from "../../../resources/labels.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { MachineClass } from "../../../resources/machine/machine_class.ts";
 import type { PatchItem, SetDocument, TemplateDocument } from "../../../templates/model.ts";
 import { readText } from "../../input_file.ts";
@@ -121,8 +121,8 @@ export function readClusterRequest(options: TemplateOptions): ClusterRequest {
     extensions: [...new Set(readList(options.extension))],
     backupInterval: interval,
     annotations: {
-      ...(endpoint === undefined ? {} : { [ANNOTATION_ENDPOINT]: readEndpoint(endpoint) }),
-      ...(issuer === undefined ? {} : { [ANNOTATION_ISSUER]: issuer.trim() }),
+      ...(endpoint === undefined ? {} : { [SETTINGS.endpoint.key]: readEndpoint(endpoint) }),
+      ...(issuer === undefined ? {} : { [SETTINGS.issuer.key]: issuer.trim() }),
     },
   };
 }

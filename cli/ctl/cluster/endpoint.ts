@@ -7,13 +7,9 @@ import { sh } from "../../../base/shell.ts";
 import { draftOf, findResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
-import { addressOf, isEndpointUrl, withEndpoint } from "../../../resources/cluster/own_endpoint.ts";
-import {
-  ANNOTATION_ENDPOINT,
-  ANNOTATION_FORMER_ENDPOINTS,
-  ANNOTATION_FROM_TEMPLATE,
-  ANNOTATION_ISSUER,
-} from "../../../resources/labels.ts";
+import { addressOf, withEndpoint } from "../../../resources/cluster/own_endpoint.ts";
+import { isEndpointUrl, SETTINGS } from "../../../resources/cluster/settings.ts";
+import { ANNOTATION_FROM_TEMPLATE } from "../../../resources/labels.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { withState } from "../connect.ts";
@@ -31,7 +27,7 @@ export function readEndpoint(input: string): string {
 }
 
 function templateLines(annotations: Readonly<Record<string, string>>): string {
-  return [ANNOTATION_ENDPOINT, ANNOTATION_ISSUER, ANNOTATION_FORMER_ENDPOINTS]
+  return [SETTINGS.endpoint.key, SETTINGS.issuer.key, SETTINGS.formerEndpoints.key]
     .filter((key) => key in annotations).map((key) => `    ${key}: "${annotations[key]}"\n`).join(
       "",
     );

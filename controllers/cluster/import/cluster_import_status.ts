@@ -27,11 +27,10 @@ import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_
 import { ClusterImportStatus } from "../../../resources/cluster/cluster_import_status.ts";
 import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
 import { ImportedClusterSecret } from "../../../resources/cluster/imported_cluster_secret.ts";
-import { isEndpointUrl } from "../../../resources/cluster/own_endpoint.ts";
+import { isEndpointUrl, SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
 import {
-  ANNOTATION_ENDPOINT,
   ANNOTATION_VERSION_CONTRACT,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
@@ -151,7 +150,7 @@ async function learnSettings(
   const machine = sample && await reader.find(Machine, sample.metadata.id);
   if (sample === undefined || machine === undefined || contract === undefined) return {};
   const { id } = sample.metadata;
-  const hasEndpoint = ANNOTATION_ENDPOINT in cluster.metadata.annotations;
+  const hasEndpoint = SETTINGS.endpoint.key in cluster.metadata.annotations;
   const hasOmnictlPatches = sample.spec.patchIds.includes(`10-${id}`);
   const check = (await reader.find(ClusterMachineConfigStatus, id))?.spec.importCheck;
   const differs = check !== undefined && (check.error !== "" || check.differences.length > 0);
@@ -160,11 +159,11 @@ async function learnSettings(
   if (running === undefined) return {};
   if (!hasEndpoint) {
     const { endpoint = "" } = configFacts(parseDocuments(running));
-    if (isEndpointUrl(endpoint)) return { [ANNOTATION_ENDPOINT]: endpoint };
+    if (isEndpointUrl(endpoint)) return { [SETTINGS.endpoint.key]: endpoint };
     throw new CodedError(
       "failedPrecondition",
       `Cannot keep the endpoint "${endpoint}" of machine ${id}: it is not an HTTPS URL; ` +
-        `set the annotation ${ANNOTATION_ENDPOINT} on the cluster`,
+        `set the annotation ${SETTINGS.endpoint.key} on the cluster`,
     );
   }
   const present = cluster.metadata.annotations[ANNOTATION_VERSION_CONTRACT] ??

@@ -25,13 +25,13 @@ import { usesEmbeddedDiscovery } from "../../../resources/cluster/embedded_disco
 import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
 import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
 import { addressOf, type ClusterAddress } from "../../../resources/cluster/own_endpoint.ts";
+import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { ConfigSecret, selectSecrets } from "../../../resources/config/config_secret.ts";
 import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
 import {
-  ANNOTATION_TALOS_CLUSTER_NAME,
   ANNOTATION_TALOS_VERSION,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
@@ -142,7 +142,7 @@ export function planClusterMachineConfig(
   const generateWith = (texts: readonly string[]): string =>
     generate(machine, { secrets, version, joinConfig }, [...own, ...texts], values, {
       address: addressOf(facts.cluster?.metadata.annotations, balancer.spec.siderolinkEndpoint),
-      clusterName: facts.cluster?.metadata.annotations[ANNOTATION_TALOS_CLUSTER_NAME],
+      clusterName: settingsOf(facts.cluster?.metadata).talosClusterName,
       image,
       disk,
       site: facts.site?.settings,

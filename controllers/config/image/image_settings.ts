@@ -10,8 +10,6 @@
 import { createHash } from "node:crypto";
 import { derived, many, one, siblings } from "../../../cosi/inputs.ts";
 import {
-  ANNOTATION_IMAGE_JOIN_URL,
-  ANNOTATION_SCHEMATIC,
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
   LABEL_CLUSTER_MACHINE,
@@ -25,7 +23,7 @@ import {
   isReservedKernelArgument,
   splitArguments,
 } from "../../../resources/talos/upgrade_rules.ts";
-import { MERGED_ANNOTATIONS } from "../../upgrade/merged_annotations.ts";
+import { MACHINE_SETTINGS } from "../../upgrade/machine_settings.ts";
 
 /** An absent field keeps the value of the machine's original image. */
 export interface ImageSettings {
@@ -64,14 +62,14 @@ export const RUNNING_SCHEMATIC = derived(
 export const IMAGE_SETTINGS = derived({
   extensions: REQUESTED_EXTENSIONS,
   args: one(KernelArgs),
-  choices: MERGED_ANNOTATIONS,
-}, ({ extensions, args, choices }): ImageSettings => ({
+  settings: MACHINE_SETTINGS,
+}, ({ extensions, args, settings }): ImageSettings => ({
   extensions,
   args: args?.metadata.phase === "running"
     ? splitArguments(args.spec.args).filter((arg) => !isReservedKernelArgument(arg))
     : undefined,
-  schematic: choices[ANNOTATION_SCHEMATIC],
-  joinUrl: choices[ANNOTATION_IMAGE_JOIN_URL],
+  schematic: settings.schematic,
+  joinUrl: settings.imageJoinUrl,
 }));
 
 /**

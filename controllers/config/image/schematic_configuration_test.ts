@@ -7,8 +7,8 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import {
-  ANNOTATION_SCHEMATIC,
   ANNOTATION_SCHEMATIC_ERROR,
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
@@ -255,7 +255,7 @@ Deno.test("a schematic from an annotation replaces the machine's own", async () 
   const id = "c".repeat(64);
   const factory = fakeFactory({ [id]: "customization: {meta: [{key: 12, value: hall}]}" });
   await using harness = await startBoard(factory);
-  await harness.create(MachineSetNode, ID, {}, { annotations: { [ANNOTATION_SCHEMATIC]: id } });
+  await harness.create(MachineSetNode, ID, {}, { annotations: { [SETTINGS.schematic.key]: id } });
   strictEqual(await decision(harness), "b 1.12.11");
   match(factory.uploads.at(-1) ?? "", /value: hall.*siderolink\.api/s);
 });

@@ -11,10 +11,10 @@ import { isDetaching } from "../../../resources/cluster/adoption.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { OngoingTask } from "../../../resources/cluster/ongoing_task.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
 import {
-  ANNOTATION_ENDPOINT,
   ANNOTATION_IMPORT_IN_PROGRESS,
   LABEL_CLUSTER,
   LABEL_INFRA_PROVIDER_ID,
@@ -55,7 +55,7 @@ function note(text: string): Finding {
 }
 
 function usesBalancer({ annotations }: Metadata): boolean {
-  const endpoint = annotations[ANNOTATION_ENDPOINT];
+  const endpoint = annotations[SETTINGS.endpoint.key];
   return endpoint === undefined || isTunnelUrl(endpoint);
 }
 

@@ -17,6 +17,7 @@ import { ClusterSecret } from "../../../resources/cluster/cluster_secret.ts";
 import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { ConfigSecret, secretId } from "../../../resources/config/config_secret.ts";
@@ -201,7 +202,7 @@ export class Writers {
   async #putCluster(talosVersion: string, annotations: Record<string, string>): Promise<void> {
     await this.#world.put(Cluster, CLUSTER, {
       spec: { talosVersion, kubernetesVersion: "1.34.1" },
-      annotations: { ...annotations, [L.ANNOTATION_ENDPOINT]: "https://10.0.0.100:6443" },
+      annotations: { ...annotations, [SETTINGS.endpoint.key]: "https://10.0.0.100:6443" },
     });
     for (const { id } of this.#world.nodes.machines) {
       await this.#world.put(SchematicConfiguration, id, { spec: { talosVersion } });

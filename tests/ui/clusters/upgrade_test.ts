@@ -5,7 +5,7 @@
 import { deepStrictEqual, match, ok } from "node:assert";
 import { createResource, peekResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ANNOTATION_REBOOT_ANYWAY } from "../../../resources/labels.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { assertAccessible } from "../browser.ts";
 import { uiTest } from "../harness.ts";
@@ -66,7 +66,7 @@ uiTest("a cluster is upgraded in the browser", { machines: 2, cluster: true }, a
     await choose(page, "Reboot anyway");
     await confirmPreview(page);
     deepStrictEqual(
-      peekResource(ui.state, Cluster, "one")?.metadata.annotations[ANNOTATION_REBOOT_ANYWAY],
+      peekResource(ui.state, Cluster, "one")?.metadata.annotations[SETTINGS.rebootAnyway.key],
       "1.13.9",
     );
     worker.quirks.badImages = {};

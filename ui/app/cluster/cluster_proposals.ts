@@ -6,10 +6,8 @@ import { CodedError } from "../../../base/errors.ts";
 import { refOf, type Resource } from "../../../cosi/resource.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import {
-  ANNOTATION_CLUSTER_LOCKED,
-  ANNOTATION_DELETION_PROTECTION,
-} from "../../../resources/labels.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
+import { ANNOTATION_CLUSTER_LOCKED } from "../../../resources/labels.ts";
 import { RotateKubernetesCA } from "../../../resources/rotation/rotate_kubernetes_ca.ts";
 import { RotateTalosCA } from "../../../resources/rotation/rotate_talos_ca.ts";
 import type { Api } from "../../core/connection/api.ts";
@@ -54,7 +52,7 @@ export function clusterProtection(id: string, isProtected: boolean): Proposal {
       const stored = await getCluster(api, id);
       const annotations = {
         ...stored.metadata.annotations,
-        [ANNOTATION_DELETION_PROTECTION]: String(isProtected),
+        [SETTINGS.deletionProtection.key]: String(isProtected),
       };
       return {
         steps: [update(Cluster, stored, { annotations })],

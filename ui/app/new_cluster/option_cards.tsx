@@ -4,8 +4,8 @@
 
 import { useState } from "react";
 import { EtcdBackupStoreStatus } from "../../../resources/backup/etcd_backup_store_status.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { KMSStatus } from "../../../resources/encryption/kms_status.ts";
-import { ANNOTATION_ENDPOINT } from "../../../resources/labels.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import { Card } from "../../core/parts/card.tsx";
@@ -33,10 +33,10 @@ export function NetworkCard({ draft, onChange }: DraftProps) {
   const overriding = findNetworkPatches(draft);
   const edit = (fields: Partial<NetworkSettings>) =>
     onChange({ ...draft, network: { ...network, ...fields } });
-  const { [ANNOTATION_ENDPOINT]: endpoint = "", ...others } = cluster.annotations ?? {};
+  const { [SETTINGS.endpoint.key]: endpoint = "", ...others } = cluster.annotations ?? {};
   const setEndpoint = (url: string) =>
     onChange(withCluster(draft, {
-      annotations: url.trim() ? { ...others, [ANNOTATION_ENDPOINT]: url.trim() } : others,
+      annotations: url.trim() ? { ...others, [SETTINGS.endpoint.key]: url.trim() } : others,
     }));
   return (
     <Card title="Network" summary="hard to change later" help="clusters/create#use-another-cni">

@@ -3,8 +3,8 @@
 /** Loads a cluster template into the "Create cluster" form. @module */
 
 import { CodedError } from "../../../base/errors.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
-import { ANNOTATION_ENDPOINT } from "../../../resources/labels.ts";
 import { hasGeneratedId } from "../../../templates/ids.ts";
 import { loadTemplate } from "../../../templates/load.ts";
 import {
@@ -125,7 +125,7 @@ const EDITABLE = {
   Cluster: [
     ...["name", "labels", "patches", "systemExtensions", "talos.version", "kubernetes.version"],
     ...["kubernetes.manifests", "features.diskEncryption", "features.backupConfiguration"],
-    `annotations.${ANNOTATION_ENDPOINT}`,
+    `annotations.${SETTINGS.endpoint.key}`,
   ],
   ControlPlane: ["machines", "machineClass", "patches"],
   Workers: ["name", "machines", "machineClass", "patches", "isOptional"],

@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The settings of a cluster that Omni's API has no field for. An entry in {@linkcode SETTINGS}
+ * gives a setting its type, default, validation and documentation.
+ *
+ * They are stored as annotations, because `omnictl` keeps those in templates and in a
+ * read-modify-write, but drops the fields that it does not know.
+ *
+ * @module
+ */
+
+import type { Metadata, Refuse } from "../../cosi/resource.ts";
+import { parseDuration } from "../../lang/duration.ts";
+
+type Annotated = Pick<Metadata, "annotations"> | undefined;
+
+/** The declaration of a setting. */
+export interface Setting {
+  readonly key: `batuta.altlinux.org/${string}`;
+  readonly description: string;
+  /** A MachineSet or a MachineSetNode may override the cluster's value. */
+  readonly isPerMachine?: true;
+  /** Completes "must be", and tests a text. */
+  readonly syntax?: readonly [string, (text: string) => boolean];
+  /** Gives the value, also of an absent annotation. Without it, the value is the text. */
+  readonly read?: (text?: string) => unknown;
+}
+
+function duration(fallback: string, syntax: string, maxDays = Infinity) {
+  const msOf = (text: string): number => (parseDuration(text) ?? -1) * 1000;
+  const isValid = (text: string) => msOf(text) >= 0 && msOf(text) <= maxDays * 86_400_000;
+  const read = (text = fallback) => msOf(isValid(text) ? text : fallback);
+  return { fallback, read, syntax: [syntax, isValid] } as const;
+}
+
+function listOf(text = ""): readonly string[] {
+  return text.match(/[^\s,]+/g) ?? [];
+}
+
+/** Whether a text is an HTTPS URL without credentials, a query or a fragment. */
+export function isEndpointUrl(text: string): boolean {
+  return /^https:\/\/(?:\[[\da-f:.]+\]|[\w.-]+)(?::[1-9]\d*)?(?:\/[\w.~%/:-]*)?$/i.test(text) &&
+    text.length <= 512 && URL.canParse(text);
+}
+
+const URL_SYNTAX = "a URL such as https://192.0.2.10:6443";
+
+/** All settings, by the name of their field in {@linkcode Settings}. */
+export const SETTINGS = {
+  endpoint: {
+    key: "batuta.altlinux.org/endpoint",
+    description: "the URL of its Kubernetes API, in place of the server's load balancer.",
+    syntax: [URL_SYNTAX, isEndpointUrl],
+  },
+  issuer: {
+    key: "batuta.altlinux.org/service-account-issuer",
+    description: "the issuer and audience of service account tokens, if not the endpoint.",
+    syntax: [URL_SYNTAX, isEndpointUrl],
+  },
+  formerEndpoints: {
+    key: "batuta.altlinux.org/former-endpoints",
+    description: "comma-separated earlier endpoints, whose hosts stay in the certificates.",
+    syntax: [`${URL_SYNTAX}, or several`, (text) => listOf(text).every(isEndpointUrl)],
+    read: listOf,
+  },
+  talosClusterName: {
+    key: "batuta.altlinux.org/talos-cluster-name",
+    description: "its name in the machine configurations, if that is not its ID.",
+  },
+  deletionProtection: {
+    key: "batuta.altlinux.org/deletion-protection",
+    description: "`true` refuses its deletion, and that of its whole control plane; `false` " +
+      "allows it. The default is the server's `risks.deletionProtection`.",
+    syntax: ['"true" or "false"', (text) => text === "true" || text === "false"],
+    read: (text) => text === undefined ? undefined : text !== "false",
+  },
+  releaseChannel: {
+    key: "batuta.altlinux.org/release-channel",
+    description: "`patch` upgrades it to the newest patch releases automatically.",
+    syntax: ['"patch"; remove the annotation to follow no channel', (text) => text === "patch"],
+  },
+  releaseDelayMs: {
+    key: "batuta.altlinux.org/release-delay",
+    description: "how long its release channel waits after a release; `7d` by default.",
+    ...duration("7d", "a duration of at most a year, such as 36h or 7d", 366),
+  },
+  upgradeAttempt: {
+    key: "batuta.altlinux.org/upgrade-attempt",
+    description: "set a new value to retry failed upgrades.",
+  },
+  drainTimeoutMs: {
+    key: "batuta.altlinux.org/drain-timeout",
+    description: "the drain timeout of upgrades and removals.",
+    isPerMachine: true,
+    ...duration("5m", "a duration such as 10m"),
+  },
+  rebootAnyway: {
+    key: "batuta.altlinux.org/reboot-anyway",
+    description: "`always`, or a Talos version. The upgrade continues when the drain times out.",
+    isPerMachine: true,
+    syntax: [
+      '"always" or a version without a leading v',
+      (text) => /^(?:always|\d+\.\d+\S*)$/.test(text),
+    ],
+  },
+  schematic: {
+    key: "batuta.altlinux.org/schematic",
+    description: "the ID of the base schematic.",
+    isPerMachine: true,
+    syntax: [
+      "the ID of a schematic, 64 lower-case hexadecimal digits",
+      (text) => /^[0-9a-f]{64}$/.test(text),
+    ],
+  },
+  imageJoinUrl: {
+    key: "batuta.altlinux.org/image-join-url",
+    description: "a new value rebuilds the installed images with the server's join URL.",
+    isPerMachine: true,
+  },
+} as const satisfies Record<string, Setting>;
+
+type ValueOf<S> = S extends { read(text?: string): infer T } ? T : string | undefined;
+
+/** The values of all settings. */
+export type Settings = { readonly [N in keyof typeof SETTINGS]: ValueOf<(typeof SETTINGS)[N]> };
+
+const ENTRIES = Object.entries<Setting>(SETTINGS);
+
+/** The settings of a cluster, or of one of its machines. The narrowest scope wins. */
+export function settingsOf(cluster?: Annotated, set?: Annotated, node?: Annotated): Settings {
+  return Object.fromEntries(ENTRIES.map(([name, { key, isPerMachine, read }]) => {
+    const own = isPerMachine && (node?.annotations[key] ?? set?.annotations[key]);
+    const text = own ?? cluster?.annotations[key];
+    return [name, read === undefined ? text : read(text)];
+  })) as Settings;
+}
+
+/** A rule that checks the syntax of a cluster's settings, or of those that machines override. */
+export function checkSettings(scope: "cluster" | "machine") {
+  return ({ metadata }: { readonly metadata: Annotated }, refuse: Refuse): void => {
+    for (const [, { key, isPerMachine, syntax }] of ENTRIES) {
+      const text = isPerMachine || scope === "cluster" ? metadata?.annotations[key] : undefined;
+      if (text === undefined || syntax === undefined || syntax[1](text)) continue;
+      refuse(`metadata.annotations["${key}"]`, `must be ${syntax[0]}`, text.slice(0, 200));
+    }
+  };
+}
