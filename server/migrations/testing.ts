@@ -10,7 +10,8 @@ import { extendStore } from "../../cosi/state/store.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import type { Migration } from "./migration.ts";
 
-function resourcesOf(state: StateCore): RawResource[] {
+/** All resources of a state. */
+export function resourcesOf(state: StateCore): RawResource[] {
   return state.kinds().flatMap((kind) => state.snapshot(kind));
 }
 

@@ -6,22 +6,16 @@
  */
 
 import { match, ok, rejects } from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { pathToFileURL } from "node:url";
-import { promisify } from "node:util";
-import { ROOT } from "../../scripts/tree.ts";
 import { endChild } from "../support/child_process.ts";
 import { freeTcpPort, startServerProcess, within } from "../support/server_process.ts";
 import { checkOpensWithoutLoss, checkServerStarts, USER_TYPES } from "../support/stored_state.ts";
+import { releaseTest, run } from "./release.ts";
 
 /** The build of 0.1.0 that wrote state format 1. */
 const RELEASE = "6ce3ff6";
 const MAIN = ["run", "-A", "--no-check", "main.ts"];
-
-async function run(cwd: string, program: string, ...args: string[]): Promise<string> {
-  return (await promisify(execFile)(program, args, { cwd, timeout: 300_000 })).stdout;
-}
 
 /** Runs the release's lab until its cluster is ready, and records the output of its CLI. */
 async function record(source: string, folder: string): Promise<void> {
@@ -74,26 +68,13 @@ async function goForthAndBack(source: string, folder: string, stateKey: string):
   match(await run(source, Deno.execPath(), ...MAIN, ...lab), /machines/);
 }
 
-const ignore = await run(ROOT, "git", "cat-file", "-e", RELEASE).then(() => false, () => true);
-
-Deno.test({
-  name: `a state of release ${RELEASE}${ignore ? " (skipped: git does not have it)" : ""}`,
-  ignore,
-  async fn(t) {
-    const source = await Deno.makeTempDir();
-    const folder = `${source}/kept`;
-    try {
-      await run(ROOT, "git", "archive", "--output", `${source}/release.tar`, RELEASE);
-      await run(source, "tar", "-xf", "release.tar");
-      await record(source, folder);
-      const stateKey = (await Deno.readTextFile(`${folder}/state.key`)).trim();
-      const key = Uint8Array.fromBase64(stateKey);
-      const stored = { kind: "sqlite", folder: pathToFileURL(`${folder}/`), key } as const;
-      await t.step("opens without loss", () => checkOpensWithoutLoss(stored));
-      await t.step("is upgraded by a server", () => checkServerStarts(stored));
-      await t.step("rolls back only by backup", () => goForthAndBack(source, folder, stateKey));
-    } finally {
-      await Deno.remove(source, { recursive: true });
-    }
-  },
+await releaseTest(RELEASE, async (source, t) => {
+  const folder = `${source}/kept`;
+  await record(source, folder);
+  const stateKey = (await Deno.readTextFile(`${folder}/state.key`)).trim();
+  const key = Uint8Array.fromBase64(stateKey);
+  const stored = { kind: "sqlite", folder: pathToFileURL(`${folder}/`), key } as const;
+  await t.step("opens without loss", () => checkOpensWithoutLoss(stored));
+  await t.step("is upgraded by a server", () => checkServerStarts(stored));
+  await t.step("rolls back only by backup", () => goForthAndBack(source, folder, stateKey));
 });

@@ -1,12 +1,33 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier quick
 
-import { ok } from "node:assert/strict";
+import { match, ok, strictEqual } from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { ctl, type ServerProcess } from "../support/server_process.ts";
 import { checkOpensWithoutLoss, checkServerStarts } from "../support/stored_state.ts";
 import { type Recording, recordingTest } from "../../base/testing_recordings.ts";
 
 /** The encryption key of all recorded states. It is used only for them. */
 const KEY = new TextEncoder().encode("batuta-state-of-a-released-main!");
+
+/** Compares the data that release 0.2.0 could not list as resources. */
+async function checkExtras(server: ServerProcess, extra: URL): Promise<void> {
+  if (!existsSync(new URL("secret-list.yaml", extra))) return;
+  const read = (name: string) => Deno.readTextFile(new URL(name, extra));
+  // The repository and the receivers do not exist here, so their statuses differ.
+  const settingsOf = (text: string) =>
+    text.replace(/^ {2}(status|message|queued|failed|error):.*\n( {3}.*\n)*/gm, "");
+  for (const topic of ["secret", "source", "notification"]) {
+    const [, listed] = await ctl(server, topic, "list", "-o", "yaml");
+    strictEqual(settingsOf(listed), settingsOf(await read(`${topic}-list.yaml`)));
+  }
+  const [, key] = await ctl(server, "disk", "recovery-key", "fleet");
+  ok(key.includes((await read("fleet-recovery.key")).trim()));
+  match(
+    (await ctl(server, "fleet", "list"))[1],
+    /^(?=[^]*upgrade-1 .*completed)[^]*upgrade-2 .*paused/,
+  );
+}
 
 async function checkReleases(states: Recording, t: Deno.TestContext): Promise<void> {
   for (const release of states.list("")) {
@@ -17,7 +38,14 @@ async function checkReleases(states: Recording, t: Deno.TestContext): Promise<vo
         `${kind} of ${release} opens without data loss`,
         () => checkOpensWithoutLoss(stored),
       );
-      await t.step(`a server starts on ${kind} of ${release}`, () => checkServerStarts(stored));
+      await t.step(
+        `a server starts on ${kind} of ${release}`,
+        () =>
+          checkServerStarts(
+            stored,
+            (server) => checkExtras(server, new URL("extra/", stored.folder)),
+          ),
+      );
     }
   }
 }

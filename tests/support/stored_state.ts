@@ -12,10 +12,11 @@ import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { createArchives } from "../../backups/archive.ts";
 import { systemClock } from "../../base/clock.ts";
+import { silentLogger } from "../../base/log.ts";
 import { Secret } from "../../base/redact.ts";
 import { yamlDocument } from "../../resources/text/print.ts";
 import { RawResource } from "../../cosi/state/raw_resource.ts";
-import { openState } from "../../cosi/state/core.ts";
+import { openState, type StateCore } from "../../cosi/state/core.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { openKvStore } from "../../cosi/store/kv/store.ts";
 import { openSqliteStore } from "../../cosi/store/sqlite/store.ts";
@@ -28,8 +29,11 @@ import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterUUID } from "../../resources/cluster/cluster_uuid.ts";
 import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
 import { isPending, MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
+import { declaredKeys } from "../../scripts/docs/annotations.ts";
 import { createYamlSpecOf } from "../../server/api/yaml.ts";
-import { startServerProcess } from "./server_process.ts";
+import { migrateState } from "../../server/migrations/migrate.ts";
+import { migrateWithKills, resourcesOf } from "../../server/migrations/testing.ts";
+import { type ServerProcess, startServerProcess } from "./server_process.ts";
 import { batutaCommand } from "./program.ts";
 
 /** The lines of fields that later releases have added. Stored resources must show them as empty. */
@@ -138,6 +142,17 @@ async function checkBackups(state: State, stored: StoredState): Promise<void> {
   ok(count > 0, "etcd backups are there");
 }
 
+/** Kills the migration before each of its writes, and looks for annotations that it has missed. */
+async function checkMigration(state: StateCore): Promise<void> {
+  const all = { name: "all", run: (copy: StateCore) => migrateState(copy, silentLogger) };
+  const migrated = await migrateWithKills(all, async (copy) => {
+    for (const raw of resourcesOf(state)) await copy.create(raw, { owner: raw.metadata.owner });
+  });
+  const declared = new Set(declaredKeys().map(({ key }) => key));
+  const left = resourcesOf(migrated).flatMap(({ metadata }) => Object.keys(metadata.annotations));
+  deepStrictEqual(left.filter((key) => key.startsWith("batuta.") && !declared.has(key)), []);
+}
+
 async function checkNoUpgrade(state: State): Promise<void> {
   const [machines, clusters] = [await state.list(ClusterMachine), await state.list(Cluster)];
   ok(machines.length > 0);
@@ -172,6 +187,7 @@ export async function checkOpensWithoutLoss(stored: StoredState): Promise<void> 
       machines.map(({ metadata }) => metadata.id),
     );
     await checkBackups(state, stored);
+    await checkMigration(state);
     await state.close();
   } finally {
     await Deno.remove(directory, { recursive: true });
@@ -179,7 +195,10 @@ export async function checkOpensWithoutLoss(stored: StoredState): Promise<void> 
 }
 
 /** Asserts that a server starts on the state and leaves users' resources unchanged. */
-export async function checkServerStarts(stored: StoredState): Promise<void> {
+export async function checkServerStarts(
+  stored: StoredState,
+  check?: (server: ServerProcess) => Promise<void>,
+): Promise<void> {
   await using server = await startServerProcess({
     prepare: async (directory) => void await copyState(stored, directory),
     store: (directory) =>
@@ -195,6 +214,7 @@ export async function checkServerStarts(stored: StoredState): Promise<void> {
     strictEqual(shown.join(), specsOf(expected.get(type) ?? "").join(), type);
   }
   await checkNoUpgrade(server.state);
+  await check?.(server);
   ok(server.logLines.some((line) => line.includes("state backed up before its upgrade")));
   const { stdout } = await batutaCommand({
     args: ["state", "changes", "--config", server.configPath],

@@ -1,0 +1,202 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
+
+// Replaces a running server of release 0.2.0 with this one while operations are in progress. All
+// commands are those of 0.2.0, before and after.
+
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { shellWord } from "../../base/shell.ts";
+import { writeProgram } from "../../base/write_program.ts";
+import { findResource, findResources } from "../../cosi/typed.ts";
+import { createRepository, serveHttps } from "../../git/testing.ts";
+import { APPLY_DRY_RUN } from "../../lab/api/apply.ts";
+import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
+import { MachineUpgradeSpec_Step as Step } from "../../proto/gen/batuta/upgrade_pb.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machine_config_status.ts";
+import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
+import { endChild } from "../support/child_process.ts";
+import { DEADLINE_MS } from "../support/emulated_cluster.ts";
+import { BATUTA_IN_SHELL, batutaCommand } from "../support/program.ts";
+import { type ServerProcess, TALOS_VERSION, within } from "../support/server_process.ts";
+import { type Site, startSite } from "../support/site.ts";
+import { countReady, createLabeledCluster } from "../support/staged_fleet.ts";
+import { PACE } from "../support/talos_site.ts";
+import { releaseTest, run } from "./release.ts";
+
+const NEXT = "1.12.12";
+/** The indexes of each cluster's machines. The first is the control plane. */
+const CLUSTERS = { idle: [0], upgrading: [1, 2], shrinking: [3, 4], canary: [5, 6], later: [7] };
+
+/** Runs a command of the old release, and returns its output. */
+type OldCtl = (command: string) => Promise<string>;
+
+/** Commands and their expected output. Later ones depend on earlier ones. */
+const COMMANDS: readonly (readonly [string, RegExp])[] = [
+  ["cluster list", /^idle .*1\.12\.11/m],
+  ["cluster status idle", /ready/i],
+  ["machine list", /upgrading/],
+  ["explain cluster idle", /idle/],
+  ["get clustermachineconfigstatuses -o yaml", /clustermachineconfigsha256: \w{64}/],
+  ["template export --cluster idle", /hostname: named/],
+  ["history --cluster idle", /named/],
+  ["cluster backup idle", /snapshot/],
+  ["cluster images idle", /127\.0\.0\.1/],
+  ["cluster channel idle patch --delay 30d", /follows patch releases with a delay of 30d/],
+  ["jointoken list", /active/i],
+  ["fleet list", /upgrade-1 .*completed/],
+  ["notification silence --for 1h", /until/],
+  ["notification add hook --type webhook --url RECEIVER", /hook/],
+  ["notification test hook", /hook/],
+  ["notification list", /^hook +webhook/m],
+  ["notification remove hook", /hook/],
+  ["source add fleet REPOSITORY --git-ca ca.pem --password-file password", /synced/i],
+  ["source list", /^fleet .*Synced/m],
+  ["get machineclasses", /from-git/],
+  ["source suspend fleet", /suspended/i],
+  ["source remove fleet", /fleet/],
+];
+
+/** Starts the operations, which stop at a disruption budget. Returns a function that lifts it. */
+async function startOperations({ state, machines, world }: Site, ctl: OldCtl): Promise<() => void> {
+  const idOf = (index: number) => machines[index]?.uuid ?? "";
+  for (const [name, indexes] of Object.entries(CLUSTERS)) {
+    await createLabeledCluster(state, name, name, indexes.map(idOf));
+  }
+  await within(DEADLINE_MS, "the clusters are ready", async () => await countReady(state) === 5);
+  const database = { namespace: "shop", name: "db", replicas: 1, minAvailable: 1 };
+  for (const { nodes, pods } of world.clusters().values()) {
+    if (nodes.list().length > 1) pods.deploy(database);
+  }
+  await ctl("patch create named --cluster idle -f patch.yaml");
+  await ctl(`cluster upgrade upgrading --talos ${NEXT} --wait 0`);
+  await ctl(
+    `fleet upgrade --cluster canary --cluster later --canary canary --talos ${NEXT} --soak 0s`,
+  );
+  await within(DEADLINE_MS, "both upgrades drain their workers", async () => {
+    const upgrades = await Promise.all(
+      [2, 6].map((at) => findResource(state, MachineUpgrade, idOf(at))),
+    );
+    return upgrades.every((upgrade) => upgrade?.spec.step === Step.DRAIN) &&
+      machines[0]?.config?.includes("named") === true;
+  });
+  await ctl(`cluster scale shrinking --remove ${idOf(4)} --no-wait`);
+  await within(DEADLINE_MS, "the removal drains its worker", async () => {
+    const status = await findResource(state, ClusterMachineConfigStatus, idOf(4));
+    return status?.metadata.annotations["batuta.altlinux.org/draining-pods"] !== undefined;
+  });
+  return () => void (database.minAvailable = 0);
+}
+
+/** Kills this release after its first migration step. */
+async function killMigration({ configPath, stateKey }: ServerProcess): Promise<void> {
+  const child = batutaCommand({
+    args: ["serve", "--config", configPath],
+    env: { BATUTA_STATE_KEY: stateKey },
+    stdout: "null",
+    stderr: "piped",
+  }).spawn();
+  let log = "";
+  for await (const text of child.stderr.pipeThrough(new TextDecoderStream())) {
+    log += text;
+    if (/state migrated|server started/.test(log)) break;
+  }
+  await endChild(child, "SIGKILL");
+  match(log, /state migrated/);
+}
+
+/** Everything that a new configuration or a reboot would change. */
+function traceOf({ machines }: Site) {
+  return machines.map(({ bootId, config, calls }) => ({
+    bootId,
+    config,
+    applies: (calls.get("ApplyConfiguration") ?? 0) - (calls.get(APPLY_DRY_RUN) ?? 0),
+  }));
+}
+
+async function runCommands(source: string, ctl: OldCtl, t: Deno.TestContext): Promise<void> {
+  await using receiver = Deno.serve(
+    { hostname: "127.0.0.1", port: 0, onListen() {} },
+    () => new Response(),
+  );
+  await using repository = await createRepository();
+  await repository.commit({
+    "class.yaml":
+      "metadata: {namespace: default, type: MachineClasses.omni.sidero.dev, id: from-git}\n" +
+      "spec: {matchlabels: [rack]}\n",
+  });
+  await using git = await serveHttps(repository);
+  await Deno.writeTextFile(`${source}/ca.pem`, git.remote.ca);
+  await Deno.writeTextFile(`${source}/password`, git.remote.password);
+  for (const [command, expected] of COMMANDS) {
+    const line = command.replace("RECEIVER", `http://127.0.0.1:${receiver.addr.port}`)
+      .replace("REPOSITORY", git.remote.url);
+    await t.step(command, async () => match(await ctl(line), expected));
+  }
+}
+
+await releaseTest("23b901b7", async (source, t) => {
+  await using cleanup = new AsyncDisposableStack();
+  const [old, program] = [`${source}/old`, `${source}/installed`];
+  const script = `#!/bin/sh\ncd ${shellWord(source)}\nexec ${
+    shellWord(Deno.execPath())
+  } run -A --no-check main.ts "$@"\n`;
+  for (const path of [old, program]) writeProgram(path, script);
+  await Deno.writeTextFile(
+    `${source}/patch.yaml`,
+    "machine:\n  nodeLabels:\n    hostname: named\n",
+  );
+  const site = await startSite(cleanup, 8, {
+    program,
+    versions: { [TALOS_VERSION]: ["1.34.1"], [NEXT]: ["1.34.1"] },
+    settings: { etcdBackup: { folder: `${source}/etcd-backups` } },
+    machine: { pace: PACE },
+  });
+  const { server, state, machines } = site;
+  const ctl: OldCtl = (command) =>
+    run(
+      source,
+      old,
+      "ctl",
+      ...command.split(" "),
+      "--endpoint",
+      `http://127.0.0.1:${server.apiPort}`,
+    );
+  const liftBudget = await startOperations(site, ctl);
+  await server.end("SIGKILL");
+  const before = traceOf(site);
+  await killMigration(server);
+  writeProgram(program, `#!/bin/sh\nexec ${BATUTA_IN_SHELL} "$@"\n`);
+  await server.start();
+
+  await t.step("operations continue at their step", async () => {
+    await within(
+      DEADLINE_MS,
+      "all machines have a session",
+      async () =>
+        (await findResources(state, TalosSessionStatus)).filter(({ spec }) => spec.connected)
+          .length === machines.length,
+    );
+    const leaving = await findResource(state, ClusterMachineConfigStatus, machines[4]?.uuid ?? "");
+    strictEqual(leaving?.spec.removal?.step, RemovalStep.DRAIN);
+    deepStrictEqual(traceOf(site), before);
+  });
+  liftBudget();
+  await t.step("the upgrade, the removal and the staged upgrade finish", async () => {
+    match(await ctl("fleet status --wait"), /^Phase: +completed$/m);
+    await within(
+      DEADLINE_MS,
+      "the clusters are ready",
+      async () => (await state.list(ClusterMachine)).length === 7 && await countReady(state) === 5,
+    );
+    for (const at of [1, 2, 5, 6, 7]) strictEqual(machines[at]?.view().version, `v${NEXT}`);
+    deepStrictEqual([machines[4]?.calls.get("Reset"), machines[4]?.config], [1, undefined]);
+  });
+  await t.step("the old ctl works", (t) => runCommands(source, ctl, t));
+  await t.step("no other machine was reconfigured or rebooted", () => {
+    const after = traceOf(site);
+    for (const at of [0, 3]) deepStrictEqual(after[at], before[at]);
+    for (const at of [1, 5]) strictEqual(after[at]?.bootId, before[at]?.bootId);
+  });
+});
