@@ -24,6 +24,7 @@ import { etcdBackupStoreStatusController } from "./backup/etcd_backup_store_stat
 import { etcdRecoveryStatusController } from "./backup/etcd_recovery_status.ts";
 import type { Retention } from "./backup/retention.ts";
 import type { BackupPorts } from "./backup/backup_target.ts";
+import { type GitSourcePorts, gitSourceStatusController } from "./git_sources/git_source_status.ts";
 import type { KubernetesAdapters } from "./kubernetes/adapters.ts";
 import { affiliatesController } from "./kubernetes/discovery/affiliates.ts";
 import { affiliateDeleteTasksController } from "./kubernetes/discovery/delete_tasks.ts";
@@ -148,6 +149,7 @@ export interface Adapters
   readonly changes: ChangePort;
   readonly teardown: TeardownPort;
   readonly nodes: NodePort;
+  readonly gitSources: GitSourcePorts;
   readonly annotateCluster: ImportPorts["annotateCluster"];
   /** Generates a random UUID for a cluster. */
   readonly newUuid: () => string;
@@ -187,6 +189,7 @@ export function controllerCatalogue(adapters: Adapters): Controller[] {
     nodeTokenStatusController(adapters),
     talosSessionController(adapters),
     talosSessionStatusController(adapters),
+    gitSourceStatusController(adapters.gitSources),
     machineJoinConfigController(),
     machineMaintenanceConfigController(adapters),
     machineInstallDiskStatusController(),

@@ -15,6 +15,7 @@ import { clusterRules } from "./cluster/cluster_rules.ts";
 import { machineSetNodeRules, machineSetRules } from "./cluster/machine_set_rules.ts";
 import { nodeForceDestroyRequestRules } from "./cluster/node_force_destroy_rules.ts";
 import { configPatchRequestRules, configPatchRules } from "./config/config_patch_rules.ts";
+import { gitSourceRules } from "./git_sources/git_source_rules.ts";
 import { manifestGroupRules } from "./kubernetes/manifest_group_rules.ts";
 import { grpcTunnelConfigRules } from "./link/grpc_tunnel_config_rules.ts";
 import { defaultJoinTokenRules, joinTokenRules } from "./link/join_token_rules.ts";
@@ -63,6 +64,7 @@ const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
   kernelArgsRules,
   healthCheckRules,
   configPatchRequestRules,
+  gitSourceRules,
   grpcTunnelConfigRules,
   joinTokenRules,
   defaultJoinTokenRules,

@@ -31,7 +31,17 @@ export interface RuleContext {
   faultsBySchema(schema: string, data: string): readonly string[];
   /** Validators by kind of text. Each returns an error message, or `undefined` for valid text. */
   readonly problemOf: Readonly<
-    Record<"patch" | "labelSelector" | "diskSelector" | "job", (text: string) => string | undefined>
+    Record<
+      | "patch"
+      | "labelSelector"
+      | "diskSelector"
+      | "job"
+      | "gitUrl"
+      | "hostKeys"
+      | "account"
+      | "caBundle",
+      (text: string) => string | undefined
+    >
   >;
 }
 

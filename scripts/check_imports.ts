@@ -147,7 +147,7 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
   }],
   ...ADAPTERS.map((adapter) => [adapter, ADAPTER_RULE] as const),
   ["controllers/", {
-    any: ["base/", "lang/", "cosi/", "resources/", "proto/gen/", "talos/config/"],
+    any: ["base/", "lang/", "cosi/", "resources/", "proto/gen/", "talos/config/", "templates/"],
     type: ADAPTERS,
   }],
   ["lab/", {

@@ -127,7 +127,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     ["sessions/", "api/"],
     ["proxy/", "view/", "rollout_status/", "machine_services/"],
     ["changes/", "restore/", "metrics/"],
-    ["sources/", "staged_upgrades/", "notifications/"],
+    ["staged_upgrades/", "notifications/"],
     ["services/", "migrations/"],
     ["start/"],
     ["serve.ts"],

@@ -16,7 +16,7 @@ import {
   LABEL_SYSTEM_PATCH,
 } from "../resources/labels.ts";
 import { isNewerPatch, releaseDelayOf } from "../resources/release/channel.ts";
-import { managerOf } from "../resources/source/managed.ts";
+import { managerOf } from "../resources/git_sources/managed.ts";
 import { readAutoscaling } from "../resources/provider/autoscaling.ts";
 import { keyOf, type StoredResource, typeOf } from "./existing.ts";
 import { RESERVED_PREFIX } from "./ids.ts";

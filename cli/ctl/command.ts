@@ -32,7 +32,7 @@ import { apiResourcesCommand, resourceCommands } from "./resource/command.ts";
 import { riskCommand } from "./risk/command.ts";
 import { secretCommand } from "./secret/command.ts";
 import { siteCommands } from "./site/command.ts";
-import { sourceCommand } from "./source/command.ts";
+import { sourceCommand } from "./git_sources/command.ts";
 import { supportCommand } from "./support.ts";
 import { talosconfigCommand } from "./talosconfig/command.ts";
 import { templateCommand } from "./template/command.ts";

@@ -3,7 +3,7 @@
 /** Warns when a command changes a resource that a git source or another GitOps tool manages. @module */
 
 import { oneLine } from "../../base/words.ts";
-import { isSourceManager } from "../../resources/source/managed.ts";
+import { isSourceManager } from "../../resources/git_sources/managed.ts";
 
 const warned = new Set<string>();
 

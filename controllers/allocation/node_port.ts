@@ -33,7 +33,7 @@ export function createNodePort(state: State): NodePort {
     const node = await findResource(state, MachineSetNode, read.metadata.id);
     if (node === undefined || !isDeepStrictEqual(contentOf(node), contentOf(read))) return;
     const draft = draftOf(MachineSetNode, { ...node.metadata, ...change }, { spec: {} });
-    await state.update(draft, { owner: node.metadata.owner, disowns: true });
+    await state.update(draft, { owner: node.metadata.owner, newOwner: "" });
   };
   return {
     create: async (id, marks) => {

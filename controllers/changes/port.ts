@@ -23,6 +23,8 @@ export interface Actor {
   /** Names the work in the audit log. */
   readonly purpose: string;
   readonly signal: AbortSignal;
+  /** Runs right before each write, and throws to prevent it. */
+  readonly precondition?: () => void;
 }
 
 /** Every method with an actor throws `permissionDenied` if the account no longer exists. */

@@ -17,7 +17,7 @@ import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { type Hold, printTime } from "../../resources/maintenance/hold.ts";
 import { isNewerPatch, PATCH_CHANNEL, releaseDelayOf } from "../../resources/release/channel.ts";
 import type { ClusterReleaseStatus } from "../../resources/release/cluster_release_status.ts";
-import { managerOf } from "../../resources/source/managed.ts";
+import { managerOf } from "../../resources/git_sources/managed.ts";
 import {
   kubernetesOn,
   type Newer,

@@ -142,7 +142,7 @@ export function decideUpdate(
     );
   }
   const stamps = {
-    owner: options.disowns ? "" : owner,
+    owner: options.newOwner ?? owner,
     version: options.keepsVersion ? version : version + 1,
     created,
     updated: options.keepsVersion ? stored.metadata.updated : now,

@@ -76,8 +76,8 @@ export interface WriteOptions {
 export interface UpdateOptions extends WriteOptions {
   /** The phase that the stored resource must be in; any when absent. */
   readonly expectedPhase?: Phase;
-  /** Clears the owner, so that users can change the resource. Not available over gRPC. */
-  readonly disowns?: boolean;
+  /** Replaces the owner; with "", users can change the resource. Not available over gRPC. */
+  readonly newOwner?: string;
   /** Keeps the version and the time of the last write, for migrations. Not available over gRPC. */
   readonly keepsVersion?: boolean;
   /** The write only appends one finalizer, and makes no other update stale. Not over gRPC. */

@@ -9,9 +9,16 @@
  * @module
  */
 
+import { secretId } from "./config_secret.ts";
+
 /** The `scheme://host[:port]` of a URL or of git's `user@host:path`; "" for any other text. */
 export function originOf(text: string): string {
   const url = URL.parse(text.trim().replace(/^[\w.-]+@(\[.*?\]|[\w.-]+):.*/s, "ssh://$1"));
   if (!url?.host) return "";
   return `${url.protocol}//${url.host.toLowerCase()}`.replace(/^(ssh:.*):22$/, "$1");
+}
+
+/** The ID of the ConfigSecret with this name that may be sent to a URL. */
+export function credentialId(url: string, name: string): string {
+  return secretId(originOf(url), name);
 }

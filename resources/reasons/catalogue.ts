@@ -18,7 +18,7 @@ import { RemovalReason } from "./removal.ts";
 import { ResourceReason } from "./resource.ts";
 import { RiskReason } from "./risk.ts";
 import { RolloutReason } from "./rollout.ts";
-import { SourceReason } from "./source.ts";
+import { GitSourceReason } from "./git_sources.ts";
 import { StagedUpgradeReason } from "./staged_upgrade.ts";
 import { UpgradeReason } from "./upgrade.ts";
 
@@ -45,7 +45,7 @@ export const REASON_AREAS: readonly ReasonArea[] = [
   area("etcd backup and restore", BackupReason),
   area("Kubernetes objects", KubernetesReason),
   area("Infrastructure providers", ProviderReason),
-  area("Git sources", SourceReason),
+  area("Git sources", GitSourceReason),
   area("Any resource", ResourceReason),
   area("Any controller", EngineReason),
 ];

@@ -16,23 +16,34 @@ import type { Change, Ref, ResourceType } from "../../cosi/resource.ts";
 import { parseSelector } from "../../cosi/state/label_selector.ts";
 import type { ResourceDraft } from "../../cosi/state/state.ts";
 import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
+import { parseGitUrl, parseHostKeys } from "../../git/remote.ts";
 import { celProblem } from "../../lang/cel/check.ts";
 import { checkLastControlPlane } from "../../resources/cluster/deletion_protection.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { checkChange } from "../../resources/rulebook.ts";
 import { isWrite, type RuleContext } from "../../resources/rules.ts";
+import { isPublicCaBundle } from "../../rpc/stream/client_certificate.ts";
 import { rejectPaddedAddresses } from "../../talos/config/patch/padded_addresses.ts";
 import { CEL_ENVIRONMENTS } from "../../talos/config/validate/cel_environments.ts";
 import { checkUserPatch } from "../../talos/config/patch/forbidden.ts";
 import type { Decompressor } from "./compression/dictionary.ts";
 import { validateBySchema } from "./provider_schemas.ts";
 
-const PROBLEM_OF: RuleContext["problemOf"] = {
+const PROBLEM_OF: Omit<RuleContext["problemOf"], "account"> = {
   patch: (text) =>
     refusalOf(() => checkUserPatch(text)) ?? refusalOf(() => rejectPaddedAddresses(text)),
   labelSelector: (text) => refusalOf(() => parseSelector(text)),
   job: checkJobProblem,
+  gitUrl: (text) => refusalOf(() => parseGitUrl(text)),
+  // A failed `ssh-keyscan` must not result in trusting the first key that is presented.
+  hostKeys: (text) =>
+    text.length > 256 << 10
+      ? "the keys must be at most 256 KiB"
+      : refusalOf(() => parseHostKeys(text)) ??
+        (parseHostKeys(text).length > 0 ? undefined : "a host key must not be empty"),
+  caBundle: (text) =>
+    isPublicCaBundle(text) ? undefined : "it must be PEM certificates of at most 256 KiB",
   diskSelector: (text) => celProblem(text, CEL_ENVIRONMENTS.disk),
 };
 
@@ -65,7 +76,13 @@ export function createContentChecks(
     list: (type, labels) => listResources(state, type, labels),
     decompress,
     faultsBySchema: validateBySchema,
-    problemOf: PROBLEM_OF,
+    problemOf: {
+      ...PROBLEM_OF,
+      account: (name) =>
+        hasAccounts && name === ""
+          ? "the resource needs an account, whose permissions it uses"
+          : undefined,
+    },
     checkAccessPolicy: hasAccounts ? checkPolicy : (_spec, refuse) =>
       refuse(
         "the type",

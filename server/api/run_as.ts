@@ -59,7 +59,10 @@ export function withRunAs(
   const stored: Spec | undefined = state.peek(metadata)?.decode(schema);
   let spec: Spec;
   try {
-    spec = { ...fromBinary(schema, draft.protoSpec), runAs: stored?.runAs };
+    spec = {
+      ...fromBinary(schema, draft.protoSpec, { readUnknownFields: false }),
+      runAs: stored?.runAs,
+    };
   } catch (cause) {
     throw new CodedError("invalidArgument", `The spec is not a valid ${schema.typeName}`, {
       cause,

@@ -11,7 +11,7 @@ import { type ChangePlan, ChangePlanSchema } from "../../proto/gen/batuta/change
 import { ActionSchema, type PreviewReply, Weight } from "../../proto/gen/batuta/preview_pb.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { RiskAcknowledgement } from "../../resources/risk/risk.ts";
-import { managerOf } from "../../resources/source/managed.ts";
+import { managerOf } from "../../resources/git_sources/managed.ts";
 import type { Trial } from "../view/preview/trial.ts";
 import { findLiteralReferences } from "./literal_references.ts";
 import { findUnusedPatches } from "./unused_patches.ts";

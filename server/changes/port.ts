@@ -17,10 +17,10 @@ const SERVER: Principal = { ...ANONYMOUS, identity: "server", role: "Operator" }
 
 /** Creates the port. */
 export function createChangePort(authorizer: Authorizer, changeSets: ChangeSets): ChangePort {
-  const requesterOf = ({ account, purpose, signal }: Actor): Requester => {
-    if (account === "server") return { caller: authorizer.callerFor(SERVER, purpose), signal };
+  const requesterOf = ({ account, purpose, ...rest }: Actor): Requester => {
+    if (account === "server") return { caller: authorizer.callerFor(SERVER, purpose), ...rest };
     const principal = principalOfStored(authorizer, account);
-    if (principal) return { caller: authorizer.callerFor(principal, purpose), signal };
+    if (principal) return { caller: authorizer.callerFor(principal, purpose), ...rest };
     throw new CodedError("permissionDenied", `The account "${account?.name}" no longer exists`);
   };
   return {

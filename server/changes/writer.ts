@@ -120,7 +120,11 @@ function batchesOf(steps: readonly Step[]): Step[][] {
 /** The plan assumed that deletions finish at once, so a refused step waits for them and retries. */
 async function writeStep(run: Run, step: Step): Promise<void> {
   const { ref, draft } = step;
-  const attempt = () => retryOnConflict(() => draft ? put(run, step, draft) : remove(run, step));
+  const attempt = () =>
+    retryOnConflict(() => {
+      run.precondition?.();
+      return draft ? put(run, step, draft) : remove(run, step);
+    });
   const isDeleting = (each: Ref) => run.state.peek(each)?.metadata.phase === "tearingDown";
   if (run.signal.aborted) throw new CodedError("cancelled", "The caller cancelled the change set");
   if (draft !== undefined && step.replaced === undefined && isDeleting(ref)) {

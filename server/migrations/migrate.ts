@@ -12,12 +12,14 @@
 import { CodedError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
+import { gitSources } from "./git_sources.ts";
 import { lockGuards } from "./lock_guards.ts";
 import type { Migration } from "./migration.ts";
 import { typedFields } from "./typed_fields.ts";
 
 /** The steps, in the order in which they run. */
 const MIGRATIONS: readonly Migration[] = [
+  gitSources,
   lockGuards,
   typedFields,
 ];

@@ -14,7 +14,7 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { Link } from "../../resources/link/link.ts";
 import { NotificationAlert } from "../../resources/notifications/notification_alert.ts";
 import { NotificationMessage } from "../../resources/notifications/notification_message.ts";
-import { GitSourceStatus } from "../../resources/source/git_source_status.ts";
+import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
 import { alertOf } from "./findings.ts";
 import { MAX_MESSAGES, Outbox } from "./outbox.ts";
 import { addSilence } from "./silences.ts";

@@ -11,8 +11,8 @@ import {
   RolloutStatusService,
 } from "../../proto/gen/batuta/rollout_status_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { GitSource } from "../../resources/source/git_source.ts";
-import { managerOf, sourceOfManager } from "../../resources/source/managed.ts";
+import { GitSource } from "../../resources/git_sources/git_source.ts";
+import { managerOf, sourceOfManager } from "../../resources/git_sources/managed.ts";
 import { implementService, type Service } from "../../rpc/grpc/service.ts";
 import type { Authorizer } from "../api/authorizer.ts";
 import { listBlockers, type RolloutSources } from "./blockers.ts";

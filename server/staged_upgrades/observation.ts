@@ -37,7 +37,7 @@ import { storedReason } from "../../resources/reasons/catalogue.ts";
 import { RolloutReason } from "../../resources/reasons/rollout.ts";
 import { UpgradeReason } from "../../resources/reasons/upgrade.ts";
 import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
-import { managerOf } from "../../resources/source/managed.ts";
+import { managerOf } from "../../resources/git_sources/managed.ts";
 import {
   isTalosUpgrading,
   TalosUpgradeStatus,

@@ -21,6 +21,7 @@ import { createChangeSets } from "../changes/change_sets.ts";
 import type { ConfigSources } from "../view/preview/configs.ts";
 import { archivesOf } from "./backups.ts";
 import type { Context } from "./context.ts";
+import { openGitSources } from "./git_sources.ts";
 import { startHistory } from "./history.ts";
 import type { MachineChannel } from "./machine_channel.ts";
 
@@ -62,7 +63,8 @@ export function openWritePath(
     extendPolicyToApply: (policy) => withBackupChecks(policy, { ...checks, findArchive }),
   });
   const changes = createChangePort(authorizer, changeSets);
-  return { service, policy, yamlSpecOf, history, book, factory, decompress, changeSets, changes };
+  const gitSources = openGitSources(context, state, { changes, decompress });
+  return { service, policy, yamlSpecOf, history, book, factory, gitSources, changeSets, changes };
 }
 
 /** The inputs of machine config generation that do not come from the state. */

@@ -94,7 +94,7 @@ export function startControllers(
   { state, backend }: WatchedState,
   { tunnel, talos, mirror, logs, sessions, discovery }: MachineChannel,
   kubernetes: KubernetesAccess,
-  { changes }: WritePath,
+  { gitSources, changes }: WritePath,
   clock: Clock = context.clock,
 ): Pick<Runtime, "isIdle" | "progressOf" | "stop"> {
   const { config, log, telemetry, cleanup, registry, fail } = context;
@@ -126,6 +126,7 @@ export function startControllers(
       }),
     changes,
     teardown: createTeardownPort(state),
+    gitSources,
     nodes: createNodePort(state),
     annotateCluster: (cluster, annotations) => annotateCluster(state, cluster, annotations),
     providers: startProviders(context, state),

@@ -1,32 +1,42 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Starts the git sources, with their service, webhook and metric. @module */
+/** Connects the controller of git sources to git, and registers its metric. @module */
 
 import { Gauge } from "prom-client";
-import { systemClock } from "../../base/clock.ts";
+import { retryOnConflict } from "../../base/retry.ts";
+import type { GitSourcePorts } from "../../controllers/git_sources/git_source_status.ts";
+import type { Ref } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
-import { GitSource } from "../../resources/source/git_source.ts";
-import type { Decompress } from "../../resources/yaml_spec.ts";
-import type { Service } from "../../rpc/grpc/service.ts";
-import type { HttpRoutes } from "../../rpc/http1/routes.ts";
-import type { ChangeSets } from "../changes/change_sets.ts";
-import { createSourceService } from "../sources/service.ts";
-import { GitSources } from "../sources/sources.ts";
-import { statusOf } from "../sources/statuses.ts";
-import { webhookRoutes } from "../sources/webhook.ts";
-import type { ApiPort } from "./api_port.ts";
+import { peekResource } from "../../cosi/typed.ts";
+import { parseHostKeys } from "../../git/remote.ts";
+import { CATALOGUE } from "../../resources/catalogue.ts";
+import { GitSource } from "../../resources/git_sources/git_source.ts";
+import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
+import { managerNameOf, managerOf, withoutManager } from "../../resources/git_sources/managed.ts";
 import type { Context } from "./context.ts";
 
-/** Must run after the checks of a restored state have begun, because they hold back syncs. */
-export async function startGitSources(
-  { log, signal, cleanup, registry }: Context,
-  { authorizer, url }: ApiPort,
+/** Removes the source's annotation from all resources, and changes nothing else. */
+async function releaseResources(state: StateCore, name: string): Promise<void> {
+  const release = async (ref: Ref): Promise<void> => {
+    const stored = state.peek(ref);
+    if (stored?.metadata.phase !== "running") return;
+    const { metadata, protoSpec } = stored;
+    const draft = { metadata: withoutManager(metadata), protoSpec, yamlSpec: "" };
+    await state.update(draft, { owner: metadata.owner });
+  };
+  for (const type of CATALOGUE.filter(({ access }) => typeof access === "object")) {
+    const marked = state.snapshot(type)
+      .filter(({ metadata }) => managerOf(metadata) === managerNameOf(name));
+    await Promise.all(marked.map(({ metadata }) => retryOnConflict(() => release(metadata))));
+  }
+}
+
+/** Creates the ports of the controller. */
+export function openGitSources(
+  { registry, clock }: Context,
   state: StateCore,
-  parts: { readonly changeSets: ChangeSets; readonly decompress: Decompress },
-): Promise<{ readonly service: Service; readonly http: HttpRoutes }> {
-  const sources = new GitSources({ ...parts, state, authorizer, clock: systemClock, log, signal });
-  cleanup.defer(() => sources.close());
-  await sources.start();
+  parts: Pick<GitSourcePorts, "changes" | "decompress">,
+): GitSourcePorts {
   new Gauge({
     name: "batuta_git_source_synced",
     help: "1 while the latest commit of a git source is applied; 0 while its sync waits or fails",
@@ -35,12 +45,22 @@ export async function startGitSources(
     collect() {
       this.reset();
       for (const { metadata: { id } } of state.snapshot(GitSource)) {
-        this.set({ source: id }, Number(statusOf(state, id).code === ""));
+        this.set(
+          { source: id },
+          Number(peekResource(state, GitSourceStatus, id)?.spec.code === ""),
+        );
       }
     },
   });
   return {
-    service: createSourceService({ sources, state, authorizer, url }),
-    http: webhookRoutes(state, (name) => sources.pollerOf(name)?.notify()),
+    ...parts,
+    state,
+    clock,
+    requests: { sources: new Map() },
+    release: (name) => releaseResources(state, name),
+    fetchCommit: async (remote, options) => {
+      const hostKeys = parseHostKeys(remote.hostKeys.join("\n"));
+      return (await import("../../git/fetch.ts")).fetchCommit({ ...remote, hostKeys }, options);
+    },
   };
 }

@@ -33,6 +33,8 @@ import { knownTokens } from "../join/known_tokens.ts";
 import { withJoinAddresses } from "../join/link_record.ts";
 import { createJoinRefusals } from "../join/refusals.ts";
 import { createRecoveryKeyService } from "../machine_services/kms/recovery.ts";
+import { createGitSourceService } from "../services/git_sources/service.ts";
+import { webhookRoutes } from "../services/git_sources/webhook.ts";
 import { accountHandlers } from "../services/management/accounts.ts";
 import { auditLogHandlers } from "../services/management/audit_log.ts";
 import { joinTokenHandlers } from "../services/management/join_tokens.ts";
@@ -46,7 +48,6 @@ import { acmeFilesOf } from "./acme.ts";
 import { type ApiPort, listenConfigured } from "./api_port.ts";
 import type { WritePath } from "./change_sets.ts";
 import { closeRpc, type Context, inBackground, startReconcilers } from "./context.ts";
-import { startGitSources } from "./git_sources.ts";
 import type { KubernetesAccess } from "./kubernetes_access.ts";
 import { startKubernetesProxy } from "./kubernetes_proxy.ts";
 import { kubernetesUpkeepHandlers } from "./kubernetes_upkeep.ts";
@@ -156,7 +157,7 @@ export async function serveApi(
   { logs, tunnel, sessions, talos: machines }: MachineChannel,
   planes: KubernetesAccess,
   runtime: Pick<Runtime, "isIdle" | "progressOf">,
-  { service, history, book, factory, changeSets, decompress, policy, yamlSpecOf }: WritePath,
+  { service, history, book, factory, changeSets, gitSources, policy, yamlSpecOf }: WritePath,
   audit: AuditLog | undefined,
 ): Promise<Pick<SignInApis, "adminLink">> {
   const { config, log, decompressor } = context;
@@ -169,13 +170,13 @@ export async function serveApi(
   const signIn = startSignIn(context, apiPort, state);
   const kubernetes = await startKubernetesProxy(context, apiPort, state, planes);
   const common = { state, authorizer, clock: systemClock };
-  const git = await startGitSources(context, apiPort, state, { changeSets, decompress });
+  const { requests } = gitSources;
   await apiPort.handTo({
     divert: talos.divert,
     services: [
       service,
       history,
-      git.service,
+      createGitSourceService({ ...common, policy, requests, runtime, url: apiPort.url }),
       await startNotifications(context, apiPort, state),
       ...signIn.services,
       talos.operations,
@@ -203,7 +204,7 @@ export async function serveApi(
     ],
     http: {
       ...signIn.http,
-      ...git.http,
+      ...webhookRoutes(state, requests, context.signal),
       ...uiRoutes(context, apiPort, state),
       ...kubernetes.http,
       ...await startWorkloadProxy(context, apiPort, state, tunnel.net),

@@ -17,7 +17,7 @@ import {
   LABEL_INFRA_PROVIDER_ID,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { managerNameOf } from "../../resources/source/managed.ts";
+import { managerNameOf } from "../../resources/git_sources/managed.ts";
 import { createClient } from "../../rpc/client.ts";
 import { reportDetach } from "../../server/services/export/detach_report.ts";
 import { DEADLINE_MS } from "../support/emulated_cluster.ts";

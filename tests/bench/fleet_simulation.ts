@@ -107,7 +107,7 @@ async function simulate(request: SimulationRequest): Promise<SimulationFigures> 
     context,
     { state, backend },
     ...adapters,
-    {} as WritePath,
+    { gitSources: { requests: {} } } as WritePath,
     clock,
   );
   const cpuOf = async (seconds: number): Promise<number> => {

@@ -4,28 +4,25 @@
 
 import { deepEqual, doesNotMatch, equal, match, ok, rejects } from "node:assert/strict";
 import { createHmac } from "node:crypto";
-import type { MessageInitShape } from "@bufbuild/protobuf";
 import { enrol } from "../../access/accounts/testing.ts";
-import { formatStatus } from "../../cli/ctl/source/status.ts";
-import { refOf, type ResourceType } from "../../cosi/resource.ts";
-import { peekResource, putResource, removeResource } from "../../cosi/typed.ts";
-import { createRepository, GIT_PASSWORD, serveHttps, type TestFile } from "../../git/testing.ts";
+import { retryOnConflict } from "../../base/retry.ts";
+import { formatStatus } from "../../cli/ctl/git_sources/status.ts";
+import { refOf } from "../../cosi/resource.ts";
+import { peekResource, putResource, removeResource, replaceResource } from "../../cosi/typed.ts";
+import { GIT_PASSWORD, serveHttps } from "../../git/testing.ts";
 import { ChangeSetService } from "../../proto/gen/batuta/change_set_pb.ts";
-import {
-  GitSourceService,
-  type GitSourceSettingsSchema,
-  type GitSourceStatusSpec,
-} from "../../proto/gen/batuta/git_source_pb.ts";
+import { GitSourceService } from "../../proto/gen/batuta/git_source_pb.ts";
 import { AccessPolicy } from "../../resources/auth/access_policy.ts";
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { ConfigSecret } from "../../resources/config/config_secret.ts";
 import { ANNOTATION_MANAGED_BY_GITOPS } from "../../resources/labels.ts";
 import { MachineClass } from "../../resources/machine/machine_class.ts";
-import { GitSource } from "../../resources/source/git_source.ts";
-import { GitSourceStatus } from "../../resources/source/git_source_status.ts";
-import { managerOf } from "../../resources/source/managed.ts";
+import { GitSource } from "../../resources/git_sources/git_source.ts";
+import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
+import { managerOf } from "../../resources/git_sources/managed.ts";
 import { createClient } from "../../rpc/client.ts";
 import { grant } from "../../server/api/testing_auth_server.ts";
 import { put } from "../../server/changes/testing.ts";
@@ -33,82 +30,18 @@ import { planSync } from "../../templates/change_set.ts";
 import { readExisting } from "../../templates/existing.ts";
 import { loadTemplate } from "../../templates/load.ts";
 import { within } from "../support/server_process.ts";
-import { startSecured } from "../support/secured_server.ts";
 import { machineClass, template } from "./definitions.ts";
-
-type Settings = Omit<MessageInitShape<typeof GitSourceSettingsSchema>, "$typeName">;
-type Files = Readonly<Record<string, TestFile>>;
-
-const PATCH = "machine:\n  env: {A: b}\n";
-
-const FIRST: Files = {
-  "fleet/a.yaml": template("a"),
-  "fleet/classes.yml": machineClass("small"),
-  "fleet/manifest.yaml": "apiVersion: cluster.x-k8s.io/v1\nkind: Cluster\nmetadata: {name: x}\n",
-  "fleet/README.md": "{{",
-  "shared/env.yaml": PATCH,
-};
-
-function errorsOf({ errors }: GitSourceStatusSpec): string {
-  return errors.map(({ file, line, message }) => `${file}:${line}: ${message}`).join("\n");
-}
-
-/** A server, and a repository with the cluster "a" that is not yet a source. */
-async function start() {
-  await using stack = new AsyncDisposableStack();
-  const repository = stack.use(await createRepository());
-  const git = stack.use(await serveHttps(repository));
-  const talosVersions = [{ version: "1.12.9", kubernetes: ["1.34.1"] }];
-  const server = stack.use(await startSecured({ talosVersions }));
-  // Generating the secrets of clusters would take most of the time.
-  await server.stopControllers();
-  const admin = await server.as("admin@example.com", "Admin");
-  await enrol(server.state, "gitops", "Operator");
-  await repository.commit(FIRST);
-  const client = createClient(GitSourceService, admin.channel);
-  const sync = async (confirmation = "", name = "fleet"): Promise<GitSourceStatusSpec> => {
-    const { status } = await client.sync({ name, confirmation });
-    ok(status);
-    return status;
-  };
-  const request = (settings: Settings = {}, name = "fleet") => ({
-    name,
-    settings: {
-      ...git.remote,
-      hostKeys: [],
-      path: "fleet",
-      account: "gitops",
-      intervalSeconds: 3600,
-      ...settings,
-    },
-    credentials: { password: GIT_PASSWORD },
-  });
-  const metadataOf = (type: ResourceType, id: string) =>
-    server.state.peek(refOf(type, id))?.metadata;
-  const running = stack.move();
-  return {
-    repository,
-    git,
-    server,
-    admin,
-    client,
-    sync,
-    request,
-    metadataOf,
-    async add(settings: Settings = {}, name = "fleet") {
-      await client.add({ ...request(settings, name), replace: true });
-      return await sync("", name);
-    },
-    async push(files: Files) {
-      await repository.commit(files);
-      return await sync();
-    },
-    [Symbol.asyncDispose]: () => running.disposeAsync(),
-  };
-}
+import {
+  errorsOf,
+  type Files,
+  FIRST,
+  PATCH,
+  type Settings,
+  startSourceSite,
+} from "./git_source_site.ts";
 
 Deno.test("a source applies its commit, marks the resources, corrects drift and is removed", async () => {
-  await using site = await start();
+  await using site = await startSourceSite();
   const { state } = site.server;
   const first = await site.add();
   deepEqual([first.code, errorsOf(first)], ["", ""]);
@@ -167,13 +100,13 @@ Deno.test("a source applies its commit, marks the resources, corrects drift and 
 
   await site.client.remove({ name: "fleet" });
   deepEqual(managers(), Array(3).fill(undefined));
-  deepEqual([state.snapshot(GitSource), state.snapshot(GitSourceStatus)], [[], []]);
+  deepEqual([GitSource, GitSourceStatus, ConfigSecret].flatMap((type) => state.snapshot(type)), []);
   equal((await site.add({}, "again")).code, "");
   deepEqual(managers(), Array(3).fill("git source again"));
 });
 
 Deno.test("an empty, broken or unreachable checkout changes nothing", async () => {
-  await using site = await start();
+  await using site = await startSourceSite();
   const { appliedCommit } = await site.add({ allowDestructive: true });
   const broken: [Files, RegExp][] = [
     [{ "fleet/a.yaml": "kind: Cluster\nname: [a\n" }, /^fleet\/a.yaml:[23]: /],
@@ -195,7 +128,12 @@ Deno.test("an empty, broken or unreachable checkout changes nothing", async () =
     deepEqual([status.code, status.appliedCommit], ["GitCommitInvalid", appliedCommit]);
     match(errorsOf(status), pattern);
   }
-  const refused = await site.push({ "fleet/b.yaml": template("b").replace("1.12.9", "1.12.8") });
+  equal(site.metadataOf(MachineClass, "new"), undefined);
+  const refused = await site.push({
+    "fleet/a.yaml": null,
+    "fleet/b.yaml": template("b").replace("1.12.9", "1.12.8"),
+  });
+  deepEqual(refused.held.map(({ name }) => name), ["Cluster b", "Cluster a"]);
   equal(refused.code, "GitChangesRefused");
   match(errorsOf(refused), /^fleet\/b.yaml:1: /);
   await site.repository.git("rm", "fleet/*.y*ml");
@@ -207,11 +145,10 @@ Deno.test("an empty, broken or unreachable checkout changes nothing", async () =
   equal((await site.sync()).code, "GitAccessDenied");
   match(await site.server.registry.metrics(), /batuta_git_source_synced\{source="fleet"\} 0/);
   equal(site.metadataOf(Cluster, "a")?.phase, "running");
-  equal(site.metadataOf(MachineClass, "new"), undefined);
 });
 
 Deno.test("a cluster's deletion needs a confirmation of the exact commit, or the source's permission", async () => {
-  await using site = await start();
+  await using site = await startSourceSite();
   await site.repository.commit({ "fleet/b.yaml": template("b") });
   await site.add();
   const first = await site.push({ "fleet/a.yaml": null, "fleet/x.yaml": machineClass("x") });
@@ -219,13 +156,13 @@ Deno.test("a cluster's deletion needs a confirmation of the exact commit, or the
     "GitConfirmationRequired",
     "a: Deletes the cluster.",
   ]);
-  deepEqual(first.pending, ["create MachineClass x", "delete Cluster a"]);
+  deepEqual(first.pending, ["delete Cluster a"]);
   await site.repository.commit({});
   const second = await site.sync(first.confirmation);
   equal(second.code, "GitConfirmationRequired");
-  deepEqual([site.metadataOf(Cluster, "a")?.phase, site.metadataOf(MachineClass, "x")], [
+  deepEqual([site.metadataOf(Cluster, "a")?.phase, site.metadataOf(MachineClass, "x")?.phase], [
     "running",
-    undefined,
+    "running",
   ]);
   const [info] = (await site.client.list({})).sources;
   ok(info && formatStatus(info).includes(`sync fleet --confirm ${second.confirmation}\n`));
@@ -238,23 +175,91 @@ Deno.test("a cluster's deletion needs a confirmation of the exact commit, or the
   ok(site.metadataOf(Cluster, "b")?.phase !== "running");
 });
 
+Deno.test("a refusal or a pending confirmation holds back only its own cluster", async () => {
+  await using site = await startSourceSite();
+  const { state } = site.server;
+  await site.repository.commit(
+    Object.fromEntries(["b", "c", "d", "e"].map((id) => [`fleet/${id}.yaml`, template(id)])),
+  );
+  const { appliedCommit } = await site.add();
+  const status = await site.push({
+    "shared/env.yaml": PATCH.replace("b", "c"),
+    "fleet/a.yaml": template("a").replace("1.12.9", "1.12.8"),
+    "fleet/c.yaml": null,
+    "fleet/d.yaml": null,
+    "fleet/e.yaml": null,
+  });
+  deepEqual(status.held.map(({ name, code }) => `${name} ${code}`), [
+    "Cluster a GitChangesRefused",
+    ...["c", "d", "e"].map((id) => `Cluster ${id} GitConfirmationRequired`),
+  ]);
+  equal(status.appliedCommit, appliedCommit);
+  const isPatched = (id: string) =>
+    peekResource(state, ConfigPatch, `200-cluster-${id}-env`)?.spec.data.includes("A: c");
+  deepEqual(["a", "b"].map(isPatched), [false, true]);
+
+  await removeResource(state, ConfigPatch, "200-cluster-b-env");
+  const running = () =>
+    ["c", "d", "e"].filter((id) => site.metadataOf(Cluster, id)?.phase === "running");
+  const next = await site.sync(status.held[1]?.confirmation);
+  deepEqual([running(), next.drift], [["d", "e"], ["create ConfigPatch 200-cluster-b-env"]]);
+  await site.sync(next.confirmation);
+  deepEqual(running(), []);
+});
+
+Deno.test("an edit of a source neither chooses its stored account nor redirects its token", async () => {
+  await using site = await startSourceSite();
+  await using other = await serveHttps(site.repository);
+  let calls = 0;
+  other.intercept = () => void calls++;
+  await site.add();
+  const stored = peekResource(site.server.state, GitSource, "fleet");
+  ok(stored?.spec.runAs);
+  const runAs = { ...stored.spec.runAs, name: "admin@example.com" };
+  const spec = { ...stored.spec, url: other.remote.url, ca: other.remote.ca, runAs };
+  await replaceResource(site.admin.state, GitSource, stored, { spec });
+  deepEqual([(await site.sync()).code, calls], ["GitSecretMissing", 0]);
+  deepEqual(peekResource(site.server.state, GitSource, "fleet")?.spec.runAs, stored.spec.runAs);
+});
+
 Deno.test("one commit can delete a cluster and its class, but not a class that stays in use", async () => {
-  await using site = await start();
+  await using site = await startSourceSite();
   await site.repository.commit({ "fleet/x.yaml": machineClass("x") });
   await site.add();
   match(errorsOf(await site.push({ "fleet/classes.yml": null })), /is used by a-control-planes/);
   const { code, confirmation } = await site.push({ "fleet/a.yaml": null });
   equal(code, "GitConfirmationRequired");
+  const holdSet = (isHeld: boolean) =>
+    retryOnConflict(async () => {
+      const { metadata, protoSpec } = await site.server.state.get(
+        refOf(MachineSet, "a-control-planes"),
+      );
+      const finalizers = [
+        ...metadata.finalizers.filter((each) => each !== "test"),
+        ...isHeld ? ["test"] : [],
+      ];
+      await site.server.state.update({
+        metadata: { ...metadata, finalizers },
+        protoSpec,
+        yamlSpec: "",
+      });
+    });
+  await holdSet(true);
   equal((await site.sync(confirmation)).code, "GitWaitingForDeletion");
   equal((await site.sync()).code, "GitWaitingForDeletion");
   equal(site.metadataOf(MachineClass, "small")?.phase, "running");
-  await removeResource(site.server.state, MachineSet, "a-control-planes");
+  await holdSet(false);
+  await within(
+    60_000,
+    "the set is deleted",
+    () => !site.metadataOf(MachineSet, "a-control-planes"),
+  );
   equal((await site.sync()).code, "");
   ok(site.metadataOf(MachineClass, "small")?.phase !== "running");
 });
 
 Deno.test("a resource has one manager, and a source deletes only its own", async () => {
-  await using site = await start();
+  await using site = await startSourceSite();
   const { state } = site.server;
   await site.repository.commit({
     "other/a.yaml": template("a"),
@@ -263,6 +268,7 @@ Deno.test("a resource has one manager, and a source deletes only its own", async
   await Promise.all(
     ["fleet", "other"].map((path) => site.client.add(site.request({ path }, path))),
   );
+  await Promise.all([site.sync(), site.sync("", "other")]);
   const statuses = [await site.sync(), await site.sync("", "other")];
   deepEqual(statuses.map(({ code }) => code).sort(), ["", "GitOwnershipConflict"]);
   match(statuses.map(errorsOf).join(""), /a.yaml:1: Cluster a is managed by the git source/);
@@ -282,7 +288,7 @@ Deno.test("a resource has one manager, and a source deletes only its own", async
 });
 
 Deno.test("each sync has the account's current permissions, and waits after a state restore", async () => {
-  await using site = await start();
+  await using site = await startSourceSite();
   const { state } = site.server;
   await site.add();
   const policy = "metadata: {type: AccessPolicies.omni.sidero.dev, id: access-policy}\nspec: {}\n";
@@ -314,15 +320,18 @@ Deno.test("each sync has the account's current permissions, and waits after a st
 });
 
 Deno.test("only Admins manage sources, invalid settings are refused, and no reply has a secret", async () => {
-  await using site = await start();
+  await using site = await startSourceSite();
   const { client, request } = site;
   const { webhookSecret } = await client.add({ ...request(), webhook: true });
   equal((await client.add({ ...request(), webhook: true, replace: true })).webhookSecret, "");
   await rejects(client.add(request()), { code: "alreadyExists" });
   const shown = JSON.stringify([await client.sync({ name: "fleet" }), await client.list({})]);
   doesNotMatch(shown, new RegExp(`${GIT_PASSWORD}|${webhookSecret}`));
-  await rejects(site.admin.state.list(GitSource), { code: "permissionDenied" });
+  const [stored] = await site.admin.state.list(GitSource);
+  match(stored?.yamlSpec ?? "", /passwordsecret: git.fleet.password\n/);
+  doesNotMatch(stored?.yamlSpec ?? "", new RegExp(`${GIT_PASSWORD}|${webhookSecret}`));
   const operator = await site.server.as("operator@example.com", "Operator");
+  await rejects(operator.state.list(GitSource), { code: "permissionDenied" });
   for (const { localName } of GitSourceService.methods) {
     const call = createClient(GitSourceService, operator.channel)[localName as "list"]({});
     await rejects(call, { code: "permissionDenied" });
@@ -331,7 +340,7 @@ Deno.test("only Admins manage sources, invalid settings are refused, and no repl
     [{ url: "http://127.0.0.1:1/a" }, /must be https/],
     [{ url: "ssh://127.0.0.1:1/a" }, /need an HTTPS URL/],
     [{ path: "a/../.." }, /must not contain "\.\."/],
-    [{ ref: "main~1" }, /the ref must/],
+    [{ ref: "main~1" }, /ref must/],
     [{ account: "" }, /needs an account/],
     [{ account: "nobody" }, /no user or service account "nobody"/],
     [{ intervalSeconds: 1 }, /between 5s and 24h/],
@@ -346,7 +355,7 @@ Deno.test("only Admins manage sources, invalid settings are refused, and no repl
 });
 
 Deno.test("a signed webhook starts a sync, and any other request is refused", async () => {
-  await using site = await start();
+  await using site = await startSourceSite();
   const added = await site.client.add({ ...site.request(), webhook: true });
   const secret = added.webhookSecret;
   await site.add({ path: "none" }, "plain");

@@ -19,8 +19,8 @@ import {
 } from "../../resources/labels.ts";
 import { MachineJoinConfig } from "../../resources/link/machine_join_config.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
-import { GitSource } from "../../resources/source/git_source.ts";
-import { managerNameOf } from "../../resources/source/managed.ts";
+import { GitSource } from "../../resources/git_sources/git_source.ts";
+import { managerNameOf } from "../../resources/git_sources/managed.ts";
 import { put } from "../../server/changes/testing.ts";
 import { CLUSTER } from "../support/emulated_cluster.ts";
 import { TALOS_VERSION } from "../support/server_process.ts";

@@ -14,7 +14,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { isNewerPatch, PATCH_CHANNEL } from "../../../resources/release/channel.ts";
 import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
-import { managerOf } from "../../../resources/source/managed.ts";
+import { managerOf } from "../../../resources/git_sources/managed.ts";
 import { writeOutput } from "../../output_write.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { warnOfManagers } from "../managed.ts";

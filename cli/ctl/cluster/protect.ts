@@ -7,7 +7,7 @@ import { retryOnConflict } from "../../../base/retry.ts";
 import { findResource, replaceResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
-import { managerOf } from "../../../resources/source/managed.ts";
+import { managerOf } from "../../../resources/git_sources/managed.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { warnOfManagers } from "../managed.ts";
 import { getCluster } from "./list.ts";

@@ -33,7 +33,7 @@ import { getCluster } from "./list.ts";
 import { pollRollout, readRollout, type Server } from "./rollout.ts";
 import { reviewUpgradeRisks } from "./upgrade_risks.ts";
 import { renderLogs, renderPlan } from "./upgrade_view.ts";
-import { managerOf } from "../../../resources/source/managed.ts";
+import { managerOf } from "../../../resources/git_sources/managed.ts";
 import { warnOfManagers } from "../managed.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { liveFrames } from "../live_view.ts";

@@ -20,7 +20,7 @@ import {
   willAsk,
 } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { managerOf } from "../../../resources/source/managed.ts";
+import { managerOf } from "../../../resources/git_sources/managed.ts";
 import { warnOfManagers } from "../managed.ts";
 import { untilInterrupted } from "../signal.ts";
 import { resolveType } from "./type_names.ts";

@@ -14,7 +14,7 @@ import { type ConnectOptions, withState } from "../connect.ts";
 import { findReadOnlyChanges, readDocuments } from "../../../resources/text/document.ts";
 import { resolveType } from "./type_names.ts";
 import { yamlDocument } from "../../../resources/text/print.ts";
-import { managerOf } from "../../../resources/source/managed.ts";
+import { managerOf } from "../../../resources/git_sources/managed.ts";
 import { warnOfManagers } from "../managed.ts";
 import { resolveIds } from "../machine/name.ts";
 

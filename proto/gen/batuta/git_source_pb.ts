@@ -10,13 +10,18 @@
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import type { StoredAccount } from "./account_pb.ts";
+import { file_batuta_account } from "./account_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file batuta/git_source.proto.
  */
 export const file_batuta_git_source: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvZ2l0X3NvdXJjZS5wcm90bxIGYmF0dXRhIqABChFHaXRTb3VyY2VTZXR0aW5ncxILCgN1cmwYASABKAkSCwoDcmVmGAIgASgJEgwKBHBhdGgYAyABKAkSDwoHYWNjb3VudBgEIAEoCRIYChBpbnRlcnZhbF9zZWNvbmRzGAUgASgNEhkKEWFsbG93X2Rlc3RydWN0aXZlGAYgASgIEgoKAmNhGAcgASgJEhEKCWhvc3Rfa2V5cxgIIAMoCSJNCg5HaXRDcmVkZW50aWFscxIQCgh1c2VybmFtZRgBIAEoCRIQCghwYXNzd29yZBgCIAEoCRIXCg9zc2hfcHJpdmF0ZV9rZXkYAyABKAkipQEKDUdpdFNvdXJjZVNwZWMSKwoIc2V0dGluZ3MYASABKAsyGS5iYXR1dGEuR2l0U291cmNlU2V0dGluZ3MSKwoLY3JlZGVudGlhbHMYAiABKAsyFi5iYXR1dGEuR2l0Q3JlZGVudGlhbHMSFgoOd2ViaG9va19zZWNyZXQYAyABKAkSDwoHdXNlcl9pZBgEIAEoCRIRCglzdXNwZW5kZWQYBSABKAgi0AIKE0dpdFNvdXJjZVN0YXR1c1NwZWMSDgoGY29tbWl0GAEgASgJEhYKDmFwcGxpZWRfY29tbWl0GAIgASgJEhIKCmFwcGxpZWRfbXMYAyABKAESDAoEY29kZRgEIAEoCRIPCgdtZXNzYWdlGAUgASgJEiYKBmVycm9ycxgGIAMoCzIWLmJhdHV0YS5HaXRTb3VyY2VFcnJvchIPCgdwZW5kaW5nGAcgAygJEhMKC2Rlc3RydWN0aXZlGAggAygJEhQKDGNvbmZpcm1hdGlvbhgJIAEoCRINCgVkcmlmdBgKIAMoCRIQCghkcmlmdF9tcxgLIAEoARItCglpbnZlbnRvcnkYDCADKAsyGi5iYXR1dGEuR2l0TWFuYWdlZFJlc291cmNlEhUKDXBlbmRpbmdfZGlmZnMYDSADKAkSEwoLZHJpZnRfZGlmZnMYDiADKAkiPQoOR2l0U291cmNlRXJyb3ISDAoEZmlsZRgBIAEoCRIMCgRsaW5lGAIgASgNEg8KB21lc3NhZ2UYAyABKAkiPAoSR2l0TWFuYWdlZFJlc291cmNlEgwKBHR5cGUYASABKAkSCgoCaWQYAiABKAkSDAoEZmlsZRgDIAEoCSKzAQoNR2l0U291cmNlSW5mbxIMCgRuYW1lGAEgASgJEisKCHNldHRpbmdzGAIgASgLMhkuYmF0dXRhLkdpdFNvdXJjZVNldHRpbmdzEisKBnN0YXR1cxgDIAEoCzIbLmJhdHV0YS5HaXRTb3VyY2VTdGF0dXNTcGVjEhMKC3dlYmhvb2tfdXJsGAQgASgJEhIKCmNoZWNrZWRfbXMYBSABKAESEQoJc3VzcGVuZGVkGAYgASgIIrkBChNBZGRHaXRTb3VyY2VSZXF1ZXN0EgwKBG5hbWUYASABKAkSKwoIc2V0dGluZ3MYAiABKAsyGS5iYXR1dGEuR2l0U291cmNlU2V0dGluZ3MSKwoLY3JlZGVudGlhbHMYAyABKAsyFi5iYXR1dGEuR2l0Q3JlZGVudGlhbHMSDwoHd2ViaG9vaxgEIAEoCBIPCgdyZXBsYWNlGAUgASgIEhgKEGtlZXBfY3JlZGVudGlhbHMYBiABKAgiQAoRQWRkR2l0U291cmNlUmVwbHkSFgoOd2ViaG9va19zZWNyZXQYASABKAkSEwoLd2ViaG9va191cmwYAiABKAkiFwoVTGlzdEdpdFNvdXJjZXNSZXF1ZXN0Ij0KE0xpc3RHaXRTb3VyY2VzUmVwbHkSJgoHc291cmNlcxgBIAMoCzIVLmJhdHV0YS5HaXRTb3VyY2VJbmZvIjoKFFN5bmNHaXRTb3VyY2VSZXF1ZXN0EgwKBG5hbWUYASABKAkSFAoMY29uZmlybWF0aW9uGAIgASgJIjoKF1N1c3BlbmRHaXRTb3VyY2VSZXF1ZXN0EgwKBG5hbWUYASABKAkSEQoJc3VzcGVuZGVkGAIgASgIIhcKFVN1c3BlbmRHaXRTb3VyY2VSZXBseSImChZSZW1vdmVHaXRTb3VyY2VSZXF1ZXN0EgwKBG5hbWUYASABKAkiFgoUUmVtb3ZlR2l0U291cmNlUmVwbHky5QIKEEdpdFNvdXJjZVNlcnZpY2USPQoDQWRkEhsuYmF0dXRhLkFkZEdpdFNvdXJjZVJlcXVlc3QaGS5iYXR1dGEuQWRkR2l0U291cmNlUmVwbHkSQgoETGlzdBIdLmJhdHV0YS5MaXN0R2l0U291cmNlc1JlcXVlc3QaGy5iYXR1dGEuTGlzdEdpdFNvdXJjZXNSZXBseRI7CgRTeW5jEhwuYmF0dXRhLlN5bmNHaXRTb3VyY2VSZXF1ZXN0GhUuYmF0dXRhLkdpdFNvdXJjZUluZm8SSQoHU3VzcGVuZBIfLmJhdHV0YS5TdXNwZW5kR2l0U291cmNlUmVxdWVzdBodLmJhdHV0YS5TdXNwZW5kR2l0U291cmNlUmVwbHkSRgoGUmVtb3ZlEh4uYmF0dXRhLlJlbW92ZUdpdFNvdXJjZVJlcXVlc3QaHC5iYXR1dGEuUmVtb3ZlR2l0U291cmNlUmVwbHliBnByb3RvMw");
+  fileDesc(
+    "ChdiYXR1dGEvZ2l0X3NvdXJjZS5wcm90bxIGYmF0dXRhIqABChFHaXRTb3VyY2VTZXR0aW5ncxILCgN1cmwYASABKAkSCwoDcmVmGAIgASgJEgwKBHBhdGgYAyABKAkSDwoHYWNjb3VudBgEIAEoCRIYChBpbnRlcnZhbF9zZWNvbmRzGAUgASgNEhkKEWFsbG93X2Rlc3RydWN0aXZlGAYgASgIEgoKAmNhGAcgASgJEhEKCWhvc3Rfa2V5cxgIIAMoCSJNCg5HaXRDcmVkZW50aWFscxIQCgh1c2VybmFtZRgBIAEoCRIQCghwYXNzd29yZBgCIAEoCRIXCg9zc2hfcHJpdmF0ZV9rZXkYAyABKAkisQIKD0dpdFNvdXJjZUNvbmZpZxILCgN1cmwYBiABKAkSCwoDcmVmGAcgASgJEgwKBHBhdGgYCCABKAkSDwoHYWNjb3VudBgJIAEoCRIQCghpbnRlcnZhbBgKIAEoCRIZChFhbGxvd19kZXN0cnVjdGl2ZRgLIAEoCBIRCglzdXNwZW5kZWQYDCABKAgSEAoIdXNlcm5hbWUYDSABKAkSFwoPcGFzc3dvcmRfc2VjcmV0GA4gASgJEhYKDnNzaF9rZXlfc2VjcmV0GA8gASgJEhYKDndlYmhvb2tfc2VjcmV0GBAgASgJEgoKAmNhGBEgASgJEhEKCWhvc3Rfa2V5cxgSIAMoCRIlCgZydW5fYXMYEyABKAsyFS5iYXR1dGEuU3RvcmVkQWNjb3VudEoECAEQBiKlAQoNR2l0U291cmNlU3BlYxIrCghzZXR0aW5ncxgBIAEoCzIZLmJhdHV0YS5HaXRTb3VyY2VTZXR0aW5ncxIrCgtjcmVkZW50aWFscxgCIAEoCzIWLmJhdHV0YS5HaXRDcmVkZW50aWFscxIWCg53ZWJob29rX3NlY3JldBgDIAEoCRIPCgd1c2VyX2lkGAQgASgJEhEKCXN1c3BlbmRlZBgFIAEoCCKiAwoTR2l0U291cmNlU3RhdHVzU3BlYxIOCgZjb21taXQYASABKAkSFgoOYXBwbGllZF9jb21taXQYAiABKAkSEgoKYXBwbGllZF9tcxgDIAEoARIMCgRjb2RlGAQgASgJEg8KB21lc3NhZ2UYBSABKAkSJgoGZXJyb3JzGAYgAygLMhYuYmF0dXRhLkdpdFNvdXJjZUVycm9yEg8KB3BlbmRpbmcYByADKAkSEwoLZGVzdHJ1Y3RpdmUYCCADKAkSFAoMY29uZmlybWF0aW9uGAkgASgJEg0KBWRyaWZ0GAogAygJEhAKCGRyaWZ0X21zGAsgASgBEi0KCWludmVudG9yeRgMIAMoCzIaLmJhdHV0YS5HaXRNYW5hZ2VkUmVzb3VyY2USFQoNcGVuZGluZ19kaWZmcxgNIAMoCRITCgtkcmlmdF9kaWZmcxgOIAMoCRIlCgRoZWxkGA8gAygLMhcuYmF0dXRhLkdpdEhlbGRSZXNvdXJjZRIQCghob3N0X2tleRgQIAEoCRIXCg9ob3N0X2tleV9vcmlnaW4YESABKAkiQwoPR2l0SGVsZFJlc291cmNlEgwKBG5hbWUYASABKAkSDAoEY29kZRgCIAEoCRIUCgxjb25maXJtYXRpb24YAyABKAkiPQoOR2l0U291cmNlRXJyb3ISDAoEZmlsZRgBIAEoCRIMCgRsaW5lGAIgASgNEg8KB21lc3NhZ2UYAyABKAkiTAoSR2l0TWFuYWdlZFJlc291cmNlEgwKBHR5cGUYASABKAkSCgoCaWQYAiABKAkSDAoEZmlsZRgDIAEoCRIOCgZjb21taXQYBCABKAkiswEKDUdpdFNvdXJjZUluZm8SDAoEbmFtZRgBIAEoCRIrCghzZXR0aW5ncxgCIAEoCzIZLmJhdHV0YS5HaXRTb3VyY2VTZXR0aW5ncxIrCgZzdGF0dXMYAyABKAsyGy5iYXR1dGEuR2l0U291cmNlU3RhdHVzU3BlYxITCgt3ZWJob29rX3VybBgEIAEoCRISCgpjaGVja2VkX21zGAUgASgBEhEKCXN1c3BlbmRlZBgGIAEoCCK5AQoTQWRkR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEisKCHNldHRpbmdzGAIgASgLMhkuYmF0dXRhLkdpdFNvdXJjZVNldHRpbmdzEisKC2NyZWRlbnRpYWxzGAMgASgLMhYuYmF0dXRhLkdpdENyZWRlbnRpYWxzEg8KB3dlYmhvb2sYBCABKAgSDwoHcmVwbGFjZRgFIAEoCBIYChBrZWVwX2NyZWRlbnRpYWxzGAYgASgIIkAKEUFkZEdpdFNvdXJjZVJlcGx5EhYKDndlYmhvb2tfc2VjcmV0GAEgASgJEhMKC3dlYmhvb2tfdXJsGAIgASgJIhcKFUxpc3RHaXRTb3VyY2VzUmVxdWVzdCI9ChNMaXN0R2l0U291cmNlc1JlcGx5EiYKB3NvdXJjZXMYASADKAsyFS5iYXR1dGEuR2l0U291cmNlSW5mbyI6ChRTeW5jR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEhQKDGNvbmZpcm1hdGlvbhgCIAEoCSI6ChdTdXNwZW5kR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEhEKCXN1c3BlbmRlZBgCIAEoCCIXChVTdXNwZW5kR2l0U291cmNlUmVwbHkiJgoWUmVtb3ZlR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJIhYKFFJlbW92ZUdpdFNvdXJjZVJlcGx5MuUCChBHaXRTb3VyY2VTZXJ2aWNlEj0KA0FkZBIbLmJhdHV0YS5BZGRHaXRTb3VyY2VSZXF1ZXN0GhkuYmF0dXRhLkFkZEdpdFNvdXJjZVJlcGx5EkIKBExpc3QSHS5iYXR1dGEuTGlzdEdpdFNvdXJjZXNSZXF1ZXN0GhsuYmF0dXRhLkxpc3RHaXRTb3VyY2VzUmVwbHkSOwoEU3luYxIcLmJhdHV0YS5TeW5jR2l0U291cmNlUmVxdWVzdBoVLmJhdHV0YS5HaXRTb3VyY2VJbmZvEkkKB1N1c3BlbmQSHy5iYXR1dGEuU3VzcGVuZEdpdFNvdXJjZVJlcXVlc3QaHS5iYXR1dGEuU3VzcGVuZEdpdFNvdXJjZVJlcGx5EkYKBlJlbW92ZRIeLmJhdHV0YS5SZW1vdmVHaXRTb3VyY2VSZXF1ZXN0GhwuYmF0dXRhLlJlbW92ZUdpdFNvdXJjZVJlcGx5YgZwcm90bzM",
+    [file_batuta_account],
+  );
 
 /**
  * @generated from message batuta.GitSourceSettings
@@ -70,7 +75,7 @@ export type GitSourceSettings = Message<"batuta.GitSourceSettings"> & {
   ca: string;
 
   /**
-   * The trusted SSH host keys. Without any, the key of the first connection is stored here.
+   * The trusted SSH host keys. Without any, the key of the first connection is trusted.
    *
    * @generated from field: repeated string host_keys = 8;
    */
@@ -114,6 +119,103 @@ export const GitCredentialsSchema: GenMessage<GitCredentials> = /*@__PURE__*/
   messageDesc(file_batuta_git_source, 1);
 
 /**
+ * The spec of a GitSource. GitSourceSettings describes the fields that both have.
+ *
+ * @generated from message batuta.GitSourceConfig
+ */
+export type GitSourceConfig = Message<"batuta.GitSourceConfig"> & {
+  /**
+   * @generated from field: string url = 6;
+   */
+  url: string;
+
+  /**
+   * @generated from field: string ref = 7;
+   */
+  ref: string;
+
+  /**
+   * @generated from field: string path = 8;
+   */
+  path: string;
+
+  /**
+   * @generated from field: string account = 9;
+   */
+  account: string;
+
+  /**
+   * The time between polls, from "5s" to "24h"; "1m" by default.
+   *
+   * @generated from field: string interval = 10;
+   */
+  interval: string;
+
+  /**
+   * @generated from field: bool allow_destructive = 11;
+   */
+  allowDestructive: boolean;
+
+  /**
+   * Reports differences, but writes nothing.
+   *
+   * @generated from field: bool suspended = 12;
+   */
+  suspended: boolean;
+
+  /**
+   * The HTTPS user name; "git" by default.
+   *
+   * @generated from field: string username = 13;
+   */
+  username: string;
+
+  /**
+   * The names of secrets of the URL's origin: an HTTPS password or token, an SSH private key, and
+   * the key with which the git host signs its webhook.
+   *
+   * @generated from field: string password_secret = 14;
+   */
+  passwordSecret: string;
+
+  /**
+   * @generated from field: string ssh_key_secret = 15;
+   */
+  sshKeySecret: string;
+
+  /**
+   * @generated from field: string webhook_secret = 16;
+   */
+  webhookSecret: string;
+
+  /**
+   * @generated from field: string ca = 17;
+   */
+  ca: string;
+
+  /**
+   * @generated from field: repeated string host_keys = 18;
+   */
+  hostKeys: string[];
+
+  /**
+   * Set by the server.
+   *
+   * @generated from field: batuta.StoredAccount run_as = 19;
+   */
+  runAs?: StoredAccount | undefined;
+};
+
+/**
+ * Describes the message batuta.GitSourceConfig.
+ * Use `create(GitSourceConfigSchema)` to create a new message.
+ */
+export const GitSourceConfigSchema: GenMessage<GitSourceConfig> = /*@__PURE__*/
+  messageDesc(file_batuta_git_source, 2);
+
+/**
+ * A source as release 0.2.0 stored it.
+ *
  * @generated from message batuta.GitSourceSpec
  */
 export type GitSourceSpec = Message<"batuta.GitSourceSpec"> & {
@@ -152,7 +254,7 @@ export type GitSourceSpec = Message<"batuta.GitSourceSpec"> & {
  * Use `create(GitSourceSpecSchema)` to create a new message.
  */
 export const GitSourceSpecSchema: GenMessage<GitSourceSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 2);
+  messageDesc(file_batuta_git_source, 3);
 
 /**
  * @generated from message batuta.GitSourceStatusSpec
@@ -232,7 +334,7 @@ export type GitSourceStatusSpec = Message<"batuta.GitSourceStatusSpec"> & {
   driftMs: number;
 
   /**
-   * The clusters, machine classes and access policy that the source manages.
+   * The clusters and other resources that the source manages.
    *
    * @generated from field: repeated batuta.GitManagedResource inventory = 12;
    */
@@ -252,6 +354,25 @@ export type GitSourceStatusSpec = Message<"batuta.GitSourceStatusSpec"> & {
    * @generated from field: repeated string drift_diffs = 14;
    */
   driftDiffs: string[];
+
+  /**
+   * The clusters and other resources whose changes wait, while the rest is applied. At most 100.
+   *
+   * @generated from field: repeated batuta.GitHeldResource held = 15;
+   */
+  held: GitHeldResource[];
+
+  /**
+   * The SSH host key that the source last accepted, and the origin that presented it.
+   *
+   * @generated from field: string host_key = 16;
+   */
+  hostKey: string;
+
+  /**
+   * @generated from field: string host_key_origin = 17;
+   */
+  hostKeyOrigin: string;
 };
 
 /**
@@ -259,7 +380,38 @@ export type GitSourceStatusSpec = Message<"batuta.GitSourceStatusSpec"> & {
  * Use `create(GitSourceStatusSpecSchema)` to create a new message.
  */
 export const GitSourceStatusSpecSchema: GenMessage<GitSourceStatusSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 3);
+  messageDesc(file_batuta_git_source, 4);
+
+/**
+ * @generated from message batuta.GitHeldResource
+ */
+export type GitHeldResource = Message<"batuta.GitHeldResource"> & {
+  /**
+   * Such as "Cluster prod".
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: string code = 2;
+   */
+  code: string;
+
+  /**
+   * Confirms the destructive effects on this resource only.
+   *
+   * @generated from field: string confirmation = 3;
+   */
+  confirmation: string;
+};
+
+/**
+ * Describes the message batuta.GitHeldResource.
+ * Use `create(GitHeldResourceSchema)` to create a new message.
+ */
+export const GitHeldResourceSchema: GenMessage<GitHeldResource> = /*@__PURE__*/
+  messageDesc(file_batuta_git_source, 5);
 
 /**
  * @generated from message batuta.GitSourceError
@@ -290,7 +442,7 @@ export type GitSourceError = Message<"batuta.GitSourceError"> & {
  * Use `create(GitSourceErrorSchema)` to create a new message.
  */
 export const GitSourceErrorSchema: GenMessage<GitSourceError> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 4);
+  messageDesc(file_batuta_git_source, 6);
 
 /**
  * @generated from message batuta.GitManagedResource
@@ -310,6 +462,13 @@ export type GitManagedResource = Message<"batuta.GitManagedResource"> & {
    * @generated from field: string file = 3;
    */
   file: string;
+
+  /**
+   * The last commit that the resource matched.
+   *
+   * @generated from field: string commit = 4;
+   */
+  commit: string;
 };
 
 /**
@@ -317,7 +476,7 @@ export type GitManagedResource = Message<"batuta.GitManagedResource"> & {
  * Use `create(GitManagedResourceSchema)` to create a new message.
  */
 export const GitManagedResourceSchema: GenMessage<GitManagedResource> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 5);
+  messageDesc(file_batuta_git_source, 7);
 
 /**
  * @generated from message batuta.GitSourceInfo
@@ -363,7 +522,7 @@ export type GitSourceInfo = Message<"batuta.GitSourceInfo"> & {
  * Use `create(GitSourceInfoSchema)` to create a new message.
  */
 export const GitSourceInfoSchema: GenMessage<GitSourceInfo> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 6);
+  messageDesc(file_batuta_git_source, 8);
 
 /**
  * @generated from message batuta.AddGitSourceRequest
@@ -412,7 +571,7 @@ export type AddGitSourceRequest = Message<"batuta.AddGitSourceRequest"> & {
  * Use `create(AddGitSourceRequestSchema)` to create a new message.
  */
 export const AddGitSourceRequestSchema: GenMessage<AddGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 7);
+  messageDesc(file_batuta_git_source, 9);
 
 /**
  * @generated from message batuta.AddGitSourceReply
@@ -436,20 +595,19 @@ export type AddGitSourceReply = Message<"batuta.AddGitSourceReply"> & {
  * Use `create(AddGitSourceReplySchema)` to create a new message.
  */
 export const AddGitSourceReplySchema: GenMessage<AddGitSourceReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 8);
+  messageDesc(file_batuta_git_source, 10);
 
 /**
  * @generated from message batuta.ListGitSourcesRequest
  */
-export type ListGitSourcesRequest = Message<"batuta.ListGitSourcesRequest"> & {
-};
+export type ListGitSourcesRequest = Message<"batuta.ListGitSourcesRequest"> & {};
 
 /**
  * Describes the message batuta.ListGitSourcesRequest.
  * Use `create(ListGitSourcesRequestSchema)` to create a new message.
  */
 export const ListGitSourcesRequestSchema: GenMessage<ListGitSourcesRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 9);
+  messageDesc(file_batuta_git_source, 11);
 
 /**
  * @generated from message batuta.ListGitSourcesReply
@@ -466,7 +624,7 @@ export type ListGitSourcesReply = Message<"batuta.ListGitSourcesReply"> & {
  * Use `create(ListGitSourcesReplySchema)` to create a new message.
  */
 export const ListGitSourcesReplySchema: GenMessage<ListGitSourcesReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 10);
+  messageDesc(file_batuta_git_source, 12);
 
 /**
  * @generated from message batuta.SyncGitSourceRequest
@@ -490,7 +648,7 @@ export type SyncGitSourceRequest = Message<"batuta.SyncGitSourceRequest"> & {
  * Use `create(SyncGitSourceRequestSchema)` to create a new message.
  */
 export const SyncGitSourceRequestSchema: GenMessage<SyncGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 11);
+  messageDesc(file_batuta_git_source, 13);
 
 /**
  * @generated from message batuta.SuspendGitSourceRequest
@@ -514,20 +672,19 @@ export type SuspendGitSourceRequest = Message<"batuta.SuspendGitSourceRequest"> 
  * Use `create(SuspendGitSourceRequestSchema)` to create a new message.
  */
 export const SuspendGitSourceRequestSchema: GenMessage<SuspendGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 12);
+  messageDesc(file_batuta_git_source, 14);
 
 /**
  * @generated from message batuta.SuspendGitSourceReply
  */
-export type SuspendGitSourceReply = Message<"batuta.SuspendGitSourceReply"> & {
-};
+export type SuspendGitSourceReply = Message<"batuta.SuspendGitSourceReply"> & {};
 
 /**
  * Describes the message batuta.SuspendGitSourceReply.
  * Use `create(SuspendGitSourceReplySchema)` to create a new message.
  */
 export const SuspendGitSourceReplySchema: GenMessage<SuspendGitSourceReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 13);
+  messageDesc(file_batuta_git_source, 15);
 
 /**
  * @generated from message batuta.RemoveGitSourceRequest
@@ -544,23 +701,23 @@ export type RemoveGitSourceRequest = Message<"batuta.RemoveGitSourceRequest"> & 
  * Use `create(RemoveGitSourceRequestSchema)` to create a new message.
  */
 export const RemoveGitSourceRequestSchema: GenMessage<RemoveGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 14);
+  messageDesc(file_batuta_git_source, 16);
 
 /**
  * @generated from message batuta.RemoveGitSourceReply
  */
-export type RemoveGitSourceReply = Message<"batuta.RemoveGitSourceReply"> & {
-};
+export type RemoveGitSourceReply = Message<"batuta.RemoveGitSourceReply"> & {};
 
 /**
  * Describes the message batuta.RemoveGitSourceReply.
  * Use `create(RemoveGitSourceReplySchema)` to create a new message.
  */
 export const RemoveGitSourceReplySchema: GenMessage<RemoveGitSourceReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 15);
+  messageDesc(file_batuta_git_source, 17);
 
 /**
- * Manages the git repositories that the server applies. Times are milliseconds since the Unix epoch.
+ * Writes GitSource resources together with their secrets, and starts syncs.
+ * Times are milliseconds since the Unix epoch.
  *
  * @generated from service batuta.GitSourceService
  */
@@ -574,7 +731,7 @@ export const GitSourceService: GenService<{
     methodKind: "unary";
     input: typeof AddGitSourceRequestSchema;
     output: typeof AddGitSourceReplySchema;
-  },
+  };
   /**
    * @generated from rpc batuta.GitSourceService.List
    */
@@ -582,7 +739,7 @@ export const GitSourceService: GenService<{
     methodKind: "unary";
     input: typeof ListGitSourcesRequestSchema;
     output: typeof ListGitSourcesReplySchema;
-  },
+  };
   /**
    * Starts a sync and waits for its result. A failed sync is reported in the status.
    *
@@ -592,7 +749,7 @@ export const GitSourceService: GenService<{
     methodKind: "unary";
     input: typeof SyncGitSourceRequestSchema;
     output: typeof GitSourceInfoSchema;
-  },
+  };
   /**
    * Suspends or resumes a source. A suspended source still reports differences, but writes nothing.
    *
@@ -602,7 +759,7 @@ export const GitSourceService: GenService<{
     methodKind: "unary";
     input: typeof SuspendGitSourceRequestSchema;
     output: typeof SuspendGitSourceReplySchema;
-  },
+  };
   /**
    * Removes a source. Its resources stay, and are no longer marked as managed.
    *
@@ -612,7 +769,6 @@ export const GitSourceService: GenService<{
     methodKind: "unary";
     input: typeof RemoveGitSourceRequestSchema;
     output: typeof RemoveGitSourceReplySchema;
-  },
+  };
 }> = /*@__PURE__*/
   serviceDesc(file_batuta_git_source, 0);
-

@@ -15,12 +15,13 @@ import { hasContent, type StateView } from "../../../cosi/typed.ts";
 import { PastChangeSchema } from "../../../proto/gen/batuta/history_pb.ts";
 import { AccessPolicy as Policy } from "../../../resources/auth/access_policy.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
+import { GitSource } from "../../../resources/git_sources/git_source.ts";
 import { permissionsOf } from "../../../resources/permissions.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { ChangeHistory } from "./change_history.ts";
 
 /** The types that only Admins may read although they have no credentials. */
-const KEPT_ADMIN_TYPES: readonly ResourceType[] = [Policy];
+const KEPT_ADMIN_TYPES: readonly ResourceType[] = [GitSource, Policy];
 
 /** Join tokens and credentials are not recorded, so that deleting them removes them completely. */
 function isKept(type: ResourceType): boolean {

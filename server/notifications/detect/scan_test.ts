@@ -26,7 +26,7 @@ import { Machine } from "../../../resources/machine/machine.ts";
 import { MachineStatusSnapshot } from "../../../resources/machine/machine_status_snapshot.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
-import { GitSourceStatus } from "../../../resources/source/git_source_status.ts";
+import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import {
   ControllerWait,

@@ -12,7 +12,7 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { permissionsOf } from "../../../resources/permissions.ts";
-import { GitSourceStatus } from "../../../resources/source/git_source_status.ts";
+import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import {
   ControllerWait,
   LABEL_ITEM_ID,

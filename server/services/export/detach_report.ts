@@ -20,7 +20,7 @@ import {
   LABEL_INFRA_PROVIDER_ID,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { isSourceManager, managerOf } from "../../../resources/source/managed.ts";
+import { isSourceManager, managerOf } from "../../../resources/git_sources/managed.ts";
 import {
   detachConfig,
   type DetachedConfig,

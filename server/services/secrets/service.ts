@@ -33,6 +33,7 @@ import {
   valuesOf,
 } from "../../../resources/config/config_secret.ts";
 import { originOf } from "../../../resources/config/credentials.ts";
+import { credentialIdsOf, GitSource } from "../../../resources/git_sources/git_source.ts";
 import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { describeRisk, unacknowledgedOf } from "../../../resources/risk/risk.ts";
@@ -241,8 +242,13 @@ function checkPlan({ cluster, name, force }: SetSecretRequest, { preview }: Chan
 }
 
 /** The resources that refer to credentials, each with the IDs of those. */
-function credentialUsers(_state: StateCore): { metadata: Metadata; ids: string[] }[] {
-  return [];
+function credentialUsers(state: StateCore): { metadata: Metadata; ids: string[] }[] {
+  return [
+    ...listResources(state, GitSource).map(({ metadata, spec }) => ({
+      metadata,
+      ids: credentialIdsOf(spec),
+    })),
+  ];
 }
 
 function usersOf(state: StateCore, { cluster, name }: Named): string[] {

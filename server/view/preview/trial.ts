@@ -18,6 +18,8 @@ import type { AcceptedChange, PreviewContext } from "./context.ts";
 export interface Requester {
   readonly caller: Caller;
   readonly signal: AbortSignal;
+  /** Runs right before each write, and throws to prevent it. */
+  readonly precondition?: () => void;
 }
 
 /** A decoded change. */

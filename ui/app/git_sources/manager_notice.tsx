@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import type { Metadata } from "../../../cosi/resource.ts";
-import { managerOf, sourceOfManager } from "../../../resources/source/managed.ts";
+import { managerOf, sourceOfManager } from "../../../resources/git_sources/managed.ts";
 import { path } from "../../core/hooks/host.ts";
 import { usePermissions } from "../../core/hooks/permissions.ts";
 import { Notice } from "../../core/parts/badge.tsx";

@@ -53,7 +53,7 @@ function Problem({ source: { status, tone, nextStep, suspended } }: { source: So
   );
 }
 
-function Settings({ source: { settings, status, webhookUrl, checkedMs } }: { source: Source }) {
+function Settings({ source: { settings, status, webhookUrl } }: { source: Source }) {
   const commit = (id: string) => id && <Text value={shortCommit(id)} mono />;
   return (
     <Card title="Repository">
@@ -64,7 +64,7 @@ function Settings({ source: { settings, status, webhookUrl, checkedMs } }: { sou
           ["Path", settings.path],
           ["Latest commit", commit(status.commit)],
           ["Applied commit", commit(status.appliedCommit) || "none yet"],
-          ["Last check", checkedMs > 0 && <Time key="checked" ms={checkedMs} />],
+          ["Held back", status.held.map(({ name }) => name).join(", ")],
           ["Last write", status.appliedMs > 0 && <Time key="applied" ms={status.appliedMs} />],
           ["Poll interval", formatDurationField(settings.intervalSeconds)],
           ["Account", settings.account],

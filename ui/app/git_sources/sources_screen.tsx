@@ -2,10 +2,11 @@
 
 /** The "Git sources" page: the list of sources, or the source that the URL names. @module */
 
-import { useState } from "react";
+import { useEffect, useState } from "react";
 import { formatError } from "../../../base/errors.ts";
 import { GitSourceService } from "../../../proto/gen/batuta/git_source_pb.ts";
-import { GitSourceStatus } from "../../../resources/source/git_source_status.ts";
+import { GitSource } from "../../../resources/git_sources/git_source.ts";
+import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import { mapRemote, type Remote } from "../../core/connection/remote.ts";
 import { useCall } from "../../core/hooks/call.ts";
 import { path, useHost, useParam } from "../../core/hooks/host.ts";
@@ -28,9 +29,6 @@ import {
 } from "./source_proposals.ts";
 import { shortCommit, type Source, sourceOf } from "./source_state.ts";
 
-/** The settings and the time of the last check are not resources that a client can watch. */
-const REFRESH_MS = 10_000;
-
 const COLUMNS: readonly Column<Source>[] = [
   { title: "Name", cell: ({ name }) => name, sort: ({ name }) => name },
   { title: "State", cell: ({ tone, word }) => <Badge tone={tone}>{word}</Badge>, width: 170 },
@@ -41,22 +39,20 @@ const COLUMNS: readonly Column<Source>[] = [
     isSpare: true,
   },
   { title: "Last drift", cell: ({ status }) => <Time ms={status.driftMs} />, isSpare: true },
-  { title: "Last check", cell: ({ checkedMs }) => <Time ms={checkedMs} />, isSpare: true },
+  { title: "Last write", cell: ({ status }) => <Time ms={status.appliedMs} />, isSpare: true },
 ];
 
 function useSources(): Remote<Source[]> {
-  const statuses = useResources(GitSourceStatus).value;
-  const listed = useCall((api) => api.client(GitSourceService).list({}), [], {
-    everyMs: REFRESH_MS,
-  });
-  return mapRemote(listed, ({ sources }) =>
-    sources.map((info) => {
-      const status = statuses?.find(({ metadata }) => metadata.id === info.name)?.spec;
-      return sourceOf({ ...info, ...status && { status } });
-    }));
+  const listed = useCall((api) => api.client(GitSourceService).list({}), []);
+  const watched = [useResources(GitSource).value, useResources(GitSourceStatus).value];
+  const versions = watched.map((all) =>
+    all?.map(({ metadata }) => [metadata.id, metadata.version])
+  );
+  useEffect(() => listed.retry(), [versions.join(), listed.value === undefined]);
+  return mapRemote(listed, ({ sources }) => sources.map(sourceOf));
 }
 
-function SourcePage({ source, refresh }: { readonly source: Source; refresh(): void }) {
+function SourcePage({ source }: { readonly source: Source }) {
   const { api, message, navigate } = useHost();
   const propose = usePropose();
   const [dialog, setDialog] = useParam("dialog");
@@ -68,7 +64,6 @@ function SourcePage({ source, refresh }: { readonly source: Source; refresh(): v
       .then((info) => `Checked ${name}: ${sourceOf(info).word}`, formatError);
     setSyncing(false);
     message.set({ text });
-    refresh();
   };
   const confirm: Action = {
     label: "Review and apply",
@@ -115,7 +110,7 @@ export function SourcesScreen() {
   const [dialog, setDialog] = useParam("dialog");
   const open = (name: string) => navigate(path`/sources?source=${name}`);
   const source = remote.value?.find(({ name }) => name === chosen);
-  if (source) return <SourcePage key={chosen} source={source} refresh={remote.retry} />;
+  if (source) return <SourcePage key={chosen} source={source} />;
   const add: Action = {
     label: "Add a git source",
     kind: "primary",

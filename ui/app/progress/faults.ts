@@ -15,7 +15,7 @@ import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import { SourceReason } from "../../../resources/reasons/source.ts";
+import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { type MachineRow, reasonOf } from "../../core/fleet/row.ts";
 import { isFault } from "../../core/why/is_fault.ts";
@@ -41,7 +41,7 @@ function codesOf(...reasons: readonly { readonly code: string }[]): ReadonlySet<
 /** These problems stop no operation, and have their own place on the cluster's pages. */
 const UNRELATED = codesOf(
   ...Object.values(KubernetesReason),
-  ...Object.values(SourceReason),
+  ...Object.values(GitSourceReason),
   BackupReason.EtcdBackupFailed,
   BackupReason.EtcdBackupScheduleDisabled,
   BackupReason.BackupLocationUnavailable,

@@ -8,17 +8,24 @@
  */
 
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
-import { peekResource, type StateView } from "../../cosi/typed.ts";
-import { GitSource } from "../../resources/source/git_source.ts";
-import type { HttpRequest, HttpRoutes } from "../../rpc/http1/routes.ts";
-import { headerOf } from "../api/browsers.ts";
-import { textReply } from "../api/http.ts";
+import { systemClock } from "../../../base/clock.ts";
+import type { SyncRequests } from "../../../controllers/git_sources/sync_requests.ts";
+import { peekResource, type StateView } from "../../../cosi/typed.ts";
+import { ConfigSecret } from "../../../resources/config/config_secret.ts";
+import { credentialId } from "../../../resources/config/credentials.ts";
+import { GitSource } from "../../../resources/git_sources/git_source.ts";
+import type { HttpRequest, HttpRoutes } from "../../../rpc/http1/routes.ts";
+import { headerOf } from "../../api/browsers.ts";
+import { textReply } from "../../api/http.ts";
 
 /** The start of each webhook's path, which ends with the source's name. */
 export const WEBHOOK_PATH = "/webhooks/git/";
 
 /** Git hosts list a push's commits and changed files in the payload. */
 const MAX_BODY_BYTES = 512 * 1024;
+
+/** The requests within this time share one sync, so that replayed requests cause little work. */
+const DELAY_MS = 1_000;
 
 /** Compares in constant time. Hashing first hides the length too. */
 function isEqual(given: string | undefined, expected: string): boolean {
@@ -36,17 +43,29 @@ function isSigned(request: HttpRequest, secret: string): boolean {
 }
 
 /** Creates the route. Its reply does not reveal whether a source exists. */
-export function webhookRoutes(state: StateView, notify: (source: string) => void): HttpRoutes {
+export function webhookRoutes(
+  state: StateView,
+  requests: SyncRequests,
+  signal: AbortSignal,
+): HttpRoutes {
+  const delayed = new Set<string>();
   const handle = (request: HttpRequest) => {
     const [path = ""] = request.path.split("?");
     const name = path.startsWith(WEBHOOK_PATH) ? path.slice(WEBHOOK_PATH.length) : "";
-    const secret = peekResource(state, GitSource, name)?.spec.webhookSecret ?? "";
+    const { url = "", webhookSecret = "" } = peekResource(state, GitSource, name)?.spec ?? {};
+    const secret =
+      peekResource(state, ConfigSecret, credentialId(url, webhookSecret))?.spec.value ?? "";
     if (!isSigned(request, secret) || secret === "") {
       return textReply(401, [
         "Cannot start a sync: the signature is wrong, or there is no such git source with a webhook",
       ]);
     }
-    notify(name);
+    if (!delayed.has(name)) {
+      delayed.add(name);
+      void systemClock.sleep(DELAY_MS, signal).then(() =>
+        delayed.delete(name) && requests.wake?.(name)
+      );
+    }
     return textReply(200, ["ok"]);
   };
   return { "POST /webhooks/*": Object.assign(handle, { maxBodyBytes: MAX_BODY_BYTES }) };

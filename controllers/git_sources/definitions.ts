@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Reads the cluster templates, machine classes and access policy of a checkout. Other YAML files,
+ * Reads the cluster templates and the resources of a checkout. Other YAML files,
  * such as patches and manifests, must be well-formed but are applied only through a template.
  *
  * @module
@@ -12,20 +12,22 @@ import type { Reason } from "../../base/reason.ts";
 import { longLoops } from "../../cosi/state/slices.ts";
 import type { ResourceDraft } from "../../cosi/state/state.ts";
 import type { Checkout } from "../../git/checkout.ts";
-import { tooLarge } from "../../git/limits.ts";
 import { decodeText } from "../../lang/text_encoding.ts";
 import type { YamlNode } from "../../lang/yaml/node.ts";
 import { parseYaml } from "../../lang/yaml/parse.ts";
 import { AccessPolicy } from "../../resources/auth/access_policy.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineClass } from "../../resources/machine/machine_class.ts";
-import { SourceReason } from "../../resources/reasons/source.ts";
+import { NotificationSilence } from "../../resources/notifications/notification_silence.ts";
+import { NotificationTarget } from "../../resources/notifications/notification_target.ts";
+import { GitSourceReason } from "../../resources/reasons/git_sources.ts";
+import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { readDocuments } from "../../resources/text/document.ts";
+import { keyOf } from "../../templates/existing.ts";
 import { faultsOf } from "../../templates/faults.ts";
 import { loadTemplate, type RenderedTemplate } from "../../templates/load.ts";
 import { isTemplate } from "../../templates/parse.ts";
-import { describeManaged } from "./ownership.ts";
-import { type FileError, keyOf, type Managed } from "./statuses.ts";
+import { describeManaged, type FileError, type Managed } from "./ownership.ts";
 
 /** A cluster with its template, or a single resource. */
 export type Definition =
@@ -38,7 +40,14 @@ export type Contents =
   | { readonly definitions: readonly Definition[]; readonly files: ReadonlySet<string> }
   | { readonly reason: Reason; readonly errors?: readonly FileError[] };
 
-const RESOURCE_TYPES: readonly string[] = [MachineClass.type, AccessPolicy.type];
+/** No GitSource: a commit could choose any account, and read any repository with its credentials. */
+const RESOURCE_TYPES: readonly string[] = [
+  MachineClass,
+  AccessPolicy,
+  NotificationTarget,
+  NotificationSilence,
+  StagedUpgrade,
+].map(({ type }) => type);
 
 /** Templates can render to far more than their own size. Each resource counts 1 KiB extra. */
 const MAX_RENDERED_BYTES = 128 << 20;
@@ -58,7 +67,7 @@ export async function readDefinitions(
     files = checkout.list(path).filter((file) => /\.ya?ml$/i.test(file));
   } catch (error) {
     if (codeOf(error) !== "notFound" && codeOf(error) !== "invalidArgument") throw error;
-    return { reason: SourceReason.GitCommitInvalid(`the path ${formatError(error)}`) };
+    return { reason: GitSourceReason.GitCommitInvalid(`the path ${formatError(error)}`) };
   }
   const definitions = new Map<string, Definition>();
   const errors: FileError[] = [];
@@ -82,17 +91,19 @@ export async function readDefinitions(
       const drafts = "template" in definition ? definition.template.resources : [definition.draft];
       for (const { protoSpec } of drafts) bytes += 1024 + protoSpec.length;
     }
-    if (bytes > MAX_RENDERED_BYTES) throw tooLarge("the rendered commit", MAX_RENDERED_BYTES);
+    if (bytes > MAX_RENDERED_BYTES) {
+      throw new CodedError("resourceExhausted", "the rendered commit is larger than 128 MiB");
+    }
   }
   if (errors.length > 0) {
     const count = errors.length === 1 ? "an error" : `${errors.length} errors`;
-    return { errors, reason: SourceReason.GitCommitInvalid(`the commit has ${count}`) };
+    return { errors, reason: GitSourceReason.GitCommitInvalid(`the commit has ${count}`) };
   }
   if (definitions.size > 0) {
     return { definitions: [...definitions.values()], files: new Set(files) };
   }
-  const detail = `"${path || "."}" has no cluster template, machine class or access policy`;
-  return { reason: SourceReason.GitCommitInvalid(detail) };
+  const detail = `"${path || "."}" has no cluster template or resource`;
+  return { reason: GitSourceReason.GitCommitInvalid(detail) };
 }
 
 function errorsOf(file: string, error: unknown): readonly FileError[] {
@@ -129,8 +140,8 @@ async function readFile(checkout: Checkout, file: string): Promise<Definition[]>
     const { type, id } = draft.metadata;
     const line = lines[index] ?? 0;
     if (RESOURCE_TYPES.includes(type)) return { type, id, file, line, draft };
-    const message = "a git source applies only cluster templates, machine classes and the access " +
-      `policy, not ${type}`;
+    const message = "a git source applies only cluster templates, machine classes, the access " +
+      `policy, notification targets, silences and staged upgrades, not ${type}`;
     throw new CodedError("invalidArgument", message, { details: { line } });
   });
 }

@@ -104,7 +104,7 @@ async function syncAndShow(
   writeOutput(formatStatus(info));
   if (!info.status?.code) return;
   const cause = confirmation !== "" && info.status.confirmation !== ""
-    ? "the confirmation does not match the current commit and plan; review them above"
+    ? "the confirmation does not cover the changes that are held back; review them above"
     : info.status.code;
   throw new CodedError("failedPrecondition", `Git source "${name}" is not in sync: ${cause}`);
 }

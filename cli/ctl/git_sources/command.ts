@@ -40,7 +40,7 @@ function addCommand(): CommandUnknownOpts {
 
 /** The command `source`. */
 export function sourceCommand(): CommandUnknownOpts {
-  return commandGroup("source", "apply clusters, machine classes and the access policy from git", [
+  return commandGroup("source", "apply clusters and other resources from git", [
     addCommand(),
     listCommand("list all git sources")
       .action(async (options) => (await import("./source.ts")).runList(options)),

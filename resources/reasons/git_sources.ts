@@ -3,9 +3,10 @@
 /** Why a git source is not in sync. @module */
 
 import { defineReasons } from "../../base/reason.ts";
+import { sh } from "../../base/shell.ts";
 
 /** Reasons of git sources. */
-export const SourceReason = defineReasons({
+export const GitSourceReason = defineReasons({
   GitSyncInProgress: {
     severity: "progress",
     message: "the sync has not finished",
@@ -23,6 +24,13 @@ export const SourceReason = defineReasons({
     message: (error: string) => error,
     description: "The git server is unreachable, too slow or faulty. Nothing was changed.",
     nextStep: "Check the URL, the network and the CA. Batuta retries automatically.",
+  },
+  GitSecretMissing: {
+    severity: "actionRequired",
+    message: (origin: string, name: string) =>
+      `a secret of the source is not set; run "${sh`batuta ctl secret set ${origin} ${name}`}"`,
+    description: "A git source names a secret that does not exist for the origin of its URL.",
+    nextStep: "Run the command in the message, or correct the URL or the name.",
   },
   GitAccessDenied: {
     severity: "actionRequired",
@@ -57,21 +65,23 @@ export const SourceReason = defineReasons({
   },
   GitOwnershipConflict: {
     severity: "actionRequired",
-    message: "the commit defines resources that another source or tool manages",
-    description: "A cluster, machine class or access policy can have only one manager.",
+    message: (conflict: string) => conflict,
+    description: "A resource can have only one manager.",
     nextStep: "Remove the definition from this source, or remove the other source.",
   },
   GitChangesRefused: {
     severity: "actionRequired",
-    message: "the server refuses changes of the commit, so nothing was changed",
+    message: (resource: string, error: string) =>
+      `the changes of ${resource} are refused: ${error}`,
     description: "A change is invalid, or the source's account may not make it.",
     nextStep:
       "Fix the errors that `batuta ctl source status` lists, or give the account the missing role.",
   },
   GitConfirmationRequired: {
     severity: "actionRequired",
-    message: "the commit deletes data or wipes machines, and waits for a confirmation",
-    description: "A git source applies nothing of a destructive commit until an Admin confirms it.",
+    message: (resource: string) =>
+      `syncing ${resource} deletes data or wipes machines, and waits for a confirmation`,
+    description: "A git source changes nothing of a cluster until an Admin confirms its data loss.",
     nextStep: "Review `batuta ctl source status` and run the command that it prints, or revert.",
   },
   GitRiskNotAcknowledged: {

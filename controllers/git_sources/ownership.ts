@@ -9,20 +9,29 @@
  * @module
  */
 
-import { retryOnConflict } from "../../base/retry.ts";
 import type { Ref } from "../../cosi/resource.ts";
-import type { StateCore } from "../../cosi/state/core.ts";
+import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
+import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
 import { ANNOTATION_MANAGED_BY_GITOPS } from "../../resources/labels.ts";
-import {
-  isSourceManager,
-  managerNameOf,
-  managerOf,
-  withoutManager,
-} from "../../resources/source/managed.ts";
-import { type FileError, keyOf, type Managed, otherOwners, statusOf } from "./statuses.ts";
+import { isSourceManager, managerNameOf, managerOf } from "../../resources/git_sources/managed.ts";
+import { keyOf } from "../../templates/existing.ts";
 
-/** The reference of a cluster, a machine class or the access policy. */
+/** A cluster or a single resource, and the file that defines it. */
+export interface Managed {
+  readonly type: string;
+  readonly id: string;
+  readonly file: string;
+}
+
+/** A fault in a file. Without a file or a line, they are "" and 0. */
+export interface FileError {
+  readonly file: string;
+  readonly line: number;
+  readonly message: string;
+}
+
+/** The reference of a managed resource. */
 export function refOfManaged({ type, id }: Managed): Ref {
   return { namespace: "default", type, id };
 }
@@ -32,36 +41,46 @@ export function describeManaged({ type, id }: Pick<Managed, "type" | "id">): str
   return `${CATALOGUE.find((each) => each.type === type)?.display.displayType ?? type} ${id}`;
 }
 
-/** Finds the definitions of resources that another source or another tool manages. */
+/**
+ * Finds the definitions that another source or tool manages, by their keys. If two sources list a
+ * resource at the same moment, the first to write its annotation keeps the resource.
+ */
 export function findConflicts(
-  state: StateCore,
+  state: StateView,
   name: string,
-  definitions: readonly (Managed & { readonly line: number })[],
-): FileError[] {
-  const owners = otherOwners(state, name);
-  return definitions.flatMap((definition) => {
-    const source = owners.get(keyOf(definition));
+  definitions: readonly Managed[],
+): Map<string, string> {
+  const claims = Map.groupBy(
+    listResources(state, GitSourceStatus).flatMap(({ metadata, spec }) =>
+      spec.inventory.map((managed) => ({ ...managed, source: metadata.id }))
+    ),
+    keyOf,
+  );
+  return new Map(definitions.flatMap((definition) => {
+    const sources = claims.get(keyOf(definition))?.map(({ source }) => source) ?? [];
     const stored = state.peek(refOfManaged(definition));
     const tool = stored && managerOf(stored.metadata);
+    const source = sources.find((other) =>
+      other !== name && (!sources.includes(name) || tool === managerNameOf(other))
+    );
     const manager = source !== undefined
       ? `the git source "${source}"`
-      : tool !== undefined && !isSourceManager(tool)
-      ? `"${tool}", as its annotation ${ANNOTATION_MANAGED_BY_GITOPS} says`
-      : undefined;
-    if (manager === undefined) return [];
-    const { file, line } = definition;
-    return { file, line, message: `${describeManaged(definition)} is managed by ${manager}` };
-  });
+      : tool !== undefined && !isSourceManager(tool) &&
+        `"${tool}", as its annotation ${ANNOTATION_MANAGED_BY_GITOPS} says`;
+    return manager
+      ? [[keyOf(definition), `${describeManaged(definition)} is managed by ${manager}`]]
+      : [];
+  }));
 }
 
 /** The resources that the source created or adopted, and that its commit no longer defines. */
 export function findRemoved(
-  state: StateCore,
+  state: StateView,
   name: string,
   definitions: readonly Managed[],
 ): Managed[] {
   const defined = new Set(definitions.map(keyOf));
-  return statusOf(state, name).inventory.filter((managed) => {
+  return (peekResource(state, GitSourceStatus, name)?.spec.inventory ?? []).filter((managed) => {
     const metadata = state.peek(refOfManaged(managed))?.metadata;
     return !defined.has(keyOf(managed)) && metadata?.phase === "running" &&
       managerOf(metadata) === managerNameOf(name);
@@ -70,7 +89,7 @@ export function findRemoved(
 
 /** Finds files that still exist but define nothing any more, which is a mistake, not a deletion. */
 export function findLostDefinitions(
-  state: StateCore,
+  state: StateView,
   name: string,
   definitions: readonly Managed[],
   files: ReadonlySet<string>,
@@ -84,20 +103,4 @@ export function findLostDefinitions(
       message: `the file no longer defines ${describeManaged(managed)}; ` +
         "to delete that resource, delete the file",
     }));
-}
-
-/** Removes the source's annotation from all resources, and changes nothing else. */
-export async function releaseResources(state: StateCore, name: string): Promise<void> {
-  const release = async (ref: Ref): Promise<void> => {
-    const stored = state.peek(ref);
-    if (stored?.metadata.phase !== "running") return;
-    const { metadata, protoSpec } = stored;
-    const draft = { metadata: withoutManager(metadata), protoSpec, yamlSpec: "" };
-    await state.update(draft, { owner: metadata.owner });
-  };
-  for (const type of CATALOGUE.filter(({ access }) => typeof access === "object")) {
-    const marked = state.snapshot(type)
-      .filter(({ metadata }) => managerOf(metadata) === managerNameOf(name));
-    await Promise.all(marked.map(({ metadata }) => retryOnConflict(() => release(metadata))));
-  }
 }

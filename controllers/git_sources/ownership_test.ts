@@ -3,23 +3,27 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { openState, type StateCore } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { listResources, putResource } from "../../cosi/typed.ts";
+import { putResource } from "../../cosi/typed.ts";
+import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
 import { ANNOTATION_MANAGED_BY_GITOPS } from "../../resources/labels.ts";
 import { MachineClass } from "../../resources/machine/machine_class.ts";
-import { managerNameOf } from "../../resources/source/managed.ts";
+import { managerNameOf } from "../../resources/git_sources/managed.ts";
 import {
   findConflicts,
   findLostDefinitions,
   findRemoved,
+  type Managed,
   refOfManaged,
-  releaseResources,
 } from "./ownership.ts";
-import { saveResult } from "./statuses.ts";
 
 const OURS = managerNameOf("ours");
 
 function defined(id: string, file = `${id}.yaml`) {
   return { type: MachineClass.type, id, file, line: 3 };
+}
+
+function saveResult(state: StateCore, id: string, spec: { inventory: Managed[] }): Promise<void> {
+  return putResource(state, GitSourceStatus, { id, spec });
 }
 
 /** A state with machine classes, given as the value of their annotation by ID. */
@@ -61,19 +65,16 @@ Deno.test("a definition conflicts with another source's inventory, and with anot
   await saveResult(state, "ours", { inventory: [defined("own")] });
   await saveResult(state, "other", { inventory: [defined("theirs")] });
   const definitions = [...Object.keys(managers), "theirs", "new"].map((id) => defined(id));
-  deepStrictEqual(findConflicts(state, "ours", definitions), [
-    {
-      file: "tool.yaml",
-      line: 3,
-      message: 'MachineClass tool is managed by "flux", ' +
-        `as its annotation ${ANNOTATION_MANAGED_BY_GITOPS} says`,
-    },
-    {
-      file: "theirs.yaml",
-      line: 3,
-      message: 'MachineClass theirs is managed by the git source "other"',
-    },
+  deepStrictEqual([...findConflicts(state, "ours", definitions).values()], [
+    `MachineClass tool is managed by "flux", as its annotation ${ANNOTATION_MANAGED_BY_GITOPS} says`,
+    'MachineClass theirs is managed by the git source "other"',
   ]);
+  await saveResult(state, "other", { inventory: [defined("own")] });
+  deepStrictEqual(
+    ["ours", "other"].map((name) => findConflicts(state, name, [defined("own")]).size),
+    [0, 1],
+    "of two sources that list a resource, the annotation decides",
+  );
 });
 
 Deno.test("an emptied file is a mistake; a deleted file or document is a deletion", async () => {
@@ -83,20 +84,4 @@ Deno.test("an emptied file is a mistake; a deleted file or document is a deletio
   await saveResult(state, "ours", { inventory: [defined("emptied"), defined("deleted"), a, b] });
   const lost = findLostDefinitions(state, "ours", [a], new Set(["emptied.yaml", "two.yaml"]));
   deepStrictEqual(lost.map(({ file }) => file), ["emptied.yaml"]);
-});
-
-Deno.test("releaseResources() removes one source's annotation, and nothing else", async () => {
-  await using cleanup = new AsyncDisposableStack();
-  const state = await stateWith(cleanup, { a: OURS, b: managerNameOf("ours-too") });
-  await releaseResources(state, "ours");
-  deepStrictEqual(
-    listResources(state, MachineClass).map(({ metadata, spec }) => [
-      spec.matchLabels,
-      { ...metadata.annotations },
-    ]),
-    [
-      [["a"], { note: "kept" }],
-      [["b"], { note: "kept", [ANNOTATION_MANAGED_BY_GITOPS]: managerNameOf("ours-too") }],
-    ],
-  );
 });

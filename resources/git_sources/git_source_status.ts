@@ -9,7 +9,7 @@ export const GitSourceStatus = defineResource({
   type: "GitSourceStatuses.batuta.altlinux.org",
   namespace: "default",
   schema: GitSourceStatusSpecSchema,
-  writer: "server/sources/statuses.ts",
+  writer: "controller",
   permissions: OF_ACCOUNTS,
   access: "readOnly",
   display: {

@@ -71,6 +71,12 @@ export function formatStatus(info: GitSourceInfo): string {
     ...Object.entries(fields).filter(([, value]) => value !== "")
       .map(([label, value]) => `${`${label}:`.padEnd(12)}${oneLine(value)}`),
     ...section("Errors", status.errors.map(formatError)),
+    ...section(
+      "Held back",
+      status.held.map(({ name, code, confirmation }) =>
+        `${name}: ${code}${confirmation && ` (only this: --confirm ${confirmation})`}`
+      ),
+    ),
     ...section("Changes that are not applied", status.pending),
     ...section("Destructive effects", status.destructive),
     ...section(`Drift that was corrected at ${timeOf(status.driftMs)}`, status.drift),

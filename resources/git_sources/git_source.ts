@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Git sources, and the normal form of their settings. @module */
+
+import { defineResource } from "../../cosi/resource.ts";
+import { parseDuration } from "../../lang/duration.ts";
+import {
+  type GitSourceConfig,
+  GitSourceConfigSchema,
+} from "../../proto/gen/batuta/git_source_pb.ts";
+import { writable } from "../access.ts";
+import { credentialId } from "../config/credentials.ts";
+import { readBy } from "../field_policy.ts";
+import { OF_ACCOUNTS } from "../permissions.ts";
+
+/** The name of the controller, which owns the statuses. */
+export const GIT_SOURCE_CONTROLLER = "git.GitSourceStatusController";
+
+const reader = readBy(GIT_SOURCE_CONTROLLER);
+
+/** A git repository that the server applies; the ID is the source's name. */
+export const GitSource = defineResource({
+  type: "GitSources.batuta.altlinux.org",
+  namespace: "default",
+  schema: GitSourceConfigSchema,
+  writer: "clients",
+  permissions: OF_ACCOUNTS,
+  access: writable(GitSourceConfigSchema, {
+    reader,
+    fields: {
+      url: reader,
+      ref: reader,
+      path: reader,
+      account: reader,
+      interval: reader,
+      allowDestructive: reader,
+      suspended: reader,
+      username: reader,
+      passwordSecret: reader,
+      sshKeySecret: reader,
+      webhookSecret: reader,
+      ca: reader,
+      hostKeys: reader,
+      runAs: reader,
+    },
+  }),
+  display: { displayType: "GitSource", printColumns: [{ name: "URL", jsonPath: "{.url}" }] },
+});
+
+/** The fields that name secrets. */
+export const SECRET_FIELDS = ["passwordSecret", "sshKeySecret", "webhookSecret"] as const;
+
+/** The IDs of the secrets that a source names. */
+export function credentialIdsOf(spec: GitSourceConfig): string[] {
+  return SECRET_FIELDS.flatMap((field) => spec[field] ? credentialId(spec.url, spec[field]) : []);
+}
+
+/** The time between polls; `NaN` if the text is no duration. */
+export function intervalSecondsOf({ interval }: GitSourceConfig): number {
+  return parseDuration(interval.trim() || "1m") ?? NaN;
+}
+
+/** A path in the repository, without empty segments and with forward slashes. */
+export function normalPath(path: string): string {
+  return path.trim().split(/[/\\]/).filter((part) => part !== "" && part !== ".").join("/");
+}
