@@ -22,3 +22,9 @@ export function compareNames(a: string, b: string): number {
   );
   return left < right ? -1 : Number(left > right);
 }
+
+/** Drops empty messages, and those that are part of a longer message. */
+export function distinctMessages(messages: readonly (string | false | undefined)[]): string[] {
+  const all = [...new Set(messages.flatMap((message) => message || []))];
+  return all.filter((one) => !all.some((other) => other !== one && other.includes(one)));
+}

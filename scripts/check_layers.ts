@@ -117,7 +117,14 @@ const LAYERS: Readonly<Record<string, Layers>> = {
   ], [
     "program.ts",
   ]],
-  "server/view/": [["subscription.ts", "filtered_view.ts"], ["fleet/", "preview/"], [LOOSE]],
+  "server/view/": [
+    ["subscription.ts", "filtered_view.ts"],
+    ["derived_feed.ts", "preview/"],
+    ["fleet/"],
+    ["explain/"],
+    ["progress/"],
+    [LOOSE],
+  ],
   "server/services/": [["support/"], ["management/"], ["export/"], [OTHER_FOLDERS]],
   "server/machine_services/": [[OTHER_FOLDERS]],
   "server/": [
@@ -125,7 +132,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     ["seed/", "ui/"],
     ["join/"],
     ["sessions/", "api/"],
-    ["proxy/", "view/", "rollout_status/", "machine_services/"],
+    ["proxy/", "view/", "machine_services/"],
     ["changes/", "restore/", "metrics/"],
     ["staged_upgrades/", "notifications/"],
     ["services/", "migrations/"],

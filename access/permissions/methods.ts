@@ -30,7 +30,6 @@ const SERVICES: Readonly<
   "batuta.KubernetesTokenService": "None",
   "batuta.MachineOperationService": "None",
   "batuta.NotificationService": "Admin",
-  "batuta.RolloutStatusService": "None",
   "batuta.SecretService": "None",
   "batuta.StagedUpgradeService": "None",
   "batuta.TrialService": "None",

@@ -3,10 +3,10 @@
 /** Watches several resource types at once, for commands that show live progress. @module */
 
 import { systemClock } from "../../base/clock.ts";
-import { codeOf } from "../../base/errors.ts";
+import { CodedError, codeOf } from "../../base/errors.ts";
 import { backoffMs } from "../../base/retry.ts";
-import type { LiveView, Resource, ResourceType } from "../../cosi/resource.ts";
-import type { Selection, State } from "../../cosi/state/state.ts";
+import type { LiveView, Ref, Resource, ResourceType } from "../../cosi/resource.ts";
+import type { Selection, State, StateEvent } from "../../cosi/state/state.ts";
 import { decoded } from "../../cosi/typed.ts";
 
 const BACKOFF = { initialMs: 100, maximumMs: 2_000 };
@@ -38,57 +38,85 @@ export function acrossRestarts(state: State, untilMs: number, signal?: AbortSign
   };
 }
 
-/**
- * Calls back once all types are read, and after each change, until the signal aborts. A watch that
- * ends, as some do when the server restarts, is opened again.
- */
+/** Runs a watch again whenever it ends, as it does when the server restarts. */
+export async function keepOpen(
+  signal: AbortSignal,
+  mayWait: () => boolean,
+  watch: () => Promise<void>,
+): Promise<void> {
+  for (let attempt = 1; !signal.aborted; attempt++) {
+    await watch().catch((error) => {
+      const isRetried = isServerAway(error) && (mayWait() || attempt < FIRST_READ_ATTEMPTS);
+      if (!signal.aborted && !isRetried) throw error;
+    });
+    await systemClock.sleep(backoffMs(attempt, BACKOFF), signal);
+  }
+}
+
+type Types = readonly (readonly [ResourceType, Selection?])[];
+
+/** Calls back once all types are read, and after each change, until the signal aborts. */
 export async function followTypes(
   state: State,
-  types: readonly (readonly [ResourceType, Selection?])[],
+  types: Types,
   changed: (view: LiveView) => void,
   signal: AbortSignal,
 ): Promise<void> {
   const all = new Map<ResourceType, ReadonlyMap<string, Resource<ResourceType>>>();
   // The cast is safe: each map holds only resources of the type that is its key.
   const view = ((type: ResourceType) => all.get(type) ?? new Map()) as LiveView;
-  await Promise.all(types.map(async ([type, selection]) => {
-    for (let attempt = 1; !signal.aborted; attempt++) {
-      const batches = await state.watchKind(type, { ...selection, bootstrapContents: true, signal })
-        .catch((error) => {
-          const mayWait = all.has(type) || attempt < FIRST_READ_ATTEMPTS;
-          if (mayWait && (signal.aborted || isServerAway(error))) return [];
-          throw error;
+  await Promise.all(
+    types.map(([type, selection]) =>
+      keepOpen(signal, () => all.has(type), async () => {
+        const batches = await state.watchKind(type, {
+          ...selection,
+          bootstrapContents: true,
+          signal,
         });
-      const resources = new Map<string, Resource<ResourceType>>();
-      for await (const events of batches) {
-        for (const { type: event, resource } of events) {
-          if (event === "bootstrapped") all.set(type, resources);
-          else if (event === "destroyed") resources.delete(resource.metadata.id);
-          else if (event === "created" || event === "updated") {
-            resources.set(resource.metadata.id, decoded(type, resource));
+        const resources = new Map<string, Resource<ResourceType>>();
+        for await (const events of batches) {
+          for (const { type: event, resource } of events) {
+            if (event === "bootstrapped") all.set(type, resources);
+            else if (event === "destroyed") resources.delete(resource.metadata.id);
+            else if (event === "created" || event === "updated") {
+              resources.set(resource.metadata.id, decoded(type, resource));
+            }
           }
+          if (all.size === types.length) changed(view);
         }
-        if (all.size === types.length) changed(view);
-      }
-      await systemClock.sleep(backoffMs(attempt, BACKOFF), signal);
-    }
-  }));
+      })
+    ),
+  );
 }
 
 /** One cluster change causes many events, so they are batched into frames. */
 const FRAME_MS = 100;
 
-/** Yields the current resources of the given types ten times per second. */
-export async function* liveFrames(
-  state: State,
-  types: readonly (readonly [ResourceType, Selection?])[],
-): AsyncGenerator<{ view: LiveView; isChanged: boolean }> {
+/** The latest value of a watch, ten times per second, so that a loop can also check its deadline. */
+export type Frames<T> = AsyncGenerator<{ view: T; isChanged: boolean }>;
+
+/** Follows the resources of the given types. */
+export function liveFrames(state: State, types: Types): Frames<LiveView> {
+  return framesOf((changed, signal) => followTypes(state, types, changed, signal));
+}
+
+/** Returns the first value that passes the test. */
+export async function firstFrame<T>(frames: Frames<T>, test = (_: T) => true): Promise<T> {
+  for await (const { view } of frames) if (test(view)) return view;
+  throw new TypeError("The frames of a watch have ended without an error");
+}
+
+/** Turns a watch with a callback into frames. */
+export async function* framesOf<T>(
+  follow: (changed: (view: T) => void, signal: AbortSignal) => Promise<void>,
+): Frames<T> {
   const stop = new AbortController();
-  const first = Promise.withResolvers<LiveView>();
+  const first = Promise.withResolvers<T>();
   let changes = 0;
-  followTypes(state, types, (view) => {
+  let latest: T | undefined;
+  follow((view) => {
     changes++;
-    first.resolve(view);
+    first.resolve(latest = view);
   }, stop.signal).catch((error) => {
     first.reject(error);
     stop.abort(error);
@@ -99,9 +127,48 @@ export async function* liveFrames(
       stop.signal.throwIfAborted();
       const isChanged = shown !== changes;
       shown = changes;
-      yield { view, isChanged };
+      yield { view: latest ?? view, isChanged };
     }
   } finally {
     stop.abort();
+  }
+}
+
+const CHECK_MS = 250;
+
+/**
+ * Repeats a check until it passes; `false` if the time is over first. The check's state watches
+ * each resource that it gets, so a repetition makes no call.
+ */
+export async function waitFor(
+  state: State,
+  untilMs: number,
+  check: (watched: State) => Promise<boolean>,
+): Promise<boolean> {
+  const watches = new Map<string, Frames<StateEvent>>();
+  const watch = (ref: Ref): Frames<StateEvent> =>
+    framesOf((changed, signal) =>
+      keepOpen(signal, () => Date.now() < untilMs, async () => {
+        for await (const events of await state.watch(ref, { signal })) {
+          events.filter(({ type }) => type !== "errored" && type !== "noop").forEach(changed);
+        }
+      })
+    );
+  const get: State["get"] = async (ref) => {
+    const key = `${ref.type} "${ref.id}"`;
+    const frames = watches.get(key) ?? watch(ref);
+    watches.set(key, frames);
+    const { type, resource }: StateEvent = (await frames.next()).value.view;
+    if (type === "destroyed") throw new CodedError("notFound", `${key} does not exist`);
+    return resource;
+  };
+  try {
+    while (!await check({ ...state, get })) {
+      if (Date.now() >= untilMs) return false;
+      await systemClock.sleep(CHECK_MS);
+    }
+    return true;
+  } finally {
+    for (const frames of watches.values()) await frames.return(undefined);
   }
 }

@@ -33,7 +33,7 @@ import {
   LABEL_WORKER_ROLE,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { canInstall, releaseOf } from "../../resources/machine/can_install.ts";
+import { whyCannotInstall } from "../../resources/machine/can_install.ts";
 import { MachineClass } from "../../resources/machine/machine_class.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import {
@@ -150,21 +150,24 @@ export async function listMisfits(
 }
 
 /**
- * Why a machine of the class is unavailable, worded to follow a count; absent if it is available.
+ * Why a machine cannot join a cluster now, worded to follow a count; absent if it can. This is the
+ * only definition of a free machine: clients get its answer from the view service.
  */
 export async function whyNotFree(
-  { metadata: { id, labels }, spec }: Resource<typeof MachineStatus>,
-  { set, version }: Demand,
+  status: Resource<typeof MachineStatus>,
+  { set, version }: Partial<Demand>,
   reader: CandidateReader,
 ): Promise<string | undefined> {
+  const { metadata: { id, labels }, spec } = status;
   // The status of a machine does not show a very recent allocation yet.
   const node = (await reader.find(MachineSetNode, id))?.metadata;
+  if (set === undefined && (node !== undefined || spec.cluster !== "")) return "in a cluster";
   if (node?.phase === "tearingDown") return "still leaving a set";
   if (node !== undefined) {
     return node.labels[LABEL_MACHINE_SET] === set ? "in this set" : "in another set";
   }
-  const madeFor = labels[LABEL_MACHINE_REQUEST_SET] ?? set;
-  if (madeFor !== set && await reader.find(MachineSet, madeFor) !== undefined) {
+  const madeFor = labels[LABEL_MACHINE_REQUEST_SET];
+  if (madeFor && madeFor !== set && await reader.find(MachineSet, madeFor) !== undefined) {
     return "made for another set";
   }
   // Its provider powers it on and boots it with the cluster's Talos version.
@@ -176,12 +179,10 @@ export async function whyNotFree(
     return "being installed or upgraded";
   }
   if (!spec.connected) return "not connected";
-  if (!spec.maintenance) return "not in maintenance";
+  if (!spec.maintenance) return "not in maintenance mode";
   if (!(LABEL_READY_TO_USE in labels)) return "not ready to use";
-  if (!canInstall(spec.talosVersion, version)) {
-    return `with Talos ${releaseOf(spec.talosVersion)} that cannot install ${releaseOf(version)}`;
-  }
-  return await isBeingDeprovisioned(id, reader) ? "being deprovisioned" : undefined;
+  if (await isBeingDeprovisioned(id, reader)) return "being deprovisioned";
+  return version === undefined ? undefined : whyCannotInstall(status, version);
 }
 
 /** Whether the machine's MachineRequest is being deleted, so that its provider will destroy it. */

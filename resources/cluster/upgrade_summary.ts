@@ -1,24 +1,14 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/**
- * Describes the plan and the progress of a cluster upgrade as text for the CLI and the web UI.
- *
- * @module
- */
+/** Describes the plan of a cluster upgrade as text for the CLI and the web UI. @module */
 
 import type { LiveView, Resource } from "../../cosi/resource.ts";
 import { isLowerVersion } from "../../lang/version.ts";
-import {
-  type ClusterSpec,
-  KubernetesUpgradeStatusSpec_Phase as KubernetesPhase,
-  TalosUpgradeStatusSpec_Phase as TalosPhase,
-} from "../../proto/gen/omni/specs_pb.ts";
-import type { Cluster } from "./cluster.ts";
+import type { ClusterSpec } from "../../proto/gen/omni/specs_pb.ts";
 import { ClusterMachineStatus } from "./cluster_machine_status.ts";
 import { MachineSet } from "./machine_set.ts";
 import { MachineSetNode } from "./machine_set_node.ts";
 import { KubernetesUpgradeStatus } from "../kubernetes/kubernetes_upgrade_status.ts";
-import { manifestStepOf } from "../kubernetes/manifest_step.ts";
 import {
   ANNOTATION_MACHINE_LOCKED,
   LABEL_CONNECTED,
@@ -28,8 +18,6 @@ import {
 } from "../labels.ts";
 import { isPending, MachineUpgrade } from "../machine/machine_upgrade.ts";
 import { etcdDowngradeFor } from "../talos/compatibility.ts";
-import { isTalosUpgrading, TalosUpgradeStatus } from "../talos/talos_upgrade_status.ts";
-import { oneLine } from "../../base/words.ts";
 
 /** The node name of a cluster machine, or its UUID if the name is unknown. */
 export function nameOf(view: LiveView, id: string): string {
@@ -118,52 +106,4 @@ function treatmentOf(
       ? [isControlPlane ? "restart static pods and kubelet" : "restart kubelet"]
       : [],
   ].join(", then ");
-}
-
-/** The progress of a cluster's upgrade. */
-interface UpgradeProgress {
-  readonly text: string;
-  readonly error: string;
-  /** Whether the server has nothing left to do by itself. */
-  readonly isDone: boolean;
-  /** Whether the bootstrap manifests need no step either. */
-  readonly isComplete: boolean;
-}
-
-/** The current step of the upgrade, with node names instead of UUIDs. */
-export function progressOf(
-  view: LiveView,
-  cluster: Resource<typeof Cluster>,
-): UpgradeProgress {
-  const { metadata: { id }, spec: { talosVersion, kubernetesVersion } } = cluster;
-  const line = (...parts: (string | undefined)[]): string =>
-    oneLine(withNames(view, parts.filter(Boolean).join("; ")));
-  const talos = view(TalosUpgradeStatus).get(id);
-  if (talos !== undefined && isTalosUpgrading(cluster, talos)) {
-    const { status, step, error, phase } = talos.spec;
-    return {
-      text: `Talos: ${line(status, step) || "starting"}`,
-      error: phase === TalosPhase.Failed ? line(error) : "",
-      isDone: false,
-      isComplete: false,
-    };
-  }
-  const kubernetes = view(KubernetesUpgradeStatus).get(id)?.spec;
-  const manifestStep = manifestStepOf(view(KubernetesUpgradeStatus).get(id));
-  if (
-    kubernetes !== undefined &&
-    (kubernetes.phase !== KubernetesPhase.Done || manifestStep === "checking" ||
-      kubernetes.lastUpgradeVersion !== kubernetesVersion)
-  ) {
-    const { status, step, error, phase } = kubernetes;
-    return {
-      text: `Kubernetes: ${line(step, status) || "starting"}`,
-      error: phase === KubernetesPhase.Failed ? line(error) : "",
-      isDone: false,
-      isComplete: false,
-    };
-  }
-  const done = `cluster "${id}" is at Talos ${talosVersion} and Kubernetes ${kubernetesVersion}`;
-  const text = line(done, talos?.spec.status, kubernetes?.status);
-  return { text, error: "", isDone: true, isComplete: manifestStep === "none" };
 }

@@ -2,7 +2,10 @@
 
 /** Decides which Talos versions a machine in maintenance mode can install. @module */
 
+import type { Resource } from "../../cosi/resource.ts";
 import { parseVersion } from "../../lang/version.ts";
+import { LABEL_STATIC_MACHINE } from "../labels.ts";
+import type { MachineStatus } from "./machine_status.ts";
 
 /** The major and minor number of a version, such as `1.13`. */
 export function releaseOf(version: string): string {
@@ -16,4 +19,13 @@ export function canInstall(running: string, wanted: string): boolean {
   // From Talos 1.13 the server chooses the version to install. Older ones install their own
   // version.
   return own.minor === other.minor || own.minor >= 13 && own.minor < other.minor;
+}
+
+/** Why a machine cannot install a version, worded to follow a count. A static provider boots any. */
+export function whyCannotInstall(
+  { metadata, spec }: Resource<typeof MachineStatus>,
+  wanted: string,
+): string | undefined {
+  if (LABEL_STATIC_MACHINE in metadata.labels || canInstall(spec.talosVersion, wanted)) return;
+  return `with Talos ${releaseOf(spec.talosVersion)} that cannot install ${releaseOf(wanted)}`;
 }

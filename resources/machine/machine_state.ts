@@ -4,7 +4,7 @@
 
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { parseSeverity, type Reason, SEVERITIES } from "../../base/reason.ts";
-import { wordsOf } from "../../base/words.ts";
+import { distinctMessages, wordsOf } from "../../base/words.ts";
 import { EngineReason } from "../../cosi/reasons.ts";
 import { type Resource, writtenMs } from "../../cosi/resource.ts";
 import type { ControllerWaitSpec } from "../../proto/gen/batuta/engine_pb.ts";
@@ -107,6 +107,14 @@ export function stageOf({ status, member, upgrade }: StageFacts): string {
 /** Whether a cluster machine is connected, running and ready. */
 export function isReady({ metadata, spec }: Member): boolean {
   return LABEL_CONNECTED in metadata.labels && spec.stage === Stage.RUNNING && spec.ready;
+}
+
+/** The errors in the machine's status. */
+export function reasonsOfMember({ metadata, spec }: Member): string[] {
+  return distinctMessages([
+    spec.lastConfigError,
+    metadata.annotations[ANNOTATION_NOT_READY_REASON],
+  ]);
 }
 
 /** Derives the state of a machine. */

@@ -41,7 +41,6 @@ import { joinTokenHandlers } from "../services/management/join_tokens.ts";
 import { mediaHandlers } from "../services/management/media.ts";
 import { supportBundleHandlers } from "../services/management/support_bundle.ts";
 import { validationHandlers } from "../services/management/validation.ts";
-import { createRolloutStatusService } from "../rollout_status/service.ts";
 import { createSecretService } from "../services/secrets/service.ts";
 import type { ServerMaterial } from "../seed/seed.ts";
 import { acmeFilesOf } from "./acme.ts";
@@ -182,10 +181,14 @@ export async function serveApi(
       talos.operations,
       await startStagedUpgrades(context, { ...common, policy: reading.policy }, planes, sessions),
       kubernetes.service,
-      ...viewServices(context, { ...checks, ...reading, logs, talos: machines }, sessions, planes),
+      ...viewServices(
+        context,
+        { ...checks, ...reading, logs, runtime, talos: machines },
+        sessions,
+        planes,
+      ),
       createChangeSetService(changeSets),
       createSecretService({ ...common, changeSets, book }),
-      createRolloutStatusService({ ...common, runtime }),
       ...standaloneServices(context, apiPort, state),
       createDryRunService({ ...checks, clock: systemClock }),
       ...createManagementServices({

@@ -11,7 +11,7 @@ import type { Caller } from "../../rpc/grpc/caller.ts";
 import type { Authorizer } from "../api/authorizer.ts";
 
 /** Caches the caller's permissions, so create a new view for each response. */
-export interface FilteredView {
+export interface FilteredView extends StateView {
   has(metadata: Metadata): boolean;
   /** Returns the resource, or why a Get by this caller would not return it. */
   look(ref: Ref): RawResource | "missing" | "hidden";
@@ -28,7 +28,7 @@ export function readRef({ namespace, type, id }: Ref): Ref {
 
 /** Creates a view that checks the caller's permissions once per kind. */
 export function createFilteredView(
-  authorizer: Authorizer,
+  authorizer: Pick<Authorizer, "readableScope">,
   state: StateView,
   caller: Caller,
 ): FilteredView {
@@ -43,13 +43,16 @@ export function createFilteredView(
     const share = shareOf(metadata);
     return share === "all" || share !== "nothing" && share.has(metadata);
   };
+  const look: FilteredView["look"] = (ref) => {
+    const share = shareOf(ref);
+    if (share === "nothing" || share !== "all" && !share.mayName(ref.id)) return "hidden";
+    const stored = state.peek(ref);
+    return stored === undefined ? "missing" : has(stored.metadata) ? stored : "hidden";
+  };
   return {
     has,
-    look(ref) {
-      const share = shareOf(ref);
-      if (share === "nothing" || share !== "all" && !share.mayName(ref.id)) return "hidden";
-      const stored = state.peek(ref);
-      return stored === undefined ? "missing" : has(stored.metadata) ? stored : "hidden";
-    },
+    look,
+    peek: (ref) => typeof look(ref) === "string" ? undefined : state.peek(ref),
+    snapshot: (...query) => state.snapshot(...query).filter(({ metadata }) => has(metadata)),
   };
 }

@@ -1,26 +1,32 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The gRPC service behind the web UI: one session for each browser tab, its subscriptions, and the
- * search.
+ * The gRPC service that answers the web UI and `ctl`: subscriptions, either alone or in the session
+ * of a browser tab, and the search.
  *
  * @module
  */
 
 import { CodedError } from "../../base/errors.ts";
-import { type SubscribeRequest, ViewService } from "../../proto/gen/batuta/view_pb.ts";
+import {
+  type SubscribeRequest,
+  SubscribeRequestSchema,
+  ViewService,
+} from "../../proto/gen/batuta/view_pb.ts";
 import type { Caller } from "../../rpc/grpc/caller.ts";
 import {
   type CallContext,
+  decodeRequest,
   implementService,
   type MessageSink,
   rawService,
   type Service,
 } from "../../rpc/grpc/service.ts";
-import { explanationFeed } from "./explanation_feed.ts";
+import { explanationFeed } from "./explain/feed.ts";
 import { fleetFeed } from "./fleet/feed.ts";
 import type { Fleet } from "./fleet/table.ts";
 import { logFeed, type LogSource } from "./log_feed.ts";
+import { progressFeed, type ProgressSource } from "./progress/feed.ts";
 import type { Feed, Subscription } from "./subscription.ts";
 import { resourceFeed, type ResourceSource } from "./resource_feed.ts";
 import { search } from "./search.ts";
@@ -28,11 +34,13 @@ import { Session, type SessionOptions } from "./session.ts";
 import { usageFeed, type UsageSource } from "./usage_feed.ts";
 import { createFilteredView } from "./filtered_view.ts";
 
-export interface ViewOptions extends SessionOptions, ResourceSource, LogSource, UsageSource {
+export interface ViewOptions
+  extends SessionOptions, ResourceSource, LogSource, UsageSource, ProgressSource {
   readonly fleet: Fleet;
 }
 
 const MAX_SESSIONS = 16;
+const MAX_WATCHES = 256;
 /** The approximate size of a reference in memory, excluding its strings. */
 const REF_BYTES = 32;
 
@@ -73,7 +81,7 @@ export function createViewService(options: ViewOptions): Service {
     subscribe: ({ session, key, what }, call) => {
       getSession(session, call).subscribe(
         key,
-        (subscription) => feedOf(options, fleet, what, subscription),
+        (subscription) => feedOf(options, what, subscription),
         weightOf(what),
       );
       return {};
@@ -85,10 +93,30 @@ export function createViewService(options: ViewOptions): Service {
     search: (request, call) =>
       search(state, fleet, createFilteredView(authorizer, state, call), request),
   });
-  const stream = rawService(name, { Follow: { serverSink: follow } });
-  return {
-    name,
-    methods: [...methods.filter((each) => each.name !== "Follow"), ...stream.methods],
+  const watch = createWatchHandler(options);
+  const streams = rawService(name, {
+    Follow: { serverSink: follow },
+    Watch: { serverSink: watch },
+  });
+  return { name, methods: [...methods.filter(({ type }) => type === "unary"), ...streams.methods] };
+}
+
+function createWatchHandler(options: ViewOptions) {
+  const open = new Map<string, number>();
+  return async (request: Uint8Array, call: CallContext, sink: MessageSink): Promise<void> => {
+    const { key, what } = decodeRequest(SubscribeRequestSchema, request);
+    const [{ identity }, weight] = [options.authorizer.principalOf(call), weightOf(what)];
+    const taken = (): number => open.get(identity) ?? 0;
+    if (taken() + weight > MAX_WATCHES) {
+      throw new CodedError(
+        "resourceExhausted",
+        `Cannot watch: "${identity}" has reached the limit of ${MAX_WATCHES} open calls; end some commands that wait`,
+      );
+    }
+    const session = new Session(options, call, sink, true);
+    session.subscribe(key, (subscription) => feedOf(options, what, subscription), weight);
+    open.set(identity, taken() + weight);
+    await session.run().finally(() => open.set(identity, taken() - weight));
   };
 }
 
@@ -107,17 +135,18 @@ function weightOf(what: SubscribeRequest["what"]): number {
 
 function feedOf(
   options: ViewOptions,
-  fleet: Fleet,
   what: SubscribeRequest["what"],
   subscription: Subscription,
 ): Feed {
   switch (what.case) {
     case "fleet":
-      return fleetFeed(options.authorizer, fleet, what.value, subscription);
+      return fleetFeed(options.authorizer, options.fleet, what.value, subscription);
     case "resources":
       return resourceFeed(options, what.value, subscription);
     case "explain":
       return explanationFeed(options, what.value, subscription);
+    case "progress":
+      return progressFeed(options, what.value, subscription);
     case "machineLog":
       return logFeed(options, what.value, subscription);
     case "usage":
@@ -125,7 +154,7 @@ function feedOf(
     default:
       throw new CodedError(
         "invalidArgument",
-        "Cannot subscribe: the request must set one of the fields fleet, resources, explain, machine_log or usage",
+        "Cannot subscribe: the request must set one of the fields fleet, resources, explain, progress, machine_log or usage",
       );
   }
 }

@@ -38,11 +38,14 @@ export class Session {
   readonly call: CallContext;
   readonly #options: SessionOptions;
   readonly #sink: MessageSink;
+  readonly #isSingle: boolean;
   readonly #subscriptions = new Map<number, { held: AbortController; weight: number }>();
   /** The senders that wait for the browser to read; absent while there is no backpressure. */
   #line: Set<() => void> | undefined;
 
-  constructor(options: SessionOptions, call: CallContext, sink: MessageSink) {
+  /** @param isSingle The stream has one subscription, and ends with its failure. */
+  constructor(options: SessionOptions, call: CallContext, sink: MessageSink, isSingle = false) {
+    this.#isSingle = isSingle;
     this.#options = options;
     this.call = call;
     this.#sink = sink;
@@ -51,7 +54,7 @@ export class Session {
   /** Sends heartbeats until the browser disconnects or the server stops. */
   async run(): Promise<void> {
     const signal = AbortSignal.any([this.call.signal, this.#options.signal]);
-    this.#write(encodeMessage(UpdateSchema, { session: this.id }));
+    if (!this.#isSingle) this.#write(encodeMessage(UpdateSchema, { session: this.id }));
     for (;;) {
       await this.#options.clock.sleep(HEARTBEAT_MS, signal);
       if (signal.aborted) break;
@@ -87,9 +90,12 @@ export class Session {
     const fail = (error: unknown): void => {
       if (signal.aborted) return;
       running.abort();
+      const failure = this.#failureOf(error);
+      if (this.#isSingle) return this.call.fail(failure);
+      const value = { code: statusOfErrorCode(failure.code), message: failure.message };
       // The subscription counts until its failure is sent, so a browser that does not read cannot
       // accumulate failures.
-      this.#send(key, this.#failureOf(error), held.signal)
+      this.#send(key, { case: "failure", value }, held.signal)
         .then(() => held.signal.aborted || this.unsubscribe(key), () => {});
     };
     const caller = authorizer.branch(this.call, {
@@ -119,14 +125,13 @@ export class Session {
     this.#subscriptions.delete(key);
   }
 
-  #failureOf(error: unknown): Content {
-    const isCoded = error instanceof CodedError;
-    if (!isCoded) this.#options.log.error("subscription failed", { error });
-    const { code, message } = isCoded ? error : new CodedError(
+  #failureOf(error: unknown): CodedError {
+    if (error instanceof CodedError) return error;
+    this.#options.log.error("subscription failed", { error });
+    return new CodedError(
       "internal",
       "The live-update subscription failed with an internal error; see the server's log",
     );
-    return { case: "failure", value: { code: statusOfErrorCode(code), message } };
   }
 
   async #send(key: number, content: Content | Uint8Array, signal: AbortSignal): Promise<void> {

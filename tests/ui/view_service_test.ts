@@ -1,16 +1,30 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import type { Signer } from "../../access/signature/signer.ts";
 import { codeOf } from "../../base/errors.ts";
-import { explain } from "../../cli/ctl/explain/reasons.ts";
+import { progressFrames } from "../../cli/ctl/answers.ts";
+import { explain } from "../../cli/ctl/explain/explain.ts";
+import { firstFrame, waitFor } from "../../cli/ctl/live_view.ts";
 import { refOf } from "../../cosi/resource.ts";
+import type { State } from "../../cosi/state/state.ts";
 import { poll } from "../../cosi/testing_until.ts";
-import { peekResource, putResource, removeResource, replaceResource } from "../../cosi/typed.ts";
+import {
+  findResource,
+  peekResource,
+  putResource,
+  removeResource,
+  replaceResource,
+} from "../../cosi/typed.ts";
+import {
+  type ClusterProgress,
+  RolloutBlocker_Kind as Blocker,
+} from "../../proto/gen/batuta/progress_pb.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
-import { renderExplanation } from "../../resources/explain/render.ts";
+import { KubernetesManifestGroup } from "../../resources/kubernetes/kubernetes_manifest_group.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
@@ -22,6 +36,13 @@ import { openTab } from "./view_client.ts";
 
 const FLEET = { case: "fleet", value: {} } as const;
 const COUNT = 600;
+
+/** A new connection that counts its calls, each of which is signed. */
+function countCalls(server: Secured, signer: Pick<Signer, "sign">) {
+  let calls = 0;
+  const sign: Signer["sign"] = (...args) => (calls++, signer.sign(...args));
+  return { connection: server.connect({ sign }), calls: () => calls };
+}
 
 const STEPS: Record<string, (server: Secured, fleet: LargeFleet) => Promise<void>> = {
   async "fleet rows are complete, sorted by severity, and updated live"(server, fleet) {
@@ -152,17 +173,55 @@ const STEPS: Record<string, (server: Secured, fleet: LargeFleet) => Promise<void
     const timeless = (text = "") => text.replace(/for \d+\w/g, "");
     strictEqual(
       timeless(cluster.explanation?.text),
-      timeless(
-        renderExplanation(await explain(reader.state, ref, Date.now()), {
-          nowMs: Date.now(),
-          isVerbose: true,
-        }),
-      ),
+      timeless(await explain(reader, "cluster", ref.id, { verbose: true })),
     );
+    for (
+      const [type, name = ""] of [["cluster", ref.id], ["machine", diskless[0]?.name]] as const
+    ) {
+      const { calls, connection } = countCalls(server, reader);
+      match(await explain(connection, type, name, {}), /^Action required: .*no disk/m);
+      ok(calls() > 0 && calls() <= 5, `${calls()} calls`);
+    }
     for (const { metadata } of server.state.snapshot(ControllerWait)) {
       await server.state.destroy(metadata, metadata);
     }
     await poll(() => deepStrictEqual(cluster.explanation?.obstacles, []));
+  },
+
+  async "progress is pushed, and names a manifest group only to its readers"(
+    server,
+    { clusters: [own = ""] },
+  ) {
+    const { calls, connection } = countCalls(server, await server.as("admin", "Admin"));
+    const manifests = ({ blockers }: ClusterProgress) =>
+      blockers.filter(({ kind }) => kind === Blocker.MANIFESTS).map(({ id }) => id);
+    const frames = progressFrames(connection, own);
+    deepStrictEqual(manifests((await frames.next()).value.view), []);
+    const group = { id: "private", labels: { [LABEL_CLUSTER]: own }, spec: { mode: 1 } };
+    await putResource(server.state, KubernetesManifestGroup, group);
+    deepStrictEqual(manifests(await firstFrame(frames, (one) => manifests(one).length > 0)), [
+      "private",
+    ]);
+    strictEqual(calls(), 2);
+    const masked = await firstFrame(progressFrames(await server.as("reader", "Reader"), own));
+    deepStrictEqual([manifests(masked), JSON.stringify(masked).includes("private")], [[""], false]);
+  },
+
+  async "a command that waits for a resource makes one call"(server) {
+    const { calls, connection } = countCalls(server, await server.as("admin", "Admin"));
+    const exists = async (state: State) => !!await findResource(state, ConfigPatch, "awaited");
+    let checks = 0;
+    ok(
+      await waitFor(connection.state, Infinity, async (state) => {
+        if (++checks === 3) {
+          await putResource(server.state, ConfigPatch, { id: "awaited", spec: {} });
+        }
+        return await exists(state);
+      }),
+    );
+    deepStrictEqual([checks >= 3, calls()], [true, 1]);
+    await removeResource(server.state, ConfigPatch, "awaited");
+    strictEqual(await waitFor(connection.state, 0, exists), false);
   },
 
   async "search finds by name, address, serial number and label"(server) {
@@ -194,6 +253,12 @@ const STEPS: Record<string, (server: Secured, fleet: LargeFleet) => Promise<void
     await rejects(tab.subscribe({ case: "machineLog", value: { machine: foreign } }), {
       code: "permissionDenied",
     });
+    for (const name of [other, "none"]) {
+      await rejects(explain(tenant, "cluster", name, {}), { code: "permissionDenied" });
+      await rejects(tab.subscribe({ case: "progress", value: name }), { code: "permissionDenied" });
+    }
+    const frames = progressFrames(tenant, own);
+    match((await frames.next()).value.view.tree.text, /healthy/);
     const usageOf = (kind: "cluster" | "machine", value: string) =>
       tab.subscribe({ case: "usage", value: { of: { case: kind, value } } });
     await rejects(usageOf("machine", foreign), { code: "permissionDenied" });
@@ -213,6 +278,7 @@ const STEPS: Record<string, (server: Secured, fleet: LargeFleet) => Promise<void
     await poll(() => strictEqual(usage.failure?.code, Code.PermissionDenied));
     await grant(server.state);
     strictEqual(codeOf(await tab.ended), "aborted");
+    await rejects(firstFrame(frames, () => false), { code: "permissionDenied" });
   },
 
   async "large queries are refused, or count as several subscriptions"(server, fleet) {

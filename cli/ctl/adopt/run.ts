@@ -96,7 +96,7 @@ async function adopt({ start, print, found, target }: Run, options: AdoptOptions
     );
   }
   if (options.wait) {
-    await followProgress(server.state, name, { state: "ready" }, server.untilMs - Date.now());
+    await followProgress(server, name, { state: "ready" }, server.untilMs - Date.now());
   }
   print(`cluster ${name} is adopted; to see it, run "${sh`batuta ctl cluster status ${name}`}"\n`);
 }

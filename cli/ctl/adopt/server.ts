@@ -2,7 +2,6 @@
 
 /** The connection, the output and the deadline that all steps of an adoption share. @module */
 
-import { systemClock } from "../../../base/clock.ts";
 import { CodedError, formatError } from "../../../base/errors.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import type { State } from "../../../cosi/state/state.ts";
@@ -13,7 +12,7 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import type { Channel } from "../../../rpc/channel.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
 import type { ReadNode } from "./nodes.ts";
-import { isServerAway } from "../live_view.ts";
+import { isServerAway, waitFor } from "../live_view.ts";
 
 /** The server that adopts a cluster. */
 export interface AdoptingServer {
@@ -25,8 +24,6 @@ export interface AdoptingServer {
   readonly untilMs: number;
 }
 
-const POLL_MS = 250;
-
 /** Normal progress has short waits, so a wait is shown only after it has lasted this long. */
 const SHOW_WAIT_AFTER_MS = 20_000;
 
@@ -36,29 +33,30 @@ const SHOW_WAIT_AFTER_MS = 20_000;
  * @throws CodedError `deadlineExceeded` with the last reason.
  */
 export async function waitUntil(
-  { say, untilMs }: AdoptingServer,
-  whyWait: () => Promise<string | undefined>,
+  { state, say, untilMs }: AdoptingServer,
+  whyWait: (watched: State) => Promise<string | undefined>,
 ): Promise<void> {
   let [shown, showAtMs] = ["", Date.now() + SHOW_WAIT_AFTER_MS];
-  const check = () =>
-    whyWait().catch((error) => {
+  let reason: string | undefined;
+  const isDone = await waitFor(state, untilMs, async (watched) => {
+    reason = await whyWait(watched).catch((error) => {
       if (isServerAway(error)) return formatError(error);
       throw error;
     });
-  for (let reason; (reason = await check()) !== undefined; await systemClock.sleep(POLL_MS)) {
-    if (Date.now() >= untilMs) throw new CodedError("deadlineExceeded", `Timed out: ${reason}`);
-    if (Date.now() < showAtMs || reason === shown) continue;
-    say(`waiting: ${reason}`);
-    [shown, showAtMs] = [reason, Date.now() + SHOW_WAIT_AFTER_MS];
-  }
+    if (reason !== undefined && reason !== shown && Date.now() >= showAtMs) {
+      say(`waiting: ${reason}`);
+      [shown, showAtMs] = [reason, Date.now() + SHOW_WAIT_AFTER_MS];
+    }
+    return reason === undefined;
+  });
+  if (!isDone) throw new CodedError("deadlineExceeded", `Timed out: ${reason}`);
 }
 
 /** Waits until the server has removed a cluster that is being torn down. */
 export async function waitForRemoval(server: AdoptingServer, id: string): Promise<void> {
   await waitUntil(
     server,
-    async () =>
-      await findResource(server.state, Cluster, id) && "the server is removing the cluster",
+    async (state) => await findResource(state, Cluster, id) && "the server is removing the cluster",
   );
 }
 

@@ -9,6 +9,7 @@
 
 import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
 import { SERVER_TUNNEL_ADDRESS } from "../../../base/tunnel.ts";
+import type { State } from "../../../cosi/state/state.ts";
 import { findResource, replaceResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { REMOVED_BY_UNLOCK } from "../../../resources/cluster/adoption.ts";
@@ -45,8 +46,8 @@ function groupsOf(adoption: Adoption): Node[][] {
 }
 
 async function checkBalancer(server: AdoptingServer, { name, endpoint }: Adoption): Promise<void> {
-  await waitUntil(server, async () => {
-    const balancer = await findResource(server.state, LoadBalancerConfig, name);
+  await waitUntil(server, async (state) => {
+    const balancer = await findResource(state, LoadBalancerConfig, name);
     if (balancer === undefined) return "the cluster has no load balancer yet";
     if (balancer.spec.siderolinkEndpoint === endpoint) return undefined;
     throw new CodedError(
@@ -57,7 +58,7 @@ async function checkBalancer(server: AdoptingServer, { name, endpoint }: Adoptio
   });
 }
 
-async function whyNotConnected({ state }: AdoptingServer, { id, name }: Node) {
+async function whyNotConnected(state: State, { id, name }: Node) {
   if ((await findResource(state, Machine, id))?.spec.connected) return undefined;
   const refusal = await findResource(state, JoinRefusal, id);
   if (refusal !== undefined) return `the server refuses ${name}: ${refusal.spec.reason}`;
@@ -67,8 +68,8 @@ async function whyNotConnected({ state }: AdoptingServer, { id, name }: Node) {
 
 /** The server refuses an unlock while it compares a newer configuration, so this retries. */
 function unlock(server: AdoptingServer, name: string): Promise<void> {
-  return waitUntil(server, async () => {
-    const stored = await findResource(server.state, Cluster, name);
+  return waitUntil(server, async (state) => {
+    const stored = await findResource(state, Cluster, name);
     if (stored === undefined) throw new CodedError("notFound", `Cluster "${name}" was deleted`);
     const annotations = { ...stored.metadata.annotations };
     for (const annotation of REMOVED_BY_UNLOCK) delete annotations[annotation];
@@ -95,7 +96,7 @@ export async function executeAdoption(
   for (const group of groupsOf(adoption)) {
     await mapNodes(group, async (node) => {
       await reconfigure(node, withJoinDocuments(node.config, join));
-      await waitUntil(server, () => whyNotConnected(server, node));
+      await waitUntil(server, (state) => whyNotConnected(state, node));
       say(`${node.name}: connected`);
     });
   }

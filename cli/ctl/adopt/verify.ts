@@ -17,7 +17,6 @@ const CHANGES_LAST_MS = 10_000;
 
 /** Checks that an unlock changes nothing, and that every Kubernetes Node has a machine. */
 export async function verifyOnServer(server: AdoptingServer, adoption: Adoption): Promise<void> {
-  const { state } = server;
   const { name, machines } = adoption;
   const refusal = (problem: string, remedy: string) =>
     new CodedError(
@@ -25,7 +24,7 @@ export async function verifyOnServer(server: AdoptingServer, adoption: Adoption)
       oneLine(`Cluster "${name}" stays locked: ${problem}; ${remedy}`),
     );
   let changedSinceMs: number | undefined;
-  await waitUntil(server, async () => {
+  await waitUntil(server, async (state) => {
     const status = (await findResource(state, ClusterImportStatus, name))?.spec;
     const unchecked = machines.find(({ id }) => !status?.machines.includes(id));
     const changes = status?.changes.join("; ") ?? "";
@@ -38,7 +37,7 @@ export async function verifyOnServer(server: AdoptingServer, adoption: Adoption)
     throw refusal(changes, `check the config patches, or run "${accept}"`);
   });
   // Without cluster discovery, only Kubernetes knows all workers.
-  await waitUntil(server, async () => {
+  await waitUntil(server, async (state) => {
     const own = (await findResource(state, ClusterKubernetesNodes, name))?.spec.nodes ?? [];
     const all = (await findResource(state, KubernetesStatus, name))?.spec.nodes ?? [];
     if (own.length < machines.length || all.length === 0) {

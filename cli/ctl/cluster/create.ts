@@ -80,7 +80,7 @@ export async function runClusterCreate(word: string, options: CreateOptions): Pr
   const request = readClusterRequest(options);
   await withState(options, async (state, channel) => {
     if (!options.output && await findResource(state, Cluster, name)) throw alreadyExists(name);
-    const documents = await buildTemplate(state, name, request);
+    const documents = await buildTemplate({ state, channel }, name, request);
     const text = writeTemplate(documents);
     if (options.output) return await printTemplate(state, name, text);
     const changes = await changesOf(state, name, text).catch((error) => withoutLines(name, error));
@@ -101,7 +101,7 @@ export async function runClusterCreate(word: string, options: CreateOptions): Pr
         `cluster ${name} is created; to follow it, run "${sh`batuta ctl cluster status ${name}`}"`,
       );
     }
-    await followProgress(state, name, { state: "ready" }, timeoutMs);
+    await followProgress({ state, channel }, name, { state: "ready" }, timeoutMs);
     console.log(
       `cluster ${name} is ready; to use it, run:\n  ${sh`batuta ctl kubeconfig ${name}`}\n  kubectl get nodes`,
     );

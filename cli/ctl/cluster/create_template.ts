@@ -13,6 +13,7 @@ import { MachineClass } from "../../../resources/machine/machine_class.ts";
 import type { PatchItem, SetDocument, TemplateDocument } from "../../../templates/model.ts";
 import { readText } from "../../input_file.ts";
 import { usageError } from "../../usage.ts";
+import type { Server } from "../answers.ts";
 import { resolveMachines } from "../machine/name.ts";
 import { checkPatchText } from "../patch/write.ts";
 import { readCount, readList, readSeconds } from "../usage.ts";
@@ -147,12 +148,12 @@ async function selectorsOf(
 
 /** Chooses the machines and the versions, and returns the documents of the template. */
 export async function buildTemplate(
-  state: State,
+  { state, channel }: Server,
   name: string,
   request: ClusterRequest,
 ): Promise<TemplateDocument[]> {
   const { roles, patches, extensions, annotations, backupInterval: interval } = request;
-  const [inventory, taken] = [await readInventory(state), new Set<string>()];
+  const [inventory, taken] = [await readInventory({ state, channel }), new Set<string>()];
   const named = await Promise.all(roles.map(({ names }) => resolveMachines(state, names)));
   claimNamed(inventory, named.flat(), taken);
   const candidates = new Set(inventory.machines.filter(({ metadata }) => taken.has(metadata.id)));

@@ -31,7 +31,7 @@ export async function runClusterDelete(
         `cluster ${id} is being deleted; to follow it, run "${sh`batuta ctl cluster status ${id}`}"`,
       );
     }
-    await followProgress(state, id, { state: "deleted" }, timeoutMs);
+    await followProgress({ state, channel }, id, { state: "deleted" }, timeoutMs);
     console.log(`cluster ${id} is deleted`);
   });
 }

@@ -6,20 +6,15 @@ import { CodedError } from "../../../base/errors.ts";
 import { compareNames } from "../../../base/words.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import { labelsMatch } from "../../../cosi/state/label_query.ts";
-import type { State } from "../../../cosi/state/state.ts";
 import { findResources } from "../../../cosi/typed.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import {
-  LABEL_CLUSTER,
-  LABEL_MACHINE_REQUEST_SET,
-  LABEL_READY_TO_USE,
-  LABEL_STATIC_MACHINE,
-} from "../../../resources/labels.ts";
-import { canInstall, releaseOf } from "../../../resources/machine/can_install.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { whyCannotInstall } from "../../../resources/machine/can_install.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { talosOf } from "../../../resources/talos/compatibility.ts";
 import { defaultTalosVersion, newestFirst } from "../../../resources/talos/default_versions.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
+import { ask, type Server } from "../answers.ts";
 import { readSelector } from "../usage.ts";
 
 type Status = Resource<typeof MachineStatus>;
@@ -31,43 +26,33 @@ export interface Inventory {
   readonly machines: readonly Status[];
   /** The cluster of each machine that is in a machine set. */
   readonly clusters: ReadonlyMap<string, string>;
+  /** The server's reason why a machine is not free, worded to follow a count; empty if it is. */
+  readonly unavailable: ReadonlyMap<string, string>;
   readonly offers: readonly Offer[];
 }
 
 /** Reads the machines and the offered versions. */
-export async function readInventory(state: State): Promise<Inventory> {
+export async function readInventory({ state, channel }: Server): Promise<Inventory> {
   const [machines, nodes, offers] = await Promise.all([
     findResources(state, MachineStatus),
     findResources(state, MachineSetNode),
     findResources(state, OfferedTalosVersion),
   ]);
+  const unavailable = new Map<string, string>();
+  for await (const update of ask(channel, { case: "fleet", value: {} })) {
+    if (update.case !== "fleet") continue;
+    const { ids, strings, unavailable: reasons } = update.value;
+    ids.forEach((id, at) => unavailable.set(id, strings[reasons[at] ?? 0] ?? ""));
+  }
   const nameOf = ({ spec }: Status): string => spec.network?.hostname ?? "";
   return {
     machines: machines.sort((a, b) => compareNames(nameOf(a), nameOf(b))),
     clusters: new Map(
       nodes.map(({ metadata }) => [metadata.id, metadata.labels[LABEL_CLUSTER] ?? ""]),
     ),
+    unavailable,
     offers,
   };
-}
-
-/** Why a machine is not free, worded to follow a count. Without `talos`, its version is ignored. */
-function whyNotFree(
-  { clusters }: Inventory,
-  { metadata: { id, labels }, spec }: Status,
-  talos?: string,
-): string | undefined {
-  if (clusters.has(id) || spec.cluster !== "") return "in a cluster";
-  if (LABEL_MACHINE_REQUEST_SET in labels) return "made by a provider for a machine request set";
-  if (LABEL_STATIC_MACHINE in labels) {
-    return LABEL_READY_TO_USE in labels ? undefined : "not accepted, not wiped or cordoned";
-  }
-  if (!spec.connected) return "not connected";
-  if (!spec.maintenance) return "not in maintenance mode";
-  if (!(LABEL_READY_TO_USE in labels)) return "not ready to use";
-  return talos === undefined || canInstall(spec.talosVersion, talos)
-    ? undefined
-    : `with Talos ${releaseOf(spec.talosVersion)} that cannot install ${releaseOf(talos)}`;
 }
 
 function listMatching({ machines }: Inventory, selectors: readonly string[]): readonly Status[] {
@@ -79,7 +64,9 @@ function listMatching({ machines }: Inventory, selectors: readonly string[]): re
 
 /** The free machines that match any of the selectors; without selectors, all of them. */
 export function listFree(inventory: Inventory, selectors: readonly string[]): Status[] {
-  return listMatching(inventory, selectors).filter((each) => !whyNotFree(inventory, each));
+  return listMatching(inventory, selectors).filter(({ metadata }) =>
+    !inventory.unavailable.get(metadata.id)
+  );
 }
 
 /** A request for free machines. */
@@ -109,7 +96,8 @@ export function pickFree(
     (machine) =>
       taken.has(machine.metadata.id)
         ? "already chosen by this command"
-        : whyNotFree(inventory, machine, offer && talosOf(offer)) ?? "free",
+        : inventory.unavailable.get(machine.metadata.id) ||
+          offer && whyCannotInstall(machine, talosOf(offer)) || "free",
   );
   const picked = (byCause.get("free") ?? []).slice(0, count).map(({ metadata }) => metadata.id);
   if (picked.length === count) {

@@ -5,15 +5,19 @@ import { LABEL_MACHINE_REQUEST_SET } from "../../../resources/labels.ts";
 import { chooseVersions, claimNamed, pickFree } from "./free_machines.ts";
 import { inventoryOf, machineOf } from "./testing.ts";
 
-const INVENTORY = inventoryOf([
-  machineOf("member"),
-  machineOf("off", { connected: false }),
-  machineOf("configured", { maintenance: false }),
-  machineOf("old", { talosVersion: "v1.11.0" }),
-  machineOf("provided", {}, { [LABEL_MACHINE_REQUEST_SET]: "other-workers" }),
-  machineOf("a"),
-  machineOf("b", {}, { rack: "4" }),
-], ["member"]);
+const INVENTORY = inventoryOf(
+  [
+    machineOf("member"),
+    machineOf("off", { connected: false }),
+    machineOf("configured", { maintenance: false }),
+    machineOf("old", { talosVersion: "v1.11.0" }),
+    machineOf("provided", {}, { [LABEL_MACHINE_REQUEST_SET]: "other-workers" }),
+    machineOf("a"),
+    machineOf("b", {}, { rack: "4" }),
+  ],
+  ["member"],
+  { off: "not connected", configured: "not in maintenance mode", provided: "made for another set" },
+);
 
 function pick(count: number, selector?: string, taken = new Set<string>()): string[] {
   return pickFree(INVENTORY, { count, selector, talos: "1.12.11", role: "the workers" }, taken);

@@ -4,7 +4,6 @@
 
 import { sh } from "../../../base/shell.ts";
 import { RawResource } from "../../../cosi/state/raw_resource.ts";
-import type { State } from "../../../cosi/state/state.ts";
 import { findResource, findResources, selectionOf } from "../../../cosi/typed.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -12,6 +11,7 @@ import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { usageError } from "../../usage.ts";
+import type { Server } from "../answers.ts";
 import { withState } from "../connect.ts";
 import { resolveMachines, withNamedMachines } from "../machine/name.ts";
 import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
@@ -31,14 +31,14 @@ interface ScaleOptions extends ReviewOptions, WaitOptions {
   readonly selector?: string;
 }
 
-async function readFacts(state: State, cluster: string): Promise<ClusterFacts> {
+async function readFacts({ state, channel }: Server, cluster: string): Promise<ClusterFacts> {
   const own = selectionOf({ [LABEL_CLUSTER]: cluster });
   const [stored, sets, nodes, members, inventory] = await Promise.all([
     findResource(state, Cluster, cluster),
     listSets(state, cluster),
     findResources(state, MachineSetNode, own),
     findResources(state, ClusterMachineStatus, own),
-    readInventory(state),
+    readInventory({ state, channel }),
   ]);
   return {
     cluster,
@@ -80,7 +80,7 @@ export async function runClusterScale(word: string, options: ScaleOptions): Prom
       add: await resolveMachines(state, add),
       remove: await resolveMachines(state, remove),
     };
-    const facts = await readFacts(state, id);
+    const facts = await readFacts({ state, channel }, id);
     const named = async (error: unknown): Promise<never> => {
       throw await withNamedMachines(state, error);
     };
@@ -98,7 +98,7 @@ export async function runClusterScale(word: string, options: ScaleOptions): Prom
       );
     }
     const untouched = untouchedBy(changes, facts);
-    await followProgress(state, id, { state: "scaled", untouched }, timeoutMs);
+    await followProgress({ state, channel }, id, { state: "scaled", untouched }, timeoutMs);
     console.log(`cluster ${id} is scaled`);
   });
 }

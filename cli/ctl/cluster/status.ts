@@ -2,22 +2,13 @@
 
 /** `batuta ctl cluster status`: the tree of a cluster, once or as it changes. @module */
 
-import type { LiveView } from "../../../cosi/resource.ts";
+import { oneLine } from "../../../base/words.ts";
 import { CodedError } from "../../../base/errors.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { findResource, selectionOf } from "../../../cosi/typed.ts";
-import type { RolloutBlocker } from "../../../proto/gen/batuta/rollout_status_pb.ts";
-import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
-import { withNames } from "../../../resources/cluster/upgrade_summary.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { ControllerWait } from "../../../resources/system/controller_wait.ts";
+import type { StatusNode } from "../../../proto/gen/batuta/progress_pb.ts";
 import { terminalCode, writeOutput } from "../../output_write.ts";
+import { progressFrames } from "../answers.ts";
 import { getCluster } from "./list.ts";
-import { pollRollout } from "./rollout.ts";
-import { isSettled, LABELLED, renderCluster } from "./tree.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { liveFrames } from "../live_view.ts";
 import { readWait } from "../usage.ts";
 
 interface StatusOptions extends ConnectOptions {
@@ -40,22 +31,16 @@ export async function runClusterStatus(
   await withState(options, async (state, channel) => {
     const cluster = await getCluster(state, word);
     const show = isTerminal ? createRedrawing() : createAppending();
-    const poll = pollRollout({ state, channel }, cluster);
-    let shown: readonly RolloutBlocker[] | undefined;
-    for await (const { view, isChanged } of frames(state, cluster)) {
-      const isLate = Date.now() >= untilMs;
-      const { blockers } = await poll(isLate);
-      const isGone = !view(Cluster).has(cluster);
-      const isDone = !isLive || !watch && blockers.length === 0 && isSettled(view, cluster);
-      const isLast = isDone || isGone || isLate;
-      if (isChanged || isLast || blockers !== shown) {
-        show((isBrief) => renderCluster(view, cluster, { isBrief, blockers }), isLast);
-      }
-      shown = blockers;
+    for await (const { view, isChanged } of progressFrames({ state, channel }, cluster)) {
+      const { phase, blockers: [blocker], tree } = view;
+      const isGone = phase === "";
+      const isDone = !isLive || !watch && blocker === undefined;
+      const isLast = isDone || isGone || Date.now() >= untilMs;
+      if (tree && (isChanged || isLast)) show((isBrief) => draw(tree, isBrief), isLast);
       if (!isLast) continue;
       if (isDone || wait === undefined) return;
       if (isGone) throw new CodedError("notFound", `Cluster "${cluster}" was removed`);
-      const cause = blockers[0] ? `: ${withNames(view, blockers[0].message)}` : "";
+      const cause = blocker ? `: ${blocker.message}` : "";
       throw new CodedError(
         "deadlineExceeded",
         `Cluster "${cluster}" is not ready after ${wait}${cause}`,
@@ -64,19 +49,19 @@ export async function runClusterStatus(
   });
 }
 
-async function* frames(
-  state: State,
-  cluster: string,
-): AsyncGenerator<{ view: LiveView; isChanged: boolean }> {
-  // The server delays this read until it has processed the preceding writes.
-  await findResource(state, ClusterStatus, cluster);
-  const own = selectionOf({ [LABEL_CLUSTER]: cluster });
-  yield* liveFrames(state, [
-    [Cluster],
-    [ClusterStatus],
-    [ControllerWait],
-    ...LABELLED.map((type) => [type, own] as const),
-  ]);
+/** The lines of the tree; `isBrief` leaves out the idle machines. */
+function draw({ text, reasons, parts }: StatusNode, isBrief: boolean): string[] {
+  const children = [
+    ...reasons.map((reason) => [`! ${oneLine(reason)}`]),
+    ...parts.filter(({ isIdle }) => !isBrief || !isIdle).map((part) => draw(part, isBrief)),
+  ];
+  return [
+    oneLine(text),
+    ...children.flatMap((lines, index) => {
+      const [first, rest] = index === children.length - 1 ? ["└─ ", "   "] : ["├─ ", "│  "];
+      return lines.map((line, at) => `${at === 0 ? first : rest}${line}`);
+    }),
+  ];
 }
 
 type Show = (render: (isBrief: boolean) => string[], isLast: boolean) => void;

@@ -38,11 +38,16 @@ export function machineOf(
 export function inventoryOf(
   machines: Inventory["machines"],
   members: readonly string[] = [],
+  unavailable: Readonly<Record<string, string>> = {},
 ): Inventory {
   const compatibleKubernetesVersions = ["1.34.1", "1.34.10", "1.35.0-rc.1", "1.33.2"];
   return {
     machines,
     clusters: new Map(members.map((id) => [id, "prod"])),
+    unavailable: new Map([
+      ...members.map((id) => [id, "in a cluster"] as const),
+      ...Object.entries(unavailable),
+    ]),
     offers: ["1.12.11", "1.12.12", "1.13.9"].map((version) =>
       resourceOf(OfferedTalosVersion, version, { spec: { version, compatibleKubernetesVersions } })
     ),

@@ -8,14 +8,13 @@ import type { LiveView, Resource } from "../../../cosi/resource.ts";
 import { RawResource } from "../../../cosi/state/raw_resource.ts";
 import { draftOf, replaceResource, selectionOf } from "../../../cosi/typed.ts";
 import type { State } from "../../../cosi/state/state.ts";
-import { RolloutBlocker_Kind as Blocker } from "../../../proto/gen/batuta/rollout_status_pb.ts";
+import { RolloutBlocker_Kind as Blocker } from "../../../proto/gen/batuta/progress_pb.ts";
 import { TrialService } from "../../../proto/gen/batuta/trial_pb.ts";
 import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { progressOf, withNames } from "../../../resources/cluster/upgrade_summary.ts";
 import {
   applyUpgradeRequest,
   preCheckEnforcement,
@@ -29,14 +28,14 @@ import { TalosUpgradeStatus } from "../../../resources/talos/talos_upgrade_statu
 import { isSameVersions, type Versions } from "../../../resources/talos/upgrade_path.ts";
 import { type Channel, createClient } from "../../../rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
+import { progressFrames, type Server } from "../answers.ts";
 import { getCluster } from "./list.ts";
-import { pollRollout, readRollout, type Server } from "./rollout.ts";
 import { reviewUpgradeRisks } from "./upgrade_risks.ts";
 import { renderLogs, renderPlan } from "./upgrade_view.ts";
 import { managerOf } from "../../../resources/git_sources/managed.ts";
 import { warnOfManagers } from "../managed.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { liveFrames } from "../live_view.ts";
+import { firstFrame, liveFrames } from "../live_view.ts";
 import type { RiskOptions } from "../plan/risks.ts";
 import { readWait } from "../usage.ts";
 import { oneLine } from "../../../base/words.ts";
@@ -80,7 +79,7 @@ export async function runClusterUpgrade(word: string, options: UpgradeOptions): 
 
 /** The source would set the versions back, and machines would reboot twice for nothing. */
 async function refuseManaged(server: Server, id: string): Promise<void> {
-  const { activeSource } = await readRollout(server, id);
+  const { activeSource } = await firstFrame(progressFrames(server, id));
   if (activeSource === "") return;
   throw new CodedError(
     "failedPrecondition",
@@ -142,26 +141,10 @@ async function check(
 /** An upgrade is not held up by machines that it has not changed, or by manifest groups. */
 const AWAITED = [Blocker.RECONCILE, Blocker.UPGRADE, Blocker.HEALTH_GATE];
 
-/** The progress toward the versions, which ends only when the last machine has passed its gate. */
-async function progressToward(
-  wanted: Versions,
-  { view, id, poll }: { view: LiveView; id: string; poll: ReturnType<typeof pollRollout> },
-): Promise<{ text: string; error: string; isDone: boolean }> {
-  const cluster = clusterIn(view, id);
-  if (!isSameVersions(cluster.spec, wanted)) {
-    const { talosVersion, kubernetesVersion } = cluster.spec;
-    throw new CodedError(
-      "aborted",
-      `The upgrade of cluster "${id}" was aborted or replaced: someone else has set it to Talos ${talosVersion} and Kubernetes ${kubernetesVersion}`,
-    );
-  }
-  const progress = progressOf(view, cluster);
-  if (!progress.isDone) return progress;
-  const blocker = (await poll()).blockers.find(({ kind }) => AWAITED.includes(kind));
-  // The versions may have changed during the call.
-  if (blocker === undefined && isSameVersions(clusterIn(view, id).spec, wanted)) return progress;
-  const text = oneLine(withNames(view, blocker?.message ?? "the versions have changed"));
-  return { text, error: blocker?.isFailure ? text : "", isDone: false };
+/** Asks again, because the progress of a large cluster is updated only every few seconds. */
+async function hasFailed(server: Server, id: string): Promise<boolean> {
+  const { blockers } = await firstFrame(progressFrames(server, id));
+  return blockers.some(({ kind, isFailure }) => isFailure && AWAITED.includes(kind));
 }
 
 async function follow(
@@ -170,16 +153,27 @@ async function follow(
   wanted: Versions,
   untilMs: number,
 ): Promise<void> {
-  const poll = pollRollout(server, id);
   let [shown, lastOkMs] = ["", Date.now()];
-  for await (const { view } of frames(server.state, id)) {
-    const { text, error, isDone } = await progressToward(wanted, { view, id, poll });
+  for await (const { view: { phase, upgrade, blockers } } of progressFrames(server, id)) {
+    if (phase !== "running" || upgrade === undefined) {
+      throw new CodedError("notFound", `Cluster "${id}" is being removed`);
+    }
+    if (!isSameVersions(upgrade, wanted)) {
+      throw new CodedError(
+        "aborted",
+        `The upgrade of cluster "${id}" was aborted or replaced: someone else has set it to Talos ${upgrade.talosVersion} and Kubernetes ${upgrade.kubernetesVersion}`,
+      );
+    }
+    // The upgrade ends only when the last machine has passed its gate.
+    const blocker = blockers.find(({ kind }) => AWAITED.includes(kind));
+    const text = upgrade.isDone && blocker ? oneLine(blocker.message) : upgrade.text;
+    const error = upgrade.isDone && blocker?.isFailure ? text : upgrade.error;
     if (text !== shown) writeOutput(`${new Date().toTimeString().slice(0, 8)} ${text}\n`);
     shown = text;
-    if (isDone) return;
+    if (blocker === undefined) return;
     if (error === "") lastOkMs = Date.now();
-    if (Date.now() - lastOkMs > FAILED_MS) {
-      writeOutput(renderLogs(view));
+    if (Date.now() - lastOkMs > FAILED_MS && await hasFailed(server, id)) {
+      writeOutput(renderLogs(await firstFrame(frames(server.state, id))));
       throw new CodedError(
         "failedPrecondition",
         `The upgrade of cluster "${id}" has stopped (--abort rolls it back): ${error}`,

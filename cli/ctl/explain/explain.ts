@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+/** `batuta ctl explain`. @module */
+
+import { ask, type Server } from "../answers.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { resolveType } from "../resource/type_names.ts";
-import { explain } from "./reasons.ts";
-import { renderExplanation } from "../../../resources/explain/render.ts";
 import { writeOutput } from "../../output_write.ts";
 import { resolveIds } from "../machine/name.ts";
 
@@ -18,13 +19,22 @@ export async function runExplain(
   name: string,
   options: ExplainOptions,
 ): Promise<void> {
-  await withState(options, async (state) => {
-    const { type, namespace } = await resolveType(state, word);
-    const kind = { namespace: options.namespace ?? namespace, type };
-    const [id = name] = await resolveIds(state, kind, [name]);
-    const explanation = await explain(state, { ...kind, id }, Date.now());
-    writeOutput(
-      renderExplanation(explanation, { nowMs: Date.now(), isVerbose: options.verbose === true }),
-    );
-  });
+  writeOutput(
+    await withState(options, (state, channel) => explain({ state, channel }, word, name, options)),
+  );
+}
+
+/** Resolves the names of the type and the resource, and returns the server's text. */
+export async function explain(
+  { state, channel }: Server,
+  word: string,
+  name: string,
+  options: ExplainOptions,
+): Promise<string> {
+  const { type, namespace } = await resolveType(state, word);
+  const kind = { namespace: options.namespace ?? namespace, type };
+  const [id = name] = await resolveIds(state, kind, [name]);
+  const value = { refs: [{ ...kind, id }], isBrief: !options.verbose };
+  const updates = await Array.fromAsync(ask(channel, { case: "explain", value }));
+  return updates.map((update) => update.case === "explanation" ? update.value.text : "").join("");
 }

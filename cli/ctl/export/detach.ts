@@ -62,8 +62,8 @@ async function removeExposer(server: AdoptingServer, id: string): Promise<void> 
   );
   await waitUntil(
     server,
-    async () =>
-      await findResource(server.state, ClusterWorkloadProxyStatus, id) &&
+    async (state) =>
+      await findResource(state, ClusterWorkloadProxyStatus, id) &&
       "the server is deleting the service exposer, which a pause or a lock prevents",
   );
 }

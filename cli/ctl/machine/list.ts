@@ -8,11 +8,10 @@ import { MachineStatusSpec_Role as Role } from "../../../proto/gen/omni/specs_pb
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
 import { findMainAddress } from "../../../resources/machine/machine_names.ts";
 import { isPhysicalDisk } from "../../../resources/machine/physical_disk.ts";
-import { stageOf } from "../../../resources/machine/machine_state.ts";
+import { reasonsOfMember, stageOf } from "../../../resources/machine/machine_state.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { getCluster } from "../cluster/list.ts";
-import { reasonsOfMember } from "../cluster/tree.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import type { Format } from "../resource/output.ts";
 import { printRows } from "../output/rows.ts";

@@ -2,12 +2,11 @@
 
 /** `batuta ctl machine lock`, `unlock`, `replace` and `wipe`. @module */
 
-import { systemClock } from "../../../base/clock.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";
 import type { Resource } from "../../../cosi/resource.ts";
-import type { State } from "../../../cosi/state/state.ts";
-import { findResource, findResources, selectionOf } from "../../../cosi/typed.ts";
+import type { Selection, State } from "../../../cosi/state/state.ts";
+import { findResource, selectionOf } from "../../../cosi/typed.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { ANNOTATION_REPLACE, LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { isInformative } from "../../../resources/machine/machine_state.ts";
@@ -18,7 +17,7 @@ import { readHostNames, resolveMachine } from "./name.ts";
 import { readWait } from "../usage.ts";
 import { oneLine } from "../../../base/words.ts";
 import { withMachine } from "./operations.ts";
-import { acrossRestarts } from "../live_view.ts";
+import { acrossRestarts, liveFrames } from "../live_view.ts";
 
 type Node = Resource<typeof MachineSetNode>;
 
@@ -30,8 +29,6 @@ interface LeaveOptions extends ConnectOptions {
   readonly disk?: readonly string[];
   readonly yes?: boolean;
 }
-
-const POLL_MS = 1_000;
 
 /** Locks or unlocks a machine. */
 export async function runMachineLock(
@@ -94,13 +91,17 @@ export async function runMachineWipe(word: string, options: LeaveOptions): Promi
 }
 
 /** Waits until the machine has left its cluster, and prints each new blocker once. */
-async function untilLeft(direct: State, node: Node, word: string, untilMs: number): Promise<void> {
-  const state = acrossRestarts(direct, untilMs);
+async function untilLeft(state: State, node: Node, word: string, untilMs: number): Promise<void> {
   const { id, labels, created } = node.metadata;
   const printed = new Set<string>();
-  const names = await readHostNames(state);
-  for (;; await systemClock.sleep(POLL_MS)) {
-    const present = await findResource(state, MachineSetNode, id);
+  const names = await readHostNames(acrossRestarts(state, untilMs));
+  const waits: Selection = {
+    labelQueries: [labels[LABEL_MACHINE_SET] ?? "", id].flatMap((item) =>
+      selectionOf({ [LABEL_ITEM_ID]: item }).labelQueries ?? []
+    ),
+  };
+  for await (const { view } of liveFrames(state, [[MachineSetNode], [ControllerWait, waits]])) {
+    const present = view(MachineSetNode).get(id);
     // A different creation time means that the machine left and was allocated again.
     if (present === undefined || present.metadata.created?.seconds !== created?.seconds) {
       return console.log(`machine ${word} has left cluster "${labels[LABEL_CLUSTER]}"`);
@@ -113,18 +114,11 @@ async function untilLeft(direct: State, node: Node, word: string, untilMs: numbe
         `Machine "${word}" stays in its cluster: its replacement was canceled before the machine was removed`,
       );
     }
-    for (const item of [labels[LABEL_MACHINE_SET] ?? "", id]) {
-      const waits = await findResources(
-        state,
-        ControllerWait,
-        selectionOf({ [LABEL_ITEM_ID]: item }),
-      );
-      for (const { spec } of waits) {
-        if (isInformative(spec) && !printed.has(spec.reason)) {
-          console.log(`  ${oneLine(names.inText(spec.reason))}`);
-        }
-        printed.add(spec.reason);
+    for (const { spec } of view(ControllerWait).values()) {
+      if (isInformative(spec) && !printed.has(spec.reason)) {
+        console.log(`  ${oneLine(names.inText(spec.reason))}`);
       }
+      printed.add(spec.reason);
     }
     if (Date.now() < untilMs) continue;
     throw new CodedError(

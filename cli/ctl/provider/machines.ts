@@ -3,9 +3,9 @@
 /** Accepts, rejects, cordons and powers the machines of static (bare-metal) providers. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { systemClock } from "../../../base/clock.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";
+import type { State } from "../../../cosi/state/state.ts";
 import { createResource, findResource, replaceResource } from "../../../cosi/typed.ts";
 import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
 import {
@@ -20,7 +20,7 @@ import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { readHostNames, resolveMachine } from "../machine/name.ts";
 import { readWait } from "../usage.ts";
-import { acrossRestarts } from "../live_view.ts";
+import { waitFor } from "../live_view.ts";
 
 const CHANGES = {
   accept: ["is accepted", () => ({ acceptanceStatus: Acceptance.ACCEPTED })],
@@ -104,15 +104,13 @@ export async function runMachinePowerOn(
     await createClient(MachineOperationService, channel).powerOn({ machine: machineId });
     console.log(`asked the provider to power on machine ${word}`);
     if (!options.wait) return;
-    const patient = acrossRestarts(state, untilMs);
-    while ((await findResource(patient, MachineStatus, machineId))?.spec.powerState !== Power.ON) {
-      if (Date.now() >= untilMs) {
-        throw new CodedError(
-          "deadlineExceeded",
-          `Machine "${word}" is not powered on after ${options.timeout}: see "batuta ctl provider list" and the provider's log`,
-        );
-      }
-      await systemClock.sleep(500);
+    const isOn = async (state: State): Promise<boolean> =>
+      (await findResource(state, MachineStatus, machineId))?.spec.powerState === Power.ON;
+    if (!await waitFor(state, untilMs, isOn)) {
+      throw new CodedError(
+        "deadlineExceeded",
+        `Machine "${word}" is not powered on after ${options.timeout}: see "batuta ctl provider list" and the provider's log`,
+      );
     }
     console.log(`machine ${word} is powered on`);
   });

@@ -2,7 +2,6 @@
 
 /** `batuta ctl provider remove`. @module */
 
-import { systemClock } from "../../../base/clock.ts";
 import { CodedError, codeOf } from "../../../base/errors.ts";
 import { retryOnConflict } from "../../../base/retry.ts";
 import { sh } from "../../../base/shell.ts";
@@ -17,7 +16,7 @@ import { type ConnectOptions, withState } from "../connect.ts";
 import { requireProvider } from "./status.ts";
 import { readWait } from "../usage.ts";
 import { oneLine } from "../../../base/words.ts";
-import { acrossRestarts } from "../live_view.ts";
+import { waitFor } from "../live_view.ts";
 
 interface RemoveOptions extends ConnectOptions, ConfirmOptions {
   readonly request?: string;
@@ -83,14 +82,11 @@ async function abandon(state: State, ref: Ref): Promise<void> {
 
 async function untilGone(state: State, ref: Ref, word: string, untilMs: number): Promise<void> {
   const name = `${word} ${oneLine(ref.id)}`;
-  while (await findRaw(acrossRestarts(state, untilMs), ref) !== undefined) {
-    if (Date.now() >= untilMs) {
-      throw new CodedError(
-        "deadlineExceeded",
-        `The removal of the provider or machine request did not finish in time and continues on the server; see "${sh`batuta ctl explain ${word} ${ref.id}`}"`,
-      );
-    }
-    await systemClock.sleep(250);
+  if (!await waitFor(state, untilMs, async (state) => !await findRaw(state, ref))) {
+    throw new CodedError(
+      "deadlineExceeded",
+      `The removal of the provider or machine request did not finish in time and continues on the server; see "${sh`batuta ctl explain ${word} ${ref.id}`}"`,
+    );
   }
   console.log(`${name} is removed`);
 }

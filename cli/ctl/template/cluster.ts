@@ -53,7 +53,7 @@ export async function runTemplateDelete(
       if (!await reviewAndApply(channel, changes.map(changeMessageOf), question, options)) return;
     }
     const waits = options.wait && !options.dryRun;
-    if (waits) await followProgress(state, cluster, { state: "deleted" }, timeoutMs);
+    if (waits) await followProgress({ state, channel }, cluster, { state: "deleted" }, timeoutMs);
     console.log(`cluster ${cluster} is ${waits ? "" : "being "}deleted`);
   });
 }

@@ -2,14 +2,12 @@
 
 /** Reports the rollouts of the clusters that a sync has written. @module */
 
-import { systemClock } from "../../../base/clock.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { oneLine } from "../../../base/words.ts";
-import { RolloutBlocker_Kind as Blocker } from "../../../proto/gen/batuta/rollout_status_pb.ts";
+import { RolloutBlocker_Kind as Blocker } from "../../../proto/gen/batuta/progress_pb.ts";
 import type { ChangeSet } from "../../../templates/change_set.ts";
-import { readRollout, type Server } from "../cluster/rollout.ts";
-
-const POLL_MS = 500;
+import { progressFrames, type Server } from "../answers.ts";
+import { firstFrame } from "../live_view.ts";
 
 /**
  * Says which clusters match their templates, and which are still changing.
@@ -26,11 +24,10 @@ export async function reportRollouts(
   const failures: string[] = [];
   for (const { cluster, isInSync } of sets) {
     if (!isInSync && waitMs === undefined) continue;
-    let { blockers } = await readRollout(server, cluster);
-    while (blockers.length > 0 && Date.now() < untilMs) {
-      await systemClock.sleep(POLL_MS);
-      ({ blockers } = await readRollout(server, cluster));
-    }
+    const { blockers } = await firstFrame(
+      progressFrames(server, cluster),
+      ({ blockers }) => blockers.length === 0 || Date.now() >= untilMs,
+    );
     const [first] = blockers;
     const isCurrent = blockers.every(({ kind }) => kind !== Blocker.RECONCILE);
     if (first !== undefined && (waitMs !== undefined || isCurrent && first.isFailure)) {

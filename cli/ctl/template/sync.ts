@@ -2,7 +2,6 @@
 
 /** `batuta ctl template diff` and `sync`, and the same for templates in `diff` and `apply`. @module */
 
-import { systemClock } from "../../../base/clock.ts";
 import { CodedError, codeOf, detailOf } from "../../../base/errors.ts";
 import { instantMs, type Metadata } from "../../../cosi/resource.ts";
 import type { State } from "../../../cosi/state/state.ts";
@@ -13,7 +12,7 @@ import type { ChangeSet, SyncOptions } from "../../../templates/change_set.ts";
 import { keyOf } from "../../../templates/existing.ts";
 import { confirm, showBeforeQuestion, willAsk } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { acrossRestarts } from "../live_view.ts";
+import { waitFor } from "../live_view.ts";
 import type { RiskOptions } from "../plan/risks.ts";
 import { applyChanges, canForce, hasChanges, refusalOf } from "../plan/change_set.ts";
 import { reportDiff } from "../plan/diff.ts";
@@ -43,8 +42,6 @@ const MAX_RETRIES = 3;
 
 /** The most change sets of one sync. Two are enough unless something interferes. */
 const MAX_ROUNDS = 3;
-
-const POLL_MS = 250;
 
 /** The codes of a stale version, and of a plan that has changed. */
 const RETRIED = ["aborted", "failedPrecondition"];
@@ -105,19 +102,16 @@ async function untilGone(state: State, all: readonly Metadata[], timeoutMs: numb
   if (refs.length === 0) return;
   console.error(`batuta: waiting for the deletion of ${namesOf(refs)}`);
   const untilMs = Date.now() + timeoutMs;
-  const patient = acrossRestarts(state, untilMs);
-  // A machine class may have taken the machine again.
-  const isGone = async (ref: Metadata): Promise<boolean> =>
-    instantMs((await findRaw(patient, ref))?.metadata.created) !== instantMs(ref.created);
-  for (;; await systemClock.sleep(POLL_MS)) {
-    while (refs[0] !== undefined && await isGone(refs[0])) refs.shift();
-    if (refs.length === 0) return;
-    if (Date.now() >= untilMs) break;
+  for (const ref of refs) {
+    // A machine class may have taken the machine again.
+    const isGone = async (state: State): Promise<boolean> =>
+      instantMs((await findRaw(state, ref))?.metadata.created) !== instantMs(ref.created);
+    if (await waitFor(state, untilMs, isGone)) continue;
+    throw new CodedError(
+      "deadlineExceeded",
+      "The sync is not finished, because the deletion takes longer than the timeout; the server continues it, so run the command again later",
+    );
   }
-  throw new CodedError(
-    "deadlineExceeded",
-    "The sync is not finished, because the deletion takes longer than the timeout; the server continues it, so run the command again later",
-  );
 }
 
 /** Plans, confirms and writes one change set. Returns the comparisons that it was made from. */

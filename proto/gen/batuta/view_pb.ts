@@ -16,13 +16,14 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/view.proto.
  */
 export const file_batuta_view: GenFile = /*@__PURE__*/
-  fileDesc("ChFiYXR1dGEvdmlldy5wcm90bxIOYmF0dXRhLnZpZXcudjEiDwoNRm9sbG93UmVxdWVzdCIGCgREb25lIjIKA1JlZhIRCgluYW1lc3BhY2UYASABKAkSDAoEdHlwZRgCIAEoCRIKCgJpZBgDIAEoCSKoAgoQU3Vic2NyaWJlUmVxdWVzdBIPCgdzZXNzaW9uGAEgASgMEgsKA2tleRgCIAEoDRIrCgVmbGVldBgDIAEoCzIaLmJhdHV0YS52aWV3LnYxLkZsZWV0UXVlcnlIABIyCglyZXNvdXJjZXMYBCABKAsyHS5iYXR1dGEudmlldy52MS5SZXNvdXJjZVF1ZXJ5SAASLwoHZXhwbGFpbhgFIAEoCzIcLmJhdHV0YS52aWV3LnYxLkV4cGxhaW5RdWVyeUgAEi8KC21hY2hpbmVfbG9nGAYgASgLMhguYmF0dXRhLnZpZXcudjEuTG9nUXVlcnlIABIrCgV1c2FnZRgHIAEoCzIaLmJhdHV0YS52aWV3LnYxLlVzYWdlUXVlcnlIAEIGCgR3aGF0IjIKElVuc3Vic2NyaWJlUmVxdWVzdBIPCgdzZXNzaW9uGAEgASgMEgsKA2tleRgCIAEoDSJGCgpGbGVldFF1ZXJ5EhYKDm9ubHlfbmVlZHNfeW91GAEgASgIEg8KB2NsdXN0ZXIYAiABKAkSDwoHbWFjaGluZRgDIAEoCSJbCg1SZXNvdXJjZVF1ZXJ5EgwKBHR5cGUYASABKAkSEQoJbmFtZXNwYWNlGAIgASgJEgoKAmlkGAMgASgJEg4KBmxhYmVscxgEIAEoCRINCgVsaW1pdBgFIAEoDSIxCgxFeHBsYWluUXVlcnkSIQoEcmVmcxgBIAMoCzITLmJhdHV0YS52aWV3LnYxLlJlZiIpCghMb2dRdWVyeRIPCgdtYWNoaW5lGAEgASgJEgwKBHRhaWwYAiABKA0iOAoKVXNhZ2VRdWVyeRIRCgdjbHVzdGVyGAEgASgJSAASEQoHbWFjaGluZRgCIAEoCUgAQgQKAm9mIsACCgZVcGRhdGUSDwoHc2Vzc2lvbhgBIAEoDBILCgNrZXkYAiABKA0SKwoFZmxlZXQYAyABKAsyGi5iYXR1dGEudmlldy52MS5GbGVldEJhdGNoSAASMgoJcmVzb3VyY2VzGAQgASgLMh0uYmF0dXRhLnZpZXcudjEuUmVzb3VyY2VCYXRjaEgAEjIKC2V4cGxhbmF0aW9uGAUgASgLMhsuYmF0dXRhLnZpZXcudjEuRXhwbGFuYXRpb25IABIpCgVsaW5lcxgGIAEoCzIYLmJhdHV0YS52aWV3LnYxLkxvZ0xpbmVzSAASEAoGc3luY2VkGAcgASgISAASKgoHZmFpbHVyZRgIIAEoCzIXLmJhdHV0YS52aWV3LnYxLkZhaWx1cmVIABIPCgV1c2FnZRgJIAEoDEgAQgkKB2NvbnRlbnQiKAoHRmFpbHVyZRIMCgRjb2RlGAEgASgNEg8KB21lc3NhZ2UYAiABKAkivQIKCkZsZWV0QmF0Y2gSCwoDaWRzGAEgAygJEg0KBW5hbWVzGAIgAygJEg8KB2NsdXN0ZXIYAyADKA0SCwoDc2V0GAQgAygNEisKBXN0YXRlGAUgAygOMhwuYmF0dXRhLnZpZXcudjEuTWFjaGluZVN0YXRlEg0KBWZsYWdzGAYgAygNEg0KBXRhbG9zGAcgAygNEg4KBnJlYXNvbhgIIAMoDRINCgVzaW5jZRgJIAMoDRIPCgdyZW1vdmVkGAogAygJEg8KB3N0cmluZ3MYCyADKAkSDgoGbGFiZWxzGAwgAygNEhQKDGxhYmVsX2NvdW50cxgNIAMoDRIRCglhZGRyZXNzZXMYDiADKAkSDwoHc2VyaWFscxgPIAMoCRINCgVzdGFnZRgQIAMoDRIQCghwcm92aWRlchgRIAMoDSJCCg1SZXNvdXJjZUJhdGNoEhEKCXJlc291cmNlcxgBIAMoDBIPCgdyZW1vdmVkGAIgAygJEg0KBXRvdGFsGAMgASgNIhkKCExvZ0xpbmVzEg0KBWxpbmVzGAEgAygJIlkKC0V4cGxhbmF0aW9uEisKCW9ic3RhY2xlcxgBIAMoCzIYLmJhdHV0YS52aWV3LnYxLk9ic3RhY2xlEgwKBHRleHQYAiABKAkSDwoHb21pdHRlZBgDIAEoDSKoAgoIT2JzdGFjbGUSDgoGcmVhc29uGAEgASgJEg0KBWNvdW50GAIgASgNEiEKBHJlZnMYAyADKAsyEy5iYXR1dGEudmlldy52MS5SZWYSDQoFc2luY2UYBCABKA0SEAoIYXR0ZW1wdHMYBSABKA0SFAoMbmVlZHNfcGVyc29uGAYgASgIEhEKCW5leHRfc3RlcBgHIAEoCRIPCgdjb21tYW5kGAggASgJEiMKBWNoYWluGAkgAygLMhQuYmF0dXRhLnZpZXcudjEuU3RlcBIPCgdtYWNoaW5lGAogASgJEgwKBGNvZGUYCyABKAkSEAoIc2V2ZXJpdHkYDCABKAkSEgoKaXNfbWlzc2luZxgNIAEoCBIVCg1tYWNoaW5lX25hbWVzGA4gAygJIjYKBFN0ZXASDAoEdGV4dBgBIAEoCRIgCgNyZWYYAiABKAsyEy5iYXR1dGEudmlldy52MS5SZWYiLAoNU2VhcmNoUmVxdWVzdBIMCgR0ZXh0GAEgASgJEg0KBWxpbWl0GAIgASgNIj8KC1NlYXJjaFJlcGx5EiEKBGhpdHMYASADKAsyEy5iYXR1dGEudmlldy52MS5IaXQSDQoFdG90YWwYAiABKA0iZAoDSGl0EiAKA3JlZhgBIAEoCzITLmJhdHV0YS52aWV3LnYxLlJlZhIMCgRuYW1lGAIgASgJEg0KBXN0YXRlGAMgASgJEg8KB2NsdXN0ZXIYBCABKAkSDQoFbWF0Y2gYBSABKAkqTwoMTWFjaGluZVN0YXRlEgsKB1JVTk5JTkcQABIMCghDSEFOR0lORxABEg0KCU5FRURTX1lPVRACEgsKB09GRkxJTkUQAxIICgRGUkVFEAQqfwoLTWFjaGluZUZsYWcSCAoETk9ORRAAEg0KCUNPTk5FQ1RFRBABEhEKDUNPTlRST0xfUExBTkUQAhIKCgZMT0NLRUQQBBIPCgtNQUlOVEVOQU5DRRAIEgkKBVJFQURZEBASDQoJQVZBSUxBQkxFECASDQoJUkVQTEFDSU5HEEAypAIKC1ZpZXdTZXJ2aWNlEkEKBkZvbGxvdxIdLmJhdHV0YS52aWV3LnYxLkZvbGxvd1JlcXVlc3QaFi5iYXR1dGEudmlldy52MS5VcGRhdGUwARJDCglTdWJzY3JpYmUSIC5iYXR1dGEudmlldy52MS5TdWJzY3JpYmVSZXF1ZXN0GhQuYmF0dXRhLnZpZXcudjEuRG9uZRJHCgtVbnN1YnNjcmliZRIiLmJhdHV0YS52aWV3LnYxLlVuc3Vic2NyaWJlUmVxdWVzdBoULmJhdHV0YS52aWV3LnYxLkRvbmUSRAoGU2VhcmNoEh0uYmF0dXRhLnZpZXcudjEuU2VhcmNoUmVxdWVzdBobLmJhdHV0YS52aWV3LnYxLlNlYXJjaFJlcGx5YgZwcm90bzM");
+  fileDesc(
+    "ChFiYXR1dGEvdmlldy5wcm90bxIOYmF0dXRhLnZpZXcudjEiDwoNRm9sbG93UmVxdWVzdCIGCgREb25lIjIKA1JlZhIRCgluYW1lc3BhY2UYASABKAkSDAoEdHlwZRgCIAEoCRIKCgJpZBgDIAEoCSK8AgoQU3Vic2NyaWJlUmVxdWVzdBIPCgdzZXNzaW9uGAEgASgMEgsKA2tleRgCIAEoDRIrCgVmbGVldBgDIAEoCzIaLmJhdHV0YS52aWV3LnYxLkZsZWV0UXVlcnlIABIyCglyZXNvdXJjZXMYBCABKAsyHS5iYXR1dGEudmlldy52MS5SZXNvdXJjZVF1ZXJ5SAASLwoHZXhwbGFpbhgFIAEoCzIcLmJhdHV0YS52aWV3LnYxLkV4cGxhaW5RdWVyeUgAEi8KC21hY2hpbmVfbG9nGAYgASgLMhguYmF0dXRhLnZpZXcudjEuTG9nUXVlcnlIABIrCgV1c2FnZRgHIAEoCzIaLmJhdHV0YS52aWV3LnYxLlVzYWdlUXVlcnlIABISCghwcm9ncmVzcxgIIAEoCUgAQgYKBHdoYXQiMgoSVW5zdWJzY3JpYmVSZXF1ZXN0Eg8KB3Nlc3Npb24YASABKAwSCwoDa2V5GAIgASgNIkYKCkZsZWV0UXVlcnkSFgoOb25seV9uZWVkc195b3UYASABKAgSDwoHY2x1c3RlchgCIAEoCRIPCgdtYWNoaW5lGAMgASgJIlsKDVJlc291cmNlUXVlcnkSDAoEdHlwZRgBIAEoCRIRCgluYW1lc3BhY2UYAiABKAkSCgoCaWQYAyABKAkSDgoGbGFiZWxzGAQgASgJEg0KBWxpbWl0GAUgASgNIkMKDEV4cGxhaW5RdWVyeRIhCgRyZWZzGAEgAygLMhMuYmF0dXRhLnZpZXcudjEuUmVmEhAKCGlzX2JyaWVmGAIgASgIIikKCExvZ1F1ZXJ5Eg8KB21hY2hpbmUYASABKAkSDAoEdGFpbBgCIAEoDSI4CgpVc2FnZVF1ZXJ5EhEKB2NsdXN0ZXIYASABKAlIABIRCgdtYWNoaW5lGAIgASgJSABCBAoCb2Yi1AIKBlVwZGF0ZRIPCgdzZXNzaW9uGAEgASgMEgsKA2tleRgCIAEoDRIrCgVmbGVldBgDIAEoCzIaLmJhdHV0YS52aWV3LnYxLkZsZWV0QmF0Y2hIABIyCglyZXNvdXJjZXMYBCABKAsyHS5iYXR1dGEudmlldy52MS5SZXNvdXJjZUJhdGNoSAASMgoLZXhwbGFuYXRpb24YBSABKAsyGy5iYXR1dGEudmlldy52MS5FeHBsYW5hdGlvbkgAEikKBWxpbmVzGAYgASgLMhguYmF0dXRhLnZpZXcudjEuTG9nTGluZXNIABIQCgZzeW5jZWQYByABKAhIABIqCgdmYWlsdXJlGAggASgLMhcuYmF0dXRhLnZpZXcudjEuRmFpbHVyZUgAEg8KBXVzYWdlGAkgASgMSAASEgoIcHJvZ3Jlc3MYCiABKAxIAEIJCgdjb250ZW50IigKB0ZhaWx1cmUSDAoEY29kZRgBIAEoDRIPCgdtZXNzYWdlGAIgASgJItICCgpGbGVldEJhdGNoEgsKA2lkcxgBIAMoCRINCgVuYW1lcxgCIAMoCRIPCgdjbHVzdGVyGAMgAygNEgsKA3NldBgEIAMoDRIrCgVzdGF0ZRgFIAMoDjIcLmJhdHV0YS52aWV3LnYxLk1hY2hpbmVTdGF0ZRINCgVmbGFncxgGIAMoDRINCgV0YWxvcxgHIAMoDRIOCgZyZWFzb24YCCADKA0SDQoFc2luY2UYCSADKA0SDwoHcmVtb3ZlZBgKIAMoCRIPCgdzdHJpbmdzGAsgAygJEg4KBmxhYmVscxgMIAMoDRIUCgxsYWJlbF9jb3VudHMYDSADKA0SEQoJYWRkcmVzc2VzGA4gAygJEg8KB3NlcmlhbHMYDyADKAkSDQoFc3RhZ2UYECADKA0SEAoIcHJvdmlkZXIYESADKA0SEwoLdW5hdmFpbGFibGUYEiADKA0iQgoNUmVzb3VyY2VCYXRjaBIRCglyZXNvdXJjZXMYASADKAwSDwoHcmVtb3ZlZBgCIAMoCRINCgV0b3RhbBgDIAEoDSIZCghMb2dMaW5lcxINCgVsaW5lcxgBIAMoCSJZCgtFeHBsYW5hdGlvbhIrCglvYnN0YWNsZXMYASADKAsyGC5iYXR1dGEudmlldy52MS5PYnN0YWNsZRIMCgR0ZXh0GAIgASgJEg8KB29taXR0ZWQYAyABKA0iugIKCE9ic3RhY2xlEg4KBnJlYXNvbhgBIAEoCRINCgVjb3VudBgCIAEoDRIhCgRyZWZzGAMgAygLMhMuYmF0dXRhLnZpZXcudjEuUmVmEg0KBXNpbmNlGAQgASgNEhAKCGF0dGVtcHRzGAUgASgNEhQKDG5lZWRzX3BlcnNvbhgGIAEoCBIRCgluZXh0X3N0ZXAYByABKAkSDwoHY29tbWFuZBgIIAEoCRIjCgVjaGFpbhgJIAMoCzIULmJhdHV0YS52aWV3LnYxLlN0ZXASDwoHbWFjaGluZRgKIAEoCRIMCgRjb2RlGAsgASgJEhAKCHNldmVyaXR5GAwgASgJEhIKCmlzX21pc3NpbmcYDSABKAgSFQoNbWFjaGluZV9uYW1lcxgOIAMoCRIQCghpc19mYXVsdBgPIAEoCCI2CgRTdGVwEgwKBHRleHQYASABKAkSIAoDcmVmGAIgASgLMhMuYmF0dXRhLnZpZXcudjEuUmVmIiwKDVNlYXJjaFJlcXVlc3QSDAoEdGV4dBgBIAEoCRINCgVsaW1pdBgCIAEoDSI/CgtTZWFyY2hSZXBseRIhCgRoaXRzGAEgAygLMhMuYmF0dXRhLnZpZXcudjEuSGl0Eg0KBXRvdGFsGAIgASgNImQKA0hpdBIgCgNyZWYYASABKAsyEy5iYXR1dGEudmlldy52MS5SZWYSDAoEbmFtZRgCIAEoCRINCgVzdGF0ZRgDIAEoCRIPCgdjbHVzdGVyGAQgASgJEg0KBW1hdGNoGAUgASgJKk8KDE1hY2hpbmVTdGF0ZRILCgdSVU5OSU5HEAASDAoIQ0hBTkdJTkcQARINCglORUVEU19ZT1UQAhILCgdPRkZMSU5FEAMSCAoERlJFRRAEKn8KC01hY2hpbmVGbGFnEggKBE5PTkUQABINCglDT05ORUNURUQQARIRCg1DT05UUk9MX1BMQU5FEAISCgoGTE9DS0VEEAQSDwoLTUFJTlRFTkFOQ0UQCBIJCgVSRUFEWRAQEg0KCUFWQUlMQUJMRRAgEg0KCVJFUExBQ0lORxBAMukCCgtWaWV3U2VydmljZRJBCgZGb2xsb3cSHS5iYXR1dGEudmlldy52MS5Gb2xsb3dSZXF1ZXN0GhYuYmF0dXRhLnZpZXcudjEuVXBkYXRlMAESQwoJU3Vic2NyaWJlEiAuYmF0dXRhLnZpZXcudjEuU3Vic2NyaWJlUmVxdWVzdBoULmJhdHV0YS52aWV3LnYxLkRvbmUSRwoLVW5zdWJzY3JpYmUSIi5iYXR1dGEudmlldy52MS5VbnN1YnNjcmliZVJlcXVlc3QaFC5iYXR1dGEudmlldy52MS5Eb25lEkMKBVdhdGNoEiAuYmF0dXRhLnZpZXcudjEuU3Vic2NyaWJlUmVxdWVzdBoWLmJhdHV0YS52aWV3LnYxLlVwZGF0ZTABEkQKBlNlYXJjaBIdLmJhdHV0YS52aWV3LnYxLlNlYXJjaFJlcXVlc3QaGy5iYXR1dGEudmlldy52MS5TZWFyY2hSZXBseWIGcHJvdG8z",
+  );
 
 /**
  * @generated from message batuta.view.v1.FollowRequest
  */
-export type FollowRequest = Message<"batuta.view.v1.FollowRequest"> & {
-};
+export type FollowRequest = Message<"batuta.view.v1.FollowRequest"> & {};
 
 /**
  * Describes the message batuta.view.v1.FollowRequest.
@@ -34,8 +35,7 @@ export const FollowRequestSchema: GenMessage<FollowRequest> = /*@__PURE__*/
 /**
  * @generated from message batuta.view.v1.Done
  */
-export type Done = Message<"batuta.view.v1.Done"> & {
-};
+export type Done = Message<"batuta.view.v1.Done"> & {};
 
 /**
  * Describes the message batuta.view.v1.Done.
@@ -126,6 +126,14 @@ export type SubscribeRequest = Message<"batuta.view.v1.SubscribeRequest"> & {
      */
     value: UsageQuery;
     case: "usage";
+  } | {
+    /**
+     * The name of a cluster.
+     *
+     * @generated from field: string progress = 8;
+     */
+    value: string;
+    case: "progress";
   } | { case: undefined; value?: undefined };
 };
 
@@ -251,6 +259,13 @@ export type ExplainQuery = Message<"batuta.view.v1.ExplainQuery"> & {
    * @generated from field: repeated batuta.view.v1.Ref refs = 1;
    */
   refs: Ref[];
+
+  /**
+   * Omits the chain of resources and controllers from the text.
+   *
+   * @generated from field: bool is_brief = 2;
+   */
+  isBrief: boolean;
 };
 
 /**
@@ -385,6 +400,14 @@ export type Update = Message<"batuta.view.v1.Update"> & {
      */
     value: Uint8Array;
     case: "usage";
+  } | {
+    /**
+     * A batuta.ClusterProgress.
+     *
+     * @generated from field: bytes progress = 10;
+     */
+    value: Uint8Array;
+    case: "progress";
   } | { case: undefined; value?: undefined };
 };
 
@@ -536,6 +559,13 @@ export type FleetBatch = Message<"batuta.view.v1.FleetBatch"> & {
    * @generated from field: repeated uint32 provider = 17;
    */
   provider: number[];
+
+  /**
+   * Text: why the machine lacks the flag AVAILABLE, such as "not connected".
+   *
+   * @generated from field: repeated uint32 unavailable = 18;
+   */
+  unavailable: number[];
 };
 
 /**
@@ -725,6 +755,13 @@ export type Obstacle = Message<"batuta.view.v1.Obstacle"> & {
    * @generated from field: repeated string machine_names = 14;
    */
   machineNames: string[];
+
+  /**
+   * It needs a person, or has blocked progress for more than a moment.
+   *
+   * @generated from field: bool is_fault = 15;
+   */
+  isFault: boolean;
 };
 
 /**
@@ -954,7 +991,7 @@ export const MachineFlagSchema: GenEnum<MachineFlag> = /*@__PURE__*/
   enumDesc(file_batuta_view, 1);
 
 /**
- * Streams the live state to browsers, one stream per tab, filtered by the caller's permissions.
+ * Streams the live state and the answers derived from it, filtered by the caller's permissions.
  *
  * @generated from service batuta.view.v1.ViewService
  */
@@ -969,7 +1006,7 @@ export const ViewService: GenService<{
     methodKind: "server_streaming";
     input: typeof FollowRequestSchema;
     output: typeof UpdateSchema;
-  },
+  };
   /**
    * Starts a subscription, replacing any with the same key. The limit is 64 per session. A refusal
    * is returned as the error of this call; NOT_FOUND means that the session has ended.
@@ -980,7 +1017,7 @@ export const ViewService: GenService<{
     methodKind: "unary";
     input: typeof SubscribeRequestSchema;
     output: typeof DoneSchema;
-  },
+  };
   /**
    * @generated from rpc batuta.view.v1.ViewService.Unsubscribe
    */
@@ -988,7 +1025,18 @@ export const ViewService: GenService<{
     methodKind: "unary";
     input: typeof UnsubscribeRequestSchema;
     output: typeof DoneSchema;
-  },
+  };
+  /**
+   * Streams one subscription without a session, and ends with its failure. For a single answer,
+   * cancel the call after `synced`. The limit is 256 calls per identity.
+   *
+   * @generated from rpc batuta.view.v1.ViewService.Watch
+   */
+  watch: {
+    methodKind: "server_streaming";
+    input: typeof SubscribeRequestSchema;
+    output: typeof UpdateSchema;
+  };
   /**
    * Finds machines, clusters, sets, classes, patches and providers, the best first.
    *
@@ -998,7 +1046,6 @@ export const ViewService: GenService<{
     methodKind: "unary";
     input: typeof SearchRequestSchema;
     output: typeof SearchReplySchema;
-  },
+  };
 }> = /*@__PURE__*/
   serviceDesc(file_batuta_view, 0);
-

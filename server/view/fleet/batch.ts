@@ -65,6 +65,7 @@ export function encodeBatch(rows: readonly Row[], removed: readonly string[]): U
     since: rows.map((row) => Math.max(0, Math.floor(row.sinceMs / 1000))),
     stage: texts((row) => row.stage),
     provider: texts((row) => row.metadata.labels[LABEL_INFRA_PROVIDER_ID] ?? ""),
+    unavailable: texts((row) => row.unavailable ?? ""),
     labels,
     labelCounts,
   }, {

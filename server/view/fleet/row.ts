@@ -2,6 +2,7 @@
 
 /** Builds the row of one machine for the web UI's fleet map and machine table. @module */
 
+import { whyNotFree } from "../../../controllers/allocation/candidates.ts";
 import {
   type Metadata,
   refOf,
@@ -10,17 +11,19 @@ import {
   type SpecOf,
   writtenMs,
 } from "../../../cosi/resource.ts";
-import { listResources, type StateView } from "../../../cosi/typed.ts";
+import { listResources, selectionOf, type StateView } from "../../../cosi/typed.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import {
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_REPLACE,
-  LABEL_AVAILABLE,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_REQUEST,
+  LABEL_MACHINE_REQUEST_SET,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
 import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
@@ -31,8 +34,14 @@ import { listAddresses } from "../../../resources/machine/machine_names.ts";
 import { conditionOf, type MachineCondition } from "../../../resources/machine/machine_state.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import {
+  MaintenanceTask,
+  MaintenanceTaskStatus,
+} from "../../../resources/machine/maintenance_task.ts";
+import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { TalosSystemInformation } from "../../../resources/talos_cache/system_information.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
+import { readerOf } from "../preview/context.ts";
 import { type Fields, partialDecoder } from "./partial_decoder.ts";
 
 /** A machine's table row. It contains only data that a Reader of the machine's cluster may see. */
@@ -43,6 +52,7 @@ export interface Row extends MachineCondition {
    * The metadata of the MachineStatus, which gives the ID and labels and decides who sees the row.
    */
   readonly metadata: Metadata;
+  readonly id: string;
   readonly name: string;
   readonly cluster: string;
   readonly set: string;
@@ -50,6 +60,8 @@ export interface Row extends MachineCondition {
   readonly talos: string;
   readonly addresses: string;
   readonly serial: string;
+  /** Why the machine is not free. Only {@linkcode findTableRow} sets it and the flag AVAILABLE. */
+  readonly unavailable?: string;
 }
 
 /** The resource types that rows are built from. */
@@ -61,11 +73,15 @@ export const ROW_SOURCES: readonly ResourceType[] = [
   MachineUpgrade,
   ControllerWait,
   JoinRefusal,
+  MaintenanceTask,
+  MaintenanceTaskStatus,
+  MachineRequest,
+  MachineSet,
   TalosSystemInformation,
 ];
 
 /** The types that represent a machine itself. */
-export const MACHINE_TYPES: ReadonlySet<string> = new Set([
+const MACHINE_TYPES: ReadonlySet<string> = new Set([
   Link.type,
   Machine.type,
   MachineStatus.type,
@@ -105,10 +121,26 @@ const readUpgrade = partOf(MachineUpgrade, {
 });
 const readFirmware = partOf(TalosSystemInformation, { serialNumber: true });
 
-/** The machine that a resource of {@linkcode ROW_SOURCES} may be about. */
-export function machineOf({ type, id, labels }: Metadata): string {
-  if (type === ControllerWait.type) return labels[LABEL_ITEM_ID] ?? "";
-  return type === TalosSystemInformation.type ? id.slice(0, id.indexOf("/")) : id;
+/** The machines whose rows a resource of {@linkcode ROW_SOURCES} may change. */
+export function machinesOf(state: StateView, { type, id, labels }: Metadata): string[] {
+  const labelled = (kind: ResourceType, label: string): string[] =>
+    state.snapshot(kind, selectionOf({ [label]: id })).map(({ metadata }) => metadata.id);
+  if (type === MachineRequest.type) return labelled(Link, LABEL_MACHINE_REQUEST);
+  if (type === MachineSet.type) return labelled(MachineStatus, LABEL_MACHINE_REQUEST_SET);
+  if (type === ControllerWait.type) return [labels[LABEL_ITEM_ID] ?? ""];
+  return [type === TalosSystemInformation.type ? id.slice(0, id.indexOf("/")) : id];
+}
+
+/** The row of a machine, with its availability as the allocation controller decides it. */
+export async function findTableRow(
+  state: StateView,
+  id: string,
+  nowMs: number,
+): Promise<Row | undefined> {
+  const [row, status] = [findRow(state, id, nowMs), readStatus(state, id)];
+  if (row === undefined || status === undefined) return undefined;
+  const unavailable = await whyNotFree(status, {}, readerOf(state)) ?? "";
+  return { ...row, unavailable, flags: row.flags | (unavailable ? 0 : MachineFlag.AVAILABLE) };
 }
 
 /** The row of a machine at this moment. */
@@ -152,6 +184,7 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
       : withHostNames(generalMessage(cause.message, id, name), (other) =>
         nameInCluster(state, other, spec.cluster)),
     metadata,
+    id,
     name,
     cluster: spec.cluster,
     set: metadata.labels[LABEL_MACHINE_SET] ?? "",
@@ -159,11 +192,24 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
       (LABEL_CONTROL_PLANE_ROLE in metadata.labels ? MachineFlag.CONTROL_PLANE : 0) |
       (isLocked ? MachineFlag.LOCKED : 0) | (spec.maintenance ? MachineFlag.MAINTENANCE : 0) |
       (annotations?.[ANNOTATION_REPLACE] === undefined ? 0 : MachineFlag.REPLACING) |
-      (member?.spec.ready ? MachineFlag.READY : 0) |
-      (LABEL_AVAILABLE in metadata.labels && node === undefined ? MachineFlag.AVAILABLE : 0),
+      (member?.spec.ready ? MachineFlag.READY : 0),
     talos: spec.talosVersion.replace(/^v/, ""),
     addresses: listAddresses(spec).join(" "),
     serial: readFirmware(state, `${id}/systeminformation`)?.spec.serialNumber ?? "",
+  };
+}
+
+/** Finds a machine by UUID; `undefined` if it does not exist or the caller may not read it. */
+export type FindMachine = (id: string) => Row | undefined;
+
+/** Creates a cached {@linkcode FindMachine} for one answer. */
+export function machineFinder(state: StateView, visible: StateView, nowMs: number): FindMachine {
+  const rows = new Map<string, Row | undefined>();
+  return (id) => {
+    if (!rows.has(id)) {
+      rows.set(id, visible.peek(refOf(MachineStatus, id)) && findRow(state, id, nowMs));
+    }
+    return rows.get(id);
   };
 }
 

@@ -7,12 +7,13 @@
  */
 
 import type { Clock } from "../../../base/clock.ts";
+import { refOf } from "../../../cosi/resource.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { sameRecord } from "../../../cosi/state/same_record.ts";
 import { longLoops } from "../../../cosi/state/slices.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { listen } from "../subscription.ts";
-import { findRow, machineOf, type Row, ROW_SOURCES } from "./row.ts";
+import { findTableRow, machinesOf, type Row, ROW_SOURCES } from "./row.ts";
 
 /** A subscriber of the table. */
 export interface Viewer {
@@ -89,8 +90,11 @@ class Table {
   async #watch(type: (typeof ROW_SOURCES)[number]): Promise<void> {
     const watcher = await this.#options.state.openKindWatch(type, { signal: this.#stop.signal });
     listen(watcher, ({ resource: { metadata } }) => {
-      const id = machineOf(metadata);
-      if (type === MachineStatus || this.#rows.has(id)) this.#touch(id);
+      for (const id of machinesOf(this.#options.state, metadata)) {
+        if (type === MachineStatus || this.#options.state.peek(refOf(MachineStatus, id))) {
+          this.#touch(id);
+        }
+      }
     });
   }
 
@@ -123,7 +127,7 @@ class Table {
       const pause = longLoops.pause();
       if (pause !== undefined) await pause;
       const before = this.#rows.get(id);
-      const row = findRow(state, id, clock.nowMs());
+      const row = await findTableRow(state, id, clock.nowMs());
       if (row === undefined) this.#rows.delete(id);
       else {this.#rows.set(
           id,
@@ -164,6 +168,7 @@ const SHOWN = [
   "talos",
   "addresses",
   "serial",
+  "unavailable",
 ] as const;
 
 function looksSame(a: Row | undefined, b: Row | undefined): boolean {

@@ -7,26 +7,33 @@ import { EngineReason } from "../../../cosi/reasons.ts";
 import type { ResourceType } from "../../../cosi/resource.ts";
 import { createState, type StateCore } from "../../../cosi/state/core.ts";
 import { openMemoryStore } from "../../../cosi/store/memory.ts";
-import { type Content, putResource } from "../../../cosi/typed.ts";
+import { type Content, putResource, removeResource } from "../../../cosi/typed.ts";
 import {
   MachineUpgradeSpec_Standing as Upgrade,
   MachineUpgradeSpec_Step as UpgradeStep,
 } from "../../../proto/gen/batuta/upgrade_pb.ts";
-import { MachineState } from "../../../proto/gen/batuta/view_pb.ts";
+import { MachineFlag, MachineState } from "../../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import {
   ANNOTATION_NOT_READY_CODE,
   ANNOTATION_NOT_READY_REASON,
   ANNOTATION_WAS_READY,
   LABEL_CLUSTER,
+  LABEL_MACHINE_REQUEST,
+  LABEL_MACHINE_REQUEST_SET,
+  LABEL_READY_TO_USE,
 } from "../../../resources/labels.ts";
 import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
+import { Link } from "../../../resources/link/link.ts";
 import { generalMessage } from "../../../resources/machine/host_names.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import { MaintenanceTask } from "../../../resources/machine/maintenance_task.ts";
+import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
@@ -199,4 +206,40 @@ Deno.test("shareFleet() wakes only for overdue rows, and watches nothing without
   lease[Symbol.dispose]();
   await clock.pass(60_000);
   strictEqual(state.watchCount(), 0);
+});
+
+Deno.test("a row is available exactly while the allocation controller would take the machine", async () => {
+  const clock = virtualClock();
+  const state = createState({ store: openMemoryStore(), clock }, []);
+  using lease = shareFleet({ state, clock, signal: new AbortController().signal })({});
+  const expect = async (reason: string): Promise<void> => {
+    await clock.pass(1);
+    const { unavailable, flags = 0 } = (await lease.refresh()).get("m") ?? {};
+    deepStrictEqual([unavailable, (flags & MachineFlag.AVAILABLE) !== 0], [reason, reason === ""]);
+  };
+  const labels = {
+    [LABEL_READY_TO_USE]: "",
+    [LABEL_MACHINE_REQUEST]: "r",
+    [LABEL_MACHINE_REQUEST_SET]: "s",
+  };
+  await putResource(state, MachineRequest, { id: "r", spec: {} });
+  await putResource(state, Link, { id: "m", labels, spec: {} });
+  for (
+    const [connected, maintenance, reason] of [[false, true, "not connected"], [
+      true,
+      false,
+      "not in maintenance mode",
+    ], [true, true, ""]] as const
+  ) {
+    await putResource(state, MachineStatus, { id: "m", labels, spec: { connected, maintenance } });
+    await expect(reason);
+  }
+  await removeResource(state, MachineRequest, "r");
+  await expect("being deprovisioned");
+  await putResource(state, MaintenanceTask, { id: "m", spec: {} });
+  await expect("being installed or upgraded");
+  await putResource(state, MachineSet, { id: "s", spec: {} });
+  await expect("made for another set");
+  await putResource(state, MachineSetNode, { id: "m", spec: {} });
+  await expect("in a cluster");
 });

@@ -50,7 +50,7 @@ export interface PreviewContext {
   /** The state after the changes. It also receives the resources that controllers would derive. */
   readonly after: Overlay;
   readonly made: readonly AcceptedChange[];
-  readonly filteredView: FilteredView;
+  readonly filteredView: Pick<FilteredView, "has" | "look">;
   readonly nowMs: number;
   /** The time for generating configurations, if it differs from that of an interactive preview. */
   readonly generatingMs?: number;

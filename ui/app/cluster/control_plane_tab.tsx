@@ -34,8 +34,9 @@ import { Text } from "../../core/parts/text.tsx";
 import { bytes } from "../../core/text/format.ts";
 import { useUsage } from "../usage/usage_hook.ts";
 import { Readiness } from "./cluster_parts.tsx";
-import { useClusterView, useMembers } from "./cluster_view.ts";
-import { CONTROL_PLANE_CHANGING, isControlPlaneChanging } from "./planned_downtime.ts";
+import { useClusterView } from "./cluster_view.ts";
+import { CONTROL_PLANE_CHANGING } from "./planned_downtime.ts";
+import { useProgress } from "./progress_hook.ts";
 
 const ETCD = { named: [], labelled: [EtcdRoster, ControlPlaneStatus, ClusterMachineStatus] };
 const BALANCER = {
@@ -108,7 +109,7 @@ function Etcd({ id, view }: { readonly id: string; readonly view: LiveView }) {
   const [[roster], [status]] = [view(EtcdRoster).values(), view(ControlPlaneStatus).values()];
   const faults = status?.spec.conditions.filter((one) => one.status !== Condition.Ready) ?? [];
   const named = useNamesIn([...faults.map(({ reason }) => reason), roster?.spec.error ?? ""]);
-  const isPlanned = isControlPlaneChanging(useMembers(id).value ?? []);
+  const isPlanned = useProgress(id).value?.isControlPlaneChanging === true;
   const etcd = useUsage("cluster", id).value?.etcd;
   const members = (roster?.spec.members ?? []).map((member) => ({
     ...member,

@@ -11,10 +11,11 @@ import { useState } from "react";
 import { CodedError } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";
 import { instantMs } from "../../../cosi/resource.ts";
-import {
-  type EtcdRecoveryAnswer,
-  type EtcdRecoverySpec,
+import type {
+  EtcdRecoveryAnswer,
+  EtcdRecoverySpec,
 } from "../../../proto/gen/batuta/recovery_pb.ts";
+import { ViewService } from "../../../proto/gen/batuta/view_pb.ts";
 import type { EtcdBackupSpec } from "../../../proto/gen/omni/specs_pb.ts";
 import { EtcdRecovery } from "../../../resources/backup/etcd_recovery.ts";
 import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery_status.ts";
@@ -36,7 +37,6 @@ import { LastRestore } from "./restore_result.tsx";
 
 type RestoreOptions = Pick<EtcdRecoverySpec, "snapshot" | "source" | "without" | "noCopy">;
 
-const POLL_MS = 250;
 const ANSWER_MS = 120_000;
 
 /** Returns a random request ID. `randomUUID` is not available over plain HTTP. */
@@ -58,11 +58,13 @@ async function requestRecovery(
       labels: { [LABEL_CLUSTER]: id },
     }),
   );
-  for (const endMs = Date.now() + ANSWER_MS; Date.now() < endMs;) {
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+  const endMs = Date.now() + ANSWER_MS;
+  const what = { case: "resources", value: { type: EtcdRecoveryStatus.type, id } } as const;
+  // The stream's heartbeats let the loop see its deadline.
+  for await (const _ of api.client(ViewService).watch({ what })) {
     const answer = (await api.find(EtcdRecoveryStatus, id))?.spec.answer;
     if (answer?.request === request) return answer;
-    if ((await api.find(EtcdRecovery, id))?.spec.request !== request) break;
+    if ((await api.find(EtcdRecovery, id))?.spec.request !== request || Date.now() > endMs) break;
   }
   throw new CodedError(
     "aborted",

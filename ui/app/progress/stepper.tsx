@@ -3,6 +3,10 @@
 /** Shows one operation: its steps, its faults, and the progress of each machine. @module */
 
 import { type ReactNode, useState } from "react";
+import type {
+  Operation,
+  Operation_Machine as MachineProgress,
+} from "../../../proto/gen/batuta/progress_pb.ts";
 import { useNamesIn } from "../../core/hooks/host_names.ts";
 import { path } from "../../core/hooks/shell.ts";
 import { useNow } from "../../core/hooks/now.ts";
@@ -13,17 +17,17 @@ import { capitalize, formatNumber } from "../../core/text/format.ts";
 import { compareNames } from "../../core/text/order.ts";
 import { Problem } from "../../core/why/why.tsx";
 import { formatElapsed } from "./elapsed.ts";
-import type { CheckedOperation } from "./faults.ts";
-import { countSteps, MACHINE_STATES, type MachineProgress, takesStep } from "./operation.ts";
 import { StepMark, type StepState } from "./step_mark.tsx";
 import "./progress.css";
 
+/** Most urgent first. */
+const MACHINE_STATES = ["failed", "blocked", "active", "waiting", "skipped", "done"];
 const FIRST_MACHINES = 8;
 const MORE_MACHINES = 100;
 const MAX_FAULTS = 5;
 
 interface StepperProps {
-  readonly operation: CheckedOperation;
+  readonly operation: Operation;
   readonly actions?: readonly Action[] | undefined;
   /** Renders a control at the end of a machine's row. */
   readonly controlOf?: ((machine: MachineProgress) => ReactNode) | undefined;
@@ -31,7 +35,10 @@ interface StepperProps {
 
 /** Renders an operation as a card. */
 export function Stepper({ operation, actions = [], controlOf }: StepperProps) {
-  const { title, summary, startedMs, detail = "", faults, isQueued, steps } = operation;
+  const { title, summary, startedMs, detail, isQueued, steps } = operation;
+  const faults = steps.flatMap(({ label, faults }) =>
+    faults.map((obstacle) => ({ label, obstacle }))
+  );
   const named = useNamesIn([detail]);
   const heading = (
     <>
@@ -42,13 +49,13 @@ export function Stepper({ operation, actions = [], controlOf }: StepperProps) {
   return (
     <Card title={title} summary={heading} actions={actions}>
       <Steps operation={operation} />
-      {faults.slice(0, MAX_FAULTS).map(({ step, obstacle }) => (
+      {faults.slice(0, MAX_FAULTS).map(({ label, obstacle }) => (
         <ul
           key={obstacle.code + obstacle.reason}
           className={`notice fault ${obstacle.severity === "blocked" ? "offline" : "attention"}`}
-          aria-label={`Problem at the step ${steps[step]?.label}`}
+          aria-label={`Problem at the step ${label}`}
         >
-          <Problem obstacle={obstacle} context={steps[step]?.label} />
+          <Problem obstacle={obstacle} context={label} />
         </ul>
       ))}
       {faults.length > MAX_FAULTS && <p className="muted">Choose “Why?” to see all problems.</p>}
@@ -73,22 +80,15 @@ function Elapsed({ sinceMs, prefix }: { sinceMs: number; prefix?: string }) {
   );
 }
 
-function Steps({ operation }: { operation: CheckedOperation }) {
-  const steps = countSteps(operation).map((step, at) => ({ ...step, at }))
-    .filter(({ isForControlPlanes, total }) =>
-      total > 0 || !isForControlPlanes || operation.kind === "kubernetes"
-    );
+function Steps({ operation }: { operation: Operation }) {
+  const steps = operation.steps.filter(({ isForControlPlanes, total }) =>
+    total > 0 || !isForControlPlanes || ["kubernetes", "manifests"].includes(operation.kind)
+  );
   return (
     <ol className="steps" aria-label="Steps">
-      {steps.map(({ label, passed, total, state: normal, at }, index) => {
-        const severities = operation.faults.flatMap(({ step, obstacle }) =>
-          step === at ? [obstacle.severity] : []
-        );
-        const state: StepState = severities.includes("actionRequired")
-          ? "failed"
-          : severities.length > 0
-          ? "blocked"
-          : normal;
+      {steps.map(({ label, passed, total, state: normal, faults }, index) => {
+        const hasFailed = faults.some(({ severity }) => severity === "actionRequired");
+        const state = hasFailed ? "failed" : faults.length > 0 ? "blocked" : normal as StepState;
         const percent = normal === "done" ? 100 : 100 * passed / (total || 1);
         return (
           <li
@@ -124,7 +124,7 @@ function Machines({ operation, controlOf }: Omit<StepperProps, "actions">) {
   const [most, setMost] = useState(FIRST_MACHINES);
   const shown = machines.toSorted(machines.length > FIRST_MACHINES ? byUrgency : byRole)
     .slice(0, most);
-  const named = useNamesIn(shown.map(({ text = "" }) => text));
+  const named = useNamesIn(shown.map(({ text }) => text));
   if (machines.length === 0) return null;
   return (
     <>
@@ -140,7 +140,7 @@ function Machines({ operation, controlOf }: Omit<StepperProps, "actions">) {
               </span>{" "}
               <span className="segments" aria-hidden="true">
                 {steps.map((each, at) =>
-                  takesStep(machine, each) && (
+                  !each.isForCluster && (isControlPlane || !each.isForControlPlanes) && (
                     <span
                       key={at}
                       data-state={at < step ? "done" : at === step && isAtStep ? state : "pending"}

@@ -25,9 +25,10 @@ import { Load } from "../../core/parts/load.tsx";
 import { Facts } from "../../core/parts/page.tsx";
 import { Text } from "../../core/parts/text.tsx";
 import { HealthBadge, Readiness } from "../cluster/cluster_parts.tsx";
-import { useClusterView, useMembers } from "../cluster/cluster_view.ts";
+import { useClusterView } from "../cluster/cluster_view.ts";
 import type { Health } from "../cluster/health.ts";
-import { CONTROL_PLANE_CHANGING, isControlPlaneChanging } from "../cluster/planned_downtime.ts";
+import { CONTROL_PLANE_CHANGING } from "../cluster/planned_downtime.ts";
+import { useProgress } from "../cluster/progress_hook.ts";
 import { preChecks } from "./upgrade_proposals.ts";
 
 const TYPES = {
@@ -52,7 +53,7 @@ interface GatesProps {
 export function Gates({ cluster, view, wanted }: GatesProps) {
   const { id } = cluster.metadata;
   const weight = preCheckEnforcement(cluster, view, wanted);
-  const isPlanned = isControlPlaneChanging(useMembers(id).value ?? []);
+  const isPlanned = useProgress(id).value?.isControlPlaneChanging === true;
   return (
     <Card title="Health gates">
       <Load of={useClusterView(id, TYPES)} what="the health gates">

@@ -13,7 +13,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
-import { nameOf, progressOf } from "../../../resources/cluster/upgrade_summary.ts";
+import { nameOf } from "../../../resources/cluster/upgrade_summary.ts";
 import type { UpgradeRequest } from "../../../resources/cluster/upgrade_request.ts";
 import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
 import { KubernetesStatus } from "../../../resources/kubernetes/kubernetes_status.ts";
@@ -47,6 +47,7 @@ import {
   useClusterView,
 } from "../cluster/cluster_view.ts";
 import { usePause } from "../cluster/maintenance.tsx";
+import { useProgress } from "../cluster/progress_hook.ts";
 import { BootstrapManifests } from "../cluster/workloads_tab.tsx";
 import { ClusterProgress } from "../progress/cluster_progress.tsx";
 import { Gates } from "./gates.tsx";
@@ -70,9 +71,9 @@ export function UpgradeScreen({ params: [id = ""] }: { readonly params: readonly
   const [stored, followed] = [useResource(Cluster, id), useClusterView(id, TYPES)];
   const pause = usePause(id, "Pause");
   const [cluster, view] = [stored.value, followed.value];
-  const progress = cluster && view && progressOf(view, cluster);
+  const progress = useProgress(id).value?.upgrade;
   const actions: Action[] = [];
-  if (cluster && view && !progress?.isDone) {
+  if (cluster && view && progress?.isDone === false) {
     const upgradeAction = (
       label: string,
       request: UpgradeRequest,
@@ -136,14 +137,14 @@ function Upgrade({ cluster, view }: UpgradeProps) {
   const [kubernetes, setKubernetes] = useParam("kubernetes", spec.kubernetesVersion);
   const wanted = { ...spec, talosVersion: talos, kubernetesVersion: kubernetes };
   const isPlan = talos !== spec.talosVersion || kubernetes !== spec.kubernetesVersion;
-  const { isDone, isComplete } = progressOf(view, cluster);
+  const { isDone, isComplete } = useProgress(id).value?.upgrade ?? {};
   return (
     <div className="stack">
       <BlockedNotices cluster={cluster} />
       {!isComplete && (
         <ClusterProgress
           id={id}
-          only={["talos", "kubernetes"]}
+          only={["talos", "kubernetes", "manifests"]}
           controlOf={(machine) =>
             machine.state !== "done" && !machine.isControlPlane && (
               <SkipButton cluster={id} view={view} machine={machine} />
@@ -183,7 +184,7 @@ function Versions({ cluster, view, wanted, setTalos, setKubernetes }: VersionsPr
     ...talos !== spec.talosVersion && { talos },
     ...kubernetes !== spec.kubernetesVersion && { kubernetes },
   };
-  const word = progressOf(view, cluster).isDone ? "current" : "target";
+  const word = useProgress(id).value?.upgrade?.isDone === false ? "target" : "current";
   const optionsOf = (present: string, ...others: string[]) =>
     [...new Set([present, ...others])].sort((a, b) => compareNames(b, a)).map((value) => ({
       value,

@@ -17,7 +17,7 @@ function total(rows: readonly MachineRow[], label: string): number {
 export function FleetFigures({ rows }: { rows: readonly MachineRow[] }) {
   const members = rows.filter(({ cluster }) => cluster !== "");
   const { running, changing } = countStates(members);
-  const available = rows.filter(({ isAvailable, isConnected }) => isAvailable && isConnected);
+  const available = rows.filter(({ isAvailable }) => isAvailable);
   const clusters = count(new Set(members.map(({ cluster }) => cluster)).size, "cluster");
   const share = (label: string, format: (value: number) => string) => {
     const [value, max] = [total(members, label), total(rows, label)];

@@ -136,7 +136,7 @@ export function JoinForm({ rows, onPlan }: FormProps) {
 /** Selects the replacement for one machine. */
 export function ReplaceForm({ rows, onPlan }: FormProps) {
   const [successor, setSuccessor] = useState("");
-  const free = useFleet().value?.filter((row) => row.isAvailable && row.isConnected) ?? [];
+  const free = useFleet().value?.filter((row) => row.isAvailable) ?? [];
   return (
     <Form onSubmit={() => onPlan((api) => planCalls(api, "Replace", rows, { successor }))}>
       <Select

@@ -9,7 +9,6 @@ import type { Explanation, Obstacle } from "../../../proto/gen/batuta/view_pb.ts
 import { readableLine } from "../../../resources/text/log_line.ts";
 import { pathOf } from "../hooks/host.ts";
 import { useMachineLog } from "../hooks/log.ts";
-import { useNow } from "../hooks/now.ts";
 import { useTopic } from "../hooks/topic.ts";
 import { Badge } from "../parts/badge.tsx";
 import { CopyButton } from "../parts/button.tsx";
@@ -17,7 +16,6 @@ import { ReasonCode } from "../parts/help_link.tsx";
 import { Load } from "../parts/load.tsx";
 import { Code, Link, Text, Time } from "../parts/text.tsx";
 import { count } from "../text/format.ts";
-import { isFault } from "./is_fault.ts";
 import { SeverityBadge } from "./severity_badge.tsx";
 
 /** The server explains at most this many resources. */
@@ -80,8 +78,7 @@ export function Why({ refs, mayGo = false, isBrief = false }: {
 type Found = Pick<Explanation, "obstacles" | "text">;
 
 function Brief({ obstacles, text }: Found) {
-  const nowMs = useNow(10_000);
-  const faults = obstacles.filter((obstacle) => isFault(obstacle, nowMs));
+  const faults = obstacles.filter(({ isFault }) => isFault);
   if (faults.length > 0) return <Problems obstacles={faults} text={text} />;
   return (
     <>

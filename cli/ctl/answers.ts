@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reads and watches the answers that the server derives: explanations, availability, progress. @module */
+
+import { create, fromBinary, type MessageInitShape } from "@bufbuild/protobuf";
+import { CodedError, codeOf } from "../../base/errors.ts";
+import type { State } from "../../cosi/state/state.ts";
+import { findResource } from "../../cosi/typed.ts";
+import {
+  type ClusterProgress,
+  ClusterProgressSchema,
+  RolloutBlockerSchema,
+} from "../../proto/gen/batuta/progress_pb.ts";
+import {
+  type SubscribeRequestSchema,
+  type Update,
+  ViewService,
+} from "../../proto/gen/batuta/view_pb.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
+import { type Channel, createClient } from "../../rpc/client.ts";
+import { type Frames, framesOf, keepOpen } from "./live_view.ts";
+
+/** A connection to the server. */
+export interface Server {
+  readonly state: State;
+  readonly channel: Channel;
+}
+
+type Query = NonNullable<MessageInitShape<typeof SubscribeRequestSchema>["what"]>;
+
+/**
+ * Yields the current answer and, with a signal, its updates. Read a resource first: a server that
+ * is still starting cannot be told from an older one.
+ */
+export async function* ask(
+  channel: Channel,
+  what: Query,
+  signal?: AbortSignal,
+): AsyncGenerator<Update["content"]> {
+  try {
+    for await (
+      const { content } of createClient(ViewService, channel).watch({ what }, signal && { signal })
+    ) {
+      if (content.case === "synced" && signal === undefined) return;
+      yield content;
+    }
+  } catch (cause) {
+    if (codeOf(cause) !== "unimplemented") throw cause;
+    const message =
+      "The server is older than this command; upgrade it, or use the ctl of its release";
+    throw new CodedError("failedPrecondition", message, { cause });
+  }
+}
+
+/** Follows the progress of a cluster. A server that is away is one more blocker. */
+export function progressFrames({ state, channel }: Server, id: string): Frames<ClusterProgress> {
+  const away = create(RolloutBlockerSchema, { message: "the server is unreachable" });
+  let last: ClusterProgress | undefined;
+  return framesOf((changed, signal) =>
+    keepOpen(signal, () => last !== undefined, async () => {
+      if (last !== undefined) changed({ ...last, blockers: [away, ...last.blockers] });
+      // The server delays this read until it has processed the preceding writes.
+      await findResource(state, ClusterStatus, id);
+      for await (const update of ask(channel, { case: "progress", value: id }, signal)) {
+        if (update.case === "progress") {
+          changed(last = fromBinary(ClusterProgressSchema, update.value));
+        }
+      }
+    })
+  );
+}

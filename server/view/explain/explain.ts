@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Explains a resource as users see it: a machine as a whole, and a config patch by its machines. @module */
+
+import type { Reason } from "../../../base/reason.ts";
+import { type Metadata, type Ref, refOf } from "../../../cosi/resource.ts";
+import { longLoops } from "../../../cosi/state/slices.ts";
+import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import { MachineState } from "../../../proto/gen/batuta/view_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CLUSTER_MACHINE,
+  LABEL_MACHINE,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
+import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { findMachineHold } from "../../../resources/maintenance/hold.ts";
+import { storedReason } from "../../../resources/reasons/catalogue.ts";
+import { ClusterReason } from "../../../resources/reasons/cluster.ts";
+import { Controller } from "../../../resources/system/controller.ts";
+import type { FilteredView } from "../filtered_view.ts";
+import { machineFinder, type Row } from "../fleet/row.ts";
+import type { Explanation } from "./explanation.ts";
+import { findingOf } from "./findings.ts";
+import { causesOf } from "./problems.ts";
+import { describeResource } from "./render.ts";
+import { type ExplainReader, MAX_DEPENDENTS, Walk } from "./walk.ts";
+
+/** The resources of one machine; all have its UUID as their ID. */
+const MACHINE_PARTS = [ClusterMachine, MachineSetNode, MachineStatus, Machine, Link];
+const MACHINE_TYPES = new Set<string>(
+  [...MACHINE_PARTS, ClusterMachineStatus].map(({ type }) => type),
+);
+
+/** Creates the reader for one answer. `visible` is `state` as the caller may read it. */
+export function createReader(
+  state: StateView,
+  visible: FilteredView,
+  nowMs: number,
+): ExplainReader {
+  const controllers = new Map(
+    listResources(state, Controller).map(({ metadata, spec }) => [metadata.id, spec]),
+  );
+  return { ...visible, controllers, nowMs, findMachine: machineFinder(state, visible, nowMs) };
+}
+
+/** Explains resources one after another, without repeating a resource. */
+export class Explainer {
+  readonly #reader: ExplainReader;
+  readonly #walk: Walk;
+
+  constructor(reader: ExplainReader) {
+    this.#reader = reader;
+    this.#walk = new Walk(reader);
+  }
+
+  /** Leaves out hidden resources and idle machines of a group, and those beyond the limit. */
+  async explainAll(refs: readonly Ref[]): Promise<{ trees: Explanation[]; omitted: number }> {
+    const trees: Explanation[] = [];
+    let omitted = 0;
+    for (const ref of refs) {
+      await longLoops.pause();
+      const machine = MACHINE_TYPES.has(ref.type) ? this.#reader.findMachine(ref.id) : undefined;
+      if (refs.length === 1) trees.push(await this.explain(ref));
+      else if (this.#walk.isSpent || this.#reader.look(ref) === "hidden") omitted++;
+      else if (machine === undefined || machine.cause) trees.push(await this.explain(ref));
+    }
+    return { trees, omitted };
+  }
+
+  async explain(ref: Ref): Promise<Explanation> {
+    const stored = this.#reader.look(ref);
+    if (typeof stored !== "string" && ref.type === ConfigPatch.type) {
+      return await this.#patch(ref, stored.metadata);
+    }
+    if (!MACHINE_TYPES.has(ref.type)) return await this.#withSource(ref);
+    const machine = stored === "missing" ? undefined : this.#reader.findMachine(ref.id);
+    if (machine !== undefined) return await this.#machine(machine);
+    const refusal = this.#findRefusal(ref.id);
+    const tree = await this.#walk.resource(ref);
+    return refusal === undefined ? tree : { ...tree, because: [this.#leaf(ref.id, refusal)] };
+  }
+
+  /** A controller waits at its primary resource, so that also explains its status. */
+  async #withSource(ref: Ref): Promise<Explanation> {
+    const tree = await this.#walk.resource(ref);
+    const writer = this.#reader.controllers.get(this.#reader.peek(ref)?.metadata.owner ?? "");
+    if (writer?.primary === undefined || writer.primaryLabel !== "") return tree;
+    const { namespace, type } = writer.primary;
+    const source = await this.#walk.resource({ namespace, type, id: ref.id });
+    return source.because.length > 0 ? { ...tree, because: [...tree.because, source] } : tree;
+  }
+
+  async #machine(machine: Row): Promise<Explanation> {
+    const { id, name, stage, cause, state, sinceMs } = machine;
+    const because: Explanation[] = [];
+    for (const type of MACHINE_PARTS) {
+      if (typeof this.#reader.look(refOf(type, id)) === "string") continue;
+      const part = await this.#walk.resource(refOf(type, id));
+      if (part.because.length > 0) because.push(part);
+    }
+    const tree = {
+      text: `machine "${name || id}": ${stage}`,
+      ref: refOf(MachineStatus, id),
+      because,
+    };
+    const refusal = state === MachineState.NEEDS_YOU ? this.#findRefusal(id) : undefined;
+    for (const reason of [this.#findPause(machine), refusal ?? cause]) {
+      if (reason === undefined) continue;
+      if (
+        causesOf(tree).some((known) =>
+          known.reason.code === reason.code ||
+          known.wait?.reason === reason.message && known.reason.severity === reason.severity
+        )
+      ) continue;
+      because.unshift(this.#leaf(id, reason, reason === cause ? sinceMs : undefined));
+    }
+    return tree;
+  }
+
+  /** A pause also blocks changes that have no wait at the machine yet, such as a queued upgrade. */
+  #findPause({ id, cluster, state }: Row): Reason | undefined {
+    const spec = peekResource(this.#reader, ClusterMaintenance, cluster)?.spec;
+    const hold = spec && findMachineHold(spec, id, this.#reader.nowMs);
+    return hold?.kind === "pause" || state === MachineState.CHANGING ? hold?.blocker : undefined;
+  }
+
+  #findRefusal(id: string): Reason | undefined {
+    const spec = peekResource(this.#reader, JoinRefusal, id)?.spec;
+    return spec && storedReason(spec.code, spec.reason);
+  }
+
+  async #patch(ref: Ref, { labels }: Metadata): Promise<Explanation> {
+    const own = await this.#walk.resource(ref);
+    const because = [...own.because];
+    const parents = [["cluster", Cluster, LABEL_CLUSTER], [
+      "machine set",
+      MachineSet,
+      LABEL_MACHINE_SET,
+    ]] as const;
+    for (const [kind, type, label] of parents) {
+      const id = labels[label];
+      if (id === undefined || this.#reader.look(refOf(type, id)) !== "missing") continue;
+      because.push(this.#leaf(ref.id, ClusterReason.ParentNotFound(kind, id)));
+    }
+    for (const id of this.#machinesOfPatch(labels)) {
+      if (because.length >= MAX_DEPENDENTS) break;
+      await longLoops.pause();
+      const machine = this.#reader.findMachine(id);
+      if (machine?.cause !== undefined) because.push(await this.#machine(machine));
+    }
+    return { text: describeResource(ref), ref, because };
+  }
+
+  #machinesOfPatch(labels: Metadata["labels"]): string[] {
+    const machine = labels[LABEL_CLUSTER_MACHINE] ?? labels[LABEL_MACHINE];
+    if (machine !== undefined) return [machine];
+    const label = LABEL_MACHINE_SET in labels ? LABEL_MACHINE_SET : LABEL_CLUSTER;
+    return listResources(this.#reader, ClusterMachine, { [label]: labels[label] ?? "" }).map((
+      { metadata },
+    ) => metadata.id);
+  }
+
+  #leaf(id: string, reason: Reason, sinceMs?: number): Explanation {
+    const finding = findingOf(this.#reader.findMachine, id, reason);
+    return { text: finding.reason.message, because: [], finding: { ...finding, sinceMs } };
+  }
+}

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The result of explaining a resource: a tree of statements, some of which have a reason. @module */
+
+import type { Reason } from "../../../base/reason.ts";
+import type { Ref } from "../../../cosi/resource.ts";
+import type { ControllerWaitSpec } from "../../../proto/gen/batuta/engine_pb.ts";
+import type { Row } from "../fleet/row.ts";
+
+/** One statement about a resource, with its causes below it. */
+export interface Explanation {
+  /** Names resource types and controllers, so it is shown only in detailed output. */
+  readonly text: string;
+  readonly because: readonly Explanation[];
+  /** The resource that the statement is about, if it differs from that of the parent. */
+  readonly ref?: Ref;
+  readonly isMissing?: boolean;
+  readonly finding?: Finding;
+}
+
+/** A reason, with the names and times that belong to it. */
+export interface Finding {
+  /** The reason, with hostnames instead of UUIDs in its message. */
+  readonly reason: Reason;
+  /** The message without the details that differ from machine to machine. */
+  readonly general: string;
+  readonly machine?: Row | undefined;
+  readonly cluster?: string | undefined;
+  readonly sinceMs?: number | undefined;
+  readonly wait?: ControllerWaitSpec | undefined;
+  /** The finding is generic, and is omitted if a wait above it in the tree has a reason. */
+  readonly isVague?: boolean;
+}

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Streams why resources have not reached their desired state. @module */
+
+import { CodedError } from "../../../base/errors.ts";
+import type { StateCore } from "../../../cosi/state/core.ts";
+import { longLoops } from "../../../cosi/state/slices.ts";
+import type { ExplainQuery } from "../../../proto/gen/batuta/view_pb.ts";
+import { CATALOGUE } from "../../../resources/catalogue.ts";
+import { derivedFeed } from "../derived_feed.ts";
+import { createReader, Explainer } from "./explain.ts";
+import { type Cause, causesOf, problemsOf } from "./problems.ts";
+import { renderExplanation } from "./render.ts";
+import { ControllerWait } from "../../../resources/system/controller_wait.ts";
+import type { Authorizer } from "../../api/authorizer.ts";
+import type { Feed, Subscription } from "../subscription.ts";
+import { createFilteredView, readRef } from "../filtered_view.ts";
+
+const MAX_REFS = 10_000;
+const MAX_PROBLEMS = 50;
+/** The text takes no further resources once it has this length. */
+const MAX_TEXT = 32_768;
+/** A wait becomes a fault with age. */
+const EXPIRY_MS = 10_000;
+
+/** Validates and authorizes an explain query, and returns its feed. */
+export function explanationFeed(
+  { authorizer, state }: { readonly authorizer: Authorizer; readonly state: StateCore },
+  query: ExplainQuery,
+  subscription: Subscription,
+): Feed {
+  const { caller, clock } = subscription;
+  if (query.refs.length > MAX_REFS) {
+    throw new CodedError(
+      "invalidArgument",
+      `Cannot explain the status of ${query.refs.length} resources at once: the limit is ${MAX_REFS}`,
+    );
+  }
+  const refs = query.refs.map(readRef);
+  authorizer.allow(caller, "watch", ControllerWait);
+  // "No pending operations" would be a wrong answer about a resource that the caller may not read.
+  // A type that nobody may read is explained by its sources.
+  const isInternal = CATALOGUE.find(({ type }) => type === refs[0]?.type)?.access === "hidden";
+  if (refs.length === 1 && refs[0] && !isInternal) authorizer.allow(caller, "watch", refs[0]);
+  return derivedFeed(state, subscription, async (state) => {
+    const nowMs = clock.nowMs();
+    const reader = createReader(state, createFilteredView(authorizer, state, caller), nowMs);
+    const { trees, omitted } = await new Explainer(reader).explainAll(refs);
+    const causes: Cause[][] = [];
+    let text = "";
+    for (const tree of trees) {
+      await longLoops.pause();
+      causes.push(causesOf(tree));
+      if (text.length < MAX_TEXT) {
+        text += renderExplanation(tree, { nowMs, isVerbose: !query.isBrief });
+      } else if (!text.endsWith("…\n")) text += "…\n";
+    }
+    const obstacles = problemsOf(causes.flat(), nowMs).slice(0, MAX_PROBLEMS);
+    return {
+      content: { case: "explanation", value: { obstacles, text, omitted } },
+      expiresInMs: obstacles.length > 0 ? EXPIRY_MS : undefined,
+    };
+  });
+}

@@ -1,0 +1,244 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Lists what keeps a cluster from its desired state. @module */
+
+import { create } from "@bufbuild/protobuf";
+import { redactParameters } from "../../../base/redact.ts";
+import {
+  digestOfGroup,
+  failureOfGroup,
+} from "../../../controllers/kubernetes/manifests/group_progress.ts";
+import { awaitingGate } from "../../../controllers/rollout/awaiting_gate.ts";
+import { machineLockOf } from "../../../controllers/rollout/slot_state.ts";
+import type { Runtime } from "../../../cosi/engine/runtime.ts";
+import type { ItemWait } from "../../../cosi/engine/waits.ts";
+import type { LiveView, Metadata, Resource, ResourceType } from "../../../cosi/resource.ts";
+import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import {
+  type RolloutBlocker,
+  RolloutBlocker_Kind as Kind,
+  RolloutBlockerSchema,
+} from "../../../proto/gen/batuta/progress_pb.ts";
+import type { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetAllocation } from "../../../resources/cluster/machine_set_allocation.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
+import { MachineSetStatus } from "../../../resources/cluster/machine_set_status.ts";
+import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.ts";
+import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_config.ts";
+import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { ConfigSecret, selectSecrets } from "../../../resources/config/config_secret.ts";
+import { MachineConfigGenOption } from "../../../resources/config/machine_config_gen_option.ts";
+import {
+  isDryRun,
+  KubernetesManifestGroup,
+} from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { KubernetesManifestGroupStatus } from "../../../resources/kubernetes/kubernetes_manifest_group_status.ts";
+import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
+import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { isReady } from "../../../resources/machine/machine_state.ts";
+import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import { ClusterSecretsRotationStatus } from "../../../resources/rotation/cluster_secrets_rotation_status.ts";
+import { SecretRotation } from "../../../resources/rotation/secret_rotation.ts";
+import { MachineExtensions } from "../../../resources/talos/machine_extensions.ts";
+import { SchematicConfiguration } from "../../../resources/talos/schematic_configuration.ts";
+import { TalosUpgradeStatus } from "../../../resources/talos/talos_upgrade_status.ts";
+import { progressOf } from "./upgrades.ts";
+
+/** The stored state, and the work that the controllers have not stored yet. */
+export interface RolloutSources {
+  readonly state: StateView;
+  readonly runtime: Pick<Runtime, "progressOf">;
+}
+
+interface Facts extends RolloutSources {
+  readonly cluster: Resource<typeof Cluster>;
+  /** The resources with the cluster's label. */
+  readonly view: LiveView;
+}
+
+/** The outputs through which a write reaches the statuses that are read here, by their item. */
+const DERIVED: Readonly<Record<"machine" | "set" | "cluster", readonly ResourceType[]>> = {
+  machine: [
+    ClusterMachine,
+    ClusterMachineConfigPatch,
+    MachineExtensions,
+    SchematicConfiguration,
+    MachineConfigGenOption,
+    ClusterMachineConfig,
+    MachineUpgrade,
+    ClusterMachineStatus,
+  ],
+  set: [MachineSetAllocation, MachineSetStatus],
+  cluster: [
+    SecretRotation,
+    ClusterSecretsRotationStatus,
+    KubernetesRollout,
+    KubernetesUpgradeStatus,
+    TalosUpgradeStatus,
+    ClusterStatus,
+  ],
+};
+
+/**
+ * The blockers of a cluster, failures first. Call it at the start of an event loop tick: by then,
+ * every stored write has queued the items that depend on it.
+ */
+export function listBlockers(
+  sources: RolloutSources,
+  cluster: Resource<typeof Cluster>,
+): RolloutBlocker[] {
+  const facts = { ...sources, cluster, view: viewOf(sources.state, cluster.metadata.id) };
+  return [
+    ofConfigs,
+    ofUpgrades,
+    ofGates,
+    ofManifests,
+    ofRotation,
+    ofReadiness,
+    ofSizes,
+    ofControllers,
+  ]
+    .flatMap((find) => find(facts))
+    .sort((a, b) => Number(b.isFailure) - Number(a.isFailure));
+}
+
+/** The resources with a cluster's label, and the statuses with its name. */
+export function viewOf(state: StateView, cluster: string): LiveView {
+  const read = new Map<ResourceType, ReadonlyMap<string, Resource<ResourceType>>>();
+  const list = (type: ResourceType) => {
+    const named = type.writer === "controller" && peekResource(state, type, cluster);
+    const all = [...listResources(state, type, { [LABEL_CLUSTER]: cluster })];
+    if (named && !(LABEL_CLUSTER in named.metadata.labels)) all.push(named);
+    return new Map(all.map((each) => [each.metadata.id, each]));
+  };
+  // The cast is safe: each map holds only resources of the type that is its key.
+  return ((type: ResourceType) =>
+    read.get(type) ?? read.set(type, list(type)).get(type)) as LiveView;
+}
+
+/** A MachineSetNode exists before the machine's status, which remains until the machine has left. */
+export function machinesOf(view: LiveView): Metadata[] {
+  const all = new Map<string, Resource<ResourceType>>([
+    ...view(MachineSetNode),
+    ...view(ClusterMachineStatus),
+  ]);
+  return [...all.values()].map(({ metadata }) => metadata);
+}
+
+function blocker(kind: Kind, id: string, message: string, isFailure = false): RolloutBlocker {
+  return create(RolloutBlockerSchema, { kind, id, message, isFailure });
+}
+
+function waitOf({ runtime }: Facts, output: ResourceType, id: string): ItemWait | undefined {
+  const { wait } = runtime.progressOf(output, id);
+  return wait?.state === "declined" || wait?.state === "acting" ? undefined : wait;
+}
+
+function ofMachine(kind: Kind, id: string, wait: ItemWait | undefined, fallback: string) {
+  const message = `${id}: ${redactParameters(wait?.reason ?? fallback)}`;
+  return blocker(kind, id, message, wait?.severity === "actionRequired");
+}
+
+function ofControllers({ runtime, view, cluster }: Facts): RolloutBlocker[] {
+  const isBusy = (outputs: readonly ResourceType[], ids: Iterable<string>): boolean =>
+    [...ids].some((id) => outputs.some((output) => runtime.progressOf(output, id).isReconciling));
+  return isBusy(DERIVED.cluster, [cluster.metadata.id]) ||
+      isBusy(DERIVED.set, view(MachineSet).keys()) ||
+      isBusy(DERIVED.machine, view(MachineSetNode).keys())
+    ? [blocker(Kind.RECONCILE, "", "the server is processing the latest changes")]
+    : [];
+}
+
+function ofConfigs(facts: Facts): RolloutBlocker[] {
+  return [...facts.view(ClusterMachineStatus)].flatMap(([id, { spec }]) => {
+    if (spec.isRemoved) return [];
+    if (spec.lastConfigError !== "") {
+      return blocker(Kind.CONFIG, id, `${id}: ${spec.lastConfigError}`, true);
+    }
+    // A controller that waits keeps its last output, which the machine may well have.
+    const image = waitOf(facts, SchematicConfiguration, id);
+    const stale = waitOf(facts, ClusterMachineConfig, id) ??
+      (image?.state === "waiting" && image.severity === "progress" ? undefined : image);
+    if (stale === undefined && spec.configUpToDate) return [];
+    const wait = stale ?? waitOf(facts, ClusterMachineConfigStatus, id);
+    return ofMachine(Kind.CONFIG, id, wait, "its configuration is not applied yet");
+  });
+}
+
+function ofUpgrades({ view, cluster }: Facts): RolloutBlocker[] {
+  const { isDone, text, error } = progressOf(view, cluster);
+  return isDone ? [] : [blocker(Kind.UPGRADE, "", error || text, error !== "")];
+}
+
+function ofGates(facts: Facts): RolloutBlocker[] {
+  const { state, view } = facts;
+  const sets = [...view(MachineSet).keys()]
+    .flatMap((id) => peekResource(state, MachineSetSlots, id) ?? []);
+  return awaitingGate(sets, [...view(ClusterMachineConfigStatus).values()])
+    // Locking a machine is how an operator continues without it.
+    .filter((id) => machineLockOf(view(MachineSetNode).get(id)?.metadata) === undefined)
+    .map((id) => {
+      const wait = waitOf(facts, ClusterMachineConfigStatus, id);
+      return ofMachine(Kind.HEALTH_GATE, id, wait, "it has not passed the health gate yet");
+    });
+}
+
+function ofManifests(facts: Facts): RolloutBlocker[] {
+  const { state, view } = facts;
+  return [...view(KubernetesManifestGroup)].flatMap(([id, group]) => {
+    const open = (text: string, isFailure = false) =>
+      blocker(Kind.MANIFESTS, id, `manifest group ${id}: ${text}`, isFailure);
+    const { found } = selectSecrets(group.metadata, [...view(ConfigSecret).values()]);
+    const status = peekResource(state, KubernetesManifestGroupStatus, id)?.spec;
+    const isRunning = group.metadata.phase === "running";
+    if (isRunning && isDryRun(group)) return [];
+    const isCurrent = status?.sha256 === digestOfGroup(group, found);
+    const failure = isCurrent ? failureOfGroup(group, status) : undefined;
+    if (failure !== undefined) return open(failure, true);
+    const wait = waitOf(facts, KubernetesManifestGroupStatus, id);
+    if (isRunning && isCurrent && status.objects.every(({ state }) => state === "applied")) {
+      // Without one of its secrets, a group keeps its last status.
+      if (wait?.severity !== "actionRequired") return [];
+    }
+    return wait === undefined ||
+        facts.runtime.progressOf(KubernetesManifestGroupStatus, id).isReconciling
+      ? open(isRunning ? "it is not applied yet" : "it is being deleted")
+      : open(redactParameters(wait.reason), wait.severity === "actionRequired");
+  });
+}
+
+function ofRotation({ state, cluster }: Facts): RolloutBlocker[] {
+  const status = peekResource(state, ClusterSecretsRotationStatus, cluster.metadata.id);
+  return status?.spec.phase ? [blocker(Kind.CA_ROTATION, "", "a CA rotation is running")] : [];
+}
+
+function ofReadiness({ state, view, cluster: { metadata } }: Facts): RolloutBlocker[] {
+  const machines = machinesOf(view).flatMap(({ id }) => {
+    if (view(MachineSetNode).get(id)?.metadata.phase !== "running") {
+      return blocker(Kind.REMOVAL, id, `${id} is leaving`);
+    }
+    const member = view(ClusterMachineStatus).get(id);
+    return member && isReady(member) ? [] : blocker(Kind.READINESS, id, `${id} is not ready`);
+  });
+  if (metadata.phase !== "running") {
+    return [blocker(Kind.READINESS, "", "the cluster is being deleted")];
+  }
+  return machines.length > 0 || peekResource(state, ClusterStatus, metadata.id)?.spec.ready
+    ? machines
+    : [blocker(Kind.READINESS, "", "the cluster is not ready")];
+}
+
+function ofSizes({ state, view }: Facts): RolloutBlocker[] {
+  return [...view(MachineSet)].flatMap(([id, set]) => {
+    const { length } = listResources(state, MachineSetNode, { [LABEL_MACHINE_SET]: id });
+    if (allocationOf(set) === undefined || [length, Infinity].includes(sizeOf(set))) return [];
+    return blocker(Kind.READINESS, id, `set ${id} has ${length} of ${sizeOf(set)} machines`);
+  });
+}

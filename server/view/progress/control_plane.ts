@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The progress of an etcd restore and of a CA rotation. @module */
+
+import { instantMs } from "../../../cosi/resource.ts";
+import { EtcdRecoveryStatusSpec_Phase as Phase } from "../../../proto/gen/batuta/recovery_pb.ts";
+import {
+  SecretRotationSpec_Component as Component,
+  SecretRotationSpec_Phase as RotationPhase,
+} from "../../../proto/gen/omni/specs_pb.ts";
+import { EtcdRecoveryStatus, isRestoring } from "../../../resources/backup/etcd_recovery_status.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { ClusterSecretsRotationStatus } from "../../../resources/rotation/cluster_secrets_rotation_status.ts";
+import { counted } from "../preview/context.ts";
+import { hasHealthyEtcd } from "./membership.ts";
+import {
+  DONE,
+  isControlPlane,
+  machineAt,
+  type OperationDraft,
+  type Position,
+  type ProgressFacts,
+  stepsOf,
+  summarize,
+  taskStartMs,
+} from "./operation.ts";
+
+const RESTORE_PHASES = [Phase.SAVING, Phase.WIPING, Phase.RESTORING, Phase.JOINING];
+const RESTORE_STEPS = stepsOf("Safety copy", "Wiping", "Restoring", "Joining etcd", "Ready");
+
+/** A restore of etcd from a backup, or from the data of one member. */
+export function restoreOperation(facts: ProgressFacts): OperationDraft | undefined {
+  const run = facts.view(EtcdRecoveryStatus).get(facts.cluster.metadata.id)?.spec;
+  if (run === undefined || !isRestoring(run.phase)) return undefined;
+  const step = RESTORE_PHASES.indexOf(run.phase);
+  const activeIf = (isActive: boolean, text: string): Position =>
+    isActive ? { state: "active", step, text } : { state: "waiting", step };
+  const machines = [...facts.view(ClusterMachineStatus)].flatMap(([id, member]) => {
+    if (!isControlPlane(member)) return [];
+    const position = (run.phase === Phase.SAVING ? run.without : run.stale).includes(id)
+      ? { state: "skipped", step: 0, text: "wiped when it reconnects" } as const
+      : [
+        activeIf(id === run.source, "saving the current etcd data"),
+        activeIf(true, "erasing the etcd data and rebooting"),
+        activeIf(id === run.first, "starting etcd from the backup"),
+        hasHealthyEtcd(member) ? DONE : activeIf(true, "starting the member"),
+      ][step] ?? DONE;
+    return machineAt(facts, member, position);
+  });
+  return {
+    kind: "restore",
+    title: "Restoring etcd",
+    summary: summarize(machines, "restored"),
+    steps: RESTORE_STEPS,
+    machines,
+    startedMs: instantMs(run.started),
+    detail: run.snapshot && `From backup ${run.snapshot}`,
+  };
+}
+
+const ROTATION_PHASES = [RotationPhase.PRE_ROTATE, RotationPhase.ROTATE, RotationPhase.POST_ROTATE];
+const ROTATION_STEPS = stepsOf("Trust new CA", "Switch to new CA", "Drop old CA", "Ready");
+
+/** A rotation of the Talos CA or the Kubernetes CA. All machines take each step together. */
+export function rotationOperation(facts: ProgressFacts): OperationDraft | undefined {
+  const { cluster, view } = facts;
+  const status = view(ClusterSecretsRotationStatus).get(cluster.metadata.id)?.spec;
+  const step = ROTATION_PHASES.indexOf(status?.phase ?? RotationPhase.OK);
+  if (status === undefined || step < 0) return undefined;
+  const machines = [...view(ClusterMachineStatus)].map(([, member]) =>
+    machineAt(
+      facts,
+      member,
+      member.spec.configUpToDate && member.spec.ready
+        ? { state: "waiting", step, text: "for the whole cluster to finish this step" }
+        : { state: "active", step, text: "applying the configuration" },
+    )
+  );
+  return {
+    kind: "rotation",
+    title: `Rotating the ${status.component === Component.TALOS_CA ? "Talos" : "Kubernetes"} CA`,
+    summary: counted(machines),
+    steps: ROTATION_STEPS,
+    machines,
+    startedMs: taskStartMs(view, "secretsRotation"),
+  };
+}

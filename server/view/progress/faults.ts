@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Separates real faults from normal waits, and assigns each fault to a step. @module */
+
+import { create } from "@bufbuild/protobuf";
+import { SHOW_WAIT_AFTER_MS } from "../../../base/reason.ts";
+import { writtenMs } from "../../../cosi/resource.ts";
+import type { Operation } from "../../../proto/gen/batuta/progress_pb.ts";
+import {
+  MachineFlag,
+  MachineState as State,
+  type Obstacle,
+  ObstacleSchema,
+} from "../../../proto/gen/batuta/view_pb.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine_status.ts";
+import { BackupReason } from "../../../resources/reasons/backup.ts";
+import { ConfigReason } from "../../../resources/reasons/config.ts";
+import { EtcdReason } from "../../../resources/reasons/etcd.ts";
+import { KubernetesReason } from "../../../resources/reasons/kubernetes.ts";
+import { MachineReason } from "../../../resources/reasons/machine.ts";
+import { OperationReason } from "../../../resources/reasons/operation.ts";
+import { RemovalReason } from "../../../resources/reasons/removal.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
+import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
+import { countSteps, currentStepOf, type ProgressFacts, type Rows } from "./operation.ts";
+
+function codesOf(...reasons: readonly { readonly code: string }[]): ReadonlySet<string> {
+  return new Set(reasons.map(({ code }) => code));
+}
+
+/** These problems stop no operation, and have their own place on the cluster's pages. */
+const UNRELATED = codesOf(
+  ...Object.values(KubernetesReason),
+  ...Object.values(GitSourceReason),
+  BackupReason.EtcdBackupFailed,
+  BackupReason.EtcdBackupScheduleDisabled,
+  BackupReason.BackupLocationUnavailable,
+);
+/** A planned reboot of any control plane causes these. */
+const OF_CONTROL_PLANE_REBOOT = codesOf(
+  BackupReason.EtcdRestoreWaitingForMachines,
+  EtcdReason.EtcdQuorumAtRisk,
+  RolloutReason.LastHealthyApiServer,
+);
+/** A machine leaves its cluster despite these. */
+const NO_BLOCKER_OF_REMOVAL = codesOf(
+  ...Object.values(UpgradeReason),
+  ...Object.values(ConfigReason),
+  MachineReason.MachineUnhealthy,
+  MachineReason.MachineNotUpgraded,
+  RolloutReason.HealthGateFailed,
+  OperationReason.KubernetesUpgradeFailed,
+);
+/** The reasons that can belong to only one kind of operation. */
+const OWN_CODES: Partial<Record<Operation["kind"], ReadonlySet<string>>> = {
+  join: codesOf(OperationReason.NotEnoughMachines),
+  talos: codesOf(...Object.values(UpgradeReason)),
+  kubernetes: codesOf(
+    OperationReason.KubernetesUpgradeBlocked,
+    OperationReason.KubernetesUpgradeFailed,
+  ),
+  rotation: codesOf(OperationReason.CARotationBlocked),
+};
+
+/**
+ * Counts a machine that has just disconnected as rebooting. In an operation, a reboot is not always
+ * announced, and a machine's first event can arrive before it counts as connected.
+ */
+export function withRebootGrace({ view, rows }: ProgressFacts, nowMs: number): Rows {
+  return new Map([...rows].map(([id, row]) => {
+    const member = row.state === State.OFFLINE ? view(ClusterMachineStatus).get(id) : undefined;
+    const isRecent = member && nowMs - writtenMs(member.metadata) < SHOW_WAIT_AFTER_MS;
+    return [id, isRecent ? { ...row, state: State.CHANGING } : row];
+  }));
+}
+
+/** Whether control planes are starting, upgrading or rebooting, and none has failed. */
+export function isControlPlaneChanging(rows: Rows): boolean {
+  const controlPlanes = [...rows.values()].filter(({ flags }) => flags & MachineFlag.CONTROL_PLANE);
+  return controlPlanes.some(({ state, stage }) => state === State.CHANGING && stage !== "ready") &&
+    controlPlanes.every(({ state }) => state !== State.NEEDS_YOU && state !== State.OFFLINE);
+}
+
+/** The blockers that are not part of normal progress. */
+export function findProblems(obstacles: readonly Obstacle[], rows: Rows): Obstacle[] {
+  const away = new Map([...rows].filter(([, { stage }]) => stage === "disconnected"));
+  const isRebooting = ({ id }: { id: string }): boolean => away.get(id)?.state === State.CHANGING;
+  const lost = new Set(away.keys().filter((id) => !isRebooting({ id })));
+  const isLost = ({ id }: { id: string }): boolean => rows.has(id) ? lost.has(id) : lost.size > 0;
+  const isChanging = isControlPlaneChanging(rows);
+  const problems = obstacles.filter(({ code, refs, isMissing, isFault }) => {
+    if (isMissing || UNRELATED.has(code) || !isFault) return false;
+    // A wait stays until its controller runs again.
+    if (code === MachineReason.MachineDisconnected.code) return refs.some(isLost);
+    if (code === RemovalReason.RemovalBlocked.code) return !refs.every(isRebooting);
+    return !(OF_CONTROL_PLANE_REBOOT.has(code) && isChanging);
+  });
+  // A cluster's status repeats the problems of its machines.
+  const ofMachines = new Set(problems.flatMap(({ machine, code }) => machine ? [code] : []));
+  return problems.filter(({ machine, code }) => machine !== "" || !ofMachines.has(code));
+}
+
+/** The state and reason that the fleet shows take precedence over normal progress. */
+function markMachines({ kind, machines }: Operation, rows: Rows): void {
+  for (const machine of machines.filter(({ state }) => state === "active" || state === "waiting")) {
+    const { state, reason = "" } = rows.get(machine.id) ?? {};
+    // A machine is often removed because it is broken. Its removal reports its own faults.
+    if (state !== State.OFFLINE && (state !== State.NEEDS_YOU || kind === "leave")) continue;
+    machine.state = state === State.OFFLINE ? "blocked" : "failed";
+    machine.text = reason.replaceAll("<machine>", () => machine.name);
+  }
+}
+
+/** The step that a problem stops; `undefined` if it is about another machine. */
+function locate(
+  { code, refs, machine }: Obstacle,
+  operations: readonly Operation[],
+): Operation["steps"][number] | undefined {
+  const owner = operations.find(({ kind }) => OWN_CODES[kind]?.has(code));
+  const ids = new Set(refs.map(({ id }) => id));
+  const running = owner
+    ? [owner]
+    : operations.filter(({ isQueued, kind }) =>
+      !isQueued && kind !== "manifests" && !(kind === "leave" && NO_BLOCKER_OF_REMOVAL.has(code))
+    );
+  for (const operation of running) {
+    const hit = operation.machines.find(({ id, state }) => ids.has(id) && state !== "done");
+    if (hit !== undefined) return operation.steps[hit.step];
+  }
+  const operation = running.find(({ machines }) =>
+    machine === "" || machines.some(({ id }) => ids.has(id))
+  );
+  return operation?.steps[currentStepOf(operation)];
+}
+
+/** A fault for the failed machines of a step that no wait mentions. */
+function unexplained({ machines }: Operation, at: number): Obstacle[] {
+  const failed = machines.filter(({ state, step }) => state === "failed" && step === at);
+  return failed.slice(0, 1).map(({ id, text }) =>
+    create(ObstacleSchema, {
+      severity: "actionRequired",
+      reason: text,
+      nextStep: MachineReason.MachineUnhealthy.nextStep,
+      machine: id,
+      machineNames: failed.map(({ name }) => name),
+      count: failed.length,
+    })
+  );
+}
+
+/** After a retry or a skip, a wait still has the upgrade's failure for some seconds. */
+function isOutdated({ code }: Obstacle, operations: readonly Operation[]): boolean {
+  return code === UpgradeReason.TalosUpgradeFailed.code &&
+    operations.some(({ kind, machines }) =>
+      kind === "talos" && machines.every(({ state }) => state !== "failed")
+    );
+}
+
+/** Counts the steps and adds each problem to the step that it stops. Returns the other problems. */
+export function assignFaults(
+  operations: Operation[],
+  problems: Obstacle[],
+  rows: Rows,
+): Obstacle[] {
+  const others: Obstacle[] = [];
+  for (const operation of operations) if (!operation.isQueued) markMachines(operation, rows);
+  for (const problem of problems) {
+    if (!isOutdated(problem, operations)) {
+      (locate(problem, operations)?.faults ?? others).push(problem);
+    }
+  }
+  for (const operation of operations) {
+    operation.steps = countSteps(operation).map((step, at) =>
+      step.faults.length > 0 ? step : { ...step, faults: unexplained(operation, at) }
+    );
+  }
+  return others;
+}

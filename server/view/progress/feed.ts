@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Streams the progress of a cluster. It is derived from the resources, and never stored. @module */
+
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { SHOW_WAIT_AFTER_MS } from "../../../base/reason.ts";
+import { refOf } from "../../../cosi/resource.ts";
+import type { StateCore } from "../../../cosi/state/core.ts";
+import { peekResource } from "../../../cosi/typed.ts";
+import {
+  ClusterProgressSchema,
+  type RolloutBlocker,
+  RolloutBlocker_Kind as Kind,
+} from "../../../proto/gen/batuta/progress_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { withNames } from "../../../resources/cluster/upgrade_summary.ts";
+import { KubernetesManifestGroup } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { findReason } from "../../../resources/reasons/catalogue.ts";
+import { GitSource } from "../../../resources/git_sources/git_source.ts";
+import { managerOf, sourceOfManager } from "../../../resources/git_sources/managed.ts";
+import { ControllerWait } from "../../../resources/system/controller_wait.ts";
+import { encodeMessage } from "../../../rpc/grpc/service.ts";
+import type { Authorizer } from "../../api/authorizer.ts";
+import { derivedFeed } from "../derived_feed.ts";
+import { createReader, Explainer } from "../explain/explain.ts";
+import { causesOf, problemsOf } from "../explain/problems.ts";
+import type { ExplainReader } from "../explain/walk.ts";
+import { createFilteredView, readRef } from "../filtered_view.ts";
+import type { Feed, Subscription } from "../subscription.ts";
+import { listBlockers, machinesOf, type RolloutSources, viewOf } from "./blockers.ts";
+import { assignFaults, findProblems, isControlPlaneChanging, withRebootGrace } from "./faults.ts";
+import { listOperations } from "./operations.ts";
+import { statusTree } from "./tree.ts";
+import { progressOf } from "./upgrades.ts";
+
+/** The dependencies of a progress feed. */
+export interface ProgressSource extends RolloutSources {
+  readonly authorizer: Authorizer;
+  readonly state: StateCore;
+}
+
+/** While only the controllers are behind, the first answer waits, so that it is usually final. */
+const FIRST_LOOKS = 20;
+const LOOK_INTERVAL_MS = 50;
+/** No watch reports that a controller's queue has emptied, or that a wait has aged. */
+const RECONCILING_EXPIRY_MS = 0;
+const BUSY_EXPIRY_MS = 5_000;
+const MAX_PROBLEMS = 50;
+
+/** Authorizes the query as a read of the cluster, and returns its feed. */
+export function progressFeed(
+  { authorizer, state, runtime }: ProgressSource,
+  id: string,
+  subscription: Subscription,
+): Feed {
+  const { caller, clock } = subscription;
+  authorizer.allow(caller, "watch", readRef(refOf(Cluster, id)));
+  authorizer.allow(caller, "watch", ControllerWait);
+  let looks = FIRST_LOOKS;
+  return derivedFeed(state, subscription, async (state) => {
+    // `listBlockers` needs the start of a tick.
+    await clock.sleep(1);
+    for (; looks > 0; looks--) {
+      const cluster = peekResource(state, Cluster, id);
+      if (!cluster || listBlockers({ state, runtime }, cluster)[0]?.kind !== Kind.RECONCILE) {
+        looks = 0;
+      } else await clock.sleep(LOOK_INTERVAL_MS);
+    }
+    const reader = createReader(
+      state,
+      createFilteredView(authorizer, state, caller),
+      clock.nowMs(),
+    );
+    const progress = await describeCluster({ state, runtime }, reader, id);
+    const { blockers = [], operations = [] } = progress;
+    const isReconciling = blockers.some(({ kind }) => kind === Kind.RECONCILE);
+    const isBusy = blockers.length + operations.length > 0;
+    return {
+      content: { case: "progress", value: encodeMessage(ClusterProgressSchema, progress) },
+      expiresInMs: isReconciling ? RECONCILING_EXPIRY_MS : isBusy ? BUSY_EXPIRY_MS : undefined,
+    };
+  });
+}
+
+async function describeCluster(
+  sources: RolloutSources,
+  reader: ExplainReader,
+  id: string,
+): Promise<MessageInitShape<typeof ClusterProgressSchema>> {
+  const cluster = peekResource(reader, Cluster, id);
+  if (cluster === undefined) {
+    const blockers = [{ kind: Kind.READINESS, message: "the cluster does not exist" }];
+    return { blockers, tree: { text: `cluster ${id}: removed` } };
+  }
+  const [view, { nowMs }, { phase }] = [viewOf(reader, id), reader, cluster.metadata];
+  const machines = machinesOf(view).flatMap(({ id }) => reader.findMachine(id) ?? []);
+  const facts = { cluster, view, rows: new Map(machines.map((row) => [row.id, row])) };
+  // Every caller gets the same verdict, but only the details that it may read.
+  const blockers = listBlockers(sources, cluster).map((one): RolloutBlocker =>
+    one.kind === Kind.MANIFESTS && !view(KubernetesManifestGroup).has(one.id)
+      ? { ...one, id: "", message: "a manifest group is not applied" }
+      : { ...one, message: withNames(view, one.message) }
+  );
+  const operations = listOperations(facts);
+  const rows = operations.length > 0 ? withRebootGrace(facts, nowMs) : facts.rows;
+  const status = view(ClusterStatus).get(id)?.spec;
+  const source = sourceOfManager(managerOf(cluster.metadata) ?? "") ?? "";
+  const progress = {
+    phase,
+    blockers,
+    operations,
+    tree: statusTree(facts, reader, blockers),
+    upgrade: progressOf(view, cluster),
+    milestones: [
+      ...view(ClusterBootstrapStatus).get(id)?.spec.bootstrapped ? ["etcd is bootstrapped"] : [],
+      ...status?.kubernetesAPIReady ? ["the Kubernetes API is ready"] : [],
+    ],
+    isControlPlaneChanging: isControlPlaneChanging(facts.rows),
+    activeSource: peekResource(sources.state, GitSource, source)?.spec.suspended === false
+      ? source
+      : "",
+  };
+  if (operations.length === 0 && blockers.every(({ kind }) => kind === Kind.RECONCILE)) {
+    return progress;
+  }
+  const causes = causesOf(await new Explainer(reader).explain(refOf(Cluster, id)));
+  const obstacles = problemsOf(causes, nowMs).slice(0, MAX_PROBLEMS);
+  const others = assignFaults(operations, findProblems(obstacles, rows), rows);
+  const longWaits = obstacles.filter(({ code, since, needsPerson }) =>
+    since > 0 && !findReason(code)?.isSummary &&
+    (needsPerson || nowMs - since * 1000 >= SHOW_WAIT_AFTER_MS)
+  );
+  return {
+    ...progress,
+    longWaits,
+    otherFaults: phase === "running" && !status?.ready ? others : [],
+  };
+}
