@@ -5,6 +5,7 @@
 import { systemClock } from "../../base/clock.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import type { Service } from "../../rpc/grpc/service.ts";
+import { readableChanges } from "../services/history/service.ts";
 import { createPreviewService } from "../view/preview/service.ts";
 import { createViewService, type ViewOptions } from "../view/service.ts";
 import type { Context } from "./context.ts";
@@ -18,7 +19,7 @@ import { startUsageSampling } from "./usage.ts";
 export function viewServices(
   context: Context,
   parts:
-    & Omit<ViewOptions, "clock" | "fleet" | "log" | "signal" | "usage">
+    & Omit<ViewOptions, "clock" | "fleet" | "log" | "readableChanges" | "signal" | "usage">
     & Pick<MachineChannel, "talos">,
   sessions: MachineChannel["sessions"],
   { watches }: KubernetesAccess,
@@ -26,7 +27,12 @@ export function viewServices(
   const options = { ...parts, clock: systemClock, log: context.log, signal: context.signal };
   const usage = startUsageSampling(context, parts.state, sessions, watches);
   return [
-    createViewService({ ...options, fleet: sharedFleet(context, parts.state), usage }),
+    createViewService({
+      ...options,
+      fleet: sharedFleet(context, parts.state),
+      usage,
+      readableChanges,
+    }),
     createPreviewService({ ...options, types: CATALOGUE, ...configSources(context) }),
   ];
 }

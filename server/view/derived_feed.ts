@@ -21,28 +21,30 @@ import {
 export interface Answer {
   readonly content: Content;
   /** When the answer may differ although no resource has changed. */
-  readonly expiresInMs: number | undefined;
+  readonly expiresInMs?: number | undefined;
 }
 
 /** An answer uses about 10% of the thread, unless that would delay updates too long. */
 const REST_MS_PER_READ = 0.1;
 const LONGEST_REST_MS = 5_000;
 
-/** Creates the feed. `compute` must read resources by ID or by label. */
+/** Creates the feed. */
 export function derivedFeed(
   state: StateCore,
   subscription: Subscription,
-  compute: (state: StateView) => Promise<Answer>,
+  compute: (state: StateView) => Answer | Promise<Answer>,
 ): Feed {
   const { signal, clock } = subscription;
   const pacer = new UpdateThrottle();
   // Watch only the few declared kinds, because a query may name any number of other kinds.
   const unwatched = new Map<string, Kind>(CATALOGUE.map((kind) => [kind.type, kind]));
+  // The IDs, label values and whole types that the last answer has read.
   const [values, labels] = [new Set<string | undefined>(), new Set<string>()];
   const wasRead = (metadata: Metadata): boolean =>
-    values.has(metadata.id) || labels.values().some((label) => values.has(metadata.labels[label]));
+    values.has(metadata.id) || values.has(metadata.type) ||
+    labels.values().some((label) => values.has(metadata.labels[label]));
   let reads = 0;
-  const watch = ({ type }: Kind, value = ""): void => {
+  const watch = ({ type }: Kind, value: string): void => {
     signal.throwIfAborted();
     reads++;
     values.add(value);
@@ -60,10 +62,9 @@ export function derivedFeed(
       return state.peek(ref);
     },
     snapshot(kind, selection) {
-      for (const term of selection?.labelQueries?.[0]?.terms ?? []) {
-        labels.add(term.key);
-        watch(kind, term.values[0]);
-      }
+      const term = selection?.labelQueries?.[0]?.terms[0];
+      if (term !== undefined) labels.add(term.key);
+      watch(kind, term?.values[0] ?? kind.type);
       return state.snapshot(kind, selection);
     },
   };

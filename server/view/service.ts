@@ -8,11 +8,14 @@
  */
 
 import { CodedError } from "../../base/errors.ts";
+import { listResources } from "../../cosi/typed.ts";
+import type { PastChange } from "../../proto/gen/batuta/history_pb.ts";
 import {
   type SubscribeRequest,
   SubscribeRequestSchema,
   ViewService,
 } from "../../proto/gen/batuta/view_pb.ts";
+import { ChangePage } from "../../resources/system/change_page.ts";
 import type { Caller } from "../../rpc/grpc/caller.ts";
 import {
   type CallContext,
@@ -22,6 +25,7 @@ import {
   rawService,
   type Service,
 } from "../../rpc/grpc/service.ts";
+import { derivedFeed } from "./derived_feed.ts";
 import { explanationFeed } from "./explain/feed.ts";
 import { fleetFeed } from "./fleet/feed.ts";
 import type { Fleet } from "./fleet/table.ts";
@@ -37,6 +41,7 @@ import { createFilteredView } from "./filtered_view.ts";
 export interface ViewOptions
   extends SessionOptions, ResourceSource, LogSource, UsageSource, ProgressSource {
   readonly fleet: Fleet;
+  readableChanges(options: ViewOptions, caller: Caller, all: PastChange[]): PastChange[];
 }
 
 const MAX_SESSIONS = 16;
@@ -147,6 +152,13 @@ function feedOf(
       return explanationFeed(options, what.value, subscription);
     case "progress":
       return progressFeed(options, what.value, subscription);
+    case "lastChange":
+      return derivedFeed(options.state, subscription, (state) => {
+        const all = listResources(state, ChangePage).flatMap(({ spec }) => spec.changes);
+        const value = options.readableChanges(options, subscription.caller, all)
+          .reduce((last, { number }) => number > last ? number : last, 0n);
+        return { content: { case: "lastChange", value } };
+      });
     case "machineLog":
       return logFeed(options, what.value, subscription);
     case "usage":
@@ -154,7 +166,7 @@ function feedOf(
     default:
       throw new CodedError(
         "invalidArgument",
-        "Cannot subscribe: the request must set one of the fields fleet, resources, explain, progress, machine_log or usage",
+        "Cannot subscribe: the request must set one of the fields fleet, resources, explain, progress, last_change, machine_log or usage",
       );
   }
 }

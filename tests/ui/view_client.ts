@@ -34,12 +34,14 @@ class Received {
   isSynced = false;
   updates = 0;
   total = 0;
+  lastChange = 0n;
 
   take({ case: kind, value }: Update["content"]): void {
     this.updates++;
     if (kind === "synced") this.isSynced = true;
     if (kind === "failure") this.failure = value;
     if (kind === "explanation") this.explanation = value;
+    if (kind === "lastChange") this.lastChange = value;
     if (kind === "lines") this.lines.push(...value.lines);
     if (kind === "fleet") { for (const row of rowsOf(value)) this.rows.set(row.id, row); }
     if (kind === "resources") {

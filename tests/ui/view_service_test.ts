@@ -16,6 +16,7 @@ import {
   removeResource,
   replaceResource,
 } from "../../cosi/typed.ts";
+import { HistoryService } from "../../proto/gen/batuta/history_pb.ts";
 import {
   type ClusterProgress,
   RolloutBlocker_Kind as Blocker,
@@ -28,6 +29,7 @@ import { KubernetesManifestGroup } from "../../resources/kubernetes/kubernetes_m
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
+import { createClient } from "../../rpc/client.ts";
 import { Code } from "../../rpc/grpc/status.ts";
 import { grant, outcomeOf } from "../../server/api/testing_auth_server.ts";
 import { type Secured, startSecured } from "../support/secured_server.ts";
@@ -222,6 +224,21 @@ const STEPS: Record<string, (server: Secured, fleet: LargeFleet) => Promise<void
     deepStrictEqual([checks >= 3, calls()], [true, 1]);
     await removeResource(server.state, ConfigPatch, "awaited");
     strictEqual(await waitFor(connection.state, 0, exists), false);
+  },
+
+  async "a change is announced only to those who may read it"(server) {
+    const [admin, reader] = [
+      await server.as("admin", "Admin"),
+      await server.as("reader", "Reader"),
+    ];
+    await using own = await openTab(admin);
+    await using other = await openTab(reader);
+    const what = { case: "lastChange", value: true } as const;
+    const seen = await own.subscribe(what);
+    await putResource(admin.state, ConfigPatch, { id: "announced", spec: { data: "machine: {}" } });
+    const { changes: [change] } = await createClient(HistoryService, admin.channel).listChanges({});
+    await poll(() => strictEqual(seen.lastChange, change?.number));
+    ok((await other.subscribe(what)).lastChange < seen.lastChange);
   },
 
   async "search finds by name, address, serial number and label"(server) {

@@ -16,14 +16,13 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/view.proto.
  */
 export const file_batuta_view: GenFile = /*@__PURE__*/
-  fileDesc(
-    "ChFiYXR1dGEvdmlldy5wcm90bxIOYmF0dXRhLnZpZXcudjEiDwoNRm9sbG93UmVxdWVzdCIGCgREb25lIjIKA1JlZhIRCgluYW1lc3BhY2UYASABKAkSDAoEdHlwZRgCIAEoCRIKCgJpZBgDIAEoCSK8AgoQU3Vic2NyaWJlUmVxdWVzdBIPCgdzZXNzaW9uGAEgASgMEgsKA2tleRgCIAEoDRIrCgVmbGVldBgDIAEoCzIaLmJhdHV0YS52aWV3LnYxLkZsZWV0UXVlcnlIABIyCglyZXNvdXJjZXMYBCABKAsyHS5iYXR1dGEudmlldy52MS5SZXNvdXJjZVF1ZXJ5SAASLwoHZXhwbGFpbhgFIAEoCzIcLmJhdHV0YS52aWV3LnYxLkV4cGxhaW5RdWVyeUgAEi8KC21hY2hpbmVfbG9nGAYgASgLMhguYmF0dXRhLnZpZXcudjEuTG9nUXVlcnlIABIrCgV1c2FnZRgHIAEoCzIaLmJhdHV0YS52aWV3LnYxLlVzYWdlUXVlcnlIABISCghwcm9ncmVzcxgIIAEoCUgAQgYKBHdoYXQiMgoSVW5zdWJzY3JpYmVSZXF1ZXN0Eg8KB3Nlc3Npb24YASABKAwSCwoDa2V5GAIgASgNIkYKCkZsZWV0UXVlcnkSFgoOb25seV9uZWVkc195b3UYASABKAgSDwoHY2x1c3RlchgCIAEoCRIPCgdtYWNoaW5lGAMgASgJIlsKDVJlc291cmNlUXVlcnkSDAoEdHlwZRgBIAEoCRIRCgluYW1lc3BhY2UYAiABKAkSCgoCaWQYAyABKAkSDgoGbGFiZWxzGAQgASgJEg0KBWxpbWl0GAUgASgNIkMKDEV4cGxhaW5RdWVyeRIhCgRyZWZzGAEgAygLMhMuYmF0dXRhLnZpZXcudjEuUmVmEhAKCGlzX2JyaWVmGAIgASgIIikKCExvZ1F1ZXJ5Eg8KB21hY2hpbmUYASABKAkSDAoEdGFpbBgCIAEoDSI4CgpVc2FnZVF1ZXJ5EhEKB2NsdXN0ZXIYASABKAlIABIRCgdtYWNoaW5lGAIgASgJSABCBAoCb2Yi1AIKBlVwZGF0ZRIPCgdzZXNzaW9uGAEgASgMEgsKA2tleRgCIAEoDRIrCgVmbGVldBgDIAEoCzIaLmJhdHV0YS52aWV3LnYxLkZsZWV0QmF0Y2hIABIyCglyZXNvdXJjZXMYBCABKAsyHS5iYXR1dGEudmlldy52MS5SZXNvdXJjZUJhdGNoSAASMgoLZXhwbGFuYXRpb24YBSABKAsyGy5iYXR1dGEudmlldy52MS5FeHBsYW5hdGlvbkgAEikKBWxpbmVzGAYgASgLMhguYmF0dXRhLnZpZXcudjEuTG9nTGluZXNIABIQCgZzeW5jZWQYByABKAhIABIqCgdmYWlsdXJlGAggASgLMhcuYmF0dXRhLnZpZXcudjEuRmFpbHVyZUgAEg8KBXVzYWdlGAkgASgMSAASEgoIcHJvZ3Jlc3MYCiABKAxIAEIJCgdjb250ZW50IigKB0ZhaWx1cmUSDAoEY29kZRgBIAEoDRIPCgdtZXNzYWdlGAIgASgJItICCgpGbGVldEJhdGNoEgsKA2lkcxgBIAMoCRINCgVuYW1lcxgCIAMoCRIPCgdjbHVzdGVyGAMgAygNEgsKA3NldBgEIAMoDRIrCgVzdGF0ZRgFIAMoDjIcLmJhdHV0YS52aWV3LnYxLk1hY2hpbmVTdGF0ZRINCgVmbGFncxgGIAMoDRINCgV0YWxvcxgHIAMoDRIOCgZyZWFzb24YCCADKA0SDQoFc2luY2UYCSADKA0SDwoHcmVtb3ZlZBgKIAMoCRIPCgdzdHJpbmdzGAsgAygJEg4KBmxhYmVscxgMIAMoDRIUCgxsYWJlbF9jb3VudHMYDSADKA0SEQoJYWRkcmVzc2VzGA4gAygJEg8KB3NlcmlhbHMYDyADKAkSDQoFc3RhZ2UYECADKA0SEAoIcHJvdmlkZXIYESADKA0SEwoLdW5hdmFpbGFibGUYEiADKA0iQgoNUmVzb3VyY2VCYXRjaBIRCglyZXNvdXJjZXMYASADKAwSDwoHcmVtb3ZlZBgCIAMoCRINCgV0b3RhbBgDIAEoDSIZCghMb2dMaW5lcxINCgVsaW5lcxgBIAMoCSJZCgtFeHBsYW5hdGlvbhIrCglvYnN0YWNsZXMYASADKAsyGC5iYXR1dGEudmlldy52MS5PYnN0YWNsZRIMCgR0ZXh0GAIgASgJEg8KB29taXR0ZWQYAyABKA0iugIKCE9ic3RhY2xlEg4KBnJlYXNvbhgBIAEoCRINCgVjb3VudBgCIAEoDRIhCgRyZWZzGAMgAygLMhMuYmF0dXRhLnZpZXcudjEuUmVmEg0KBXNpbmNlGAQgASgNEhAKCGF0dGVtcHRzGAUgASgNEhQKDG5lZWRzX3BlcnNvbhgGIAEoCBIRCgluZXh0X3N0ZXAYByABKAkSDwoHY29tbWFuZBgIIAEoCRIjCgVjaGFpbhgJIAMoCzIULmJhdHV0YS52aWV3LnYxLlN0ZXASDwoHbWFjaGluZRgKIAEoCRIMCgRjb2RlGAsgASgJEhAKCHNldmVyaXR5GAwgASgJEhIKCmlzX21pc3NpbmcYDSABKAgSFQoNbWFjaGluZV9uYW1lcxgOIAMoCRIQCghpc19mYXVsdBgPIAEoCCI2CgRTdGVwEgwKBHRleHQYASABKAkSIAoDcmVmGAIgASgLMhMuYmF0dXRhLnZpZXcudjEuUmVmIiwKDVNlYXJjaFJlcXVlc3QSDAoEdGV4dBgBIAEoCRINCgVsaW1pdBgCIAEoDSI/CgtTZWFyY2hSZXBseRIhCgRoaXRzGAEgAygLMhMuYmF0dXRhLnZpZXcudjEuSGl0Eg0KBXRvdGFsGAIgASgNImQKA0hpdBIgCgNyZWYYASABKAsyEy5iYXR1dGEudmlldy52MS5SZWYSDAoEbmFtZRgCIAEoCRINCgVzdGF0ZRgDIAEoCRIPCgdjbHVzdGVyGAQgASgJEg0KBW1hdGNoGAUgASgJKk8KDE1hY2hpbmVTdGF0ZRILCgdSVU5OSU5HEAASDAoIQ0hBTkdJTkcQARINCglORUVEU19ZT1UQAhILCgdPRkZMSU5FEAMSCAoERlJFRRAEKn8KC01hY2hpbmVGbGFnEggKBE5PTkUQABINCglDT05ORUNURUQQARIRCg1DT05UUk9MX1BMQU5FEAISCgoGTE9DS0VEEAQSDwoLTUFJTlRFTkFOQ0UQCBIJCgVSRUFEWRAQEg0KCUFWQUlMQUJMRRAgEg0KCVJFUExBQ0lORxBAMukCCgtWaWV3U2VydmljZRJBCgZGb2xsb3cSHS5iYXR1dGEudmlldy52MS5Gb2xsb3dSZXF1ZXN0GhYuYmF0dXRhLnZpZXcudjEuVXBkYXRlMAESQwoJU3Vic2NyaWJlEiAuYmF0dXRhLnZpZXcudjEuU3Vic2NyaWJlUmVxdWVzdBoULmJhdHV0YS52aWV3LnYxLkRvbmUSRwoLVW5zdWJzY3JpYmUSIi5iYXR1dGEudmlldy52MS5VbnN1YnNjcmliZVJlcXVlc3QaFC5iYXR1dGEudmlldy52MS5Eb25lEkMKBVdhdGNoEiAuYmF0dXRhLnZpZXcudjEuU3Vic2NyaWJlUmVxdWVzdBoWLmJhdHV0YS52aWV3LnYxLlVwZGF0ZTABEkQKBlNlYXJjaBIdLmJhdHV0YS52aWV3LnYxLlNlYXJjaFJlcXVlc3QaGy5iYXR1dGEudmlldy52MS5TZWFyY2hSZXBseWIGcHJvdG8z",
-  );
+  fileDesc("ChFiYXR1dGEvdmlldy5wcm90bxIOYmF0dXRhLnZpZXcudjEiDwoNRm9sbG93UmVxdWVzdCIGCgREb25lIjIKA1JlZhIRCgluYW1lc3BhY2UYASABKAkSDAoEdHlwZRgCIAEoCRIKCgJpZBgDIAEoCSLTAgoQU3Vic2NyaWJlUmVxdWVzdBIPCgdzZXNzaW9uGAEgASgMEgsKA2tleRgCIAEoDRIrCgVmbGVldBgDIAEoCzIaLmJhdHV0YS52aWV3LnYxLkZsZWV0UXVlcnlIABIyCglyZXNvdXJjZXMYBCABKAsyHS5iYXR1dGEudmlldy52MS5SZXNvdXJjZVF1ZXJ5SAASLwoHZXhwbGFpbhgFIAEoCzIcLmJhdHV0YS52aWV3LnYxLkV4cGxhaW5RdWVyeUgAEi8KC21hY2hpbmVfbG9nGAYgASgLMhguYmF0dXRhLnZpZXcudjEuTG9nUXVlcnlIABIrCgV1c2FnZRgHIAEoCzIaLmJhdHV0YS52aWV3LnYxLlVzYWdlUXVlcnlIABISCghwcm9ncmVzcxgIIAEoCUgAEhUKC2xhc3RfY2hhbmdlGAkgASgISABCBgoEd2hhdCIyChJVbnN1YnNjcmliZVJlcXVlc3QSDwoHc2Vzc2lvbhgBIAEoDBILCgNrZXkYAiABKA0iRgoKRmxlZXRRdWVyeRIWCg5vbmx5X25lZWRzX3lvdRgBIAEoCBIPCgdjbHVzdGVyGAIgASgJEg8KB21hY2hpbmUYAyABKAkiWwoNUmVzb3VyY2VRdWVyeRIMCgR0eXBlGAEgASgJEhEKCW5hbWVzcGFjZRgCIAEoCRIKCgJpZBgDIAEoCRIOCgZsYWJlbHMYBCABKAkSDQoFbGltaXQYBSABKA0iQwoMRXhwbGFpblF1ZXJ5EiEKBHJlZnMYASADKAsyEy5iYXR1dGEudmlldy52MS5SZWYSEAoIaXNfYnJpZWYYAiABKAgiKQoITG9nUXVlcnkSDwoHbWFjaGluZRgBIAEoCRIMCgR0YWlsGAIgASgNIjgKClVzYWdlUXVlcnkSEQoHY2x1c3RlchgBIAEoCUgAEhEKB21hY2hpbmUYAiABKAlIAEIECgJvZiLrAgoGVXBkYXRlEg8KB3Nlc3Npb24YASABKAwSCwoDa2V5GAIgASgNEisKBWZsZWV0GAMgASgLMhouYmF0dXRhLnZpZXcudjEuRmxlZXRCYXRjaEgAEjIKCXJlc291cmNlcxgEIAEoCzIdLmJhdHV0YS52aWV3LnYxLlJlc291cmNlQmF0Y2hIABIyCgtleHBsYW5hdGlvbhgFIAEoCzIbLmJhdHV0YS52aWV3LnYxLkV4cGxhbmF0aW9uSAASKQoFbGluZXMYBiABKAsyGC5iYXR1dGEudmlldy52MS5Mb2dMaW5lc0gAEhAKBnN5bmNlZBgHIAEoCEgAEioKB2ZhaWx1cmUYCCABKAsyFy5iYXR1dGEudmlldy52MS5GYWlsdXJlSAASDwoFdXNhZ2UYCSABKAxIABISCghwcm9ncmVzcxgKIAEoDEgAEhUKC2xhc3RfY2hhbmdlGAsgASgESABCCQoHY29udGVudCIoCgdGYWlsdXJlEgwKBGNvZGUYASABKA0SDwoHbWVzc2FnZRgCIAEoCSLSAgoKRmxlZXRCYXRjaBILCgNpZHMYASADKAkSDQoFbmFtZXMYAiADKAkSDwoHY2x1c3RlchgDIAMoDRILCgNzZXQYBCADKA0SKwoFc3RhdGUYBSADKA4yHC5iYXR1dGEudmlldy52MS5NYWNoaW5lU3RhdGUSDQoFZmxhZ3MYBiADKA0SDQoFdGFsb3MYByADKA0SDgoGcmVhc29uGAggAygNEg0KBXNpbmNlGAkgAygNEg8KB3JlbW92ZWQYCiADKAkSDwoHc3RyaW5ncxgLIAMoCRIOCgZsYWJlbHMYDCADKA0SFAoMbGFiZWxfY291bnRzGA0gAygNEhEKCWFkZHJlc3NlcxgOIAMoCRIPCgdzZXJpYWxzGA8gAygJEg0KBXN0YWdlGBAgAygNEhAKCHByb3ZpZGVyGBEgAygNEhMKC3VuYXZhaWxhYmxlGBIgAygNIkIKDVJlc291cmNlQmF0Y2gSEQoJcmVzb3VyY2VzGAEgAygMEg8KB3JlbW92ZWQYAiADKAkSDQoFdG90YWwYAyABKA0iGQoITG9nTGluZXMSDQoFbGluZXMYASADKAkiWQoLRXhwbGFuYXRpb24SKwoJb2JzdGFjbGVzGAEgAygLMhguYmF0dXRhLnZpZXcudjEuT2JzdGFjbGUSDAoEdGV4dBgCIAEoCRIPCgdvbWl0dGVkGAMgASgNIroCCghPYnN0YWNsZRIOCgZyZWFzb24YASABKAkSDQoFY291bnQYAiABKA0SIQoEcmVmcxgDIAMoCzITLmJhdHV0YS52aWV3LnYxLlJlZhINCgVzaW5jZRgEIAEoDRIQCghhdHRlbXB0cxgFIAEoDRIUCgxuZWVkc19wZXJzb24YBiABKAgSEQoJbmV4dF9zdGVwGAcgASgJEg8KB2NvbW1hbmQYCCABKAkSIwoFY2hhaW4YCSADKAsyFC5iYXR1dGEudmlldy52MS5TdGVwEg8KB21hY2hpbmUYCiABKAkSDAoEY29kZRgLIAEoCRIQCghzZXZlcml0eRgMIAEoCRISCgppc19taXNzaW5nGA0gASgIEhUKDW1hY2hpbmVfbmFtZXMYDiADKAkSEAoIaXNfZmF1bHQYDyABKAgiNgoEU3RlcBIMCgR0ZXh0GAEgASgJEiAKA3JlZhgCIAEoCzITLmJhdHV0YS52aWV3LnYxLlJlZiIsCg1TZWFyY2hSZXF1ZXN0EgwKBHRleHQYASABKAkSDQoFbGltaXQYAiABKA0iPwoLU2VhcmNoUmVwbHkSIQoEaGl0cxgBIAMoCzITLmJhdHV0YS52aWV3LnYxLkhpdBINCgV0b3RhbBgCIAEoDSJkCgNIaXQSIAoDcmVmGAEgASgLMhMuYmF0dXRhLnZpZXcudjEuUmVmEgwKBG5hbWUYAiABKAkSDQoFc3RhdGUYAyABKAkSDwoHY2x1c3RlchgEIAEoCRINCgVtYXRjaBgFIAEoCSpPCgxNYWNoaW5lU3RhdGUSCwoHUlVOTklORxAAEgwKCENIQU5HSU5HEAESDQoJTkVFRFNfWU9VEAISCwoHT0ZGTElORRADEggKBEZSRUUQBCp/CgtNYWNoaW5lRmxhZxIICgROT05FEAASDQoJQ09OTkVDVEVEEAESEQoNQ09OVFJPTF9QTEFORRACEgoKBkxPQ0tFRBAEEg8KC01BSU5URU5BTkNFEAgSCQoFUkVBRFkQEBINCglBVkFJTEFCTEUQIBINCglSRVBMQUNJTkcQQDLpAgoLVmlld1NlcnZpY2USQQoGRm9sbG93Eh0uYmF0dXRhLnZpZXcudjEuRm9sbG93UmVxdWVzdBoWLmJhdHV0YS52aWV3LnYxLlVwZGF0ZTABEkMKCVN1YnNjcmliZRIgLmJhdHV0YS52aWV3LnYxLlN1YnNjcmliZVJlcXVlc3QaFC5iYXR1dGEudmlldy52MS5Eb25lEkcKC1Vuc3Vic2NyaWJlEiIuYmF0dXRhLnZpZXcudjEuVW5zdWJzY3JpYmVSZXF1ZXN0GhQuYmF0dXRhLnZpZXcudjEuRG9uZRJDCgVXYXRjaBIgLmJhdHV0YS52aWV3LnYxLlN1YnNjcmliZVJlcXVlc3QaFi5iYXR1dGEudmlldy52MS5VcGRhdGUwARJECgZTZWFyY2gSHS5iYXR1dGEudmlldy52MS5TZWFyY2hSZXF1ZXN0GhsuYmF0dXRhLnZpZXcudjEuU2VhcmNoUmVwbHliBnByb3RvMw");
 
 /**
  * @generated from message batuta.view.v1.FollowRequest
  */
-export type FollowRequest = Message<"batuta.view.v1.FollowRequest"> & {};
+export type FollowRequest = Message<"batuta.view.v1.FollowRequest"> & {
+};
 
 /**
  * Describes the message batuta.view.v1.FollowRequest.
@@ -35,7 +34,8 @@ export const FollowRequestSchema: GenMessage<FollowRequest> = /*@__PURE__*/
 /**
  * @generated from message batuta.view.v1.Done
  */
-export type Done = Message<"batuta.view.v1.Done"> & {};
+export type Done = Message<"batuta.view.v1.Done"> & {
+};
 
 /**
  * Describes the message batuta.view.v1.Done.
@@ -134,6 +134,14 @@ export type SubscribeRequest = Message<"batuta.view.v1.SubscribeRequest"> & {
      */
     value: string;
     case: "progress";
+  } | {
+    /**
+     * Tells when the change history has grown.
+     *
+     * @generated from field: bool last_change = 9;
+     */
+    value: boolean;
+    case: "lastChange";
   } | { case: undefined; value?: undefined };
 };
 
@@ -408,6 +416,14 @@ export type Update = Message<"batuta.view.v1.Update"> & {
      */
     value: Uint8Array;
     case: "progress";
+  } | {
+    /**
+     * The number of the newest stored change that the caller may read.
+     *
+     * @generated from field: uint64 last_change = 11;
+     */
+    value: bigint;
+    case: "lastChange";
   } | { case: undefined; value?: undefined };
 };
 
@@ -1006,7 +1022,7 @@ export const ViewService: GenService<{
     methodKind: "server_streaming";
     input: typeof FollowRequestSchema;
     output: typeof UpdateSchema;
-  };
+  },
   /**
    * Starts a subscription, replacing any with the same key. The limit is 64 per session. A refusal
    * is returned as the error of this call; NOT_FOUND means that the session has ended.
@@ -1017,7 +1033,7 @@ export const ViewService: GenService<{
     methodKind: "unary";
     input: typeof SubscribeRequestSchema;
     output: typeof DoneSchema;
-  };
+  },
   /**
    * @generated from rpc batuta.view.v1.ViewService.Unsubscribe
    */
@@ -1025,7 +1041,7 @@ export const ViewService: GenService<{
     methodKind: "unary";
     input: typeof UnsubscribeRequestSchema;
     output: typeof DoneSchema;
-  };
+  },
   /**
    * Streams one subscription without a session, and ends with its failure. For a single answer,
    * cancel the call after `synced`. The limit is 256 calls per identity.
@@ -1036,7 +1052,7 @@ export const ViewService: GenService<{
     methodKind: "server_streaming";
     input: typeof SubscribeRequestSchema;
     output: typeof UpdateSchema;
-  };
+  },
   /**
    * Finds machines, clusters, sets, classes, patches and providers, the best first.
    *
@@ -1046,6 +1062,7 @@ export const ViewService: GenService<{
     methodKind: "unary";
     input: typeof SearchRequestSchema;
     output: typeof SearchReplySchema;
-  };
+  },
 }> = /*@__PURE__*/
   serviceDesc(file_batuta_view, 0);
+

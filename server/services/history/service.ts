@@ -21,6 +21,7 @@ import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { permissionsOf } from "../../../resources/permissions.ts";
 import { type Decompress, encodeYamlSpec } from "../../../resources/yaml_spec.ts";
+import type { Caller } from "../../../rpc/grpc/caller.ts";
 import { type CallContext, implementService, type Service } from "../../../rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { ChangeHistory } from "../../changes/history/change_history.ts";
@@ -51,6 +52,24 @@ function hasWords({ actor, verb, type, id, cluster }: PastChange, words: string[
   return words.every((word) => text.includes(word));
 }
 
+/** The changes that a caller may read. */
+export function readableChanges(
+  { authorizer, state }: { readonly authorizer: Authorizer; readonly state: StateView },
+  call: Caller,
+  all: readonly PastChange[],
+): PastChange[] {
+  const roles = new Map<string, Role>();
+  return all.flatMap((change) => {
+    const cluster = presentClusterOf(state, change);
+    const role = roles.get(cluster) ??
+      authorizer.permissionsOn(authorizer.principalOf(call), cluster).role;
+    roles.set(cluster, role);
+    const needed = roleToRead(change);
+    if (needed === undefined || !satisfies(role, needed)) return [];
+    return role === "Reader" || role === "None" ? { ...change, actor: "" } : change;
+  });
+}
+
 /** Creates the service. Without a change history it serves only events. */
 export function createHistoryService({ authorizer, state, book, logs, secretsOf, decompress }: {
   readonly authorizer: Authorizer;
@@ -67,16 +86,7 @@ export function createHistoryService({ authorizer, state, book, logs, secretsOf,
         "Cannot show changes: audit.enabled is false in the server configuration, so no change history is recorded",
       );
     }
-    const roles = new Map<string, Role>();
-    return book.list().filter(isWanted).flatMap((change) => {
-      const cluster = presentClusterOf(state, change);
-      const role = roles.get(cluster) ??
-        authorizer.permissionsOn(authorizer.principalOf(call), cluster).role;
-      roles.set(cluster, role);
-      const needed = roleToRead(change);
-      if (needed === undefined || !satisfies(role, needed)) return [];
-      return role === "Reader" || role === "None" ? { ...change, actor: "" } : change;
-    });
+    return readableChanges({ authorizer, state }, call, book.list().filter(isWanted));
   };
   return implementService(HistoryService, {
     listChanges: (request, call) => {

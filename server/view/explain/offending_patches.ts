@@ -15,7 +15,13 @@ import type { ControllerWaitSpec } from "../../../proto/gen/batuta/engine_pb.ts"
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
-import { LABEL_CLUSTER, LABEL_CLUSTER_MACHINE, LABEL_DISABLED, LABEL_MACHINE, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CLUSTER_MACHINE,
+  LABEL_DISABLED,
+  LABEL_MACHINE,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 
 const MAX_NAMED_PATCHES = 3;

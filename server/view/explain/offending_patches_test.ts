@@ -9,10 +9,7 @@ import { ControllerWaitSpecSchema } from "../../../proto/gen/batuta/engine_pb.ts
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
-import {
-  LABEL_CLUSTER,
-  LABEL_MACHINE_SET,
-} from "../../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { describeOffendingPatches } from "./offending_patches.ts";
 import { viewOf } from "./testing.ts";
 

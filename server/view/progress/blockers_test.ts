@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import { GateState } from "../../proto/gen/batuta/controller_state_pb.ts";
+import { GateState } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { listBlockers } from "./blockers.ts";
 import type { Reason } from "../../../base/reason.ts";
 import { digestOfGroup } from "../../../controllers/kubernetes/manifests/group_progress.ts";

@@ -11,7 +11,17 @@ import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine
 import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { ANNOTATION_ETCD_HEALTH, ANNOTATION_WAS_READY } from "../../../resources/labels.ts";
-import { DONE, type Position, stepsOf, summarize, isControlPlane, machineAt, type OperationDraft, type ProgressFacts, taskStartMs } from "./operation.ts";
+import {
+  DONE,
+  isControlPlane,
+  machineAt,
+  type OperationDraft,
+  type Position,
+  type ProgressFacts,
+  stepsOf,
+  summarize,
+  taskStartMs,
+} from "./operation.ts";
 import { counted } from "../preview/context.ts";
 
 type Member = Resource<typeof ClusterMachineStatus>;

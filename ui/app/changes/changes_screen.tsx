@@ -187,7 +187,7 @@ function Changes() {
         signal,
       }),
     [search, cluster, since, limit],
-    { everyMs: 3_000 },
+    { readsHistory: true },
   );
   const total = reply.value?.total ?? 0;
   const [opened, setOpened] = useState<ReadonlySet<bigint>>(new Set());

@@ -25,7 +25,7 @@ export function RecentChanges(
     (api, signal) =>
       api.client(HistoryService).listChanges({ cluster: id, limit: SHOWN }, { signal }),
     [id],
-    { everyMs: 15_000 },
+    { readsHistory: true },
   );
   const all = path`/changes?cluster=${id}`;
   return (

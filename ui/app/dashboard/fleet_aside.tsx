@@ -20,7 +20,6 @@ const MAX_CLUSTERS = 6;
 const MAX_CHANGES = 5;
 /** More than are shown, because the changes of one save share a line. */
 const CHANGES_READ = 100;
-const REFRESH_MS = 15_000;
 
 /** Renders the cards. */
 export function FleetAside() {
@@ -80,7 +79,7 @@ function RecentChanges() {
       return foldBatches(reply.changes).slice(0, MAX_CHANGES);
     },
     [],
-    { everyMs: REFRESH_MS },
+    { readsHistory: true },
   );
   const all = <Link className="more" to="/changes">Show all</Link>;
   return (

@@ -48,7 +48,7 @@ export function MachineTimeline({ machine }: MachineProps) {
     (api, signal) =>
       api.client(HistoryService).listChanges({ search: id, limit: FIRST }, { signal }),
     [id],
-    { everyMs: EVERY_MS },
+    { readsHistory: true },
   );
   const diffs = useAppliedDiffs(machine).value ?? [];
   const moments: TimelineEntry[] = [

@@ -4,16 +4,25 @@ import { useEffect, useMemo, useState } from "react";
 import type { Api } from "../connection/api.ts";
 import { failed, LOADING, type Remote } from "../connection/remote.ts";
 import { useHost, useStore } from "./host.ts";
+import { useAnswer } from "./topic.ts";
 
-/** Returns the result of an API call. Repeats the call after a reconnect or an applied change. */
+/**
+ * Returns the result of an API call. Repeats the call after a reconnect or an applied change, and
+ * with `readsHistory` after the change of any client.
+ */
 export function useCall<T>(
   call: (api: Api, signal: AbortSignal) => Promise<T>,
   deps: readonly unknown[],
-  { everyMs }: { readonly everyMs?: number | undefined } = {},
+  { everyMs, readsHistory }: {
+    readonly everyMs?: number | undefined;
+    readonly readsHistory?: true;
+  } = {},
 ): Remote<T> {
   const { api, live, applied } = useHost();
   const { returns } = useStore(live.link);
   const changes = useStore(applied);
+  const lastChange =
+    useAnswer(readsHistory && { case: "lastChange", value: true }, (one) => one.value).value;
   const [attempt, setAttempt] = useState(0);
   const question = useMemo(() => ({}), deps);
   const [last, setLast] = useState<{ question?: object; answer: Remote<T> }>({ answer: LOADING });
@@ -40,6 +49,6 @@ export function useCall<T>(
       end.abort();
       clearInterval(timer);
     };
-  }, [question, attempt, returns, changes, everyMs]);
+  }, [question, attempt, returns, changes, lastChange, everyMs]);
   return last.question === question ? last.answer : LOADING;
 }

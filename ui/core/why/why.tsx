@@ -9,7 +9,7 @@ import type { Explanation, Obstacle } from "../../../proto/gen/batuta/view_pb.ts
 import { readableLine } from "../../../resources/text/log_line.ts";
 import { pathOf } from "../hooks/host.ts";
 import { useMachineLog } from "../hooks/log.ts";
-import { useTopic } from "../hooks/topic.ts";
+import { useAnswer } from "../hooks/topic.ts";
 import { Badge } from "../parts/badge.tsx";
 import { CopyButton } from "../parts/button.tsx";
 import { ReasonCode } from "../parts/help_link.tsx";
@@ -27,22 +27,12 @@ const LOG_LINES = 12;
 /** Watches the explanation of resources. It has no value while nothing is waiting. */
 export function useExplanation(refs: readonly Ref[], mayGo = false) {
   const asked = refs.slice(0, MAX_REFS).map(({ namespace, type, id }) => ({ namespace, type, id }));
-  return useTopic(
-    asked.length === 0 ? undefined : {
-      name: `why ${mayGo} ${JSON.stringify(asked)}`,
-      what: { case: "explain", value: { refs: asked } },
-      begin() {
-        let last: Explanation | undefined;
-        return {
-          take: (content) => void (content.case === "explanation" && (last = content.value)),
-          value() {
-            const obstacles = last?.obstacles.filter(({ isMissing }) => !(mayGo && isMissing));
-            return last && obstacles?.length ? { ...last, obstacles } : undefined;
-          },
-        };
-      },
-    },
+  const remote = useAnswer(
+    asked.length === 0 ? undefined : { case: "explain", value: { refs: asked } },
+    (one) => one.case === "explanation" ? one.value : undefined,
   );
+  const obstacles = remote.value?.obstacles.filter(({ isMissing }) => !(mayGo && isMissing)) ?? [];
+  return { ...remote, value: remote.value && obstacles[0] && { ...remote.value, obstacles } };
 }
 
 /** Explains resources; equal reasons are grouped. */
