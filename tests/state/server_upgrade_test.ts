@@ -41,7 +41,7 @@ const COMMANDS: readonly (readonly [string, RegExp])[] = [
   ["get clustermachineconfigstatuses -o yaml", /clustermachineconfigsha256: \w{64}/],
   ["template export --cluster idle", /hostname: named/],
   ["history --cluster idle", /named/],
-  ["cluster backup idle", /snapshot/],
+  ["cluster backup idle", /created and verified/],
   ["cluster images idle", /127\.0\.0\.1/],
   ["cluster channel idle patch --delay 30d", /follows patch releases with a delay of 30d/],
   ["jointoken list", /active/i],
