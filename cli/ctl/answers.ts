@@ -28,10 +28,7 @@ export interface Server {
 
 type Query = NonNullable<MessageInitShape<typeof SubscribeRequestSchema>["what"]>;
 
-/**
- * Yields the current answer and, with a signal, its updates. Read a resource first: a server that
- * is still starting cannot be told from an older one.
- */
+/** Yields the current answer and, with a signal, its updates. */
 export async function* ask(
   channel: Channel,
   what: Query,

@@ -23,7 +23,11 @@ import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maint
 import { TALOS_CACHE_NAMESPACE } from "../../../resources/namespaces.ts";
 import { ProviderReason } from "../../../resources/reasons/provider.ts";
 import { ResourceReason } from "../../../resources/reasons/resource.ts";
-import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
+import {
+  ControllerWait,
+  LABEL_ITEM_ID,
+  LABEL_ITEM_TYPE,
+} from "../../../resources/system/controller_wait.ts";
 import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
 import type { FilteredView } from "../filtered_view.ts";
 import type { FindMachine } from "../fleet/row.ts";
@@ -122,15 +126,17 @@ export class Walk {
         const text = `${name} writes it for the ${type} of the same ID`;
         reasons.push({ text, because: [origin] });
       } else {
-        const because = this.#reader.snapshot(ControllerWait)
+        const { namespace, type } = primary;
+        const because = this.#reader.snapshot(
+          ControllerWait,
+          selectionOf({ [LABEL_ITEM_TYPE]: type }),
+        )
           .filter(({ metadata }) => metadata.id.startsWith(`${name}/`)).slice(0, MAX_WAITS)
-          .map((raw) => {
-            const wait = raw.decode(ControllerWait.schema);
-            return {
-              ...this.#explainWait(wait),
-              ref: { namespace: primary.namespace, type: primary.type, id: wait.itemId },
-            };
-          });
+          .map((raw) => raw.decode(ControllerWait.schema))
+          .map((wait) => ({
+            ...this.#explainWait(wait),
+            ref: { namespace, type, id: wait.itemId },
+          }));
         const text = `${name} writes it for a ${primary.type}`;
         reasons.push({ ...this.#leaf(text, ref, pending, true), because });
       }

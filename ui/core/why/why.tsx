@@ -25,7 +25,7 @@ const MAX_NAMES = 5;
 const LOG_LINES = 12;
 
 /** Watches the explanation of resources. It has no value while nothing is waiting. */
-export function useExplanation(refs: readonly Ref[], mayGo = false) {
+function useExplanation(refs: readonly Ref[], mayGo = false) {
   const asked = refs.slice(0, MAX_REFS).map(({ namespace, type, id }) => ({ namespace, type, id }));
   const remote = useAnswer(
     asked.length === 0 ? undefined : { case: "explain", value: { refs: asked } },
