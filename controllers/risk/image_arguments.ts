@@ -99,7 +99,8 @@ function argumentsRisk(lost: readonly string[], { version, args, isSealed }: Nex
     args.some(isStaticNetwork);
   const isCertain = isNeeded && isSealed();
   // Addresses differ by machine, and one acknowledgement covers all. A proxy URL can have a password.
-  const shown = (arg: string) => isCertain && isStaticNetwork(arg) ? arg : argumentName(arg);
+  const shown = (arg: string) =>
+    isProxyArgument(arg) || !isCertain && isStaticNetwork(arg) ? argumentName(arg) : arg;
   const names = [...new Set(lost.map(shown))].sort().join(", ");
   return {
     reason: RiskReason.ImageLosesArguments(

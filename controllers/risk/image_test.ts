@@ -162,6 +162,8 @@ Deno.test("an image must keep the arguments that reach the server", () => {
     [booted(STATIC), { takesArgs: false, ...next([JOIN, STATIC]) }, lost],
   ]);
   doesNotMatch(JSON.stringify(risksOf(fresh(PROXY), SEALED)), /password/);
+  // Users copy the argument from the message, and Talos ignores this one without its value.
+  match(JSON.stringify(risksOf(booted("net.ifnames=0"), SEALED)), /argument net\.ifnames=0,/);
 });
 
 Deno.test("an image must have a join URL that the server serves, and that the machine gets", () => {
