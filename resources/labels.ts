@@ -236,6 +236,9 @@ export const ANNOTATION_SITE_REVISION = "batuta.altlinux.org/site-revision";
 export const LABEL_NETBOOT_MACHINE = "batuta.altlinux.org/netboot-machine";
 /** On a MachineStatusSnapshot: the last failure that the machine reported. @status */
 export const ANNOTATION_LAST_FAILURE = "batuta.altlinux.org/last-failure";
+
+/** On a MachineStatusSnapshot: the system volume that a booting machine cannot open, and why. @status */
+export const ANNOTATION_VOLUME_FAILURE = "batuta.altlinux.org/volume-failure";
 /** On a backup status: the time of the last handled request, in Unix ms. */
 export const ANNOTATION_BACKUP_REQUEST = "batuta.altlinux.org/backup-request";
 /** On a Link: the virtual address of a tunnel over gRPC; empty for UDP. */

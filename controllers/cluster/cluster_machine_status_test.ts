@@ -13,6 +13,7 @@ import { ClusterMachineConfigStatus } from "../../resources/config/cluster_machi
 import {
   ANNOTATION_ETCD_HEALTH,
   ANNOTATION_NOT_READY_REASON,
+  ANNOTATION_VOLUME_FAILURE,
   ANNOTATION_WAS_READY,
   LABEL_CONTROL_PLANE_ROLE,
 } from "../../resources/labels.ts";
@@ -95,6 +96,22 @@ Deno.test("planClusterMachineStatus() repeats the machine's own reasons", () => 
   deepStrictEqual([ready, wasReady], [false, false]);
   deepStrictEqual(reason, "nodeReady: node is not ready");
   deepStrictEqual(waiting, { code: "MachineNotReady", severity: "progress", message: reason });
+});
+
+Deno.test("planClusterMachineStatus() names the volume that keeps a machine from booting", () => {
+  const snapshot = fakeResource(
+    MachineStatusSnapshot,
+    "m",
+    eventOf(EventStage.BOOTING, UNMET).spec,
+    {
+      annotations: { [ANNOTATION_VOLUME_FAILURE]: "STATE: invalid token" },
+    },
+  );
+  strictEqual(
+    statusOf({ snapshot, live: undefined }).reason,
+    "Talos cannot open the volume STATE: invalid token",
+  );
+  strictEqual(statusOf({ snapshot }).ready, true);
 });
 
 Deno.test("planClusterMachineStatus() prefers the live status to the last event", () => {

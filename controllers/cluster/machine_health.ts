@@ -15,6 +15,7 @@ import type { Reason } from "../../base/reason.ts";
 import type { Metadata, Resource } from "../../cosi/resource.ts";
 import { MachineStatusEvent_MachineStage as Stage } from "../../proto/gen/talos/machine_pb.ts";
 import type { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { ANNOTATION_VOLUME_FAILURE } from "../../resources/labels.ts";
 import type { Machine } from "../../resources/machine/machine.ts";
 import type { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
 import type { TalosMachineStatus } from "../../resources/talos_cache/machine_status.ts";
@@ -77,6 +78,13 @@ export function healthOf(facts: HealthFacts): MachineHealth {
   const health = { stage: stage as Stage, isReady: false };
   if (machine?.spec.connected !== true) {
     return { ...health, reason: MachineReason.MachineDisconnected() };
+  }
+  const volume = facts.snapshot?.metadata.annotations[ANNOTATION_VOLUME_FAILURE];
+  if (volume !== undefined && health.stage === Stage.BOOTING) {
+    return {
+      ...health,
+      reason: MachineReason.MachineNotReady(`Talos cannot open the volume ${volume}`),
+    };
   }
   const unmet = (status?.unmetConditions ?? []).map(({ name, reason }) => `${name}: ${reason}`);
   if (health.stage !== Stage.RUNNING || status?.ready !== true) {

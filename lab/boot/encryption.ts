@@ -59,15 +59,21 @@ function configuredKeys({ config }: Boot, label: PartitionLabel): Keys {
 }
 
 async function prepare(boot: Boot, label: PartitionLabel, keys: Keys): Promise<void> {
-  for (let reported = "";; await pause(boot, scaled(boot, RETRY_MS))) {
+  const log = (fields: object): void =>
+    boot.kernelLog.write(
+      "warn",
+      `[talos] volume status ${JSON.stringify({ volume: label, ...fields })}`,
+    );
+  for (let phase = "waiting";; phase = "failed") {
     try {
-      return await formatAndOpen(boot, label, keys);
+      await formatAndOpen(boot, label, keys);
+      if (phase === "failed") log({ phase: "failed -> ready" });
+      return;
     } catch (error) {
       boot.signal.throwIfAborted();
-      const line = `[talos] volume status: volume ${label}, phase failed: ${formatError(error)}`;
-      if (line !== reported) boot.kernelLog.write("warn", line);
-      reported = line;
+      log({ phase: `${phase} -> failed`, error: formatError(error) });
     }
+    await pause(boot, scaled(boot, RETRY_MS));
   }
 }
 

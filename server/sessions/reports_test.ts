@@ -11,7 +11,11 @@ import {
   MachineStatusEventSchema,
   SequenceEventSchema,
 } from "../../proto/gen/talos/machine_pb.ts";
-import { ANNOTATION_LAST_FAILURE, LABEL_MACHINE_ADDRESS } from "../../resources/labels.ts";
+import {
+  ANNOTATION_LAST_FAILURE,
+  ANNOTATION_VOLUME_FAILURE,
+  LABEL_MACHINE_ADDRESS,
+} from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
 import { createMachineReports } from "./reports.ts";
@@ -78,6 +82,31 @@ Deno.test("an event from an address that belongs to no machine is refused", asyn
     fixture.reports.publish("fdae::3", event),
     (error) => codeOf(error) === "permissionDenied",
   );
+});
+
+Deno.test("a failed system volume is kept until it opens or the boot ends", async () => {
+  await using fixture = await startFixture();
+  const failure = () => fixture.snapshot()?.metadata.annotations[ANNOTATION_VOLUME_FAILURE];
+  const log = (volume: string, phase: string, error?: string) => {
+    const msg = `[talos] volume status ${JSON.stringify({ volume, phase, error })}\n`;
+    return fixture.reports.append(ID, [JSON.stringify({ msg }), "[talos] volume status {STATE"]);
+  };
+  await fixture.publish("1", Stage.MAINTENANCE);
+  await Promise.all([
+    fixture.publish("2", Stage.BOOTING),
+    log("STATE", "failed -> failed", "1 error occurred:\n\t* invalid token\n\n"),
+  ]);
+  await log("EPHEMERAL", "waiting -> ready");
+  await log("u-STATE", "waiting -> failed", "no disks matched");
+  strictEqual(fixture.stage(), Stage.BOOTING);
+  strictEqual(failure(), "STATE: 1 error occurred: * invalid token");
+  await log("STATE", "failed -> ready");
+  strictEqual(failure(), undefined);
+  await log("EPHEMERAL", "waiting -> failed", "no space");
+  await fixture.publish("3", Stage.BOOTING);
+  strictEqual(failure(), "EPHEMERAL: no space");
+  await fixture.publish("4", Stage.REBOOTING);
+  strictEqual(failure(), undefined);
 });
 
 Deno.test("a machine's reported failure is kept until it reaches the running stage", async () => {
