@@ -42,6 +42,8 @@ import { imagePullRequestController } from "./kubernetes/upgrade/image_pull_requ
 import { imagePullStatusController } from "./kubernetes/upgrade/image_pull_status.ts";
 import { kubernetesRolloutController } from "./kubernetes/upgrade/rollout.ts";
 import { kubernetesUpgradeStatusController } from "./kubernetes/upgrade/status.ts";
+import { silenceStatusController } from "./notifications/silence_status.ts";
+import { type NotificationPorts, targetStatusController } from "./notifications/target_status.ts";
 import { clusterSecretsRotationStatusController } from "./rotation/cluster_secrets_rotation_status.ts";
 import { secretRotationController } from "./rotation/secret_rotation.ts";
 import { clusterBootstrapStatusController } from "./cluster/cluster_bootstrap_status.ts";
@@ -111,6 +113,8 @@ import { machineRequestController } from "./provider/machine_request.ts";
 import { machineRequestSetStatusController } from "./provider/machine_request_set_status.ts";
 import { infraMachineController } from "./provider/infra_machine.ts";
 import { bmcConfigController } from "./provider/bmc_config.ts";
+import { stagedManifestsController } from "./staged_upgrades/manifests.ts";
+import { stagedUpgradeController } from "./staged_upgrades/staged_upgrade.ts";
 import { type BackendPort, backendStatusController } from "./system/backend_status.ts";
 import { type TalosCachePort, talosSessionController } from "./talos/session.ts";
 import { type SessionHealthPort, talosSessionStatusController } from "./talos/session_status.ts";
@@ -147,6 +151,7 @@ export interface Adapters
   readonly providers: ProviderPort;
   readonly lastLogLines: UpgradePorts["lastLogLines"];
   readonly changes: ChangePort;
+  readonly notifications: NotificationPorts;
   readonly teardown: TeardownPort;
   readonly nodes: NodePort;
   readonly gitSources: GitSourcePorts;
@@ -243,6 +248,8 @@ export function controllerCatalogue(adapters: Adapters): Controller[] {
     machineSetDestroyStatusController(),
     clusterDestroyStatusController(),
     ongoingTasksController(),
+    targetStatusController(adapters.notifications),
+    silenceStatusController(adapters),
     controlPlaneStatusController(),
     clusterStatusController(adapters),
   ];
@@ -272,6 +279,8 @@ function upgradeControllers(adapters: Adapters): Controller[] {
     releaseStatusController(adapters),
     upgradeRolloutController(adapters),
     healthCheckController(adapters),
+    stagedUpgradeController(adapters),
+    stagedManifestsController(adapters),
     talosUpgradeStatusController(),
   ];
 }

@@ -19,6 +19,7 @@ import type { CallOptions } from "./plan.ts";
 import type { Reader } from "./reader.ts";
 import type { Metadata, Resource, ResourceType } from "./resource.ts";
 import type { RawResource } from "./state/raw_resource.ts";
+import type { StateView } from "./typed.ts";
 
 /** How a changed input maps to the IDs of the primaries to requeue. */
 export type MappingRule =
@@ -239,6 +240,17 @@ export function lookup<T extends readonly ResourceType[]>(
   ...types: T
 ): Input<T[number], undefined, unknown> {
   return unread({ mapped: types.flatMap((type) => waking(type, { kind: "none" })) });
+}
+
+/**
+ * Types that `plan` reads on demand, because it needs few of many resources. A plan is synchronous,
+ * so it sees the state at one moment. Changes cause no reconcile.
+ */
+export function onDemand(...types: ResourceType[]): Input<ResourceType, StateView, unknown> {
+  return {
+    mapped: lookup(...types).mapped,
+    read: (_primary, { view }) => view ?? Promise.reject(new TypeError("The state is remote")),
+  };
 }
 
 /** The deduplicated watches that these inputs need. */

@@ -5,6 +5,7 @@
 import type { Awaitable } from "../base/awaitable.ts";
 import type { Resource, ResourceType } from "./resource.ts";
 import type { LabelTerm } from "./state/label_query.ts";
+import type { StateView } from "./typed.ts";
 
 /** Which resources {@linkcode Reader.list} returns. */
 export interface ListOptions {
@@ -23,6 +24,8 @@ declare const readable: unique symbol;
 export interface Reader<in T extends ResourceType> {
   /** Makes the interface contravariant: a reader of more types can replace a reader of fewer. */
   readonly [readable]?: (type: T) => void;
+  /** Synchronous access to the same types, if the state is in this process. */
+  readonly view?: StateView;
   /** The resource, or `undefined` when there is none. */
   find<U extends T>(type: U, id: string): Awaitable<Resource<U> | undefined>;
   /** The resource; throws `notFound` when there is none. */

@@ -6,6 +6,7 @@
  * @module
  */
 
+import { nextTick } from "../base/tick.ts";
 import type { Ref } from "./resource.ts";
 import type { RawResource } from "./state/raw_resource.ts";
 import type { State, StateEvent } from "./state/state.ts";
@@ -67,4 +68,9 @@ export async function poll<R>(attempt: () => R): Promise<R> {
       if (Date.now() > endMs) throw error;
     }
   }
+}
+
+/** Waits until an engine has no work left. A chain of events needs several ticks to reach it. */
+export async function untilIdle(runtime: { readonly isIdle: boolean }): Promise<void> {
+  for (let quiet = 0; quiet < 4; quiet = runtime.isIdle ? quiet + 1 : 0) await nextTick();
 }

@@ -11,6 +11,7 @@ import type { Access, Change, Refuse } from "../cosi/resource.ts";
 import {
   type AnyFieldPolicies,
   type FieldPolicies,
+  readBy,
   type Reading,
   refuseByFieldPolicies,
   type Relay,
@@ -53,4 +54,11 @@ export function writableAccess<S extends DescMessage>(
   access: Access<S>,
 ): WritableAccess<S> | undefined {
   return typeof access === "object" && "effect" in access ? access as WritableAccess<S> : undefined;
+}
+
+/** Makes a type writable whose fields all have one reader. */
+export function writableFor<S extends DescMessage>(schema: S, name: string): WritableAccess<S> {
+  const reader = readBy(name);
+  const fields = Object.fromEntries(schema.fields.map(({ localName }) => [localName, reader]));
+  return { effect: { reader, fields }, validate() {} };
 }

@@ -174,7 +174,6 @@ import { InfraMachineRegistration } from "./provider/infra_machine_registration.
 import { InfraMachineStatus } from "./provider/infra_machine_status.ts";
 import { GitSource } from "./git_sources/git_source.ts";
 import { GitSourceStatus } from "./git_sources/git_source_status.ts";
-import { StagedUpgrade } from "./staged_upgrades/staged_upgrade.ts";
 import { ChangePage } from "./system/change_page.ts";
 import { AcmeCertificate } from "./system/acme_certificate.ts";
 import { ClockCheckpoint } from "./system/clock_checkpoint.ts";
@@ -199,6 +198,7 @@ import { TalosSessionStatus } from "./talos/talos_session_status.ts";
 import { TalosUpgradeStatus } from "./talos/talos_upgrade_status.ts";
 import { OfferedTalosVersion } from "./talos/talos_version.ts";
 import { UpgradeRollout } from "./talos/upgrade_rollout.ts";
+import { STAGED_UPGRADE_TYPES } from "./staged_upgrades/catalogue.ts";
 
 /** All declared types, grouped by area. Mirrored Talos types come last. */
 export const CATALOGUE: readonly ResourceType[] = [
@@ -224,7 +224,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   ...RISK_TYPES,
   RestoreCheck,
   ...NOTIFICATION_TYPES,
-  StagedUpgrade,
+  ...STAGED_UPGRADE_TYPES,
   GitSource,
   GitSourceStatus,
   EtcdBackup,

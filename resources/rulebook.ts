@@ -28,6 +28,7 @@ import {
 } from "./machine/machine_rules.ts";
 import { clusterMaintenanceRules } from "./maintenance/maintenance_rules.ts";
 import { checkNames } from "./name_rules.ts";
+import { notificationRules } from "./notifications/notification_rules.ts";
 import {
   machineRequestRules,
   machineRequestSetRules,
@@ -44,6 +45,7 @@ import { infraProviderRules } from "./provider/infra_provider_rules.ts";
 import { clusterSiteRules } from "./site/site_rules.ts";
 import { riskAcknowledgementRules } from "./risk/risk_rules.ts";
 import { rotationRules } from "./rotation/rotation_rules.ts";
+import { stagedUpgradeRules } from "./staged_upgrades/staged_upgrade_rules.ts";
 import { extensionsRules, healthCheckRules, kernelArgsRules } from "./talos/upgrade_rules.ts";
 
 const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
@@ -54,6 +56,8 @@ const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
   ...rotationRules,
   clusterMaintenanceRules,
   clusterSiteRules,
+  stagedUpgradeRules,
+  ...notificationRules,
   riskAcknowledgementRules,
   machineSetRules,
   machineSetNodeRules,

@@ -134,7 +134,6 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     ["sessions/", "api/"],
     ["proxy/", "view/", "machine_services/"],
     ["changes/", "restore/", "metrics/"],
-    ["staged_upgrades/", "notifications/"],
     ["services/", "migrations/"],
     ["start/"],
     ["serve.ts"],

@@ -180,7 +180,10 @@ async function startParts(
   const kubernetes = openKubernetesAccess(context, state, machines.tunnel.net);
   const isIdle = (): boolean => runtime.isIdle;
   const writes = openWritePath(context, apiPort.authorizer, state, machines, isIdle);
-  const runtime = startControllers(context, { state, backend }, machines, kubernetes, writes);
+  const runtime = startControllers(context, { state, backend }, machines, kubernetes, {
+    ...writes,
+    apiUrl: apiPort.url,
+  });
   startFleetMetrics(context, state, machines.talos);
   const provisionPort = openProvision(context, state, material, machines, audit);
   if (config.netboot.enabled) (await import("./start/netboot.ts")).startNetboot(context, state);

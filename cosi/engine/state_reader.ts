@@ -8,7 +8,7 @@
 
 import { andThen } from "../../base/awaitable.ts";
 import type { Reader } from "../reader.ts";
-import { refOf, type ResourceType } from "../resource.ts";
+import { type Kind, refOf, type ResourceType } from "../resource.ts";
 import { onlyEquality } from "../state/selection.ts";
 import type { State } from "../state/state.ts";
 import { decoded, findResource, selectionOf, type StateView } from "../typed.ts";
@@ -26,9 +26,9 @@ export interface ReaderOptions {
 export function createReader(options: ReaderOptions): Reader<ResourceType> {
   const { state, controller, types, onRead } = options;
   const declared = new Set(types.map((type) => `${type.namespace}/${type.type}`));
-  const known = new Set(types);
+  const known = new Set<Kind>(types);
   const view: State & Partial<StateView> = state;
-  const check = (type: ResourceType): void => {
+  const check = (type: Kind): void => {
     onRead();
     if (known.has(type) || declared.has(`${type.namespace}/${type.type}`)) return;
     throw new BrokenInvariant(
@@ -36,6 +36,12 @@ export function createReader(options: ReaderOptions): Reader<ResourceType> {
     );
   };
   return {
+    ...view.peek && view.snapshot && {
+      view: {
+        peek: (ref) => (check(ref), view.peek?.(ref)),
+        snapshot: (kind, selection) => (check(kind), view.snapshot?.(kind, selection) ?? []),
+      },
+    },
     // Errors are returned as rejected promises, never thrown, because other reads may be in
     // progress.
     find: (type, id) => {

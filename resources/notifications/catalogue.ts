@@ -3,7 +3,7 @@
 import type { ResourceType } from "../../cosi/resource.ts";
 import { NotificationAlert } from "./notification_alert.ts";
 import { NotificationMessage } from "./notification_message.ts";
-import { NotificationSilence } from "./notification_silence.ts";
+import { NotificationSilence, NotificationSilenceStatus } from "./notification_silence.ts";
 import { NotificationTarget } from "./notification_target.ts";
 import { NotificationTargetStatus } from "./notification_target_status.ts";
 
@@ -12,6 +12,7 @@ export const NOTIFICATION_TYPES: readonly ResourceType[] = [
   NotificationAlert,
   NotificationMessage,
   NotificationSilence,
+  NotificationSilenceStatus,
   NotificationTarget,
   NotificationTargetStatus,
 ];

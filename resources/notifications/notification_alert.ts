@@ -8,6 +8,6 @@ export const NotificationAlert = defineResource({
   type: "NotificationAlerts.batuta.altlinux.org",
   namespace: "default",
   schema: NotificationAlertSpecSchema,
-  writer: "server/notifications/outbox.ts",
+  writer: "controllers/notifications/outbox.ts",
   access: "hidden",
 });

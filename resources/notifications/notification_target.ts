@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { defineResource } from "../../cosi/resource.ts";
-import { NotificationTargetSpecSchema } from "../../proto/gen/batuta/notification_pb.ts";
+import { NotificationTargetConfigSchema } from "../../proto/gen/batuta/notification_pb.ts";
+import { writableFor } from "../access.ts";
+import { OF_ACCOUNTS } from "../permissions.ts";
 
-/** A receiver of notifications, with its credentials; the ID is the target's name. */
+/** A receiver of notifications; the ID is the target's name. */
 export const NotificationTarget = defineResource({
   type: "NotificationTargets.batuta.altlinux.org",
   namespace: "default",
-  schema: NotificationTargetSpecSchema,
-  writer: "server/notifications/notifier.ts",
-  access: "hidden",
-  display: { sensitive: true },
+  schema: NotificationTargetConfigSchema,
+  writer: "clients",
+  permissions: OF_ACCOUNTS,
+  access: writableFor(NotificationTargetConfigSchema, "notifications.TargetController"),
 });

@@ -7,14 +7,23 @@ import {
   type NotificationTargetInfo,
   NotificationTargetStatusSpecSchema,
 } from "../../proto/gen/batuta/notification_pb.ts";
+import { OF_ACCOUNTS } from "../permissions.ts";
 
 /** The last delivery and the last failure of a notification target; the ID is its name. */
 export const NotificationTargetStatus = defineResource({
   type: "NotificationTargetStatuses.batuta.altlinux.org",
   namespace: "default",
   schema: NotificationTargetStatusSpecSchema,
-  writer: "server/notifications/outbox.ts",
-  access: "hidden",
+  writer: "controller",
+  permissions: OF_ACCOUNTS,
+  access: "readOnly",
+  display: {
+    displayType: "NotificationTargetStatus",
+    printColumns: [{ name: "Queued", jsonPath: "{.queued}" }, {
+      name: "Failures",
+      jsonPath: "{.failures}",
+    }],
+  },
 });
 
 /** The word that the CLI and the web UI show for a target. */

@@ -12,6 +12,7 @@ import { EtcdReason } from "./etcd.ts";
 import { JoinReason } from "./join.ts";
 import { KubernetesReason } from "./kubernetes.ts";
 import { MachineReason } from "./machine.ts";
+import { NotificationReason } from "./notification.ts";
 import { OperationReason } from "./operation.ts";
 import { ProviderReason } from "./provider.ts";
 import { RemovalReason } from "./removal.ts";
@@ -40,6 +41,7 @@ export const REASON_AREAS: readonly ReasonArea[] = [
   area("etcd", EtcdReason),
   area("Talos upgrades", UpgradeReason),
   area("Staged upgrades", StagedUpgradeReason),
+  area("Notifications", NotificationReason),
   area("Draining and removing machines", RemovalReason),
   area("Scaling, auto-repair, CA rotation and Kubernetes upgrades", OperationReason),
   area("etcd backup and restore", BackupReason),

@@ -45,6 +45,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     MachinePoweredOff ManifestsDryRun NodeTokenLost NotEnoughMachines OutsideMaintenanceWindow
     ProviderDisconnected ProviderError ProviderMachineCordoned ProviderNeverConnected
     ClusterManagedElsewhere StagedUpgradeAborted StagedUpgradePaused StagedUpgradeWaitsForCluster
+    StagedUpgradeNotPlanned NotificationDeliveryFailed NotificationTargetInvalid
     EarlierUpgradeUnfinished ManifestsLeftToApply
     RemovalBlocked RepairBlocked RolloutStopped UpgradeCheckFailed UpgradeWaitsForMachine
     UpgradeWaitsForOtherOperation WaitingForRestoreCheck`,

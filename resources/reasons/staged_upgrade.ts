@@ -12,6 +12,13 @@ export const StagedUpgradeReason = defineReasons({
     description: "The staged upgrade is upgrading the clusters of a wave.",
     nextStep: "Batuta continues automatically.",
   },
+  StagedUpgradeNotPlanned: {
+    severity: "blocked",
+    message: (problem: string) => problem,
+    description:
+      "The staged upgrade has no plan yet, for example because its clusters do not exist.",
+    nextStep: "Correct the StagedUpgrade or its clusters. Batuta starts as soon as it has a plan.",
+  },
   StagedUpgradeSoaking: {
     severity: "progress",
     message: (wave: number, time: string) => `wave ${wave} starts after the soak time, at ${time}`,
@@ -28,9 +35,9 @@ export const StagedUpgradeReason = defineReasons({
   },
   StagedUpgradePaused: {
     severity: "blocked",
-    message: (cause: string) => `paused ${cause}`,
+    message: (actor: string) => `paused by ${actor}`,
     description: "The staged upgrade starts no further step.",
-    nextStep: "Continue it with `ctl fleet resume`, or end it with `ctl fleet abort`.",
+    nextStep: "Remove `spec.paused` if it is set, or run `ctl fleet resume` or `ctl fleet abort`.",
     command: "batuta ctl fleet status",
   },
   StagedUpgradeAborted: {

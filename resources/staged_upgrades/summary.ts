@@ -2,6 +2,7 @@
 
 /** The texts of a staged upgrade that the server, the CLI and the web UI share. @module */
 
+import { CodedError } from "../../base/errors.ts";
 import { wordsOf } from "../../base/words.ts";
 import {
   type StagedCluster,
@@ -11,6 +12,7 @@ import {
   StagedUpgradeSpec_Phase as Phase,
   StagedUpgradeStep_Kind as Kind,
 } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
+import { StagedUpgradeReason } from "../reasons/staged_upgrade.ts";
 import type { Versions } from "../talos/upgrade_path.ts";
 
 /**
@@ -73,4 +75,13 @@ export function describeCounts(spec: StagedUpgradeSpec): string {
     ...[State.FAILED, State.SKIPPED].filter(count)
       .map((state) => `${count(state)} ${wordsOf(State[state])}`),
   ].join(", ");
+}
+
+/** Throws if a plan leaves out a cluster that cannot reach the target, or has not reached it yet. */
+export function requireUpToDate({ clusters }: StagedUpgradeSpec): void {
+  const { NoUpgradePath, EarlierUpgradeUnfinished } = StagedUpgradeReason;
+  for (const { name, code, message } of clusters) {
+    if (code !== NoUpgradePath.code && code !== EarlierUpgradeUnfinished.code) continue;
+    throw new CodedError("failedPrecondition", `Cannot upgrade cluster "${name}": ${message}`);
+  }
 }

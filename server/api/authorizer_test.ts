@@ -43,12 +43,11 @@ const HIDDEN = [
   "NodeUniqueTokens.omni.sidero.dev",
   "NotificationAlerts.batuta.altlinux.org",
   "NotificationMessages.batuta.altlinux.org",
-  "NotificationSilences.batuta.altlinux.org",
-  "NotificationTargetStatuses.batuta.altlinux.org",
-  "NotificationTargets.batuta.altlinux.org",
   "SecretRotations.omni.sidero.dev",
   "SignIns.batuta.altlinux.org",
   "SiteSecrets.batuta.altlinux.org",
+  "StagedManifestSyncs.batuta.altlinux.org",
+  "StagedUpgradeCommands.batuta.altlinux.org",
   "TalosConfigs.omni.sidero.dev",
 ];
 
@@ -90,11 +89,14 @@ const WRITABLE = [
   "MachineSetNodes.omni.sidero.dev",
   "MachineSets.omni.sidero.dev",
   "NodeForceDestroyRequests.omni.sidero.dev",
+  "NotificationSilences.batuta.altlinux.org",
+  "NotificationTargets.batuta.altlinux.org",
   "RiskAcknowledgements.batuta.altlinux.org",
   "RotateKubernetesCAs.omni.sidero.dev",
   "RotateTalosCAs.omni.sidero.dev",
   "SAMLLabelRules.omni.sidero.dev",
   "SharedUUIDs.batuta.altlinux.org",
+  "StagedUpgrades.batuta.altlinux.org",
 ];
 
 /** The documented read-only types, in addition to all controller outputs. */

@@ -9,18 +9,29 @@ import type { ResourceDraft } from "../../cosi/state/state.ts";
 import type { StateView } from "../../cosi/typed.ts";
 import { AccessPolicy as Policy } from "../../resources/auth/access_policy.ts";
 import { satisfies } from "../../resources/auth/roles.ts";
+import { NotificationSilence } from "../../resources/notifications/notification_silence.ts";
+import { NotificationTarget } from "../../resources/notifications/notification_target.ts";
 import { permissionsOf } from "../../resources/permissions.ts";
 import type { Authorizer } from "./authorizer.ts";
 
 /** Larger specs, such as the icons of providers, are left out. */
 const MAX_SPEC_BYTES = 16_384;
 
+/** Only Admins read these types, but they have no credentials. */
+const AUDITED_ADMIN_TYPES: readonly ResourceType[] = [
+  Policy,
+  NotificationSilence,
+  NotificationTarget,
+];
+
 function specOf(type: ResourceType, { protoSpec }: ResourceDraft): unknown {
   // An Auditor has Reader permissions, so the log must not contain specs that only Operators may
   // read. A join token's secret is its ID, which the log replaces.
   const { read, hasSecretId } = permissionsOf(type);
   const isOpen = type.access !== "hidden" && (hasSecretId || satisfies("Reader", read));
-  if (!(isOpen || type.type === Policy.type) || protoSpec.length > MAX_SPEC_BYTES) return undefined;
+  if (!(isOpen || AUDITED_ADMIN_TYPES.includes(type)) || protoSpec.length > MAX_SPEC_BYTES) {
+    return undefined;
+  }
   try {
     return toJson(type.schema, fromBinary(type.schema, protoSpec), { useProtoFieldName: true });
   } catch {

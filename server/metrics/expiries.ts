@@ -4,6 +4,7 @@
 
 import { X509Certificate } from "node:crypto";
 import { expiryOf } from "../../access/accounts/keys.ts";
+import type { Expiry } from "../../controllers/notifications/detect/server.ts";
 import type { RawResource } from "../../cosi/state/raw_resource.ts";
 import { decoded, listResources, peekResource, type StateView } from "../../cosi/typed.ts";
 import { kindOf, nameOf } from "../../resources/auth/names.ts";
@@ -16,16 +17,6 @@ import {
 import { JoinToken } from "../../resources/link/join_token.ts";
 import { expiryMs } from "../../resources/link/join_token_terms.ts";
 import { caCertificatesOf } from "../../talos/config/secrets/bundle.ts";
-
-/** A certificate or key with an end of validity. No field contains a secret. */
-export interface Expiry {
-  readonly kind: "tls_certificate" | "api_ca" | "cluster_ca" | "service_account_key" | "join_token";
-  /** Unique within its kind and cluster. */
-  readonly name: string;
-  /** Empty if it belongs to the server. */
-  readonly cluster: string;
-  readonly expiresMs: number;
-}
 
 /** A PEM file that starts with a certificate of the server. */
 export interface CertificateFile extends Pick<Expiry, "kind" | "name"> {

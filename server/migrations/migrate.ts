@@ -16,12 +16,16 @@ import { gitSources } from "./git_sources.ts";
 import { lockGuards } from "./lock_guards.ts";
 import type { Migration } from "./migration.ts";
 import { typedFields } from "./typed_fields.ts";
+import { notifications } from "./notifications.ts";
+import { stagedUpgrades } from "./staged_upgrades.ts";
 
 /** The steps, in the order in which they run. */
 const MIGRATIONS: readonly Migration[] = [
   gitSources,
   lockGuards,
   typedFields,
+  notifications,
+  stagedUpgrades,
 ];
 
 /** Runs all steps, and returns the number of converted resources. */

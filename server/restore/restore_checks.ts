@@ -29,15 +29,21 @@ import {
 } from "../../cosi/typed.ts";
 import type { RestoreCheckSpec } from "../../proto/gen/batuta/durability_pb.ts";
 import type { MaintenancePause } from "../../proto/gen/batuta/maintenance_pb.ts";
-import { StagedUpgradeSpec_Phase as Phase } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
+import { StagedUpgradeCommandSpec_Verb as Verb } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../resources/maintenance/hold.ts";
-import { StagedUpgradeReason } from "../../resources/reasons/staged_upgrade.ts";
-import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
+import {
+  StagedUpgrade,
+  StagedUpgradeCommand,
+} from "../../resources/staged_upgrades/staged_upgrade.ts";
+import {
+  hasEnded,
+  StagedUpgradeStatus,
+} from "../../resources/staged_upgrades/staged_upgrade_status.ts";
 import { findDifferences } from "./differences.ts";
 import { readBack, type ReadBackPorts } from "./read_back.ts";
 
@@ -62,12 +68,12 @@ function ownPause(cluster: string, hasDifferences: boolean): Pause {
 
 /** The user may have aborted a staged upgrade after the backup, so only the user can resume it. */
 async function pauseStagedUpgrades(state: StateCore): Promise<void> {
-  const { code, message } = StagedUpgradeReason.StagedUpgradePaused(
-    "because the server's state was restored from a backup",
-  );
-  for (const { metadata: { id }, spec: stored } of listResources(state, StagedUpgrade)) {
-    const spec = { ...stored, phase: Phase.PAUSED, code, message };
-    if (stored.phase === Phase.RUNNING) await putResource(state, StagedUpgrade, { id, spec });
+  const actor = "a restore of the server's state from a backup";
+  for (const { metadata: { id } } of listResources(state, StagedUpgrade)) {
+    const status = peekResource(state, StagedUpgradeStatus, id)?.spec;
+    if (status && hasEnded(status)) continue;
+    const spec = { id: crypto.randomUUID(), verb: Verb.PAUSE, actor };
+    await putResource(state, StagedUpgradeCommand, { id, spec });
   }
 }
 

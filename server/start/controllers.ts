@@ -47,6 +47,7 @@ import { encodeToken } from "../seed/tokens.ts";
 import type { WatchedState } from "./store_health.ts";
 import { createTeardownPort } from "./teardown_port.ts";
 import { backupAdapters } from "./backups.ts";
+import { notificationPorts } from "./notifications.ts";
 
 /**
  * The engine finishes deletions, so a client need not wait for them. Join tokens are excluded: the
@@ -94,7 +95,7 @@ export function startControllers(
   { state, backend }: WatchedState,
   { tunnel, talos, mirror, logs, sessions, discovery }: MachineChannel,
   kubernetes: KubernetesAccess,
-  { gitSources, changes }: WritePath,
+  { gitSources, changes, apiUrl }: WritePath & { readonly apiUrl: string },
   clock: Clock = context.clock,
 ): Pick<Runtime, "isIdle" | "progressOf" | "stop"> {
   const { config, log, telemetry, cleanup, registry, fail } = context;
@@ -125,6 +126,7 @@ export function startControllers(
         signal,
       }),
     changes,
+    notifications: notificationPorts(context, state, apiUrl),
     teardown: createTeardownPort(state),
     gitSources,
     nodes: createNodePort(state),

@@ -1,30 +1,34 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Starts the notifications, with their service and metrics. @module */
+/** Creates the dependencies and the metrics of notifications. @module */
 
 import { Counter, Gauge } from "prom-client";
 import { systemClock } from "../../base/clock.ts";
+import { createScan, type Scan } from "../../controllers/notifications/detect/scan.ts";
+import { Outbox } from "../../controllers/notifications/outbox.ts";
+import type { NotificationPorts } from "../../controllers/notifications/target_status.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
-import type { Service } from "../../rpc/grpc/service.ts";
-import { createScan } from "../notifications/detect/scan.ts";
-import { type ActiveTarget, Notifier } from "../notifications/notifier.ts";
-import { createSend } from "../notifications/send/send.ts";
-import { createNotificationService } from "../notifications/service.ts";
-import type { ApiPort } from "./api_port.ts";
+import { listResources } from "../../cosi/typed.ts";
+import type { NotificationTargetStatusSpec } from "../../proto/gen/batuta/notification_pb.ts";
+import { NotificationTargetStatus } from "../../resources/notifications/notification_target_status.ts";
+import { createSend } from "../services/notifications/send.ts";
 import type { Context } from "./context.ts";
 import { sharedFleet } from "./fleet.ts";
 import { expiriesOf } from "./fleet_metrics.ts";
 
-/** Only the active server has a state, so a standby sends nothing. */
-export async function startNotifications(
-  context: Context,
-  { authorizer, url }: ApiPort,
-  state: StateCore,
-): Promise<Service> {
-  const { log, cleanup, registry } = context;
-  const clock = systemClock;
+/** Creates a scan of the server's state for events. */
+export function scanOf(context: Context, state: StateCore): Scan {
   const [fleet, expiries] = [sharedFleet(context, state), expiriesOf(context, state)];
-  const scan = createScan({ state, fleet, expiries, clock });
+  return createScan({ state, fleet: () => fleet({}), expiries, clock: systemClock });
+}
+
+/** Messages link to the web interface at `url`. */
+export function notificationPorts(
+  context: Context,
+  state: StateCore,
+  url: string,
+): NotificationPorts {
+  const { log, registry } = context;
   const deliveries = new Counter({
     name: "batuta_notification_deliveries_total",
     help:
@@ -32,15 +36,11 @@ export async function startNotifications(
     labelNames: ["target", "result"],
     registers: [registry],
   });
-  const notifier = new Notifier({
-    state,
-    scan,
-    clock,
-    log,
-    send: createSend(url, clock),
-    count: (target, result) => deliveries.inc({ target, result }),
-  });
-  const gauge = (name: string, help: string, valueOf: (target: ActiveTarget) => number) =>
+  const gauge = (
+    name: string,
+    help: string,
+    valueOf: (status: NotificationTargetStatusSpec) => number,
+  ) =>
     new Gauge({
       name,
       help,
@@ -48,20 +48,30 @@ export async function startNotifications(
       registers: [registry],
       collect() {
         this.reset();
-        for (const target of notifier.targets) this.set({ target: target.name }, valueOf(target));
+        for (const { metadata, spec } of listResources(state, NotificationTargetStatus)) {
+          this.set({ target: metadata.id }, valueOf(spec));
+        }
       },
     });
   gauge(
     "batuta_notification_outbox_messages",
     "Notifications that a target has not accepted yet",
-    ({ outbox }) => outbox.size,
+    ({ queued }) => queued,
   );
   gauge(
     "batuta_notification_target_failing",
     "1 if the last attempt to send a notification to a target failed",
-    ({ outbox }) => Number(outbox.status.failures > 0),
+    ({ failures }) => Number(failures > 0),
   );
-  cleanup.defer(() => notifier.close());
-  await notifier.start();
-  return createNotificationService({ notifier, scan, state, authorizer, clock });
+  return {
+    clock: systemClock,
+    scan: scanOf(context, state),
+    send: createSend(url, systemClock),
+    outboxOf: (target) => new Outbox(state, target),
+    report: (id, result, error) => {
+      deliveries.inc({ target: id, result });
+      if (result === "failed") log.warn("notification not delivered", { id, error });
+      if (result === "dropped") log.warn("rejected notification dropped", { id });
+    },
+  };
 }

@@ -52,14 +52,15 @@ import { startKubernetesProxy } from "./kubernetes_proxy.ts";
 import { kubernetesUpkeepHandlers } from "./kubernetes_upkeep.ts";
 import type { MachineChannel } from "./machine_channel.ts";
 import { admissionMetrics } from "./metrics.ts";
-import { startNotifications } from "./notifications.ts";
 import { openTalosAccess } from "./talos_access.ts";
 import { type SignInApis, startSignIn } from "./sign_in.ts";
-import { startStagedUpgrades } from "./staged_upgrades.ts";
 import { uiRoutes } from "./ui.ts";
 import { viewServices } from "./view.ts";
 import { startWorkloadProxy } from "./workload_proxy.ts";
 import { garbageCollector } from "../join/garbage_collection.ts";
+import { createNotificationService } from "../services/notifications/service.ts";
+import { createStagedUpgradeService } from "../services/staged_upgrades/service.ts";
+import { scanOf } from "./notifications.ts";
 
 /** Opens the provision port and returns its number. */
 export function openProvision(
@@ -176,10 +177,10 @@ export async function serveApi(
       service,
       history,
       createGitSourceService({ ...common, policy, requests, runtime, url: apiPort.url }),
-      await startNotifications(context, apiPort, state),
+      createNotificationService({ ...common, policy, scan: scanOf(context, state) }),
       ...signIn.services,
       talos.operations,
-      await startStagedUpgrades(context, { ...common, policy: reading.policy }, planes, sessions),
+      createStagedUpgradeService({ ...common, policy }),
       kubernetes.service,
       ...viewServices(
         context,

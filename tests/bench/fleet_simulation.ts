@@ -107,7 +107,7 @@ async function simulate(request: SimulationRequest): Promise<SimulationFigures> 
     context,
     { state, backend },
     ...adapters,
-    { gitSources: { requests: {} } } as WritePath,
+    { gitSources: { requests: {} } } as WritePath & { apiUrl: string },
     clock,
   );
   const cpuOf = async (seconds: number): Promise<number> => {

@@ -5,7 +5,7 @@
 import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
 import { Webhook } from "standardwebhooks";
 import { createWorld } from "../../lab/world.ts";
-import { startReceiver } from "../../server/notifications/send/testing.ts";
+import { startReceiver } from "../../server/services/notifications/testing_receiver.ts";
 import { DEADLINE_MS, startTestMachine } from "../support/emulated_cluster.ts";
 import { ctl, startServerProcess, within } from "../support/server_process.ts";
 

@@ -8,10 +8,11 @@ import { NotificationService } from "../../proto/gen/batuta/notification_pb.ts";
 import { EtcdBackupStatusSpec_Status as Backup } from "../../proto/gen/omni/specs_pb.ts";
 import { EtcdBackupStatus } from "../../resources/backup/etcd_backup_status.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ConfigSecret } from "../../resources/config/config_secret.ts";
 import { NotificationTarget } from "../../resources/notifications/notification_target.ts";
 import { createClient } from "../../rpc/client.ts";
-import { startReceiver } from "../../server/notifications/send/testing.ts";
-import type { Settings } from "../../server/notifications/testing.ts";
+import { startReceiver } from "../../server/services/notifications/testing_receiver.ts";
+import type { Settings } from "../../server/services/notifications/testing.ts";
 import { DEADLINE_MS } from "../support/emulated_cluster.ts";
 import { within } from "../support/server_process.ts";
 import {
@@ -29,8 +30,6 @@ const EMAIL = { type: "email", from: "batuta@example.org", to: ["ops@example.org
 
 async function start() {
   const server = await startSecured();
-  // The controllers would replace the statuses that the tests write.
-  await server.stopControllers();
   const admin = await server.as("admin@example.com", "Admin");
   const client = createClient(NotificationService, admin.channel);
   const add = (settings: Settings, url: string, secret = "", name = "ops") =>
@@ -41,14 +40,15 @@ async function start() {
       replace: true,
     });
   const failBackup = async (): Promise<void> => {
+    // The controller cannot replace a status that it does not own.
+    await putResource(server.state, EtcdBackupStatus, {
+      id: "one",
+      spec: { status: Backup.Error, error: ERROR },
+    });
     await putResource(server.state, Cluster, {
       id: "one",
       spec: {},
       labels: { "example.org/env": "prod" },
-    });
-    await putResource(server.state, EtcdBackupStatus, {
-      id: "one",
-      spec: { status: Backup.Error, error: ERROR },
     });
   };
   return { ...server, admin, client, add, failBackup };
@@ -126,11 +126,17 @@ Deno.test("only Admins manage targets, whose credentials nobody can read", async
   const { client, add } = site;
   const operator = await site.as("operator@example.com", "Operator");
   for (const { localName } of NotificationService.methods) {
-    const call = createClient(NotificationService, operator.channel)[localName as "list"]({});
+    const other = createClient(NotificationService, operator.channel);
+    const call = localName === "watch"
+      ? Array.fromAsync(other.watch({}))
+      : other[localName as "list"]({});
     await rejects(call, { code: "permissionDenied" });
   }
   await add({ type: "alertmanager" }, `${receiver.url}/hidden-path`, "hidden-token");
-  await rejects(site.admin.state.list(NotificationTarget), { code: "permissionDenied" });
+  await rejects(operator.state.list(NotificationTarget), { code: "permissionDenied" });
+  const [stored] = await site.admin.state.list(NotificationTarget);
+  ok(stored);
+  doesNotMatch(new TextDecoder().decode(stored.protoSpec), /hidden/);
   await rejects(client.add({ name: "ops" }), { code: "alreadyExists" });
   // New routing keeps the credentials, but a new URL does not get the stored token.
   for (const url of ["", other.url]) {
@@ -173,11 +179,12 @@ Deno.test("only Admins manage targets, whose credentials nobody can read", async
   const { id, createdBy } = await client.silence({ silence: { target: "ops" }, seconds: 600 });
   equal(createdBy, "admin@example.com");
   await client.remove({ name: "ops" });
+  deepEqual(site.state.snapshot(ConfigSecret), []);
   await rejects(client.endSilence({ id }), { code: "notFound" });
   await rejects(client.test({ name: "ops" }), { code: "notFound" });
 
   const chunks = await Array.fromAsync(site.admin.management.readAuditLog({}));
   const audit = chunks.map(({ auditLog }) => new TextDecoder().decode(auditLog)).join("");
-  ok(audit.includes(`"destination":"${receiver.url}"`), audit);
+  ok(audit.includes(`"url":"${receiver.url}"`), audit);
   doesNotMatch(audit, /hidden-|whsec_/);
 });

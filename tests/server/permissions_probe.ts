@@ -21,7 +21,7 @@ function loadLibraries(): Promise<unknown> {
   return Promise.all([
     import("../../server/api/acme/order.ts"),
     import("../../server/api/json_schema.ts"),
-    import("../../server/notifications/send/email.ts"),
+    import("../../server/services/notifications/email.ts"),
     import("../../server/services/support/bundle.ts"),
     import("@node-saml/node-saml"),
     import("@simplewebauthn/server"),

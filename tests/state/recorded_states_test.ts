@@ -19,7 +19,10 @@ async function checkExtras(server: ServerProcess, extra: URL): Promise<void> {
     text.replace(/^ {2}(status|message|queued|failed|error):.*\n( {3}.*\n)*/gm, "");
   for (const topic of ["secret", "source", "notification"]) {
     const [, listed] = await ctl(server, topic, "list", "-o", "yaml");
-    strictEqual(settingsOf(listed), settingsOf(await read(`${topic}-list.yaml`)));
+    // The credentials of targets and sources have become secrets.
+    const earlier = listed.replace(/^- cluster: "?\w+:\/\/.*\n( .*\n)*/gm, "");
+    if (topic === "secret") strictEqual(listed.match(/users: NotificationTargets/g)?.length, 3);
+    strictEqual(settingsOf(earlier), settingsOf(await read(`${topic}-list.yaml`)));
   }
   const [, key] = await ctl(server, "disk", "recovery-key", "fleet");
   ok(key.includes((await read("fleet-recovery.key")).trim()));

@@ -14,6 +14,8 @@ import { createArchives } from "../../backups/archive.ts";
 import { systemClock } from "../../base/clock.ts";
 import { silentLogger } from "../../base/log.ts";
 import { Secret } from "../../base/redact.ts";
+import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
+import { StagedUpgradeStatus } from "../../resources/staged_upgrades/staged_upgrade_status.ts";
 import { yamlDocument } from "../../resources/text/print.ts";
 import { RawResource } from "../../cosi/state/raw_resource.ts";
 import { openState, type StateCore } from "../../cosi/state/core.ts";
@@ -37,7 +39,7 @@ import { type ServerProcess, startServerProcess } from "./server_process.ts";
 import { batutaCommand } from "./program.ts";
 
 /** The lines of fields that later releases have added. Stored resources must show them as empty. */
-const ADDED_FIELDS = /^ +skippedprobes: \[\]\n/gm;
+const ADDED_FIELDS = /^ +(skippedprobes: \[\]|observedcommand: ""|observedpaused: false)\n/gm;
 
 /** Types whose resources users write, and a server leaves as they are. */
 export const USER_TYPES = [
@@ -48,7 +50,12 @@ export const USER_TYPES = [
   "machinesetnodes",
 ];
 
-const yamlSpecOf = createYamlSpecOf(CATALOGUE);
+/** Before its migration, a StagedUpgrade has the message that is now its status. */
+const yamlSpecOf = createYamlSpecOf(
+  CATALOGUE.map((type) =>
+    type.type === StagedUpgrade.type ? { ...type, schema: StagedUpgradeStatus.schema } : type
+  ),
+);
 
 /** A folder with `state.KIND`, `machines.sqlite` and what its release showed, `expected/TYPE.yaml`. */
 export interface StoredState {

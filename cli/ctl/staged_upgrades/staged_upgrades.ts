@@ -4,7 +4,7 @@
 
 import { create, toJson } from "@bufbuild/protobuf";
 import { systemClock } from "../../../base/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError, codeOf } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";
 import { writeYaml } from "../../../lang/yaml/write.ts";
 import {
@@ -15,9 +15,13 @@ import {
   StagedUpgradeSpec_Phase as Phase,
   StagedUpgradeSpecSchema,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
-import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
-import { hasEnded } from "../../../resources/staged_upgrades/staged_upgrade.ts";
-import { clustersIn, phaseWordOf, splitWaves } from "../../../resources/staged_upgrades/summary.ts";
+import { hasEnded } from "../../../resources/staged_upgrades/staged_upgrade_status.ts";
+import {
+  clustersIn,
+  phaseWordOf,
+  requireUpToDate,
+  splitWaves,
+} from "../../../resources/staged_upgrades/summary.ts";
 import { type Client, createClient } from "../../../rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
@@ -49,12 +53,7 @@ interface UpgradeOptions extends ConnectOptions, ConfirmOptions {
 
 const NO_SPEC = create(StagedUpgradeSpecSchema);
 const NONE = 'There are no staged upgrades; start one with "batuta ctl fleet upgrade"';
-const POLL_MS = 1_000;
-/** The reasons for which a cluster is left out although its machines are not at the target. */
-const STUCK_CODES: readonly string[] = [
-  StagedUpgradeReason.NoUpgradePath.code,
-  StagedUpgradeReason.EarlierUpgradeUnfinished.code,
-];
+const RECONNECT_MS = 1_000;
 
 function withFleet<T>(
   options: ConnectOptions,
@@ -94,12 +93,8 @@ export async function runUpgrade(options: UpgradeOptions): Promise<void> {
     const { spec = NO_SPEC } = upgrade ?? {};
     writeOutput(`${formatPlan(spec)}\n`);
     if (spec.waves.length === 0) {
-      const stuck = spec.clusters.find(({ code }) => STUCK_CODES.includes(code));
-      if (stuck === undefined) return writeOutput("nothing was changed\n");
-      throw new CodedError(
-        "failedPrecondition",
-        `Cannot upgrade cluster "${stuck.name}": ${stuck.message}`,
-      );
+      requireUpToDate(spec);
+      return writeOutput("nothing was changed\n");
     }
     if (options.dryRun) return writeOutput("nothing was changed (dry run)\n");
     confirm({ question: "Start this staged upgrade?" }, options);
@@ -177,14 +172,25 @@ function print(info: StagedUpgradeInfo, output: string): void {
   writeOutput(output === "json" ? `${JSON.stringify(json, undefined, 2)}\n` : writeYaml(json));
 }
 
+/** A staged upgrade outlasts a restart of the server, so the watch is opened again. */
+async function* watch(client: FleetClient, name: string): AsyncGenerator<StagedUpgradeInfo> {
+  for (;; await systemClock.sleep(RECONNECT_MS)) {
+    try {
+      // A server of release 0.2.0 has only List.
+      yield await find(client, name);
+      for await (const { upgrades } of client.watch({ name })) yield* upgrades;
+    } catch (error) {
+      if (!isServerAway(error)) throw error;
+      if (codeOf(error) === "unimplemented") continue;
+      yield create(StagedUpgradeInfoSchema, { spec: { message: "waiting for the server" } });
+    }
+  }
+}
+
 /** Waits for the end of a staged upgrade, and fails unless it has completed without a failure. */
 async function follow(client: FleetClient, name: string, output: string): Promise<void> {
-  for (let shown = "";; await systemClock.sleep(POLL_MS)) {
-    // A staged upgrade outlasts a restart. A starting server does not know the service yet.
-    const info = await find(client, name).catch((error) => {
-      if (!isServerAway(error)) throw error;
-      return create(StagedUpgradeInfoSchema, { spec: { message: "waiting for the server" } });
-    });
+  let shown = "";
+  for await (const info of watch(client, name)) {
     const { spec = NO_SPEC } = info;
     if (hasEnded(spec) || spec.phase === Phase.FAILED) {
       print(info, output);

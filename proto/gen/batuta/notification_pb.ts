@@ -10,13 +10,18 @@
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import type { StoredAccount } from "./account_pb.ts";
+import { file_batuta_account } from "./account_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file batuta/notification.proto.
  */
 export const file_batuta_notification: GenFile = /*@__PURE__*/
-  fileDesc("ChliYXR1dGEvbm90aWZpY2F0aW9uLnByb3RvEgZiYXR1dGEi3wEKFE5vdGlmaWNhdGlvblNldHRpbmdzEgwKBHR5cGUYASABKAkSEAoIc2VsZWN0b3IYAiABKAkSEAoIc2V2ZXJpdHkYAyABKAkSDgoGZXZlbnRzGAQgAygJEhoKDWRlbGF5X3NlY29uZHMYBSABKA1IAIgBARIKCgJjYRgGIAEoCRIMCgRjaGF0GAcgASgJEgwKBGZyb20YCCABKAkSCgoCdG8YCSADKAkSEAoIdXNlcm5hbWUYCiABKAkSEQoJcGxhaW50ZXh0GAsgASgIQhAKDl9kZWxheV9zZWNvbmRzIjYKF05vdGlmaWNhdGlvbkNyZWRlbnRpYWxzEgsKA3VybBgBIAEoCRIOCgZzZWNyZXQYAiABKAkikAEKFk5vdGlmaWNhdGlvblRhcmdldFNwZWMSLgoIc2V0dGluZ3MYASABKAsyHC5iYXR1dGEuTm90aWZpY2F0aW9uU2V0dGluZ3MSNAoLY3JlZGVudGlhbHMYAiABKAsyHy5iYXR1dGEuTm90aWZpY2F0aW9uQ3JlZGVudGlhbHMSEAoIc2luY2VfbXMYAyABKAEieQocTm90aWZpY2F0aW9uVGFyZ2V0U3RhdHVzU3BlYxIUCgxkZWxpdmVyZWRfbXMYASABKAESEQoJZmFpbGVkX21zGAIgASgBEg0KBWVycm9yGAMgASgJEhAKCGZhaWx1cmVzGAQgASgNEg8KB2Ryb3BwZWQYBSABKA0ilwMKFU5vdGlmaWNhdGlvbkFsZXJ0U3BlYxILCgNrZXkYASABKAkSDQoFZXZlbnQYAiABKAkSDgoGc3RhdHVzGAMgASgJEg8KB2NsdXN0ZXIYBCABKAkSOQoGbGFiZWxzGAUgAygLMikuYmF0dXRhLk5vdGlmaWNhdGlvbkFsZXJ0U3BlYy5MYWJlbHNFbnRyeRINCgVncm91cBgGIAEoCRINCgVjb3VudBgHIAEoDRI3CghzdWJqZWN0cxgIIAMoCzIlLmJhdHV0YS5Ob3RpZmljYXRpb25BbGVydFNwZWMuU3ViamVjdBIRCglzdGFydHNfbXMYCSABKAESDwoHZW5kc19tcxgKIAEoARITCgtmaW5nZXJwcmludBgLIAEoCRIRCgljdXJzb3JfbXMYDCABKAEaNAoHU3ViamVjdBIKCgJpZBgBIAEoCRIMCgRuYW1lGAIgASgJEg8KB21lc3NhZ2UYAyABKAkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJ6ChdOb3RpZmljYXRpb25NZXNzYWdlU3BlYxIKCgJpZBgBIAEoCRISCgpjcmVhdGVkX21zGAIgASgBEi0KBmFsZXJ0cxgDIAMoCzIdLmJhdHV0YS5Ob3RpZmljYXRpb25BbGVydFNwZWMSEAoIcmVjb3JkZWQYBCABKAginQEKF05vdGlmaWNhdGlvblNpbGVuY2VTcGVjEgoKAmlkGAEgASgJEg4KBnRhcmdldBgCIAEoCRIPCgdjbHVzdGVyGAMgASgJEg8KB21hY2hpbmUYBCABKAkSDgoGZXZlbnRzGAUgAygJEg8KB2NvbW1lbnQYBiABKAkSEgoKY3JlYXRlZF9ieRgHIAEoCRIPCgdlbmRzX21zGAggASgBIsIBChZOb3RpZmljYXRpb25UYXJnZXRJbmZvEgwKBG5hbWUYASABKAkSLgoIc2V0dGluZ3MYAiABKAsyHC5iYXR1dGEuTm90aWZpY2F0aW9uU2V0dGluZ3MSEwoLZGVzdGluYXRpb24YAyABKAkSNAoGc3RhdHVzGAQgASgLMiQuYmF0dXRhLk5vdGlmaWNhdGlvblRhcmdldFN0YXR1c1NwZWMSDgoGcXVldWVkGAUgASgNEg8KB2lzX2Z1bGwYBiABKAgiaQoTTm90aWZpY2F0aW9uUHJvYmxlbRIsCgVhbGVydBgBIAEoCzIdLmJhdHV0YS5Ob3RpZmljYXRpb25BbGVydFNwZWMSEwoLaXNfc2lsZW5jZWQYAiABKAgSDwoHdGFyZ2V0cxgDIAMoCSKjAQocQWRkTm90aWZpY2F0aW9uVGFyZ2V0UmVxdWVzdBIMCgRuYW1lGAEgASgJEi4KCHNldHRpbmdzGAIgASgLMhwuYmF0dXRhLk5vdGlmaWNhdGlvblNldHRpbmdzEjQKC2NyZWRlbnRpYWxzGAMgASgLMh8uYmF0dXRhLk5vdGlmaWNhdGlvbkNyZWRlbnRpYWxzEg8KB3JlcGxhY2UYBCABKAgiLAoaQWRkTm90aWZpY2F0aW9uVGFyZ2V0UmVwbHkSDgoGc2VjcmV0GAEgASgJIiwKGExpc3ROb3RpZmljYXRpb25zUmVxdWVzdBIQCghwcm9ibGVtcxgBIAEoCCLCAQoWTGlzdE5vdGlmaWNhdGlvbnNSZXBseRIvCgd0YXJnZXRzGAEgAygLMh4uYmF0dXRhLk5vdGlmaWNhdGlvblRhcmdldEluZm8SMQoIc2lsZW5jZXMYAiADKAsyHy5iYXR1dGEuTm90aWZpY2F0aW9uU2lsZW5jZVNwZWMSLQoIcHJvYmxlbXMYAyADKAsyGy5iYXR1dGEuTm90aWZpY2F0aW9uUHJvYmxlbRIVCg1wcm9ibGVtX2NvdW50GAQgASgNIikKGU5vdGlmaWNhdGlvblRhcmdldFJlcXVlc3QSDAoEbmFtZRgBIAEoCSJTCg5TaWxlbmNlUmVxdWVzdBIwCgdzaWxlbmNlGAEgASgLMh8uYmF0dXRhLk5vdGlmaWNhdGlvblNpbGVuY2VTcGVjEg8KB3NlY29uZHMYAiABKA0iHwoRRW5kU2lsZW5jZVJlcXVlc3QSCgoCaWQYASABKAkiEwoRTm90aWZpY2F0aW9uUmVwbHkyxgMKE05vdGlmaWNhdGlvblNlcnZpY2USTwoDQWRkEiQuYmF0dXRhLkFkZE5vdGlmaWNhdGlvblRhcmdldFJlcXVlc3QaIi5iYXR1dGEuQWRkTm90aWZpY2F0aW9uVGFyZ2V0UmVwbHkSSAoETGlzdBIgLmJhdHV0YS5MaXN0Tm90aWZpY2F0aW9uc1JlcXVlc3QaHi5iYXR1dGEuTGlzdE5vdGlmaWNhdGlvbnNSZXBseRJECgRUZXN0EiEuYmF0dXRhLk5vdGlmaWNhdGlvblRhcmdldFJlcXVlc3QaGS5iYXR1dGEuTm90aWZpY2F0aW9uUmVwbHkSRgoGUmVtb3ZlEiEuYmF0dXRhLk5vdGlmaWNhdGlvblRhcmdldFJlcXVlc3QaGS5iYXR1dGEuTm90aWZpY2F0aW9uUmVwbHkSQgoHU2lsZW5jZRIWLmJhdHV0YS5TaWxlbmNlUmVxdWVzdBofLmJhdHV0YS5Ob3RpZmljYXRpb25TaWxlbmNlU3BlYxJCCgpFbmRTaWxlbmNlEhkuYmF0dXRhLkVuZFNpbGVuY2VSZXF1ZXN0GhkuYmF0dXRhLk5vdGlmaWNhdGlvblJlcGx5YgZwcm90bzM");
+  fileDesc(
+    "ChliYXR1dGEvbm90aWZpY2F0aW9uLnByb3RvEgZiYXR1dGEi3wEKFE5vdGlmaWNhdGlvblNldHRpbmdzEgwKBHR5cGUYASABKAkSEAoIc2VsZWN0b3IYAiABKAkSEAoIc2V2ZXJpdHkYAyABKAkSDgoGZXZlbnRzGAQgAygJEhoKDWRlbGF5X3NlY29uZHMYBSABKA1IAIgBARIKCgJjYRgGIAEoCRIMCgRjaGF0GAcgASgJEgwKBGZyb20YCCABKAkSCgoCdG8YCSADKAkSEAoIdXNlcm5hbWUYCiABKAkSEQoJcGxhaW50ZXh0GAsgASgIQhAKDl9kZWxheV9zZWNvbmRzIjYKF05vdGlmaWNhdGlvbkNyZWRlbnRpYWxzEgsKA3VybBgBIAEoCRIOCgZzZWNyZXQYAiABKAkigQIKGE5vdGlmaWNhdGlvblRhcmdldENvbmZpZxIMCgR0eXBlGAQgASgJEgsKA3VybBgFIAEoCRISCgp1cmxfc2VjcmV0GAYgASgJEhQKDHRva2VuX3NlY3JldBgRIAEoCRIQCghzZWxlY3RvchgHIAEoCRIQCghzZXZlcml0eRgIIAEoCRIOCgZldmVudHMYCSADKAkSDQoFZGVsYXkYCiABKAkSCgoCY2EYCyABKAkSDAoEY2hhdBgMIAEoCRIMCgRmcm9tGA0gASgJEgoKAnRvGA4gAygJEhAKCHVzZXJuYW1lGA8gASgJEhEKCXBsYWludGV4dBgQIAEoCEoECAEQBCKQAQoWTm90aWZpY2F0aW9uVGFyZ2V0U3BlYxIuCghzZXR0aW5ncxgBIAEoCzIcLmJhdHV0YS5Ob3RpZmljYXRpb25TZXR0aW5ncxI0CgtjcmVkZW50aWFscxgCIAEoCzIfLmJhdHV0YS5Ob3RpZmljYXRpb25DcmVkZW50aWFscxIQCghzaW5jZV9tcxgDIAEoASLkAQocTm90aWZpY2F0aW9uVGFyZ2V0U3RhdHVzU3BlYxIUCgxkZWxpdmVyZWRfbXMYASABKAESEQoJZmFpbGVkX21zGAIgASgBEg0KBWVycm9yGAMgASgJEhAKCGZhaWx1cmVzGAQgASgNEg8KB2Ryb3BwZWQYBSABKA0SDgoGcXVldWVkGAYgASgNEhAKCHJldHJ5X21zGAcgASgBEhAKCHJldmlzaW9uGAggASgJEhAKCHNpbmNlX21zGAkgASgBEg8KB3Rlc3RfaWQYCiABKAkSEgoKdGVzdF9lcnJvchgLIAEoCSKXAwoVTm90aWZpY2F0aW9uQWxlcnRTcGVjEgsKA2tleRgBIAEoCRINCgVldmVudBgCIAEoCRIOCgZzdGF0dXMYAyABKAkSDwoHY2x1c3RlchgEIAEoCRI5CgZsYWJlbHMYBSADKAsyKS5iYXR1dGEuTm90aWZpY2F0aW9uQWxlcnRTcGVjLkxhYmVsc0VudHJ5Eg0KBWdyb3VwGAYgASgJEg0KBWNvdW50GAcgASgNEjcKCHN1YmplY3RzGAggAygLMiUuYmF0dXRhLk5vdGlmaWNhdGlvbkFsZXJ0U3BlYy5TdWJqZWN0EhEKCXN0YXJ0c19tcxgJIAEoARIPCgdlbmRzX21zGAogASgBEhMKC2ZpbmdlcnByaW50GAsgASgJEhEKCWN1cnNvcl9tcxgMIAEoARo0CgdTdWJqZWN0EgoKAmlkGAEgASgJEgwKBG5hbWUYAiABKAkSDwoHbWVzc2FnZRgDIAEoCRotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBInoKF05vdGlmaWNhdGlvbk1lc3NhZ2VTcGVjEgoKAmlkGAEgASgJEhIKCmNyZWF0ZWRfbXMYAiABKAESLQoGYWxlcnRzGAMgAygLMh0uYmF0dXRhLk5vdGlmaWNhdGlvbkFsZXJ0U3BlYxIQCghyZWNvcmRlZBgEIAEoCCK8AQoZTm90aWZpY2F0aW9uU2lsZW5jZUNvbmZpZxIOCgZ0YXJnZXQYCSABKAkSDwoHY2x1c3RlchgKIAEoCRIPCgdtYWNoaW5lGAsgASgJEg4KBmV2ZW50cxgMIAMoCRIPCgdjb21tZW50GA0gASgJEhAKCGR1cmF0aW9uGA4gASgJEg0KBXVudGlsGA8gASgJEiUKBnJ1bl9hcxgQIAEoCzIVLmJhdHV0YS5TdG9yZWRBY2NvdW50SgQIARAJIj0KHU5vdGlmaWNhdGlvblNpbGVuY2VTdGF0dXNTcGVjEg4KBmFjdGl2ZRgBIAEoCBIMCgRlbmRzGAIgASgJIp0BChdOb3RpZmljYXRpb25TaWxlbmNlU3BlYxIKCgJpZBgBIAEoCRIOCgZ0YXJnZXQYAiABKAkSDwoHY2x1c3RlchgDIAEoCRIPCgdtYWNoaW5lGAQgASgJEg4KBmV2ZW50cxgFIAMoCRIPCgdjb21tZW50GAYgASgJEhIKCmNyZWF0ZWRfYnkYByABKAkSDwoHZW5kc19tcxgIIAEoASLCAQoWTm90aWZpY2F0aW9uVGFyZ2V0SW5mbxIMCgRuYW1lGAEgASgJEi4KCHNldHRpbmdzGAIgASgLMhwuYmF0dXRhLk5vdGlmaWNhdGlvblNldHRpbmdzEhMKC2Rlc3RpbmF0aW9uGAMgASgJEjQKBnN0YXR1cxgEIAEoCzIkLmJhdHV0YS5Ob3RpZmljYXRpb25UYXJnZXRTdGF0dXNTcGVjEg4KBnF1ZXVlZBgFIAEoDRIPCgdpc19mdWxsGAYgASgIImkKE05vdGlmaWNhdGlvblByb2JsZW0SLAoFYWxlcnQYASABKAsyHS5iYXR1dGEuTm90aWZpY2F0aW9uQWxlcnRTcGVjEhMKC2lzX3NpbGVuY2VkGAIgASgIEg8KB3RhcmdldHMYAyADKAkiowEKHEFkZE5vdGlmaWNhdGlvblRhcmdldFJlcXVlc3QSDAoEbmFtZRgBIAEoCRIuCghzZXR0aW5ncxgCIAEoCzIcLmJhdHV0YS5Ob3RpZmljYXRpb25TZXR0aW5ncxI0CgtjcmVkZW50aWFscxgDIAEoCzIfLmJhdHV0YS5Ob3RpZmljYXRpb25DcmVkZW50aWFscxIPCgdyZXBsYWNlGAQgASgIIiwKGkFkZE5vdGlmaWNhdGlvblRhcmdldFJlcGx5Eg4KBnNlY3JldBgBIAEoCSIsChhMaXN0Tm90aWZpY2F0aW9uc1JlcXVlc3QSEAoIcHJvYmxlbXMYASABKAgiwgEKFkxpc3ROb3RpZmljYXRpb25zUmVwbHkSLwoHdGFyZ2V0cxgBIAMoCzIeLmJhdHV0YS5Ob3RpZmljYXRpb25UYXJnZXRJbmZvEjEKCHNpbGVuY2VzGAIgAygLMh8uYmF0dXRhLk5vdGlmaWNhdGlvblNpbGVuY2VTcGVjEi0KCHByb2JsZW1zGAMgAygLMhsuYmF0dXRhLk5vdGlmaWNhdGlvblByb2JsZW0SFQoNcHJvYmxlbV9jb3VudBgEIAEoDSIpChlOb3RpZmljYXRpb25UYXJnZXRSZXF1ZXN0EgwKBG5hbWUYASABKAkiUwoOU2lsZW5jZVJlcXVlc3QSMAoHc2lsZW5jZRgBIAEoCzIfLmJhdHV0YS5Ob3RpZmljYXRpb25TaWxlbmNlU3BlYxIPCgdzZWNvbmRzGAIgASgNIh8KEUVuZFNpbGVuY2VSZXF1ZXN0EgoKAmlkGAEgASgJIhMKEU5vdGlmaWNhdGlvblJlcGx5MpMEChNOb3RpZmljYXRpb25TZXJ2aWNlEk8KA0FkZBIkLmJhdHV0YS5BZGROb3RpZmljYXRpb25UYXJnZXRSZXF1ZXN0GiIuYmF0dXRhLkFkZE5vdGlmaWNhdGlvblRhcmdldFJlcGx5EkgKBExpc3QSIC5iYXR1dGEuTGlzdE5vdGlmaWNhdGlvbnNSZXF1ZXN0Gh4uYmF0dXRhLkxpc3ROb3RpZmljYXRpb25zUmVwbHkSSwoFV2F0Y2gSIC5iYXR1dGEuTGlzdE5vdGlmaWNhdGlvbnNSZXF1ZXN0Gh4uYmF0dXRhLkxpc3ROb3RpZmljYXRpb25zUmVwbHkwARJECgRUZXN0EiEuYmF0dXRhLk5vdGlmaWNhdGlvblRhcmdldFJlcXVlc3QaGS5iYXR1dGEuTm90aWZpY2F0aW9uUmVwbHkSRgoGUmVtb3ZlEiEuYmF0dXRhLk5vdGlmaWNhdGlvblRhcmdldFJlcXVlc3QaGS5iYXR1dGEuTm90aWZpY2F0aW9uUmVwbHkSQgoHU2lsZW5jZRIWLmJhdHV0YS5TaWxlbmNlUmVxdWVzdBofLmJhdHV0YS5Ob3RpZmljYXRpb25TaWxlbmNlU3BlYxJCCgpFbmRTaWxlbmNlEhkuYmF0dXRhLkVuZFNpbGVuY2VSZXF1ZXN0GhkuYmF0dXRhLk5vdGlmaWNhdGlvblJlcGx5YgZwcm90bzM",
+    [file_batuta_account],
+  );
 
 /**
  * @generated from message batuta.NotificationSettings
@@ -135,6 +140,100 @@ export const NotificationCredentialsSchema: GenMessage<NotificationCredentials> 
   messageDesc(file_batuta_notification, 1);
 
 /**
+ * The spec of a NotificationTarget. NotificationSettings describes the fields that both have.
+ *
+ * @generated from message batuta.NotificationTargetConfig
+ */
+export type NotificationTargetConfig = Message<"batuta.NotificationTargetConfig"> & {
+  /**
+   * @generated from field: string type = 4;
+   */
+  type: string;
+
+  /**
+   * A URL without credentials. Secrets are looked up under its scheme, host and port.
+   *
+   * @generated from field: string url = 5;
+   */
+  url: string;
+
+  /**
+   * The name of the secret with the whole URL, if that is a credential.
+   *
+   * @generated from field: string url_secret = 6;
+   */
+  urlSecret: string;
+
+  /**
+   * The name of the secret with the token, the SMTP password or a webhook's signing secret.
+   *
+   * @generated from field: string token_secret = 17;
+   */
+  tokenSecret: string;
+
+  /**
+   * @generated from field: string selector = 7;
+   */
+  selector: string;
+
+  /**
+   * @generated from field: string severity = 8;
+   */
+  severity: string;
+
+  /**
+   * @generated from field: repeated string events = 9;
+   */
+  events: string[];
+
+  /**
+   * A duration; "2m" by default.
+   *
+   * @generated from field: string delay = 10;
+   */
+  delay: string;
+
+  /**
+   * @generated from field: string ca = 11;
+   */
+  ca: string;
+
+  /**
+   * @generated from field: string chat = 12;
+   */
+  chat: string;
+
+  /**
+   * @generated from field: string from = 13;
+   */
+  from: string;
+
+  /**
+   * @generated from field: repeated string to = 14;
+   */
+  to: string[];
+
+  /**
+   * @generated from field: string username = 15;
+   */
+  username: string;
+
+  /**
+   * @generated from field: bool plaintext = 16;
+   */
+  plaintext: boolean;
+};
+
+/**
+ * Describes the message batuta.NotificationTargetConfig.
+ * Use `create(NotificationTargetConfigSchema)` to create a new message.
+ */
+export const NotificationTargetConfigSchema: GenMessage<NotificationTargetConfig> = /*@__PURE__*/
+  messageDesc(file_batuta_notification, 2);
+
+/**
+ * A target as release 0.2.0 stored it.
+ *
  * @generated from message batuta.NotificationTargetSpec
  */
 export type NotificationTargetSpec = Message<"batuta.NotificationTargetSpec"> & {
@@ -161,7 +260,7 @@ export type NotificationTargetSpec = Message<"batuta.NotificationTargetSpec"> & 
  * Use `create(NotificationTargetSpecSchema)` to create a new message.
  */
 export const NotificationTargetSpecSchema: GenMessage<NotificationTargetSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_notification, 2);
+  messageDesc(file_batuta_notification, 3);
 
 /**
  * @generated from message batuta.NotificationTargetStatusSpec
@@ -197,14 +296,56 @@ export type NotificationTargetStatusSpec = Message<"batuta.NotificationTargetSta
    * @generated from field: uint32 dropped = 5;
    */
   dropped: number;
+
+  /**
+   * The number of messages in the outbox.
+   *
+   * @generated from field: uint32 queued = 6;
+   */
+  queued: number;
+
+  /**
+   * After a failure: the time of the next attempt.
+   *
+   * @generated from field: double retry_ms = 7;
+   */
+  retryMs: number;
+
+  /**
+   * Changes with the settings and with the versions of the secrets.
+   *
+   * @generated from field: string revision = 8;
+   */
+  revision: string;
+
+  /**
+   * When the revision was first seen. Earlier occurrences are not reported.
+   *
+   * @generated from field: double since_ms = 9;
+   */
+  sinceMs: number;
+
+  /**
+   * The ID of the last test message, and its error.
+   *
+   * @generated from field: string test_id = 10;
+   */
+  testId: string;
+
+  /**
+   * @generated from field: string test_error = 11;
+   */
+  testError: string;
 };
 
 /**
  * Describes the message batuta.NotificationTargetStatusSpec.
  * Use `create(NotificationTargetStatusSpecSchema)` to create a new message.
  */
-export const NotificationTargetStatusSpecSchema: GenMessage<NotificationTargetStatusSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_notification, 3);
+export const NotificationTargetStatusSpecSchema: GenMessage<
+  NotificationTargetStatusSpec
+> = /*@__PURE__*/
+  messageDesc(file_batuta_notification, 4);
 
 /**
  * The occurrences of one event in one cluster.
@@ -296,7 +437,7 @@ export type NotificationAlertSpec = Message<"batuta.NotificationAlertSpec"> & {
  * Use `create(NotificationAlertSpecSchema)` to create a new message.
  */
 export const NotificationAlertSpecSchema: GenMessage<NotificationAlertSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_notification, 4);
+  messageDesc(file_batuta_notification, 5);
 
 /**
  * A machine, cluster, key or other object that the alert is about.
@@ -324,8 +465,10 @@ export type NotificationAlertSpec_Subject = Message<"batuta.NotificationAlertSpe
  * Describes the message batuta.NotificationAlertSpec.Subject.
  * Use `create(NotificationAlertSpec_SubjectSchema)` to create a new message.
  */
-export const NotificationAlertSpec_SubjectSchema: GenMessage<NotificationAlertSpec_Subject> = /*@__PURE__*/
-  messageDesc(file_batuta_notification, 4, 0);
+export const NotificationAlertSpec_SubjectSchema: GenMessage<
+  NotificationAlertSpec_Subject
+> = /*@__PURE__*/
+  messageDesc(file_batuta_notification, 5, 0);
 
 /**
  * @generated from message batuta.NotificationMessageSpec
@@ -361,10 +504,98 @@ export type NotificationMessageSpec = Message<"batuta.NotificationMessageSpec"> 
  * Use `create(NotificationMessageSpecSchema)` to create a new message.
  */
 export const NotificationMessageSpecSchema: GenMessage<NotificationMessageSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_notification, 5);
+  messageDesc(file_batuta_notification, 6);
 
 /**
- * Suppresses the events that match all of its non-empty fields.
+ * The spec of a NotificationSilence. It suppresses the events that match all of its filters.
+ *
+ * @generated from message batuta.NotificationSilenceConfig
+ */
+export type NotificationSilenceConfig = Message<"batuta.NotificationSilenceConfig"> & {
+  /**
+   * @generated from field: string target = 9;
+   */
+  target: string;
+
+  /**
+   * @generated from field: string cluster = 10;
+   */
+  cluster: string;
+
+  /**
+   * A machine's UUID.
+   *
+   * @generated from field: string machine = 11;
+   */
+  machine: string;
+
+  /**
+   * @generated from field: repeated string events = 12;
+   */
+  events: string[];
+
+  /**
+   * @generated from field: string comment = 13;
+   */
+  comment: string;
+
+  /**
+   * Such as "4h", from the creation of the resource. Either this or `until` is required.
+   *
+   * @generated from field: string duration = 14;
+   */
+  duration: string;
+
+  /**
+   * An RFC 3339 time.
+   *
+   * @generated from field: string until = 15;
+   */
+  until: string;
+
+  /**
+   * Set by the server: the account that last changed the silence.
+   *
+   * @generated from field: batuta.StoredAccount run_as = 16;
+   */
+  runAs?: StoredAccount | undefined;
+};
+
+/**
+ * Describes the message batuta.NotificationSilenceConfig.
+ * Use `create(NotificationSilenceConfigSchema)` to create a new message.
+ */
+export const NotificationSilenceConfigSchema: GenMessage<NotificationSilenceConfig> = /*@__PURE__*/
+  messageDesc(file_batuta_notification, 7);
+
+/**
+ * @generated from message batuta.NotificationSilenceStatusSpec
+ */
+export type NotificationSilenceStatusSpec = Message<"batuta.NotificationSilenceStatusSpec"> & {
+  /**
+   * @generated from field: bool active = 1;
+   */
+  active: boolean;
+
+  /**
+   * An RFC 3339 time.
+   *
+   * @generated from field: string ends = 2;
+   */
+  ends: string;
+};
+
+/**
+ * Describes the message batuta.NotificationSilenceStatusSpec.
+ * Use `create(NotificationSilenceStatusSpecSchema)` to create a new message.
+ */
+export const NotificationSilenceStatusSpecSchema: GenMessage<
+  NotificationSilenceStatusSpec
+> = /*@__PURE__*/
+  messageDesc(file_batuta_notification, 8);
+
+/**
+ * A silence as the service shows it.
  *
  * @generated from message batuta.NotificationSilenceSpec
  */
@@ -417,7 +648,7 @@ export type NotificationSilenceSpec = Message<"batuta.NotificationSilenceSpec"> 
  * Use `create(NotificationSilenceSpecSchema)` to create a new message.
  */
 export const NotificationSilenceSpecSchema: GenMessage<NotificationSilenceSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_notification, 6);
+  messageDesc(file_batuta_notification, 9);
 
 /**
  * @generated from message batuta.NotificationTargetInfo
@@ -465,7 +696,7 @@ export type NotificationTargetInfo = Message<"batuta.NotificationTargetInfo"> & 
  * Use `create(NotificationTargetInfoSchema)` to create a new message.
  */
 export const NotificationTargetInfoSchema: GenMessage<NotificationTargetInfo> = /*@__PURE__*/
-  messageDesc(file_batuta_notification, 7);
+  messageDesc(file_batuta_notification, 10);
 
 /**
  * @generated from message batuta.NotificationProblem
@@ -496,7 +727,7 @@ export type NotificationProblem = Message<"batuta.NotificationProblem"> & {
  * Use `create(NotificationProblemSchema)` to create a new message.
  */
 export const NotificationProblemSchema: GenMessage<NotificationProblem> = /*@__PURE__*/
-  messageDesc(file_batuta_notification, 8);
+  messageDesc(file_batuta_notification, 11);
 
 /**
  * @generated from message batuta.AddNotificationTargetRequest
@@ -529,8 +760,10 @@ export type AddNotificationTargetRequest = Message<"batuta.AddNotificationTarget
  * Describes the message batuta.AddNotificationTargetRequest.
  * Use `create(AddNotificationTargetRequestSchema)` to create a new message.
  */
-export const AddNotificationTargetRequestSchema: GenMessage<AddNotificationTargetRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_notification, 9);
+export const AddNotificationTargetRequestSchema: GenMessage<
+  AddNotificationTargetRequest
+> = /*@__PURE__*/
+  messageDesc(file_batuta_notification, 12);
 
 /**
  * @generated from message batuta.AddNotificationTargetReply
@@ -548,8 +781,10 @@ export type AddNotificationTargetReply = Message<"batuta.AddNotificationTargetRe
  * Describes the message batuta.AddNotificationTargetReply.
  * Use `create(AddNotificationTargetReplySchema)` to create a new message.
  */
-export const AddNotificationTargetReplySchema: GenMessage<AddNotificationTargetReply> = /*@__PURE__*/
-  messageDesc(file_batuta_notification, 10);
+export const AddNotificationTargetReplySchema: GenMessage<
+  AddNotificationTargetReply
+> = /*@__PURE__*/
+  messageDesc(file_batuta_notification, 13);
 
 /**
  * @generated from message batuta.ListNotificationsRequest
@@ -568,7 +803,7 @@ export type ListNotificationsRequest = Message<"batuta.ListNotificationsRequest"
  * Use `create(ListNotificationsRequestSchema)` to create a new message.
  */
 export const ListNotificationsRequestSchema: GenMessage<ListNotificationsRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_notification, 11);
+  messageDesc(file_batuta_notification, 14);
 
 /**
  * @generated from message batuta.ListNotificationsReply
@@ -602,7 +837,7 @@ export type ListNotificationsReply = Message<"batuta.ListNotificationsReply"> & 
  * Use `create(ListNotificationsReplySchema)` to create a new message.
  */
 export const ListNotificationsReplySchema: GenMessage<ListNotificationsReply> = /*@__PURE__*/
-  messageDesc(file_batuta_notification, 12);
+  messageDesc(file_batuta_notification, 15);
 
 /**
  * @generated from message batuta.NotificationTargetRequest
@@ -619,7 +854,7 @@ export type NotificationTargetRequest = Message<"batuta.NotificationTargetReques
  * Use `create(NotificationTargetRequestSchema)` to create a new message.
  */
 export const NotificationTargetRequestSchema: GenMessage<NotificationTargetRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_notification, 13);
+  messageDesc(file_batuta_notification, 16);
 
 /**
  * @generated from message batuta.SilenceRequest
@@ -643,7 +878,7 @@ export type SilenceRequest = Message<"batuta.SilenceRequest"> & {
  * Use `create(SilenceRequestSchema)` to create a new message.
  */
 export const SilenceRequestSchema: GenMessage<SilenceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_notification, 14);
+  messageDesc(file_batuta_notification, 17);
 
 /**
  * @generated from message batuta.EndSilenceRequest
@@ -660,20 +895,19 @@ export type EndSilenceRequest = Message<"batuta.EndSilenceRequest"> & {
  * Use `create(EndSilenceRequestSchema)` to create a new message.
  */
 export const EndSilenceRequestSchema: GenMessage<EndSilenceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_notification, 15);
+  messageDesc(file_batuta_notification, 18);
 
 /**
  * @generated from message batuta.NotificationReply
  */
-export type NotificationReply = Message<"batuta.NotificationReply"> & {
-};
+export type NotificationReply = Message<"batuta.NotificationReply"> & {};
 
 /**
  * Describes the message batuta.NotificationReply.
  * Use `create(NotificationReplySchema)` to create a new message.
  */
 export const NotificationReplySchema: GenMessage<NotificationReply> = /*@__PURE__*/
-  messageDesc(file_batuta_notification, 16);
+  messageDesc(file_batuta_notification, 19);
 
 /**
  * Manages notification targets and silences. Times are milliseconds since the Unix epoch.
@@ -690,7 +924,7 @@ export const NotificationService: GenService<{
     methodKind: "unary";
     input: typeof AddNotificationTargetRequestSchema;
     output: typeof AddNotificationTargetReplySchema;
-  },
+  };
   /**
    * @generated from rpc batuta.NotificationService.List
    */
@@ -698,7 +932,17 @@ export const NotificationService: GenService<{
     methodKind: "unary";
     input: typeof ListNotificationsRequestSchema;
     output: typeof ListNotificationsReplySchema;
-  },
+  };
+  /**
+   * Sends the reply of List now and after each change.
+   *
+   * @generated from rpc batuta.NotificationService.Watch
+   */
+  watch: {
+    methodKind: "server_streaming";
+    input: typeof ListNotificationsRequestSchema;
+    output: typeof ListNotificationsReplySchema;
+  };
   /**
    * Sends a test message now, without the outbox. Fails with the target's error.
    *
@@ -708,7 +952,7 @@ export const NotificationService: GenService<{
     methodKind: "unary";
     input: typeof NotificationTargetRequestSchema;
     output: typeof NotificationReplySchema;
-  },
+  };
   /**
    * Removes a target and its outbox.
    *
@@ -718,7 +962,7 @@ export const NotificationService: GenService<{
     methodKind: "unary";
     input: typeof NotificationTargetRequestSchema;
     output: typeof NotificationReplySchema;
-  },
+  };
   /**
    * @generated from rpc batuta.NotificationService.Silence
    */
@@ -726,7 +970,7 @@ export const NotificationService: GenService<{
     methodKind: "unary";
     input: typeof SilenceRequestSchema;
     output: typeof NotificationSilenceSpecSchema;
-  },
+  };
   /**
    * @generated from rpc batuta.NotificationService.EndSilence
    */
@@ -734,7 +978,6 @@ export const NotificationService: GenService<{
     methodKind: "unary";
     input: typeof EndSilenceRequestSchema;
     output: typeof NotificationReplySchema;
-  },
+  };
 }> = /*@__PURE__*/
   serviceDesc(file_batuta_notification, 0);
-

@@ -10,13 +10,252 @@
 
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import type { StoredAccount } from "./account_pb.ts";
+import { file_batuta_account } from "./account_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file batuta/staged_upgrade.proto.
  */
 export const file_batuta_staged_upgrade: GenFile = /*@__PURE__*/
-  fileDesc("ChtiYXR1dGEvc3RhZ2VkX3VwZ3JhZGUucHJvdG8SBmJhdHV0YSLlAQoVU3RhZ2VkVXBncmFkZVNldHRpbmdzEhAKCHNlbGVjdG9yGAEgASgJEhAKCGNsdXN0ZXJzGAIgAygJEhUKDXRhbG9zX3ZlcnNpb24YAyABKAkSGgoSa3ViZXJuZXRlc192ZXJzaW9uGAQgASgJEg4KBmNhbmFyeRgFIAEoCRINCgV3YXZlcxgGIAMoCRIUCgxzb2FrX3NlY29uZHMYByABKAESEwoLY29uY3VycmVuY3kYCCABKA0SFAoMbWF4X2ZhaWx1cmVzGAkgASgNEhUKDWFsbF9tYW5pZmVzdHMYCiABKAgiuAEKEVN0YWdlZFVwZ3JhZGVTdGVwEiwKBGtpbmQYASABKA4yHi5iYXR1dGEuU3RhZ2VkVXBncmFkZVN0ZXAuS2luZBIVCg10YWxvc192ZXJzaW9uGAIgASgJEhoKEmt1YmVybmV0ZXNfdmVyc2lvbhgDIAEoCSJCCgRLaW5kEgwKCFZFUlNJT05TEAASCgoGQkFDS1VQEAESDQoJTUFOSUZFU1RTEAISEQoNSEVBTFRIX0NIRUNLUxADIrsDCg1TdGFnZWRDbHVzdGVyEgwKBG5hbWUYASABKAkSKgoFc3RhdGUYAiABKA4yGy5iYXR1dGEuU3RhZ2VkQ2x1c3Rlci5TdGF0ZRIMCgR3YXZlGAMgASgFEhUKDXRhbG9zX3ZlcnNpb24YBCABKAkSGgoSa3ViZXJuZXRlc192ZXJzaW9uGAUgASgJEigKBXN0ZXBzGAYgAygLMhkuYmF0dXRhLlN0YWdlZFVwZ3JhZGVTdGVwEgwKBHN0ZXAYByABKA0SFwoPc3RlcF9zdGFydGVkX21zGAggASgBEhIKCnN0YXJ0ZWRfbXMYCSABKAESEwoLZmluaXNoZWRfbXMYCiABKAESGAoQZmFpbGluZ19zaW5jZV9tcxgLIAEoARIMCgRjb2RlGAwgASgJEg8KB21lc3NhZ2UYDSABKAkSGQoRcGVuZGluZ19tYW5pZmVzdHMYDiADKAkSFQoNZnJvbV90ZW1wbGF0ZRgPIAEoCCJKCgVTdGF0ZRILCgdQRU5ESU5HEAASDQoJVVBHUkFESU5HEAESDAoIVVBHUkFERUQQAhIKCgZGQUlMRUQQAxILCgdTS0lQUEVEEAQiQwoKU3RhZ2VkV2F2ZRIMCgRuYW1lGAEgASgJEhIKCnN0YXJ0ZWRfbXMYAiABKAESEwoLZmluaXNoZWRfbXMYAyABKAEi9AIKEVN0YWdlZFVwZ3JhZGVTcGVjEi8KCHNldHRpbmdzGAEgASgLMh0uYmF0dXRhLlN0YWdlZFVwZ3JhZGVTZXR0aW5ncxIuCgVwaGFzZRgCIAEoDjIfLmJhdHV0YS5TdGFnZWRVcGdyYWRlU3BlYy5QaGFzZRIMCgRjb2RlGAMgASgJEg8KB21lc3NhZ2UYBCABKAkSIQoFd2F2ZXMYBSADKAsyEi5iYXR1dGEuU3RhZ2VkV2F2ZRInCghjbHVzdGVycxgGIAMoCzIVLmJhdHV0YS5TdGFnZWRDbHVzdGVyEg8KB2FjY291bnQYByABKAkSDwoHdXNlcl9pZBgIIAEoCRISCgpjcmVhdGVkX21zGAkgASgBEhMKC2ZpbmlzaGVkX21zGAogASgBIkgKBVBoYXNlEgsKB1JVTk5JTkcQABIKCgZQQVVTRUQQARIKCgZGQUlMRUQQAhINCglDT01QTEVURUQQAxILCgdBQk9SVEVEEAQiSgoRU3RhZ2VkVXBncmFkZUluZm8SDAoEbmFtZRgBIAEoCRInCgRzcGVjGAIgASgLMhkuYmF0dXRhLlN0YWdlZFVwZ3JhZGVTcGVjIoEBChpDcmVhdGVTdGFnZWRVcGdyYWRlUmVxdWVzdBIMCgRuYW1lGAEgASgJEi8KCHNldHRpbmdzGAIgASgLMh0uYmF0dXRhLlN0YWdlZFVwZ3JhZGVTZXR0aW5ncxIPCgdkcnlfcnVuGAMgASgIEhMKC2ZpbmdlcnByaW50GAQgASgJIlsKGENyZWF0ZVN0YWdlZFVwZ3JhZGVSZXBseRIqCgd1cGdyYWRlGAEgASgLMhkuYmF0dXRhLlN0YWdlZFVwZ3JhZGVJbmZvEhMKC2ZpbmdlcnByaW50GAIgASgJIikKGUxpc3RTdGFnZWRVcGdyYWRlc1JlcXVlc3QSDAoEbmFtZRgBIAEoCSJGChdMaXN0U3RhZ2VkVXBncmFkZXNSZXBseRIrCgh1cGdyYWRlcxgBIAMoCzIZLmJhdHV0YS5TdGFnZWRVcGdyYWRlSW5mbyIkChRTdGFnZWRVcGdyYWRlUmVxdWVzdBIMCgRuYW1lGAEgASgJIjkKGFNraXBTdGFnZWRDbHVzdGVyUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB2NsdXN0ZXIYAiABKAkyvgMKFFN0YWdlZFVwZ3JhZGVTZXJ2aWNlEk4KBkNyZWF0ZRIiLmJhdHV0YS5DcmVhdGVTdGFnZWRVcGdyYWRlUmVxdWVzdBogLmJhdHV0YS5DcmVhdGVTdGFnZWRVcGdyYWRlUmVwbHkSSgoETGlzdBIhLmJhdHV0YS5MaXN0U3RhZ2VkVXBncmFkZXNSZXF1ZXN0Gh8uYmF0dXRhLkxpc3RTdGFnZWRVcGdyYWRlc1JlcGx5EkAKBVBhdXNlEhwuYmF0dXRhLlN0YWdlZFVwZ3JhZGVSZXF1ZXN0GhkuYmF0dXRhLlN0YWdlZFVwZ3JhZGVJbmZvEkEKBlJlc3VtZRIcLmJhdHV0YS5TdGFnZWRVcGdyYWRlUmVxdWVzdBoZLmJhdHV0YS5TdGFnZWRVcGdyYWRlSW5mbxJACgVBYm9ydBIcLmJhdHV0YS5TdGFnZWRVcGdyYWRlUmVxdWVzdBoZLmJhdHV0YS5TdGFnZWRVcGdyYWRlSW5mbxJDCgRTa2lwEiAuYmF0dXRhLlNraXBTdGFnZWRDbHVzdGVyUmVxdWVzdBoZLmJhdHV0YS5TdGFnZWRVcGdyYWRlSW5mb2IGcHJvdG8z");
+  fileDesc(
+    "ChtiYXR1dGEvc3RhZ2VkX3VwZ3JhZGUucHJvdG8SBmJhdHV0YSKtAgoTU3RhZ2VkVXBncmFkZUNvbmZpZxIQCghzZWxlY3RvchgLIAEoCRIQCghjbHVzdGVycxgMIAMoCRIVCg10YWxvc192ZXJzaW9uGA0gASgJEhoKEmt1YmVybmV0ZXNfdmVyc2lvbhgOIAEoCRIOCgZjYW5hcnkYDyABKAkSDQoFd2F2ZXMYECADKAkSDAoEc29haxgRIAEoCRITCgtjb25jdXJyZW5jeRgSIAEoDRIUCgxtYXhfZmFpbHVyZXMYEyABKA0SFQoNYWxsX21hbmlmZXN0cxgUIAEoCBIOCgZwYXVzZWQYFSABKAgSEwoLZmluZ2VycHJpbnQYFiABKAkSJQoGcnVuX2FzGBcgASgLMhUuYmF0dXRhLlN0b3JlZEFjY291bnRKBAgBEAsirwEKGFN0YWdlZFVwZ3JhZGVDb21tYW5kU3BlYxIKCgJpZBgBIAEoCRIzCgR2ZXJiGAIgASgOMiUuYmF0dXRhLlN0YWdlZFVwZ3JhZGVDb21tYW5kU3BlYy5WZXJiEg0KBWFjdG9yGAMgASgJEg8KB2NsdXN0ZXIYBCABKAkiMgoEVmVyYhIJCgVQQVVTRRAAEgoKBlJFU1VNRRABEgkKBUFCT1JUEAISCAoEU0tJUBADItkBChZTdGFnZWRNYW5pZmVzdFN5bmNTcGVjEjIKBXN5bmNzGAEgAygLMiMuYmF0dXRhLlN0YWdlZE1hbmlmZXN0U3luY1NwZWMuU3luYxqKAQoEU3luYxIPCgdjbHVzdGVyGAEgASgJEhcKD3N0ZXBfc3RhcnRlZF9tcxgCIAEoARISCgphcHBsaWVkX21zGAMgASgBEhMKC3JvbGxpbmdfb3V0GAQgASgJEg0KBWVycm9yGAUgASgJEg8KB2lzX2RvbmUYBiABKAgSDwoHcGVuZGluZxgHIAMoCSLlAQoVU3RhZ2VkVXBncmFkZVNldHRpbmdzEhAKCHNlbGVjdG9yGAEgASgJEhAKCGNsdXN0ZXJzGAIgAygJEhUKDXRhbG9zX3ZlcnNpb24YAyABKAkSGgoSa3ViZXJuZXRlc192ZXJzaW9uGAQgASgJEg4KBmNhbmFyeRgFIAEoCRINCgV3YXZlcxgGIAMoCRIUCgxzb2FrX3NlY29uZHMYByABKAESEwoLY29uY3VycmVuY3kYCCABKA0SFAoMbWF4X2ZhaWx1cmVzGAkgASgNEhUKDWFsbF9tYW5pZmVzdHMYCiABKAgiuAEKEVN0YWdlZFVwZ3JhZGVTdGVwEiwKBGtpbmQYASABKA4yHi5iYXR1dGEuU3RhZ2VkVXBncmFkZVN0ZXAuS2luZBIVCg10YWxvc192ZXJzaW9uGAIgASgJEhoKEmt1YmVybmV0ZXNfdmVyc2lvbhgDIAEoCSJCCgRLaW5kEgwKCFZFUlNJT05TEAASCgoGQkFDS1VQEAESDQoJTUFOSUZFU1RTEAISEQoNSEVBTFRIX0NIRUNLUxADIrsDCg1TdGFnZWRDbHVzdGVyEgwKBG5hbWUYASABKAkSKgoFc3RhdGUYAiABKA4yGy5iYXR1dGEuU3RhZ2VkQ2x1c3Rlci5TdGF0ZRIMCgR3YXZlGAMgASgFEhUKDXRhbG9zX3ZlcnNpb24YBCABKAkSGgoSa3ViZXJuZXRlc192ZXJzaW9uGAUgASgJEigKBXN0ZXBzGAYgAygLMhkuYmF0dXRhLlN0YWdlZFVwZ3JhZGVTdGVwEgwKBHN0ZXAYByABKA0SFwoPc3RlcF9zdGFydGVkX21zGAggASgBEhIKCnN0YXJ0ZWRfbXMYCSABKAESEwoLZmluaXNoZWRfbXMYCiABKAESGAoQZmFpbGluZ19zaW5jZV9tcxgLIAEoARIMCgRjb2RlGAwgASgJEg8KB21lc3NhZ2UYDSABKAkSGQoRcGVuZGluZ19tYW5pZmVzdHMYDiADKAkSFQoNZnJvbV90ZW1wbGF0ZRgPIAEoCCJKCgVTdGF0ZRILCgdQRU5ESU5HEAASDQoJVVBHUkFESU5HEAESDAoIVVBHUkFERUQQAhIKCgZGQUlMRUQQAxILCgdTS0lQUEVEEAQiQwoKU3RhZ2VkV2F2ZRIMCgRuYW1lGAEgASgJEhIKCnN0YXJ0ZWRfbXMYAiABKAESEwoLZmluaXNoZWRfbXMYAyABKAEipwMKEVN0YWdlZFVwZ3JhZGVTcGVjEi8KCHNldHRpbmdzGAEgASgLMh0uYmF0dXRhLlN0YWdlZFVwZ3JhZGVTZXR0aW5ncxIuCgVwaGFzZRgCIAEoDjIfLmJhdHV0YS5TdGFnZWRVcGdyYWRlU3BlYy5QaGFzZRIMCgRjb2RlGAMgASgJEg8KB21lc3NhZ2UYBCABKAkSIQoFd2F2ZXMYBSADKAsyEi5iYXR1dGEuU3RhZ2VkV2F2ZRInCghjbHVzdGVycxgGIAMoCzIVLmJhdHV0YS5TdGFnZWRDbHVzdGVyEg8KB2FjY291bnQYByABKAkSDwoHdXNlcl9pZBgIIAEoCRISCgpjcmVhdGVkX21zGAkgASgBEhMKC2ZpbmlzaGVkX21zGAogASgBEhgKEG9ic2VydmVkX2NvbW1hbmQYCyABKAkSFwoPb2JzZXJ2ZWRfcGF1c2VkGAwgASgIIkgKBVBoYXNlEgsKB1JVTk5JTkcQABIKCgZQQVVTRUQQARIKCgZGQUlMRUQQAhINCglDT01QTEVURUQQAxILCgdBQk9SVEVEEAQiSgoRU3RhZ2VkVXBncmFkZUluZm8SDAoEbmFtZRgBIAEoCRInCgRzcGVjGAIgASgLMhkuYmF0dXRhLlN0YWdlZFVwZ3JhZGVTcGVjIoEBChpDcmVhdGVTdGFnZWRVcGdyYWRlUmVxdWVzdBIMCgRuYW1lGAEgASgJEi8KCHNldHRpbmdzGAIgASgLMh0uYmF0dXRhLlN0YWdlZFVwZ3JhZGVTZXR0aW5ncxIPCgdkcnlfcnVuGAMgASgIEhMKC2ZpbmdlcnByaW50GAQgASgJIlsKGENyZWF0ZVN0YWdlZFVwZ3JhZGVSZXBseRIqCgd1cGdyYWRlGAEgASgLMhkuYmF0dXRhLlN0YWdlZFVwZ3JhZGVJbmZvEhMKC2ZpbmdlcnByaW50GAIgASgJIikKGUxpc3RTdGFnZWRVcGdyYWRlc1JlcXVlc3QSDAoEbmFtZRgBIAEoCSJGChdMaXN0U3RhZ2VkVXBncmFkZXNSZXBseRIrCgh1cGdyYWRlcxgBIAMoCzIZLmJhdHV0YS5TdGFnZWRVcGdyYWRlSW5mbyIkChRTdGFnZWRVcGdyYWRlUmVxdWVzdBIMCgRuYW1lGAEgASgJIjkKGFNraXBTdGFnZWRDbHVzdGVyUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB2NsdXN0ZXIYAiABKAkyjQQKFFN0YWdlZFVwZ3JhZGVTZXJ2aWNlEk4KBkNyZWF0ZRIiLmJhdHV0YS5DcmVhdGVTdGFnZWRVcGdyYWRlUmVxdWVzdBogLmJhdHV0YS5DcmVhdGVTdGFnZWRVcGdyYWRlUmVwbHkSSgoETGlzdBIhLmJhdHV0YS5MaXN0U3RhZ2VkVXBncmFkZXNSZXF1ZXN0Gh8uYmF0dXRhLkxpc3RTdGFnZWRVcGdyYWRlc1JlcGx5Ek0KBVdhdGNoEiEuYmF0dXRhLkxpc3RTdGFnZWRVcGdyYWRlc1JlcXVlc3QaHy5iYXR1dGEuTGlzdFN0YWdlZFVwZ3JhZGVzUmVwbHkwARJACgVQYXVzZRIcLmJhdHV0YS5TdGFnZWRVcGdyYWRlUmVxdWVzdBoZLmJhdHV0YS5TdGFnZWRVcGdyYWRlSW5mbxJBCgZSZXN1bWUSHC5iYXR1dGEuU3RhZ2VkVXBncmFkZVJlcXVlc3QaGS5iYXR1dGEuU3RhZ2VkVXBncmFkZUluZm8SQAoFQWJvcnQSHC5iYXR1dGEuU3RhZ2VkVXBncmFkZVJlcXVlc3QaGS5iYXR1dGEuU3RhZ2VkVXBncmFkZUluZm8SQwoEU2tpcBIgLmJhdHV0YS5Ta2lwU3RhZ2VkQ2x1c3RlclJlcXVlc3QaGS5iYXR1dGEuU3RhZ2VkVXBncmFkZUluZm9iBnByb3RvMw",
+    [file_batuta_account],
+  );
+
+/**
+ * The spec of a StagedUpgrade. StagedUpgradeSettings describes the fields that both have.
+ *
+ * @generated from message batuta.StagedUpgradeConfig
+ */
+export type StagedUpgradeConfig = Message<"batuta.StagedUpgradeConfig"> & {
+  /**
+   * @generated from field: string selector = 11;
+   */
+  selector: string;
+
+  /**
+   * @generated from field: repeated string clusters = 12;
+   */
+  clusters: string[];
+
+  /**
+   * @generated from field: string talos_version = 13;
+   */
+  talosVersion: string;
+
+  /**
+   * @generated from field: string kubernetes_version = 14;
+   */
+  kubernetesVersion: string;
+
+  /**
+   * @generated from field: string canary = 15;
+   */
+  canary: string;
+
+  /**
+   * @generated from field: repeated string waves = 16;
+   */
+  waves: string[];
+
+  /**
+   * The time between two waves, such as "2h"; 10 minutes by default.
+   *
+   * @generated from field: string soak = 17;
+   */
+  soak: string;
+
+  /**
+   * @generated from field: uint32 concurrency = 18;
+   */
+  concurrency: number;
+
+  /**
+   * @generated from field: uint32 max_failures = 19;
+   */
+  maxFailures: number;
+
+  /**
+   * @generated from field: bool all_manifests = 20;
+   */
+  allManifests: boolean;
+
+  /**
+   * Starts no further step. A change to false has the effect of Resume.
+   *
+   * @generated from field: bool paused = 21;
+   */
+  paused: boolean;
+
+  /**
+   * The fingerprint of a dry run. If set, the plan must match it.
+   *
+   * @generated from field: string fingerprint = 22;
+   */
+  fingerprint: string;
+
+  /**
+   * Set by the server: the account that last changed or resumed the staged upgrade.
+   *
+   * @generated from field: batuta.StoredAccount run_as = 23;
+   */
+  runAs?: StoredAccount | undefined;
+};
+
+/**
+ * Describes the message batuta.StagedUpgradeConfig.
+ * Use `create(StagedUpgradeConfigSchema)` to create a new message.
+ */
+export const StagedUpgradeConfigSchema: GenMessage<StagedUpgradeConfig> = /*@__PURE__*/
+  messageDesc(file_batuta_staged_upgrade, 0);
+
+/**
+ * A pause, resume, abort or skip that the controller carries out once.
+ *
+ * @generated from message batuta.StagedUpgradeCommandSpec
+ */
+export type StagedUpgradeCommandSpec = Message<"batuta.StagedUpgradeCommandSpec"> & {
+  /**
+   * Unique for each command.
+   *
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * @generated from field: batuta.StagedUpgradeCommandSpec.Verb verb = 2;
+   */
+  verb: StagedUpgradeCommandSpec_Verb;
+
+  /**
+   * Who gave the command.
+   *
+   * @generated from field: string actor = 3;
+   */
+  actor: string;
+
+  /**
+   * The cluster to skip.
+   *
+   * @generated from field: string cluster = 4;
+   */
+  cluster: string;
+};
+
+/**
+ * Describes the message batuta.StagedUpgradeCommandSpec.
+ * Use `create(StagedUpgradeCommandSpecSchema)` to create a new message.
+ */
+export const StagedUpgradeCommandSpecSchema: GenMessage<StagedUpgradeCommandSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_staged_upgrade, 1);
+
+/**
+ * @generated from enum batuta.StagedUpgradeCommandSpec.Verb
+ */
+export enum StagedUpgradeCommandSpec_Verb {
+  /**
+   * @generated from enum value: PAUSE = 0;
+   */
+  PAUSE = 0,
+
+  /**
+   * @generated from enum value: RESUME = 1;
+   */
+  RESUME = 1,
+
+  /**
+   * @generated from enum value: ABORT = 2;
+   */
+  ABORT = 2,
+
+  /**
+   * @generated from enum value: SKIP = 3;
+   */
+  SKIP = 3,
+}
+
+/**
+ * Describes the enum batuta.StagedUpgradeCommandSpec.Verb.
+ */
+export const StagedUpgradeCommandSpec_VerbSchema: GenEnum<
+  StagedUpgradeCommandSpec_Verb
+> = /*@__PURE__*/
+  enumDesc(file_batuta_staged_upgrade, 1, 0);
+
+/**
+ * The progress of the MANIFESTS steps of one staged upgrade.
+ *
+ * @generated from message batuta.StagedManifestSyncSpec
+ */
+export type StagedManifestSyncSpec = Message<"batuta.StagedManifestSyncSpec"> & {
+  /**
+   * @generated from field: repeated batuta.StagedManifestSyncSpec.Sync syncs = 1;
+   */
+  syncs: StagedManifestSyncSpec_Sync[];
+};
+
+/**
+ * Describes the message batuta.StagedManifestSyncSpec.
+ * Use `create(StagedManifestSyncSpecSchema)` to create a new message.
+ */
+export const StagedManifestSyncSpecSchema: GenMessage<StagedManifestSyncSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_staged_upgrade, 2);
+
+/**
+ * @generated from message batuta.StagedManifestSyncSpec.Sync
+ */
+export type StagedManifestSyncSpec_Sync = Message<"batuta.StagedManifestSyncSpec.Sync"> & {
+  /**
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+
+  /**
+   * Identifies the step.
+   *
+   * @generated from field: double step_started_ms = 2;
+   */
+  stepStartedMs: number;
+
+  /**
+   * @generated from field: double applied_ms = 3;
+   */
+  appliedMs: number;
+
+  /**
+   * The workload whose rollout has not finished.
+   *
+   * @generated from field: string rolling_out = 4;
+   */
+  rollingOut: string;
+
+  /**
+   * @generated from field: string error = 5;
+   */
+  error: string;
+
+  /**
+   * @generated from field: bool is_done = 6;
+   */
+  isDone: boolean;
+
+  /**
+   * The objects that still differ when the step is done.
+   *
+   * @generated from field: repeated string pending = 7;
+   */
+  pending: string[];
+};
+
+/**
+ * Describes the message batuta.StagedManifestSyncSpec.Sync.
+ * Use `create(StagedManifestSyncSpec_SyncSchema)` to create a new message.
+ */
+export const StagedManifestSyncSpec_SyncSchema: GenMessage<
+  StagedManifestSyncSpec_Sync
+> = /*@__PURE__*/
+  messageDesc(file_batuta_staged_upgrade, 2, 0);
 
 /**
  * @generated from message batuta.StagedUpgradeSettings
@@ -94,7 +333,7 @@ export type StagedUpgradeSettings = Message<"batuta.StagedUpgradeSettings"> & {
  * Use `create(StagedUpgradeSettingsSchema)` to create a new message.
  */
 export const StagedUpgradeSettingsSchema: GenMessage<StagedUpgradeSettings> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 0);
+  messageDesc(file_batuta_staged_upgrade, 3);
 
 /**
  * @generated from message batuta.StagedUpgradeStep
@@ -123,7 +362,7 @@ export type StagedUpgradeStep = Message<"batuta.StagedUpgradeStep"> & {
  * Use `create(StagedUpgradeStepSchema)` to create a new message.
  */
 export const StagedUpgradeStepSchema: GenMessage<StagedUpgradeStep> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 1);
+  messageDesc(file_batuta_staged_upgrade, 4);
 
 /**
  * @generated from enum batuta.StagedUpgradeStep.Kind
@@ -156,7 +395,7 @@ export enum StagedUpgradeStep_Kind {
  * Describes the enum batuta.StagedUpgradeStep.Kind.
  */
 export const StagedUpgradeStep_KindSchema: GenEnum<StagedUpgradeStep_Kind> = /*@__PURE__*/
-  enumDesc(file_batuta_staged_upgrade, 1, 0);
+  enumDesc(file_batuta_staged_upgrade, 4, 0);
 
 /**
  * @generated from message batuta.StagedCluster
@@ -260,7 +499,7 @@ export type StagedCluster = Message<"batuta.StagedCluster"> & {
  * Use `create(StagedClusterSchema)` to create a new message.
  */
 export const StagedClusterSchema: GenMessage<StagedCluster> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 2);
+  messageDesc(file_batuta_staged_upgrade, 5);
 
 /**
  * @generated from enum batuta.StagedCluster.State
@@ -300,7 +539,7 @@ export enum StagedCluster_State {
  * Describes the enum batuta.StagedCluster.State.
  */
 export const StagedCluster_StateSchema: GenEnum<StagedCluster_State> = /*@__PURE__*/
-  enumDesc(file_batuta_staged_upgrade, 2, 0);
+  enumDesc(file_batuta_staged_upgrade, 5, 0);
 
 /**
  * @generated from message batuta.StagedWave
@@ -331,10 +570,10 @@ export type StagedWave = Message<"batuta.StagedWave"> & {
  * Use `create(StagedWaveSchema)` to create a new message.
  */
 export const StagedWaveSchema: GenMessage<StagedWave> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 3);
+  messageDesc(file_batuta_staged_upgrade, 6);
 
 /**
- * The plan and the progress of an upgrade across clusters.
+ * The spec of a StagedUpgradeStatus: the plan and the progress of an upgrade across clusters.
  *
  * @generated from message batuta.StagedUpgradeSpec
  */
@@ -369,14 +608,14 @@ export type StagedUpgradeSpec = Message<"batuta.StagedUpgradeSpec"> & {
   waves: StagedWave[];
 
   /**
-   * In the order of their upgrades.
+   * In the order of their upgrades. Empty until the staged upgrade is planned.
    *
    * @generated from field: repeated batuta.StagedCluster clusters = 6;
    */
   clusters: StagedCluster[];
 
   /**
-   * The account that created or last resumed it. Each write needs its current permissions.
+   * The account that last changed or resumed it. Each write needs its current permissions.
    *
    * @generated from field: string account = 7;
    */
@@ -396,6 +635,20 @@ export type StagedUpgradeSpec = Message<"batuta.StagedUpgradeSpec"> & {
    * @generated from field: double finished_ms = 10;
    */
   finishedMs: number;
+
+  /**
+   * The ID of the last command that was carried out.
+   *
+   * @generated from field: string observed_command = 11;
+   */
+  observedCommand: string;
+
+  /**
+   * The last seen value of the StagedUpgrade's `paused`.
+   *
+   * @generated from field: bool observed_paused = 12;
+   */
+  observedPaused: boolean;
 };
 
 /**
@@ -403,7 +656,7 @@ export type StagedUpgradeSpec = Message<"batuta.StagedUpgradeSpec"> & {
  * Use `create(StagedUpgradeSpecSchema)` to create a new message.
  */
 export const StagedUpgradeSpecSchema: GenMessage<StagedUpgradeSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 4);
+  messageDesc(file_batuta_staged_upgrade, 7);
 
 /**
  * @generated from enum batuta.StagedUpgradeSpec.Phase
@@ -441,7 +694,7 @@ export enum StagedUpgradeSpec_Phase {
  * Describes the enum batuta.StagedUpgradeSpec.Phase.
  */
 export const StagedUpgradeSpec_PhaseSchema: GenEnum<StagedUpgradeSpec_Phase> = /*@__PURE__*/
-  enumDesc(file_batuta_staged_upgrade, 4, 0);
+  enumDesc(file_batuta_staged_upgrade, 7, 0);
 
 /**
  * @generated from message batuta.StagedUpgradeInfo
@@ -463,7 +716,7 @@ export type StagedUpgradeInfo = Message<"batuta.StagedUpgradeInfo"> & {
  * Use `create(StagedUpgradeInfoSchema)` to create a new message.
  */
 export const StagedUpgradeInfoSchema: GenMessage<StagedUpgradeInfo> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 5);
+  messageDesc(file_batuta_staged_upgrade, 8);
 
 /**
  * @generated from message batuta.CreateStagedUpgradeRequest
@@ -498,8 +751,10 @@ export type CreateStagedUpgradeRequest = Message<"batuta.CreateStagedUpgradeRequ
  * Describes the message batuta.CreateStagedUpgradeRequest.
  * Use `create(CreateStagedUpgradeRequestSchema)` to create a new message.
  */
-export const CreateStagedUpgradeRequestSchema: GenMessage<CreateStagedUpgradeRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 6);
+export const CreateStagedUpgradeRequestSchema: GenMessage<
+  CreateStagedUpgradeRequest
+> = /*@__PURE__*/
+  messageDesc(file_batuta_staged_upgrade, 9);
 
 /**
  * @generated from message batuta.CreateStagedUpgradeReply
@@ -523,7 +778,7 @@ export type CreateStagedUpgradeReply = Message<"batuta.CreateStagedUpgradeReply"
  * Use `create(CreateStagedUpgradeReplySchema)` to create a new message.
  */
 export const CreateStagedUpgradeReplySchema: GenMessage<CreateStagedUpgradeReply> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 7);
+  messageDesc(file_batuta_staged_upgrade, 10);
 
 /**
  * @generated from message batuta.ListStagedUpgradesRequest
@@ -542,7 +797,7 @@ export type ListStagedUpgradesRequest = Message<"batuta.ListStagedUpgradesReques
  * Use `create(ListStagedUpgradesRequestSchema)` to create a new message.
  */
 export const ListStagedUpgradesRequestSchema: GenMessage<ListStagedUpgradesRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 8);
+  messageDesc(file_batuta_staged_upgrade, 11);
 
 /**
  * @generated from message batuta.ListStagedUpgradesReply
@@ -559,7 +814,7 @@ export type ListStagedUpgradesReply = Message<"batuta.ListStagedUpgradesReply"> 
  * Use `create(ListStagedUpgradesReplySchema)` to create a new message.
  */
 export const ListStagedUpgradesReplySchema: GenMessage<ListStagedUpgradesReply> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 9);
+  messageDesc(file_batuta_staged_upgrade, 12);
 
 /**
  * @generated from message batuta.StagedUpgradeRequest
@@ -576,7 +831,7 @@ export type StagedUpgradeRequest = Message<"batuta.StagedUpgradeRequest"> & {
  * Use `create(StagedUpgradeRequestSchema)` to create a new message.
  */
 export const StagedUpgradeRequestSchema: GenMessage<StagedUpgradeRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 10);
+  messageDesc(file_batuta_staged_upgrade, 13);
 
 /**
  * @generated from message batuta.SkipStagedClusterRequest
@@ -598,7 +853,7 @@ export type SkipStagedClusterRequest = Message<"batuta.SkipStagedClusterRequest"
  * Use `create(SkipStagedClusterRequestSchema)` to create a new message.
  */
 export const SkipStagedClusterRequestSchema: GenMessage<SkipStagedClusterRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 11);
+  messageDesc(file_batuta_staged_upgrade, 14);
 
 /**
  * Upgrades many clusters in waves. Times are milliseconds since the Unix epoch; 0 means "not yet".
@@ -616,7 +871,7 @@ export const StagedUpgradeService: GenService<{
     methodKind: "unary";
     input: typeof CreateStagedUpgradeRequestSchema;
     output: typeof CreateStagedUpgradeReplySchema;
-  },
+  };
   /**
    * The staged upgrades whose clusters the caller may read, newest first.
    *
@@ -626,7 +881,17 @@ export const StagedUpgradeService: GenService<{
     methodKind: "unary";
     input: typeof ListStagedUpgradesRequestSchema;
     output: typeof ListStagedUpgradesReplySchema;
-  },
+  };
+  /**
+   * Sends the reply of List now and after each change.
+   *
+   * @generated from rpc batuta.StagedUpgradeService.Watch
+   */
+  watch: {
+    methodKind: "server_streaming";
+    input: typeof ListStagedUpgradesRequestSchema;
+    output: typeof ListStagedUpgradesReplySchema;
+  };
   /**
    * Starts no further step. Running steps finish.
    *
@@ -636,7 +901,7 @@ export const StagedUpgradeService: GenService<{
     methodKind: "unary";
     input: typeof StagedUpgradeRequestSchema;
     output: typeof StagedUpgradeInfoSchema;
-  },
+  };
   /**
    * Continues with the caller's permissions. After a failure, the failed clusters are tried again.
    *
@@ -646,7 +911,7 @@ export const StagedUpgradeService: GenService<{
     methodKind: "unary";
     input: typeof StagedUpgradeRequestSchema;
     output: typeof StagedUpgradeInfoSchema;
-  },
+  };
   /**
    * Ends the staged upgrade. Running steps finish, and nothing is rolled back.
    *
@@ -656,7 +921,7 @@ export const StagedUpgradeService: GenService<{
     methodKind: "unary";
     input: typeof StagedUpgradeRequestSchema;
     output: typeof StagedUpgradeInfoSchema;
-  },
+  };
   /**
    * Leaves one cluster out, so that its wave can finish without it. The canary is replaced.
    *
@@ -666,7 +931,6 @@ export const StagedUpgradeService: GenService<{
     methodKind: "unary";
     input: typeof SkipStagedClusterRequestSchema;
     output: typeof StagedUpgradeInfoSchema;
-  },
+  };
 }> = /*@__PURE__*/
   serviceDesc(file_batuta_staged_upgrade, 0);
-

@@ -19,9 +19,16 @@ import { GitSource } from "../../../resources/git_sources/git_source.ts";
 import { permissionsOf } from "../../../resources/permissions.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { ChangeHistory } from "./change_history.ts";
+import { NotificationSilence } from "../../../resources/notifications/notification_silence.ts";
+import { NotificationTarget } from "../../../resources/notifications/notification_target.ts";
 
 /** The types that only Admins may read although they have no credentials. */
-const KEPT_ADMIN_TYPES: readonly ResourceType[] = [GitSource, Policy];
+const KEPT_ADMIN_TYPES: readonly ResourceType[] = [
+  GitSource,
+  NotificationSilence,
+  NotificationTarget,
+  Policy,
+];
 
 /** Join tokens and credentials are not recorded, so that deleting them removes them completely. */
 function isKept(type: ResourceType): boolean {

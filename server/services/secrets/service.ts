@@ -44,6 +44,8 @@ import type { ChangeSets } from "../../changes/change_sets.ts";
 import type { ChangeHistory } from "../../changes/history/change_history.ts";
 import { requesterOf } from "../../view/preview/trial.ts";
 import { retryOnConflict } from "../../../base/retry.ts";
+import { NotificationTarget } from "../../../resources/notifications/notification_target.ts";
+import { secretIdsOf } from "../../../resources/notifications/settings.ts";
 
 export interface SecretServiceOptions {
   readonly state: StateCore;
@@ -247,6 +249,10 @@ function credentialUsers(state: StateCore): { metadata: Metadata; ids: string[] 
     ...listResources(state, GitSource).map(({ metadata, spec }) => ({
       metadata,
       ids: credentialIdsOf(spec),
+    })),
+    ...listResources(state, NotificationTarget).map(({ metadata, spec }) => ({
+      metadata,
+      ids: secretIdsOf(spec),
     })),
   ];
 }

@@ -27,8 +27,10 @@ import {
   ANNOTATION_MANAGED_BY_GITOPS,
   LABEL_CLUSTER,
 } from "../../../resources/labels.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_upgrade_status.ts";
 import { isSameVersions, type Versions } from "../../../resources/talos/upgrade_path.ts";
 import type { Chance } from "../chance.ts";
@@ -103,6 +105,7 @@ export class Site {
       this.hasBackup && request && writtenMs(request),
     ];
     const content = JSON.stringify([running, wanted, isOffline, isBroken, takenMs]);
+    await putResource(state, TalosSessionStatus, { id, spec: {} });
     if (content === this.#published) return;
     this.#published = content;
     const labels = { [LABEL_CLUSTER]: id };
@@ -113,6 +116,7 @@ export class Site {
     const ready = !isOffline && !isBroken && !this.isUpgrading;
     const installed = { version: running.talosVersion, talos: running.talosVersion };
     await Promise.all([
+      putResource(state, Machine, { id, spec: { connected: true } }),
       putResource(state, ClusterMachine, { id, labels, spec: {} }),
       putResource(state, MachineUpgrade, {
         id,

@@ -11,15 +11,13 @@
 import { create, fromBinary } from "@bufbuild/protobuf";
 import { ANONYMOUS } from "../../../access/permissions/principal.ts";
 import { CodedError } from "../../../base/errors.ts";
-import { silentLogger } from "../../../base/log.ts";
 import { createState, type StateCore } from "../../../cosi/state/core.ts";
-import type { State } from "../../../cosi/state/state.ts";
+import type { ResourceDraft } from "../../../cosi/state/state.ts";
 import { openMemoryStore } from "../../../cosi/store/memory.ts";
-import { faultyState } from "../../../cosi/testing_faults.ts";
-import { peekResource, putResource, removeResource } from "../../../cosi/typed.ts";
+import { peekResource, putResource } from "../../../cosi/typed.ts";
 import {
-  CreateStagedUpgradeRequestSchema,
   StagedCluster_State as ClusterState,
+  StagedUpgradeCommandSpec_Verb as Verb,
   type StagedUpgradeSpec,
   StagedUpgradeSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
@@ -27,14 +25,19 @@ import { EtcdBackupStoreStatus } from "../../../resources/backup/etcd_backup_sto
 import { EtcdManualBackup } from "../../../resources/backup/etcd_manual_backup.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import {
+  StagedUpgrade,
+  StagedUpgradeCommand,
+} from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import {
+  StagedManifestSync,
+  StagedUpgradeStatus,
+} from "../../../resources/staged_upgrades/staged_upgrade_status.ts";
 import { clustersIn } from "../../../resources/staged_upgrades/summary.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { createAuthorizer } from "../../../server/api/authorizer.ts";
-import { createPolicy } from "../../../server/api/policy.ts";
-import { createDecompressor } from "../../../server/api/compression/dictionary.ts";
-import { type Control, pause, resume, skip } from "../../../server/staged_upgrades/controls.ts";
-import { StagedUpgrades } from "../../../server/staged_upgrades/staged_upgrades.ts";
+import { startStagedUpgrades } from "../../../server/services/staged_upgrades/testing.ts";
 import { Chance } from "../chance.ts";
 import type { SimulationResult } from "../simulation.ts";
 import { VirtualClock } from "../virtual_clock.ts";
@@ -54,9 +57,9 @@ const OFFERS = {
 
 /** One run of the server process. */
 interface Server {
-  readonly upgrades: StagedUpgrades;
+  readonly upgrades: ReturnType<typeof startStagedUpgrades>;
   readonly stop: AbortController;
-  /** Kills the process at its next write. */
+  /** Kills the process at one of its next writes. */
   killAt: "before" | "after" | undefined;
   /** Until then, the statuses of the previous run are unchanged. */
   readonly staleUntilMs: number;
@@ -83,7 +86,8 @@ class World {
   }
 
   get spec(): StagedUpgradeSpec {
-    return peekResource(this.state, StagedUpgrade, NAME)?.spec ?? create(StagedUpgrade.schema);
+    return peekResource(this.state, StagedUpgradeStatus, NAME)?.spec ??
+      create(StagedUpgradeStatus.schema);
   }
 
   siteOf(name: string | undefined): Site {
@@ -99,39 +103,35 @@ class World {
   startServer(): Server {
     const { state, clock } = this;
     const stop = new AbortController();
-    const dieAt = (moment: Server["killAt"]) => (): void => {
-      if (server.killAt === moment) stop.abort();
+    const dieAt = (moment: Server["killAt"]): void => {
+      if (server.killAt === moment && this.chance.happens(0.5)) stop.abort();
       if (stop.signal.aborted) throw new CodedError("unavailable", "The server was killed");
     };
-    const update: State["update"] = (draft, options) => {
+    const write = async (verb: "create" | "update", draft: ResourceDraft, options = {}) => {
+      dieAt("before");
       if (draft.metadata.type === Cluster.type) this.#onWrite(draft.metadata.id, draft.protoSpec);
-      return state.update(draft, options);
+      const result = await state[verb](draft, options);
+      dieAt("after");
+      return result;
     };
-    const observed = { ...faultyState(state, {}), update };
-    const authorizer = createAuthorizer(CATALOGUE);
-    const upgrades = new StagedUpgrades({
-      state: {
-        ...faultyState(observed, { before: dieAt("before"), after: dieAt("after") }),
-        peek: (ref) => state.peek(ref),
-        snapshot: (kind, selection) => state.snapshot(kind, selection),
-      },
-      policy: createPolicy({
-        authorizer,
-        types: CATALOGUE,
-        state,
-        decompressor: createDecompressor(),
+    const upgrades = startStagedUpgrades({
+      state: new Proxy(state, {
+        get: (_, name: keyof StateCore) =>
+          name === "create" || name === "update"
+            ? write.bind(undefined, name)
+            : (state[name] as () => unknown).bind(state),
       }),
-      applyManifests: async (name, _all, signal) => {
-        await clock.sleep(30_000, signal);
-        const site = this.siteOf(name);
-        if (site.isOffline || signal.aborted) throw new CodedError("unavailable", "No answer");
-        site.kubeProxy = site.running.kubernetesVersion;
-        return [];
+      syncManifests: (sync) => {
+        const [site, appliedMs] = [this.siteOf(sync.cluster), sync.appliedMs || clock.nowMs()];
+        if (site.isOffline) return Promise.reject(new CodedError("unavailable", "No answer"));
+        const isDone = clock.nowMs() - appliedMs >= 30_000;
+        if (isDone) site.kubeProxy = site.running.kubernetesVersion;
+        return Promise.resolve({ ...sync, appliedMs, isDone });
       },
-      authorizer,
+      authorizer: createAuthorizer(CATALOGUE),
       clock,
-      log: silentLogger,
-      signal: stop.signal,
+      // It never advances, so the controllers poll only once in each tick.
+      timers: new VirtualClock(),
     });
     const staleUntilMs = this.verifier ? clock.nowMs() + 2 * TICK_MS : 0;
     const server: Server = { upgrades, stop, killAt: undefined, staleUntilMs };
@@ -141,6 +141,9 @@ class World {
   #onWrite(name: string, bytes: Uint8Array): void {
     const { talosVersion, kubernetesVersion } = fromBinary(Cluster.schema, bytes);
     const site = this.siteOf(name);
+    for (const each of clustersIn(this.spec, ClusterState.FAILED)) {
+      this.verifier?.failed.add(each.name);
+    }
     this.note(`${name} is set to ${talosVersion}/${kubernetesVersion}`);
     this.verifier?.checkWrite(site, { talosVersion, kubernetesVersion }, this.clock.nowMs());
     site.wanted = { talosVersion, kubernetesVersion };
@@ -151,7 +154,10 @@ class World {
 async function begin(world: World): Promise<Verifier> {
   const { state, chance, sites, clock } = world;
   for (const [id, compatibleKubernetesVersions] of Object.entries(OFFERS)) {
-    await putResource(state, OfferedTalosVersion, { id, spec: { compatibleKubernetesVersions } });
+    await putResource(state, OfferedTalosVersion, {
+      id,
+      spec: { version: id, compatibleKubernetesVersions },
+    });
   }
   await putResource(state, EtcdBackupStoreStatus, {
     id: "store",
@@ -167,24 +173,36 @@ async function begin(world: World): Promise<Verifier> {
     ...TARGET,
     selector: "env",
     waves: [...chance.pick([[], ["env=staging"], ["30%", "70%"], ["env=staging", "80%"]])],
-    soakSeconds: chance.pick([120, 600]),
+    soak: chance.pick(["2m", "10m"]),
     concurrency: 1 + chance.below(3),
     maxFailures: chance.pick([0, 0, 1, 2]),
   };
-  const request = create(CreateStagedUpgradeRequestSchema, { name: NAME, settings });
-  const { spec } = (await world.server.upgrades.create(request, ANONYMOUS)).upgrade;
+  const put = async (paused: boolean): Promise<void> => {
+    const runAs = { name: ANONYMOUS.identity };
+    await putResource(state, StagedUpgrade, { id: NAME, spec: { ...settings, runAs, paused } });
+    await world.server.upgrades.settle();
+  };
+  await put(true);
+  const { spec } = world;
   world.siteOf(spec.clusters[0]?.name).defect = chance.pick(["none", "fails", "degrades"]);
-  return new Verifier(sites, spec);
+  world.verifier = new Verifier(sites, spec);
+  await put(false);
+  return world.verifier;
 }
 
-/** Restarts a killed server after some downtime, which loses the requests for backups. */
+/** Restarts a killed server after some downtime, which loses the ephemeral resources. */
 async function restart(world: World): Promise<void> {
-  const { state, chance, clock, sites } = world;
+  const { state, chance, clock } = world;
   world.note("the server is killed");
+  await world.server.upgrades.stop();
   await clock.advance(chance.pick([1_000, 90_000, 1_200_000]));
-  for (const { name } of sites) await removeResource(state, EtcdManualBackup, name);
+  for (const type of [EtcdManualBackup, StagedManifestSync, TalosSessionStatus]) {
+    for (const { metadata } of [...state.snapshot(type)]) {
+      await state.destroy(metadata, { owner: metadata.owner });
+    }
+  }
   world.server = world.startServer();
-  await world.server.upgrades.recover();
+  await world.server.upgrades.settle();
 }
 
 async function disturb(world: World, isOver: boolean): Promise<void> {
@@ -205,10 +223,14 @@ async function disturb(world: World, isOver: boolean): Promise<void> {
 /** The user sometimes pauses. After a failure, the user fixes or skips each failed cluster. */
 async function operate(world: World, verifier: Verifier, isOver: boolean): Promise<void> {
   const { chance, spec, server } = world;
-  const control = (change: Control) => server.upgrades.control(NAME, ANONYMOUS, change);
+  const control = async (verb: Verb, cluster = ""): Promise<void> => {
+    const command = { id: crypto.randomUUID(), verb, cluster, actor: "the user" };
+    await putResource(world.state, StagedUpgradeCommand, { id: NAME, spec: command });
+    await server.upgrades.settle();
+  };
   if (spec.phase === Phase.RUNNING && !isOver && chance.happens(0.01)) {
-    await control((each) => pause(each, "by the user"));
     verifier.isPaused = true;
+    await control(Verb.PAUSE);
   }
   if (spec.phase === Phase.RUNNING || !chance.happens(0.1)) return;
   for (const { name } of spec.phase === Phase.FAILED ? clustersIn(spec, ClusterState.FAILED) : []) {
@@ -216,26 +238,32 @@ async function operate(world: World, verifier: Verifier, isOver: boolean): Promi
     const isRolledBack = site.defect === "fails" && !site.isUpgrading;
     if (isRolledBack || chance.happens(0.2)) {
       // A skipped canary is replaced.
-      verifier.plan = (await control(skip(name))).spec;
+      await control(Verb.SKIP, name);
+      verifier.plan = world.spec;
       verifier.skipped.add(name);
-    } else site.defect = "none";
+    } else {
+      site.defect = "none";
+      if (world.clock.nowMs() > server.staleUntilMs) {
+        await site.publish(world.state, world.clock.nowMs());
+      }
+    }
   }
-  await control(resume);
   verifier.isPaused = false;
+  await control(Verb.RESUME);
 }
 
 async function tick(world: World, verifier: Verifier, isOver: boolean): Promise<void> {
   const { chance, clock, state, sites, server } = world;
   await clock.advance(TICK_MS);
   await disturb(world, isOver);
-  await operate(world, verifier, isOver);
   for (const site of clock.nowMs() > server.staleUntilMs ? sites : []) {
     site.work(state, chance, TARGET, clock.nowMs());
     await site.publish(state, clock.nowMs());
   }
   const before = world.spec.message;
-  server.killAt = !isOver && chance.happens(0.06) ? chance.pick(["before", "after"]) : undefined;
-  await server.upgrades.reconcile();
+  await operate(world, verifier, isOver);
+  server.killAt = !isOver && chance.happens(0.12) ? chance.pick(["before", "after"]) : undefined;
+  await server.upgrades.settle();
   server.killAt = undefined;
   if (!isOver && chance.happens(0.01)) server.stop.abort();
   if (server.stop.signal.aborted) await restart(world);
@@ -246,7 +274,7 @@ async function tick(world: World, verifier: Verifier, isOver: boolean): Promise<
 /** Runs one seed, with faults during the first `steps` ticks. */
 export async function simulateStagedUpgrade(seed: number, steps = 400): Promise<SimulationResult> {
   const world = new World(new Chance(seed));
-  const verifier = world.verifier = await begin(world);
+  const verifier = await begin(world);
   const { problems } = verifier;
   for (let at = 0; world.spec.phase !== Phase.COMPLETED && problems.length === 0; at++) {
     await tick(world, verifier, at >= steps);
@@ -255,7 +283,7 @@ export async function simulateStagedUpgrade(seed: number, steps = 400): Promise<
   if (problems.length === 0) {
     verifier.checkEnd(TARGET, clustersIn(world.spec, ClusterState.FAILED).map(({ name }) => name));
   }
-  world.server.stop.abort();
+  await world.server.upgrades.stop();
   await world.state.close();
   return { seed, problems, trace: world.trace };
 }

@@ -7,7 +7,7 @@ import {
   NotificationService,
   type NotificationTargetInfo,
 } from "../../../proto/gen/batuta/notification_pb.ts";
-import { useCall } from "../../core/hooks/call.ts";
+import { useWatch } from "../../core/hooks/call.ts";
 import type { Action } from "../../core/parts/button.tsx";
 import { Card, Grid } from "../../core/parts/card.tsx";
 import { Empty, Load } from "../../core/parts/load.tsx";
@@ -18,14 +18,10 @@ import { TargetCard } from "./target_card.tsx";
 import { TargetDialog } from "./target_dialog.tsx";
 import "./notifications.css";
 
-const REFRESH_MS = 5_000;
-
 /** Renders the page. */
 export function NotificationsScreen() {
-  const list = useCall(
-    (api, signal) => api.client(NotificationService).list({ problems: true }, { signal }),
-    [],
-    { everyMs: REFRESH_MS },
+  const list = useWatch((api, signal) =>
+    api.client(NotificationService).watch({ problems: true }, { signal })
   );
   const [dialog, show] = useState<ReactNode>();
   const close = (): void => show(undefined);

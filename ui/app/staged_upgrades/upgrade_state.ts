@@ -10,12 +10,10 @@ import {
   StagedUpgradeSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
-import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { clustersIn } from "../../../resources/staged_upgrades/summary.ts";
 import { mapRemote, type Remote } from "../../core/connection/remote.ts";
-import { useCall } from "../../core/hooks/call.ts";
+import { useWatch } from "../../core/hooks/call.ts";
 import { type RequiredRole, usePermissions } from "../../core/hooks/permissions.ts";
-import { useResources } from "../../core/hooks/resources.ts";
 import type { Tone } from "../../core/parts/badge.tsx";
 import type { StepState } from "../progress/step_mark.tsx";
 
@@ -25,23 +23,12 @@ export interface Upgrade {
   readonly spec: StagedUpgradeSpec;
 }
 
-const REFRESH_MS = 3_000;
-
-/** Newest first. A user with roles on single clusters cannot watch the resources, and polls. */
+/** Newest first. */
 export function useUpgrades(): Remote<Upgrade[]> {
-  const mayWatch = usePermissions().may("Reader");
-  const watched = useResources(mayWatch ? StagedUpgrade : undefined);
-  const listed = useCall(
-    async (api) => mayWatch ? [] : (await api.client(StagedUpgradeService).list({})).upgrades,
-    [mayWatch],
-    { everyMs: mayWatch ? undefined : REFRESH_MS },
+  return mapRemote(
+    useWatch((api, signal) => api.client(StagedUpgradeService).watch({}, { signal })),
+    ({ upgrades }) => upgrades.flatMap(({ name, spec }) => spec ? { name, spec } : []),
   );
-  if (!mayWatch) {
-    return mapRemote(listed, (all) => all.flatMap(({ name, spec }) => spec ? { name, spec } : []));
-  }
-  return mapRemote(watched, (all) =>
-    all.map(({ metadata, spec }) => ({ name: metadata.id, spec }))
-      .sort((a, b) => b.spec.createdMs - a.spec.createdMs));
 }
 
 /** The role that the controls of a staged upgrade need: Operator on each of its clusters. */

@@ -1,17 +1,20 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+/** Hooks for the results of API calls. @module */
+
 import { useEffect, useMemo, useState } from "react";
 import type { Api } from "../connection/api.ts";
 import { failed, LOADING, type Remote } from "../connection/remote.ts";
 import { useHost, useStore } from "./host.ts";
 import { useAnswer } from "./topic.ts";
+import { CodedError } from "../../../base/errors.ts";
 
 /**
  * Returns the result of an API call. Repeats the call after a reconnect or an applied change, and
- * with `readsHistory` after the change of any client.
+ * with `readsHistory` after the change of any client. A stream passes each reply to `show`.
  */
 export function useCall<T>(
-  call: (api: Api, signal: AbortSignal) => Promise<T>,
+  call: (api: Api, signal: AbortSignal, show: (value: T) => void) => Promise<T>,
   deps: readonly unknown[],
   { everyMs, readsHistory }: {
     readonly everyMs?: number | undefined;
@@ -41,8 +44,9 @@ export function useCall<T>(
         if (!document.hidden && live.link.get().status === "online") retry();
       }, everyMs);
     };
-    Promise.resolve().then(() => call(api, end.signal)).then(
-      (value) => settle(() => ({ value, status: "ready", retry })),
+    const show = (value: T): void => settle(() => ({ value, status: "ready", retry }));
+    Promise.resolve().then(() => call(api, end.signal, show)).then(
+      show,
       (error) => settle((before) => failed(before, error, retry)),
     );
     return () => {
@@ -51,4 +55,12 @@ export function useCall<T>(
     };
   }, [question, attempt, returns, changes, lastChange, everyMs]);
   return last.question === question ? last.answer : LOADING;
+}
+
+/** Returns the latest reply of a streaming call. */
+export function useWatch<T>(open: (api: Api, signal: AbortSignal) => AsyncIterable<T>): Remote<T> {
+  return useCall<T>(async (api, signal, show) => {
+    for await (const reply of open(api, signal)) show(reply);
+    throw new CodedError("unavailable", "The server has ended the watch");
+  }, []);
 }

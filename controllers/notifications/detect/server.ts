@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Finds controller waits that require action, problems of git sources, and expiring keys. @module */
+
+import { wordsOf } from "../../../base/words.ts";
+import { refOf } from "../../../cosi/resource.ts";
+import { decoded, listResources, peekResource, selectionOf } from "../../../cosi/typed.ts";
+import { CATALOGUE } from "../../../resources/catalogue.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { BackupReason } from "../../../resources/reasons/backup.ts";
+import { findReason } from "../../../resources/reasons/catalogue.ts";
+import { permissionsOf } from "../../../resources/permissions.ts";
+import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
+import {
+  ControllerWait,
+  LABEL_ITEM_ID,
+  LABEL_OPEN_WAIT,
+} from "../../../resources/system/controller_wait.ts";
+import type { Finding } from "../findings.ts";
+import { timeOf } from "./clusters.ts";
+import { type ScanFacts, withNames } from "./machines.ts";
+import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
+
+/** A certificate or key with an end of validity. No field contains a secret. */
+export interface Expiry {
+  readonly kind: "tls_certificate" | "api_ca" | "cluster_ca" | "service_account_key" | "join_token";
+  /** Unique within its kind and cluster. */
+  readonly name: string;
+  /** Empty if it belongs to the server. */
+  readonly cluster: string;
+  readonly expiresMs: number;
+}
+
+const TYPES = new Map(CATALOGUE.map((type) => [type.type, type]));
+const OPEN_WAITS = selectionOf({ [LABEL_OPEN_WAIT]: "" });
+/** The reason codes that have their own events. */
+const OWN_EVENTS: readonly string[] = [
+  BackupReason.EtcdBackupFailed.code,
+  StagedUpgradeReason.StagedUpgradeStopped.code,
+];
+const DAY_MS = 86_400_000;
+/** A CA rotation must be planned. Other certificates are normally renewed 30 days early. */
+const WARNING_DAYS = { authority: 90, other: 14 };
+/** A reminder is sent when fewer days than one of these are left. */
+const REMINDER_DAYS = [30, 7, 1, 0];
+
+/** The waits of all resources except machines, whose rows already include their waits. */
+export function waitFindings(facts: ScanFacts): Finding[] {
+  const { state, rows } = facts;
+  const findings = new Map<string, Finding>();
+  for (const raw of state.snapshot(ControllerWait, OPEN_WAITS)) {
+    if (rows.has(raw.metadata.labels[LABEL_ITEM_ID] ?? "")) continue;
+    const { itemType, itemId, code, severity, reason, ...wait } = decoded(ControllerWait, raw).spec;
+    if (severity !== "actionRequired" || OWN_EVENTS.includes(code)) continue;
+    const type = TYPES.get(itemType);
+    const cluster = type && permissionsOf(type).cluster?.by === "id"
+      ? itemId
+      : type && state.peek(refOf(type, itemId))?.metadata.labels[LABEL_CLUSTER];
+    // Calls to a cluster that is down are expected to fail, and the outage has its own event.
+    const status = peekResource(state, ClusterStatus, cluster ?? "")?.spec;
+    const isExpected = wait.state === "failing" && status?.kubernetesAPIReady === false &&
+      !status.controlplaneReady;
+    const id = `${itemType}/${itemId}`;
+    findings.set(`${code} ${id}`, {
+      event: "ActionRequired",
+      cluster: cluster ?? "",
+      group: code,
+      id,
+      name: itemId === cluster ? itemId : `${type?.display.displayType ?? itemType} ${itemId}`,
+      message: withNames(facts, reason),
+      isExpected,
+    });
+  }
+  return [...findings.values()];
+}
+
+/** Git sources that corrected drift, or that cannot sync without help. */
+export function sourceFindings({ state }: ScanFacts): Finding[] {
+  return listResources(state, GitSourceStatus).flatMap(({ metadata: { id }, spec }) => {
+    const clusters = spec.inventory.filter(({ type }) => type === Cluster.type).map(({ id }) => id);
+    const about = {
+      id: `${GitSourceStatus.type}/${id}`,
+      name: `git source ${id}`,
+      cluster: "",
+      clusters,
+    };
+    const findings: Finding[] = [];
+    if (spec.driftMs > 0) {
+      findings.push({
+        ...about,
+        event: "GitDrift",
+        message: spec.drift.join(", "),
+        atMs: spec.driftMs,
+      });
+    }
+    // A git server that stays unreachable needs attention too.
+    if ((findReason(spec.code)?.severity ?? "progress") !== "progress") {
+      findings.push({ ...about, event: "ActionRequired", group: spec.code, message: spec.message });
+    }
+    return findings;
+  });
+}
+
+/** Certificates and keys that expire soon or have expired. */
+export function expiryFindings(expiries: readonly Expiry[], nowMs: number): Finding[] {
+  return expiries.flatMap(({ kind, name, cluster, expiresMs }): Finding[] => {
+    const leftDays = (expiresMs - nowMs) / DAY_MS;
+    const isAuthority = kind === "api_ca" || kind === "cluster_ca";
+    if (leftDays > WARNING_DAYS[isAuthority ? "authority" : "other"]) return [];
+    const noun = wordsOf(kind).replace(/\b(?:tls|api|ca)\b/g, (word) => word.toUpperCase());
+    return [{
+      event: "CredentialExpiring",
+      cluster,
+      id: `${kind}/${name}`,
+      name: `${noun} ${name}`,
+      message: `${leftDays > 0 ? "expires" : "expired"} at ${timeOf(expiresMs)}`,
+      revision: String(REMINDER_DAYS.filter((days) => leftDays <= days).length),
+    }];
+  });
+}

@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Why a notification target receives nothing. @module */
+
+import { defineReasons } from "../../base/reason.ts";
+
+/** Reasons of notification targets. */
+export const NotificationReason = defineReasons({
+  NotificationTargetInvalid: {
+    severity: "blocked",
+    message: (problem: string) => problem,
+    description: "The target's secret is missing, or does not fit its type. Messages are queued.",
+    nextStep: "Set the secret with `ctl secret set`, or correct the NotificationTarget.",
+  },
+  NotificationDeliveryFailed: {
+    severity: "blocked",
+    message: (error: string) => error,
+    description: "The last attempt to send to the target failed. Messages are queued and retried.",
+    nextStep: "Correct the receiver or the target, and run `ctl notification test`.",
+  },
+});

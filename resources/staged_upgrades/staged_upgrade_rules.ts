@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Validates a StagedUpgrade. Its clusters need not exist yet. @module */
+
+import { sh } from "../../base/shell.ts";
+import { defineRules, onWrite, type Rule } from "../rules.ts";
+import { OfferedTalosVersion } from "../talos/talos_version.ts";
+import { MAX_CLUSTERS, planChanges, settingsOf, StagedUpgrade } from "./staged_upgrade.ts";
+import { isUnderWay, StagedUpgradeStatus } from "./staged_upgrade_status.ts";
+
+type UpgradeRule = Rule<typeof StagedUpgrade.schema>;
+
+const MAX_WAVES = 20;
+const MAX_TEXT_LENGTH = 1_000;
+const MAX_SOAK_SECONDS = 30 * 24 * 3_600;
+
+const checkForm: UpgradeRule = ({ metadata: { id }, spec }, refuse) => {
+  const { selector, clusters, waves, soakSeconds, ...rest } = settingsOf(spec);
+  if (!/^[a-z\d][a-z\d.-]{0,62}$/.test(id)) {
+    refuse("metadata.id", 'must be up to 63 lower-case letters, digits, "." and "-"');
+  }
+  if ((selector === "") === (clusters.length === 0)) {
+    refuse("spec", "must choose the clusters either by a label selector or by their names");
+  }
+  if (rest.talosVersion + rest.kubernetesVersion === "") {
+    refuse("spec", "needs a Talos version, a Kubernetes version or both");
+  }
+  if (Object.values(spec).flat().some((value) => String(value).length > MAX_TEXT_LENGTH)) {
+    refuse("spec", `has a selector, name or version of over ${MAX_TEXT_LENGTH} characters`);
+  } else if (!(soakSeconds >= 0 && soakSeconds <= MAX_SOAK_SECONDS)) {
+    refuse("spec.soak", "must be a duration from 0s to 30d", spec.soak);
+  }
+  const limit = (field: string, count: number, most: number) =>
+    count > most && refuse(`spec.${field}`, `is limited to ${most}`, count);
+  limit("clusters", clusters.length, MAX_CLUSTERS);
+  limit("concurrency", rest.concurrency, MAX_CLUSTERS);
+  limit("waves", waves.length, MAX_WAVES);
+};
+
+const checkSelectors: UpgradeRule = ({ spec }, refuse, { problemOf }) => {
+  const { selector, waves } = settingsOf(spec);
+  const check = (field: string, text: string): void => {
+    const problem = text && problemOf.labelSelector(text);
+    if (problem) refuse(field, `is invalid: ${problem}`);
+  };
+  check("spec.selector", selector);
+  for (const wave of waves) if (!wave.endsWith("%")) check("spec.waves", wave);
+};
+
+const checkPlan: UpgradeRule = ({ metadata: { id }, spec, stored }, refuse, { find, list }) => {
+  const settings = settingsOf(spec);
+  const [changed] = planChanges(settings, stored && settingsOf(stored.spec));
+  if (changed === undefined) return;
+  const status = stored && find(StagedUpgradeStatus, id)?.spec;
+  if (status && isUnderWay(status)) {
+    const advice = `wait for its end, or run "${sh`batuta ctl fleet abort ${id}`}"`;
+    refuse(`spec.${changed}`, `cannot change once the staged upgrade has started; ${advice}`);
+  }
+  const isOffered = (field: "talosVersion" | "kubernetesVersion", all: string[], scope = "") => {
+    if (settings[field] === "" || all.includes(settings[field])) return true;
+    const known = [...new Set(all)].join(", ");
+    refuse(`spec.${field}`, `is not offered${scope}; available versions: ${known}`, spec[field]);
+  };
+  const [offers, { talosVersion }] = [list(OfferedTalosVersion), settings];
+  if (!isOffered("talosVersion", offers.map(({ metadata }) => metadata.id))) return;
+  const supported = offers.filter(({ metadata }) => [metadata.id, ""].includes(talosVersion))
+    .flatMap(({ spec }) => spec.compatibleKubernetesVersions);
+  isOffered("kubernetesVersion", supported, talosVersion && ` with Talos ${talosVersion}`);
+};
+
+/** The rules of StagedUpgrade. */
+export const stagedUpgradeRules = defineRules({
+  type: StagedUpgrade,
+  form: [onWrite(checkForm)],
+  meaning: [onWrite(checkSelectors), onWrite(checkPlan)],
+});

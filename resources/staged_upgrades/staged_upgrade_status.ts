@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The statuses of staged upgrades. @module */
+
+import { defineResource } from "../../cosi/resource.ts";
+import {
+  type StagedCluster,
+  StagedCluster_State as State,
+  StagedManifestSyncSpecSchema,
+  type StagedUpgradeSpec,
+  StagedUpgradeSpec_Phase as Phase,
+  StagedUpgradeSpecSchema,
+  StagedUpgradeStep_Kind as Kind,
+} from "../../proto/gen/batuta/staged_upgrade_pb.ts";
+import { OF_SERVER } from "../permissions.ts";
+
+/** The plan and the progress of the StagedUpgrade with the same ID. */
+export const StagedUpgradeStatus = defineResource({
+  type: "StagedUpgradeStatuses.batuta.altlinux.org",
+  namespace: "default",
+  schema: StagedUpgradeSpecSchema,
+  writer: "controller",
+  permissions: OF_SERVER,
+  access: "readOnly",
+  display: {
+    displayType: "StagedUpgradeStatus",
+    printColumns: [
+      { name: "Phase", jsonPath: "{.phase}" },
+      { name: "Message", jsonPath: "{.message}" },
+    ],
+  },
+});
+
+/** The running manifest steps of the StagedUpgrade with the same ID. A restart repeats them. */
+export const StagedManifestSync = defineResource({
+  type: "StagedManifestSyncs.batuta.altlinux.org",
+  namespace: "ephemeral",
+  schema: StagedManifestSyncSpecSchema,
+  writer: "controller",
+  access: "hidden",
+  ephemeral: true,
+});
+
+/** Whether a staged upgrade has completed or was aborted. A failed one can still be resumed. */
+export function hasEnded({ phase }: StagedUpgradeSpec): boolean {
+  return phase === Phase.COMPLETED || phase === Phase.ABORTED;
+}
+
+/** Whether a cluster has started, and the staged upgrade has not ended. Its plan is then fixed. */
+export function isUnderWay(spec: StagedUpgradeSpec): boolean {
+  return !hasEnded(spec) && spec.clusters.some(({ startedMs }) => startedMs > 0);
+}
+
+/** Whether a staged upgrade decides the versions of a cluster. At most one does. */
+export function ownsCluster(spec: StagedUpgradeSpec, cluster: string): boolean {
+  return !hasEnded(spec) &&
+    spec.clusters.some(({ name, state }) => name === cluster && state !== State.SKIPPED);
+}
+
+/** Identifies the run of its health checks that a cluster needs, as a step or after a soak time. */
+export function checkRoundOf(
+  { state, steps, step, stepStartedMs }: StagedCluster,
+): string | undefined {
+  const isChecking = state === State.UPGRADED ||
+    state === State.UPGRADING && steps[step]?.kind === Kind.HEALTH_CHECKS;
+  return isChecking && stepStartedMs > 0 ? `staged/${stepStartedMs}` : undefined;
+}

@@ -1,0 +1,306 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepEqual, equal, match } from "node:assert/strict";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { removeResource } from "../../../cosi/typed.ts";
+import {
+  StagedCluster_State as ClusterState,
+  StagedUpgradeSpec_Phase as StagedPhase,
+} from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
+import { MachineUpgradeSpec_Standing as Upgrade } from "../../../proto/gen/batuta/upgrade_pb.ts";
+import {
+  ClusterMachineStatusSpec_Stage as Stage,
+  EtcdBackupStatusSpec_Status as Backup,
+  KubernetesUpgradeStatusSpec_Phase as KubernetesPhase,
+  TalosUpgradeStatusSpec_Phase as TalosPhase,
+} from "../../../proto/gen/omni/specs_pb.ts";
+import { MachineStatusEvent_MachineStage as MachineStage } from "../../../proto/gen/talos/machine_pb.ts";
+import { EtcdBackupStatus } from "../../../resources/backup/etcd_backup_status.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
+import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
+import { ANNOTATION_MANIFEST_STEP } from "../../../resources/labels.ts";
+import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
+import { MachineStatusSnapshot } from "../../../resources/machine/machine_status_snapshot.ts";
+import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
+import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
+import {
+  ControllerWait,
+  LABEL_ITEM_ID,
+  LABEL_OPEN_WAIT,
+} from "../../../resources/system/controller_wait.ts";
+import { TalosUpgradeStatus } from "../../../resources/talos/talos_upgrade_status.ts";
+import { StagedUpgradeStatus } from "../../../resources/staged_upgrades/staged_upgrade_status.ts";
+import { MINUTE, type Settings, TestSite } from "./testing.ts";
+
+const DAY = 1440 * MINUTE;
+
+async function start(settings: Settings = {}): Promise<TestSite> {
+  const site = new TestSite();
+  await site.cluster("a", { labels: { env: "prod" } });
+  await site.machine("m", { isControlPlane: true });
+  await site.add("ops", settings);
+  return site;
+}
+
+function lastDetails({ received }: TestSite): string {
+  return (received.at(-1)?.message.alerts ?? [])
+    .flatMap(({ subjects }) => subjects.map(({ name, message }) => `${name}: ${message}`)).join(
+      "\n",
+    );
+}
+
+/** The ways in which the state shows that the machine "m" is expected to disconnect. */
+const PLANNED: Readonly<Record<string, (site: TestSite) => Promise<Stage>>> = {
+  "a reboot": () => Promise.resolve(Stage.REBOOTING),
+  "a reset": () => Promise.resolve(Stage.DESTROYING),
+  "a shutdown": () => Promise.resolve(Stage.SHUTTING_DOWN),
+  "an upgrade whose event was lost": (site) =>
+    site.put(MachineUpgrade, "m", { standing: Upgrade.UPGRADING }).then(() => Stage.RUNNING),
+  "a configuration change whose event was lost": (site) =>
+    site.put(MachineSetSlots, "set", { slots: [{ machine: "m" }] }).then(() => Stage.RUNNING),
+};
+
+for (const [name, plan] of Object.entries(PLANNED)) {
+  Deno.test(`${name} is no alert, unless the machine stays away`, async () => {
+    await using site = await start();
+    await site.machine("m", { isControlPlane: true, connected: false, stage: await plan(site) });
+    await site.cluster("a", { ready: false, hasApi: false });
+    deepEqual(await site.titlesAfter(14 * MINUTE), []);
+    deepEqual(await site.titlesAfter(5 * MINUTE), [
+      "[critical] cluster a: the Kubernetes API is unavailable; a machine is lost; the cluster is not ready",
+    ]);
+  });
+}
+
+Deno.test("a rollout that drains a node or waits for its window is no alert", async () => {
+  await using site = await start();
+  // A machine set is not ready while a change is pending, even if all its machines are.
+  await site.cluster("a", { ready: false });
+  await site.put(MachineUpgrade, "m", { standing: Upgrade.DUE });
+  deepEqual(await site.titlesAfter(20 * MINUTE), []);
+});
+
+Deno.test("a change that is planned for a lost machine does not resolve its problem", async () => {
+  await using site = await start();
+  await site.machine("w", { connected: false });
+  deepEqual(await site.titlesAfter(3 * MINUTE), ["[warning] cluster a: a machine is lost"]);
+  await site.machine("w", { connected: false, stage: Stage.DESTROYING });
+  deepEqual(await site.titlesAfter(20 * MINUTE), []);
+});
+
+Deno.test("an unused machine is lost unless it was shut down or is rebooting", async () => {
+  await using site = await start();
+  const stages = {
+    off: MachineStage.SHUTTING_DOWN,
+    reset: MachineStage.RESETTING,
+    dead: MachineStage.MAINTENANCE,
+  };
+  for (const [id, stage] of Object.entries(stages)) {
+    await site.put(MachineStatusSnapshot, id, { machineStatus: { stage } });
+    await site.machine(id, { cluster: "", connected: false });
+  }
+  await site.pass(10 * MINUTE);
+  equal(lastDetails(site), "host-dead: not connected");
+  await site.pass(10 * MINUTE);
+  equal(lastDetails(site), "host-dead: not connected\nhost-reset: not back from a reboot");
+  for (const id of Object.keys(stages)) await removeResource(site.state, Machine, id);
+  equal((await site.titlesAfter(3 * MINUTE)).at(-1), "[resolved] 2 machines are lost");
+});
+
+Deno.test("a cluster's problem lasts while its lost machine boots", async () => {
+  await using site = await start({ events: ["ClusterNotReady"] });
+  await site.machine("m", { connected: false });
+  await site.cluster("a", { ready: false });
+  deepEqual(await site.titlesAfter(3 * MINUTE), ["[warning] cluster a: the cluster is not ready"]);
+  await site.machine("m", { ready: false, stage: Stage.BOOTING });
+  deepEqual(await site.titlesAfter(10 * MINUTE), []);
+  await site.machine("m");
+  await site.cluster("a");
+  deepEqual(await site.titlesAfter(3 * MINUTE), ["[resolved] cluster a: the cluster is not ready"]);
+});
+
+Deno.test("waits, unhealthy machines and git sources require action", async () => {
+  await using site = await start();
+  const wait = (itemId: string, itemType: string, code: string, severity = "actionRequired") =>
+    site.put(ControllerWait, `${code}/${itemId}`, {
+      itemId,
+      itemType,
+      code,
+      severity,
+      state: "waiting",
+      reason: code,
+    }, {
+      labels: { [LABEL_ITEM_ID]: itemId, [LABEL_OPEN_WAIT]: "" },
+    });
+  await wait("m", Machine.type, "NoInstallDisk");
+  await wait("a", Cluster.type, "NoInstallDisk");
+  await wait("a", Cluster.type, "ManifestsFailed");
+  await wait("a", Cluster.type, "ClusterPaused", "blocked");
+  await site.put(GitSourceStatus, "fleet", { code: "GitAccessDenied", message: "HTTP 401" });
+  deepEqual(await site.titlesAfter(3 * MINUTE), ["[warning] 3 resources require action"]);
+  equal(lastDetails(site), "host-m: NoInstallDisk\na: ManifestsFailed\ngit source fleet: HTTP 401");
+  await site.machine("w", { ready: false });
+  deepEqual(await site.titlesAfter(5 * MINUTE), ["[warning] cluster a: action is required"]);
+  equal(site.received.at(-1)?.message.alerts[0]?.group, "MachineUnhealthy");
+});
+
+Deno.test("machines that join together, refusals and drift are each reported once", async () => {
+  await using site = new TestSite();
+  await site.put(Link, "old", {});
+  await site.add();
+  for (const id of ["x", "y"]) {
+    await site.pass(10_000);
+    await site.put(Link, id, {});
+  }
+  deepEqual(await site.titlesAfter(5 * MINUTE), ["[info] 2 machines joined"]);
+  await site.put(GitSourceStatus, "fleet", {
+    drift: ["update Cluster a"],
+    driftMs: site.clock.nowMs(),
+  });
+  await site.restart();
+  deepEqual(await site.titlesAfter(6 * MINUTE), [
+    "[warning] drift from a git source was corrected",
+  ]);
+  equal(lastDetails(site), "git source fleet: update Cluster a");
+  const refusal = {
+    code: "DuplicateUUID",
+    severity: "actionRequired",
+    reason: "in use",
+    remoteAddress: "127.0.0.2",
+  };
+  await site.put(JoinRefusal, "z", refusal);
+  deepEqual(await site.titlesAfter(5 * MINUTE), ["[warning] a machine is refused"]);
+  equal(lastDetails(site), "z: DuplicateUUID: in use (from 127.0.0.2)");
+});
+
+Deno.test("a backup that fails stays one problem through its retries, and becomes overdue", async () => {
+  await using site = await start();
+  await site.put(Cluster, "a", {
+    backupConfiguration: { enabled: true, interval: { seconds: 600n } },
+  });
+  const failed = { error: "no bucket", lastBackupTime: timestampFromMs(site.clock.nowMs()) };
+  await site.put(EtcdBackupStatus, "a", { ...failed, status: Backup.Error });
+  deepEqual(await site.titlesAfter(3 * MINUTE), ["[warning] cluster a: an etcd backup failed"]);
+  await site.put(EtcdBackupStatus, "a", { ...failed, status: Backup.Running });
+  deepEqual(await site.titlesAfter(20 * MINUTE), [
+    "[warning] cluster a: an etcd backup is overdue",
+  ]);
+  await site.put(EtcdBackupStatus, "a", {
+    status: Backup.Ok,
+    lastBackupTime: timestampFromMs(site.clock.nowMs()),
+  });
+  deepEqual(await site.titlesAfter(3 * MINUTE), [
+    "[resolved] cluster a: an etcd backup failed; an etcd backup is overdue",
+  ]);
+});
+
+Deno.test("an upgrade starts, fails, and finishes only after its manifests", async () => {
+  await using site = await start();
+  const talos = { lastUpgradeVersion: "1.11.0", phase: TalosPhase.Upgrading };
+  await site.put(TalosUpgradeStatus, "a", talos);
+  deepEqual(await site.titlesAfter(10_000), ["[info] cluster a: an upgrade started"]);
+  equal(lastDetails(site), "a: Talos 1.11.0 to 1.12.0");
+  await site.put(TalosUpgradeStatus, "a", {
+    ...talos,
+    phase: TalosPhase.Failed,
+    error: "no image",
+  });
+  deepEqual(await site.titlesAfter(3 * MINUTE), ["[critical] cluster a: an upgrade failed"]);
+  await site.put(TalosUpgradeStatus, "a", { lastUpgradeVersion: "1.12.0", phase: TalosPhase.Done });
+  deepEqual(await site.titlesAfter(3 * MINUTE), [
+    "[info] cluster a: an upgrade finished",
+    "[resolved] cluster a: an upgrade failed",
+  ]);
+  await site.add("ops", { events: ["UpgradeFinished", "ActionRequired"] });
+  await site.put(KubernetesUpgradeStatus, "a", {
+    lastUpgradeVersion: "1.33.0",
+    phase: KubernetesPhase.Upgrading,
+  });
+  await site.pass(MINUTE);
+  const done = { lastUpgradeVersion: "1.34.0", phase: KubernetesPhase.Done };
+  await site.put(KubernetesUpgradeStatus, "a", { ...done, status: "apply kube-proxy" }, {
+    annotations: { [ANNOTATION_MANIFEST_STEP]: "pending" },
+  });
+  deepEqual(await site.titlesAfter(3 * MINUTE), ["[warning] cluster a: action is required"]);
+  equal(lastDetails(site), "a: apply kube-proxy");
+  await site.put(KubernetesUpgradeStatus, "a", done);
+  deepEqual(await site.titlesAfter(MINUTE), ["[info] cluster a: an upgrade finished"]);
+  equal(lastDetails(site), "a: the cluster runs Kubernetes 1.34.0");
+});
+
+Deno.test("an upgrade that is rolled back is not reported as finished", async () => {
+  for (const isRollbackSeen of [true, false]) {
+    await using site = await start();
+    const versions = (talosVersion: string) =>
+      site.put(Cluster, "a", { talosVersion, kubernetesVersion: "1.34.0" });
+    const status = (phase: TalosPhase) =>
+      site.put(TalosUpgradeStatus, "a", { lastUpgradeVersion: "1.11.0", phase });
+    await status(TalosPhase.Upgrading);
+    deepEqual(await site.titlesAfter(10_000), ["[info] cluster a: an upgrade started"]);
+    await versions("1.11.0");
+    if (isRollbackSeen) {
+      await status(TalosPhase.Reverting);
+      deepEqual(await site.titlesAfter(MINUTE), ["[info] cluster a: an upgrade started"]);
+      equal(lastDetails(site), "a: rollback to Talos 1.11.0");
+    }
+    await status(TalosPhase.Done);
+    deepEqual(await site.titlesAfter(MINUTE), [
+      "[warning] cluster a: an upgrade did not reach its target",
+    ]);
+    equal(lastDetails(site), "a: it was rolled back, and the cluster runs Talos 1.11.0");
+    deepEqual(await site.titlesAfter(10 * MINUTE), []);
+  }
+});
+
+Deno.test("a staged upgrade is reported instead of its clusters, to their targets", async () => {
+  await using site = await start({ selector: "env=prod" });
+  await site.add("dev", { selector: "env=dev" });
+  const staged = (phase: StagedPhase, state: ClusterState) =>
+    site.put(StagedUpgradeStatus, "spring", {
+      phase,
+      message: "the canary failed",
+      settings: { talosVersion: "1.12.0" },
+      clusters: [{ name: "a", state }, { name: "b", state: ClusterState.FAILED }],
+    });
+  await staged(StagedPhase.RUNNING, ClusterState.UPGRADING);
+  await site.put(TalosUpgradeStatus, "a", {
+    lastUpgradeVersion: "1.11.0",
+    phase: TalosPhase.Upgrading,
+  });
+  deepEqual(await site.titlesAfter(MINUTE), ["[info] an upgrade started"]);
+  await staged(StagedPhase.FAILED, ClusterState.FAILED);
+  deepEqual(await site.titlesAfter(3 * MINUTE), ["[critical] an upgrade failed"]);
+  await site.put(TalosUpgradeStatus, "a", { lastUpgradeVersion: "1.12.0", phase: TalosPhase.Done });
+  await staged(StagedPhase.COMPLETED, ClusterState.UPGRADED);
+  deepEqual(await site.titlesAfter(MINUTE), ["[warning] an upgrade did not reach its target"]);
+  equal(
+    lastDetails(site),
+    "staged upgrade spring: completed; upgraded clusters: 1 of 2; failed: b",
+  );
+});
+
+Deno.test("each new version is reported once, and an expiring key again when time runs out", async () => {
+  await using site = await start();
+  for (const newestPatch of ["1.12.1", "1.12.2"]) {
+    await site.put(ClusterReleaseStatus, "a", { talos: { version: "1.12.0", newestPatch } });
+    deepEqual(await site.titlesAfter(MINUTE), ["[info] cluster a: a new version is available"]);
+    equal(lastDetails(site), `a: Talos ${newestPatch} is available; the cluster has 1.12.0`);
+  }
+  const key = { kind: "service_account_key", cluster: "" } as const;
+  site.expiries.push(
+    { ...key, name: "ci", expiresMs: site.clock.nowMs() + DAY + 10 * MINUTE },
+    { ...key, name: "fresh", expiresMs: site.clock.nowMs() + 20 * DAY },
+  );
+  for (const minutes of [5, 10]) {
+    deepEqual(await site.titlesAfter(minutes * MINUTE), [
+      "[warning] a certificate or key is expiring",
+    ]);
+    match(lastDetails(site), /^service account key ci: expires at 2023-11-15 \d\d:\d\d UTC$/);
+  }
+  site.expiries.length = 0;
+  deepEqual(await site.titlesAfter(4 * MINUTE), ["[resolved] a certificate or key is expiring"]);
+});

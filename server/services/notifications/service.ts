@@ -1,0 +1,207 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The gRPC service for notifications, which writes their resources. Only Admins may call it. @module */
+
+import { create, equals } from "@bufbuild/protobuf";
+import { randomBytes } from "node:crypto";
+import type { Clock } from "../../../base/clock.ts";
+import { CodedError, formatError } from "../../../base/errors.ts";
+import { createKeyedLock } from "../../../base/keyed_lock.ts";
+import { retryOnConflict } from "../../../base/retry.ts";
+import { sh } from "../../../base/shell.ts";
+import type { Scan } from "../../../controllers/notifications/detect/scan.ts";
+import { configOf, generatedPrefixOf } from "../../../controllers/notifications/generated_spec.ts";
+import { Outbox } from "../../../controllers/notifications/outbox.ts";
+import type { AccessPolicy } from "../../../cosi/remote/access_policy.ts";
+import type { Resource, ResourceType } from "../../../cosi/resource.ts";
+import type { StateCore } from "../../../cosi/state/core.ts";
+import {
+  draftOf,
+  listResources,
+  newMetadata,
+  peekResource,
+  removeResource,
+} from "../../../cosi/typed.ts";
+import { printDuration } from "../../../lang/duration.ts";
+import {
+  type AddNotificationTargetRequest,
+  ListNotificationsReplySchema,
+  NotificationService,
+  NotificationSettingsSchema,
+  type NotificationSilenceSpec,
+  NotificationSilenceSpecSchema,
+  type SilenceRequest,
+} from "../../../proto/gen/batuta/notification_pb.ts";
+import { ConfigSecret } from "../../../resources/config/config_secret.ts";
+import { credentialId } from "../../../resources/config/credentials.ts";
+import { NotificationSilence } from "../../../resources/notifications/notification_silence.ts";
+import { NotificationTarget } from "../../../resources/notifications/notification_target.ts";
+import { NotificationTargetStatus } from "../../../resources/notifications/notification_target_status.ts";
+import {
+  quoted,
+  secretIdsOf,
+  settingsOf,
+  silenceOf,
+  targetOf,
+  urlOf,
+} from "../../../resources/notifications/settings.ts";
+import { type CallContext, implementService, type Service } from "../../../rpc/grpc/service.ts";
+import { untilFound } from "../../api/following.ts";
+import { putCredential } from "../../changes/credentials.ts";
+import { writeAsClient } from "../../changes/writer.ts";
+import { listNotifications } from "./list.ts";
+
+export interface NotificationServiceOptions {
+  readonly scan: Scan;
+  readonly state: StateCore;
+  readonly policy: AccessPolicy;
+  readonly clock: Clock;
+}
+
+type Request = NotificationServiceOptions & { readonly caller: CallContext };
+
+/** Problems are not stored, so a watch scans for them. */
+const RESCAN_MS = 5_000;
+
+/** Creates the service. Only `Add` returns a credential: a signing secret that it generated. */
+export function createNotificationService(options: NotificationServiceOptions): Service {
+  const { scan, state, clock } = options;
+  const lock = createKeyedLock();
+  const list = async ({ problems }: { problems: boolean }) =>
+    listNotifications(state, clock.nowMs(), problems ? await scan(Infinity) : undefined);
+  return implementService(NotificationService, {
+    add: (given, caller) => lock(given.name, () => addTarget({ ...options, caller }, given)),
+    list,
+    async *watch(given, { signal }) {
+      for (let last; !signal.aborted; await clock.sleep(RESCAN_MS, signal)) {
+        const next = await list(given);
+        if (!last || !equals(ListNotificationsReplySchema, last, next)) yield last = next;
+      }
+    },
+    test: ({ name }, caller) => lock(name, () => testTarget({ ...options, caller }, name)),
+    remove: ({ name }, caller) => lock(name, () => removeTarget({ ...options, caller }, name)),
+    silence: (given, caller) => addSilence({ ...options, caller }, given),
+    endSilence: async ({ id }, caller) => {
+      await remove({ ...options, caller }, NotificationSilence, id.trim().toLowerCase());
+      return {};
+    },
+  });
+}
+
+function get<T extends ResourceType>(state: StateCore, type: T, id: string): Resource<T> {
+  const found = peekResource(state, type, id);
+  if (found !== undefined) return found;
+  const noun = type.display.displayType;
+  throw new CodedError(
+    "notFound",
+    `There is no ${noun} ${quoted(id)}; see "${sh`batuta ctl get ${noun}`}"`,
+  );
+}
+
+async function remove({ state, policy, caller }: Request, type: ResourceType, id: string) {
+  const { metadata } = get(state, type, id);
+  policy.check("destroy", metadata, caller);
+  const record = policy.record?.("destroy", metadata, caller);
+  await removeResource(state, type, id);
+  record?.();
+  await untilFound(
+    state,
+    type,
+    caller.signal,
+    () => state.peek(metadata)?.metadata.phase !== "tearingDown",
+  );
+}
+
+/** Deletes the secrets that `Add` stored for a spec, unless a target still names them. */
+async function removeSecrets(
+  state: StateCore,
+  { metadata, spec }: Resource<typeof NotificationTarget>,
+) {
+  const used = listResources(state, NotificationTarget).flatMap(({ spec }) => secretIdsOf(spec));
+  for (const id of secretIdsOf(spec)) {
+    const isOwn = id.includes(generatedPrefixOf(metadata.id));
+    if (isOwn && !used.includes(id)) await removeResource(state, ConfigSecret, id);
+  }
+}
+
+async function addTarget(request: Request, given: AddNotificationTargetRequest) {
+  const { state, policy, caller } = request;
+  const { name, settings = create(NotificationSettingsSchema), credentials } = given;
+  const previous = peekResource(state, NotificationTarget, name);
+  if (previous !== undefined && !given.replace) {
+    const command = sh`batuta ctl notification add ${name} --replace`;
+    throw new CodedError("alreadyExists", `Target "${name}" exists; change it with "${command}"`);
+  }
+  const { type, username } = settingsOf(configOf(name, settings, {}).spec);
+  const old = previous && settingsOf(previous.spec).type === type ? previous.spec : undefined;
+  const stored = (secret = "") =>
+    old && peekResource(state, ConfigSecret, credentialId(urlOf(old), secret))?.spec.value;
+  const [url = "", token = ""] = [credentials?.url.trim(), credentials?.secret.trim()];
+  const isKept = old !== undefined && url === "";
+  // A stored secret is never sent to a new URL. A signing secret is not sent at all.
+  const needsKey = type === "webhook" && token === "" && !isKept;
+  const known = needsKey ? stored(old?.tokenSecret) : token;
+  const secret = known ?? `whsec_${randomBytes(32).toString("base64")}`;
+  const { spec, secrets } = configOf(name, settings, { url, secret });
+  if (isKept) {
+    Object.assign(spec, { url: old.url, urlSecret: old.urlSecret });
+    if (type !== "email" || username !== "") spec.tokenSecret ||= old.tokenSecret;
+  }
+  const verb = previous ? "update" : "create";
+  const blank = newMetadata(NotificationTarget, name);
+  const draft = () => draftOf(NotificationTarget, state.peek(blank)?.metadata ?? blank, { spec });
+  try {
+    targetOf(spec, (each) => secrets.get(each) ?? stored(each));
+  } catch (error) {
+    const text = `Cannot add notification target ${quoted(name)}: ${formatError(error)}`;
+    throw new CodedError("invalidArgument", text);
+  }
+  policy.check(verb, blank, caller, draft());
+  await Promise.all([...secrets].map((pair) => putCredential(state, urlOf(spec), ...pair)));
+  await retryOnConflict(() => writeAsClient(request, verb, draft()));
+  if (previous !== undefined) await removeSecrets(state, previous);
+  return { secret: known === undefined ? secret : "" };
+}
+
+async function testTarget({ state, clock, caller }: Request, name: string) {
+  get(state, NotificationTarget, name);
+  const id = await new Outbox(state, name).requestTest(clock.nowMs());
+  const { testError } = await untilFound(state, NotificationTargetStatus, caller.signal, () => {
+    get(state, NotificationTarget, name);
+    const status = peekResource(state, NotificationTargetStatus, name)?.spec;
+    return status?.testId === id && status;
+  });
+  if (testError === "") return {};
+  throw new CodedError("failedPrecondition", `Cannot notify target "${name}": ${testError}`);
+}
+
+async function removeTarget(request: Request, name: string) {
+  const target = get(request.state, NotificationTarget, name);
+  await remove(request, NotificationTarget, name);
+  await removeSecrets(request.state, target);
+  await removeSilences(request.state, ({ target }) => target === name);
+  return {};
+}
+
+/** Deletes only silences with generated IDs. Applying a file would start the others again. */
+async function removeSilences(
+  state: StateCore,
+  matches: (silence: NotificationSilenceSpec) => boolean,
+) {
+  for (const { id } of listResources(state, NotificationSilence).map(silenceOf).filter(matches)) {
+    if (/^[\da-f]{8}$/.test(id)) await removeResource(state, NotificationSilence, id);
+  }
+}
+
+async function addSilence(request: Request, { silence, seconds }: SilenceRequest) {
+  const { state, clock } = request;
+  const { target, cluster, machine, events, comment } = create(
+    NotificationSilenceSpecSchema,
+    silence,
+  );
+  const spec = { target, cluster, machine, events, comment, duration: printDuration(seconds) };
+  const metadata = newMetadata(NotificationSilence, randomBytes(4).toString("hex"));
+  await removeSilences(state, ({ endsMs }) => endsMs <= clock.nowMs());
+  await writeAsClient(request, "create", draftOf(NotificationSilence, metadata, { spec }));
+  return silenceOf(get(state, NotificationSilence, metadata.id));
+}

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Runs the controllers of staged upgrades, whose writes pass the real checks. @module */
+
+import { type Clock, systemClock } from "../../../base/clock.ts";
+import {
+  type ManifestPorts,
+  stagedManifestsController,
+} from "../../../controllers/staged_upgrades/manifests.ts";
+import { stagedUpgradeController } from "../../../controllers/staged_upgrades/staged_upgrade.ts";
+import { startRuntime } from "../../../cosi/engine/runtime.ts";
+import type { StateCore } from "../../../cosi/state/core.ts";
+import { untilIdle } from "../../../cosi/testing_until.ts";
+import { CATALOGUE } from "../../../resources/catalogue.ts";
+import { STAGED_UPGRADE_TYPES } from "../../../resources/staged_upgrades/catalogue.ts";
+import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import type { Authorizer } from "../../api/authorizer.ts";
+import { createDecompressor } from "../../api/compression/dictionary.ts";
+import { createPolicy } from "../../api/policy.ts";
+import { type ChangeSetOptions, createChangeSets } from "../../changes/change_sets.ts";
+import { createChangePort } from "../../changes/port.ts";
+
+interface Options {
+  readonly state: StateCore;
+  readonly authorizer: Authorizer;
+  readonly clock: Clock;
+  /** The clock of the engine's polls and retries. */
+  readonly timers?: Clock;
+  /** Stands for the calls of a manifest step to its cluster. */
+  readonly syncManifests: Parameters<typeof stagedManifestsController>[1];
+}
+
+/** Starts the controllers. */
+export function startStagedUpgrades(
+  { state, authorizer, clock, timers = systemClock, syncManifests }: Options,
+) {
+  const parts = { state, authorizer, types: CATALOGUE, decompressor: createDecompressor() };
+  // The clusters have no machine configurations, so a plan needs no other option.
+  const options = { ...parts, policy: createPolicy(parts), clock } as ChangeSetOptions;
+  const changes = createChangePort(authorizer, createChangeSets(options));
+  const controllers = [
+    stagedUpgradeController({ clock, changes }),
+    stagedManifestsController({ clock } as ManifestPorts, syncManifests),
+  ];
+  const runtime = startRuntime({ state, controllers, clock: timers, destroys: [StagedUpgrade] });
+  const versions = (): string =>
+    STAGED_UPGRADE_TYPES.flatMap((type) => state.snapshot(type)).map(({ metadata }) =>
+      metadata.version
+    ).join();
+  return {
+    stop: runtime.stop,
+    /** Reconciles until nothing changes. */
+    settle: async (): Promise<void> => {
+      await runtime.ready;
+      // A write that has met a new finalizer is repeated only by the second round.
+      for (let quiet = 0; quiet < 2;) {
+        const before = versions();
+        await runtime.resync();
+        await untilIdle(runtime);
+        quiet = versions() === before ? quiet + 1 : 0;
+      }
+    },
+  };
+}
