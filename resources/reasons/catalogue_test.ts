@@ -58,7 +58,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     DuplicateUUID EtcdBackupFailed EtcdBackupScheduleDisabled EtcdDataLost EtcdDowngradeFailed
     EtcdRestoreConflict ForeignFinalizer HardwareMismatch HealthGateFailed ImportChangesMachines InstallationFailed
     GitAccessDenied GitAccountMissing GitChangesRefused GitCommitInvalid GitConfirmationRequired
-    GitHostKeyChanged GitLimitExceeded GitOwnershipConflict
+    GitHostKeyChanged GitLimitExceeded GitOwnershipConflict GitSecretMissing
     GitRiskNotAcknowledged GitSourceSuspended ManifestDataLoss SecretNotFound
     InstallationNeedsReboot ConfigReturnsAfterReset InstallerPullFailed InvalidConfig InvalidConfigPatch JoinTokenInvalid JoinTokenNoLongerValid
     KubernetesUpgradeFailed LoadBalancerPortsExhausted MachineCredentialsMismatch

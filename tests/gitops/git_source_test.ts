@@ -298,6 +298,7 @@ Deno.test("each sync has the account's current permissions, and waits after a st
   const email = "gitops@serviceaccount.omni.sidero.dev";
   await site.admin.management.destroyServiceAccount({ name: "gitops" });
   await enrol(state, "gitops", "Admin");
+  for (const suspended of [true, false]) await site.client.suspend({ name: "fleet", suspended });
   equal((await site.sync()).code, "GitAccountMissing");
 
   await putResource(state, RestoreCheck, { id: "a", spec: {} });

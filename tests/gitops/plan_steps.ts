@@ -110,6 +110,6 @@ export async function refuseUpgradeOfManaged({ ctl, server: { state } }: Site): 
   await annotate({ ...before, [ANNOTATION_MANAGED_BY_GITOPS]: managerNameOf("fleet") });
   match(await errorsWith(false), /"fleet" manages it.*"batuta ctl source suspend fleet"/);
   match(await errorsWith(true), /spec\.talosVersion/);
-  await removeResource(state, GitSource, "fleet");
   await annotate(before);
+  await removeResource(state, GitSource, "fleet");
 }

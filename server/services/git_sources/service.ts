@@ -117,21 +117,9 @@ async function sync(
 /** Creates the service. No reply contains credentials, and only `Add` returns a webhook secret. */
 export function createGitSourceService(options: GitSourceServiceOptions): Service {
   const { state, policy, requests } = options;
-  const write = async (
-    caller: CallContext,
-    name: string,
-    spec: GitSourceConfig,
-    secrets = new Map<string, string>(),
-  ) => {
-    const stored = peekResource(state, GitSource, name)?.metadata;
-    const draft = draftOf(GitSource, stored ?? newMetadata(GitSource, name), { spec });
-    const verb = stored ? "update" : "create";
-    // A refused source must not replace the stored credentials.
-    policy.check(verb, draft.metadata, caller, draft);
-    policy.complete?.(draft, caller);
-    requests.sources.get(name)?.running.abort();
-    for (const [secret, value] of secrets) await putCredential(state, spec.url, secret, value);
-    await writeAsClient({ state, policy, caller }, verb, draft);
+  /** A stalled fetch must not delay the new settings. */
+  const restart = (name: string): void => {
+    requests.sources.get(name)?.running.abort(new CodedError("conflict", "The source changed"));
     requests.wake?.(name);
   };
   return implementService(GitSourceService, {
@@ -139,7 +127,17 @@ export function createGitSourceService(options: GitSourceServiceOptions): Servic
       const { name, credentials: { sshPrivateKey } = {} } = request;
       if (sshPrivateKey) await (await import("../../../git/ssh.ts")).checkPrivateKey(sshPrivateKey);
       const { spec, secrets, webhookSecret } = readAddRequest(state, request);
-      await retryOnConflict(() => write(call, name, spec, secrets));
+      await retryOnConflict(async () => {
+        const stored = peekResource(state, GitSource, name)?.metadata;
+        const draft = draftOf(GitSource, stored ?? newMetadata(GitSource, name), { spec });
+        const verb = stored ? "update" : "create";
+        // A refused source must not replace the stored credentials.
+        policy.check(verb, draft.metadata, call, draft);
+        policy.complete?.(draft, call);
+        for (const [secret, value] of secrets) await putCredential(state, spec.url, secret, value);
+        await writeAsClient({ state, policy, caller: call }, verb, draft);
+      });
+      restart(name);
       await removeUnusedSecrets(state, name);
       return { webhookSecret, webhookUrl: infoOf(options, name).webhookUrl };
     },
@@ -148,7 +146,14 @@ export function createGitSourceService(options: GitSourceServiceOptions): Servic
     }),
     sync: (request, call) => sync(options, request, call),
     async suspend({ name, suspended }, call) {
-      await retryOnConflict(() => write(call, name, { ...getSource(state, name).spec, suspended }));
+      // The stored account stays, also if it was removed or its name was given to another.
+      await retryOnConflict(async () => {
+        const { metadata, spec } = getSource(state, name);
+        const draft = draftOf(GitSource, metadata, { spec: { ...spec, suspended } });
+        const record = policy.record?.("update", metadata, call, draft);
+        await state.update(draft);
+        record?.();
+      });
       return {};
     },
     async remove({ name }, call) {
@@ -156,7 +161,7 @@ export function createGitSourceService(options: GitSourceServiceOptions): Servic
       const record = policy.record?.("destroy", metadata, call);
       await removeResource(state, GitSource, name);
       record?.();
-      requests.sources.get(name)?.running.abort();
+      restart(name);
       await removeUnusedSecrets(state, name);
       await waitWhile(call, () => state.peek(metadata)?.metadata.phase === "tearingDown");
       return {};
