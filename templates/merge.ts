@@ -7,6 +7,7 @@ import type { Metadata } from "../cosi/resource.ts";
 import { sameRecord } from "../cosi/state/same_record.ts";
 import type { ResourceDraft } from "../cosi/state/state.ts";
 import { Cluster } from "../resources/cluster/cluster.ts";
+import { sizeOwnerOf, versionOwnerOf } from "../resources/cluster/field_owner.ts";
 import { MachineSet } from "../resources/cluster/machine_set.ts";
 import {
   LABEL_CLUSTER,
@@ -15,9 +16,7 @@ import {
   LABEL_MACHINE_SET,
   LABEL_SYSTEM_PATCH,
 } from "../resources/labels.ts";
-import { isNewerPatch, releaseDelayOf } from "../resources/release/channel.ts";
-import { managerOf } from "../resources/git_sources/managed.ts";
-import { readAutoscaling } from "../resources/provider/autoscaling.ts";
+import { isNewerPatch } from "../resources/release/channel.ts";
 import { keyOf, type StoredResource, typeOf } from "./existing.ts";
 import { RESERVED_PREFIX } from "./ids.ts";
 import type { Pairs } from "./model.ts";
@@ -69,7 +68,8 @@ function withAutoscaledSize(wanted: Uint8Array, stored: Uint8Array, metadata: Me
   const before = fromBinary(MachineSet.schema, stored);
   const current = before.machineAllocation ?? before.machineClass;
   if (
-    spec.machineAllocation === undefined || readAutoscaling({ metadata, spec }) === undefined ||
+    spec.machineAllocation === undefined ||
+    sizeOwnerOf({ metadata, spec })?.kind !== "autoscaler" ||
     current?.allocationType !== spec.machineAllocation.allocationType
   ) return wanted;
   spec.machineAllocation.machineCount = current.machineCount;
@@ -78,7 +78,7 @@ function withAutoscaledSize(wanted: Uint8Array, stored: Uint8Array, metadata: Me
 
 /** The patch versions of a cluster that follows a release channel belong to the channel. */
 function withChannelVersions(wanted: Uint8Array, stored: Uint8Array, metadata: Metadata) {
-  if (releaseDelayOf(metadata) === undefined || managerOf(metadata) !== undefined) return wanted;
+  if (versionOwnerOf(metadata)?.kind !== "release channel") return wanted;
   const spec = fromBinary(Cluster.schema, wanted);
   const before = fromBinary(Cluster.schema, stored);
   for (const field of ["talosVersion", "kubernetesVersion"] as const) {

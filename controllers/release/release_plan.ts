@@ -13,11 +13,11 @@ import {
   ComponentReleasesSchema,
 } from "../../proto/gen/batuta/release_pb.ts";
 import type { Cluster } from "../../resources/cluster/cluster.ts";
+import { describeOwner, versionOwnerOf } from "../../resources/cluster/field_owner.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { type Hold, printTime } from "../../resources/maintenance/hold.ts";
 import { isNewerPatch, PATCH_CHANNEL, releaseDelayOf } from "../../resources/release/channel.ts";
 import type { ClusterReleaseStatus } from "../../resources/release/cluster_release_status.ts";
-import { managerOf } from "../../resources/git_sources/managed.ts";
 import {
   kubernetesOn,
   type Newer,
@@ -34,6 +34,7 @@ export interface ReleaseFacts extends Offers {
   readonly nowMs: number;
   /** A lock, an unready cluster or another operation that an upgrade must wait for. */
   readonly blocker?: string | undefined;
+  readonly stagedUpgrade?: string | undefined;
   readonly hold?: Hold | undefined;
 }
 
@@ -99,11 +100,15 @@ function decide(
 ): Decision {
   const { nowMs, blocker, hold } = facts;
   const delayMs = releaseDelayOf(metadata);
-  const manager = managerOf(metadata);
+  const owner = versionOwnerOf(metadata, facts.stagedUpgrade);
   if (delayMs === undefined) return { state: State.OFF };
   if (!isOutdated) return { state: State.UP_TO_DATE };
-  if (manager !== undefined) {
-    const reason = `${manager || "a GitOps tool"} manages the cluster: change the versions there`;
+  if (owner?.kind === "staged upgrade") {
+    const reason = `the staged upgrade "${owner.name}" has not ended`;
+    return { state: State.WAITING, reason, retryAfterMs: RECHECK_MS };
+  }
+  if (owner && owner.kind !== "release channel") {
+    const reason = `${describeOwner(owner)} manages the cluster: change the versions there`;
     return { state: State.REPORT_ONLY, reason };
   }
   if (talos.length + kubernetes.length === 0) {

@@ -69,12 +69,10 @@ const PRECONDITIONS = {
 
 function findBlocker(
   cluster: Resource<typeof Cluster>,
-  { status, talos, kubernetes, rotation, recovery, staged }: FactsOf<typeof PRECONDITIONS>,
+  { status, talos, kubernetes, rotation, recovery }: FactsOf<typeof PRECONDITIONS>,
 ): string | undefined {
   const lock = clusterLockOf(cluster.metadata) ?? recoveryLockOf(recovery);
   if (lock !== undefined) return lock.message;
-  const owner = staged.find(({ spec }) => ownsCluster(spec, cluster.metadata.id));
-  if (owner !== undefined) return `the staged upgrade "${owner.metadata.id}" has not ended`;
   const isUpgrading = isTalosUpgrading(cluster, talos) || kubernetes?.spec.phase !== Phase.Done ||
     kubernetes.spec.lastUpgradeVersion !== cluster.spec.kubernetesVersion;
   if (isUpgrading) return "an upgrade of the cluster has not finished";
@@ -101,6 +99,8 @@ export function releaseStatusController({ clock, changes }: ReleasePorts): Contr
       return {
         before: current?.spec,
         blocker: read && findBlocker(cluster, read),
+        stagedUpgrade: read?.staged.find(({ spec }) => ownsCluster(spec, cluster.metadata.id))
+          ?.metadata.id,
         hold: findHold(read?.maintenance?.spec, nowMs),
       };
     },

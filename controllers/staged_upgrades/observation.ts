@@ -3,6 +3,7 @@
 /** Reads the state of a cluster, as far as a staged upgrade needs it. @module */
 
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
+import { describeOwner, versionOwnerOf } from "../../resources/cluster/field_owner.ts";
 import { listedNames } from "../cluster/listed.ts";
 import { clusterLockOf, machineLockOf } from "../rollout/slot_state.ts";
 import { type LiveView, type Resource, type ResourceType, writtenMs } from "../../cosi/resource.ts";
@@ -38,7 +39,6 @@ import { storedReason } from "../../resources/reasons/catalogue.ts";
 import { RolloutReason } from "../../resources/reasons/rollout.ts";
 import { UpgradeReason } from "../../resources/reasons/upgrade.ts";
 import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
-import { managerOf } from "../../resources/git_sources/managed.ts";
 import {
   isTalosUpgrading,
   TalosUpgradeStatus,
@@ -96,10 +96,10 @@ export function observeCluster(
   if (cluster?.metadata.phase !== "running") return undefined;
   const find = <T extends ResourceType>(type: T) => peekResource(state, type, name);
   const listChecks = () => listResources(state, KubernetesHealthCheck, { [LABEL_CLUSTER]: name });
-  const manager = managerOf(cluster.metadata);
+  const owner = versionOwnerOf(cluster.metadata, "");
   return {
     versions: cluster.spec,
-    manager: manager === "" ? "another tool" : manager,
+    manager: owner && owner.kind !== "staged upgrade" ? describeOwner(owner) : undefined,
     isFromTemplate: ANNOTATION_FROM_TEMPLATE in cluster.metadata.annotations,
     notReady: whyNotReady(find(ClusterStatus)),
     hold: () =>

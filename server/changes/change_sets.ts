@@ -21,12 +21,16 @@ import {
 import type { Change } from "../../proto/gen/batuta/preview_pb.ts";
 import { describeRisk, unacknowledgedOf } from "../../resources/risk/risk.ts";
 import { type DryRun, hasSameContent } from "../api/dry_run.ts";
+import { createFilteredView } from "../view/filtered_view.ts";
 import { createConfigs } from "../view/preview/configs.ts";
 import { forecast } from "../view/preview/forecast.ts";
+import { findOwnerWarnings } from "../view/preview/owners.ts";
 import { problemOf, replyOf } from "../view/preview/reply.ts";
 import type { PreviewOptions } from "../view/preview/service.ts";
 import {
+  decodeChange,
   type DecodedChange,
+  MAX_CHANGES,
   type Requester,
   type Trial,
   tryChange,
@@ -54,6 +58,8 @@ export interface ApplyOptions {
  */
 export interface ChangeSets {
   plan(changes: readonly Change[], requester: Requester): Promise<ChangePlan>;
+  /** See `OwnersReply`. */
+  owners(changes: readonly Change[], requester: Requester): string[];
   /** Plans a write that the caller has authorized itself, of a type that clients cannot read. */
   planHidden(resource: RawResource, requester: Requester): Promise<ChangePlan>;
   apply(
@@ -92,6 +98,11 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
         await addResourceDiffs(plan, trial, decompressor);
         return plan;
       }),
+    owners(changes, { caller }) {
+      const view = createFilteredView(authorizer, options.state, caller);
+      const decoded = changes.slice(0, MAX_CHANGES).map(decodeChange);
+      return findOwnerWarnings(options.state, view, decoded).map(({ text }) => text);
+    },
     planHidden: (resource, requester) =>
       inTurn(requester, async () => {
         // The write is no step, so that neither a diff nor the fingerprint depends on its content.

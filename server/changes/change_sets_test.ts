@@ -3,6 +3,7 @@
 import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { enrol } from "../../access/accounts/testing.ts";
+import { getAccount } from "../../access/accounts/users.ts";
 import type { AuditEvent } from "../../access/audit/event.ts";
 import { systemClock } from "../../base/clock.ts";
 import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
@@ -20,9 +21,14 @@ import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { GitSource } from "../../resources/git_sources/git_source.ts";
+import { ANNOTATION_MANAGED_BY_GITOPS } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { MachineClass } from "../../resources/machine/machine_class.ts";
+import { AUTOSCALER_PREFIX } from "../../resources/provider/autoscaling.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
+import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
+import { StagedUpgradeStatus } from "../../resources/staged_upgrades/staged_upgrade_status.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { Code } from "../../rpc/grpc/status.ts";
 import type { TalosApi } from "../../talos/api.ts";
@@ -96,6 +102,7 @@ async function start(role: "None" | "Admin" = "None") {
     book,
     commits,
     hooks,
+    owners: (change: Change) => changeSets.owners([change], { caller, signal }).join(),
     port: createChangePort(authorizer, changeSets),
     actor: {
       account: create(StoredAccountSchema, { name: principal.identity, userId: principal.userId }),
@@ -294,4 +301,70 @@ Deno.test("a controller writes with the current permissions of a stored account"
   const account = { ...actor.account, userId: "of an earlier account with the name" };
   deepStrictEqual([port.roleOf(actor.account, "a"), port.roleOf(account)], ["Operator", undefined]);
   await rejects(port.write(draft("a"), { ...actor, account }), /no longer exists/);
+});
+
+Deno.test("a change names the one owner of the version or size that it touches", async () => {
+  await using site = await start();
+  const { state, owners } = site;
+  const git = { [ANNOTATION_MANAGED_BY_GITOPS]: "git source fleet" };
+  const channel = { [SETTINGS.releaseChannel.key]: "patch" };
+  const upgrade = async (annotations: Record<string, string>, id = "a") => {
+    await putResource(state, Cluster, { id, spec: VERSIONS, annotations });
+    strictEqual(owners(put(Cluster, id, { spec: VERSIONS, annotations })), "");
+    return owners(put(Cluster, id, { spec: { ...VERSIONS, talosVersion: "1.13.0" }, annotations }));
+  };
+  strictEqual(await upgrade({}), "");
+  match(await upgrade(channel), /versions that the release channel manages/);
+  await putResource(state, StagedUpgradeStatus, {
+    id: "spring",
+    spec: { clusters: [{ name: "a" }] },
+  });
+  match(await upgrade(channel), /versions that staged upgrade spring manages/);
+  match(await upgrade({ ...channel, ...git }), /git source fleet manages.*source suspend fleet/);
+  strictEqual(await upgrade(git, "hidden"), "");
+  match(owners(node("a-one")), /a cluster that git source fleet manages/);
+  match(owners(remove(Cluster, "a")), /git source fleet/);
+  strictEqual(owners(patch("by-hand")), "");
+
+  const sized = (machineCount: number) => ({ machineAllocation: { name: "c", machineCount } });
+  const scale = async (annotations: Record<string, string>) => {
+    await putResource(state, MachineSet, {
+      id: "a-one",
+      spec: sized(1),
+      labels: WORKER,
+      annotations,
+    });
+    return owners(set("a-one", sized(2)));
+  };
+  const limits = { [`${AUTOSCALER_PREFIX}min`]: "1", [`${AUTOSCALER_PREFIX}max`]: "3" };
+  match(await scale({ ...git, ...limits }), /a size that the autoscaler manages/);
+  await putResource(state, GitSource, { id: "fleet", spec: { suspended: true } });
+  match(await scale(git), /a size that git source fleet manages: the change stays until/);
+});
+
+Deno.test("whoever changes a spec becomes its account, whatever the spec says", async () => {
+  await using site = await start("Admin");
+  const { userId } = await enrol(site.state, "ann@example.org", "Admin").then(() =>
+    getAccount(site.state, "ann@example.org")
+  );
+  const [spec, runAs] = [{ clusters: ["a"], talosVersion: "1.12.9" }, {
+    name: "ann@example.org",
+    userId,
+  }];
+  const accountAfter = async (edit: object, outcome: string) => {
+    strictEqual(
+      outcomesOf(await site.apply([put(StagedUpgrade, "u", { spec: { ...spec, ...edit } })])),
+      outcome,
+    );
+    return peekResource(site.state, StagedUpgrade, "u")?.spec.runAs?.name;
+  };
+  strictEqual(await accountAfter({ runAs }, "created"), "ci@example.org");
+  await putResource(site.state, StagedUpgrade, { id: "u", spec: { ...spec, runAs } });
+  strictEqual(await accountAfter({}, "unchanged"), "ann@example.org");
+  strictEqual(await accountAfter({ runAs, soak: "1h" }, "updated"), "ci@example.org");
+  await putResource(site.state, StagedUpgrade, {
+    id: "u",
+    spec: { ...spec, runAs: { name: "removed" } },
+  });
+  strictEqual(await accountAfter({}, "updated"), "ci@example.org");
 });

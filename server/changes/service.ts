@@ -11,6 +11,7 @@ import type { ChangeSets } from "./change_sets.ts";
 export function createChangeSetService(changeSets: ChangeSets): Service {
   return implementService(ChangeSetService, {
     plan: ({ changes }, call) => changeSets.plan(changes, requesterOf(call)),
+    owners: ({ changes }, call) => ({ warnings: changeSets.owners(changes, requesterOf(call)) }),
     apply: (request, call) => changeSets.apply(request.changes, requesterOf(call), request),
   });
 }

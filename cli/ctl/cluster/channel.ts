@@ -8,17 +8,17 @@ import { oneLine } from "../../../base/words.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import { sameRecord } from "../../../cosi/state/same_record.ts";
 import type { State } from "../../../cosi/state/state.ts";
-import { findResource, replaceResource } from "../../../cosi/typed.ts";
+import { draftOf, findResource, replaceResource } from "../../../cosi/typed.ts";
 import type { ComponentReleases } from "../../../proto/gen/batuta/release_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { isNewerPatch, PATCH_CHANNEL } from "../../../resources/release/channel.ts";
 import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
-import { managerOf } from "../../../resources/git_sources/managed.ts";
+import type { Channel } from "../../../rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { warnOfManagers } from "../managed.ts";
 import { usageError } from "../../usage.ts";
+import { applyChange, warnOfOwners } from "../plan/change_set.ts";
 import { getCluster } from "./list.ts";
 
 /** Sets the channel and the delay if they are given, and prints the available upgrades. */
@@ -38,9 +38,11 @@ export async function runClusterChannel(
   if (delay !== undefined && channel !== PATCH_CHANNEL) {
     throw usageError(`--delay needs the channel "${PATCH_CHANNEL}" after the cluster's name`);
   }
-  await withState(options, async (state) => {
+  await withState(options, async (state, connection) => {
     const id = await getCluster(state, name);
-    if (channel !== undefined) await retryOnConflict(() => setChannel(state, id, channel, delay));
+    if (channel !== undefined) {
+      await retryOnConflict(() => setChannel(state, connection, id, channel, delay));
+    }
     // The server delays this read until it has processed the preceding write.
     const status = (await findResource(state, ClusterReleaseStatus, id))?.spec;
     const { annotations } = (await readCluster(state, id)).metadata;
@@ -66,6 +68,7 @@ async function readCluster(state: State, id: string): Promise<Resource<typeof Cl
 
 async function setChannel(
   state: State,
+  connection: Channel,
   id: string,
   channel: string,
   delay: string | undefined,
@@ -80,8 +83,9 @@ async function setChannel(
     delete annotations[SETTINGS.releaseDelayMs.key];
   }
   if (sameRecord(annotations, cluster.metadata.annotations)) return;
-  await replaceResource(state, Cluster, cluster, { spec: cluster.spec, annotations });
-  warnOfManagers([managerOf(cluster.metadata)]);
+  const content = { spec: cluster.spec, annotations };
+  await warnOfOwners(connection, [applyChange(draftOf(Cluster, cluster.metadata, content))]);
+  await replaceResource(state, Cluster, cluster, content);
 }
 
 function describe(name: string, releases: ComponentReleases): string {

@@ -4,12 +4,11 @@
 
 import { CodedError } from "../../../base/errors.ts";
 import { retryOnConflict } from "../../../base/retry.ts";
-import { findResource, replaceResource } from "../../../cosi/typed.ts";
+import { draftOf, findResource, replaceResource } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
-import { managerOf } from "../../../resources/git_sources/managed.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { warnOfManagers } from "../managed.ts";
+import { applyChange, warnOfOwners } from "../plan/change_set.ts";
 import { getCluster } from "./list.ts";
 
 /** Turns the deletion protection of a cluster on or off. */
@@ -18,7 +17,7 @@ export async function runClusterProtect(
   isProtected: boolean,
   options: ConnectOptions,
 ): Promise<void> {
-  await withState(options, async (state) => {
+  await withState(options, async (state, channel) => {
     const id = await getCluster(state, name);
     await retryOnConflict(async () => {
       const stored = await findResource(state, Cluster, id);
@@ -26,8 +25,8 @@ export async function runClusterProtect(
       const { metadata, spec } = stored;
       const value = String(isProtected);
       if (metadata.annotations[SETTINGS.deletionProtection.key] === value) return;
-      warnOfManagers([managerOf(metadata)]);
       const annotations = { ...metadata.annotations, [SETTINGS.deletionProtection.key]: value };
+      await warnOfOwners(channel, [applyChange(draftOf(Cluster, metadata, { spec, annotations }))]);
       await replaceResource(state, Cluster, stored, { spec, annotations });
     });
     console.log(`deletion protection of cluster ${id} is ${isProtected ? "on" : "off"}`);

@@ -32,8 +32,6 @@ import { progressFrames, type Server } from "../answers.ts";
 import { getCluster } from "./list.ts";
 import { reviewUpgradeRisks } from "./upgrade_risks.ts";
 import { renderLogs, renderPlan } from "./upgrade_view.ts";
-import { managerOf } from "../../../resources/git_sources/managed.ts";
-import { warnOfManagers } from "../managed.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { firstFrame, liveFrames } from "../live_view.ts";
 import type { RiskOptions } from "../plan/risks.ts";
@@ -64,7 +62,6 @@ export async function runClusterUpgrade(word: string, options: UpgradeOptions): 
       if (!isSameVersions(cluster.spec, next.spec)) await refuseManaged({ state, channel }, id);
       if (isChange) await check(channel, cluster, next, view);
       writeOutput(renderPlan(view, id, next.spec));
-      if (isChange) warnOfManagers([managerOf(cluster.metadata)]);
       if (isChange) {
         await reviewUpgradeRisks(channel, draftOf(Cluster, cluster.metadata, next), options);
       }

@@ -13,6 +13,7 @@ import { isInformative } from "../../../resources/machine/machine_state.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
 import { confirm, willAsk } from "../confirm.ts";
 import type { ConnectOptions } from "../connect.ts";
+import { deleteChange, warnOfOwners } from "../plan/change_set.ts";
 import { readHostNames, resolveMachine } from "./name.ts";
 import { readWait } from "../usage.ts";
 import { oneLine } from "../../../base/words.ts";
@@ -45,13 +46,14 @@ export async function runMachineLock(
 /** Replaces a machine, and waits until it has left its cluster. */
 export async function runMachineReplace(word: string, options: LeaveOptions): Promise<void> {
   const untilMs = Date.now() + readWait("--timeout", options.timeout);
-  await withMachine(word, options, async ({ state, operations, machine }) => {
+  await withMachine(word, options, async ({ state, channel, operations, machine }) => {
     if (options.cancel === true) {
       const { effects } = await operations.cancelReplacement({ machine });
       return console.log(`the replacement of machine ${word} is canceled: ${effects.join("; ")}`);
     }
     const successor = options.with === undefined ? "" : await resolveMachine(state, options.with);
     const node = await findResource(state, MachineSetNode, machine);
+    if (node) await warnOfOwners(channel, [deleteChange(node.metadata)]);
     confirm({
       effects: ["Installs the replacement, then drains and wipes the machine."],
       question: `Replace machine ${(await readHostNames(state)).withUuid(machine)}?`,
@@ -68,8 +70,9 @@ export async function runMachineReplace(word: string, options: LeaveOptions): Pr
 export async function runMachineWipe(word: string, options: LeaveOptions): Promise<void> {
   const { yes = false, disk: disks = [] } = options;
   const untilMs = Date.now() + readWait("--timeout", options.timeout);
-  await withMachine(word, options, async ({ state, operations, machine }) => {
+  await withMachine(word, options, async ({ state, channel, operations, machine }) => {
     const node = await findResource(state, MachineSetNode, machine);
+    if (node) await warnOfOwners(channel, [deleteChange(node.metadata)]);
     const names = await readHostNames(state);
     const wipe = async (dryRun: boolean): Promise<string[]> =>
       (await operations.wipe({ machine, disks: [...disks], dryRun })).effects.map(names.inText);

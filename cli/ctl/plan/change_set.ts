@@ -4,6 +4,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { CodedError, codeOf } from "../../../base/errors.ts";
+import { oneLine } from "../../../base/words.ts";
 import type { Ref } from "../../../cosi/resource.ts";
 import { RawResource } from "../../../cosi/state/raw_resource.ts";
 import type { ResourceDraft } from "../../../cosi/state/state.ts";
@@ -19,7 +20,6 @@ import {
 import type { Channel } from "../../../rpc/channel.ts";
 import { createClient } from "../../../rpc/client.ts";
 import { errorCodeOfStatus } from "../../../rpc/grpc/status.ts";
-import { warnOfManagers } from "../managed.ts";
 import { confirmRisks, parseRiskIds, type RiskOptions } from "./risks.ts";
 
 /** The most changes that the server accepts in one set. */
@@ -47,9 +47,26 @@ export function acknowledgementsOf({ acceptRisk = [] }: RiskOptions, comment = "
   );
 }
 
+const warned = new Set<string>();
+
+/** Says once which automation owns the fields that the changes touch. Call it before a write. */
+export async function warnOfOwners(channel: Channel, changes: readonly Change[]): Promise<void> {
+  // An older server lacks the method, and the write reports any other failure.
+  const reply = await createClient(ChangeSetService, channel).owners({ changes: [...changes] })
+    .catch(() => undefined);
+  for (const warning of reply?.warnings ?? []) {
+    if (!warned.has(warning)) console.error(`batuta: warning: ${oneLine(warning)}`);
+    warned.add(warning);
+  }
+}
+
 /** Asks the server for the plan. Refusals are part of the plan; see {@linkcode refusalOf}. */
-export function planChanges(channel: Channel, changes: readonly Change[]): Promise<ChangePlan> {
-  return createClient(ChangeSetService, channel).plan({ changes: [...changes] }).catch(
+export async function planChanges(
+  channel: Channel,
+  changes: readonly Change[],
+): Promise<ChangePlan> {
+  await warnOfOwners(channel, changes);
+  return await createClient(ChangeSetService, channel).plan({ changes: [...changes] }).catch(
     explainOldServer,
   );
 }
@@ -69,6 +86,7 @@ export async function applyChanges(
   } = {},
 ): Promise<ChangePlan> {
   const { force = false, fingerprint = "", acceptRisk = [] } = options;
+  if (fingerprint === "") await warnOfOwners(channel, changes);
   const client = createClient(ChangeSetService, channel);
   const { plan, written, failure } = await client.apply({
     changes: [...changes, ...acknowledgementsOf(options)],
@@ -84,7 +102,6 @@ export async function applyChanges(
     const accepted = [...acceptRisk, ...risks.map(({ id }) => id)];
     return await applyChanges(channel, changes, { ...options, acceptRisk: accepted });
   }
-  warnOfManagers(plan.resources.map(({ manager }) => manager));
   if (failure === undefined) return plan;
   const total = plan.resources.filter(({ outcome }) => outcome !== "unchanged").length;
   const progress = written.length === 0

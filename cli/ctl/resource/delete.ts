@@ -20,8 +20,7 @@ import {
   willAsk,
 } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { managerOf } from "../../../resources/git_sources/managed.ts";
-import { warnOfManagers } from "../managed.ts";
+import { deleteChange, planChanges, refusalOf, warnOfOwners } from "../plan/change_set.ts";
 import { untilInterrupted } from "../signal.ts";
 import { resolveType } from "./type_names.ts";
 import { readSelector } from "../usage.ts";
@@ -64,6 +63,7 @@ export async function runDelete(
       ? await resolveIds(state, kind, ids)
       : (await state.list(kind, { labelQueries: [query] })).map(({ metadata }) => metadata.id);
     const refs = found.map((id) => ({ ...kind, id }));
+    await warnOfOwners(channel, refs.map(deleteChange));
     checkNotDeclined(options);
     if (willAsk(options) && refs.length > 0) {
       await showEffects(state, channel, refs);
@@ -86,7 +86,6 @@ export async function runDelete(
 async function showEffects(state: State, channel: Channel, refs: readonly Ref[]): Promise<void> {
   // A plan ignores a missing resource, but a typo should fail before the question.
   if (refs.length <= MAX_NAMES) await Promise.all(refs.map((ref) => state.get(ref)));
-  const { deleteChange, planChanges, refusalOf } = await import("../plan/change_set.ts");
   const { formatEffects } = await import("../plan/print.ts");
   const plan = await planChanges(channel, refs.map(deleteChange)).catch((error) => {
     if (codeOf(error) === undefined) throw error;
@@ -109,9 +108,6 @@ async function removeAll(
   const queue = [...refs];
   const work = async (): Promise<void> => {
     for (let ref = queue.shift(); ref !== undefined; ref = queue.shift()) {
-      // The deletion reports why a resource cannot be read.
-      const stored = await state.get(ref).catch(() => undefined);
-      warnOfManagers([stored && managerOf(stored.metadata)]);
       if (wait) await removeOne(state, ref, signal);
       else await state.teardown(ref);
       console.log(`${ref.type}/${ref.id} ${wait ? "removed" : "marked for removal"}`);

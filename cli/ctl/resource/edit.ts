@@ -9,13 +9,12 @@
 import { CodedError } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";
 import { editText } from "../editor.ts";
+import { applyChange, warnOfOwners } from "../plan/change_set.ts";
 import { applyDraft } from "./apply.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { findReadOnlyChanges, readDocuments } from "../../../resources/text/document.ts";
 import { resolveType } from "./type_names.ts";
 import { yamlDocument } from "../../../resources/text/print.ts";
-import { managerOf } from "../../../resources/git_sources/managed.ts";
-import { warnOfManagers } from "../managed.ts";
 import { resolveIds } from "../machine/name.ts";
 
 /** Edits one resource; if the edit is refused, the error names the file that keeps it. */
@@ -24,7 +23,7 @@ export async function runEdit(
   name: string,
   options: ConnectOptions & { readonly namespace?: string },
 ): Promise<void> {
-  await withState(options, async (state) => {
+  await withState(options, async (state, channel) => {
     const { type, namespace } = await resolveType(state, word);
     const kind = { namespace: options.namespace ?? namespace, type };
     const [id = name] = await resolveIds(state, kind, [name]);
@@ -58,9 +57,9 @@ export async function runEdit(
             `"${sh`batuta ctl explain ${word} ${id}`}"`,
         );
       }
+      await warnOfOwners(channel, [applyChange(draft)]);
       const outcome = await applyDraft(state, draft, { expected: stored });
       console.log(`${type}/${id} ${outcome}`);
-      if (outcome !== "unchanged") warnOfManagers([managerOf(stored.metadata)]);
     });
   });
 }

@@ -16,9 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/account.proto.
  */
 export const file_batuta_account: GenFile = /*@__PURE__*/
-  fileDesc(
-    "ChRiYXR1dGEvYWNjb3VudC5wcm90bxIGYmF0dXRhIi4KDVN0b3JlZEFjY291bnQSDAoEbmFtZRgBIAEoCRIPCgd1c2VyX2lkGAIgASgJYgZwcm90bzM",
-  );
+  fileDesc("ChRiYXR1dGEvYWNjb3VudC5wcm90bxIGYmF0dXRhIi4KDVN0b3JlZEFjY291bnQSDAoEbmFtZRgBIAEoCRIPCgd1c2VyX2lkGAIgASgJYgZwcm90bzM");
 
 /**
  * The account with whose permissions a controller acts on a resource. The server sets it at every
@@ -46,3 +44,4 @@ export type StoredAccount = Message<"batuta.StoredAccount"> & {
  */
 export const StoredAccountSchema: GenMessage<StoredAccount> = /*@__PURE__*/
   messageDesc(file_batuta_account, 0);
+

@@ -20,7 +20,26 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/change_set.proto.
  */
 export const file_batuta_change_set: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvY2hhbmdlX3NldC5wcm90bxIGYmF0dXRhIjYKC1BsYW5SZXF1ZXN0EicKB2NoYW5nZXMYASADKAsyFi5iYXR1dGEudmlldy52MS5DaGFuZ2Ui5AEKCkNoYW5nZVBsYW4SLQoHcHJldmlldxgBIAEoCzIcLmJhdHV0YS52aWV3LnYxLlByZXZpZXdSZXBseRIqCglyZXNvdXJjZXMYAiADKAsyFy5iYXR1dGEuUGxhbm5lZFJlc291cmNlEjQKCWhvc3RuYW1lcxgDIAMoCzIhLmJhdHV0YS5DaGFuZ2VQbGFuLkhvc3RuYW1lc0VudHJ5EhMKC2ZpbmdlcnByaW50GAQgASgJGjAKDkhvc3RuYW1lc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiYwoPUGxhbm5lZFJlc291cmNlEiAKA3JlZhgBIAEoCzITLmJhdHV0YS52aWV3LnYxLlJlZhIPCgdvdXRjb21lGAIgASgJEgwKBGRpZmYYAyABKAkSDwoHbWFuYWdlchgEIAEoCSJiChNBcHBseUNoYW5nZXNSZXF1ZXN0EicKB2NoYW5nZXMYASADKAsyFi5iYXR1dGEudmlldy52MS5DaGFuZ2USDQoFZm9yY2UYAiABKAgSEwoLZmluZ2VycHJpbnQYAyABKAkicAoRQXBwbHlDaGFuZ2VzUmVwbHkSIAoEcGxhbhgBIAEoCzISLmJhdHV0YS5DaGFuZ2VQbGFuEg8KB3dyaXR0ZW4YAiADKA0SKAoHZmFpbHVyZRgDIAEoCzIXLmJhdHV0YS52aWV3LnYxLlByb2JsZW0yhAEKEENoYW5nZVNldFNlcnZpY2USLwoEUGxhbhITLmJhdHV0YS5QbGFuUmVxdWVzdBoSLmJhdHV0YS5DaGFuZ2VQbGFuEj8KBUFwcGx5EhsuYmF0dXRhLkFwcGx5Q2hhbmdlc1JlcXVlc3QaGS5iYXR1dGEuQXBwbHlDaGFuZ2VzUmVwbHliBnByb3RvMw", [file_batuta_preview, file_batuta_view]);
+  fileDesc("ChdiYXR1dGEvY2hhbmdlX3NldC5wcm90bxIGYmF0dXRhIh8KC093bmVyc1JlcGx5EhAKCHdhcm5pbmdzGAEgAygJIjYKC1BsYW5SZXF1ZXN0EicKB2NoYW5nZXMYASADKAsyFi5iYXR1dGEudmlldy52MS5DaGFuZ2Ui5AEKCkNoYW5nZVBsYW4SLQoHcHJldmlldxgBIAEoCzIcLmJhdHV0YS52aWV3LnYxLlByZXZpZXdSZXBseRIqCglyZXNvdXJjZXMYAiADKAsyFy5iYXR1dGEuUGxhbm5lZFJlc291cmNlEjQKCWhvc3RuYW1lcxgDIAMoCzIhLmJhdHV0YS5DaGFuZ2VQbGFuLkhvc3RuYW1lc0VudHJ5EhMKC2ZpbmdlcnByaW50GAQgASgJGjAKDkhvc3RuYW1lc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiYwoPUGxhbm5lZFJlc291cmNlEiAKA3JlZhgBIAEoCzITLmJhdHV0YS52aWV3LnYxLlJlZhIPCgdvdXRjb21lGAIgASgJEgwKBGRpZmYYAyABKAkSDwoHbWFuYWdlchgEIAEoCSJiChNBcHBseUNoYW5nZXNSZXF1ZXN0EicKB2NoYW5nZXMYASADKAsyFi5iYXR1dGEudmlldy52MS5DaGFuZ2USDQoFZm9yY2UYAiABKAgSEwoLZmluZ2VycHJpbnQYAyABKAkicAoRQXBwbHlDaGFuZ2VzUmVwbHkSIAoEcGxhbhgBIAEoCzISLmJhdHV0YS5DaGFuZ2VQbGFuEg8KB3dyaXR0ZW4YAiADKA0SKAoHZmFpbHVyZRgDIAEoCzIXLmJhdHV0YS52aWV3LnYxLlByb2JsZW0yuAEKEENoYW5nZVNldFNlcnZpY2USLwoEUGxhbhITLmJhdHV0YS5QbGFuUmVxdWVzdBoSLmJhdHV0YS5DaGFuZ2VQbGFuEj8KBUFwcGx5EhsuYmF0dXRhLkFwcGx5Q2hhbmdlc1JlcXVlc3QaGS5iYXR1dGEuQXBwbHlDaGFuZ2VzUmVwbHkSMgoGT3duZXJzEhMuYmF0dXRhLlBsYW5SZXF1ZXN0GhMuYmF0dXRhLk93bmVyc1JlcGx5YgZwcm90bzM", [file_batuta_preview, file_batuta_view]);
+
+/**
+ * @generated from message batuta.OwnersReply
+ */
+export type OwnersReply = Message<"batuta.OwnersReply"> & {
+  /**
+   * One for each owner: the effect of the change, and how to avoid it.
+   *
+   * @generated from field: repeated string warnings = 1;
+   */
+  warnings: string[];
+};
+
+/**
+ * Describes the message batuta.OwnersReply.
+ * Use `create(OwnersReplySchema)` to create a new message.
+ */
+export const OwnersReplySchema: GenMessage<OwnersReply> = /*@__PURE__*/
+  messageDesc(file_batuta_change_set, 0);
 
 /**
  * @generated from message batuta.PlanRequest
@@ -39,7 +58,7 @@ export type PlanRequest = Message<"batuta.PlanRequest"> & {
  * Use `create(PlanRequestSchema)` to create a new message.
  */
 export const PlanRequestSchema: GenMessage<PlanRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_change_set, 0);
+  messageDesc(file_batuta_change_set, 1);
 
 /**
  * @generated from message batuta.ChangePlan
@@ -79,7 +98,7 @@ export type ChangePlan = Message<"batuta.ChangePlan"> & {
  * Use `create(ChangePlanSchema)` to create a new message.
  */
 export const ChangePlanSchema: GenMessage<ChangePlan> = /*@__PURE__*/
-  messageDesc(file_batuta_change_set, 1);
+  messageDesc(file_batuta_change_set, 2);
 
 /**
  * @generated from message batuta.PlannedResource
@@ -119,7 +138,7 @@ export type PlannedResource = Message<"batuta.PlannedResource"> & {
  * Use `create(PlannedResourceSchema)` to create a new message.
  */
 export const PlannedResourceSchema: GenMessage<PlannedResource> = /*@__PURE__*/
-  messageDesc(file_batuta_change_set, 2);
+  messageDesc(file_batuta_change_set, 3);
 
 /**
  * @generated from message batuta.ApplyChangesRequest
@@ -153,7 +172,7 @@ export type ApplyChangesRequest = Message<"batuta.ApplyChangesRequest"> & {
  * Use `create(ApplyChangesRequestSchema)` to create a new message.
  */
 export const ApplyChangesRequestSchema: GenMessage<ApplyChangesRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_change_set, 3);
+  messageDesc(file_batuta_change_set, 4);
 
 /**
  * @generated from message batuta.ApplyChangesReply
@@ -186,7 +205,7 @@ export type ApplyChangesReply = Message<"batuta.ApplyChangesReply"> & {
  * Use `create(ApplyChangesReplySchema)` to create a new message.
  */
 export const ApplyChangesReplySchema: GenMessage<ApplyChangesReply> = /*@__PURE__*/
-  messageDesc(file_batuta_change_set, 4);
+  messageDesc(file_batuta_change_set, 5);
 
 /**
  * Plans and applies a set of creates, updates and deletions.
@@ -217,6 +236,16 @@ export const ChangeSetService: GenService<{
     methodKind: "unary";
     input: typeof ApplyChangesRequestSchema;
     output: typeof ApplyChangesReplySchema;
+  },
+  /**
+   * Finds the automation that owns the fields that the changes touch. Validates and writes nothing.
+   *
+   * @generated from rpc batuta.ChangeSetService.Owners
+   */
+  owners: {
+    methodKind: "unary";
+    input: typeof PlanRequestSchema;
+    output: typeof OwnersReplySchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_batuta_change_set, 0);

@@ -18,10 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/secret.proto.
  */
 export const file_batuta_secret: GenFile = /*@__PURE__*/
-  fileDesc(
-    "ChNiYXR1dGEvc2VjcmV0LnByb3RvEgZiYXR1dGEiaAoQU2V0U2VjcmV0UmVxdWVzdBIPCgdjbHVzdGVyGAEgASgJEgwKBG5hbWUYAiABKAkSDQoFdmFsdWUYAyABKAkSDQoFZm9yY2UYBCABKAgSFwoPcmVzdG9yZV92ZXJzaW9uGAUgASgNImEKClNlY3JldEluZm8SDwoHY2x1c3RlchgBIAEoCRIMCgRuYW1lGAIgASgJEg8KB3ZlcnNpb24YAyABKA0SEgoKdXBkYXRlZF9tcxgEIAEoARIPCgd1c2VkX2J5GAUgAygJIiUKEkxpc3RTZWNyZXRzUmVxdWVzdBIPCgdjbHVzdGVyGAEgASgJIjcKEExpc3RTZWNyZXRzUmVwbHkSIwoHc2VjcmV0cxgBIAMoCzISLmJhdHV0YS5TZWNyZXRJbmZvIjQKE0RlbGV0ZVNlY3JldFJlcXVlc3QSDwoHY2x1c3RlchgBIAEoCRIMCgRuYW1lGAIgASgJIhMKEURlbGV0ZVNlY3JldFJlcGx5IjoKEENvbmZpZ1NlY3JldFNwZWMSDQoFdmFsdWUYASABKAkSFwoPcHJldmlvdXNfdmFsdWVzGAIgAygJMvoBCg1TZWNyZXRTZXJ2aWNlEjMKA1NldBIYLmJhdHV0YS5TZXRTZWNyZXRSZXF1ZXN0GhIuYmF0dXRhLlNlY3JldEluZm8SNAoEUGxhbhIYLmJhdHV0YS5TZXRTZWNyZXRSZXF1ZXN0GhIuYmF0dXRhLkNoYW5nZVBsYW4SPAoETGlzdBIaLmJhdHV0YS5MaXN0U2VjcmV0c1JlcXVlc3QaGC5iYXR1dGEuTGlzdFNlY3JldHNSZXBseRJACgZEZWxldGUSGy5iYXR1dGEuRGVsZXRlU2VjcmV0UmVxdWVzdBoZLmJhdHV0YS5EZWxldGVTZWNyZXRSZXBseWIGcHJvdG8z",
-    [file_batuta_change_set],
-  );
+  fileDesc("ChNiYXR1dGEvc2VjcmV0LnByb3RvEgZiYXR1dGEiaAoQU2V0U2VjcmV0UmVxdWVzdBIPCgdjbHVzdGVyGAEgASgJEgwKBG5hbWUYAiABKAkSDQoFdmFsdWUYAyABKAkSDQoFZm9yY2UYBCABKAgSFwoPcmVzdG9yZV92ZXJzaW9uGAUgASgNImEKClNlY3JldEluZm8SDwoHY2x1c3RlchgBIAEoCRIMCgRuYW1lGAIgASgJEg8KB3ZlcnNpb24YAyABKA0SEgoKdXBkYXRlZF9tcxgEIAEoARIPCgd1c2VkX2J5GAUgAygJIiUKEkxpc3RTZWNyZXRzUmVxdWVzdBIPCgdjbHVzdGVyGAEgASgJIjcKEExpc3RTZWNyZXRzUmVwbHkSIwoHc2VjcmV0cxgBIAMoCzISLmJhdHV0YS5TZWNyZXRJbmZvIjQKE0RlbGV0ZVNlY3JldFJlcXVlc3QSDwoHY2x1c3RlchgBIAEoCRIMCgRuYW1lGAIgASgJIhMKEURlbGV0ZVNlY3JldFJlcGx5IjoKEENvbmZpZ1NlY3JldFNwZWMSDQoFdmFsdWUYASABKAkSFwoPcHJldmlvdXNfdmFsdWVzGAIgAygJMvoBCg1TZWNyZXRTZXJ2aWNlEjMKA1NldBIYLmJhdHV0YS5TZXRTZWNyZXRSZXF1ZXN0GhIuYmF0dXRhLlNlY3JldEluZm8SNAoEUGxhbhIYLmJhdHV0YS5TZXRTZWNyZXRSZXF1ZXN0GhIuYmF0dXRhLkNoYW5nZVBsYW4SPAoETGlzdBIaLmJhdHV0YS5MaXN0U2VjcmV0c1JlcXVlc3QaGC5iYXR1dGEuTGlzdFNlY3JldHNSZXBseRJACgZEZWxldGUSGy5iYXR1dGEuRGVsZXRlU2VjcmV0UmVxdWVzdBoZLmJhdHV0YS5EZWxldGVTZWNyZXRSZXBseWIGcHJvdG8z", [file_batuta_change_set]);
 
 /**
  * @generated from message batuta.SetSecretRequest
@@ -172,7 +169,8 @@ export const DeleteSecretRequestSchema: GenMessage<DeleteSecretRequest> = /*@__P
 /**
  * @generated from message batuta.DeleteSecretReply
  */
-export type DeleteSecretReply = Message<"batuta.DeleteSecretReply"> & {};
+export type DeleteSecretReply = Message<"batuta.DeleteSecretReply"> & {
+};
 
 /**
  * Describes the message batuta.DeleteSecretReply.
@@ -224,7 +222,7 @@ export const SecretService: GenService<{
     methodKind: "unary";
     input: typeof SetSecretRequestSchema;
     output: typeof SecretInfoSchema;
-  };
+  },
   /**
    * Predicts the effects of Set. The plan has no resource if the secret has the value already.
    *
@@ -234,7 +232,7 @@ export const SecretService: GenService<{
     methodKind: "unary";
     input: typeof SetSecretRequestSchema;
     output: typeof ChangePlanSchema;
-  };
+  },
   /**
    * @generated from rpc batuta.SecretService.List
    */
@@ -242,7 +240,7 @@ export const SecretService: GenService<{
     methodKind: "unary";
     input: typeof ListSecretsRequestSchema;
     output: typeof ListSecretsReplySchema;
-  };
+  },
   /**
    * Fails while a config patch or a manifest group uses the secret.
    *
@@ -252,6 +250,7 @@ export const SecretService: GenService<{
     methodKind: "unary";
     input: typeof DeleteSecretRequestSchema;
     output: typeof DeleteSecretReplySchema;
-  };
+  },
 }> = /*@__PURE__*/
   serviceDesc(file_batuta_secret, 0);
+

@@ -16,9 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/talos.proto.
  */
 export const file_batuta_talos: GenFile = /*@__PURE__*/
-  fileDesc(
-    "ChJiYXR1dGEvdGFsb3MucHJvdG8SBmJhdHV0YSJVChBUYWxvc1Nlc3Npb25TcGVjEg8KB2FkZHJlc3MYASABKAkSDwoHY2x1c3RlchgCIAEoCRIfChdjZXJ0aWZpY2F0ZV9maW5nZXJwcmludBgDIAEoCSKWAQoWVGFsb3NTZXNzaW9uU3RhdHVzU3BlYxIRCgljb25uZWN0ZWQYASABKAgSEgoKbGFzdF9lcnJvchgCIAEoCRIbChNjcmVkZW50aWFsc19yZWZ1c2VkGAMgASgIEhQKDHJlY29ubmVjdGluZxgFIAEoCBIUCgxhcmNoaXRlY3R1cmUYBCABKAkSDAoEYm9vdBgKIAEoCWIGcHJvdG8z",
-  );
+  fileDesc("ChJiYXR1dGEvdGFsb3MucHJvdG8SBmJhdHV0YSJVChBUYWxvc1Nlc3Npb25TcGVjEg8KB2FkZHJlc3MYASABKAkSDwoHY2x1c3RlchgCIAEoCRIfChdjZXJ0aWZpY2F0ZV9maW5nZXJwcmludBgDIAEoCSKWAQoWVGFsb3NTZXNzaW9uU3RhdHVzU3BlYxIRCgljb25uZWN0ZWQYASABKAgSEgoKbGFzdF9lcnJvchgCIAEoCRIbChNjcmVkZW50aWFsc19yZWZ1c2VkGAMgASgIEhQKDHJlY29ubmVjdGluZxgFIAEoCBIUCgxhcmNoaXRlY3R1cmUYBCABKAkSDAoEYm9vdBgKIAEoCWIGcHJvdG8z");
 
 /**
  * How the server talks to a machine's API.
@@ -110,3 +108,4 @@ export type TalosSessionStatusSpec = Message<"batuta.TalosSessionStatusSpec"> & 
  */
 export const TalosSessionStatusSpecSchema: GenMessage<TalosSessionStatusSpec> = /*@__PURE__*/
   messageDesc(file_batuta_talos, 1);
+

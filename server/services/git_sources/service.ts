@@ -19,7 +19,6 @@ import {
 } from "../../../cosi/typed.ts";
 import { parseHostKeys } from "../../../git/remote.ts";
 import {
-  type GitSourceConfig,
   GitSourceService,
   type SyncGitSourceRequest,
 } from "../../../proto/gen/batuta/git_source_pb.ts";

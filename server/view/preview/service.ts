@@ -7,10 +7,11 @@
  * @module
  */
 
+import { create } from "@bufbuild/protobuf";
 import { CodedError } from "../../../base/errors.ts";
 import { refOf } from "../../../cosi/resource.ts";
 import { peekResource } from "../../../cosi/typed.ts";
-import { PreviewService } from "../../../proto/gen/batuta/preview_pb.ts";
+import { ActionSchema, PreviewService } from "../../../proto/gen/batuta/preview_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
 import { type CallContext, implementService, type Service } from "../../../rpc/grpc/service.ts";
@@ -20,6 +21,7 @@ import { readRef } from "../filtered_view.ts";
 import { type ConfigSources, createConfigs } from "./configs.ts";
 import { forecast } from "./forecast.ts";
 import { traceConfig } from "./machine_config.ts";
+import { findOwnerWarnings } from "./owners.ts";
 import { replyOf } from "./reply.ts";
 import { requesterOf, tryChanges } from "./trial.ts";
 
@@ -53,7 +55,13 @@ export function createPreviewService(options: PreviewOptions): Service {
     preview: ({ changes }, call) =>
       bounded(call, async () => {
         const trial = await tryChanges(options, changes, requesterOf(call));
-        return replyOf(trial, await forecast(trial.context, configs, talos));
+        const reply = replyOf(trial, await forecast(trial.context, configs, talos));
+        for (
+          const { ref, text } of findOwnerWarnings(state, trial.context.filteredView, trial.steps)
+        ) {
+          reply.actions.push(create(ActionSchema, { ref, text, isWarning: true }));
+        }
+        return reply;
       }),
     machineConfig: ({ machine, changes }, call) =>
       bounded(call, async () => {

@@ -24,7 +24,7 @@ export interface Requester {
 
 /** A decoded change. */
 export type DecodedChange =
-  | { readonly verb: "delete"; readonly ref: Ref; readonly draft?: undefined }
+  | { readonly verb: "delete"; readonly ref: Ref; readonly draft: undefined }
   | {
     readonly verb: "apply" | "create" | "update";
     readonly ref: Ref;
@@ -126,7 +126,8 @@ const WRITES = new Map(
   [[Operation.APPLY, "apply"], [Operation.CREATE, "create"], [Operation.UPDATE, "update"]] as const,
 );
 
-function decodeChange(change: Change): DecodedChange {
+/** Throws `invalidArgument` for a malformed change. */
+export function decodeChange(change: Change): DecodedChange {
   if (change.operation === Operation.DELETE) {
     if (change.ref === undefined) {
       throw new CodedError(
@@ -134,7 +135,7 @@ function decodeChange(change: Change): DecodedChange {
         'Cannot preview a deletion: the change names no resource in "ref"',
       );
     }
-    return { verb: "delete", ref: readRef(change.ref) };
+    return { verb: "delete", ref: readRef(change.ref), draft: undefined };
   }
   const verb = WRITES.get(change.operation);
   if (verb === undefined) {

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Warns of changes to fields that an automation owns. @module */
+
+import { fromBinary } from "@bufbuild/protobuf";
+import { sh } from "../../../base/shell.ts";
+import { refOf } from "../../../cosi/resource.ts";
+import { decoded, listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import {
+  describeOwner,
+  type Owner,
+  resourceOwnerOf,
+  sizeOwnerOf,
+  versionOwnerOf,
+} from "../../../resources/cluster/field_owner.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
+import { GitSource } from "../../../resources/git_sources/git_source.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import {
+  ownsCluster,
+  StagedUpgradeStatus,
+} from "../../../resources/staged_upgrades/staged_upgrade_status.ts";
+import { isSameVersions } from "../../../resources/talos/upgrade_path.ts";
+import { hasSameContent } from "../../api/dry_run.ts";
+import type { FilteredView } from "../filtered_view.ts";
+import type { Effect } from "./context.ts";
+import type { Step } from "./trial.ts";
+
+const CONSEQUENCES: Readonly<Record<Owner["kind"], (name: string) => string>> = {
+  "git source": (name) =>
+    `its next sync undoes the change, so make it in the repository, or run "${sh`batuta ctl source suspend ${name}`}"`,
+  "GitOps tool": () => "its next run may undo the change, so make the change there too",
+  "staged upgrade": (name) =>
+    `the cluster no longer follows its plan; see "${sh`batuta ctl fleet status ${name}`}"`,
+  "release channel": () => "it continues with the patch releases of the new versions",
+  autoscaler: () => "it may change the size again; set its limits instead",
+};
+
+/** The part of a resource that a change touches, and its owner. */
+function touchedBy(
+  state: StateView,
+  view: Pick<FilteredView, "look">,
+  { ref, draft }: Pick<Step, "ref" | "draft">,
+): [string, Owner | undefined] | [] {
+  const stored = view.look(ref);
+  if (typeof stored === "string") {
+    // A sync removes the sets and machines that its template lacks.
+    if (ref.type !== MachineSet.type && ref.type !== MachineSetNode.type) return [];
+    const cluster = view.look(refOf(Cluster, draft?.metadata.labels[LABEL_CLUSTER] ?? ""));
+    return typeof cluster === "string" ? [] : ["a cluster", resourceOwnerOf(cluster.metadata)];
+  }
+  if (draft && hasSameContent(stored, draft)) return [];
+  if (
+    draft && ref.type === Cluster.type &&
+    !isSameVersions(stored.decode(Cluster.schema), fromBinary(Cluster.schema, draft.protoSpec))
+  ) {
+    const staged = listResources(state, StagedUpgradeStatus).find(({ spec }) =>
+      ownsCluster(spec, ref.id)
+    );
+    return ["versions", versionOwnerOf(stored.metadata, staged?.metadata.id)];
+  }
+  if (draft && ref.type === MachineSet.type) {
+    const set = decoded(MachineSet, stored);
+    const next = { ...set, spec: fromBinary(MachineSet.schema, draft.protoSpec) };
+    if (allocationOf(set)?.machineCount !== allocationOf(next)?.machineCount) {
+      return ["a size", sizeOwnerOf(set)];
+    }
+  }
+  return ["a resource", resourceOwnerOf(stored.metadata)];
+}
+
+/** One warning for each owner, from the resources that the caller may read. */
+export function findOwnerWarnings(
+  state: StateView,
+  view: Pick<FilteredView, "look">,
+  changes: readonly Pick<Step, "ref" | "draft">[],
+): Effect[] {
+  const warnings = new Map<string, Effect>();
+  for (const change of changes) {
+    const [part, owner] = touchedBy(state, view, change);
+    if (owner === undefined) continue;
+    const { kind, name = "" } = owner;
+    const isSuspended = kind === "git source" &&
+      peekResource(state, GitSource, name)?.spec.suspended;
+    const consequence = isSuspended
+      ? "the change stays until the source is resumed"
+      : CONSEQUENCES[kind](name);
+    const text = `You are changing ${part} that ${describeOwner(owner)} manages: ${consequence}.`;
+    warnings.set(describeOwner(owner), { ref: change.ref, text });
+  }
+  return [...warnings.values()];
+}
