@@ -15,6 +15,7 @@ import { allocationOf } from "../../resources/cluster/set_allocation.ts";
 import { ANNOTATION_MANAGED_BY_GITOPS, LABEL_CLUSTER } from "../../resources/labels.ts";
 import { MachineClass } from "../../resources/machine/machine_class.ts";
 import { managerNameOf, managerOf, withoutManager } from "../../resources/git_sources/managed.ts";
+import { NotificationSilence } from "../../resources/notifications/notification_silence.ts";
 import { GitSourceReason } from "../../resources/reasons/git_sources.ts";
 import type { Decompress } from "../../resources/yaml_spec.ts";
 import { planDeletion, planSync, type TemplateChange } from "../../templates/change_set.ts";
@@ -144,7 +145,13 @@ function compareResource(state: StateView, wanted: ResourceDraft, source: Defini
   return { ...source, changes: isSame ? [] : [{ verb: "update", resource, source }] };
 }
 
-/** Machine classes are written before the clusters that use them, and deleted after them. */
+/** A cluster needs its machine classes, and a silence its cluster and its target. */
+function byDependency(a: Managed, b: Managed): number {
+  const last: string[] = [Cluster.type, NotificationSilence.type];
+  return last.indexOf(a.type) - last.indexOf(b.type);
+}
+
+/** A resource is written before those that use it, and deleted after them. */
 export async function findDifferences(
   { state, decompress }: { readonly state: StoredResources; readonly decompress: Decompress },
   name: string,
@@ -178,13 +185,11 @@ export async function findDifferences(
       return { ...definition, changes: [], hold: refusalOf(definition, faultsOf(error)) };
     }
   };
-  const clustersLast = (a: Managed, b: Managed): number =>
-    Number(a.type === Cluster.type) - Number(b.type === Cluster.type);
   const found: Difference[] = [];
-  for (const definition of definitions.toSorted(clustersLast)) {
+  for (const definition of definitions.toSorted(byDependency)) {
     found.push(await compare(definition));
   }
-  const removed = findRemoved(state, name, definitions).sort((a, b) => clustersLast(b, a));
+  const removed = findRemoved(state, name, definitions).sort((a, b) => byDependency(b, a));
   for (const managed of removed) {
     const [waitsFor] = findLeavingSets(state, managed, removed);
     const changes = managed.type === Cluster.type

@@ -75,7 +75,12 @@ export async function startPipeline(cleanup: AsyncDisposableStack, more = {}): P
   };
 }
 
-async function runCtl(args: string[], input: string, env: Record<string, string>): Promise<Run> {
+/** Runs `batuta ctl` with an input. */
+export async function runCtl(
+  args: string[],
+  input: string,
+  env: Record<string, string>,
+): Promise<Run> {
   const child = batutaCommand({
     args: ["ctl", ...args],
     cwd: ROOT,
