@@ -48,15 +48,17 @@ export function findLastChange(
   return { time: new Date(instantMs(time)).toISOString(), diff };
 }
 
-/** Names the last change by its time and the keys that it touched. Values stay out of messages. */
+/** Names the last change by its time, documents and keys. Values stay out of messages. */
 export function describeLastChange(
   status: Resource<typeof ClusterMachineConfigStatus> | undefined,
 ): string {
   const change = status && findLastChange(status);
   if (change === undefined) return "its last configuration change";
-  const keys = new Set(
-    [...change.diff.matchAll(/^[+-] *(?:- )?([\w./-]{1,64}):/gm)].map(([, key]) => key),
-  );
+  const find = (pattern: RegExp) => [...change.diff.matchAll(pattern)].map(([, name]) => name);
+  const keys = new Set([
+    ...find(/^[+-]kind: (\w{1,64})$/gm),
+    ...find(/^[+-](?!apiVersion:|kind:|name:) *(?:- )?([\w./-]{1,64}):/gm),
+  ]);
   const names = [...keys].slice(0, MAX_KEYS).join(", ") + (keys.size > MAX_KEYS ? ", ..." : "");
   const time = change.time.replace(/\.\d+Z$/, "Z");
   return `the configuration change of ${time}${names === "" ? "" : ` (${names})`}`;

@@ -25,12 +25,14 @@ import {
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 
 const MAX_NAMED_PATCHES = 3;
+/** Lines that unrelated patches share: the start of a document, and keys whose value follows. */
+const STRUCTURE = /^(?:---|apiVersion:.*|.*:(?: [|>][-+\d]*)?)?$/;
 
 /** The lines that a diff adds, as `key: value` or a list item, without indentation and quotes. */
 function addedSettings(diff: string): string[] {
   return diff.split("\n").filter((line) => line.startsWith("+"))
     .map((line) => line.slice(1).replaceAll(/["']/g, "").trim().replace(/^- /, ""))
-    .filter((setting) => setting !== "" && !setting.endsWith(":"));
+    .filter((setting) => !STRUCTURE.test(setting));
 }
 
 /** Whether a patch, in block or flow style, contains a setting. */

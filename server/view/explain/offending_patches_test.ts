@@ -27,7 +27,14 @@ function stored<T extends ResourceType>(
 }
 
 const BAD = "machine: {kubelet: {extraArgs: {no-such-flag:  'true'}}}";
+const documentOf = (kind: string): string =>
+  `---\napiVersion: v1alpha1\nkind: ${kind}\ncontent: |\n  text of ${kind}`;
 const STATE = [
+  stored(ClusterMachineConfigStatus, "w2", "workers", {
+    lastChange: { diff: documentOf("CRICustomizationConfig").replace(/^/gm, "+") },
+  }),
+  stored(ConfigPatch, "containerd", undefined, { data: documentOf("CRICustomizationConfig") }),
+  stored(ConfigPatch, "file", undefined, { data: documentOf("EtcFileConfig") }),
   stored(ClusterMachineConfigStatus, "w1", "workers", { lastChange: { diff: DIFF } }),
   stored(MachineSetSlots, "workers", undefined, { changed: [{ machine: "w1" }] }),
   stored(ConfigPatch, "bad", "workers", { data: BAD }),
@@ -45,6 +52,10 @@ function describe(code: string, itemId: string, hiddenType = ""): string {
 Deno.test("a wait at the health gate names the patch that added the change, and no other", () => {
   strictEqual(describe("HealthGateFailed", "w1"), ' (config patch "bad")');
   strictEqual(describe("RolloutStopped", "workers"), ' (config patch "bad")');
+});
+
+Deno.test("a new document does not implicate the other patches that have documents", () => {
+  strictEqual(describe("HealthGateFailed", "w2"), ' (config patch "containerd")');
 });
 
 Deno.test("no patch is named for other waits, or to a caller who may not read patches", () => {
