@@ -7,7 +7,7 @@
  * @module
  */
 
-import { assertSuccess, MAX_REASON } from "./api_errors.ts";
+import { assertSuccess } from "./api_errors.ts";
 import type { CallOptions, KubernetesCaller } from "./caller.ts";
 import { asText, asTree, asTrees, parseTree, type Tree, valueAt } from "./objects.ts";
 import type { KubernetesTarget } from "./target.ts";
@@ -36,6 +36,7 @@ export interface ProbePod {
  */
 export interface ContainerResult {
   readonly kind: "pending" | "started" | "passed" | "failed" | "unconnected";
+  /** The whole text of the kubelet, which may be long. */
   readonly message: string;
 }
 
@@ -146,7 +147,7 @@ function manifestOf({ name, node, mark, containers }: ProbePod): unknown {
 function resultOf({ isPulled, connectsTo }: ProbeContainer, status: Tree): ContainerResult {
   const { running, waiting, terminated } = asTree(status.state);
   const { reason, message } = asTree(waiting ?? terminated);
-  const cause = [asText(reason), asText(message)].filter(Boolean).join(": ").slice(0, MAX_REASON);
+  const cause = [asText(reason), asText(message)].filter(Boolean).join(": ");
   if (PULL_ERRORS.test(asText(reason))) return { kind: "failed", message: cause };
   // The kubelet also reports containers as terminated that it never created.
   const hasEnded = asText(asTree(terminated).containerID) !== "" ||
@@ -177,6 +178,6 @@ function withCause(
   // The kubelet may also have refused the pod, for example because the node is full.
   const cause = asText(event?.message) ||
     (isPending ? asText(valueAt(pod, "status", "message")) : "");
-  const message = cause.replace(/^Readiness probe failed: /, "").slice(0, MAX_REASON);
+  const message = cause.replace(/^Readiness probe failed: /, "");
   return cause === "" ? result : { kind: isPending ? "failed" : "unconnected", message };
 }

@@ -56,7 +56,7 @@ export interface Outcome {
 }
 
 const MAX_REGISTRIES = 6;
-const MAX_MESSAGE_LENGTH = 300;
+const MAX_CAUSE_LENGTH = 220;
 const [ETCD_PORTS, KUBELET_PORT, TRUSTD_PORT] = [[2379, 2380], 10_250, 50_001];
 const SANDBOX_IMAGE = /\/pause[:@]/;
 const PENDING: Outcome = { result: Result.PENDING, message: "" };
@@ -242,7 +242,15 @@ function describe({ kind, target }: Probe, cause: string): string {
     pull: `cannot pull ${repositoryOf(target)}`,
     connect: `port ${target}`,
   }[kind];
-  return `${subject}: ${cause}`.slice(0, MAX_MESSAGE_LENGTH);
+  return `${subject}: ${innermost(cause)}`;
+}
+
+/** The kubelet and containerd wrap an error many times, so the end of a long text has the cause. */
+function innermost(error: string): string {
+  // Each attempt has a new sandbox ID, which would make the same failure look like a new one.
+  const cause = error.replaceAll(/\b[0-9a-f]{64}\b/g, "...");
+  if (cause.length <= MAX_CAUSE_LENGTH) return cause;
+  return cause.slice(-MAX_CAUSE_LENGTH).replace(/^.{0,120}?: /s, "");
 }
 
 function messageOf(error: unknown, signal: AbortSignal): string {

@@ -52,8 +52,12 @@ export function digestOf(image: string): string {
 export async function pullAgain(boot: Boot, reference: string): Promise<string | undefined> {
   const image = podImagesOf(boot).find((each) => reference.endsWith(`@${digestOf(each)}`)) ??
     reference;
-  if (!boot.core.pullsImages) return await closedRegistryError(boot, image);
-  return await pullOnce(boot, image).then(() => undefined, formatError);
+  const error = boot.core.pullsImages
+    ? await pullOnce(boot, image).then(() => undefined, formatError)
+    : await closedRegistryError(boot, image);
+  // Like containerd, repeat the requested reference with its digest before the cause.
+  return error &&
+    `failed to pull and unpack image "${reference}": ${error.replaceAll(image, reference)}`;
 }
 
 /** Pulls an image unless the machine has it. A failure is logged, and the result is `false`. */

@@ -14,8 +14,11 @@ export function sandboxError(documents: readonly ConfigDocument[]): string | und
       ? [value]
       : asTrees(valueAt(value, "machine", "files")).filter(({ path }) => path === LEGACY_PATH)
   );
+  const id = crypto.randomUUID().replaceAll("-", "").repeat(2);
   return parts.some(({ content }) => /^\s*SystemdCgroup\s*=\s*true/m.test(asText(content)))
-    ? "Failed to create pod sandbox: OCI runtime create failed: systemd not running on this host, " +
-      "cannot use systemd cgroups manager"
+    ? "Failed to create pod sandbox: rpc error: code = Unknown desc = failed to start sandbox " +
+      `"${id}": failed to create containerd task: failed to create shim task: ` +
+      "OCI runtime create failed: runc create failed: expected cgroupsPath to be of format " +
+      `"slice:prefix:name" for systemd cgroups, got "/k8s.io/${id}" instead`
     : undefined;
 }

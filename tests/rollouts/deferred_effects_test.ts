@@ -19,11 +19,11 @@ const document = (fields: string) => `{apiVersion: v1alpha1, kind: ${fields}}\n`
 const BAD_PATCHES = [
   [
     'CRICustomizationConfig, name: cgroups, content: "SystemdCgroup = true"',
-    /^probe "container": .*systemd/,
+    /^probe "container": .*for systemd cgroups, got "\/k8s.io\/\.{3}" instead$/,
   ],
   [
     `RegistryMirrorConfig, name: registry.k8s.io, endpoints: [{url: "http://${DEAD}"}], skipFallback: true`,
-    /^probe "pull": cannot pull registry.k8s.io\/pause/,
+    /^probe "pull": cannot pull registry.k8s.io\/pause: .*dial tcp/,
   ],
   [`TimeSyncConfig, ntp: {servers: [${DEAD}]}`, /^probe "time": no time server answers/],
   ["NetworkDefaultActionConfig, ingress: block", /^probe "connect": port \d+: .*i\/o timeout/],
