@@ -21,6 +21,7 @@ import { isMaintenanceMethod, mayCall, rolesOfCall, rolesOfCertificate } from ".
 import { freezable } from "./api_hang.ts";
 import { type ApidMode, type Boot, clusterIdOf } from "../boot/boot.ts";
 import { isDirectlyReachable, type ServingNetwork } from "../network/direct.ts";
+import { blocksServer } from "../network/firewall.ts";
 import type { MachineApi } from "../world.ts";
 import { findTarget, withForwarding } from "./forwarding.ts";
 import { clusterService } from "./cluster_service.ts";
@@ -53,6 +54,10 @@ export async function serveApid(
     const open = new Set<IncomingStream>();
     const accepting = (async () => {
       for await (const accepted of listener) {
+        if (blocksServer(boot, network, APID_PORT)) {
+          accepted.stream.close();
+          continue;
+        }
         const incoming = { ...accepted, stream: freezable(boot, accepted.stream) };
         open.add(incoming);
         // A renewed certificate is used for new connections. Open connections are kept.

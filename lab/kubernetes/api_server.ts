@@ -7,6 +7,7 @@ import { issueApiServerCertificate } from "../../talos/config/secrets/certificat
 import type { CertificateAndKey } from "../../talos/config/secrets/pki.ts";
 import type { Boot } from "../boot/boot.ts";
 import { directNetwork, type ServingNetwork } from "../network/direct.ts";
+import { blocksServer } from "../network/firewall.ts";
 import { isAddress } from "../network/join.ts";
 import { countCall } from "../machine_core.ts";
 import { untilAny } from "../signal.ts";
@@ -93,10 +94,15 @@ async function listen(
   network: ServingNetwork,
 ): Promise<AsyncDisposable> {
   const certificate = await apiServerCertificate(boot);
-  const listener = await network.listen(boot.config?.facts.apiServerPort ?? 6443);
+  const port = boot.config?.facts.apiServerPort ?? 6443;
+  const listener = await network.listen(port);
   const open = new Set<ByteStream>();
   const serving = (async () => {
     for await (const { stream } of listener) {
+      if (blocksServer(boot, network, port)) {
+        stream.close();
+        continue;
+      }
       open.add(stream);
       const served = serveReal?.(stream) ?? serveClient(boot, cluster, certificate, stream);
       void served.finally(() => open.delete(stream));

@@ -1,15 +1,28 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Talos's ingress firewall between the machines of a cluster. It judges only new connections, and
- * never those through the tunnel.
+ * Talos's ingress firewall. It judges only new connections, and exempts the tunnel unless that runs
+ * over gRPC.
  *
  * @module
  */
 
+import { SERVER_TUNNEL_ADDRESS } from "../../base/tunnel.ts";
 import { asText, asTrees, type Tree, valueAt } from "../../kubernetes/objects.ts";
 import { subnetContains } from "../../lang/ip.ts";
 import type { ConfigDocument } from "../../talos/config/documents.ts";
+import type { Boot } from "../boot/boot.ts";
+import type { ServingNetwork } from "./direct.ts";
+
+/** Whether the firewall drops a new connection of the server on this network. */
+export function blocksServer(
+  { tunnel, config }: Boot,
+  network: ServingNetwork,
+  port: number,
+): boolean {
+  return tunnel?.isOverGrpc === true && tunnel.net === network &&
+    !admits(config?.documents ?? [], SERVER_TUNNEL_ADDRESS, port);
+}
 
 /** Whether a machine with this configuration accepts a new TCP connection. */
 export function admits(

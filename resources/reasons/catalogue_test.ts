@@ -68,6 +68,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     RequestRejected ResourceNotFound SchematicUnavailable TalosUpgradeFailed TalosUpgradeStalled
     ClusterUnhealthyAfterUpgrade ClusterUpgradeFailed NoUpgradePath StagedUpgradeStopped
     TalosVersionNotOffered TargetStillUnreachable TooManyExposedServices UpgradeNotPossible
+    FirewallBlocksServer
     FirewallBlocksCluster ImmutableSettingChanged UnusableConfigValue VolumeLockout
     WireGuardKeyRevoked`,
 };

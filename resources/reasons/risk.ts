@@ -25,6 +25,10 @@ export const RiskReason = defineReasons({
     "The ingress firewall would block a port that the machines of the cluster need between them.",
     "Add a NetworkRuleConfig that allows the port, or acknowledge the risk.",
   ),
+  FirewallBlocksServer: risk(
+    "The ingress firewall would block the server on a machine that uses WireGuard over gRPC.",
+    "Allow the ports from the server's tunnel address with a NetworkRuleConfig.",
+  ),
   ImmutableSettingChanged: risk(
     "The change replaces a setting on which a running cluster depends, such as its service subnet.",
     "Restore the previous value, or acknowledge the risk if you migrate the cluster yourself.",

@@ -4,7 +4,7 @@
 
 import { withoutSecretVersions } from "../../../talos/config/secret_values.ts";
 import type { Risk } from "../risk.ts";
-import { findFirewallRisks, type Peer } from "./firewall.ts";
+import { findFirewallRisks, findServerLockouts, type Peer } from "./firewall.ts";
 import { findSettingRisks } from "./settings.ts";
 import type { ConfigSummary } from "./summary.ts";
 import { keyOfValue, riskOfValue } from "./values.ts";
@@ -67,6 +67,8 @@ export function findConfigRisks(facts: ConfigRiskFacts): Risk[] {
       : [],
     ...findValueRisks(facts),
     ...applied && running ? findSettingRisks(wanted.settings, applied.settings, running) : [],
+    // A new machine must not inherit a lockout from a similar member.
+    ...findServerLockouts(wanted.firewall, volumes && applied?.firewall, isControlPlane),
     ...findFirewallRisks(wanted.firewall, applied?.firewall, {
       isControlPlane,
       peers,

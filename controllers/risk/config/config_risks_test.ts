@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
-import { KMS_ENDPOINT } from "../../../base/tunnel.ts";
+import { KMS_ENDPOINT, SERVER_TUNNEL_ADDRESS } from "../../../base/tunnel.ts";
 import { applyPatches } from "../../../talos/config/patch/patch.ts";
 import { insertSecrets } from "../../../talos/config/secret_values.ts";
 import { type ConfigRiskFacts, findConfigRisks } from "./config_risks.ts";
@@ -153,6 +153,24 @@ Deno.test("a firewall must admit the other machines", () => {
   );
   strictEqual(portsOf([], [rule("a", "tcp", "2380", "{subnet: 192.168.0.0/24}")]), undefined);
   strictEqual(portsOf([], [apis, rule("b", "tcp", "6443", "{subnet: 172.16.0.0/12}")]), "6443");
+});
+
+Deno.test("a firewall must admit the server through a gRPC tunnel", () => {
+  const link = (query: string) =>
+    document("SideroLinkConfig", `apiUrl: "grpc://a.test:8090?${query}"`);
+  const [udp, grpc] = [link("jointoken=t"), link("grpc_tunnel=true&jointoken=t")];
+  const check = (before: string[], after: string[], facts: Partial<ConfigRiskFacts> = {}) =>
+    risksOf(before, after, { peers: [], ...facts });
+  const members = rule("members", "tcp", "6443, 50000");
+  const server = rule("server", "tcp", "6443, 50000", `{subnet: "${SERVER_TUNNEL_ADDRESS}/128"}`);
+  const refused = /^refused: the firewall blocks 50000\/tcp, 6443\/tcp for the server/;
+  match(check([grpc], [grpc, BLOCK, members]), refused);
+  match(check([grpc], [grpc, members]), refused);
+  match(check([udp, BLOCK], [grpc, BLOCK]), refused);
+  match(check([grpc, BLOCK], [grpc, BLOCK], { volumes: undefined }), refused);
+  strictEqual(check([grpc], [grpc, BLOCK, members, server]), "");
+  strictEqual(check([udp], [udp, BLOCK, members]), "");
+  strictEqual(check([grpc, BLOCK], [grpc, BLOCK, members]), "");
 });
 
 Deno.test("a running cluster keeps its subnets, domain, CNI and issuer", () => {

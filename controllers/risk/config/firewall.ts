@@ -1,17 +1,20 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Finds ingress rules that close a port between the machines of a cluster. Neither try mode nor the
- * health gate sees them, because Talos admits the tunnel and established connections.
+ * Finds ingress rules that close a port between the machines of a cluster, or to the server. Try
+ * mode does not see them, because Talos admits established connections.
  *
  * @module
  */
 
+import { SERVER_TUNNEL_ADDRESS } from "../../../base/tunnel.ts";
 import { subnetContains } from "../../../lang/ip.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { pickList, pickText } from "../../../talos/config/validate/checks.ts";
 import type { Risk } from "../risk.ts";
 import { type Documents, mainValueOf, valueOf } from "./fields.ts";
+
+const APID_PORT = 50000;
 
 interface Rule {
   readonly protocol: string;
@@ -25,6 +28,8 @@ export interface Firewall {
   readonly blocksByDefault: boolean;
   readonly rules: readonly Rule[];
   readonly hasKubeSpan: boolean;
+  /** Talos trusts the interface `siderolink`, but not `siderolinktun`, which this tunnel uses. */
+  readonly hasGrpcTunnel: boolean;
   readonly apiServerPort: number;
 }
 
@@ -68,6 +73,9 @@ export function firewallOf(documents: Documents): Firewall {
     rules,
     hasKubeSpan: valueOf(documents, "KubeSpanConfig", "enabled") === true ||
       mainValueOf(documents, "machine.network.kubespan.enabled") === true,
+    hasGrpcTunnel: /[?&]grpc_tunnel=(?:true|y)(?:&|$)/.test(
+      String(valueOf(documents, "SideroLinkConfig", "apiUrl")),
+    ),
     apiServerPort: Number(
       valueOf(documents, "KubeAPIServerConfig", "apiPort") ??
         mainValueOf(documents, "cluster.controlPlane.localAPIServerPort") ?? 0,
@@ -106,13 +114,17 @@ function needsOf(firewall: Firewall, { isControlPlane, peers, flannelPort }: Top
       ]
       : [],
     tcp("kubelet", 10250, controlPlanes),
-    tcp("apid", 50000, controlPlanes),
+    tcp("apid", APID_PORT, controlPlanes),
     ...flannelPort ? [udp("Flannel", flannelPort)] : [],
   ];
 }
 
 /** If the default is to accept, each rule for a port drops every source that it does not list. */
-function admits({ blocksByDefault, rules }: Firewall, need: Need, address: string): boolean {
+function admits(
+  { blocksByDefault, rules }: Firewall,
+  need: Pick<Need, "protocol" | "port">,
+  address: string,
+): boolean {
   const relevant = rules.filter(({ protocol, ports }) =>
     protocol === need.protocol &&
     ports.some(([low = 0, high = low]) => low <= need.port && need.port <= high)
@@ -130,6 +142,32 @@ function blockedOf(firewall: Firewall, topology: Topology): { port: string; peer
       addresses.length > 0 && !addresses.some((address) => admits(firewall, need, address))
     ).map((peer) => ({ port: `${need.port}/${need.protocol} (${need.service})`, peer }))
   );
+}
+
+function closedToServer(firewall: Firewall | undefined, isControlPlane: boolean): number[] {
+  if (!firewall?.hasGrpcTunnel) return [];
+  return [APID_PORT, ...isControlPlane ? [firewall.apiServerPort] : []]
+    .filter((port) => !admits(firewall, { protocol: "tcp", port }, SERVER_TUNNEL_ADDRESS));
+}
+
+/** Reports the ports that the server would lose. Without the Talos API, it cannot send a revert. */
+export function findServerLockouts(
+  wanted: Firewall,
+  applied: Firewall | undefined,
+  isControlPlane: boolean,
+): Risk[] {
+  const known = closedToServer(applied, isControlPlane);
+  const ports = closedToServer(wanted, isControlPlane).filter((port) => !known.includes(port));
+  if (ports.length === 0) return [];
+  return [{
+    reason: RiskReason.FirewallBlocksServer(
+      `the firewall blocks ${ports.map((port) => `${port}/tcp`).join(", ")} for the server, ` +
+        "because Talos does not exempt the gRPC tunnel: the next connection would fail",
+    ),
+    advice: `allow these ports from ${SERVER_TUNNEL_ADDRESS}/128 in the NetworkRuleConfig`,
+    isCertain: true,
+    change: JSON.stringify([wanted.blocksByDefault, wanted.rules]),
+  }];
 }
 
 /** Reports the ports that the wanted firewall closes and the applied one does not. */
