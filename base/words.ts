@@ -28,3 +28,9 @@ export function distinctMessages(messages: readonly (string | false | undefined)
   const all = [...new Set(messages.flatMap((message) => message || []))];
   return all.filter((one) => !all.some((other) => other !== one && other.includes(one)));
 }
+
+/** The first few names for a message, and the number of the others. */
+export function listedNames(names: readonly string[], most = 3): string {
+  const shown = names.slice(0, most).join(", ");
+  return names.length > most ? `${shown} and ${names.length - most} more` : shown;
+}

@@ -55,7 +55,7 @@ import { clusterMachineStatusController } from "./cluster/cluster_machine_status
 import {
   clusterImportStatusController,
   type ImportPorts,
-} from "./cluster/import/cluster_import_status.ts";
+} from "./cluster/adoption/cluster_import_status.ts";
 import { clusterUuidController } from "./cluster/cluster_uuid.ts";
 import { clusterSecretsController, type ClusterSecretsPorts } from "./cluster/cluster_secrets.ts";
 import { controlPlaneStatusController } from "./cluster/control_plane_status.ts";
@@ -141,7 +141,7 @@ export interface Adapters
   readonly talos: TalosApi & PartialEdits;
   readonly visit: OpenDedicatedSession;
   readonly retention: Retention;
-  readonly mirror: TalosCachePort;
+  readonly talosCache: TalosCachePort;
   readonly sessions: SessionHealthPort;
   readonly balancers: BalancerPort;
   readonly kubernetes: KubernetesApi;

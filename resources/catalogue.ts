@@ -200,7 +200,7 @@ import { OfferedTalosVersion } from "./talos/talos_version.ts";
 import { UpgradeRollout } from "./talos/upgrade_rollout.ts";
 import { STAGED_UPGRADE_TYPES } from "./staged_upgrades/catalogue.ts";
 
-/** All declared types, grouped by area. Mirrored Talos types come last. */
+/** All declared types, grouped by area. Cached Talos types come last. */
 export const CATALOGUE: readonly ResourceType[] = [
   Cluster,
   ClusterBootstrapStatus,

@@ -156,7 +156,7 @@ export const LABEL_TALOS_VERSION = "omni.sidero.dev/talos-version";
 export const LABEL_INVALID_STATE = "omni.sidero.dev/invalid-state";
 /** The machine sends events to the server. @status */
 export const LABEL_REPORTING_EVENTS = "omni.sidero.dev/reporting-events";
-/** On a resource that is mirrored from a machine: the machine's UUID. @status */
+/** On a resource that is cached from a machine: the machine's UUID. @status */
 export const LABEL_CACHED_MACHINE = "batuta.altlinux.org/machine";
 
 // Annotations.

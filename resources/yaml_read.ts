@@ -26,7 +26,7 @@ import { findNearest } from "../base/nearest.ts";
 import { parseDuration } from "../lang/duration.ts";
 import type { MapNode, Position, ScalarNode, YamlNode, YamlText } from "../lang/yaml/node.ts";
 import { StepBudget } from "../lang/yaml/node.ts";
-import { resolveScalar } from "../lang/yaml/resolve.ts";
+import { isNull, resolveScalar } from "../lang/yaml/resolve.ts";
 import { showKeyOf } from "../lang/yaml/shown.ts";
 
 /** Normalizes a field name or a key to the key that the YAML output uses. */
@@ -58,10 +58,6 @@ function describe(node: YamlNode): string {
     default:
       return "a string";
   }
-}
-
-function isNull(node: YamlNode): boolean {
-  return node.kind === "scalar" && resolveScalar(node).type === "null";
 }
 
 function entriesOf(node: YamlNode, path: string, context: Context): MapNode["entries"] {

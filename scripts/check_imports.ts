@@ -167,7 +167,7 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
   ["soulstack/", { any: ["base/", "lang/", "proto/gen/", "rpc/"] }],
   ["server/", { any: ALL.filter((target) => !["cli/", "lab/", "soulstack/"].includes(target)) }],
   // An adoption calls the nodes itself, because the server cannot reach them yet.
-  ["cli/ctl/adopt/", { any: [...CLI_RULE.any, "talos/"] }],
+  ["cli/ctl/adoption/", { any: [...CLI_RULE.any, "talos/"] }],
   // A detach must prove that the nodes answer without the server.
   ["cli/ctl/export/", { any: [...CLI_RULE.any, "talos/"] }],
   // `serve` loads its threads only after it has validated the configuration.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Watches the Talos resources of a machine, so that the server can mirror them.
+ * Watches the Talos resources of a machine, so that the server can cache them.
  *
  * Talos needs one watch stream per resource type. A large fleet has hundreds of thousands of
  * streams, so each is one small object without its own promise, signal or queue.
@@ -229,7 +229,7 @@ function requestOf(kind: CachedKind): Uint8Array {
 
 /**
  * Whether an error means that this Talos version lacks the type or namespace. A refused watch is
- * cheaper than listing all resource definitions, which are larger than all mirrored resources.
+ * cheaper than listing all resource definitions, which are larger than all cached resources.
  */
 function isUnknownKind(error: CodedError | undefined): boolean {
   // deno-lint-ignore batuta/no-message-matching -- Talos writes this text

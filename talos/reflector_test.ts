@@ -8,7 +8,7 @@ import { EventType, WatchResponseSchema } from "../proto/gen/cosi/resource_pb.ts
 import type { CallEvents } from "../rpc/grpc/client_call.ts";
 import { type EventHandler, reflectMachine, type ReflectorEvent } from "./reflector.ts";
 
-/** Mirrors a fake machine whose watch events the test controls. */
+/** Caches a fake machine whose watch events the test controls. */
 async function follow(...types: string[]) {
   const watches: { events: CallEvents; state: string }[] = [];
   const subscribe = (_path: string, _request: Uint8Array, events: CallEvents) => {

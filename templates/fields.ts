@@ -5,7 +5,7 @@
 import { findNearest } from "../base/nearest.ts";
 import { parseDuration } from "../lang/duration.ts";
 import type { MapNode, YamlNode } from "../lang/yaml/node.ts";
-import { resolveScalar } from "../lang/yaml/resolve.ts";
+import { isNull, resolveScalar } from "../lang/yaml/resolve.ts";
 import { showKeyOf } from "../lang/yaml/shown.ts";
 import type { FaultList } from "./faults.ts";
 import { type InlineSource, writeInline } from "./inline.ts";
@@ -26,11 +26,6 @@ export interface Field<T> {
 
 /** The type of each field of a mapping. */
 export type FieldsOf<T> = { readonly [K in keyof T]-?: Field<NonNullable<T[K]>> };
-
-/** Whether a node is empty or `null`. */
-export function isNull(node: YamlNode): boolean {
-  return node.kind === "scalar" && resolveScalar(node).type === "null";
-}
 
 /** A field that is parsed from the text of a scalar. */
 export function scalar<T>(expected: string, parse: (text: string) => T | undefined): Field<T> {

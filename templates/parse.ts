@@ -6,6 +6,7 @@ import { codeOf, detailOf, formatError } from "../base/errors.ts";
 import { findNearest } from "../base/nearest.ts";
 import { StepBudget, type YamlNode } from "../lang/yaml/node.ts";
 import { parseYaml } from "../lang/yaml/parse.ts";
+import { isNull } from "../lang/yaml/resolve.ts";
 import { showText } from "../lang/yaml/shown.ts";
 import { faultError, FaultList } from "./faults.ts";
 import {
@@ -14,7 +15,6 @@ import {
   DURATION,
   type Field,
   type FieldsOf,
-  isNull,
   listOf,
   mappingOf,
   oneOf,

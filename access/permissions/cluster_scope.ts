@@ -72,7 +72,7 @@ function clusterOfParent(
   type: ResourceType,
   metadata: Metadata,
 ): string | undefined {
-  // The ID of a mirrored Talos resource is `<machine>/<ID on the machine>`.
+  // The ID of a cached Talos resource is `<machine>/<ID on the machine>`.
   const id = metadata.namespace === TALOS_CACHE_NAMESPACE ? metadata.id.split("/")[0] : metadata.id;
   const parent = state.peek(refOf(type, id ?? ""))?.metadata;
   if (parent === undefined || isFromBefore(state, metadata, parent)) return undefined;

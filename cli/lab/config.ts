@@ -7,6 +7,7 @@
  */
 
 import { join } from "node:path";
+import { freePort } from "../../base/child.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { DistributionId } from "../../lang/distribution.ts";
 
@@ -152,11 +153,11 @@ interface LabPorts {
 
 function freePorts(): LabPorts {
   return {
-    provision: freeTcpPort(),
+    provision: freePort(),
     tunnel: freeUdpPort(),
-    factory: freeTcpPort(),
-    proxy: freeTcpPort(),
-    workloads: freeTcpPort(),
+    factory: freePort(),
+    proxy: freePort(),
+    workloads: freePort(),
   };
 }
 
@@ -184,12 +185,6 @@ async function loadOrCreatePorts(directory: string): Promise<LabPorts> {
 
 function isPort(value: unknown): value is number {
   return Number.isSafeInteger(value);
-}
-
-function freeTcpPort(): number {
-  const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
-  listener.close();
-  return listener.addr.port;
 }
 
 function freeUdpPort(): number {

@@ -10,8 +10,9 @@
  */
 
 import { messageOf, type Reason, withContext } from "../../base/reason.ts";
+import { listedNames } from "../../base/words.ts";
 import type { Plan } from "../../cosi/plan.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { instantMs, type Resource } from "../../cosi/resource.ts";
 import { sameRecord } from "../../cosi/state/same_record.ts";
 import type { MachineSet } from "../../resources/cluster/machine_set.ts";
 import type { MachineSetAllocation } from "../../resources/cluster/machine_set_allocation.ts";
@@ -28,8 +29,6 @@ import {
 import { OperationReason } from "../../resources/reasons/operation.ts";
 import { RolloutReason } from "../../resources/reasons/rollout.ts";
 import { allocationOf, sizeOf } from "../../resources/cluster/set_allocation.ts";
-import { msOf } from "../cluster/instant.ts";
-import { listedNames } from "../cluster/listed.ts";
 import {
   countsAgainstLimit,
   type DepartureFacts,
@@ -106,7 +105,7 @@ export function planAllocation(
   if (isDone && allocationOf(set) === undefined) {
     return { kind: "destroy", reason: "users name the set's machines" };
   }
-  const quietMs = nowMs - msOf(current?.metadata.updated ?? current?.metadata.created);
+  const quietMs = nowMs - instantMs(current?.metadata.updated ?? current?.metadata.created);
   const { least, most } = REQUEUE_MS;
   const hasChanged = changes.length > 0 || spec.reason !== current?.spec.reason;
   return {

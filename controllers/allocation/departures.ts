@@ -12,15 +12,14 @@
  */
 
 import type { Reason } from "../../base/reason.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { listedNames } from "../../base/words.ts";
+import { instantMs, type Resource } from "../../cosi/resource.ts";
 import type { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../resources/cluster/machine_set_rules.ts";
 import type { Hold } from "../../resources/maintenance/hold.ts";
 import { EtcdReason } from "../../resources/reasons/etcd.ts";
 import { OperationReason } from "../../resources/reasons/operation.ts";
 import { sizeOf } from "../../resources/cluster/set_allocation.ts";
-import { msOf } from "../cluster/instant.ts";
-import { listedNames } from "../cluster/listed.ts";
 import { describeForceRemoval, OPERATOR_TIMEOUT_MS, withTimeoutNotice } from "../etcd/overdue.ts";
 import { parallelismOf } from "../rollout/parallelism.ts";
 import { inLeavingOrder, type SetMember } from "./members.ts";
@@ -86,7 +85,7 @@ export function planDepartures(
   const admitted: SetMember[] = [];
   let reason: Reason | undefined;
   for (const member of removed) {
-    const elapsedMs = facts.nowMs - msOf(member.node.metadata.updated);
+    const elapsedMs = facts.nowMs - instantMs(member.node.metadata.updated);
     const forEtcd = (why: Reason | undefined) =>
       why === undefined || elapsedMs < OPERATOR_TIMEOUT_MS
         ? why

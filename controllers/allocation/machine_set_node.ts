@@ -17,7 +17,7 @@ import {
   type ReaderOf,
   unread,
 } from "../../cosi/inputs.ts";
-import type { Metadata, Resource } from "../../cosi/resource.ts";
+import { instantMs, type Metadata, type Resource } from "../../cosi/resource.ts";
 import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery_status.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
@@ -38,7 +38,6 @@ import { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../resources/maintenance/hold.ts";
 import { allocationOf } from "../../resources/cluster/set_allocation.ts";
-import { msOf } from "../cluster/instant.ts";
 import { clusterLockOf } from "../rollout/slot_state.ts";
 import { OBSERVED_SOURCES } from "../talos/observed.ts";
 import {
@@ -175,7 +174,7 @@ async function lastWrittenMs(
   const isFromClass = ({ metadata }: SetMember["node"]): boolean =>
     LABEL_FROM_CLASS in metadata.labels;
   const latest = (times: readonly Metadata["created"][]): number =>
-    times.reduce((high, time) => Math.max(high, msOf(time)), -Infinity);
+    times.reduce((high, time) => Math.max(high, instantMs(time)), -Infinity);
   if (allocationOf(set) === undefined) {
     const nodes = members.filter(({ membership }) => membership === "staying").map((
       { node },

@@ -2,7 +2,7 @@
 
 /** Describes the machines of a machine set, and orders them for scale-down. @module */
 
-import type { Resource } from "../../cosi/resource.ts";
+import { instantMs, type Resource } from "../../cosi/resource.ts";
 import type { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import type { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import type { MachineSet } from "../../resources/cluster/machine_set.ts";
@@ -15,7 +15,6 @@ import {
   LABEL_CONNECTED,
 } from "../../resources/labels.ts";
 import { etcdFaultOf, isEtcdMember } from "../cluster/etcd_health.ts";
-import { msOf } from "../cluster/instant.ts";
 
 /** A MachineSetNode with the state of its machine. */
 export interface SetMember {
@@ -88,7 +87,8 @@ export function inLeavingOrder(
       true,
     ].indexOf(true);
   return members.toSorted((a, b) =>
-    rankOf(a) - rankOf(b) || msOf(b.node.metadata.created) - msOf(a.node.metadata.created) ||
+    rankOf(a) - rankOf(b) ||
+    instantMs(b.node.metadata.created) - instantMs(a.node.metadata.created) ||
     (a.id < b.id ? 1 : -1)
   );
 }

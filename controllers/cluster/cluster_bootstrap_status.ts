@@ -30,7 +30,7 @@ import {
 import { type Plan, wait } from "../../cosi/plan.ts";
 import type { Clock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { instantMs, type Resource } from "../../cosi/resource.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -61,7 +61,6 @@ import {
   restartKubelets,
 } from "../backup/survey.ts";
 import { OPERATOR_TIMEOUT_MS } from "../etcd/overdue.ts";
-import { msOf } from "./instant.ts";
 
 const INPUTS = {
   controlPlanes: many(ClusterMachineStatus, LABEL_CLUSTER, { [LABEL_CONTROL_PLANE_ROLE]: "" }),
@@ -258,7 +257,7 @@ export function planClusterBootstrapStatus(
   }
   const target = ready.find(({ machineId }) => machineId === chosen);
   if (target === undefined) {
-    const elapsedMs = nowMs - msOf(current?.metadata.updated ?? current?.metadata.created);
+    const elapsedMs = nowMs - instantMs(current?.metadata.updated ?? current?.metadata.created);
     const reason = elapsedMs < OPERATOR_TIMEOUT_MS
       ? ClusterReason.BootstrapMachineNotReady(chosen)
       : ClusterReason.BootstrapTimedOut(chosen, OPERATOR_TIMEOUT_MS / 60_000);

@@ -14,10 +14,12 @@ import { formatIp } from "../../lang/ip.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
 import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
-import { TalosEtcdMember } from "../../resources/talos_cache/etcd_member.ts";
-import { TalosIdentity } from "../../resources/talos_cache/identity.ts";
-import { TalosNodeAddress } from "../../resources/talos_cache/node_address.ts";
-import { TalosNodename } from "../../resources/talos_cache/nodename.ts";
+import {
+  TalosEtcdMember,
+  TalosIdentity,
+  TalosNodename,
+} from "../../resources/talos_cache/cluster.ts";
+import { TalosNodeAddress } from "../../resources/talos_cache/network.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { localId } from "../machine/inventory.ts";
 

@@ -45,8 +45,7 @@ import {
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
-import { TalosMachineStatus } from "../../resources/talos_cache/machine_status.ts";
-import { TalosService } from "../../resources/talos_cache/service.ts";
+import { TalosMachineStatus, TalosService } from "../../resources/talos_cache/runtime.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import { localId } from "../machine/inventory.ts";
 import { LIVE_STATUS } from "../talos/live_status.ts";

@@ -13,7 +13,7 @@ import type { Resource } from "../../cosi/resource.ts";
 import type { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine_identity.ts";
 import type { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import { ANNOTATION_ETCD_HEALTH } from "../../resources/labels.ts";
-import type { TalosService } from "../../resources/talos_cache/service.ts";
+import type { TalosService } from "../../resources/talos_cache/runtime.ts";
 import type { LiveStatus } from "../talos/live_status.ts";
 
 /** The values of the etcd health annotation. They are stored and published, so they cannot change. */

@@ -18,7 +18,7 @@ import type { ClusterMachineStatus } from "../../resources/cluster/cluster_machi
 import { ANNOTATION_VOLUME_FAILURE } from "../../resources/labels.ts";
 import type { Machine } from "../../resources/machine/machine.ts";
 import type { MachineStatusSnapshot } from "../../resources/machine/machine_status_snapshot.ts";
-import type { TalosMachineStatus } from "../../resources/talos_cache/machine_status.ts";
+import type { TalosMachineStatus } from "../../resources/talos_cache/runtime.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { MachineReason } from "../../resources/reasons/machine.ts";
 import type { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
@@ -30,7 +30,7 @@ export interface HealthFacts {
   readonly machine: Resource<typeof Machine> | undefined;
   /** The status from the machine's last event. */
   readonly snapshot: Resource<typeof MachineStatusSnapshot> | undefined;
-  /** The last mirrored status, which may be from an earlier session. */
+  /** The last cached status, which may be from an earlier session. */
   readonly copy: Resource<typeof TalosMachineStatus> | undefined;
   /** The live status; absent while the Talos API is unreachable. */
   readonly live: LiveStatus | undefined;
@@ -118,7 +118,7 @@ interface ReportedStatus {
     | undefined;
 }
 
-/** The newer of the last event and the last mirrored status. Either can miss an update. */
+/** The newer of the last event and the last cached status. Either can miss an update. */
 function lastReport({ snapshot, copy }: HealthFacts): ReportedStatus {
   const event = snapshot?.spec.machineStatus;
   if (event === undefined || isLater(copy?.metadata, snapshot?.metadata)) {

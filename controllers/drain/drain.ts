@@ -13,11 +13,11 @@
 
 import { codeOf } from "../../base/errors.ts";
 import type { Reason } from "../../base/reason.ts";
+import { listedNames } from "../../base/words.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import type { KubernetesPod } from "../../kubernetes/objects.ts";
 import type { KubernetesTarget } from "../../kubernetes/target.ts";
 import { RemovalReason } from "../../resources/reasons/removal.ts";
-import { listedNames } from "../cluster/listed.ts";
 
 /** A node of a cluster. */
 export interface NodeReference {

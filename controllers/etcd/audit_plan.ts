@@ -13,7 +13,7 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Write } from "../../cosi/plan.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { instantMs, type Resource } from "../../cosi/resource.ts";
 import {
   type EtcdRosterMember,
   EtcdRosterMemberSchema,
@@ -21,7 +21,6 @@ import {
 import type { EtcdRoster } from "../../resources/cluster/etcd_roster.ts";
 import { EtcdReason } from "../../resources/reasons/etcd.ts";
 import type { EtcdMember } from "../../talos/api.ts";
-import { msOf } from "../cluster/instant.ts";
 import { isMemberAt, memberHex, type Survey, whyIndispensable } from "./survey.ts";
 
 /** A control plane of the cluster, including one that is being removed. */
@@ -87,7 +86,7 @@ export function planAudit(facts: AuditFacts): Write<typeof EtcdRoster, EtcdMembe
   const entries = new Map(survey.members.map((member) => [member, entryOf(member, survey, facts)]));
   const [due] =
     [...entries].find(([, { machine, straySince }]) =>
-      straySince !== undefined && nowMs - msOf(straySince) >= proofMsOf(machine)
+      straySince !== undefined && nowMs - instantMs(straySince) >= proofMsOf(machine)
     ) ?? [];
   if (due !== undefined) entries.delete(due);
   const members = [...entries.values()];
@@ -143,7 +142,7 @@ function entryOf(
     lock;
   if (blocker !== undefined) return { ...entry, reason: `it is not removed, because ${blocker}` };
   const straySince = before?.straySince ?? timestampFromMs(nowMs);
-  const isJoining = isLearner && nowMs - msOf(straySince) < JOINING_MS &&
+  const isJoining = isLearner && nowMs - instantMs(straySince) < JOINING_MS &&
     machines.some(({ isConnected, memberId }) => isConnected && memberId === 0n);
   if (isJoining) return { ...entry, straySince };
   return {
@@ -161,7 +160,7 @@ function whyNotProven(
 ): string | undefined {
   if (machine !== "") {
     const isThere = machines.some(({ id, sinceMs }) =>
-      id === machine && sinceMs === msOf(machineSince)
+      id === machine && sinceMs === instantMs(machineSince)
     );
     return isThere ? `it belonged to ${machine}, which is still in the cluster` : undefined;
   }

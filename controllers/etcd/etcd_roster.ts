@@ -20,7 +20,7 @@ import {
   unread,
 } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { instantMs, type Resource } from "../../cosi/resource.ts";
 import { formatIp } from "../../lang/ip.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
@@ -34,10 +34,9 @@ import { LABEL_CACHED_MACHINE, LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../re
 import { Machine } from "../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../resources/maintenance/hold.ts";
-import { TalosNodeAddress } from "../../resources/talos_cache/node_address.ts";
+import { TalosNodeAddress } from "../../resources/talos_cache/network.ts";
 import type { EtcdMember, TalosApi } from "../../talos/api.ts";
 import type { TalosTarget } from "../../talos/target.ts";
-import { msOf } from "../cluster/instant.ts";
 import { clusterLockOf } from "../rollout/slot_state.ts";
 import { findTarget, OTHER_TARGETS } from "../talos/target.ts";
 import { type AuditedMachine, type AuditFacts, planAudit } from "./audit_plan.ts";
@@ -135,7 +134,7 @@ async function gatherAudit(
         const addresses = [...nodeIps, ...await addressesOf(id, reader)];
         return {
           id,
-          sinceMs: msOf(created),
+          sinceMs: instantMs(created),
           isConnected: targets.some(({ machineId }) => machineId === id),
           memberId: etcdMemberId,
           nodename,
@@ -147,7 +146,7 @@ async function gatherAudit(
 }
 
 /**
- * The mirrored addresses, which are known even for a machine that has no ClusterMachineIdentity.
+ * The cached addresses, which are known even for a machine that has no ClusterMachineIdentity.
  */
 async function addressesOf(id: string, reader: ReaderOf<typeof INPUTS>): Promise<string[]> {
   const copies = await reader.list(TalosNodeAddress, { labels: { [LABEL_CACHED_MACHINE]: id } });

@@ -20,7 +20,7 @@ import {
 } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { TalosNodeAddress } from "../../resources/talos_cache/node_address.ts";
+import { TalosNodeAddress } from "../../resources/talos_cache/network.ts";
 import { etcdAuditResultController } from "./etcd_audit_result.ts";
 import { etcdRosterController } from "./etcd_roster.ts";
 import { fakeEtcd, fakeMember } from "./testing.ts";

@@ -10,7 +10,7 @@ import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enu
 import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { TalosMachineStatus } from "../../resources/talos_cache/machine_status.ts";
+import { TalosMachineStatus } from "../../resources/talos_cache/runtime.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 
 /** A healthy kubelet, and on a control plane a ready API server. */

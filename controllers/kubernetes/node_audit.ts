@@ -9,6 +9,7 @@
  */
 
 import type { Clock } from "../../base/clock.ts";
+import { listedNames } from "../../base/words.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { type FactsOf, one, outside, quiet } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
@@ -25,7 +26,6 @@ import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintena
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { KubernetesReason } from "../../resources/reasons/kubernetes.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
-import { listedNames } from "../cluster/listed.ts";
 import { MACHINES_LEFT } from "../cluster/release.ts";
 import { findWriteBlocker } from "./write_blocker.ts";
 

@@ -20,8 +20,8 @@ import {
 import { Link } from "../../resources/link/link.ts";
 import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { TalosLinkStatus } from "../../resources/talos_cache/link_status.ts";
-import { TalosVersion } from "../../resources/talos_cache/version.ts";
+import { TalosLinkStatus } from "../../resources/talos_cache/network.ts";
+import { TalosVersion } from "../../resources/talos_cache/runtime.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { MachineReason } from "../../resources/reasons/machine.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
@@ -31,7 +31,7 @@ import { fingerprintOf, physicalMacAddresses } from "./hardware.ts";
 const INPUTS = {
   link: one(Link),
   current: one(NodeUniqueToken),
-  /** Shows whether the mirrored resources are complete and from the current boot. */
+  /** Shows whether the cached resources are complete and from the current boot. */
   session: one(TalosSessionStatus),
   version: first(many(TalosVersion, LABEL_CACHED_MACHINE)),
   links: many(TalosLinkStatus, LABEL_CACHED_MACHINE),

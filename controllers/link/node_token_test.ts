@@ -12,7 +12,7 @@ import { Link } from "../../resources/link/link.ts";
 import { NodeUniqueToken } from "../../resources/link/node_unique_token.ts";
 import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { TalosVersion } from "../../resources/talos_cache/version.ts";
+import { TalosVersion } from "../../resources/talos_cache/runtime.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import { nodeTokenController, planNodeToken } from "./node_token.ts";
 import { nodeTokenStatusController, planNodeTokenStatus } from "./node_token_status.ts";

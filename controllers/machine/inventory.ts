@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Builds a machine's inventory (hardware, network, platform, image) from its mirrored Talos
+ * Builds a machine's inventory (hardware, network, platform, image) from its cached Talos
  * resources.
  *
  * @module
@@ -19,23 +19,29 @@ import {
   NethelpersOperationalState,
 } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
-import { TalosAddressStatus } from "../../resources/talos_cache/address_status.ts";
-import { TalosDiagnostic } from "../../resources/talos_cache/diagnostic.ts";
-import { TalosDisk } from "../../resources/talos_cache/disk.ts";
-import { TalosExtensionStatus } from "../../resources/talos_cache/extension_status.ts";
-import { TalosHostnameStatus } from "../../resources/talos_cache/hostname_status.ts";
-import { TalosKernelCmdline } from "../../resources/talos_cache/kernel_cmdline.ts";
-import { TalosLinkStatus } from "../../resources/talos_cache/link_status.ts";
-import { TalosMemoryModule } from "../../resources/talos_cache/memory_module.ts";
-import { TalosNodeAddress } from "../../resources/talos_cache/node_address.ts";
-import { TalosPlatformMetadata } from "../../resources/talos_cache/platform_metadata.ts";
-import { TalosProcessor } from "../../resources/talos_cache/processor.ts";
-import { TalosRouteStatus } from "../../resources/talos_cache/route_status.ts";
-import { TalosSecurityState } from "../../resources/talos_cache/security_state.ts";
-import { TalosSystemDisk } from "../../resources/talos_cache/system_disk.ts";
-import { TalosVersion } from "../../resources/talos_cache/version.ts";
+import {
+  TalosAddressStatus,
+  TalosHostnameStatus,
+  TalosLinkStatus,
+  TalosNodeAddress,
+  TalosRouteStatus,
+} from "../../resources/talos_cache/network.ts";
+import {
+  TalosDiagnostic,
+  TalosExtensionStatus,
+  TalosKernelCmdline,
+  TalosPlatformMetadata,
+  TalosSecurityState,
+  TalosVersion,
+} from "../../resources/talos_cache/runtime.ts";
+import {
+  TalosDisk,
+  TalosMemoryModule,
+  TalosProcessor,
+  TalosSystemDisk,
+} from "../../resources/talos_cache/hardware.ts";
 
-/** The mirrored Talos resources of one machine. */
+/** The cached Talos resources of one machine. */
 export const COPY_INPUTS = {
   addresses: many(TalosAddressStatus, LABEL_CACHED_MACHINE),
   diagnostics: many(TalosDiagnostic, LABEL_CACHED_MACHINE),
@@ -54,7 +60,7 @@ export const COPY_INPUTS = {
   versions: many(TalosVersion, LABEL_CACHED_MACHINE),
 };
 
-/** The mirrored resources from which an inventory is built. */
+/** The cached resources from which an inventory is built. */
 export type MachineCopies = FactsOf<typeof COPY_INPUTS>;
 
 /** Plain fields only, because a protobuf message cannot be spread into a larger object. */
@@ -81,7 +87,7 @@ export function inventoryOf(copies: MachineCopies) {
   } satisfies StatusInit;
 }
 
-/** The ID that a mirrored resource has on its machine. */
+/** The ID that a cached resource has on its machine. */
 export function localId(copyId: string): string {
   return copyId.slice(copyId.indexOf("/") + 1);
 }

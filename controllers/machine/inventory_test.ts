@@ -4,16 +4,22 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { fakeResource } from "../../cosi/testing.ts";
 import { formatIp } from "../../lang/ip.ts";
 import { NethelpersLinkType } from "../../proto/gen/talos/resource/enums_pb.ts";
-import { TalosAddressStatus } from "../../resources/talos_cache/address_status.ts";
-import { TalosDisk } from "../../resources/talos_cache/disk.ts";
-import { TalosExtensionStatus } from "../../resources/talos_cache/extension_status.ts";
-import { TalosKernelCmdline } from "../../resources/talos_cache/kernel_cmdline.ts";
-import { TalosLinkStatus } from "../../resources/talos_cache/link_status.ts";
-import { TalosNodeAddress } from "../../resources/talos_cache/node_address.ts";
-import { TalosProcessor } from "../../resources/talos_cache/processor.ts";
-import { TalosRouteStatus } from "../../resources/talos_cache/route_status.ts";
-import { TalosSystemDisk } from "../../resources/talos_cache/system_disk.ts";
-import { TalosVersion } from "../../resources/talos_cache/version.ts";
+import {
+  TalosAddressStatus,
+  TalosLinkStatus,
+  TalosNodeAddress,
+  TalosRouteStatus,
+} from "../../resources/talos_cache/network.ts";
+import {
+  TalosDisk,
+  TalosProcessor,
+  TalosSystemDisk,
+} from "../../resources/talos_cache/hardware.ts";
+import {
+  TalosExtensionStatus,
+  TalosKernelCmdline,
+  TalosVersion,
+} from "../../resources/talos_cache/runtime.ts";
 import { formatMac, inventoryOf, type MachineCopies } from "./inventory.ts";
 
 const NOTHING: MachineCopies = {

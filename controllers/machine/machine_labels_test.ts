@@ -10,12 +10,13 @@ import {
   LABEL_READY_TO_USE,
 } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { TalosDisk } from "../../resources/talos_cache/disk.ts";
-import { TalosLinkStatus } from "../../resources/talos_cache/link_status.ts";
-import { TalosPlatformMetadata } from "../../resources/talos_cache/platform_metadata.ts";
-import { TalosProcessor } from "../../resources/talos_cache/processor.ts";
-import { TalosSystemDisk } from "../../resources/talos_cache/system_disk.ts";
-import { TalosVersion } from "../../resources/talos_cache/version.ts";
+import {
+  TalosDisk,
+  TalosProcessor,
+  TalosSystemDisk,
+} from "../../resources/talos_cache/hardware.ts";
+import { TalosLinkStatus } from "../../resources/talos_cache/network.ts";
+import { TalosPlatformMetadata, TalosVersion } from "../../resources/talos_cache/runtime.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import { NethelpersLinkType } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { inventoryOf } from "./inventory.ts";

@@ -7,10 +7,12 @@ import { LABEL_CACHED_MACHINE, LABEL_INVALID_STATE } from "../../resources/label
 import { JoinRefusal } from "../../resources/link/join_refusal.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
-import { TalosExtensionStatus } from "../../resources/talos_cache/extension_status.ts";
-import { TalosPlatformMetadata } from "../../resources/talos_cache/platform_metadata.ts";
+import {
+  TalosExtensionStatus,
+  TalosPlatformMetadata,
+  TalosVersion,
+} from "../../resources/talos_cache/runtime.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
-import { TalosVersion } from "../../resources/talos_cache/version.ts";
 import { machineStatusController } from "./machine_status.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * A controller input: the MachineStatus with the latest mirrored version, schematic and disks.
+ * A controller input: the MachineStatus with the latest cached version, schematic and disks.
  *
  * The stored MachineStatus can lag by seconds. Combined with a current session it would mix two
  * boots, and an installed machine could seem to need an installation.

@@ -14,6 +14,7 @@ import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Reason } from "../../base/reason.ts";
 import type { Write } from "../../cosi/plan.ts";
+import { instantMs } from "../../cosi/resource.ts";
 import { printDuration } from "../../lang/duration.ts";
 import {
   type ClusterMaintenanceSpec,
@@ -28,7 +29,6 @@ import { findRepairHold } from "../../resources/maintenance/hold.ts";
 import { findMs } from "../../resources/maintenance/timings.ts";
 import { OperationReason } from "../../resources/reasons/operation.ts";
 import type { TalosTarget } from "../../talos/target.ts";
-import { msOf } from "../cluster/instant.ts";
 import type { RepairFacts, RepairMember } from "./repair_facts.ts";
 import { findBlockingOperation, findOutage } from "./repair_limits.ts";
 import { HEALTH_POLL_MS } from "../health/gate.ts";
@@ -239,7 +239,7 @@ function decide(
   if (replacement === "begun" && step === "replacing") {
     return { waiting: "another machine is taking its place" };
   }
-  const elapsedMs = facts.nowMs - Math.max(msOf(open.since), facts.startedMs);
+  const elapsedMs = facts.nowMs - Math.max(instantMs(open.since), facts.startedMs);
   const isRebootRequested = step === "rebooting" || step === "rebooted";
   const withdrawal = step === "replacing" ? { action: { kind: "keep", node } as const } : {};
   const notReadyReason = member.notReadyReason ??

@@ -11,10 +11,10 @@ import type { Clock } from "../../base/clock.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { derived, type FactsOf, many, one, quiet } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
+import { instantMs } from "../../cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterRiskStatus, RiskAcknowledgement } from "../../resources/risk/risk.ts";
-import { msOf } from "../cluster/instant.ts";
 import type { TeardownPort } from "../cluster/teardown_port.ts";
 import { type PendingPorts, pendingRisks } from "./pending.ts";
 import { assessRisks, CLUSTER_ACCEPTANCE, type LocatedRisk } from "./risk.ts";
@@ -58,7 +58,7 @@ export function planClusterRiskStatus(
     .filter(({ metadata }) => !risks.some(({ id }) => id === metadata.id))
     .map(({ metadata: { id, created } }) => {
       const isUsed = current?.spec.risks.some((risk) => risk.id === id);
-      return { id, leftMs: isUsed ? 0 : msOf(created) + UNUSED_MS - nowMs };
+      return { id, leftMs: isUsed ? 0 : instantMs(created) + UNUSED_MS - nowMs };
     });
   const ended = idle.filter(({ leftMs }) => leftMs <= 0).map(({ id }) => id);
   const waitsMs = idle.map(({ leftMs }) => leftMs).filter((leftMs) => leftMs > 0);

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, notStrictEqual, strictEqual } from "node:assert/strict";
+import { instantMs } from "../../cosi/resource.ts";
 import { fakeResource } from "../../cosi/testing.ts";
 import { RiskVerdict } from "../../proto/gen/batuta/risk_pb.ts";
 import { RiskReason } from "../../resources/reasons/risk.ts";
 import { ClusterRiskStatus, RiskAcknowledgement } from "../../resources/risk/risk.ts";
-import { msOf } from "../cluster/instant.ts";
 import { planClusterRiskStatus } from "./cluster_risk_status.ts";
 import { assessRisks, findRiskHold } from "./risk.ts";
 
@@ -45,7 +45,7 @@ Deno.test("an acknowledgement is deleted after its change, or after an hour with
       acceptance: { ...STRICT, acknowledged: [ID] },
       acknowledgements: [acknowledgement],
       current: fakeResource(ClusterRiskStatus, "prod", { risks: wasPending ? [{ id: ID }] : [] }),
-      nowMs: msOf(acknowledgement.metadata.created) + ageMs,
+      nowMs: instantMs(acknowledgement.metadata.created) + ageMs,
     });
     return "action" in plan ? plan.action : [];
   };

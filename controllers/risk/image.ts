@@ -3,7 +3,7 @@
 /** Compares the image that a machine would get with the image that it runs. @module */
 
 import { RiskReason } from "../../resources/reasons/risk.ts";
-import { isStockInstaller } from "../../talos/config/adopt/findings.ts";
+import { isStockInstaller } from "../../talos/config/adoption/findings.ts";
 import { argumentName, joinUrlOf } from "../config/image/kernel_arguments.ts";
 import { findExtensions } from "../config/image/renamed_extensions.ts";
 import type { RunningImage } from "../config/image/running_image.ts";

@@ -4,7 +4,7 @@
 
 import { zstdDecompressSync } from "node:zlib";
 import { RiskReason } from "../../resources/reasons/risk.ts";
-import { isJoinDocument } from "../../talos/config/adopt/join_documents.ts";
+import { isJoinDocument } from "../../talos/config/adoption/join_documents.ts";
 import { documentsOf } from "../config/apply/config_text.ts";
 import {
   argumentName,

@@ -4,6 +4,7 @@
 
 import { createHash } from "node:crypto";
 import { codeOf } from "../../base/errors.ts";
+import { listedNames } from "../../base/words.ts";
 import { derived, many } from "../../cosi/inputs.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import {
@@ -74,8 +75,7 @@ export function keysWantedBy(groups: readonly ManifestGroup[], textOf: TextOf): 
 
 /** Names objects for a message. */
 export function listObjects(objects: readonly ObjectName[]): string {
-  const more = objects.length > MAX_NAMED ? ` and ${objects.length - MAX_NAMED} more` : "";
-  return objects.slice(0, MAX_NAMED).map(formatObjectName).join(", ") + more;
+  return listedNames(objects.map(formatObjectName), MAX_NAMED);
 }
 
 /**

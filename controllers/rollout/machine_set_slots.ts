@@ -14,7 +14,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { type FactsOf, many, one, parent, quiet, type ReaderOf } from "../../cosi/inputs.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { instantMs, type Resource } from "../../cosi/resource.ts";
 import { GateState, SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
@@ -40,7 +40,6 @@ import { lockedIn, MEMBER_INPUTS, withHealth } from "./slot_health.ts";
 import { type EtcdCheck, planSlots } from "./slot_plan.ts";
 import { withYieldedRepair } from "./repair_slot.ts";
 import type { SlotFacts, SlotMember } from "./slot_queue.ts";
-import { msOf } from "../cluster/instant.ts";
 import { markUnavailable, withEtcdMutex } from "../etcd/mutex.ts";
 import type { SlotFields } from "./slot_state.ts";
 
@@ -126,7 +125,7 @@ async function gatherSlotFacts(
     limit: limitOf(set, etcd !== undefined),
     upgradeLimit: upgradeLimitOf(set),
     etcd,
-    changedMs: stored && msOf(stored.metadata.updated ?? stored.metadata.created),
+    changedMs: stored && instantMs(stored.metadata.updated ?? stored.metadata.created),
     hold: findHold(inputs.maintenance?.spec, clock.nowMs()),
     nowMs: clock.nowMs(),
   };

@@ -24,7 +24,6 @@ import {
 } from "../../resources/kubernetes/kubernetes_rollout.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { isPending, MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
-import { msOf } from "../cluster/instant.ts";
 import { describeLastChange } from "../config/apply/last_change.ts";
 import { type Finding, regressions } from "../health/checks.ts";
 import type { HealthGate, HealthReader } from "../health/gate.ts";
@@ -114,7 +113,7 @@ async function findRegressions(
     return report(slot, findings).map((regression) => ({ ...regression, isRecent: !isSettled }));
   });
   const holders = facts.current.slots.filter(({ since, purpose }) =>
-    purpose !== "repair" && facts.nowMs - msOf(since) >= EXPLAIN_AFTER_MS
+    purpose !== "repair" && facts.nowMs - instantMs(since) >= EXPLAIN_AFTER_MS
   ).slice(0, RECENT).map(async (slot) => {
     const findings = await gate.inspect(slot.machine, reader, signal);
     return report(slot, regressions(findings, toleratedOf(slot)));
@@ -188,7 +187,7 @@ async function hasUnfinishedUpgrade(
   const labels = { [LABEL_CLUSTER]: cluster.metadata.id };
   return (await reader.list(MachineUpgrade, { labels })).some(({ spec }) =>
     isPending(spec, cluster.spec.talosVersion) &&
-    (spec.standing !== UpgradeState.AWAY || nowMs - msOf(spec.since) < UNREACHABLE_MS)
+    (spec.standing !== UpgradeState.AWAY || nowMs - instantMs(spec.since) < UNREACHABLE_MS)
   );
 }
 

@@ -45,6 +45,7 @@ import {
 } from "../../resources/talos/talos_upgrade_status.ts";
 import type { Versions } from "../../resources/talos/upgrade_path.ts";
 import { UpgradeRollout } from "../../resources/talos/upgrade_rollout.ts";
+import { listedNames } from "../../base/words.ts";
 
 /** The types that {@linkcode observeCluster} reads. */
 export const OBSERVED_TYPES = [

@@ -28,6 +28,7 @@ import {
   watchUpgraded,
 } from "./cluster_progress.ts";
 import { findBlocker, replan } from "./plan.ts";
+import { listedNames } from "../../base/words.ts";
 
 const { StagedUpgradeInProgress, StagedUpgradeWaitsForCluster } = StagedUpgradeReason;
 

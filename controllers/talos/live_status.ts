@@ -3,7 +3,7 @@
 /**
  * An input that gives a machine's current Talos status.
  *
- * Events can be lost and mirrored resources can be stale. So the status counts only while the
+ * Events can be lost and cached resources can be stale. So the status counts only while the
  * server has a connected session with the machine's current boot.
  *
  * @module
@@ -12,7 +12,7 @@
 import { derived, first, many, one } from "../../cosi/inputs.ts";
 import type { SpecOf } from "../../cosi/resource.ts";
 import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
-import { TalosMachineStatus } from "../../resources/talos_cache/machine_status.ts";
+import { TalosMachineStatus } from "../../resources/talos_cache/runtime.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import { BOOT } from "./target.ts";
 

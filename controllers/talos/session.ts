@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Keeps one Talos API session with every connected machine, to mirror the machine's resources.
+ * Keeps one Talos API session with every connected machine, to cache the machine's resources.
  *
  * @module
  */
@@ -20,13 +20,13 @@ import { TalosSession } from "../../resources/talos/talos_session.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import { TARGET_INPUTS, targetOf } from "./target.ts";
 
-/** Watches machines and mirrors their resources. */
+/** Watches machines and caches their resources. */
 export interface TalosCachePort {
   /** Starts a session. A different boot, address or cluster replaces the existing session. */
   follow(target: TalosTarget): void;
-  /** Ends the session and keeps the mirrored resources. */
+  /** Ends the session and keeps the cached resources. */
   pause(machineId: string): void;
-  /** Ends the session and deletes the mirrored resources. */
+  /** Ends the session and deletes the cached resources. */
   forget(machineId: string): Promise<void>;
 }
 
@@ -47,9 +47,9 @@ const INPUTS = {
 /** The inputs of the decision, besides the Machine. */
 export type SessionFacts = FactsOf<typeof INPUTS>;
 
-/** Creates the controller. Mirrored resources are deleted before their Machine can be destroyed. */
+/** Creates the controller. Cached resources are deleted before their Machine can be destroyed. */
 export function talosSessionController(
-  { mirror }: { readonly mirror: TalosCachePort },
+  { talosCache }: { readonly talosCache: TalosCachePort },
 ): Controller {
   return defineController({
     name: "talos.SessionController",
@@ -59,11 +59,11 @@ export function talosSessionController(
     output: TalosSession,
     plan: planTalosSession,
     act: (machine, action) => {
-      if (action.kind === "follow") mirror.follow(action.target);
-      else mirror.pause(machine.metadata.id);
+      if (action.kind === "follow") talosCache.follow(action.target);
+      else talosCache.pause(machine.metadata.id);
       return Promise.resolve();
     },
-    finalize: (machine) => mirror.forget(machine.metadata.id),
+    finalize: (machine) => talosCache.forget(machine.metadata.id),
   });
 }
 

@@ -6,6 +6,7 @@
  * @module
  */
 
+import { listedNames } from "../../base/words.ts";
 import type { Found } from "../../cosi/inputs.ts";
 import { talosMinor } from "../../lang/version.ts";
 import type { ClusterConfigVersion } from "../../resources/cluster/cluster_config_version.ts";
@@ -13,7 +14,6 @@ import type { MachineStatus } from "../../resources/machine/machine_status.ts";
 import { whyNoTalosStep } from "../../resources/talos/compatibility.ts";
 import { validateConfig } from "../../talos/config/validate/validate.ts";
 import { MAIN_KIND } from "../../talos/config/schema/schema.ts";
-import { listedNames } from "../cluster/listed.ts";
 import { documentsOf } from "../config/apply/config_text.ts";
 import { treeOf } from "../config/image/schematic_text.ts";
 import { systemDiskOf } from "../config/install/installation_plan.ts";

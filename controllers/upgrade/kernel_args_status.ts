@@ -10,7 +10,7 @@ import type { Resource } from "../../cosi/resource.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ANNOTATION_SCHEMATIC_ERROR, LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
-import { TalosKernelCmdline } from "../../resources/talos_cache/kernel_cmdline.ts";
+import { TalosKernelCmdline } from "../../resources/talos_cache/runtime.ts";
 import { UpgradeReason } from "../../resources/reasons/upgrade.ts";
 import { KernelArgs } from "../../resources/talos/kernel_args.ts";
 import { KernelArgsStatus } from "../../resources/talos/kernel_args_status.ts";

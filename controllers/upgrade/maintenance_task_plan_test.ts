@@ -9,7 +9,7 @@ import {
   MaintenanceTask,
   MaintenanceTaskStatus,
 } from "../../resources/machine/maintenance_task.ts";
-import { TalosMachineStatus } from "../../resources/talos_cache/machine_status.ts";
+import { TalosMachineStatus } from "../../resources/talos_cache/runtime.ts";
 import { planMaintenanceTask, type Progress, type TaskFacts } from "./maintenance_task_plan.ts";
 
 const TASK = {

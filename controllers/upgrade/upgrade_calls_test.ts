@@ -11,7 +11,7 @@ import {
   MachineUpgradeSpecSchema,
 } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
-import { TalosMachineStatus } from "../../resources/talos_cache/machine_status.ts";
+import { TalosMachineStatus } from "../../resources/talos_cache/runtime.ts";
 import { type CallFacts, runUpgradeCall, type UpgradePorts } from "./upgrade_calls.ts";
 import type { Changes, UpgradeCall } from "./upgrade_facts.ts";
 

@@ -14,7 +14,7 @@ import {
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
-import { TalosMachineStatus } from "../../resources/talos_cache/machine_status.ts";
+import { TalosMachineStatus } from "../../resources/talos_cache/runtime.ts";
 import { EtcdReason } from "../../resources/reasons/etcd.ts";
 import { RiskReason } from "../../resources/reasons/risk.ts";
 import { RolloutReason } from "../../resources/reasons/rollout.ts";

@@ -13,7 +13,7 @@ import type { Clock } from "../../base/clock.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { type FactsOf, many, one, outside } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { instantMs, type Resource } from "../../cosi/resource.ts";
 import {
   ConfigVerificationSpec_Phase as Phase,
   Probe_Result as Result,
@@ -21,7 +21,6 @@ import {
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterCanaries, ConfigVerification } from "../../resources/config/config_verification.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
-import { msOf } from "../cluster/instant.ts";
 import { keyOf, openChanges, targetOf } from "./deferred.ts";
 import { Rank } from "./verification_plan.ts";
 
@@ -63,7 +62,7 @@ export function planCanaries(
   ]).intersection(wanted);
   const isEarly = ({ metadata: { id, labels, created } }: Verification): boolean =>
     LABEL_CONTROL_PLANE_ROLE in labels && !granted.has(id) &&
-    Math.abs(nowMs - msOf(created)) < WORKER_LEAD_MS;
+    Math.abs(nowMs - instantMs(created)) < WORKER_LEAD_MS;
   const scoreOf = ({ metadata: { id }, spec: { canaryRank } }: Verification): number =>
     granted.has(id) ? 2 * canaryRank + 1 : 2 * Math.min(canaryRank, Rank.BestWithoutSlot);
   const candidates = open.filter((each) => each.spec.canaryRank > 0 && !isEarly(each))

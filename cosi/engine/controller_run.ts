@@ -113,10 +113,6 @@ export class ControllerRun {
     return this.#controller.name;
   }
 
-  get queueDepth(): number {
-    return this.#queue.depth;
-  }
-
   /** Whether no item is queued or being reconciled. */
   get isIdle(): boolean {
     return this.#queue.isIdle && this.#mappings.isIdle;

@@ -85,10 +85,6 @@ export class ReconcilerRun {
     }));
   }
 
-  get queueDepth(): number {
-    return this.#queue.depth;
-  }
-
   get isIdle(): boolean {
     return this.#queue.isIdle;
   }

@@ -80,8 +80,6 @@ export interface Runtime extends AsyncDisposable {
   readonly isIdle: boolean;
   /** The progress of an item of the controller that writes `output`. */
   progressOf(output: ResourceType, id: string): ItemProgress;
-  /** The number of queued keys, by controller. */
-  queueDepths(): ReadonlyMap<string, number>;
   /** Queues every item that is neither running nor stopped, with low priority. */
   resync(): Promise<void>;
   /**
@@ -94,7 +92,6 @@ export interface Runtime extends AsyncDisposable {
 interface Run {
   readonly name: string;
   readonly subscriptions: readonly Subscription[];
-  readonly queueDepth: number;
   readonly isIdle: boolean;
   start(): void;
   resync(most?: number): Promise<void>;
@@ -149,7 +146,6 @@ export function startRuntime(options: RuntimeOptions): Runtime {
       if (run === undefined) throw new TypeError(`No controller writes "${output.type}"`);
       return { isReconciling: run.isReconciling(id), wait: shared.waits.find(run.name, id) };
     },
-    queueDepths: () => new Map(runs.map((run) => [run.name, run.queueDepth])),
     resync,
     stop: stopOnce,
     [Symbol.asyncDispose]: stopOnce,

@@ -86,10 +86,6 @@ export class StatusPublisher {
     });
   }
 
-  get queueDepth(): number {
-    return this.#queue.depth;
-  }
-
   /** Publishing does not count as work of the controllers. */
   get isIdle(): boolean {
     return true;

@@ -105,7 +105,7 @@ export class RawResource {
     return this.yamlSpec === other.yamlSpec;
   }
 
-  /** The YAML of an undeclared or mirrored type, decoded on each call; empty otherwise. */
+  /** The YAML of an undeclared or cached type, decoded on each call; empty otherwise. */
   get yamlSpec(): string {
     if (!this.#hasText) return "";
     return readYamlSpec(new ProtoReader(this.#memory, this.#start, this.#messageEnd));

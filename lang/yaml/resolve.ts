@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { ScalarNode } from "./node.ts";
+import type { ScalarNode, YamlNode } from "./node.ts";
 
 /** The resolved type and value of a scalar. */
 export type Resolved =
@@ -70,4 +70,9 @@ export function parseInteger(text: string): bigint | undefined {
   const magnitude = BigInt(/^0[0-7]+$/.test(body) ? `0o${body.slice(1)}` : body);
   const value = isNegative ? -magnitude : magnitude;
   return value >= -(1n << 63n) && value < 1n << 64n ? value : undefined;
+}
+
+/** Whether a node is YAML's null, in any spelling. */
+export function isNull(node: YamlNode): boolean {
+  return node.kind === "scalar" && resolveScalar(node).type === "null";
 }

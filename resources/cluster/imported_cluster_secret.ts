@@ -12,7 +12,7 @@ export const ImportedClusterSecret = defineResource({
   type: "ImportedClusterSecrets.omni.sidero.dev",
   namespace: "default",
   schema: ImportedClusterSecretsSpecSchema,
-  writer: "server/api/cluster_import.ts",
+  writer: "server/api/adoption.ts",
   permissions: OF_CLUSTER,
   access: "hidden",
 });

@@ -7,6 +7,7 @@
  * @module
  */
 
+import { listedNames } from "../../base/words.ts";
 import type { InfraProviderSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { isProviderId } from "../auth/names.ts";
 import { LABEL_CLUSTER, LABEL_INFRA_PROVIDER_ID } from "../labels.ts";
@@ -48,9 +49,8 @@ const checkUnused: ProviderRule = ({ metadata: { id, phase } }, refuse, context)
   };
   for (const [what, found] of Object.entries(users)) {
     if (found.length === 0) continue;
-    const some = found.slice(0, 3).map(({ metadata }) => metadata.id).join(", ");
-    const more = found.length > 3 ? ` and ${found.length - 3} more` : "";
-    refuse("the provider", `still has ${what} (${some}${more}): remove them first`);
+    const some = listedNames(found.map(({ metadata }) => metadata.id));
+    refuse("the provider", `still has ${what} (${some}): remove them first`);
   }
 };
 

@@ -14,7 +14,7 @@ import { draftOf, newMetadata } from "../../cosi/typed.ts";
 import { findNearest } from "../../base/nearest.ts";
 import type { MapNode, YamlNode, YamlText } from "../../lang/yaml/node.ts";
 import { parseYaml } from "../../lang/yaml/parse.ts";
-import { resolveScalar } from "../../lang/yaml/resolve.ts";
+import { isNull } from "../../lang/yaml/resolve.ts";
 import { showKeyOf } from "../../lang/yaml/shown.ts";
 import { toValue } from "../../lang/yaml/value.ts";
 import type { Metadata } from "../../cosi/resource.ts";
@@ -56,10 +56,6 @@ function refuse(
 function find(node: MapNode, wanted: string): YamlNode | undefined {
   const value = node.entries.find(({ key }) => key === wanted)?.value;
   return value === undefined || isNull(value) ? undefined : value;
-}
-
-function isNull(node: YamlNode): boolean {
-  return node.kind === "scalar" && resolveScalar(node).type === "null";
 }
 
 function readText(place: DocumentSource, metadata: MapNode, key: string): string {

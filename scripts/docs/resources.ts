@@ -100,10 +100,10 @@ export function renderResources(): string {
   const groups = Object.groupBy(CATALOGUE.toSorted((a, b) => a.type < b.type ? -1 : 1), (type) => {
     if (type.access === "hidden") return "hidden";
     if (type.writer === "nobody") return "empty";
-    if (type.namespace === "talos-mirror") return "mirrored";
+    if (type.namespace === "talos-mirror") return "cached";
     return writableAccess(type.access) === undefined ? "readOnly" : "writable";
   });
-  const { writable = [], readOnly = [], mirrored = [], empty = [], hidden = [] } = groups;
+  const { writable = [], readOnly = [], cached = [], empty = [], hidden = [] } = groups;
   const overview = (types: readonly ResourceType[]): string =>
     table(
       ["Type", "Namespace", "Role", "Description"],
@@ -120,9 +120,9 @@ export function renderResources(): string {
     ...writable.flatMap((type) => renderWritable(type, describe(type))),
     "## Read-only types",
     overview(readOnly),
-    "## Types mirrored from machines",
+    "## Types cached from machines",
     "The server copies these Talos resources from every machine. IDs are `MACHINE_UUID/ID`.",
-    overview(mirrored),
+    overview(cached),
     "## Types that are always empty",
     "Omni clients may request these types. Batuta does not create them.",
     names(empty),

@@ -22,7 +22,7 @@ import {
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { ProviderJoinConfig } from "../../resources/link/provider_join_config.ts";
-import { TalosInfo } from "../../resources/talos_cache/info.ts";
+import { TalosInfo } from "../../resources/talos_cache/cluster.ts";
 import { ConfigPatchRequest } from "../../resources/provider/config_patch_request.ts";
 import { MachineRequest } from "../../resources/provider/machine_request.ts";
 import { MachineRequestStatus } from "../../resources/provider/machine_request_status.ts";

@@ -14,7 +14,7 @@ import type { ResourceType } from "../../cosi/resource.ts";
 import { TALOS_CACHE_NAMESPACE, TALOS_CACHE_TYPES_NAMESPACE } from "../../resources/namespaces.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
 import { isWrite } from "../../resources/rules.ts";
-import { writesImportedSecrets } from "./cluster_import.ts";
+import { writesImportedSecrets } from "./adoption.ts";
 import { isRemovable } from "./removals.ts";
 
 /** Namespaces in which only the server writes, whatever the type. */

@@ -39,10 +39,10 @@ export function namesOf({ type, display }: ResourceType): TypeNames {
 }
 
 /**
- * Returns the aliases of a mirrored Talos type, without those of the server's own types, so that an
+ * Returns the aliases of a cached Talos type, without those of the server's own types, so that an
  * existing alias does not become ambiguous.
  */
-function mirrorNames(type: ResourceType, taken: ReadonlySet<string>): TypeNames {
+function cachedNames(type: ResourceType, taken: ReadonlySet<string>): TypeNames {
   const { aliases, allAliases } = namesOf(type);
   const free = (alias: string): boolean => !taken.has(alias);
   return { aliases: aliases.filter(free), allAliases: allAliases.filter(free) };
@@ -62,8 +62,8 @@ export async function publishDefinitions(
       .flatMap((type) => namesOf(type).allAliases),
   );
   for (const type of types) {
-    const mirrored = type.namespace === TALOS_CACHE_NAMESPACE;
-    const { aliases, allAliases } = mirrored ? mirrorNames(type, taken) : namesOf(type);
+    const cached = type.namespace === TALOS_CACHE_NAMESPACE;
+    const { aliases, allAliases } = cached ? cachedNames(type, taken) : namesOf(type);
     await putResource(state, ResourceDefinition, {
       id: type.type.toLowerCase(),
       spec: {

@@ -8,7 +8,7 @@ import { NAMESPACES } from "../../resources/namespaces.ts";
 import { ResourceDefinition } from "../../resources/system/resource_definition.ts";
 import { publishDefinitions } from "./definitions.ts";
 
-Deno.test("publishDefinitions() gives mirrored types no alias that another type has", async () => {
+Deno.test("publishDefinitions() gives cached types no alias that another type has", async () => {
   const state = await openState({ store: openMemoryStore() });
   try {
     await publishDefinitions(state, CATALOGUE, NAMESPACES);

@@ -16,7 +16,7 @@ import type { StateView } from "../../cosi/typed.ts";
 import { Controller } from "../../resources/system/controller.ts";
 import type { Decompressor } from "./compression/dictionary.ts";
 import { createChangeRecords } from "./change_records.ts";
-import { checkImportedSecrets, withImportDefaults } from "./cluster_import.ts";
+import { checkImportedSecrets, withImportDefaults } from "./adoption.ts";
 import { withLockGuard } from "./cluster_lock.ts";
 import { createPreparation } from "./compressed_fields.ts";
 import { createContentChecks } from "./content_checks.ts";

@@ -10,7 +10,7 @@ import { type Decompress, encodeYamlSpec } from "../../resources/yaml_spec.ts";
 
 /**
  * Returns a function that renders a resource's spec as YAML. It returns `undefined` for resources
- * that keep their stored YAML: types outside the catalogue, and mirrored Talos resources.
+ * that keep their stored YAML: types outside the catalogue, and cached Talos resources.
  */
 export function createYamlSpecOf(
   types: readonly ResourceType[],

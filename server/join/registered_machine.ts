@@ -36,8 +36,8 @@ import {
   MaintenanceTask,
   MaintenanceTaskStatus,
 } from "../../resources/machine/maintenance_task.ts";
-import { TalosLinkStatus } from "../../resources/talos_cache/link_status.ts";
-import { TalosSystemDisk } from "../../resources/talos_cache/system_disk.ts";
+import { TalosLinkStatus } from "../../resources/talos_cache/network.ts";
+import { TalosSystemDisk } from "../../resources/talos_cache/hardware.ts";
 import { TalosConfig } from "../../resources/talos/talos_config.ts";
 import type { TalosCredentials } from "../../talos/target.ts";
 import type { HardwareMatch, RegisteredMachine } from "./admission.ts";

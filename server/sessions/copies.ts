@@ -20,16 +20,16 @@ import type { Selection, WriteOptions } from "../../cosi/state/state.ts";
 import { LinkStatusSpecSchema } from "../../proto/gen/talos/resource/network_pb.ts";
 import { VersionSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
 import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
-import { TalosLinkStatus } from "../../resources/talos_cache/link_status.ts";
+import { TalosLinkStatus } from "../../resources/talos_cache/network.ts";
 import { CACHED_TYPES } from "../../resources/talos_cache/cached_types.ts";
-import { TalosVersion } from "../../resources/talos_cache/version.ts";
+import { TalosVersion } from "../../resources/talos_cache/runtime.ts";
 import { TALOS_CACHE_NAMESPACE } from "../../resources/namespaces.ts";
 import type { TalosVersionReply } from "../../talos/api.ts";
 import type { CachedResource, ReflectorEvent } from "../../talos/reflector.ts";
 import { newMetadata, selectionOf } from "../../cosi/typed.ts";
 
 /** The owner of all copies. The name is stored, so changing it requires a migration. */
-const OWNER = "talos.Mirror";
+const OWNER = "talos.talosCache";
 
 /** Writes copies. */
 export interface CachedCopies {

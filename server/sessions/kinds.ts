@@ -7,14 +7,14 @@
  * @module
  */
 
-import { TalosBootID } from "../../resources/talos_cache/boot_id.ts";
-import { TalosImageFactorySchematic } from "../../resources/talos_cache/image_factory_schematic.ts";
-import { TalosInfo } from "../../resources/talos_cache/info.ts";
-import { TalosMember } from "../../resources/talos_cache/member.ts";
+import {
+  TalosBootID,
+  TalosImageFactorySchematic,
+  TalosService,
+} from "../../resources/talos_cache/runtime.ts";
+import { TalosInfo, TalosMember, TalosNodeStatus } from "../../resources/talos_cache/cluster.ts";
 import { CACHED_TYPES } from "../../resources/talos_cache/cached_types.ts";
-import { TalosNodeStatus } from "../../resources/talos_cache/node_status.ts";
-import { TalosResolverStatus } from "../../resources/talos_cache/resolver_status.ts";
-import { TalosService } from "../../resources/talos_cache/service.ts";
+import { TalosResolverStatus } from "../../resources/talos_cache/network.ts";
 import type { CachedKind } from "../../talos/reflector.ts";
 
 /** Namespaces on a machine by the group in the type's name; fixed by Talos. */

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { TalosVersion } from "../../resources/talos_cache/version.ts";
+import { TalosVersion } from "../../resources/talos_cache/runtime.ts";
 import type { readTalosVersion } from "../../talos/api.ts";
 import { type CachedKind, reflectMachine } from "../../talos/reflector.ts";
 import type { TalosSessions } from "../../talos/session.ts";
@@ -44,7 +44,7 @@ function kindsForLater(
 }
 
 /**
- * Mirrors a machine until the signal aborts. Throws the error that ends the session earlier.
+ * Caches a machine until the signal aborts. Throws the error that ends the session earlier.
  *
  * @param onCopied Is called once, when the first copies are written.
  */

@@ -11,9 +11,9 @@ import {
   WatchRequestSchema,
   WatchResponseSchema,
 } from "../../proto/gen/cosi/resource_pb.ts";
-import { TalosEtcdMember } from "../../resources/talos_cache/etcd_member.ts";
-import { TalosProcessor } from "../../resources/talos_cache/processor.ts";
-import { TalosVersion } from "../../resources/talos_cache/version.ts";
+import { TalosEtcdMember } from "../../resources/talos_cache/cluster.ts";
+import { TalosProcessor } from "../../resources/talos_cache/hardware.ts";
+import { TalosVersion } from "../../resources/talos_cache/runtime.ts";
 import { TALOS_CACHE_NAMESPACE } from "../../resources/namespaces.ts";
 import type { Channel } from "../../rpc/channel.ts";
 import { MachineClients } from "../../talos/session.ts";

@@ -35,7 +35,7 @@ export interface TalosCacheOptions {
   readonly log: Logger;
 }
 
-/** The mirror as the controllers and the server see it. */
+/** The cache as the controllers and the server see it. */
 export interface TalosCache extends TalosCachePort, SessionHealthPort {
   /** Whether sessions wait for their turn to start, or many are starting. */
   readonly isBusy: () => boolean;

@@ -6,7 +6,7 @@ import { CodedError } from "../../base/errors.ts";
 import { silentLogger } from "../../base/log.ts";
 import { openState } from "../../cosi/state/core.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
-import { TalosVersion } from "../../resources/talos_cache/version.ts";
+import { TalosVersion } from "../../resources/talos_cache/runtime.ts";
 import type { TalosVersionReply } from "../../talos/api.ts";
 import type { TalosSession } from "../../talos/session.ts";
 import type { TalosTarget } from "../../talos/target.ts";
@@ -15,7 +15,7 @@ import { createTalosCache } from "./talos_cache.ts";
 const TARGET: TalosTarget = { machineId: "m", address: "fdae::2", boot: "boot-1" };
 const ANSWER: TalosVersionReply = { tag: "v1.12.10", arch: "amd64", platform: "metal" };
 
-/** A mirror of fake machines that have only a version, which they report on demand. */
+/** A cache of fake machines that have only a version, which they report on demand. */
 async function startFixture(failure?: CodedError, clock = systemClock) {
   const state = await openState({ store: openMemoryStore() });
   const opened: string[] = [];
@@ -33,7 +33,7 @@ async function startFixture(failure?: CodedError, clock = systemClock) {
       return { pause: () => {}, resume: () => {}, cancel: () => {} };
     },
   };
-  const mirror = createTalosCache({
+  const talosCache = createTalosCache({
     state,
     sessions: {
       open: ({ boot }) => {
@@ -63,7 +63,7 @@ async function startFixture(failure?: CodedError, clock = systemClock) {
   const stop = new AbortController();
   const told: string[] = [];
   const observing = (async () => {
-    for await (const observation of mirror.observe({ signal: stop.signal })) {
+    for await (const observation of talosCache.observe({ signal: stop.signal })) {
       if (observation.kind !== "observed") continue;
       const { boot, connected, credentialsRefused, reconnecting } = observation.value;
       const down = reconnecting ? "reconnecting" : "down";
@@ -72,7 +72,7 @@ async function startFixture(failure?: CodedError, clock = systemClock) {
     }
   })();
   return {
-    mirror,
+    talosCache,
     opened,
     told,
     answer: (index: number) => answers[index]?.resolve(ANSWER),
@@ -82,7 +82,7 @@ async function startFixture(failure?: CodedError, clock = systemClock) {
     asked: () => answers.length,
     [Symbol.asyncDispose]: async () => {
       for (const { resolve } of answers) resolve(ANSWER);
-      await mirror.close();
+      await talosCache.close();
       stop.abort();
       await observing;
       await state.close();
@@ -92,11 +92,11 @@ async function startFixture(failure?: CodedError, clock = systemClock) {
 
 Deno.test("a replaced session no longer reports its health", async () => {
   await using fixture = await startFixture();
-  const { mirror, told, opened } = fixture;
-  mirror.follow(TARGET);
+  const { talosCache, told, opened } = fixture;
+  talosCache.follow(TARGET);
   await fixture.until(() => fixture.asked() === 1);
-  mirror.pause(TARGET.machineId);
-  mirror.follow(TARGET);
+  talosCache.pause(TARGET.machineId);
+  talosCache.follow(TARGET);
   // The new session waits for the old one, which is still writing what it has read.
   deepStrictEqual(opened, ["boot-1"]);
   fixture.answer(0);
@@ -108,12 +108,12 @@ Deno.test("a replaced session no longer reports its health", async () => {
 
 Deno.test("a rebooted machine is not connected until its resources are copied again", async () => {
   await using fixture = await startFixture();
-  const { mirror, told } = fixture;
-  mirror.follow(TARGET);
+  const { talosCache, told } = fixture;
+  talosCache.follow(TARGET);
   await fixture.until(() => fixture.asked() === 1);
   fixture.answer(0);
   await fixture.until(() => told.at(-1) === "boot-1 up");
-  mirror.follow({ ...TARGET, boot: "boot-2" });
+  talosCache.follow({ ...TARGET, boot: "boot-2" });
   await fixture.until(() => fixture.asked() === 2);
   await fixture.until(() => told.at(-1) === "boot-2 down");
   fixture.answer(1);
@@ -129,7 +129,7 @@ Deno.test("a machine of a foreign cluster is reported as refusing, an unreachabl
     await using fixture = await startFixture(
       new CodedError("unavailable", "Cannot reach the machine", { cause }),
     );
-    fixture.mirror.follow(TARGET);
+    fixture.talosCache.follow(TARGET);
     await fixture.until(() => fixture.told.length > 0);
     strictEqual(fixture.told[0], `boot-1 ${expected}`);
   }
@@ -144,7 +144,7 @@ Deno.test("a machine is down only after attempts that span the return of its tun
   await using fixture = await startFixture(new CodedError("unavailable", "No route"), clock);
   // The time before the machine's first attempt does not count.
   nowMs = 600_000;
-  fixture.mirror.follow(TARGET);
+  fixture.talosCache.follow(TARGET);
   await fixture.until(() => fixture.told.length > 0);
   deepStrictEqual(fixture.told, ["boot-1 reconnecting"]);
   nowMs += 40_000;

@@ -93,7 +93,7 @@ function serviceAccountKeys(
 export function startControllers(
   context: Context,
   { state, backend }: WatchedState,
-  { tunnel, talos, mirror, logs, sessions, discovery }: MachineChannel,
+  { tunnel, talos, talosCache, logs, sessions, discovery }: MachineChannel,
   kubernetes: KubernetesAccess,
   { gitSources, changes, apiUrl }: WritePath & { readonly apiUrl: string },
   clock: Clock = context.clock,
@@ -107,8 +107,8 @@ export function startControllers(
     peers: tunnel.peers,
     talos,
     ...backupAdapters(context, state, tunnel.net, talos),
-    mirror,
-    sessions: mirror,
+    talosCache,
+    sessions: talosCache,
     balancers,
     kubernetes: kubernetes.api,
     ...kubernetesAdapters(context, kubernetes, sessions, discovery),
@@ -151,7 +151,7 @@ export function startControllers(
     },
     startup: state.snapshot(Link).length < LARGE_FLEET
       ? undefined
-      : { isBusy: mirror.isBusy, maxMs: MAX_RESYNC_DELAY_MS },
+      : { isBusy: talosCache.isBusy, maxMs: MAX_RESYNC_DELAY_MS },
     destroys: DESTROYED_TYPES,
     logger: log,
     metrics: context.engineMetrics,

@@ -53,7 +53,7 @@ export interface MachineChannel {
   readonly talos: TalosApi & PartialEdits;
   readonly discovery: DiscoveryServices;
   readonly sessions: Pick<TalosSessions, "open"> & OpenSessions;
-  readonly mirror: TalosCache;
+  readonly talosCache: TalosCache;
   readonly logs: Pick<MachineStore, "readLog" | "readEvents">;
 }
 
@@ -94,7 +94,7 @@ export async function startMachineChannel(
   });
   const answers = createLiveness(state, tunnel.net);
   const kinds = CACHED_KINDS;
-  const mirror = createTalosCache({
+  const talosCache = createTalosCache({
     state,
     sessions,
     askVersion: readTalosVersion,
@@ -102,7 +102,7 @@ export async function startMachineChannel(
     clock,
     log,
   });
-  cleanup.defer(() => mirror.close());
+  cleanup.defer(() => talosCache.close());
   let logs: Pick<MachineStore, "readLog" | "readEvents"> = noMachineStore();
   if (config.wireguard.enabled) {
     logs = await openSinks(context, state, tunnel);
@@ -120,7 +120,7 @@ export async function startMachineChannel(
     cleanup.defer(() => listener.close());
   }
   const discovery = await startDiscovery(context, state, tunnel.net);
-  return { tunnel, monitor, quarantine, answers, talos, discovery, sessions, mirror, logs };
+  return { tunnel, monitor, quarantine, answers, talos, discovery, sessions, talosCache, logs };
 }
 
 /**

@@ -9,7 +9,8 @@
  */
 
 import { CodedError } from "../../base/errors.ts";
-import { decodeStruct, type Fields, isNullNode } from "./schema/decode.ts";
+import { isNull } from "../../lang/yaml/resolve.ts";
+import { decodeStruct, type Fields } from "./schema/decode.ts";
 import { encodeDocument } from "./schema/encode.ts";
 import { adviseOnDocument, hintOf, MAX_HINTS } from "./schema/mistakes.ts";
 import { documentType, MAIN_KIND, type StructType } from "./schema/schema.ts";
@@ -121,7 +122,7 @@ export function loadRoots(
   const budget = new StepBudget(text);
   const documents: ModelDocument[] = [];
   for (const node of roots) {
-    if (isNullNode(node)) continue;
+    if (isNull(node)) continue;
     documents.push(loadRoot(text, node, budget, allowDuplicates ? undefined : seen));
   }
   return documents;

@@ -8,8 +8,8 @@
  */
 
 import { SERVER_TUNNEL_ADDRESS } from "../../base/tunnel.ts";
-import { stringsOf } from "./adopt/findings.ts";
-import { isJoinDocument } from "./adopt/join_documents.ts";
+import { stringsOf } from "./adoption/findings.ts";
+import { isJoinDocument } from "./adoption/join_documents.ts";
 import { type ConfigModel, encodeConfig, loadConfig, type ModelDocument } from "./config_load.ts";
 import type { Fields } from "./schema/decode.ts";
 import { MAIN_KIND } from "./schema/schema.ts";

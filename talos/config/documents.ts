@@ -10,7 +10,8 @@
  */
 
 import { CodedError } from "../../base/errors.ts";
-import { decodeAny, isNullNode } from "./schema/decode.ts";
+import { isNull } from "../../lang/yaml/resolve.ts";
+import { decodeAny } from "./schema/decode.ts";
 import { pemFromBase64 } from "./secrets/pem.ts";
 import { MAIN_KIND } from "./schema/schema.ts";
 import { StepBudget } from "../../lang/yaml/node.ts";
@@ -37,7 +38,7 @@ export function parseDocuments(text: string): ConfigDocument[] {
   const budget = new StepBudget(parsed);
   const result: ConfigDocument[] = [];
   for (const { node } of parsed.roots) {
-    if (isNullNode(node)) continue;
+    if (isNull(node)) continue;
     const { line } = parsed.position(node.offset);
     const value = toPlain(decodeAny(node, budget));
     if (!isRecord(value)) {

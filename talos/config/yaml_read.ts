@@ -7,7 +7,8 @@
  */
 
 import { CodedError } from "../../base/errors.ts";
-import { decodeAny, isNullNode } from "./schema/decode.ts";
+import { isNull } from "../../lang/yaml/resolve.ts";
+import { decodeAny } from "./schema/decode.ts";
 import { StepBudget } from "../../lang/yaml/node.ts";
 import { parseConfigText } from "./config_text.ts";
 import { RawScalar } from "../../lang/yaml/write.ts";
@@ -19,7 +20,7 @@ import { RawScalar } from "../../lang/yaml/write.ts";
  */
 export function parseSimpleYaml(text: string): unknown {
   const parsed = parseConfigText(text);
-  const roots = parsed.roots.filter(({ node }) => !isNullNode(node));
+  const roots = parsed.roots.filter(({ node }) => !isNull(node));
   const [root] = roots;
   if (root === undefined || roots.length !== 1) {
     throw new CodedError("invalidArgument", "Cannot read YAML: want exactly one document");

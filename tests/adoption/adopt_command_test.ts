@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import type { MachineId } from "../../base/ids.ts";
-import { type AdoptOptions, adoptOrAbort } from "../../cli/ctl/adopt/run.ts";
+import { type AdoptOptions, adoptOrAbort } from "../../cli/ctl/adoption/run.ts";
 import { withState } from "../../cli/ctl/connect.ts";
 import type { State } from "../../cosi/state/state.ts";
 import { createResource, findResources } from "../../cosi/typed.ts";
@@ -21,9 +21,9 @@ import { JoinToken } from "../../resources/link/join_token.ts";
 import { limitsOf } from "../../resources/link/join_token_terms.ts";
 import { Link } from "../../resources/link/link.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { differences } from "../../talos/config/adopt/compare.ts";
-import { identityOf } from "../../talos/config/adopt/identity.ts";
-import { hasAdoptionMarker } from "../../talos/config/adopt/join_documents.ts";
+import { differences } from "../../talos/config/adoption/compare.ts";
+import { identityOf } from "../../talos/config/adoption/identity.ts";
+import { hasAdoptionMarker } from "../../talos/config/adoption/join_documents.ts";
 import { loadConfig } from "../../talos/config/config_load.ts";
 import { issueTalosClientCertificate } from "../../talos/config/secrets/certificates.ts";
 import { writeTalosconfig } from "../../talos/config/secrets/talosconfig.ts";

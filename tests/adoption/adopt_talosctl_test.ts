@@ -3,8 +3,8 @@
 /** Plans the adoption of configurations that the real `talosctl gen config` wrote. @module */
 
 import assert from "node:assert/strict";
-import { planAdoption } from "../../talos/config/adopt/plan.ts";
-import { assertReproduces, JOIN, machinesOf } from "../../talos/config/adopt/testing.ts";
+import { planAdoption } from "../../talos/config/adoption/plan.ts";
+import { assertReproduces, JOIN, machinesOf } from "../../talos/config/adoption/testing.ts";
 import { bundleFromYaml } from "../../talos/config/secrets/bundle.ts";
 import { hasProgram } from "../support/lab_server.ts";
 

@@ -3,10 +3,10 @@
 /** The client's side of ending an import or a detach, while other users change the cluster. @module */
 
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
-import { executeAbort, planAbort } from "../../cli/ctl/adopt/abort.ts";
-import type { FoundNodes } from "../../cli/ctl/adopt/nodes.ts";
-import { type Adoption, writeResources } from "../../cli/ctl/adopt/resources.ts";
-import { type AdoptingServer, findTarget } from "../../cli/ctl/adopt/server.ts";
+import { executeAbort, planAbort } from "../../cli/ctl/adoption/abort.ts";
+import type { FoundNodes } from "../../cli/ctl/adoption/nodes.ts";
+import { type Adoption, writeResources } from "../../cli/ctl/adoption/resources.ts";
+import { type AdoptingServer, findTarget } from "../../cli/ctl/adoption/server.ts";
 import { tearDownWithoutReset } from "../../cli/ctl/cluster/detach_removal.ts";
 import { runClusterLock } from "../../cli/ctl/cluster/lock.ts";
 import { exportCluster } from "../../cli/ctl/export/export.ts";

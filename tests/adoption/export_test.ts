@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { readdirSync, statSync } from "node:fs";
 import { formatError } from "../../base/errors.ts";
-import { adoptOrAbort } from "../../cli/ctl/adopt/run.ts";
+import { adoptOrAbort } from "../../cli/ctl/adoption/run.ts";
 import { runClusterEndpoint } from "../../cli/ctl/cluster/endpoint.ts";
 import { withState } from "../../cli/ctl/connect.ts";
 import { exportCluster, type ExportOptions } from "../../cli/ctl/export/export.ts";

@@ -31,7 +31,7 @@ import {
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { differences } from "../../talos/config/adopt/compare.ts";
+import { differences } from "../../talos/config/adoption/compare.ts";
 import { loadConfig } from "../../talos/config/config_load.ts";
 import { applyPatches } from "../../talos/config/patch/patch.ts";
 import { DEADLINE_MS } from "../support/emulated_cluster.ts";

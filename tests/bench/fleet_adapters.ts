@@ -44,8 +44,8 @@ export function simulateMachines(state: StateView): MachineChannel {
     health.write({ kind: "observed", id, value });
   };
   const nobody = { [Symbol.asyncIterator]: () => ({ next: () => new Promise(() => {}) }) };
-  // Not partial, so that a member added to the mirror is a type error here.
-  const mirror: MachineChannel["mirror"] = {
+  // Not partial, so that a member added to the cache is a type error here.
+  const talosCache: MachineChannel["talosCache"] = {
     follow,
     observe: () => health,
     isBusy: () => false,
@@ -61,7 +61,7 @@ export function simulateMachines(state: StateView): MachineChannel {
     talos: simulateEtcd(state),
     // No machine leaves its cluster, so no entry is removed.
     discovery: { origins: ["https://discovery.invalid"] },
-    mirror,
+    talosCache,
   };
   return channel as MachineChannel;
 }

@@ -96,7 +96,7 @@ export async function untilNamed(
   }
 }
 
-/** Counts the writes to readable mirrored resources since the start, within the watch history. */
+/** Counts the writes to readable cached resources since the start, within the watch history. */
 export async function countCopyWrites(state: State): Promise<number> {
   const signal = AbortSignal.timeout(1_000);
   let count = 0;

@@ -13,7 +13,7 @@ import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { TalosMember } from "../../resources/talos_cache/member.ts";
+import { TalosMember } from "../../resources/talos_cache/cluster.ts";
 import { startSecuredSite } from "../support/secured_cluster.ts";
 import { edit } from "../support/edit.ts";
 import { CLUSTER, createCluster, DEADLINE_MS, isReady } from "../support/emulated_cluster.ts";

@@ -23,7 +23,7 @@ import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import * as label from "../../resources/labels.ts";
 import { JoinTokenUsage } from "../../resources/link/join_token_usage.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { TalosMember } from "../../resources/talos_cache/member.ts";
+import { TalosMember } from "../../resources/talos_cache/cluster.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";

@@ -16,7 +16,7 @@ import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enu
 import { LABEL_CACHED_MACHINE, LABEL_CLUSTER } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { TalosMachineStatus } from "../../resources/talos_cache/machine_status.ts";
+import { TalosMachineStatus } from "../../resources/talos_cache/runtime.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session_status.ts";
 import type { Chance } from "./chance.ts";
 import type { VirtualClock } from "./virtual_clock.ts";

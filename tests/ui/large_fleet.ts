@@ -31,7 +31,7 @@ import { MachineSetStatus } from "../../resources/cluster/machine_set_status.ts"
 import * as label from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
-import { TalosSystemInformation } from "../../resources/talos_cache/system_information.ts";
+import { TalosSystemInformation } from "../../resources/talos_cache/hardware.ts";
 import { ConfigReason } from "../../resources/reasons/config.ts";
 import { MachineReason } from "../../resources/reasons/machine.ts";
 import { Controller } from "../../resources/system/controller.ts";

@@ -4,7 +4,7 @@
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { collect } from "../../repeated_option.ts";
-import { adoptCommand } from "../adopt/command.ts";
+import { adoptCommand } from "../adoption/command.ts";
 import { maintenanceCommands } from "../maintenance/command.ts";
 import {
   acceptRiskOption,

@@ -14,7 +14,7 @@ import { type Content, findResource, replaceResource } from "../../../cosi/typed
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterWorkloadProxyStatus } from "../../../resources/kubernetes/cluster_workload_proxy_status.ts";
 import { ANNOTATION_CLUSTER_DETACH, ANNOTATION_CLUSTER_LOCKED } from "../../../resources/labels.ts";
-import { type AdoptingServer, waitForRemoval, waitUntil } from "../adopt/server.ts";
+import { type AdoptingServer, waitForRemoval, waitUntil } from "../adoption/server.ts";
 import { tearDownWithoutReset } from "../cluster/detach_removal.ts";
 import { adminCredentialsOf, fetchExport, writeExport, writeIndex } from "./files.ts";
 import { checkEndpoint, detachNodes, reachNodes } from "./nodes.ts";

@@ -15,7 +15,7 @@ import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
 import { createClient } from "../../../rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
-import { type AdoptingServer, waitForRemoval } from "../adopt/server.ts";
+import { type AdoptingServer, waitForRemoval } from "../adoption/server.ts";
 import { getCluster } from "../cluster/list.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";

@@ -10,12 +10,12 @@
 import { codeOf } from "../../../base/errors.ts";
 import { shellWord } from "../../../base/shell.ts";
 import type { ExportedCluster, ExportedMachine } from "../../../proto/gen/batuta/export_pb.ts";
-import { editsBetween } from "../../../talos/config/adopt/edits.ts";
+import { editsBetween } from "../../../talos/config/adoption/edits.ts";
 import {
   type DerivedPatch,
   derivePatches,
   patchesFor,
-} from "../../../talos/config/adopt/patches.ts";
+} from "../../../talos/config/adoption/patches.ts";
 import { loadConfig } from "../../../talos/config/config_load.ts";
 import { formatContract, parseContract } from "../../../talos/config/contract.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";

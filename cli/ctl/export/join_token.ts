@@ -6,8 +6,8 @@ import { sh } from "../../../base/shell.ts";
 import { findResource } from "../../../cosi/typed.ts";
 import { limitsOf } from "../../../resources/link/join_token_terms.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { findJoinToken } from "../adopt/resources.ts";
-import type { AdoptingServer } from "../adopt/server.ts";
+import { findJoinToken } from "../adoption/resources.ts";
+import type { AdoptingServer } from "../adoption/server.ts";
 import { withSecretRedacted } from "../join_token/join_token.ts";
 
 /**

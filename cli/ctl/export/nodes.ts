@@ -20,8 +20,8 @@ import {
   mapNodes,
   type ReadNode,
   reconfigure,
-} from "../adopt/nodes.ts";
-import { type AdoptingServer, waitUntil } from "../adopt/server.ts";
+} from "../adoption/nodes.ts";
+import { type AdoptingServer, waitUntil } from "../adoption/server.ts";
 import type { AdminCredentials } from "./files.ts";
 import type { Exported, Node } from "./generation.ts";
 

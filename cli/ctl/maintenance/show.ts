@@ -19,7 +19,7 @@ import { findHold, findOpening, printTime } from "../../../resources/maintenance
 import { controlPlaneWatchMsOf, trialMsOf } from "../../../resources/maintenance/timings.ts";
 import { writeOutput } from "../../output_write.ts";
 import { createTable } from "../output/table.ts";
-import { oneLine } from "../../../base/words.ts";
+import { listedNames, oneLine } from "../../../base/words.ts";
 
 const MAX_NAMES = 10;
 
@@ -63,9 +63,7 @@ export async function showMaintenance(state: State, cluster: string, spec: Spec)
   const pending = members.filter(({ spec }) => !spec.configUpToDate).map(({ metadata }) =>
     metadata.id
   );
-  const listed = (ids: readonly string[]): string =>
-    ids.slice(0, MAX_NAMES).map(nameOf).join(", ") +
-    (ids.length > MAX_NAMES ? ` and ${ids.length - MAX_NAMES} more` : "");
+  const listed = (ids: readonly string[]): string => listedNames(ids.map(nameOf), MAX_NAMES);
   const openMs = spec.openUntil === undefined ? 0 : timestampMs(spec.openUntil);
   const rows: (readonly [string, string])[] = [
     ["except", hold?.kind === "pause" ? listed(spec.pause?.except ?? []) : ""],

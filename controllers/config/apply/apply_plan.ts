@@ -18,7 +18,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { createHash } from "node:crypto";
 import type { Reason } from "../../../base/reason.ts";
 import { type Plan, type Wait, wait, type Write } from "../../../cosi/plan.ts";
-import type { Resource } from "../../../cosi/resource.ts";
+import { instantMs, type Resource } from "../../../cosi/resource.ts";
 import {
   type ConfigTrial,
   ConfigTrialSchema,
@@ -36,7 +36,6 @@ import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
-import { msOf } from "../../cluster/instant.ts";
 import { findChangeBlocker, findJoinBlocker, mayRequestSlot } from "../../rollout/slot_state.ts";
 import { type ConfigAction, type ConfigStatusFacts, kept } from "../config_facts.ts";
 import { changesNetwork } from "../../../talos/config/effects/settings.ts";
@@ -155,7 +154,7 @@ export function isSlotOutdated(
 function needsNewCanary(facts: ApplyFacts): boolean {
   const { slotState: { slot, others }, verdict, nowMs } = facts;
   return isSlotOutdated(facts) && others.length > 0 && !verdict?.isOverdue &&
-    nowMs - msOf(slot?.since) < LOST_MS;
+    nowMs - instantMs(slot?.since) < LOST_MS;
 }
 
 /** A configuration that may be applied now. */

@@ -83,7 +83,7 @@ import {
 } from "../../../talos/config/effects/settings.ts";
 import type { ProbeCalls } from "../../../talos/probes.ts";
 import { ADMISSION, withProbes } from "../../verification/admission.ts";
-import { type ImportFacts, planImport, readRunningConfig } from "./import_plan.ts";
+import { type ImportFacts, planImport, readRunningConfig } from "./adoption_plan.ts";
 import { ETCD_JOIN_SOURCES, findEtcdJoinWait } from "./etcd_join.ts";
 import { ETCD_LOSS_SOURCES, findEtcdLoss } from "./etcd_loss.ts";
 

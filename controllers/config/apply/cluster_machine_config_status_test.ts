@@ -22,9 +22,8 @@ import {
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { TalosEtcdMember } from "../../../resources/talos_cache/etcd_member.ts";
-import { TalosIdentity } from "../../../resources/talos_cache/identity.ts";
-import { TalosMachineStatus } from "../../../resources/talos_cache/machine_status.ts";
+import { TalosEtcdMember, TalosIdentity } from "../../../resources/talos_cache/cluster.ts";
+import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
 import { clusterMachineIdentityController } from "../../cluster/cluster_machine_identity.ts";
 import {

@@ -19,7 +19,7 @@ import {
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { TalosMachineStatus } from "../../../resources/talos_cache/machine_status.ts";
+import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
 import { fakeEtcd } from "../../etcd/testing.ts";
 import { createRunningMachine, fakeComponents, HEALTHY_KUBERNETES } from "../../health/testing.ts";
 import {

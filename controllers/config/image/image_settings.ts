@@ -15,7 +15,7 @@ import {
   LABEL_CLUSTER_MACHINE,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
-import { TalosExtensionStatus } from "../../../resources/talos_cache/extension_status.ts";
+import { TalosExtensionStatus } from "../../../resources/talos_cache/runtime.ts";
 import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
 import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
 import {

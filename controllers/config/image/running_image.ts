@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Describes the image that a machine runs, from its mirrored resources. @module */
+/** Describes the image that a machine runs, from its cached resources. @module */
 
 import { derived, first, type Found, many, quiet } from "../../../cosi/inputs.ts";
 import { talosMinor } from "../../../lang/version.ts";
 import type { ClusterConfigVersion } from "../../../resources/cluster/cluster_config_version.ts";
 import { LABEL_ARCH, LABEL_CACHED_MACHINE } from "../../../resources/labels.ts";
-import { TalosExtensionStatus } from "../../../resources/talos_cache/extension_status.ts";
-import { TalosKernelCmdline } from "../../../resources/talos_cache/kernel_cmdline.ts";
-import { TalosSecurityState } from "../../../resources/talos_cache/security_state.ts";
+import {
+  TalosExtensionStatus,
+  TalosKernelCmdline,
+  TalosSecurityState,
+} from "../../../resources/talos_cache/runtime.ts";
 import { splitArguments } from "../../../resources/talos/upgrade_rules.ts";
 import { PRESENT_STATUS } from "../../machine/present_status.ts";
 import { systemDiskOf } from "../install/installation_plan.ts";

@@ -16,8 +16,7 @@ import {
 } from "../../../resources/labels.ts";
 import { MachineJoinConfig } from "../../../resources/link/machine_join_config.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
-import { TalosExtensionStatus } from "../../../resources/talos_cache/extension_status.ts";
-import { TalosVersion } from "../../../resources/talos_cache/version.ts";
+import { TalosExtensionStatus, TalosVersion } from "../../../resources/talos_cache/runtime.ts";
 import { ClusterMachineTalosVersion } from "../../../resources/talos/cluster_machine_talos_version.ts";
 import { ExtensionsConfiguration } from "../../../resources/talos/extensions_configuration.ts";
 import { KernelArgs } from "../../../resources/talos/kernel_args.ts";

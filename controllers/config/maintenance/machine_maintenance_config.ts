@@ -24,7 +24,7 @@ import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { MachineMaintenanceConfig } from "../../../resources/config/machine_maintenance_config.ts";
 import { LABEL_CACHED_MACHINE, LABEL_CLUSTER, LABEL_MACHINE } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { TalosVersion } from "../../../resources/talos_cache/version.ts";
+import { TalosVersion } from "../../../resources/talos_cache/runtime.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { ClusterSite } from "../../../resources/site/site.ts";
 import { contractOf } from "../../../talos/config/contract.ts";

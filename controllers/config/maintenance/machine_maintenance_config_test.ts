@@ -17,8 +17,7 @@ import {
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { TalosMachineStatus } from "../../../resources/talos_cache/machine_status.ts";
-import { TalosVersion } from "../../../resources/talos_cache/version.ts";
+import { TalosMachineStatus, TalosVersion } from "../../../resources/talos_cache/runtime.ts";
 import { factorySecretId, SiteSecret } from "../../../resources/site/site.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
 import { redactConfig } from "../../../talos/config/redact.ts";

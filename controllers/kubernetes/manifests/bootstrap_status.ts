@@ -5,6 +5,7 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../../base/clock.ts";
 import { formatError } from "../../../base/errors.ts";
+import { listedNames } from "../../../base/words.ts";
 import { type Controller, defineController } from "../../../cosi/controller.ts";
 import { type Found, one, outside, quiet, type ReaderOf } from "../../../cosi/inputs.ts";
 import type { Plan } from "../../../cosi/plan.ts";
@@ -112,8 +113,7 @@ async function compare(
     );
     const names = outcomes.filter(({ change }) => change !== "none")
       .map(({ ref }) => formatObjectName(ref));
-    const rest = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : "";
-    const objects = names.slice(0, MAX_NAMED).join(", ") + rest;
+    const objects = listedNames(names, MAX_NAMED);
     return { outOfSync: names.length, objects, lastFatalError: "" };
   } catch (error) {
     return { ...IN_SYNC, lastFatalError: formatError(error) };

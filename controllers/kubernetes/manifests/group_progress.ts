@@ -4,13 +4,13 @@
 
 import { createHash } from "node:crypto";
 import { sh } from "../../../base/shell.ts";
+import { listedNames } from "../../../base/words.ts";
 import { formatObjectName } from "../../../lang/yaml/manifests.ts";
 import type { KubernetesManifestGroupStatusSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import {
   isDryRun,
   type ManifestGroup,
 } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
-import { listedNames } from "../../cluster/listed.ts";
 
 /** A hash of the group, followed by the versions of its secrets. A change requires another sync. */
 export function digestOfGroup(

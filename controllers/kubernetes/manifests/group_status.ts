@@ -7,6 +7,7 @@
  */
 
 import type { Clock } from "../../../base/clock.ts";
+import { listedNames } from "../../../base/words.ts";
 import { type Controller, defineController } from "../../../cosi/controller.ts";
 import { type FactsOf, one, outside, parent, quiet, siblings } from "../../../cosi/inputs.ts";
 import { type Plan, wait } from "../../../cosi/plan.ts";
@@ -28,7 +29,6 @@ import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { KubernetesReason } from "../../../resources/reasons/kubernetes.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../cluster/kubernetes_target.ts";
-import { listedNames } from "../../cluster/listed.ts";
 import { findPruning } from "../../risk/pruning.ts";
 import { ACCEPTANCE, findRiskHold, type Risk } from "../../risk/risk.ts";
 import { findWriteBlocker } from "../write_blocker.ts";

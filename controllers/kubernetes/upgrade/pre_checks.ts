@@ -4,6 +4,7 @@
 
 import { codeOf, formatError } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";
+import { listedNames } from "../../../base/words.ts";
 import { lookup, type ReaderOf } from "../../../cosi/inputs.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import { versionOfImage } from "../../../lang/version.ts";
@@ -24,7 +25,6 @@ import {
   settingsOf,
 } from "../../../talos/config/kubernetes_components.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../cluster/kubernetes_target.ts";
-import { listedNames } from "../../cluster/listed.ts";
 import type { Member } from "./members.ts";
 import { byVersion, MAX_LAG, minorOf } from "./order.ts";
 import { REMOVALS } from "./removals.ts";

@@ -11,6 +11,7 @@
  */
 
 import { clone, create } from "@bufbuild/protobuf";
+import { listedNames } from "../../../base/words.ts";
 import {
   type KubernetesRolloutSpec as Rollout,
   KubernetesRolloutSpec_ComponentSchema as ComponentSchema,
@@ -22,7 +23,6 @@ import type { ImagePullStatusSpec } from "../../../proto/gen/omni/specs_pb.ts";
 import { desiredVersion, hasBegun } from "../../../resources/kubernetes/kubernetes_rollout.ts";
 import { whyNoKubernetesStep } from "../../../resources/talos/compatibility.ts";
 import { COMPONENTS } from "../../../talos/config/kubernetes_components.ts";
-import { listedNames } from "../../cluster/listed.ts";
 import type { ClusterRegression } from "../../rollout/cluster_recheck.ts";
 import type { Member } from "./members.ts";
 import { listMoves, minorOf, type Move, whyLeftOut } from "./order.ts";

@@ -33,7 +33,7 @@ import {
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
-import { TalosSecurityState } from "../../../resources/talos_cache/security_state.ts";
+import { TalosSecurityState } from "../../../resources/talos_cache/runtime.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_status.ts";
 import { findLastChange } from "../../config/apply/last_change.ts";

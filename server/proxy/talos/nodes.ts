@@ -9,6 +9,7 @@
 
 import { CodedError } from "../../../base/errors.ts";
 import { findNearest } from "../../../base/nearest.ts";
+import { listedNames } from "../../../base/words.ts";
 import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
@@ -174,6 +175,5 @@ function notFound(
 }
 
 function listed(names: readonly string[]): string {
-  const rest = names.length - MAX_LISTED;
-  return names.slice(0, MAX_LISTED).join(", ") + (rest > 0 ? ` and ${rest} more` : "");
+  return listedNames(names, MAX_LISTED);
 }

@@ -13,8 +13,8 @@ import {
   LABEL_CLUSTER,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { TalosKernelCmdline } from "../../../resources/talos_cache/kernel_cmdline.ts";
-import { stringsOf } from "../../../talos/config/adopt/findings.ts";
+import { TalosKernelCmdline } from "../../../resources/talos_cache/runtime.ts";
+import { stringsOf } from "../../../talos/config/adoption/findings.ts";
 import { loadConfig } from "../../../talos/config/config_load.ts";
 import { kmsOnlyMachines } from "../../../talos/config/encryption.ts";
 import { hostOf } from "../../../talos/config/generate/input.ts";

@@ -5,6 +5,7 @@
 import { createHash } from "node:crypto";
 import { sh } from "../../../base/shell.ts";
 import { Slicer } from "../../../base/slicer.ts";
+import { listedNames } from "../../../base/words.ts";
 import type { Metadata, Resource } from "../../../cosi/resource.ts";
 import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
 import { isDetaching } from "../../../resources/cluster/adoption.ts";
@@ -184,8 +185,7 @@ export async function reportDetach(
     await slicer.pause();
   }
   const merged = [...Map.groupBy(ofMachines, ({ text }) => text)].map(([text, group]) => {
-    const more = group.length > NAMES_SHOWN ? ` and ${group.length - NAMES_SHOWN} more` : "";
-    const names = group.slice(0, NAMES_SHOWN).map(({ name }) => name).join(", ") + more;
+    const names = listedNames(group.map(({ name }) => name), NAMES_SHOWN);
     return { isBlocker: group[0]?.isBlocker === true, text: `${names}: ${text}` };
   });
   const findings = [...findInCluster(state, cluster), ...merged];

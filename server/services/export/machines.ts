@@ -12,7 +12,7 @@ import { ClusterMachineConfig } from "../../../resources/config/cluster_machine_
 import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_machine_config_patch.ts";
 import { LABEL_CACHED_MACHINE } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
-import { TalosExtensionStatus } from "../../../resources/talos_cache/extension_status.ts";
+import { TalosExtensionStatus } from "../../../resources/talos_cache/runtime.ts";
 import { installDiskOf } from "../../../talos/config/patch/forbidden.ts";
 
 const JOIN_ARGUMENT = /^(?:siderolink\.api|talos\.events\.sink|talos\.logging\.kernel)=/;

@@ -19,7 +19,7 @@ import {
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { TalosMachineStatus } from "../../../resources/talos_cache/machine_status.ts";
+import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
 import { createClient } from "../../../rpc/client.ts";
 import { parseContract } from "../../../talos/config/contract.ts";

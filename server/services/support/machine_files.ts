@@ -22,7 +22,7 @@ import {
 } from "../../../proto/gen/talos/machine_pb.ts";
 import { LABEL_CACHED_MACHINE } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { TalosService } from "../../../resources/talos_cache/service.ts";
+import { TalosService } from "../../../resources/talos_cache/runtime.ts";
 import type { TalosSession, TalosSessions } from "../../../talos/session.ts";
 import { clusterCredentials } from "../../join/registered_machine.ts";
 import type { BundleFile } from "./bundle_file.ts";

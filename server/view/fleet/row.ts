@@ -39,10 +39,10 @@ import {
   MaintenanceTaskStatus,
 } from "../../../resources/machine/maintenance_task.ts";
 import { MachineRequest } from "../../../resources/provider/machine_request.ts";
-import { TalosSystemInformation } from "../../../resources/talos_cache/system_information.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
 import { readerOf } from "../preview/context.ts";
 import { type Fields, partialDecoder } from "./partial_decoder.ts";
+import { TalosSystemInformation } from "../../../resources/talos_cache/hardware.ts";
 
 /** A machine's table row. It contains only data that a Reader of the machine's cluster may see. */
 export interface Row extends MachineCondition {

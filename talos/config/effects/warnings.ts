@@ -2,6 +2,7 @@
 
 /** Says which parts of a configuration change a rollout cannot test or roll back. @module */
 
+import { listedNames } from "../../../base/words.ts";
 import type { SettingChange } from "./settings.ts";
 import type { Timing } from "./table.ts";
 
@@ -21,8 +22,7 @@ export function nameSettings(changes: readonly { readonly id: string }[]): strin
   const telling = ids.filter((id) =>
     !id.endsWith(".name") || !ids.some((other) => other !== id && other.startsWith(id.slice(0, -4)))
   ).map((id) => id.replace(/\.name$/, ""));
-  const more = telling.length > MAX_NAMES ? ` and ${telling.length - MAX_NAMES} more` : "";
-  return telling.slice(0, MAX_NAMES).join(", ") + more;
+  return listedNames(telling, MAX_NAMES);
 }
 
 /** The warnings about settings that take effect later and that nothing tests. */

@@ -11,7 +11,8 @@
  */
 
 import { CodedError, codeOf } from "../../../base/errors.ts";
-import { decodeAny, isNullNode } from "../schema/decode.ts";
+import { isNull } from "../../../lang/yaml/resolve.ts";
+import { decodeAny } from "../schema/decode.ts";
 import { orderAny } from "../schema/encode.ts";
 import { formatErrors } from "../error_list.ts";
 import { parseStrategicPatch } from "./patch.ts";
@@ -192,7 +193,7 @@ function readDocuments(text: string): PatchDocument[] {
   // Load strictly first, so that a patch that Talos would reject fails with Talos's message.
   parseStrategicPatch(parsed, { allowDuplicates: false });
   const budget = new StepBudget(parsed);
-  return parsed.roots.filter(({ node }) => !isNullNode(node))
+  return parsed.roots.filter(({ node }) => !isNull(node))
     .map(({ node }) => decodeAny(node, budget)).filter((value) => value instanceof Map);
 }
 

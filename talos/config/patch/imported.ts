@@ -2,8 +2,8 @@
 
 /** Removes the settings that the server manages from a patch that `omnictl cluster import` made. @module */
 
-import { INSTALLATION } from "../adopt/compare.ts";
-import { isJoinDocument } from "../adopt/join_documents.ts";
+import { INSTALLATION } from "../adoption/compare.ts";
+import { isJoinDocument } from "../adoption/join_documents.ts";
 import { editPatch, sanitizeUserPatch } from "./forbidden.ts";
 
 /**

@@ -8,6 +8,7 @@
  */
 
 import { CodedError } from "../../../base/errors.ts";
+import { isNull } from "../../../lang/yaml/resolve.ts";
 import {
   arrangeDocuments,
   type ConfigModel,
@@ -28,7 +29,6 @@ import {
 } from "./json_patch.ts";
 import { mergeStruct } from "./merge.ts";
 import { applyDelete, type DeleteSelector, extractDeletes } from "./delete.ts";
-import { isNullNode } from "../schema/decode.ts";
 import { MAIN_KIND } from "../schema/schema.ts";
 import { type MapNode, StepBudget, type YamlNode, type YamlText } from "../../../lang/yaml/node.ts";
 import { parseConfigText } from "../config_text.ts";
@@ -136,7 +136,7 @@ export function parseStrategicPatch(
   const remains: (YamlNode | undefined)[] = [];
   const budget = new StepBudget(parsed);
   for (const { node, start } of parsed.roots) {
-    if (isNullNode(node)) continue;
+    if (isNull(node)) continue;
     const extraction = node.kind === "map"
       ? extractFrom(node, parsed.position(start).line, budget)
       : { selectors: [], remaining: node };

@@ -12,7 +12,7 @@
 import { isZeroScalar, readScalar, REDACTED_VALUE, zeroScalar } from "./scalars.ts";
 import type { ConfigType, StructField, StructType } from "./schema.ts";
 import type { StepBudget, YamlNode } from "../../../lang/yaml/node.ts";
-import { resolveScalar } from "../../../lang/yaml/resolve.ts";
+import { isNull } from "../../../lang/yaml/resolve.ts";
 import { showKeyOf } from "../../../lang/yaml/shown.ts";
 import { RawScalar, sortedMap, writeString, type YamlValue } from "../../../lang/yaml/write.ts";
 
@@ -73,11 +73,6 @@ export function decodeAny(node: YamlNode, budget: StepBudget): unknown {
   }
 }
 
-/** Whether a node is null. */
-export function isNullNode(node: YamlNode): boolean {
-  return node.kind === "scalar" && resolveScalar(node).type === "null";
-}
-
 function readValue(
   type: ConfigType,
   node: YamlNode,
@@ -111,7 +106,7 @@ function readStruct(
   path: string,
   context: Context,
 ): [Fields | undefined, UnknownTree] {
-  if (isNullNode(node)) return [undefined, undefined];
+  if (isNull(node)) return [undefined, undefined];
   if (node.kind !== "map") {
     report(context, "wrongType", path, node, "want a mapping");
     return [{}, undefined];
@@ -151,7 +146,7 @@ function readStruct(
 /** Whether a field counts as set. Null never does; a zero value does only for optional fields. */
 function isSet(field: StructField, node: YamlNode, value: unknown): boolean {
   const { type } = field;
-  if (isNullNode(node)) return false;
+  if (isNull(node)) return false;
   if (type.form === "scalar") {
     return type.isPointer || type.scalar === "base64" || !isZeroScalar(type.scalar, value);
   }
@@ -168,7 +163,7 @@ function readList(
   path: string,
   context: Context,
 ): [unknown, UnknownTree] {
-  if (isNullNode(node)) return [undefined, undefined];
+  if (isNull(node)) return [undefined, undefined];
   if (node.kind !== "seq") {
     report(context, "wrongType", path, node, "want a list");
     return [undefined, undefined];
@@ -177,7 +172,7 @@ function readList(
   const values: unknown[] = [];
   for (const [i, child] of node.items.entries()) {
     // Null items are dropped, unless the item type allows null.
-    if (!keepsNull(item) && isNullNode(child)) continue;
+    if (!keepsNull(item) && isNull(child)) continue;
     const [value, below] = readValue(item, child, `${path}[${i}]`, context);
     if (below !== undefined) unknown.push(below);
     values.push(value ?? zeroValue(item));
@@ -191,7 +186,7 @@ function readMap(
   path: string,
   context: Context,
 ): [unknown, UnknownTree] {
-  if (isNullNode(node)) return [undefined, undefined];
+  if (isNull(node)) return [undefined, undefined];
   if (node.kind !== "map") {
     report(context, "wrongType", path, node, "want a mapping");
     return [undefined, undefined];
@@ -224,7 +219,7 @@ function readEnum(
   path: string,
   context: Context,
 ): string | undefined {
-  if (isNullNode(node)) return undefined;
+  if (isNull(node)) return undefined;
   const text = node.kind === "scalar" ? node.text : "";
   const name = names.find((known) => known.toLowerCase() === text.toLowerCase() && known !== "");
   if (name === undefined) {

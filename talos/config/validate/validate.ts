@@ -8,6 +8,7 @@
  */
 
 import { CodedError } from "../../../base/errors.ts";
+import { isNull } from "../../../lang/yaml/resolve.ts";
 import { type CheckFinding, newChecks } from "./checks.ts";
 import {
   arrangeDocuments,
@@ -18,7 +19,7 @@ import {
   readHeader,
 } from "../config_load.ts";
 import { parseContract } from "../contract.ts";
-import { decodeStruct, isNullNode } from "../schema/decode.ts";
+import { decodeStruct } from "../schema/decode.ts";
 import { adviseOnDocument, hintOf, MAX_HINTS } from "../schema/mistakes.ts";
 import { documentType, MAIN_KIND } from "../schema/schema.ts";
 import { checkAcrossDocuments, findConflicts } from "./conflicts.ts";
@@ -107,7 +108,7 @@ function readDocuments(text: YamlText, minor: number, findings: Finding[]): Plac
   const budget = new StepBudget(text);
   const placed: PlacedDocument[] = [];
   for (const { node } of text.roots) {
-    if (isNullNode(node)) continue;
+    if (isNull(node)) continue;
     const at = text.position(node.offset);
     const report = (message: string, extra: Partial<Finding> = {}) =>
       findings.push({ severity: "error", message, source: "text", ...at, ...extra });

@@ -29,7 +29,7 @@ import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { MachineClass } from "../../../resources/machine/machine_class.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
-import { TalosService } from "../../../resources/talos_cache/service.ts";
+import { TalosService } from "../../../resources/talos_cache/runtime.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { Chance } from "../chance.ts";

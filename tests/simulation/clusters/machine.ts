@@ -21,12 +21,13 @@ import {
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
-import { TalosEtcdMember } from "../../../resources/talos_cache/etcd_member.ts";
-import { TalosIdentity } from "../../../resources/talos_cache/identity.ts";
-import { TalosMachineStatus } from "../../../resources/talos_cache/machine_status.ts";
-import { TalosNodeAddress } from "../../../resources/talos_cache/node_address.ts";
-import { TalosNodename } from "../../../resources/talos_cache/nodename.ts";
-import { TalosService } from "../../../resources/talos_cache/service.ts";
+import {
+  TalosEtcdMember,
+  TalosIdentity,
+  TalosNodename,
+} from "../../../resources/talos_cache/cluster.ts";
+import { TalosMachineStatus, TalosService } from "../../../resources/talos_cache/runtime.ts";
+import { TalosNodeAddress } from "../../../resources/talos_cache/network.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
 import type { Chance } from "../chance.ts";
 import { Components } from "../components.ts";

@@ -36,7 +36,7 @@ import { LABEL_CACHED_MACHINE, LABEL_CLUSTER } from "../../../resources/labels.t
 import { Link } from "../../../resources/link/link.ts";
 import { Machine as MachineResource } from "../../../resources/machine/machine.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
-import { TalosMachineStatus } from "../../../resources/talos_cache/machine_status.ts";
+import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
 import {
   beginRestoreChecks,

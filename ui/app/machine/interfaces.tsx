@@ -4,7 +4,7 @@
 
 import type { Interface } from "../../../proto/gen/batuta/usage_pb.ts";
 import type { MachineStatusSpec_NetworkStatus_NetworkLinkStatus as Nic } from "../../../proto/gen/omni/specs_pb.ts";
-import { TalosAddressStatus } from "../../../resources/talos_cache/address_status.ts";
+import { TalosAddressStatus } from "../../../resources/talos_cache/network.ts";
 import { Badge } from "../../core/parts/badge.tsx";
 import { Card } from "../../core/parts/card.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";

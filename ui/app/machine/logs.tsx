@@ -8,7 +8,7 @@
  */
 
 import { memo, type ReactNode, useEffect, useLayoutEffect, useMemo, useRef, useState } from "react";
-import { TalosService } from "../../../resources/talos_cache/service.ts";
+import { TalosService } from "../../../resources/talos_cache/runtime.ts";
 import { readableLine } from "../../../resources/text/log_line.ts";
 import { mapRemote, type Remote } from "../../core/connection/remote.ts";
 import { useParam } from "../../core/hooks/host.ts";

@@ -9,8 +9,8 @@
 
 import { codeOf } from "../../../base/errors.ts";
 import { talosMinor } from "../../../lang/version.ts";
-import { differences } from "../../../talos/config/adopt/compare.ts";
-import { identityOf } from "../../../talos/config/adopt/identity.ts";
+import { differences } from "../../../talos/config/adoption/compare.ts";
+import { identityOf } from "../../../talos/config/adoption/identity.ts";
 import { loadConfig } from "../../../talos/config/config_load.ts";
 import { contractOf, formatContract } from "../../../talos/config/contract.ts";
 import { generateManagedBase } from "../../../talos/config/generate/managed.ts";

@@ -6,7 +6,7 @@ import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
 import { parseMachineId } from "../../../base/ids.ts";
 import { compareNames, oneLine } from "../../../base/words.ts";
 import { ApplyConfigurationRequest_Mode as Mode } from "../../../proto/gen/talos/machine_pb.ts";
-import type { RunningMachine } from "../../../talos/config/adopt/plan.ts";
+import type { RunningMachine } from "../../../talos/config/adoption/plan.ts";
 import { encodeConfig, loadConfig } from "../../../talos/config/config_load.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
 import { openNode } from "../../../talos/direct.ts";

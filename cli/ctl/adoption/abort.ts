@@ -14,7 +14,7 @@ import { JoinToken } from "../../../resources/link/join_token.ts";
 import { limitsOf } from "../../../resources/link/join_token_terms.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { withoutJoinDocuments } from "../../../talos/config/adopt/join_documents.ts";
+import { withoutJoinDocuments } from "../../../talos/config/adoption/join_documents.ts";
 import { tearDownWithoutReset } from "../cluster/detach_removal.ts";
 import { withSecretRedacted } from "../join_token/join_token.ts";
 import { type FoundNodes, type ReadNode, reconfigure, unreachable } from "./nodes.ts";

@@ -37,8 +37,8 @@ import {
 } from "../../../resources/labels.ts";
 import { JoinToken } from "../../../resources/link/join_token.ts";
 import { whyTokenIsInvalid } from "../../../resources/link/join_token_terms.ts";
-import type { DerivedPatch } from "../../../talos/config/adopt/patches.ts";
-import type { AdoptionPlan } from "../../../talos/config/adopt/plan.ts";
+import type { DerivedPatch } from "../../../talos/config/adoption/patches.ts";
+import type { AdoptionPlan } from "../../../talos/config/adoption/plan.ts";
 import { formatContract } from "../../../talos/config/contract.ts";
 import type { MachineType } from "../../../talos/config/generate/input.ts";
 import { bundleToYaml } from "../../../talos/config/secrets/bundle.ts";

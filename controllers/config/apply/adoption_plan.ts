@@ -30,7 +30,7 @@ import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { TalosApi } from "../../../talos/api.ts";
-import { differences } from "../../../talos/config/adopt/compare.ts";
+import { differences } from "../../../talos/config/adoption/compare.ts";
 import { loadConfig } from "../../../talos/config/config_load.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { type ConfigAction, type ConfigStatusFacts, kept } from "../config_facts.ts";

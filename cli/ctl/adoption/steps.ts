@@ -16,7 +16,7 @@ import { REMOVED_BY_UNLOCK } from "../../../resources/cluster/adoption.ts";
 import { LoadBalancerConfig } from "../../../resources/cluster/load_balancer_config.ts";
 import { JoinRefusal } from "../../../resources/link/join_refusal.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { withJoinDocuments } from "../../../talos/config/adopt/join_documents.ts";
+import { withJoinDocuments } from "../../../talos/config/adoption/join_documents.ts";
 import { hostOf } from "../../../talos/config/generate/input.ts";
 import { mapNodes, reconfigure } from "./nodes.ts";
 import { joinDocumentsOf, type TunnelOptions } from "./prepare.ts";

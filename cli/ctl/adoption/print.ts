@@ -3,8 +3,8 @@
 /** Formats the plan of an adoption. @module */
 
 import { oneLine } from "../../../base/words.ts";
-import type { DerivedPatch } from "../../../talos/config/adopt/patches.ts";
-import type { Finding } from "../../../talos/config/adopt/plan.ts";
+import type { DerivedPatch } from "../../../talos/config/adoption/patches.ts";
+import type { Finding } from "../../../talos/config/adoption/plan.ts";
 import { formatContract } from "../../../talos/config/contract.ts";
 import { createTable } from "../output/table.ts";
 import { type Adoption, patchResourceOf } from "./resources.ts";

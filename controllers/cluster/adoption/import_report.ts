@@ -12,7 +12,7 @@ import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_ma
 import { describeChanges } from "../../../resources/config/import_check.ts";
 import { LABEL_CLUSTER, LABEL_CONNECTED, LABEL_NODE_NAME } from "../../../resources/labels.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
-import { installerOf } from "../../../talos/config/adopt/findings.ts";
+import { installerOf } from "../../../talos/config/adoption/findings.ts";
 import { documentsOf } from "../../config/apply/config_text.ts";
 import { imageName, isSameImage } from "../../upgrade/system_image.ts";
 

@@ -8,6 +8,7 @@
  */
 
 import { CodedError } from "../../../base/errors.ts";
+import { listedNames } from "../../../base/words.ts";
 import { type Controller, defineController } from "../../../cosi/controller.ts";
 import {
   derived,
@@ -43,7 +44,6 @@ import { TalosSessionStatus } from "../../../resources/talos/talos_session_statu
 import type { TalosApi } from "../../../talos/api.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
 import { findTarget, OTHER_TARGETS } from "../../talos/target.ts";
-import { listedNames } from "../listed.ts";
 import type { TeardownPort } from "../teardown_port.ts";
 import { findContract } from "./contract_search.ts";
 import { type ImportReport, REPORT_INPUTS, reportImport, withInstallers } from "./import_report.ts";

@@ -16,7 +16,7 @@ import {
 } from "../../../resources/labels.ts";
 import { JoinToken } from "../../../resources/link/join_token.ts";
 import { limitsOf } from "../../../resources/link/join_token_terms.ts";
-import type { DerivedPatch } from "../../../talos/config/adopt/patches.ts";
+import type { DerivedPatch } from "../../../talos/config/adoption/patches.ts";
 import { parseContract } from "../../../talos/config/contract.ts";
 import { generateBundle } from "../../../talos/config/secrets/bundle.ts";
 import { type Adoption, writeJoinToken, writeResources } from "./resources.ts";
