@@ -5,6 +5,7 @@
  *
  * `bundles/NAME.json` is written after a bundle's blobs and removed before them. A running server
  * therefore never sees a part of a bundle. Writers exclude each other with a file lock.
+ * A blob gets its name only after its digest is verified.
  *
  * @module
  */

@@ -6,7 +6,7 @@
  *
  * Talos regards itself as installed from the moment it finds a META partition, for the rest of that
  * boot. The installer creates the partitions first and the bootloader last, so only its exit code
- * shows that the disk can boot.
+ * shows that the disk can boot. Until then, admission and network boot ignore that system disk.
  *
  * @module
  */

@@ -1,6 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The steps that come first when a cluster is deleted without resetting its machines. @module */
+/**
+ * The steps that come first when a cluster is deleted without resetting its machines.
+ *
+ * The Cluster stores that decision before its deletion starts, also for an aborted import, and the
+ * server drops its credentials first.
+ *
+ * @module
+ */
 
 import { lookup, one, type ReaderOf, unread } from "../../cosi/inputs.ts";
 import type { Resource } from "../../cosi/resource.ts";

@@ -2,6 +2,7 @@
 
 /**
  * Computes the MachineSetStatus, and deletes the set's MachineSetNodes when the set is deleted.
+ * A set is not ready while a machine awaits the health gate, so clients of the Omni API wait too.
  *
  * @module
  */

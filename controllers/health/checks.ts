@@ -5,6 +5,7 @@
  *
  * A check passes only on positive evidence. Talos's own "ready" is necessary but not sufficient: it
  * holds before Talos has seen any static pod, and for a while after a component got a fatal flag.
+ * A machine's timestamps are compared only with each other.
  *
  * @module
  */

@@ -1,6 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Lists the checks of changes that are stored, but not complete yet. @module */
+/**
+ * Lists the checks of changes that are stored, but not complete yet.
+ *
+ * An acknowledgement is deleted when its change is complete.
+ *
+ * @module
+ */
 
 import type { Input } from "../../cosi/inputs.ts";
 import type { ResourceType } from "../../cosi/resource.ts";

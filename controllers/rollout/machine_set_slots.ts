@@ -6,7 +6,8 @@
  *
  * A machine requests and returns a slot through fields of its ClusterMachineConfigStatus or
  * its MachineUpgrade. Any new operation that disrupts machines must be added to {@linkcode
- * memberOf}, and must check that it holds a slot before each call.
+ * memberOf}, and must check that it holds a slot before each call. Only the controller that changes
+ * the machine releases the slot, by its number, so a crash cannot exceed the parallelism.
  *
  * @module
  */

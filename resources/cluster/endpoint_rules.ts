@@ -3,6 +3,7 @@
 /**
  * Validates a cluster's control plane endpoint and Talos name. A change must keep tokens and kubeconfigs valid,
  * which also stops a template sync from dropping the annotations unnoticed.
+ * A running cluster's service account issuer never changes.
  *
  * @module
  */

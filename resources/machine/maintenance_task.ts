@@ -1,6 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Installations and upgrades of machines that are in no cluster. @module */
+/**
+ * Installations and upgrades of machines that are in no cluster.
+ *
+ * A machine has a task or a cluster, never both: no ClusterMachine is created during a task, and a
+ * task fails before its first call if a machine set has the machine.
+ *
+ * @module
+ */
 
 import { defineResource, type Resource } from "../../cosi/resource.ts";
 import {

@@ -13,9 +13,33 @@ import * as runtime from "./runtime.ts";
  *
  * The machines define the same type names in other namespaces.
  */
-export const CACHED_TYPES: readonly ResourceType[] = Object.values({
-  ...cluster,
-  ...hardware,
-  ...network,
-  ...runtime,
-}).sort((a, b) => a.type < b.type ? -1 : 1);
+export const CACHED_TYPES: readonly ResourceType[] = [
+  network.TalosAddressStatus,
+  runtime.TalosBootID,
+  runtime.TalosDiagnostic,
+  hardware.TalosDisk,
+  cluster.TalosEtcdMember,
+  runtime.TalosExtensionStatus,
+  network.TalosHostnameStatus,
+  cluster.TalosIdentity,
+  runtime.TalosImageFactorySchematic,
+  cluster.TalosInfo,
+  runtime.TalosKernelCmdline,
+  network.TalosLinkStatus,
+  runtime.TalosMachineStatus,
+  cluster.TalosMember,
+  hardware.TalosMemoryModule,
+  network.TalosNodeAddress,
+  cluster.TalosNodename,
+  cluster.TalosNodeStatus,
+  hardware.TalosPCIDevice,
+  runtime.TalosPlatformMetadata,
+  hardware.TalosProcessor,
+  network.TalosResolverStatus,
+  network.TalosRouteStatus,
+  runtime.TalosSecurityState,
+  runtime.TalosService,
+  hardware.TalosSystemDisk,
+  hardware.TalosSystemInformation,
+  runtime.TalosVersion,
+];

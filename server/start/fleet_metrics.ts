@@ -1,6 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Registers the metrics of the server process, and those of its machines and clusters. @module */
+/**
+ * Registers the metrics of the server process, and those of its machines and clusters.
+ *
+ * A scrape reads the state and the table of `server/view/fleet/`, and never waits for a machine.
+ *
+ * @module
+ */
 
 import { join } from "node:path";
 import type { Registry } from "prom-client";

@@ -3,6 +3,7 @@
 /**
  * Hands a cluster over to `talosctl`. Each step starts from the present state of the server and the
  * nodes, so a repeated command continues. Nothing changes before every node has answered directly.
+ * The cluster is marked before a node changes, so a deletion from then on resets no machine.
  *
  * @module
  */

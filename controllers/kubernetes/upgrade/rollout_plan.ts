@@ -5,7 +5,8 @@
  *
  * The plan only sets desired versions. Machines get them through the normal configuration rollout.
  * The next step is stored only after the cluster reports the previous one, so the server can
- * restart at any time.
+ * restart at any time. Machines take their versions from the rollout, never from the Cluster, which
+ * keeps the allowed version skew, also during a rollback.
  *
  * @module
  */

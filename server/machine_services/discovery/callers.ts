@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Decides which cluster's discovery entries a caller may read and write.
+ * Decides which cluster's discovery entries a caller may read and write, by its tunnel address.
  *
  * Entries are stored under the cluster's name and its Talos cluster ID. Two clusters with the same
  * secrets therefore stay apart, and so do two successive clusters with the same name.

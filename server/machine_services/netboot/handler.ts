@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Answers the HTTP requests of a network boot. @module */
+/** Answers the HTTP requests of a network boot. It trusts networks, not machines. @module */
 
 import { codeOf } from "../../../base/errors.ts";
 import { parseMachineId } from "../../../base/ids.ts";

@@ -8,6 +8,10 @@
  * bodies and upgraded connections are forwarded as bytes. Reads and watches share HTTP/2 connections
  * to the API server. Writes and upgrades, which cannot be repeated, get an HTTP/1.1 connection each.
  *
+ * The proxy has an administrator's certificate, so every request impersonates its user, and raw
+ * bytes flow only after the API server has accepted an upgrade. Tokens carry no permissions; those
+ * are looked up for each request.
+ *
  * @module
  */
 

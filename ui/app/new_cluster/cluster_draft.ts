@@ -2,7 +2,8 @@
 
 /**
  * The state of the "Create cluster" form. It consists of the documents of a cluster template, so an
- * imported template keeps the fields for which the form has no control.
+ * imported template keeps the fields for which the form has no control. The form, a sync and
+ * `ctl cluster create` therefore write the same resources, patches first.
  *
  * @module
  */
