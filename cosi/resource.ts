@@ -84,7 +84,7 @@ export type Writer = "controller" | "clients" | "clientsAndController" | `${stri
 
 /** How clients display a type: the content of its ResourceDefinition. */
 export interface TypeDisplay {
-  /** Singular name as shown to people, for example `Link`. */
+  /** Singular name as shown to people, for example `Link`; derived from the type by default. */
   readonly displayType: string;
   readonly aliases: readonly string[];
   /** Columns of a table beside namespace, type, ID and version; the paths use YAML keys. */
@@ -138,7 +138,8 @@ export function defineResource<const S extends DescMessage, const N extends stri
     ...rest,
     ephemeral,
     display: {
-      displayType: display.displayType ?? plural.replace(/s$/, ""),
+      displayType: display.displayType ??
+        plural.replace(/ies$/, "y").replace(/(?<=us|ss|ch)es$|s$/, ""),
       aliases: display.aliases ?? [],
       printColumns: display.printColumns ?? [],
       sensitive: display.sensitive ?? false,

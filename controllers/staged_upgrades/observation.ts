@@ -4,7 +4,6 @@
 
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine_status.ts";
 import { describeOwner, versionOwnerOf } from "../../resources/cluster/field_owner.ts";
-import { listedNames } from "../cluster/listed.ts";
 import { clusterLockOf, machineLockOf } from "../rollout/slot_state.ts";
 import { type LiveView, type Resource, type ResourceType, writtenMs } from "../../cosi/resource.ts";
 import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";

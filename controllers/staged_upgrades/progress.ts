@@ -8,7 +8,6 @@
  */
 
 import type { Reason } from "../../base/reason.ts";
-import { listedNames } from "../cluster/listed.ts";
 import {
   type StagedCluster,
   StagedCluster_State as State,

@@ -33,5 +33,4 @@ export const AccessPolicy = defineResource({
       tests: fulfilled("a policy is written only when its tests pass"),
     },
   }),
-  display: { displayType: "AccessPolicy" },
 });

@@ -12,5 +12,4 @@ export const Identity = defineResource({
   writer: "access/accounts/users.ts",
   permissions: OF_ACCOUNTS,
   access: "readOnly",
-  display: { displayType: "Identity" },
 });

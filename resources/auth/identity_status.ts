@@ -13,7 +13,6 @@ export const IdentityStatus = defineResource({
   permissions: OF_ACCOUNTS,
   access: "readOnly",
   display: {
-    displayType: "IdentityStatus",
     printColumns: [{ name: "Role", jsonPath: "{.role}" }, {
       name: "Last Active",
       jsonPath: "{.lastactive}",

@@ -12,6 +12,5 @@ export const ServiceAccountStatus = defineResource({
   writer: "controller",
   permissions: OF_ACCOUNTS,
   access: "readOnly",
-  display: { displayType: "ServiceAccountStatus" },
   ephemeral: true,
 });

@@ -13,7 +13,6 @@ export const EtcdBackupOverallStatus = defineResource({
   permissions: OF_SERVER,
   access: "readOnly",
   display: {
-    displayType: "EtcdBackupOverallStatus",
     printColumns: [
       { name: "Configuration Name", jsonPath: "{.configurationname}" },
       { name: "Configuration Error", jsonPath: "{.configurationerror}" },

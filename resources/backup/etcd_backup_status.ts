@@ -17,7 +17,6 @@ export const EtcdBackupStatus = defineResource({
   permissions: OF_CLUSTER,
   access: "readOnly",
   display: {
-    displayType: "EtcdBackupStatus",
     printColumns: [
       { name: "Status", jsonPath: "{.status}" },
       { name: "Error", jsonPath: "{.error}" },

@@ -19,7 +19,6 @@ export const EtcdBackupStoreStatus = defineResource({
   permissions: OF_SERVER,
   access: "readOnly",
   display: {
-    displayType: "EtcdBackupStoreStatus",
     printColumns: [{ name: "Configuration Name", jsonPath: "{.configurationname}" }, {
       name: "Configuration Error",
       jsonPath: "{.configurationerror}",

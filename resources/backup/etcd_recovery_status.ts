@@ -24,7 +24,6 @@ export const EtcdRecoveryStatus = defineResource({
   writer: "controller",
   permissions: OF_CLUSTER,
   access: "readOnly",
-  display: { displayType: "EtcdRecoveryStatus" },
 });
 
 /** Whether etcd is being restored. Member health must be ignored during that time. */

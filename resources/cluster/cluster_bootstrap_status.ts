@@ -13,7 +13,6 @@ export const ClusterBootstrapStatus = defineResource({
   permissions: OF_CLUSTER,
   access: "readOnly",
   display: {
-    displayType: "ClusterBootstrapStatus",
     printColumns: [{ name: "Bootstrapped", jsonPath: "{.bootstrapped}" }],
   },
 });

@@ -13,7 +13,6 @@ export const ClusterDestroyStatus = defineResource({
   permissions: OF_CLUSTER,
   access: "readOnly",
   display: {
-    displayType: "ClusterDestroyStatus",
     printColumns: [{ name: "Phase", jsonPath: "{.phase}" }],
   },
 });

@@ -13,7 +13,6 @@ export const ClusterMachineIdentity = defineResource({
   permissions: OF_MACHINE,
   access: "readOnly",
   display: {
-    displayType: "ClusterMachineIdentity",
     printColumns: [
       { name: "Node Identity", jsonPath: "{.nodeidentity}" },
       { name: "Etcd Member ID", jsonPath: "{.etcdmemberid}" },

@@ -13,7 +13,6 @@ export const ClusterMachineStatus = defineResource({
   permissions: OF_MACHINE,
   access: "readOnly",
   display: {
-    displayType: "ClusterMachineStatus",
     printColumns: [{ name: "Ready", jsonPath: "{.ready}" }, {
       name: "Stage",
       jsonPath: "{.stage}",

@@ -13,7 +13,6 @@ export const ClusterStatus = defineResource({
   permissions: OF_CLUSTER,
   access: "readOnly",
   display: {
-    displayType: "ClusterStatus",
     printColumns: [
       { name: "Available", jsonPath: "{.available}" },
       { name: "Phase", jsonPath: "{.phase}" },

@@ -12,7 +12,4 @@ export const ControlPlaneStatus = defineResource({
   writer: "controller",
   permissions: IN_CLUSTER,
   access: "readOnly",
-  display: {
-    displayType: "ControlPlaneStatus",
-  },
 });

@@ -15,7 +15,6 @@ export const LoadBalancerStatus = defineResource({
   permissions: OF_CLUSTER,
   access: "readOnly",
   display: {
-    displayType: "LoadBalancerStatus",
     printColumns: [{ name: "Healthy", jsonPath: "{.healthy}" }],
   },
 });

@@ -13,7 +13,6 @@ export const MachineSetDestroyStatus = defineResource({
   permissions: IN_CLUSTER,
   access: "readOnly",
   display: {
-    displayType: "MachineSetDestroyStatus",
     printColumns: [{ name: "Phase", jsonPath: "{.phase}" }],
   },
   ephemeral: true,

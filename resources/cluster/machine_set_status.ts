@@ -12,7 +12,4 @@ export const MachineSetStatus = defineResource({
   writer: "controller",
   permissions: IN_CLUSTER,
   access: "readOnly",
-  display: {
-    displayType: "MachineSetStatus",
-  },
 });

@@ -12,7 +12,4 @@ export const ClusterMachineConfigPatch = defineResource({
   writer: "controller",
   permissions: SECRET_IN_CLUSTER,
   access: "readOnly",
-  display: {
-    displayType: "ClusterMachineConfigPatch",
-  },
 });

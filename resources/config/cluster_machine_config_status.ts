@@ -14,7 +14,4 @@ export const ClusterMachineConfigStatus = defineResource({
   // Talos's own secrets.
   permissions: { ...OF_MACHINE, read: "Operator" },
   access: "readOnly",
-  display: {
-    displayType: "ClusterMachineConfigStatus",
-  },
 });

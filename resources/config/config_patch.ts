@@ -21,7 +21,6 @@ export const ConfigPatch = defineResource({
     },
   }),
   display: {
-    displayType: "ConfigPatch",
     sensitive: true,
   },
 });

@@ -22,7 +22,6 @@ export const UNWRITTEN_CONFIG: readonly ResourceType[] = [
     permissions: OF_MACHINE,
     access: "readOnly",
     display: {
-      displayType: "MachineConfigExtractionStatus",
       printColumns: [{ name: "Initialized", jsonPath: "{.initialized}" }, {
         name: "Error",
         jsonPath: "{.error}",
@@ -38,7 +37,6 @@ export const UNWRITTEN_CONFIG: readonly ResourceType[] = [
     permissions: OF_MACHINE,
     access: "readOnly",
     display: {
-      displayType: "MaintenanceConfigStatus",
       printColumns: [{ name: "Public Key At Last Apply", jsonPath: "{.publickeyatlastapply}" }],
     },
   }),

@@ -44,7 +44,7 @@ export const GitSource = defineResource({
       runAs: reader,
     },
   }),
-  display: { displayType: "GitSource", printColumns: [{ name: "URL", jsonPath: "{.url}" }] },
+  display: { printColumns: [{ name: "URL", jsonPath: "{.url}" }] },
 });
 
 /** The fields that name secrets. */

@@ -13,7 +13,6 @@ export const GitSourceStatus = defineResource({
   permissions: OF_ACCOUNTS,
   access: "readOnly",
   display: {
-    displayType: "GitSourceStatus",
     printColumns: [
       { name: "Applied Commit", jsonPath: "{.appliedcommit}" },
       { name: "Code", jsonPath: "{.code}" },

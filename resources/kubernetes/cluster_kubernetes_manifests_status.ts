@@ -13,7 +13,6 @@ export const ClusterKubernetesManifestsStatus = defineResource({
   permissions: OF_CLUSTER,
   access: "readOnly",
   display: {
-    displayType: "ClusterKubernetesManifestsStatus",
     printColumns: [{ name: "Out Of Sync", jsonPath: "{.outofsync}" }, {
       name: "Total Manifests",
       jsonPath: "{.total}",

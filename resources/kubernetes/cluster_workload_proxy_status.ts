@@ -13,7 +13,6 @@ export const ClusterWorkloadProxyStatus = defineResource({
   permissions: OF_CLUSTER,
   access: "readOnly",
   display: {
-    displayType: "ClusterWorkloadProxyStatus",
     printColumns: [{ name: "Num Exposed Services", jsonPath: "{.numexposedservices}" }],
   },
 });

@@ -13,7 +13,6 @@ export const ImagePullStatus = defineResource({
   permissions: IN_CLUSTER,
   access: "readOnly",
   display: {
-    displayType: "ImagePullStatus",
     printColumns: [
       { name: "Processed", jsonPath: "{.processedcount}" },
       { name: "Total", jsonPath: "{.totalcount}" },

@@ -13,7 +13,6 @@ export const KubernetesHealthCheckStatus = defineResource({
   permissions: IN_CLUSTER,
   access: "readOnly",
   display: {
-    displayType: "KubernetesHealthCheckStatus",
     printColumns: [{ name: "State", jsonPath: "{.state}" }, {
       name: "Error",
       jsonPath: "{.error}",

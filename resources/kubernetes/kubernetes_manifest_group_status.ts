@@ -12,5 +12,4 @@ export const KubernetesManifestGroupStatus = defineResource({
   writer: "controller",
   permissions: SECRET_IN_CLUSTER,
   access: "readOnly",
-  display: { displayType: "KubernetesManifestGroupStatus" },
 });

@@ -12,5 +12,4 @@ export const KubernetesStatus = defineResource({
   writer: "controller",
   permissions: OF_CLUSTER,
   access: "readOnly",
-  display: { displayType: "KubernetesStatus" },
 });

@@ -12,5 +12,4 @@ export const KubernetesUpgradeStatus = defineResource({
   writer: "controller",
   permissions: OF_CLUSTER,
   access: "readOnly",
-  display: { displayType: "KubernetesUpgradeStatus" },
 });

@@ -12,6 +12,5 @@ export const JoinTokenStatus = defineResource({
   writer: "server/join/token_statuses.ts",
   permissions: { ...OF_JOIN_TOKENS, hasSecretId: true },
   access: "readOnly",
-  display: { displayType: "JoinTokenStatus" },
   ephemeral: true,
 });

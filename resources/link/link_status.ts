@@ -12,8 +12,5 @@ export const LinkStatus = defineResource({
   writer: "controller",
   permissions: OF_SERVER,
   access: "readOnly",
-  display: {
-    displayType: "LinkStatus",
-  },
   ephemeral: true,
 });

@@ -12,7 +12,4 @@ export const NodeUniqueTokenStatus = defineResource({
   writer: "controller",
   permissions: OF_MACHINE,
   access: "readOnly",
-  display: {
-    displayType: "NodeUniqueTokenStatus",
-  },
 });

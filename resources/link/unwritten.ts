@@ -29,7 +29,6 @@ export const UNWRITTEN_LINK: readonly ResourceType[] = [
     writer: "nobody",
     permissions: FOR_OPERATORS,
     access: "readOnly",
-    display: { displayType: "PendingMachineStatus" },
     ephemeral: true,
   }),
 ];

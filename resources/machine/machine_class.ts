@@ -20,7 +20,4 @@ export const MachineClass = defineResource({
       autoProvision: readBy("provider.MachineRequestSetController"),
     },
   }),
-  display: {
-    displayType: "MachineClass",
-  },
 });

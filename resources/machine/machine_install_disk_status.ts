@@ -13,7 +13,6 @@ export const MachineInstallDiskStatus = defineResource({
   permissions: OF_MACHINE,
   access: "readOnly",
   display: {
-    displayType: "MachineInstallDiskStatus",
     printColumns: [{ name: "Disk", jsonPath: "{.disk}" }, {
       name: "Message",
       jsonPath: "{.message}",

@@ -12,7 +12,4 @@ export const MachineStatus = defineResource({
   writer: "controller",
   permissions: OF_MACHINE,
   access: "readOnly",
-  display: {
-    displayType: "MachineStatus",
-  },
 });

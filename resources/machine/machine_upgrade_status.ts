@@ -13,7 +13,6 @@ export const MachineUpgradeStatus = defineResource({
   permissions: OF_MACHINE,
   access: "readOnly",
   display: {
-    displayType: "MachineUpgradeStatus",
     printColumns: [
       { name: "Schematic ID", jsonPath: "{.schematicid}" },
       { name: "Talos Version", jsonPath: "{.talosversion}" },

@@ -29,7 +29,6 @@ export const NotificationSilenceStatus = defineResource({
   permissions: OF_ACCOUNTS,
   access: "readOnly",
   display: {
-    displayType: "NotificationSilenceStatus",
     printColumns: [{ name: "Active", jsonPath: "{.active}" }, {
       name: "Ends",
       jsonPath: "{.ends}",

@@ -18,7 +18,6 @@ export const NotificationTargetStatus = defineResource({
   permissions: OF_ACCOUNTS,
   access: "readOnly",
   display: {
-    displayType: "NotificationTargetStatus",
     printColumns: [{ name: "Queued", jsonPath: "{.queued}" }, {
       name: "Failures",
       jsonPath: "{.failures}",

@@ -13,7 +13,6 @@ export const ClusterMachineRequestStatus = defineResource({
   permissions: IN_CLUSTER,
   access: "readOnly",
   display: {
-    displayType: "ClusterMachineRequestStatus",
     printColumns: [{ name: "Stage", jsonPath: "{.stage}" }],
   },
 });

@@ -15,7 +15,6 @@ export const InfraMachineStatus = defineResource({
   permissions: ofProvider("label", "write", FOR_OPERATORS),
   access: writable(InfraMachineStatusSpecSchema, relayedTo("users")),
   display: {
-    displayType: "InfraMachineStatus",
     printColumns: [
       { name: "Power State", jsonPath: "{.powerstate}" },
       { name: "Ready to Use", jsonPath: "{.readytouse}" },

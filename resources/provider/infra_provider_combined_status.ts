@@ -13,7 +13,6 @@ export const InfraProviderCombinedStatus = defineResource({
   permissions: OF_SERVER,
   access: "readOnly",
   display: {
-    displayType: "InfraProviderCombinedStatus",
     printColumns: [
       { name: "Name", jsonPath: "{.name}" },
       { name: "Description", jsonPath: "{.description}" },

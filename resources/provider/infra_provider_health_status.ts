@@ -15,7 +15,6 @@ export const InfraProviderHealthStatus = defineResource({
   permissions: ofProvider("id", "write"),
   access: writable(InfraProviderHealthStatusSpecSchema, relayedTo("users")),
   display: {
-    displayType: "InfraProviderHealthStatus",
     printColumns: [{ name: "Last Heartbeat Timestamp", jsonPath: "{.lastheartbeattimestamp}" }, {
       name: "Error",
       jsonPath: "{.error}",

@@ -15,7 +15,6 @@ export const InfraProviderStatus = defineResource({
   permissions: ofProvider("id", "write"),
   access: writable(InfraProviderStatusSpecSchema, relayedTo("users")),
   display: {
-    displayType: "InfraProviderStatus",
     printColumns: [{ name: "Name", jsonPath: "{.name}" }, {
       name: "Description",
       jsonPath: "{.description}",

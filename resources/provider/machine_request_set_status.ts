@@ -12,5 +12,4 @@ export const MachineRequestSetStatus = defineResource({
   writer: "controller",
   permissions: OF_SERVER,
   access: "readOnly",
-  display: { displayType: "MachineRequestSetStatus" },
 });

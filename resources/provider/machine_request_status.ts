@@ -14,7 +14,4 @@ export const MachineRequestStatus = defineResource({
   writer: "clients",
   permissions: ofProvider("label", "write"),
   access: writable(MachineRequestStatusSpecSchema, relayedTo("users")),
-  display: {
-    displayType: "MachineRequestStatus",
-  },
 });

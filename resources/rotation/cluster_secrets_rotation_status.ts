@@ -12,5 +12,4 @@ export const ClusterSecretsRotationStatus = defineResource({
   writer: "controller",
   permissions: OF_CLUSTER,
   access: "readOnly",
-  display: { displayType: "ClusterSecretsRotationStatus" },
 });

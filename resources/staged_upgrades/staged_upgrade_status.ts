@@ -23,7 +23,6 @@ export const StagedUpgradeStatus = defineResource({
   permissions: OF_SERVER,
   access: "readOnly",
   display: {
-    displayType: "StagedUpgradeStatus",
     printColumns: [
       { name: "Phase", jsonPath: "{.phase}" },
       { name: "Message", jsonPath: "{.message}" },

@@ -13,7 +13,6 @@ export const BackendStatus = defineResource({
   permissions: OF_SERVER,
   access: "readOnly",
   display: {
-    displayType: "BackendStatus",
     printColumns: [
       { name: "Kind", jsonPath: "{.kind}" },
       { name: "Healthy", jsonPath: "{.healthy}" },

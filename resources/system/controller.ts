@@ -13,7 +13,6 @@ export const Controller = defineResource({
   permissions: { read: "None", write: "Admin" } satisfies TypePermissions,
   access: "readOnly",
   display: {
-    displayType: "Controller",
     printColumns: [
       { name: "Shape", jsonPath: "{.shape}" },
       { name: "Primary", jsonPath: "{.primary.type}" },

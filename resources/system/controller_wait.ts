@@ -27,7 +27,6 @@ export const ControllerWait = defineResource({
   permissions: { ...OF_SERVER, cluster: { by: "item", may: "read" } },
   access: "readOnly",
   display: {
-    displayType: "ControllerWait",
     aliases: ["wait", "waits"],
     printColumns: [
       { name: "State", jsonPath: "{.state}" },

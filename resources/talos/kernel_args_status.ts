@@ -13,7 +13,6 @@ export const KernelArgsStatus = defineResource({
   permissions: FOR_OPERATORS,
   access: "readOnly",
   display: {
-    displayType: "KernelArgsStatus",
     printColumns: [
       { name: "Args", jsonPath: "{.args}" },
       { name: "Current Args", jsonPath: "{.currentargs}" },

@@ -13,7 +13,6 @@ export const MachineExtensionsStatus = defineResource({
   permissions: OF_MACHINE,
   access: "readOnly",
   display: {
-    displayType: "MachineExtensionsStatus",
     printColumns: [{ name: "Extensions", jsonPath: "{.extensions}" }],
   },
 });

@@ -13,7 +13,6 @@ export const TalosSessionStatus = defineResource({
   permissions: OF_MACHINE,
   access: "readOnly",
   display: {
-    displayType: "TalosSessionStatus",
     printColumns: [
       { name: "Connected", jsonPath: "{.connected}" },
       { name: "Last Error", jsonPath: "{.lasterror}" },

@@ -22,7 +22,6 @@ export const TalosUpgradeStatus = defineResource({
   writer: "controller",
   permissions: OF_CLUSTER,
   access: "readOnly",
-  display: { displayType: "TalosUpgradeStatus" },
 });
 
 /** Whether a Talos upgrade is pending or running, even if the status does not show it yet. */

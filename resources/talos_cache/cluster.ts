@@ -28,7 +28,6 @@ export const TalosIdentity = defineResource({
   schema: IdentitySpecSchema,
   ...READABLE,
   display: {
-    displayType: "Identity",
     printColumns: [{ name: "ID", jsonPath: "{.nodeId}" }],
   },
 });
@@ -67,7 +66,6 @@ export const TalosNodeStatus = defineResource({
   schema: NodeStatusSpecSchema,
   ...READABLE,
   display: {
-    displayType: "NodeStatus",
     printColumns: [{ name: "Ready", jsonPath: "{.nodeReady}" }, {
       name: "Unschedulable",
       jsonPath: "{.unschedulable}",

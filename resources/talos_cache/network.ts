@@ -19,7 +19,6 @@ export const TalosAddressStatus = defineResource({
   schema: AddressStatusSpecSchema,
   ...READABLE,
   display: {
-    displayType: "AddressStatus",
     printColumns: [{ name: "Address", jsonPath: "{.address}" }, {
       name: "Link",
       jsonPath: "{.linkName}",
@@ -33,7 +32,6 @@ export const TalosHostnameStatus = defineResource({
   schema: HostnameStatusSpecSchema,
   ...READABLE,
   display: {
-    displayType: "HostnameStatus",
     printColumns: [{ name: "Hostname", jsonPath: "{.hostname}" }, {
       name: "Domainname",
       jsonPath: "{.domainname}",
@@ -47,7 +45,6 @@ export const TalosLinkStatus = defineResource({
   schema: LinkStatusSpecSchema,
   ...READABLE,
   display: {
-    displayType: "LinkStatus",
     printColumns: [
       { name: "Alias", jsonPath: "{.alias}" },
       { name: "Type", jsonPath: "{.type}" },
@@ -65,7 +62,6 @@ export const TalosNodeAddress = defineResource({
   schema: NodeAddressSpecSchema,
   ...READABLE,
   display: {
-    displayType: "NodeAddress",
     printColumns: [{ name: "Addresses", jsonPath: "{.addresses}" }, {
       name: "SortAlgorithm",
       jsonPath: "{.sortAlgorithm}",
@@ -79,7 +75,6 @@ export const TalosResolverStatus = defineResource({
   schema: ResolverStatusSpecSchema,
   ...READABLE,
   display: {
-    displayType: "ResolverStatus",
     printColumns: [{ name: "Resolvers", jsonPath: "{.dnsServers}" }, {
       name: "Search Domains",
       jsonPath: "{.searchDomains}",
@@ -93,7 +88,6 @@ export const TalosRouteStatus = defineResource({
   schema: RouteStatusSpecSchema,
   ...READABLE,
   display: {
-    displayType: "RouteStatus",
     printColumns: [
       { name: "Destination", jsonPath: "{.dst}" },
       { name: "Gateway", jsonPath: "{.gateway}" },

@@ -46,7 +46,6 @@ export const TalosExtensionStatus = defineResource({
   schema: LayerSchema,
   ...HIDDEN,
   display: {
-    displayType: "ExtensionStatus",
     printColumns: [{ name: "Name", jsonPath: "{.metadata.name}" }, {
       name: "Version",
       jsonPath: "{.metadata.version}",
@@ -85,7 +84,6 @@ export const TalosMachineStatus = defineResource({
   schema: MachineStatusSpecSchema,
   ...READABLE,
   display: {
-    displayType: "MachineStatus",
     printColumns: [{ name: "Stage", jsonPath: "{.stage}" }, {
       name: "Ready",
       jsonPath: "{.status.ready}",
