@@ -4,7 +4,7 @@
 
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import type { StateCore } from "../../../cosi/state/core.ts";
-import { putResource, removeResource } from "../../../cosi/typed.ts";
+import { peekResource, putResource, removeResource } from "../../../cosi/typed.ts";
 import { TalosUpgradeStatusSpec_Phase as TalosPhase } from "../../../proto/gen/omni/specs_pb.ts";
 import { EtcdBackupStatus } from "../../../resources/backup/etcd_backup_status.ts";
 import { EtcdBackupStoreStatus } from "../../../resources/backup/etcd_backup_store_status.ts";
@@ -356,4 +356,22 @@ Deno.test("a staged upgrade that release 0.2.0 stored in the middle is migrated,
   await fleet.finish("b");
   strictEqual(await fleet.settle(), "completed: upgraded upgraded");
   deepStrictEqual(fleet.versions(), [NEW, NEW, OLD]);
+});
+
+Deno.test("a step is dropped if the spec is paused while the step's write is checked", async () => {
+  await using fleet = await startFleet();
+  const { state, authorizer } = fleet;
+  const callerFor = authorizer.callerFor.bind(authorizer);
+  let pausing: Promise<void> | undefined;
+  // The port asks for the caller after the plan, and before it checks the write.
+  authorizer.callerFor = (...args) => {
+    const spec = peekResource(state, StagedUpgrade, "u")?.spec;
+    ok(spec);
+    pausing ??= putResource(state, StagedUpgrade, { id: "u", spec: { ...spec, paused: true } });
+    return callerFor(...args);
+  };
+  await fleet.apply();
+  strictEqual(await fleet.settle(), "paused: upgrading pending pending");
+  await pausing;
+  deepStrictEqual(fleet.versions(), [OLD, OLD, OLD]);
 });
