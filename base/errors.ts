@@ -93,3 +93,13 @@ function messageOf({ name, message }: Error): string {
   // deno-lint-ignore batuta/no-message-matching -- Deno wrote this text.
   return `${message.replace(/, (?:run again|specify the required) .*/, "")}; ${advice}`;
 }
+
+/** Resolves to `undefined` if the operation fails because a file does not exist. */
+export async function ifExists<T>(operation: Promise<T>): Promise<T | undefined> {
+  try {
+    return await operation;
+  } catch (error) {
+    if (error instanceof Deno.errors.NotFound) return undefined;
+    throw error;
+  }
+}

@@ -4,7 +4,7 @@
 
 import { createHash } from "node:crypto";
 import { dirname, join } from "node:path";
-import { CodedError } from "../base/errors.ts";
+import { CodedError, ifExists } from "../base/errors.ts";
 import type { Content } from "./manifest.ts";
 
 const CHUNK_BYTES = 1 << 20;
@@ -17,16 +17,6 @@ export function blobDirectory(root: string): string {
 /** The file of a blob. The digest must have been validated. */
 export function blobPath(root: string, digest: string): string {
   return join(blobDirectory(root), digest.slice("sha256:".length));
-}
-
-/** Resolves to `undefined` if the operation fails because a file does not exist. */
-export async function ifExists<T>(operation: Promise<T>): Promise<T | undefined> {
-  try {
-    return await operation;
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return undefined;
-    throw error;
-  }
 }
 
 /** The names in a directory, sorted; none if it does not exist. */

@@ -11,9 +11,9 @@
 
 import { join } from "node:path";
 import type { Clock } from "../base/clock.ts";
-import { CodedError, codeOf } from "../base/errors.ts";
+import { CodedError, codeOf, ifExists } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
-import { blobDirectory, blobPath, ifExists, writeBlob } from "./blobs.ts";
+import { blobDirectory, blobPath, writeBlob } from "./blobs.ts";
 import { type CacheSpace, openCacheSpace } from "./cache_space.ts";
 import { download } from "./download.ts";
 import type { FileBody } from "./http.ts";

@@ -3,8 +3,8 @@
 /** Keeps the files of the pull-through cache within a size limit. @module */
 
 import { join } from "node:path";
-import { CodedError } from "../base/errors.ts";
-import { ifExists, listNames } from "./blobs.ts";
+import { CodedError, ifExists } from "../base/errors.ts";
+import { listNames } from "./blobs.ts";
 
 /** Accounts for the files of a cache, and deletes the least recently used ones. */
 export interface CacheSpace {

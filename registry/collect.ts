@@ -3,8 +3,8 @@
 /** Downloads the images and files of a new bundle into a directory. @module */
 
 import { join } from "node:path";
-import { CodedError, codeOf } from "../base/errors.ts";
-import { blobPath, hasBlob, ifExists, measure, readChunks, writeBlob } from "./blobs.ts";
+import { CodedError, codeOf, ifExists } from "../base/errors.ts";
+import { blobPath, hasBlob, measure, readChunks, writeBlob } from "./blobs.ts";
 import type { BundledImage } from "./description.ts";
 import { download, type Transfer, withRetries } from "./download.ts";
 import {

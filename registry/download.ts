@@ -4,12 +4,11 @@
 
 import { dirname } from "node:path";
 import type { Clock } from "../base/clock.ts";
-import { CodedError } from "../base/errors.ts";
+import { CodedError, ifExists } from "../base/errors.ts";
 import { noJitter, retry } from "../base/retry.ts";
 import {
   blobDirectory,
   blobPath,
-  ifExists,
   measure,
   readChunks,
   verifyContent,

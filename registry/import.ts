@@ -11,12 +11,11 @@
  */
 
 import { join } from "node:path";
-import { CodedError, codeOf } from "../base/errors.ts";
+import { CodedError, codeOf, ifExists } from "../base/errors.ts";
 import { readArchive } from "./archive.ts";
 import {
   blobDirectory,
   blobPath,
-  ifExists,
   listNames,
   withLock,
   writeAtomically,

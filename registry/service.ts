@@ -9,9 +9,8 @@
  * @module
  */
 
-import { CodedError, codeOf, formatError } from "../base/errors.ts";
+import { CodedError, codeOf, formatError, ifExists } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
-import { ifExists } from "./blobs.ts";
 import type { PullThroughCache } from "./cache.ts";
 import type { Catalogue, StoredFile } from "./catalogue.ts";
 import type { Handler, Reply } from "./http.ts";

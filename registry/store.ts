@@ -3,8 +3,8 @@
 /** Reads the imported bundles from the registry's directory, and notices changes. @module */
 
 import { join } from "node:path";
-import { formatError } from "../base/errors.ts";
-import { hasBlob, ifExists, listNames } from "./blobs.ts";
+import { formatError, ifExists } from "../base/errors.ts";
+import { hasBlob, listNames } from "./blobs.ts";
 import { buildCatalogue, type Catalogue } from "./catalogue.ts";
 import { blobsOf, type Description, parseDescription } from "./description.ts";
 

@@ -8,7 +8,7 @@
 
 import { join } from "node:path";
 import { freePort } from "../../base/child.ts";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError, ifExists } from "../../base/errors.ts";
 import type { DistributionId } from "../../lang/distribution.ts";
 
 /** The directory and the server configuration of a lab. */
@@ -132,14 +132,11 @@ function distributionSettings(distribution: DistributionId | undefined): object 
 /** Returns the state encryption key. It is generated once and saved in the lab's directory. */
 async function stateKey(directory: string): Promise<string> {
   const path = join(directory, "state.key");
-  try {
-    return (await Deno.readTextFile(path)).trim();
-  } catch (error) {
-    if (!(error instanceof Deno.errors.NotFound)) throw error;
-    const key = crypto.getRandomValues(new Uint8Array(32)).toBase64();
-    await Deno.writeTextFile(path, `${key}\n`, { mode: 0o600, createNew: true });
-    return key;
-  }
+  const kept = await ifExists(Deno.readTextFile(path));
+  if (kept !== undefined) return kept.trim();
+  const key = crypto.getRandomValues(new Uint8Array(32)).toBase64();
+  await Deno.writeTextFile(path, `${key}\n`, { mode: 0o600, createNew: true });
+  return key;
 }
 
 /** The ports of a lab. Machines store them, so a persistent lab must reuse them after a restart. */
@@ -163,12 +160,9 @@ function freePorts(): LabPorts {
 
 async function loadOrCreatePorts(directory: string): Promise<LabPorts> {
   const path = join(directory, "ports.json");
-  let kept: Partial<LabPorts> | undefined;
-  try {
-    kept = JSON.parse(await Deno.readTextFile(path));
-  } catch (error) {
-    if (!(error instanceof Deno.errors.NotFound)) throw error;
-  }
+  const kept: Partial<LabPorts> | undefined = await ifExists(
+    Deno.readTextFile(path).then(JSON.parse),
+  );
   // A file from an older release lacks some ports, so free ports fill the gaps.
   const ports: LabPorts = { ...freePorts(), ...kept };
   if (kept !== undefined && !(isPort(kept.provision) && isPort(kept.tunnel))) {

@@ -8,6 +8,7 @@
  */
 
 import { join } from "node:path";
+import { ifExists } from "../../base/errors.ts";
 import type { FleetThread } from "../../lab/fleet/thread.ts";
 
 /**
@@ -16,13 +17,8 @@ import type { FleetThread } from "../../lab/fleet/thread.ts";
 const WRITE_INTERVAL_MS = 500;
 
 /** Reads the saved disks of the lab's machines. Returns `undefined` if none were saved yet. */
-export async function readSavedDisks(directory: string): Promise<string | undefined> {
-  try {
-    return await Deno.readTextFile(pathIn(directory));
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return undefined;
-    throw error;
-  }
+export function readSavedDisks(directory: string): Promise<string | undefined> {
+  return ifExists(Deno.readTextFile(pathIn(directory)));
 }
 
 /** Saves the machines' disks after each change, and once more when `stop` is called. */

@@ -72,15 +72,15 @@ export class ReconcilerRun {
       onFault,
       run: (key) => this.#work(key),
     });
-    this.#add(keys());
+    this.add(keys());
     this.subscriptions = watches.map(([{ namespace, type }, keysOf]) => ({
       kind: { namespace, type },
       subscriber: {
         onSnapshot: (resources, isFirst) => {
-          if (!isFirst) this.#add(keys());
-          for (const { metadata } of resources) this.#add(keysOf(metadata));
+          if (!isFirst) this.add(keys());
+          for (const { metadata } of resources) this.add(keysOf(metadata));
         },
-        onEvent: ({ resource }) => this.#add(keysOf(resource.metadata)),
+        onEvent: ({ resource }) => this.add(keysOf(resource.metadata)),
       },
     }));
   }
@@ -102,7 +102,7 @@ export class ReconcilerRun {
     return this.#queue.close();
   }
 
-  #add(keys: Iterable<string>): void {
+  add(keys: Iterable<string>): void {
     for (const key of keys) this.#queue.add(key);
   }
 

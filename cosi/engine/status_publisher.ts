@@ -11,7 +11,6 @@
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { redactParameters } from "../../base/redact.ts";
-import { backoffMs } from "../../base/retry.ts";
 import type {
   ControllerSpecSchema,
   ControllerWaitSpecSchema,
@@ -22,10 +21,10 @@ import type { Kind, ResourceType } from "../resource.ts";
 import { findRaw } from "../typed.ts";
 import type { RunShared } from "./controller_run.ts";
 import { Outputs } from "./outputs.ts";
+import { ReconcilerRun } from "./reconciler.ts";
 import { StateWriter } from "./state_writer.ts";
 import type { Subscription } from "./subscriptions.ts";
 import type { ItemWait } from "./waits.ts";
-import { WorkQueue } from "./work_queue.ts";
 
 /** The resource types that the engine publishes, and the labels of the waits. */
 export interface StatusTypes {
@@ -53,10 +52,9 @@ export class StatusPublisher {
   readonly #types: StatusTypes;
   readonly #shared: RunShared;
   readonly #controllers: readonly Controller[];
-  readonly #queue: WorkQueue;
+  readonly #run: ReconcilerRun;
   readonly #waits: Outputs;
   readonly #writer: StateWriter;
-  readonly #attempts = new Map<string, number>();
   #dirty = new Set<string>();
   /** The keys of waits that may have been written. */
   readonly #shown = new Set<string>();
@@ -65,7 +63,7 @@ export class StatusPublisher {
     this.#types = types;
     this.#shared = shared;
     this.#controllers = controllers;
-    const { state, metrics, timers, slicer, onFatal } = shared;
+    const { state, metrics } = shared;
     const { name } = this;
     const onWrite = (): void => metrics.countWrite(name);
     const onRead = (): void => metrics.countRead(name);
@@ -77,13 +75,8 @@ export class StatusPublisher {
       declaration: { type: types.waits, primaryLabel: undefined },
       onRead,
     });
-    this.#queue = new WorkQueue({
-      concurrency: CONCURRENCY,
-      timers,
-      slicer,
-      onFault: onFatal,
-      run: (key) => this.#publish(key),
-    });
+    const reconcile = (key: string): Promise<void> => this.#publish(key);
+    this.#run = new ReconcilerRun({ name, concurrency: CONCURRENCY, reconcile }, shared);
   }
 
   /** Publishing does not count as work of the controllers. */
@@ -98,9 +91,8 @@ export class StatusPublisher {
   }
 
   start(): void {
-    this.#queue.add(SWEEP);
-    for (const { name } of this.#controllers) this.#queue.add(`\0${name}`);
-    this.#queue.start();
+    this.#run.add([SWEEP, ...this.#controllers.map(({ name }) => `\0${name}`)]);
+    this.#run.start();
   }
 
   resync(): Promise<void> {
@@ -108,7 +100,7 @@ export class StatusPublisher {
   }
 
   async stop(): Promise<void> {
-    await this.#queue.close();
+    await this.#run.stop();
   }
 
   #flush(): void {
@@ -121,32 +113,19 @@ export class StatusPublisher {
       if (wait === undefined && !this.#shown.has(key)) continue;
       const ageMs = clock.nowMs() - (wait?.sinceMs ?? -Infinity);
       if (isBurst && ageMs < BURST.settleMs) this.onWaitChanged(key);
-      else this.#queue.add(key);
+      else this.#run.add([key]);
     }
   }
 
-  async #publish(key: string): Promise<number | undefined> {
-    const { metrics, logger, signal, backoff, random } = this.#shared;
-    metrics.countWakeup(this.name);
-    try {
-      if (key === SWEEP) await this.#sweep();
-      else if (key.startsWith("\0")) await this.#publishController(key.slice(1));
-      else await this.#publishWait(key);
-      this.#attempts.delete(key);
-      return undefined;
-    } catch (error) {
-      if (signal.aborted) return undefined;
-      const attempt = (this.#attempts.get(key) ?? 0) + 1;
-      this.#attempts.set(key, attempt);
-      logger.warn("reconcile failed", { controller: this.name, id: key, attempt, error });
-      return backoffMs(attempt, { ...backoff, random });
-    }
+  #publish(key: string): Promise<void> {
+    if (key === SWEEP) return this.#sweep();
+    return key.startsWith("\0") ? this.#publishController(key.slice(1)) : this.#publishWait(key);
   }
 
   /** Queues the waits that a previous engine has published, so that stale ones are deleted. */
   async #sweep(): Promise<void> {
     for (const { metadata } of await this.#shared.state.list(this.#types.waits)) {
-      this.#queue.add(metadata.id);
+      this.#run.add([metadata.id]);
     }
   }
 

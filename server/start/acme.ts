@@ -9,12 +9,12 @@
 
 import { X509Certificate } from "node:crypto";
 import { join } from "node:path";
-import { Gauge } from "prom-client";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { checkTlsServer } from "../../rpc/stream/tls.ts";
 import { findIssued, type Issued, type Renewal, startRenewal } from "../api/acme/renewal.ts";
 import { acmeNamesOf, apiDirectoryOf } from "../config/api_url.ts";
 import type { Config } from "../config/parse_config.ts";
+import { scrapedGauge } from "../metrics/scraped_gauge.ts";
 import { type Context, inBackground } from "./context.ts";
 
 /** The paths of the certificate and key files. */
@@ -50,17 +50,15 @@ export function ensureAcmeFiles(config: Config, temporary: Issued): void {
 export function startAcme(context: Context, state: StateCore): Renewal | undefined {
   const { config, registry, clock, log, signal, tlsListeners } = context;
   const names = config.acme.enabled ? acmeNamesOf(config) : [];
-  new Gauge({
+  scrapedGauge(registry, {
     name: "batuta_acme_certificate_expiry_timestamp_seconds",
     help: "When the ACME certificate expires; 0 until the first order succeeds",
     labelNames: ["domain"],
-    registers: [registry],
-    collect() {
-      if (names[0] === undefined) return;
-      const issued = findIssued(state);
-      const endMs = issued ? Date.parse(new X509Certificate(issued.certificate).validTo) : 0;
-      this.set({ domain: names[0] }, endMs / 1000);
-    },
+  }, (add) => {
+    if (names[0] === undefined) return;
+    const issued = findIssued(state);
+    const endMs = issued ? Date.parse(new X509Certificate(issued.certificate).validTo) : 0;
+    add(endMs / 1000, names[0]);
   });
   if (!config.acme.enabled) return undefined;
   const install = (issued: Issued): void => {

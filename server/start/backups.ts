@@ -2,7 +2,6 @@
 
 /** Creates the dependencies of the controllers for etcd backup, restore and CA rotation. @module */
 
-import { Gauge } from "prom-client";
 import { createArchives, type FindArchive } from "../../backups/archive.ts";
 import { systemClock } from "../../base/clock.ts";
 import type { Adapters } from "../../controllers/catalogue.ts";
@@ -10,6 +9,7 @@ import type { TalosApi } from "../../talos/api.ts";
 import type { TunnelDialer } from "../../talos/dial.ts";
 import { createEtcdDiskApi } from "../../talos/etcd_disk.ts";
 import { createDedicatedSessionOpener } from "../../talos/dedicated_session.ts";
+import { scrapedGauge } from "../metrics/scraped_gauge.ts";
 import { type Context, startReconcilers } from "./context.ts";
 import { listResources, peekResource, type StateView } from "../../cosi/typed.ts";
 import { backupOverdueMs, EtcdBackupStatus } from "../../resources/backup/etcd_backup_status.ts";
@@ -25,14 +25,10 @@ export function backupAdapters(
   net: TunnelDialer,
   talos: TalosApi,
 ): Pick<Adapters, "visit" | "etcdDisk" | "findArchive" | "retention"> {
-  new Gauge({
+  scrapedGauge(registry, {
     name: "batuta_etcd_backups_overdue",
     help: "Clusters with a schedule whose last backup is older than two intervals",
-    registers: [registry],
-    collect() {
-      this.set(countOverdue(state));
-    },
-  });
+  }, (add) => add(countOverdue(state)));
   const visit = createDedicatedSessionOpener({ net, log, telemetry });
   return {
     visit,

@@ -2,7 +2,7 @@
 
 /** Starts the embedded discovery service. @module */
 
-import { Gauge, type Registry } from "prom-client";
+import type { Registry } from "prom-client";
 import { systemClock } from "../../base/clock.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { listResources, peekResource } from "../../cosi/typed.ts";
@@ -23,6 +23,7 @@ import { AffiliateStore } from "../machine_services/discovery/persistence.ts";
 import { discoveryService } from "../machine_services/discovery/service.ts";
 import { AffiliateTable } from "../machine_services/discovery/table.ts";
 import { Watchers } from "../machine_services/discovery/watchers.ts";
+import { scrapedGauge } from "../metrics/scraped_gauge.ts";
 import { listenConfigured } from "./api_port.ts";
 import { closeRpc, type Context, inBackground } from "./context.ts";
 import { serveRpcInTunnel } from "./tunnel_services.ts";
@@ -125,21 +126,12 @@ function warnAboutClusters({ config, log }: Context, state: StateCore): void {
 }
 
 function registerMetrics(registry: Registry, table: AffiliateTable, watchers: Watchers): void {
-  const registers = [registry];
-  new Gauge({
+  scrapedGauge(registry, {
     name: "batuta_discovery_affiliates",
     help: "Entries in the embedded discovery service",
-    registers,
-    collect() {
-      this.set(table.size);
-    },
-  });
-  new Gauge({
+  }, (add) => add(table.size));
+  scrapedGauge(registry, {
     name: "batuta_discovery_watches",
     help: "Open watches of the embedded discovery service; each connected machine has one",
-    registers,
-    collect() {
-      this.set(watchers.size);
-    },
-  });
+  }, (add) => add(watchers.size));
 }

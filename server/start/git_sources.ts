@@ -2,7 +2,6 @@
 
 /** Connects the controller of git sources to git, and registers its metric. @module */
 
-import { Gauge } from "prom-client";
 import { retryOnConflict } from "../../base/retry.ts";
 import type { GitSourcePorts } from "../../controllers/git_sources/git_source_status.ts";
 import type { Ref } from "../../cosi/resource.ts";
@@ -13,6 +12,7 @@ import { CATALOGUE } from "../../resources/catalogue.ts";
 import { GitSource } from "../../resources/git_sources/git_source.ts";
 import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
 import { managerNameOf, managerOf, withoutManager } from "../../resources/git_sources/managed.ts";
+import { scrapedGauge } from "../metrics/scraped_gauge.ts";
 import type { Context } from "./context.ts";
 
 /** Removes the source's annotation from all resources, and changes nothing else. */
@@ -37,20 +37,14 @@ export function openGitSources(
   state: StateCore,
   parts: Pick<GitSourcePorts, "changes" | "decompress">,
 ): GitSourcePorts {
-  new Gauge({
+  scrapedGauge(registry, {
     name: "batuta_git_source_synced",
     help: "1 while the latest commit of a git source is applied; 0 while its sync waits or fails",
     labelNames: ["source"],
-    registers: [registry],
-    collect() {
-      this.reset();
-      for (const { metadata: { id } } of state.snapshot(GitSource)) {
-        this.set(
-          { source: id },
-          Number(peekResource(state, GitSourceStatus, id)?.spec.code === ""),
-        );
-      }
-    },
+  }, (add) => {
+    for (const { metadata: { id } } of state.snapshot(GitSource)) {
+      add(Number(peekResource(state, GitSourceStatus, id)?.spec.code === ""), id);
+    }
   });
   return {
     ...parts,

@@ -2,7 +2,7 @@
 
 /** Defines the server's Prometheus metrics, other than those of gRPC calls. @module */
 
-import { Counter, Gauge, Histogram, Registry } from "prom-client";
+import { Counter, Histogram, Registry } from "prom-client";
 import type { NodeTokenPort } from "../../controllers/link/node_token.ts";
 import type { EngineMetrics } from "../../cosi/engine/metrics.ts";
 import type { WaitRegistry } from "../../cosi/engine/waits.ts";
@@ -10,6 +10,7 @@ import type { RemovalCause } from "../../link/logs/machine_store.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { REASON_AREAS } from "../../resources/reasons/catalogue.ts";
 import type { AdmissionMetrics } from "../join/join.ts";
+import { scrapedGauge } from "../metrics/scraped_gauge.ts";
 
 /** Creates the registry behind `/metrics`. */
 export function createRegistry(): Registry {
@@ -121,33 +122,27 @@ export function machineStoreMetrics(
 
 /** Reports the number of resources by namespace at scrape time. */
 export function stateMetrics(registry: Registry, state: StateCore): void {
-  new Gauge({
+  scrapedGauge(registry, {
     name: "batuta_resources",
     help: "Resources by namespace",
     labelNames: ["namespace"],
-    registers: [registry],
-    collect() {
-      this.reset();
-      for (const [namespace, count] of state.resourceCounts()) this.set({ namespace }, count);
-    },
+  }, (add) => {
+    for (const [namespace, count] of state.resourceCounts()) add(count, namespace);
   });
 }
 
 /** Counts the current waits. Every `actionRequired` code always has a series, so that alerts can compare with 0. */
 export function waitMetrics(registry: Registry, waits: Pick<WaitRegistry, "list">): void {
-  new Gauge({
+  scrapedGauge(registry, {
     name: "batuta_controller_waits",
     help: "Resources that a controller is waiting on, by reason code and severity",
     labelNames: ["code", "severity"],
-    registers: [registry],
-    collect() {
-      const open = waits.list().filter(({ state }) => state !== "declined");
-      const counts = Map.groupBy(open, ({ code }) => code);
-      for (const { code, severity } of REASON_AREAS.flatMap(({ reasons }) => reasons)) {
-        const count = counts.get(code)?.length ?? 0;
-        if (count > 0 || severity === "actionRequired") this.set({ code, severity }, count);
-        else this.remove({ code, severity });
-      }
-    },
+  }, (add) => {
+    const open = waits.list().filter(({ state }) => state !== "declined");
+    const counts = Map.groupBy(open, ({ code }) => code);
+    for (const { code, severity } of REASON_AREAS.flatMap(({ reasons }) => reasons)) {
+      const count = counts.get(code)?.length ?? 0;
+      if (count > 0 || severity === "actionRequired") add(count, code, severity);
+    }
   });
 }

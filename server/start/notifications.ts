@@ -2,7 +2,7 @@
 
 /** Creates the dependencies and the metrics of notifications. @module */
 
-import { Counter, Gauge } from "prom-client";
+import { Counter } from "prom-client";
 import { systemClock } from "../../base/clock.ts";
 import { createScan, type Scan } from "../../controllers/notifications/detect/scan.ts";
 import { Outbox } from "../../controllers/notifications/outbox.ts";
@@ -11,6 +11,7 @@ import type { StateCore } from "../../cosi/state/core.ts";
 import { listResources } from "../../cosi/typed.ts";
 import type { NotificationTargetStatusSpec } from "../../proto/gen/batuta/notification_pb.ts";
 import { NotificationTargetStatus } from "../../resources/notifications/notification_target_status.ts";
+import { scrapedGauge } from "../metrics/scraped_gauge.ts";
 import { createSend } from "../services/notifications/send.ts";
 import type { Context } from "./context.ts";
 import { sharedFleet } from "./fleet.ts";
@@ -41,17 +42,14 @@ export function notificationPorts(
     help: string,
     valueOf: (status: NotificationTargetStatusSpec) => number,
   ) =>
-    new Gauge({
+    scrapedGauge(registry, {
       name,
       help,
       labelNames: ["target"],
-      registers: [registry],
-      collect() {
-        this.reset();
-        for (const { metadata, spec } of listResources(state, NotificationTargetStatus)) {
-          this.set({ target: metadata.id }, valueOf(spec));
-        }
-      },
+    }, (add) => {
+      for (const { metadata, spec } of listResources(state, NotificationTargetStatus)) {
+        add(valueOf(spec), metadata.id);
+      }
     });
   gauge(
     "batuta_notification_outbox_messages",

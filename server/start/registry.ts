@@ -3,7 +3,7 @@
 /** Starts the registry mirror, and keeps the offered versions in line with the bundles. @module */
 
 import { join } from "node:path";
-import { Counter, Gauge, type Registry } from "prom-client";
+import { Counter, type Registry } from "prom-client";
 import { systemClock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
@@ -13,6 +13,7 @@ import { serveFiles } from "../../registry/http.ts";
 import { registryUrl } from "../../registry/reference.ts";
 import { registryHandler } from "../../registry/service.ts";
 import { type BundleStore, openBundleStore } from "../../registry/store.ts";
+import { scrapedGauge } from "../metrics/scraped_gauge.ts";
 import { offersOf } from "../services/bundles/offers.ts";
 import { offlineFactory } from "../services/bundles/offline_factory.ts";
 import type { Config } from "../config/parse_config.ts";
@@ -67,14 +68,10 @@ export function registryMetrics(
     labelNames: ["result"],
     registers: [registry],
   });
-  new Gauge({
+  scrapedGauge(registry, {
     name: "batuta_registry_cache_bytes",
     help: "Size of the registry's pull-through cache",
-    registers: [registry],
-    collect() {
-      this.set(cacheBytes());
-    },
-  });
+  }, (add) => add(cacheBytes()));
   return (result) => requests.inc({ result });
 }
 

@@ -6,12 +6,13 @@
  * @module
  */
 
-import { Counter, Gauge } from "prom-client";
+import { Counter } from "prom-client";
 import { codeOf, formatError } from "../../base/errors.ts";
 import type { BackendHealth, BackendPort } from "../../controllers/system/backend_status.ts";
 import type { Observation } from "../../cosi/observation.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { extendStore, type Store } from "../../cosi/state/store.ts";
+import { scrapedGauge } from "../metrics/scraped_gauge.ts";
 import type { Context } from "./context.ts";
 
 /** A commit that takes longer than this counts as failing, in ms. */
@@ -42,14 +43,10 @@ export function reportWritability(
   readinessChecks.push(() =>
     isWritable() ? undefined : 'the state cannot be written; see "batuta ctl get backendstatuses"'
   );
-  new Gauge({
+  scrapedGauge(registry, {
     name: "batuta_state_writable",
     help: "1 while the state can be written; 0 after a failed write, or while a write is stalled",
-    registers: [registry],
-    collect() {
-      this.set(Number(isWritable()));
-    },
-  });
+  }, (add) => add(Number(isWritable())));
   new Counter({
     name: "batuta_state_write_failures_total",
     help: "Commits that the state store failed to write",

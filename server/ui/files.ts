@@ -8,7 +8,7 @@
 
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
-import { CodedError } from "../../base/errors.ts";
+import { CodedError, ifExists } from "../../base/errors.ts";
 
 /** File contents by file name, gzip-compressed and then base64-encoded. */
 export type UiFiles = Readonly<Record<string, string>>;
@@ -80,12 +80,7 @@ export function filesIn(folder: string): UiSource {
     throw new CodedError("invalidArgument", message, { cause });
   }
   return async (name) => {
-    try {
-      const bytes = await Deno.readFile(join(folder, name));
-      return name.endsWith(".gz") ? bytes : gzipSync(bytes, { level: 1 });
-    } catch (error) {
-      if (error instanceof Deno.errors.NotFound) return undefined;
-      throw error;
-    }
+    const bytes = await ifExists(Deno.readFile(join(folder, name)));
+    return bytes === undefined || name.endsWith(".gz") ? bytes : gzipSync(bytes, { level: 1 });
   };
 }

@@ -11,7 +11,7 @@
  */
 
 import { join } from "node:path";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError, ifExists } from "../../../base/errors.ts";
 import { checkDatabase, checkState, type KeyAccess } from "./check_state.ts";
 import { copyOwnedDatabase, copySharedDatabase } from "./copy_database.ts";
 import { createDraft, removeAbandonedDrafts } from "./draft.ts";
@@ -112,10 +112,7 @@ async function copyCa(
     return await describeFile(draft, name);
   };
   // Only a missing certificate means that there is no CA; one that cannot be read fails the backup.
-  const caCertificate = await copy("ca.pem").catch((error) => {
-    if (error instanceof Deno.errors.NotFound) return undefined;
-    throw error;
-  });
+  const caCertificate = await ifExists(copy("ca.pem"));
   return caCertificate === undefined ? {} : { caCertificate, caKey: await copy("ca.key") };
 }
 
