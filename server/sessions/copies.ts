@@ -29,7 +29,7 @@ import type { CachedResource, ReflectorEvent } from "../../talos/reflector.ts";
 import { newMetadata, selectionOf } from "../../cosi/typed.ts";
 
 /** The owner of all copies. The name is stored, so changing it requires a migration. */
-const OWNER = "talos.talosCache";
+const OWNER = "talos.Mirror";
 
 /** Writes copies. */
 export interface CachedCopies {
