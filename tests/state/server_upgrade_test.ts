@@ -37,7 +37,7 @@ const COMMANDS: readonly (readonly [string, RegExp])[] = [
   ["cluster list", /^idle .*1\.12\.11/m],
   ["cluster status idle", /ready/i],
   ["machine list", /upgrading/],
-  ["explain cluster idle", /idle/],
+  ["explain cluster idle", /No pending operations/],
   ["get clustermachineconfigstatuses -o yaml", /clustermachineconfigsha256: \w{64}/],
   ["template export --cluster idle", /hostname: named/],
   ["history --cluster idle", /named/],

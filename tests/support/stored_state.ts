@@ -32,6 +32,7 @@ import { ClusterUUID } from "../../resources/cluster/cluster_uuid.ts";
 import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
 import { isPending, MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { declaredKeys } from "../../scripts/docs/annotations.ts";
+import { listFiles, readFiles } from "../../scripts/tree.ts";
 import { createYamlSpecOf } from "../../server/api/yaml.ts";
 import { migrateState } from "../../server/migrations/migrate.ts";
 import { migrateWithKills, resourcesOf } from "../../server/migrations/testing.ts";
@@ -149,7 +150,7 @@ async function checkBackups(state: State, stored: StoredState): Promise<void> {
   ok(count > 0, "etcd backups are there");
 }
 
-/** Kills the migration before each of its writes, and looks for annotations that it has missed. */
+/** Kills the migration before each of its writes, and looks for names that nothing knows. */
 async function checkMigration(state: StateCore): Promise<void> {
   const all = { name: "all", run: (copy: StateCore) => migrateState(copy, silentLogger) };
   const migrated = await migrateWithKills(all, async (copy) => {
@@ -158,6 +159,15 @@ async function checkMigration(state: StateCore): Promise<void> {
   const declared = new Set(declaredKeys().map(({ key }) => key));
   const left = resourcesOf(migrated).flatMap(({ metadata }) => Object.keys(metadata.annotations));
   deepStrictEqual(left.filter((key) => key.startsWith("batuta.") && !declared.has(key)), []);
+  // A writer with a new name could neither update its old resources nor remove its finalizers.
+  const files = listFiles().filter((file) =>
+    /^(access|controllers|resources|server)\/.*(?<!_test)\.ts$/.test(file)
+  );
+  const code = [...readFiles(files).values()].join();
+  const names = new Set(
+    resourcesOf(migrated).flatMap(({ metadata }) => [metadata.owner, ...metadata.finalizers]),
+  );
+  deepStrictEqual([...names].filter((name) => !code.includes(`"${name}"`)), []);
 }
 
 async function checkNoUpgrade(state: State): Promise<void> {
