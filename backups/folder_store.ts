@@ -4,6 +4,7 @@
 
 import { rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { ifExists } from "../base/errors.ts";
 import { type BorrowedChunks, type Chunks, readChunks } from "./chunks.ts";
 import type { Store, StoredFile } from "./store.ts";
 
@@ -32,15 +33,11 @@ export function openFolderStore(root: string): Store {
 
 async function listFiles(folder: string): Promise<StoredFile[]> {
   const files: StoredFile[] = [];
-  for (const { name } of await Array.fromAsync(Deno.readDir(folder)).catch(unlessAbsent) ?? []) {
-    const found = await Deno.stat(join(folder, name)).catch(unlessAbsent);
+  for (const { name } of await ifExists(Array.fromAsync(Deno.readDir(folder))) ?? []) {
+    const found = await ifExists(Deno.stat(join(folder, name)));
     if (found?.isFile) files.push({ name, sizeBytes: found.size });
   }
   return files;
-}
-
-function unlessAbsent(error: unknown): undefined {
-  if (!(error instanceof Deno.errors.NotFound)) throw error;
 }
 
 /** Streams the content of a file. */

@@ -11,7 +11,7 @@
 
 import { type Clock, earliestMs } from "../../base/clock.ts";
 import type { Reason } from "../../base/reason.ts";
-import type { Resource } from "../../cosi/resource.ts";
+import { instantMs } from "../../cosi/resource.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { JoinRefusal } from "../../resources/link/join_refusal.ts";
 import { StrangerRefusal } from "../../resources/link/stranger_refusal.ts";
@@ -46,11 +46,13 @@ export function createJoinRefusals(state: StateCore, clock: Clock): JoinRefusals
     recordUnauthenticated: async ({ code, severity, message: reason }, remoteAddress) => {
       if (isWritingUnauthenticated) return;
       const shown = listResources(state, StrangerRefusal).toSorted((a, b) =>
-        lastSeenMs(a) - lastSeenMs(b)
+        instantMs(a.spec.lastSeen) - instantMs(b.spec.lastSeen)
       );
       const own = shown.find(({ metadata }) => metadata.id === remoteAddress);
       const place = own ?? (shown.length < MAX_UNAUTHENTICATED ? undefined : shown[0]);
-      if (place !== undefined && clock.nowMs() - lastSeenMs(place) < WRITE_EVERY_MS) return;
+      if (place !== undefined && clock.nowMs() - instantMs(place.spec.lastSeen) < WRITE_EVERY_MS) {
+        return;
+      }
       isWritingUnauthenticated = true;
       try {
         if (place && place !== own) await removeResource(state, StrangerRefusal, place.metadata.id);
@@ -67,7 +69,7 @@ export function createJoinRefusals(state: StateCore, clock: Clock): JoinRefusals
       const known = peekResource(state, JoinRefusal, machineId);
       if (known === undefined) await makeRoom(state);
       const nowMs = clock.nowMs();
-      const lastMs = known === undefined ? 0 : lastSeenMs(known);
+      const lastMs = known === undefined ? 0 : instantMs(known.spec.lastSeen);
       const isSame = known?.spec.reason === reason && known.spec.remoteAddress === remoteAddress;
       if (isSame && nowMs - lastMs < WRITE_EVERY_MS) return;
       const lastSeen = { seconds: BigInt(Math.floor(nowMs / 1000)), nanos: 0 };
@@ -84,7 +86,7 @@ export function createJoinRefusals(state: StateCore, clock: Clock): JoinRefusals
       const nowMs = earliestMs(clock);
       for (const type of [JoinRefusal, StrangerRefusal]) {
         for (const refusal of listResources(state, type)) {
-          if (nowMs - lastSeenMs(refusal) < GIVEN_UP_MS) continue;
+          if (nowMs - instantMs(refusal.spec.lastSeen) < GIVEN_UP_MS) continue;
           await removeResource(state, type, refusal.metadata.id);
         }
       }
@@ -92,14 +94,12 @@ export function createJoinRefusals(state: StateCore, clock: Clock): JoinRefusals
   };
 }
 
-function lastSeenMs({ spec }: Pick<Resource<typeof JoinRefusal>, "spec">): number {
-  return Number(spec.lastSeen?.seconds ?? 0n) * 1000;
-}
-
 /** Removes the least recently seen refusal if the limit is reached. */
 async function makeRoom(state: StateCore): Promise<void> {
   const shown = listResources(state, JoinRefusal);
   if (shown.length < SHOWN) return;
-  const oldest = shown.reduce((a, b) => lastSeenMs(b) < lastSeenMs(a) ? b : a);
+  const oldest = shown.reduce((a, b) =>
+    instantMs(b.spec.lastSeen) < instantMs(a.spec.lastSeen) ? b : a
+  );
   await removeResource(state, JoinRefusal, oldest.metadata.id);
 }

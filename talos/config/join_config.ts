@@ -13,7 +13,6 @@ import {
   encodeJoinToken,
   INFRA_PROVIDER_KEY,
   type JoinTokenVersion,
-  MACHINE_REQUEST_KEY,
   parseJoinToken,
 } from "./join_token.ts";
 import { joinDocuments, writeYaml } from "../../lang/yaml/write.ts";
@@ -26,7 +25,6 @@ export interface JoinOptions {
   /** The token format when an infrastructure provider is named. Defaults to 2. */
   readonly tokenVersion?: JoinTokenVersion;
   readonly infraProvider?: string;
-  readonly machineRequest?: string;
   /** Whether WireGuard packets travel inside gRPC. */
   readonly useGrpcTunnel?: boolean;
   /**
@@ -90,7 +88,7 @@ function joinUrl(apiUrl: string, options: JoinOptions): string {
 }
 
 function joinToken(
-  { joinToken: secret = "", infraProvider, machineRequest, tokenVersion = "2" }: JoinOptions,
+  { joinToken: secret = "", infraProvider, tokenVersion = "2" }: JoinOptions,
 ): string {
   // A token that is signed already is passed on as it is.
   if (infraProvider === undefined || parseJoinToken(secret).version !== "plain") return secret;
@@ -99,7 +97,6 @@ function joinToken(
     version: tokenVersion,
     extraData: {
       [INFRA_PROVIDER_KEY]: infraProvider,
-      ...(machineRequest === undefined ? {} : { [MACHINE_REQUEST_KEY]: machineRequest }),
     },
   });
 }

@@ -34,7 +34,7 @@ import {
 } from "../support/server_process.ts";
 
 const [OLD, NEW, BAD] = ["1.34.1", "1.35.0", "1.35.1"];
-const CACHED_TYPES = `machine: {kubelet: {image: "mirror.example:5000/kubelet:v${OLD}-slim"}}`;
+const MIRROR_PATCH = `machine: {kubelet: {image: "mirror.example:5000/kubelet:v${OLD}-slim"}}`;
 
 function imagesOf({ nodes }: ClusterWorld): string[] {
   return nodes.list().flatMap((
@@ -77,7 +77,7 @@ Deno.test("an upgrade of Kubernetes", async (t) => {
   await using cleanup = new AsyncDisposableStack();
   const machines = [1, 2, 3].map(() => cleanup.use(startTestMachine(server, world)));
   const [plane = "", worker = "", locked = ""] = machines.map(({ uuid }) => uuid);
-  await createResource(state, ConfigPatch, "mirror", { data: CACHED_TYPES }, {
+  await createResource(state, ConfigPatch, "mirror", { data: MIRROR_PATCH }, {
     [LABEL_CLUSTER]: CLUSTER,
   });
   await createCluster(state, [plane], [worker, locked]);

@@ -52,7 +52,7 @@ export function readDestination(metadata: Metadata): Destination {
     throw new CodedError(
       "invalidArgument",
       `Cannot choose a machine: the gRPC metadata "node" takes one name and excludes "nodes": got ${
-        listed(names)
+        listedNames(names, MAX_LISTED)
       }`,
     );
   }
@@ -153,7 +153,7 @@ function ambiguous(name: string, matches: readonly Node[]): CodedError {
   return new CodedError(
     "invalidArgument",
     `Cannot choose machine "${name}": the name matches ${
-      listed(all)
+      listedNames(all, MAX_LISTED)
     }; specify the machine by its UUID`,
   );
 }
@@ -169,11 +169,7 @@ function notFound(
   const where = cluster === undefined ? "" : ` in cluster "${cluster}"`;
   return new CodedError(
     "notFound",
-    `Cannot find machine ${listed(unknown.map((name) => `"${name}"`))}${where}: ` +
-      `machines that you can access: ${listed(offered) || "none"}`,
+    `Cannot find machine ${listedNames(unknown.map((name) => `"${name}"`), MAX_LISTED)}${where}: ` +
+      `machines that you can access: ${listedNames(offered, MAX_LISTED) || "none"}`,
   );
-}
-
-function listed(names: readonly string[]): string {
-  return listedNames(names, MAX_LISTED);
 }

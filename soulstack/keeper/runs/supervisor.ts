@@ -9,6 +9,7 @@
 
 import { systemClock } from "../../../base/clock.ts";
 import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
+import { listedNames } from "../../../base/words.ts";
 import { SourceError } from "../../destiny/finding.ts";
 import { mayChangeHosts, outlineOf } from "../../destiny/plan/outline.ts";
 import { Notifier } from "../cluster/notifier.ts";
@@ -23,10 +24,6 @@ import { type Ending, endRun } from "./ending.ts";
 import type { Lease } from "../ledger/ledger.ts";
 import { loadRunSpec, type StoredRunSpec } from "./run_spec.ts";
 import { RunSessions } from "./run_sessions.ts";
-
-function named(sids: readonly string[]): string {
-  return sids.slice(0, 3).join(", ") + (sids.length > 3 ? ` and ${sids.length - 3} more` : "");
-}
 
 export class RunSupervisor {
   readonly bell = new Notifier();
@@ -171,7 +168,7 @@ export class RunSupervisor {
     );
     const untilMs = performance.now() + (awaitsItself ? 0 : timings.offline);
     const { hosts, absent } = await this.#links.greet(order.hosts, async (sids) => {
-      await this.#note(`waiting for the facts of ${named(sids)}`);
+      await this.#note(`waiting for the facts of ${listedNames(sids)}`);
       return !this.#isCancelled && performance.now() < untilMs;
     });
     this.#signal.throwIfAborted();
@@ -225,8 +222,8 @@ export class RunSupervisor {
     }
     await this.#note(
       away.length > 0
-        ? `waiting for offline agents: ${named(away)}`
-        : `waiting for ${named(driver.busy)}`,
+        ? `waiting for offline agents: ${listedNames(away)}`
+        : `waiting for ${listedNames(driver.busy)}`,
     );
   }
 
