@@ -226,7 +226,10 @@ const STEPS: Record<string, (server: Secured, fleet: LargeFleet) => Promise<void
     strictEqual(await waitFor(connection.state, 0, exists), false);
   },
 
-  async "a change is announced only to those who may read it"(server) {
+  async "a change is announced only to those who may read it"(
+    server,
+    { clusters: [cluster = ""] },
+  ) {
     const [admin, reader] = [
       await server.as("admin", "Admin"),
       await server.as("reader", "Reader"),
@@ -235,7 +238,11 @@ const STEPS: Record<string, (server: Secured, fleet: LargeFleet) => Promise<void
     await using other = await openTab(reader);
     const what = { case: "lastChange", value: true } as const;
     const seen = await own.subscribe(what);
-    await putResource(admin.state, ConfigPatch, { id: "announced", spec: { data: "machine: {}" } });
+    await putResource(admin.state, ConfigPatch, {
+      id: "announced",
+      labels: { [LABEL_CLUSTER]: cluster },
+      spec: { data: "machine: {}" },
+    });
     const { changes: [change] } = await createClient(HistoryService, admin.channel).listChanges({});
     await poll(() => strictEqual(seen.lastChange, change?.number));
     ok((await other.subscribe(what)).lastChange < seen.lastChange);
