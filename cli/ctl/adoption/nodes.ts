@@ -4,6 +4,7 @@
 
 import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
 import { parseMachineId } from "../../../base/ids.ts";
+import { retry } from "../../../base/retry.ts";
 import { compareNames, oneLine } from "../../../base/words.ts";
 import { ApplyConfigurationRequest_Mode as Mode } from "../../../proto/gen/talos/machine_pb.ts";
 import type { RunningMachine } from "../../../talos/config/adoption/plan.ts";
@@ -221,7 +222,15 @@ export async function applyWithoutReboot(
 ): Promise<void> {
   const request = { data: new TextEncoder().encode(config), mode: Mode.NO_REBOOT, dryRun };
   try {
-    await session.machine.applyConfiguration(request, { timeoutMs: 30_000 });
+    // A node refuses a request while it handles another one. A dry run is safe to repeat.
+    await retry(
+      {
+        on: ["failedPrecondition"],
+        attempts: dryRun ? 5 : 1,
+        backoff: { initialMs: 200, maximumMs: 2_000 },
+      },
+      () => session.machine.applyConfiguration(request, { timeoutMs: 30_000 }),
+    );
   } catch (error) {
     // The diff in Talos's message can contain secrets.
     const reason = oneLine(formatError(error).replace(/\s*\bdiff:[^]*/i, "")).trim();
