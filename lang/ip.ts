@@ -21,6 +21,11 @@ export function parseIp(text: string): IpAddress | undefined {
   return url === null ? undefined : ipaddr.IPv6.parse(url.hostname.slice(1, -1));
 }
 
+/** Whether a host is an address, not a name. */
+export function isAddress(host: string): boolean {
+  return parseIp(host) !== undefined;
+}
+
 /** Parses an address as a socket reports it: drops the zone, and unwraps an IPv4-mapped address. */
 export function parsePeerIp(text: string): IpAddress | undefined {
   const ip = parseIp(text.replace(/%.*/, ""));

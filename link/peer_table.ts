@@ -8,10 +8,11 @@
 
 import { lookup } from "node:dns/promises";
 import { CodedError } from "../base/errors.ts";
+import { isAddress } from "../lang/ip.ts";
 import { addressKey, ipv6Bytes } from "./addresses.ts";
 import { keyBytes } from "./wireguard/keys.ts";
 import type { PeerConfig, PeerStats, PeerTable } from "./peers.ts";
-import { formatEndpoint, isAddress, parseEndpoint, type UdpEndpoint } from "./udp/udp.ts";
+import { formatEndpoint, parseEndpoint, type UdpEndpoint } from "./udp/udp.ts";
 
 /** The properties of a peer that the table uses. */
 export interface TablePeer {

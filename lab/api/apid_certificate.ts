@@ -7,6 +7,7 @@
  * @module
  */
 
+import { isAddress } from "../../lang/ip.ts";
 import { SecurityService } from "../../proto/gen/talos/security_pb.ts";
 import { createChannel, createClient } from "../../rpc/client.ts";
 import { wrapTlsClient } from "../../rpc/stream/tls.ts";
@@ -15,7 +16,7 @@ import { type CertificateAndKey, createRequest } from "../../talos/config/secret
 import { backoffMs } from "../../base/retry.ts";
 import { type Boot, clusterIdOf } from "../boot/boot.ts";
 import { isDirectlyReachable } from "../network/direct.ts";
-import { dialFrom, isAddress, verifyHost } from "../network/join.ts";
+import { dialFrom, verifyHost } from "../network/join.ts";
 import { isTunnelHost } from "../network/reach.ts";
 import { countCall } from "../machine_core.ts";
 import { setService } from "../boot/status.ts";

@@ -2,13 +2,13 @@
 
 /** The Kubernetes API of a control plane, served while its kube-apiserver pod runs. @module */
 
+import { isAddress } from "../../lang/ip.ts";
 import type { ByteStream } from "../../rpc/stream/stream.ts";
 import { issueApiServerCertificate } from "../../talos/config/secrets/certificates.ts";
 import type { CertificateAndKey } from "../../talos/config/secrets/pki.ts";
 import type { Boot } from "../boot/boot.ts";
 import { directNetwork, type ServingNetwork } from "../network/direct.ts";
 import { blocksServer } from "../network/firewall.ts";
-import { isAddress } from "../network/join.ts";
 import { countCall } from "../machine_core.ts";
 import { untilAny } from "../signal.ts";
 import { REAL_MS, scaled } from "../boot/timing.ts";

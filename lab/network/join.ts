@@ -10,7 +10,8 @@
 import { CodedError } from "../../base/errors.ts";
 import { backoffMs } from "../../base/retry.ts";
 import { formatHostPort, type HostPort } from "../../lang/host_port.ts";
-import { canonicalIpv6, isTunnelAddress, parseIpv4, parseIpv6 } from "../../link/addresses.ts";
+import { isAddress } from "../../lang/ip.ts";
+import { canonicalIpv6, isTunnelAddress, parseIpv6 } from "../../link/addresses.ts";
 import { type Device, startDevice } from "../../link/device/device.ts";
 import { generateKey, type KeyPair } from "../../link/wireguard/keys.ts";
 import { PEER_DOWN_MS } from "../../link/wireguard/messages.ts";
@@ -182,11 +183,6 @@ export function verifyHost(
   host: string,
 ): { readonly serverName: string } | { readonly verifyAddress: string } {
   return isAddress(host) ? { verifyAddress: host } : { serverName: host };
-}
-
-/** Whether a host is an IP address rather than a name. */
-export function isAddress(host: string): boolean {
-  return parseIpv4(host) !== undefined || parseIpv6(host) !== undefined;
 }
 
 /** Restores the endpoint order: on the wire, the first and last elements are swapped. */

@@ -9,7 +9,7 @@
 
 import { CodedError } from "../../base/errors.ts";
 import { formatHostPort, parseHostPort } from "../../lang/host_port.ts";
-import { parseIpv4, parseIpv6 } from "../addresses.ts";
+import { isAddress } from "../../lang/ip.ts";
 
 /** The source or destination of a datagram. */
 export interface UdpEndpoint {
@@ -150,9 +150,4 @@ export function parseEndpoint(text: string): UdpEndpoint {
     );
   }
   return { hostname, port };
-}
-
-/** Whether a host is an address, not a name. */
-export function isAddress(hostname: string): boolean {
-  return parseIpv4(hostname) !== undefined || parseIpv6(hostname) !== undefined;
 }

@@ -9,6 +9,7 @@
 
 import { systemClock } from "../../base/clock.ts";
 import type { PortRange } from "../../base/port_range.ts";
+import { periodic } from "../../cosi/engine/reconciler.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
 import { SERVER_ADDRESS } from "../../link/addresses.ts";
 import { eventSinkService } from "../../link/logs/events.ts";
@@ -28,7 +29,7 @@ import { withoutSecretsInErrors } from "../../talos/secret_errors.ts";
 import { withTryModeOrdering } from "../../talos/try_mode_order.ts";
 import { createTalosSessions, type OpenSessions, type TalosSessions } from "../../talos/session.ts";
 import { readStateKeys } from "../config/state_key.ts";
-import { closeRpc, type Context, inBackground } from "./context.ts";
+import { closeRpc, type Context, inBackground, startReconcilers } from "./context.ts";
 import { createLinkMonitor, type LinkMonitor } from "../join/link_monitor.ts";
 import { createMachineReports } from "../sessions/reports.ts";
 import { machineStoreMetrics } from "./metrics.ts";
@@ -140,7 +141,8 @@ async function openSinks(
   const { config, log, observer, cleanup } = context;
   const store = openStore(context);
   cleanup.defer(() => store.close());
-  inBackground(context, expireForEver(store, config.machineStore.retention, context.signal));
+  const expiryMs = Math.min(config.machineStore.retention / 10, 3_600_000);
+  startReconcilers(context, state, periodic("logs.Expiry", expiryMs, () => store.expire()));
   const reports = createMachineReports(state, store);
   const events = createRpcServer({
     services: [eventSinkService(reports)],
@@ -176,16 +178,4 @@ function openStore({ config, registry, clock }: Context): MachineStore {
     clock,
     onRemoved: machineStoreMetrics(registry),
   });
-}
-
-/** Deletes expired records ten times per retention period, and at least once an hour. */
-async function expireForEver(
-  store: MachineStore,
-  retentionMs: number,
-  signal: AbortSignal,
-): Promise<void> {
-  while (!signal.aborted) {
-    await store.expire();
-    await systemClock.sleep(Math.min(retentionMs / 10, 3_600_000), signal);
-  }
 }

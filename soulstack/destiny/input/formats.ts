@@ -23,10 +23,6 @@ function isDomain(text: string): boolean {
     !/\.\d+$/.test(name);
 }
 
-function isNetwork(text: string): boolean {
-  return parsePrefix(text) !== undefined;
-}
-
 /** The formats by name, each with a validator and an example for error messages. */
 export const FORMATS: ReadonlyMap<string, { example: string; test: (text: string) => boolean }> =
   new Map(Object.entries({
@@ -34,7 +30,7 @@ export const FORMATS: ReadonlyMap<string, { example: string; test: (text: string
     fqdn: { example: "web-1.example.org", test: isDomain },
     ipv4: { example: "192.0.2.1", test: isIPv4 },
     ipv6: { example: "2001:db8::1", test: isIPv6 },
-    cidr: { example: "192.0.2.0/24", test: isNetwork },
+    cidr: { example: "192.0.2.0/24", test: (text: string) => parsePrefix(text) !== undefined },
     email: {
       example: "ops@example.org",
       test: (text: string) => isDomain(/^[^\s@<>,;]{1,64}@(.*)$/.exec(text)?.[1] ?? ""),
