@@ -7,7 +7,7 @@
  * @module
  */
 
-import { parseDuration } from "../../../lang/duration.ts";
+import { parseDuration, parseGoDuration } from "../../../lang/duration.ts";
 import type { Form } from "./module_state.ts";
 
 /** Creates a string format from a regular expression. */
@@ -18,7 +18,8 @@ export function matching(pattern: RegExp, wanted: string): Form {
 /** Parses a duration. Returns `undefined` for an invalid or negative duration. */
 export function parseDurationMs(text: string): number | undefined {
   if (text.length > 32) return undefined;
-  const seconds = parseDuration(text);
+  // Released agents read the same text, and know only whole days.
+  const seconds = /^\d+d$/.test(text) ? parseDuration(text) : parseGoDuration(text);
   return seconds === undefined || seconds < 0 ? undefined : seconds * 1000;
 }
 
