@@ -8,15 +8,12 @@ import {
   type GitSourceConfig,
   GitSourceConfigSchema,
 } from "../../proto/gen/batuta/git_source_pb.ts";
-import { writable } from "../access.ts";
+import { writableFor } from "../access.ts";
 import { credentialId } from "../config/credentials.ts";
-import { readBy } from "../field_policy.ts";
 import { OF_ACCOUNTS } from "../permissions.ts";
 
 /** The name of the controller, which owns the statuses. */
 export const GIT_SOURCE_CONTROLLER = "git.GitSourceStatusController";
-
-const reader = readBy(GIT_SOURCE_CONTROLLER);
 
 /** A git repository that the server applies; the ID is the source's name. */
 export const GitSource = defineResource({
@@ -25,25 +22,7 @@ export const GitSource = defineResource({
   schema: GitSourceConfigSchema,
   writer: "clients",
   permissions: OF_ACCOUNTS,
-  access: writable(GitSourceConfigSchema, {
-    reader,
-    fields: {
-      url: reader,
-      ref: reader,
-      path: reader,
-      account: reader,
-      interval: reader,
-      allowDestructive: reader,
-      suspended: reader,
-      username: reader,
-      passwordSecret: reader,
-      sshKeySecret: reader,
-      webhookSecret: reader,
-      ca: reader,
-      hostKeys: reader,
-      runAs: reader,
-    },
-  }),
+  access: writableFor(GitSourceConfigSchema, GIT_SOURCE_CONTROLLER),
   display: { printColumns: [{ name: "URL", jsonPath: "{.url}" }] },
 });
 
