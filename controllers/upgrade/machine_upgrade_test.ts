@@ -54,7 +54,8 @@ Deno.test("a rollback knows the Talos version of an image that is no longer offe
   await harness.update(Cluster, "c", { talosVersion: "11.1" });
   await harness.settled();
   const image = { version: "11.1", talos: "1.13.2" };
-  await harness.update(MachineUpgrade, "m", { installed: image, target: image });
+  const { earlierImages } = (await harness.eventually(MachineUpgrade, "m")).spec;
+  await harness.update(MachineUpgrade, "m", { installed: image, target: image, earlierImages });
   await harness.restart();
   await harness.settled();
   await harness.update(Cluster, "c", { talosVersion: "11.0" });
