@@ -3,11 +3,12 @@
 /** Hooks for the results of API calls. @module */
 
 import { useEffect, useMemo, useState } from "react";
+import { systemClock } from "../../../base/clock.ts";
 import type { Api } from "../connection/api.ts";
 import { failed, LOADING, type Remote } from "../connection/remote.ts";
 import { useHost, useStore } from "./host.ts";
 import { useAnswer } from "./topic.ts";
-import { CodedError } from "../../../base/errors.ts";
+import { codeOf } from "../../../base/errors.ts";
 
 /**
  * Returns the result of an API call. Repeats the call after a reconnect or an applied change, and
@@ -57,10 +58,23 @@ export function useCall<T>(
   return last.question === question ? last.answer : LOADING;
 }
 
-/** Returns the latest reply of a streaming call. */
+const REOPEN_MS = 5_000;
+
+/** Returns the latest reply of a streaming call, also while the server is away. */
 export function useWatch<T>(open: (api: Api, signal: AbortSignal) => AsyncIterable<T>): Remote<T> {
   return useCall<T>(async (api, signal, show) => {
-    for await (const reply of open(api, signal)) show(reply);
-    throw new CodedError("unavailable", "The server has ended the watch");
+    for (let hasReply = false;; await systemClock.sleep(REOPEN_MS, signal)) {
+      signal.throwIfAborted();
+      try {
+        for await (const reply of open(api, signal)) {
+          hasReply = true;
+          show(reply);
+        }
+      } catch (error) {
+        if (!hasReply || !["unavailable", "unimplemented"].includes(codeOf(error) ?? "")) {
+          throw error;
+        }
+      }
+    }
   }, []);
 }
