@@ -109,6 +109,14 @@ stackTest("a drift check is clean, drifted or unchecked", async (stack, t) => {
     assert.doesNotMatch(await dumpRows(stack), /MARKED/);
   });
 
+  await t.step("a second run of the create scenario repairs drift and sets the input", async () => {
+    Deno.writeTextFileSync(`${folder}/conf`, "by hand");
+    await check(3);
+    await soulctl("incarnation run app create --reuse-input -i port=8444 --wait");
+    assert.equal(await readStatus(), "ready null");
+    await check(0);
+  });
+
   await t.step("a check that cannot start leaves its incarnation unchecked", async () => {
     await register("bare", serviceFiles({}, { name: "bare" }));
     await admin("incarnation.create", { name: "bare", service: "bare" });

@@ -101,12 +101,13 @@ export async function withReusedInput(
  */
 async function optionsOf(
   { catalogue }: Fleet,
+  { created_scenario }: Incarnation,
   { pin }: StoredRunSpec,
   scenario: string,
 ): Promise<RunOptions> {
   const service = await catalogue.service(pin);
   const { stateChanges, creates } = getScenario(service, scenario);
-  const keepsInput = creates || scenario === CONVERGE;
+  const keepsInput = creates || scenario === created_scenario || scenario === CONVERGE;
   return {
     keepsInput,
     converges: keepsInput || !service.scenarios.has(CONVERGE),
@@ -144,7 +145,7 @@ export async function runScenario(
       dry_run,
       ...order.selection,
     }, run);
-  }, await optionsOf(fleet, order, scenario));
+  }, await optionsOf(fleet, incarnation, order, scenario));
 }
 
 /**
@@ -184,7 +185,7 @@ export async function rerunLast(
       scenario: last.scenario,
       reason,
     }, run);
-  }, await optionsOf(fleet, order, last.scenario));
+  }, await optionsOf(fleet, incarnation, order, last.scenario));
 }
 
 export function unlock(

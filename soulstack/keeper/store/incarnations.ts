@@ -57,6 +57,7 @@ export interface Incarnation {
   readonly status: IncarnationStatus;
   readonly last_run: string | null;
   readonly created_at: Date;
+  readonly created_scenario: string | null;
   readonly spec: JsonObject;
   readonly state: JsonObject;
   /** The input of the last run that converged the hosts. */
