@@ -39,6 +39,19 @@ const NOT_A_SETTING =
 /** One word of a shell, with its quoted parts and substitutions. */
 const SHELL_WORD =
   /(?:'[^']*'?|"(?:\\[^]|[^"\\])*"?|\\[^]?|\$\([^)]*\)?|`[^`]*`?|[^\s;&|<>'"\\`])+/g;
+/** Matches at the script of `sh -c` or `su -c`. */
+const AT_SCRIPT =
+  /(?<=(?:^|[\s/;&|])(?:(?:ba|da|z)?sh|su|runuser)(?: [\w/-]{1,32}){0,4} -[a-z]{0,4}c )/y;
+
+/** Finds the end of each shell word. A plainly quoted script has words of its own. */
+function* findWordEnds(text: string, offset = 0): Generator<number, undefined> {
+  for (const { 0: word, index } of text.matchAll(SHELL_WORD)) {
+    AT_SCRIPT.lastIndex = index;
+    if (/^(?:'[^']*'|"[^"\\]*")$/.test(word) && AT_SCRIPT.test(text)) {
+      yield* findWordEnds(word.slice(1, -1), offset + index + 1);
+    } else yield offset + index + word.length;
+  }
+}
 
 function isSecretName(name: string): boolean {
   return Object.values(mask({ [name]: "value" }) as object)[0] === REDACTED;
@@ -73,11 +86,8 @@ function maskLine(line: string): string {
  */
 export function maskCommand(command: string, maskKnown = (text: string) => text): string {
   const text = maskKnown(withoutKeys(command));
-  const words = text.matchAll(SHELL_WORD);
-  const nextWordEnd = () => {
-    const { value: word } = words.next();
-    return word ? word.index + word[0].length : text.length;
-  };
+  const wordEnds = findWordEnds(text);
+  const nextWordEnd = () => wordEnds.next().value ?? text.length;
   const document = `${text}<<`.indexOf("<<");
   let [masked, done, wordEnd] = ["", 0, 0];
   for (const { 0: name, 2: option, index } of findSecretNames(text)) {
