@@ -164,3 +164,16 @@ tests:
             exp_annotations:
               summary: "The last drift check of 3 incarnations was incomplete."
               runbook_url: docs/operate/alerts.md#keeperdriftunchecked
+  - interval: 1m
+    input_series:
+      - series: keeper_schedules_skipped{job="keeper"}
+        values: 0 2x30
+    alert_rule_test:
+      - { alertname: KeeperSchedulesSkipped, eval_time: 14m, exp_alerts: [] }
+      - alertname: KeeperSchedulesSkipped
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: { job: keeper, severity: warning }
+            exp_annotations:
+              summary: "2 schedules started no batch job when they were due."
+              runbook_url: docs/operate/alerts.md#keeperschedulesskipped

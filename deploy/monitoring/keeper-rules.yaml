@@ -76,3 +76,10 @@ groups:
         annotations:
           summary: "The last drift check of {{ $value }} incarnations was incomplete."
           runbook_url: docs/operate/alerts.md#keeperdriftunchecked
+      - alert: KeeperSchedulesSkipped
+        expr: max by (job) (keeper_schedules_skipped) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} schedules started no batch job when they were due."
+          runbook_url: docs/operate/alerts.md#keeperschedulesskipped

@@ -36,6 +36,7 @@ async function readCounts({ sql }: Backends): Promise<ReadonlyMap<string, number
     union all select 'incarnations ' || status, count(*) from incarnations group by 1
     union all select 'drift ' || drift_check, count(*) from incarnations group by 1
     union all select 'runs', count(*) from runs where status = 'applying'
+    union all select 'skipped', count(*) from cadences where enabled and last_error is not null
     union all select 'expiring', count(*) from soul_seeds
       where status = 'active' and expires_at between now() and now() + interval '12 hours'`;
   return new Map(rows.map(({ key, count }) => [String(key), Number(count)]));
@@ -92,6 +93,12 @@ function countMetrics(backends: Backends): void {
     help: "Runs in progress on all instances.",
     registers,
     collect: () => report(runs, "runs"),
+  });
+  const skipped: Gauge = new Gauge({
+    name: "keeper_schedules_skipped",
+    help: "Enabled schedules that started no batch job when they were last due.",
+    registers,
+    collect: () => report(skipped, "skipped"),
   });
   const expiring: Gauge = new Gauge({
     name: "keeper_agent_certificates_expiring",

@@ -171,9 +171,13 @@ async function testSchedules(site: Site, t: Deno.TestContext): Promise<void> {
       );
       await makeDue(name);
       assert.equal(await outcome((await jobsOf(name))[0]), "succeeded: succeeded");
+      const countSkipped = async () =>
+        Number(/^keeper_schedules_skipped (\d+)$/m.exec(await first.fleet.metrics.metrics())?.[1]);
+      const skipped = await countSkipped();
       await admin("operator.revoke", { aid: "owner" });
       await makeDue(name);
       assert.equal((await jobsOf(name)).length, 1);
+      assert.equal(await countSkipped() - skipped, 1);
       assert.match(
         (await admin("cadence.get", { cadence_id: name })).last_error,
         /"owner" is revoked/,
