@@ -19,6 +19,7 @@ import { extend, type Scope, valueIn } from "../expression/scope.ts";
 import { findingsOf, sourceError, type SourcePosition } from "../finding.ts";
 import { checkInput } from "../input/check.ts";
 import type { Contract } from "../input/field.ts";
+import { MODULE_STATES } from "../modules/catalogue.ts";
 import { lastLines, OUTPUT_FIELDS } from "../modules/output_streams.ts";
 import type { ModuleAction } from "../source/task.ts";
 import { fromJson, mapOf } from "../value.ts";
@@ -107,6 +108,18 @@ export function evaluateResult(
   }
 }
 
+/** Names the real cause if an agent refuses a module or a parameter that this version has. */
+function explainError(module: string, code: string, message: string): string {
+  const state = MODULE_STATES.get(module);
+  if (state === undefined) return message;
+  // Released agents have no error code for an unknown parameter.
+  const param = code.endsWith(".invalid_params") &&
+    Object.keys(state.params).find((name) => message.includes(`Parameter "${name}" is unknown`));
+  if (!param && !code.endsWith(".unknown_module")) return message;
+  const feature = param ? `the parameter "${param}" of ${module}` : module;
+  return `The agent of this host is too old for ${feature}: upgrade and restart the agent`;
+}
+
 function resultOf(event: TaskEvent, { action, task, place, scope }: SentTask): Result {
   const status = STATUSES[event.status] ?? "failed";
   const fields = mapOf(fromJson(event.registerData ?? {}));
@@ -123,7 +136,9 @@ function resultOf(event: TaskEvent, { action, task, place, scope }: SentTask): R
     ...(status !== "skipped" || "reason" in fields) && { fields },
     notes: [...event.changes, ...event.warnings.map((warning) => `warning: ${warning}`)],
     diff: task.noDiff ? "" : event.diff,
-    faults: hasFailed({ status }) ? sourceError(place, code, message).findings : [],
+    faults: hasFailed({ status })
+      ? sourceError(place, code, explainError(action.module, code, message)).findings
+      : [],
   };
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual } from "node:assert/strict";
+import { deepStrictEqual, match } from "node:assert/strict";
 import type { JsonObject } from "@bufbuild/protobuf";
 import { TaskStatus } from "../../../proto/gen/soul/keeper_pb.ts";
 import { exec, member, noop, play, scenario } from "../testing.ts";
@@ -31,6 +31,22 @@ Deno.test("a failed command that received a secret says why it shows no output",
     notesOf(`{module: core.exec.run, params: ${params}, ${FAILS}}`, { ...OUTPUT, exit_code: 1 }),
     ["the output is not shown, because the task received a secret"],
   );
+});
+
+Deno.test("an agent that lacks a module or a parameter is reported as too old", () => {
+  const messageOf = (code: string, message: string) =>
+    play(scenario([exec("x")]), {
+      answer: () => ({ status: TaskStatus.FAILED, error: { code, message } }),
+    }).reports[0]?.faults?.[0]?.message ?? "";
+  match(
+    messageOf("exec.unknown_module", "Module is unknown"),
+    /too old for core.exec.run: upgrade/,
+  );
+  match(
+    messageOf("exec.invalid_params", 'Parameter "read_only" is unknown: the module takes cmd'),
+    /too old for the parameter "read_only" of core.exec.run/,
+  );
+  match(messageOf("exec.invalid_params", 'Parameter "cmd" is required'), /"cmd" is required/);
 });
 
 Deno.test("a loop runs over the host's own result or traits", () => {

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
+
+/** Checks out 0.2.0 from git, and runs its agent against this Keeper. */
+
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { writeCredentials } from "../../cli/soulctl/credentials.ts";
+import { ROOT } from "../../scripts/tree.ts";
+import { registerHost } from "../../soulstack/keeper/hosts/registry.ts";
+import { runProgram } from "../support/run_program.ts";
+import { ADMIN, readFolder, serviceFiles, soulDocument, untilOnline } from "./agents.ts";
+import { stackTest } from "./harness.ts";
+import { soulctlIn } from "./operator.ts";
+import { startProcess } from "./processes.ts";
+import { TIMINGS } from "./site.ts";
+
+const RELEASE = "23b901b7";
+
+stackTest("an agent of 0.2.0 works with this Keeper", async (stack, t) => {
+  const [{ folder }, sid] = [stack, "old.test"];
+  if (
+    await runProgram("git", ["cat-file", "-e", RELEASE], { cwd: ROOT }).then(
+      () => false,
+      () => true,
+    )
+  ) {
+    return void await t.step({ name: `needs the commit ${RELEASE}`, ignore: true, fn() {} });
+  }
+  const archive = ["archive", "--prefix=release/", `--output=${folder}/release.tar`, RELEASE];
+  await runProgram("git", archive, { cwd: ROOT });
+  await runProgram("tar", ["-xf", "release.tar"], { cwd: folder });
+  const { fleet, url } = await stack.startKeeper("a", TIMINGS);
+  const [credentials, config] = [`${folder}/credentials.yaml`, `${folder}/soul.yml`];
+  writeCredentials(credentials, { keeper_url: url, archon_jwt: stack.token });
+  Deno.writeTextFileSync(config, soulDocument(stack, sid, [fleet.ports]));
+  const soulctl = (words: string, code = 0) => soulctlIn(credentials, words.split(" "), code);
+  const soul = (verb: string) => [
+    ...["run", "-A", `--config=${folder}/release/deno.json`, `${folder}/release/main.ts`],
+    ...["soul", verb, "--config", config],
+  ];
+  const host = await registerHost(fleet, ADMIN, { sid, covens: ["old"], transport: "agent" });
+  const env = { SOUL_BOOTSTRAP_TOKEN: host.bootstrap_token ?? "" };
+  await runProgram(Deno.execPath(), soul("init"), { env });
+  startProcess(stack, [Deno.execPath(), ...soul("run")]);
+  await untilOnline(fleet, sid);
+
+  await t.step("it applies a service, finds its drift and repairs it", async () => {
+    await stack.register("hello", readFolder(join(ROOT, "docs/examples/hello")));
+    const input = `-i root=${folder}/site -i title=Shop -i password=MARKED-333`;
+    await soulctl(`incarnation create hello --service hello --coven old ${input} --wait`);
+    await soulctl("incarnation check-drift hello");
+    Deno.removeSync(`${folder}/site/private/password`);
+    await soulctl("incarnation check-drift hello", 3);
+    await soulctl("incarnation run hello converge --reuse-input --wait");
+    assert.match(Deno.readTextFileSync(`${folder}/site/private/password`), /MARKED-333/);
+  });
+
+  await t.step("it runs an ad-hoc command", async () => {
+    assert.match(await soulctl(`exec --host ${sid} -- expr 4700 + 11`), /\b4711\b/);
+  });
+
+  await t.step("a task that needs a newer agent says so", async () => {
+    await stack.register(
+      "app",
+      serviceFiles({
+        converge: { tasks: [{ module: "core.cmd.shell", params: { cmd: ":", read_only: true } }] },
+        restart: { tasks: [{ module: "core.agent.restarted", params: {} }] },
+      }),
+    );
+    await soulctl("incarnation create app --service app --coven old");
+    assert.match(await soulctl("incarnation check-drift app", 1), /too old for .*"read_only"/);
+    assert.match(
+      await soulctl("incarnation run app restart --wait", 1),
+      /too old for core.agent.restarted/,
+    );
+  });
+});
