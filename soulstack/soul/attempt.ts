@@ -31,7 +31,10 @@ const AGENT_STOPPED =
 
 /** The context that the tasks of one request share. */
 export type Run =
-  & Pick<Host, "os" | "isDryRun" | "isDaemon" | "request" | "download" | "memory" | "signal">
+  & Pick<
+    Host,
+    "os" | "isDryRun" | "isDaemon" | "pluginFolder" | "request" | "download" | "memory" | "signal"
+  >
   & {
     readonly findPlanner?: typeof findPlanner | undefined;
     /** Aborts when the agent is stopped, which also aborts `signal`. */

@@ -31,6 +31,7 @@ export interface SessionOptions {
   /** Cancels all runs and ends the session. */
   readonly signal: AbortSignal;
   readonly isDaemon?: boolean;
+  readonly pluginFolder?: Run["pluginFolder"];
   /** Replaces the host modules with other implementations, such as the Keeper's modules. */
   readonly findPlanner?: Run["findPlanner"];
 }
@@ -52,7 +53,7 @@ interface KnownRun {
 
 /** Runs until `messages` ends and all requests are done. Returns whether all of them succeeded. */
 export async function runSession(
-  { facts, messages, send, signal, isDaemon, findPlanner }: SessionOptions,
+  { facts, messages, send, signal, isDaemon, pluginFolder, findPlanner }: SessionOptions,
 ): Promise<boolean> {
   const runs = new Map<string, KnownRun>();
   const os = facts.os ?? create(OsFactsSchema);
@@ -77,6 +78,7 @@ export async function runSession(
         os,
         isDryRun,
         isDaemon,
+        pluginFolder,
         request: `${applyId} ${passage}`,
         findPlanner,
         download: (sha256, signal) => downloads.read({ applyId, passage, sha256 }, signal),

@@ -6,7 +6,16 @@ import { existsSync, readdirSync } from "node:fs";
 import { freePort } from "../../base/child.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { openFolder, statusesOf, task } from "../../soulstack/soul/testing.ts";
-import { addHost, ended, serviceFiles, startAgent, succeeds, until } from "./agents.ts";
+import {
+  ended,
+  enrol,
+  serviceFiles,
+  soulDocument,
+  startAgent,
+  succeeds,
+  until,
+  untilOnline,
+} from "./agents.ts";
 import { type Stack, stackTest } from "./harness.ts";
 import { byRest } from "./operator.ts";
 import { BATUTA_IN_SHELL, batutaCommand } from "../support/program.ts";
@@ -206,8 +215,6 @@ stackTest("a cloud driver", async (stack, t) => {
 
 stackTest("a plug-in from Git reaches a host in the build for its architecture", async (stack) => {
   const { folder } = stack;
-  Deno.env.set("SOUL_PLUGIN_CACHE", `${folder}/cache`);
-  stack.defer(() => Deno.env.delete("SOUL_PLUGIN_CACHE"));
   // Several parts are needed for it.
   const program = `${Deno.readTextFileSync(writePlugin(folder, "soul_module").path)}\n${
     "#".repeat(5 << 19)
@@ -222,7 +229,11 @@ stackTest("a plug-in from Git reaches a host in the build for its architecture",
     });
   const { fleet, url } = await stack.startKeeper("a");
   const admin = byRest(url, stack.token);
-  await addHost(stack, fleet, "a.test");
+  await enrol(stack, fleet, "a.test");
+  const document = JSON.parse(soulDocument(stack, "a.test", [fleet.ports]));
+  document.paths.modules = `${folder}/cache`;
+  startAgent(stack, JSON.stringify(document));
+  await untilOnline(fleet, "a.test");
   await stack.register("app", filesOf("v1", { arm64: sha256 }));
   await admin("incarnation.create", { name: "app", service: "app", hosts: [{ sid: "a.test" }] });
   const run = async (dry_run = false) =>
@@ -239,8 +250,10 @@ stackTest("a plug-in from Git reaches a host in the build for its architecture",
   for (const name of ["note", `cache/${sha256}`]) {
     Deno.writeTextFileSync(`${folder}/${name}`, "damaged");
   }
-  const local = await batutaCommand({ args: ["soulctl", "apply", `${folder}/git/app`, "go"] })
-    .output();
+  const local = await batutaCommand({
+    args: ["soulctl", "apply", `${folder}/git/app`, "go"],
+    env: { SOUL_PLUGIN_CACHE: `${folder}/cache` },
+  }).output();
   assert.equal(local.code, 0, new TextDecoder().decode(local.stdout));
   assert.equal(Deno.readTextFileSync(`${folder}/note`), "hello");
 });

@@ -70,7 +70,7 @@ class Agent {
   }
 
   async run(): Promise<void> {
-    const { signal, collectFacts } = this.#options;
+    const { config, signal, collectFacts } = this.#options;
     this.#getSeed();
     const facts = await collectFacts();
     const dialling = this.#keepDialling();
@@ -79,6 +79,7 @@ class Agent {
         facts,
         signal,
         isDaemon: true,
+        pluginFolder: config.paths.modules,
         messages: this.#work,
         send: (message) => this.#ward.tell(message),
       });

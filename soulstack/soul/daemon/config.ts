@@ -71,6 +71,14 @@ export const SOUL_DOCUMENT = section({
   }),
   paths: section({
     seed: path("/var/lib/soul-stack/seed", "The folder for the agent's certificate and key."),
+    modules: optionalKey<string>({
+      syntax: "absolute path",
+      doc: "The folder for plug-ins from Git; for root by default `/var/lib/soul-stack/plugins`.",
+      parse: (value) =>
+        typeof value === "string" && value.startsWith("/")
+          ? { ok: value }
+          : { rule: "must be an absolute path" },
+    }),
   }),
   keeper: section({
     endpoints: list(ENDPOINT),

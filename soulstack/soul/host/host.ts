@@ -36,6 +36,8 @@ export interface Host {
   readonly isDryRun: boolean;
   /** Whether the agent is a permanent one, which outlives the run. */
   readonly isDaemon?: boolean | undefined;
+  /** The configured folder for downloaded plug-ins. */
+  readonly pluginFolder?: string | undefined;
   /** Names the request. It is the same when the request is sent again. */
   readonly request: string;
   /** Reads the executable of a plug-in from the sender of the request. */

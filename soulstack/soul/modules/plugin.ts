@@ -47,12 +47,13 @@ function start(path: string, env: Readonly<Record<string, string>>): PluginProce
 }
 
 /** Returns the stored executable with a digest. It is the agent's own file, so a dry run gets it too. */
-async function obtain(sha256: string, { download, signal }: Host): Promise<string> {
+async function obtain(sha256: string, { download, pluginFolder, signal }: Host): Promise<string> {
   if (!/^[\da-f]{64}$/.test(sha256) || download === undefined) {
     throw failure("plugin_missing", `Cannot download a plug-in with the digest "${sha256}"`);
   }
   const home = Deno.uid() === 0 ? "/var/lib" : `${Deno.env.get("HOME")}/.cache`;
-  const path = `${Deno.env.get("SOUL_PLUGIN_CACHE") ?? `${home}/soul-stack/plugins`}/${sha256}`;
+  const folder = pluginFolder ?? Deno.env.get("SOUL_PLUGIN_CACHE") ?? `${home}/soul-stack/plugins`;
+  const path = `${folder}/${sha256}`;
   if (await verifyPlugin({ path, sha256 }).then(() => true, () => false)) return path;
   Deno.mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
   await replaceFile(path, download(sha256, signal), { mode: 0o700 }, {
