@@ -54,6 +54,9 @@ const FUNCTIONS = [
   'temporary() { scratch "${TMPDIR:-/var/tmp}"; c=; export TMPDIR="$d" DENO_DIR="$d"; }',
   'start() { [ -n "$d" ] || exec "$@"; "$@"; exit; }',
   `present() { echo; echo ${MARK} present; start "$@"; }`,
+  // `head` copies 8 KiB at a time. The large blocks of GNU dd save a quarter of the time to unpack.
+  'receive() { case $(dd --version 2>/dev/null </dev/null) in *"Free Software"*) ' +
+  'dd bs=1M count="$1" iflag=count_bytes,fullblock 2>/dev/null;; *) head -c "$1";; esac; }',
   // The cache holds code, so it is used only if no other user can write to it or replace it.
   'private() { [ -O "$HOME" ] && { [ -d "$c" ] || (umask 077; mkdir -p "$c") 2>/dev/null; } && ' +
   '[ -O "$c/.." ] && [ -O "$c" ] && [ -w "$c" ] && ' +
@@ -82,7 +85,7 @@ const UPLOAD = [
   '[ -n "$d" ] || temporary',
   `echo; echo ${MARK} $(uname -sm) $(command -v zstd >/dev/null && echo zstd)`,
   "read -r size unpack",
-  'head -c "$size" | "$unpack" -d >"$d/batuta"',
+  'receive "$size" | "$unpack" -d >"$d/batuta"',
   'chmod 755 "$d/batuta"',
   '[ "$install" = no ] || { cp "$d/batuta" "$p.$$"; mv -f "$p.$$" "$p"; }',
   '[ -n "$a" ] || start "$d/batuta" soul apply',
