@@ -23,6 +23,7 @@ const SYMBOLS = {
 export function startHeapTrimming(): void {
   try {
     const { symbols } = openCLibrary(SYMBOLS);
+    void symbols.malloc_trim(0n);
     setInterval(() => void symbols.malloc_trim(0n), TRIM_INTERVAL_MS).unref();
   } catch (error) {
     if (codeOf(error) !== "unsupported") throw error;

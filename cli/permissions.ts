@@ -24,8 +24,8 @@ const SERVE: readonly Permission[] = ["env", "net", "read", "sys", "write"];
 /**
  * The permissions of each subcommand; add a line for a new command that writes files. `run` and
  * `ffi` bypass all other limits. So `run` is kept only to open an editor or a browser, or until the
- * configuration shows whether it is needed. `ffi` is kept by the server until its tunnel is up, and
- * by the agent, which runs arbitrary programs anyway.
+ * configuration shows whether it is needed. `ffi` is kept by the server until its tunnel is up, by
+ * the Keeper until it has bound `malloc_trim`, and by the agent, which runs arbitrary programs anyway.
  */
 const PERMISSIONS_BY_COMMAND: Readonly<Record<string, readonly Permission[]>> = {
   init: ["env", "read", "sys", "write"],
@@ -50,7 +50,7 @@ const PERMISSIONS_BY_COMMAND: Readonly<Record<string, readonly Permission[]>> = 
   dictionary: ["env", "net", "read", "sys", "write"],
   keeper: SERVE,
   "keeper lab": [...SERVE, "run"],
-  "keeper run": [...SERVE, "run"],
+  "keeper run": [...SERVE, "run", "ffi"],
   "key provider": ["env", "net", "read", "sys"],
   "key rotate": [...SERVE, "run"],
   "soul apply": [...SERVE, "run", "ffi"],

@@ -54,9 +54,10 @@ function isBatuta(main: string): boolean {
   return resolve(ROOT, main) === join(ROOT, "main.ts");
 }
 
-/** The server's workers. Each gets its own small bundle, so it does not parse the whole program. */
+/** Each of these workers gets its own small bundle, so it does not parse the whole program. */
 const WORKERS = {
   tunnel: "link/tunnel_worker.ts",
+  programs: "soulstack/keeper/programs/worker.ts",
   sqlite: "cosi/store/sqlite/worker.ts",
 };
 

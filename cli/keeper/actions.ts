@@ -6,8 +6,9 @@ import { CodedError, formatError } from "../../base/errors.ts";
 import { createLogger, silentLogger } from "../../base/log.ts";
 import { shellWord } from "../../base/shell.ts";
 import type { KeeperConfig } from "../../soulstack/keeper/config/config.ts";
+import { startHeapTrimming } from "../heap_trim.ts";
 import { readText } from "../input_file.ts";
-import { keepPermissions, permissionsOf } from "../permissions.ts";
+import { keepPermissions, permissionsOf, revokePermission } from "../permissions.ts";
 import { usageError } from "../usage.ts";
 import type { SetupOptions } from "./setup.ts";
 
@@ -27,6 +28,8 @@ async function readConfig({ config }: Options): Promise<KeeperConfig> {
 }
 
 export async function run(options: Options): Promise<void> {
+  startHeapTrimming();
+  revokePermission("ffi");
   const config = await readConfig(options);
   const log = createLogger(config.logging);
   const { startKeeper } = await import("../../soulstack/keeper/serve.ts");

@@ -10,6 +10,7 @@
 import { formatError } from "../../base/errors.ts";
 import { createLogger } from "../../base/log.ts";
 import { parseSid } from "../../soulstack/destiny/modules/sid.ts";
+import { startHeapTrimming } from "../heap_trim.ts";
 import { readText } from "../input_file.ts";
 import { usageError } from "../usage.ts";
 import type { AgentSetup } from "./setup.ts";
@@ -72,6 +73,7 @@ export async function run(options: { config: string }): Promise<void> {
   for (const signal of ["SIGINT", "SIGTERM"] as const) {
     Deno.addSignalListener(signal, () => stop.abort());
   }
+  startHeapTrimming();
   const { runAgent } = await import("../../soulstack/soul/daemon/agent.ts");
   await runAgent({
     config,

@@ -8,11 +8,10 @@
  */
 
 import { strictEqual } from "node:assert";
-import { compile } from "../../scripts/compile.ts";
-import { ROOT } from "../../scripts/tree.ts";
 import { hashOfToken } from "../../soulstack/keeper/hosts/registry.ts";
 import { parseSoulConfig } from "../../soulstack/soul/daemon/config.ts";
 import { onboard } from "../../soulstack/soul/daemon/onboard.ts";
+import { writeExecutable } from "../support/program.ts";
 import { runProgram } from "../support/run_program.ts";
 import { serviceFiles, soulDocument, until } from "../keeper/agents.ts";
 import type { Stack } from "../keeper/harness.ts";
@@ -68,7 +67,9 @@ export function untilConnected({ sql }: Stack): Promise<unknown> {
 export async function startBenchKeeper(stack: Stack, overrides: object = {}) {
   const { folder, sql } = stack;
   const [program, credentials] = [`${folder}/batuta`, `${folder}/credentials`];
-  await compile({ main: `${ROOT}/main.ts`, out: program, way: "pack" });
+  await writeExecutable(program);
+  // An empty code cache, as after an upgrade: that start needs the most memory.
+  Deno.env.set("DENO_DIR", `${folder}/runtime`);
   const keeper = await startKeeperProcess(stack, "bench", overrides, [program]);
   const idle = [..."abcde"].map((name) => ({
     name,
