@@ -103,6 +103,8 @@ export async function listInterface(): Promise<string[]> {
     ...listServerRoutes(files),
     ...listKeeperRoutes(),
     ...CATALOGUE.map(({ namespace, type }) => `resource ${namespace} ${type}`),
+    ...CATALOGUE.filter(({ access }) => access !== "hidden")
+      .map(({ type, schema }) => `spec ${type} ${schema.typeName}`),
     ...await listProtobuf(files),
     ...[...MODULE_STATES].flatMap(([name, { params }]) =>
       Object.keys(params).map((param) => `module ${name} ${param}`)

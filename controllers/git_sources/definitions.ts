@@ -21,7 +21,7 @@ import { MachineClass } from "../../resources/machine/machine_class.ts";
 import { NotificationSilence } from "../../resources/notifications/notification_silence.ts";
 import { NotificationTarget } from "../../resources/notifications/notification_target.ts";
 import { GitSourceReason } from "../../resources/reasons/git_sources.ts";
-import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
+import { StagedUpgradeConfig } from "../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { readDocuments } from "../../resources/text/document.ts";
 import { keyOf } from "../../templates/existing.ts";
 import { faultsOf } from "../../templates/faults.ts";
@@ -46,7 +46,7 @@ const RESOURCE_TYPES: readonly string[] = [
   AccessPolicy,
   NotificationTarget,
   NotificationSilence,
-  StagedUpgrade,
+  StagedUpgradeConfig,
 ].map(({ type }) => type);
 
 /** Templates can render to far more than their own size. Each resource counts 1 KiB extra. */

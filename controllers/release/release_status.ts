@@ -35,10 +35,7 @@ import { releaseDelayOf } from "../../resources/release/channel.ts";
 import { ClusterReleaseStatus } from "../../resources/release/cluster_release_status.ts";
 import { RiskAcknowledgement } from "../../resources/risk/risk.ts";
 import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
-import {
-  ownsCluster,
-  StagedUpgradeStatus,
-} from "../../resources/staged_upgrades/staged_upgrade_status.ts";
+import { ownsCluster, StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import {
   isTalosUpgrading,
   TalosUpgradeStatus,
@@ -64,7 +61,7 @@ const PRECONDITIONS = {
   recovery: one(EtcdRecoveryStatus),
   acknowledgements: unread(many(RiskAcknowledgement, LABEL_CLUSTER)),
   // Each step of a staged upgrade would requeue every cluster. A blocked channel checks again later.
-  staged: quiet(every(StagedUpgradeStatus)),
+  staged: quiet(every(StagedUpgrade)),
 };
 
 function findBlocker(

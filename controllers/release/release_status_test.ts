@@ -20,7 +20,7 @@ import { KubernetesUpgradeStatus } from "../../resources/kubernetes/kubernetes_u
 import { ANNOTATION_CLUSTER_LOCKED } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterReleaseStatus } from "../../resources/release/cluster_release_status.ts";
-import { StagedUpgradeStatus } from "../../resources/staged_upgrades/staged_upgrade_status.ts";
+import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { releaseStatusController } from "./release_status.ts";
@@ -63,10 +63,10 @@ Deno.test("a channel upgrades once, after every blocker is gone, and accepts a r
   await harness.create(Cluster, "c", VERSIONS, { annotations });
   await waitsFor(/locked/);
   const clusters = [{ name: "c", state: StagedState.PENDING }];
-  await harness.create(StagedUpgradeStatus, "spring", { phase: StagedPhase.FAILED, clusters });
+  await harness.create(StagedUpgrade, "spring", { phase: StagedPhase.FAILED, clusters });
   await harness.update(Cluster, "c", VERSIONS, { annotations: FOLLOWS });
   await waitsFor(/the staged upgrade "spring" has not ended/);
-  await harness.update(StagedUpgradeStatus, "spring", { phase: StagedPhase.ABORTED, clusters });
+  await harness.update(StagedUpgrade, "spring", { phase: StagedPhase.ABORTED, clusters });
   await harness.restart(controller);
   await waitsFor(/an upgrade of the cluster has not finished/);
   await harness.update(TalosUpgradeStatus, "c", talos(TalosPhase.Done));

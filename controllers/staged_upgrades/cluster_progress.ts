@@ -20,7 +20,7 @@ import {
   StagedUpgradeStep_Kind as Kind,
 } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { StagedUpgradeReason } from "../../resources/reasons/staged_upgrade.ts";
-import { checkRoundOf } from "../../resources/staged_upgrades/staged_upgrade_status.ts";
+import { checkRoundOf } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { describeSteps, describeVersions } from "../../resources/staged_upgrades/summary.ts";
 import { isSameVersions } from "../../resources/talos/upgrade_path.ts";
 import type { Observation, Progress } from "./observation.ts";

@@ -12,7 +12,7 @@ import {
   StagedUpgradeStep_Kind as Kind,
 } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { StagedUpgradeReason } from "../../resources/reasons/staged_upgrade.ts";
-import { hasEnded } from "../../resources/staged_upgrades/staged_upgrade_status.ts";
+import { hasEnded } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { clustersIn } from "../../resources/staged_upgrades/summary.ts";
 import { setReason, setState } from "./cluster_progress.ts";
 

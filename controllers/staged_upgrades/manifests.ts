@@ -21,8 +21,8 @@ import {
 } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
 import {
   StagedManifestSync,
-  StagedUpgradeStatus,
-} from "../../resources/staged_upgrades/staged_upgrade_status.ts";
+  StagedUpgrade,
+} from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { clustersIn } from "../../resources/staged_upgrades/summary.ts";
 import {
   BOOTSTRAP_DRY_RUN,
@@ -52,7 +52,7 @@ const POLL_MS = 3_000;
 export function stagedManifestsController(ports: ManifestPorts, advance = advanceSync): Controller {
   return defineController({
     name: "upgrade.StagedManifestsController",
-    primary: StagedUpgradeStatus,
+    primary: StagedUpgrade,
     inputs: { ...BOOTSTRAP_INPUTS, current: quiet(one(StagedManifestSync)) },
     output: StagedManifestSync,
     gather: (_status, reader) => Promise.resolve({ reader }),

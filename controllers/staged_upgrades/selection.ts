@@ -10,16 +10,13 @@ import { labelsMatch } from "../../cosi/state/label_query.ts";
 import { parseSelector } from "../../cosi/state/label_selector.ts";
 import { listResources, type StateView } from "../../cosi/typed.ts";
 import type {
-  StagedUpgradeConfig,
+  StagedUpgradeConfigSpec,
   StagedUpgradeSettings,
 } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
 import type { Role } from "../../resources/auth/roles.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { MAX_CLUSTERS, settingsOf } from "../../resources/staged_upgrades/staged_upgrade.ts";
-import {
-  ownsCluster,
-  StagedUpgradeStatus,
-} from "../../resources/staged_upgrades/staged_upgrade_status.ts";
+import { MAX_CLUSTERS, settingsOf } from "../../resources/staged_upgrades/staged_upgrade_config.ts";
+import { ownsCluster, StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { observeCluster } from "./observation.ts";
 import { createPathFinder, planStagedUpgrade, type Selected } from "./plan.ts";
@@ -62,11 +59,11 @@ function selectClusters({ selector, clusters }: StagedUpgradeSettings, facts: Pl
 }
 
 /** Plans a staged upgrade. Throws a `CodedError` that says why it cannot start. */
-export function newPlan(id: string, config: StagedUpgradeConfig, facts: PlanFacts) {
+export function newPlan(id: string, config: StagedUpgradeConfigSpec, facts: PlanFacts) {
   const settings = settingsOf(config);
   const findPath = createPathFinder(listResources(facts.state, OfferedTalosVersion), settings);
   const plan = planStagedUpgrade(settings, selectClusters(settings, facts), findPath);
-  for (const { metadata: { id: other }, spec } of listResources(facts.state, StagedUpgradeStatus)) {
+  for (const { metadata: { id: other }, spec } of listResources(facts.state, StagedUpgrade)) {
     const taken = plan.clusters.find(({ name, wave }) => wave >= 0 && ownsCluster(spec, name));
     if (taken === undefined || other === id) continue;
     throw new CodedError(

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Plans each StagedUpgrade, and starts its steps with the permissions of its account.
+ * Plans each StagedUpgradeConfig, and starts its steps with the permissions of its account.
  *
  * - A cluster is in at most one staged upgrade: they are reconciled one at a time, and a new plan
  *   is checked against all stored statuses.
@@ -37,15 +37,15 @@ import { StagedUpgradeReason } from "../../resources/reasons/staged_upgrade.ts";
 import {
   planChanges,
   settingsOf,
-  StagedUpgrade,
   StagedUpgradeCommand,
-} from "../../resources/staged_upgrades/staged_upgrade.ts";
+  StagedUpgradeConfig,
+} from "../../resources/staged_upgrades/staged_upgrade_config.ts";
 import {
   hasEnded,
   isUnderWay,
   StagedManifestSync,
-  StagedUpgradeStatus,
-} from "../../resources/staged_upgrades/staged_upgrade_status.ts";
+  StagedUpgrade,
+} from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { requireUpToDate } from "../../resources/staged_upgrades/summary.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import type { Actor, ChangePort } from "../changes/port.ts";
@@ -64,7 +64,7 @@ export interface StagedUpgradePorts {
 }
 
 const INPUTS = {
-  current: one(StagedUpgradeStatus),
+  current: one(StagedUpgrade),
   command: one(StagedUpgradeCommand),
   manifests: one(StagedManifestSync),
   offers: every(OfferedTalosVersion),
@@ -72,7 +72,7 @@ const INPUTS = {
   state: onDemand(...OBSERVED_TYPES),
 };
 
-type Upgrade = Resource<typeof StagedUpgrade>;
+type Upgrade = Resource<typeof StagedUpgradeConfig>;
 type Facts = FactsOf<typeof INPUTS> & PlanFacts & { readonly isObserved: boolean };
 
 /** The entries of a status whose current step starts, and the Clusters that the plan saw. */
@@ -90,9 +90,9 @@ export function stagedUpgradeController({ clock, changes }: StagedUpgradePorts):
   const observed = new Set<string>();
   return defineController({
     name: "upgrade.StagedUpgradeController",
-    primary: StagedUpgrade,
+    primary: StagedUpgradeConfig,
     inputs: INPUTS,
-    output: StagedUpgradeStatus,
+    output: StagedUpgrade,
     concurrency: 1,
     isEager: true,
     gather: async ({ spec: { runAs } }, reader, { inputs: { current } }) => {
@@ -124,7 +124,7 @@ export function stagedUpgradeController({ clock, changes }: StagedUpgradePorts):
 
 /** The stored status, after the changes of the spec and the last command. */
 function followRequests({ spec }: Upgrade, { current, command, nowMs }: Facts) {
-  const { schema } = StagedUpgradeStatus;
+  const { schema } = StagedUpgrade;
   const status = current ? clone(schema, current.spec) : create(schema);
   const settings = settingsOf(spec);
   if (planChanges(settings, status.settings).length === 0) status.settings = settings;
@@ -161,7 +161,7 @@ function addPlan(status: StagedUpgradeSpec, { metadata, spec }: Upgrade, facts: 
   if (status.phase === Phase.RUNNING) setReason(status, reason);
 }
 
-function planUpgrade(upgrade: Upgrade, facts: Facts): Plan<typeof StagedUpgradeStatus, Steps> {
+function planUpgrade(upgrade: Upgrade, facts: Facts): Plan<typeof StagedUpgrade, Steps> {
   const { state, nowMs, offers, manifests } = facts;
   const status = followRequests(upgrade, facts);
   const { settings } = status;
@@ -189,8 +189,10 @@ function actorOf(
   signal: AbortSignal,
 ): Actor {
   const precondition = (): void => {
-    const now = peekResource(state, StagedUpgrade, id);
-    if (now?.metadata.phase === "running" && equals(StagedUpgrade.schema, spec, now.spec)) return;
+    const now = peekResource(state, StagedUpgradeConfig, id);
+    if (now?.metadata.phase === "running" && equals(StagedUpgradeConfig.schema, spec, now.spec)) {
+      return;
+    }
     throw new CodedError("aborted", `Staged upgrade "${id}" has changed`);
   };
   return { account: spec.runAs, purpose: `staged upgrade ${id}`, signal, precondition };

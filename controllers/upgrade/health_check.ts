@@ -27,8 +27,8 @@ import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import {
   checkRoundOf,
   hasEnded,
-  StagedUpgradeStatus,
-} from "../../resources/staged_upgrades/staged_upgrade_status.ts";
+  StagedUpgrade,
+} from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { UpgradeRollout } from "../../resources/talos/upgrade_rollout.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../cluster/kubernetes_target.ts";
 import { readCheckJob } from "./check_job.ts";
@@ -36,7 +36,7 @@ import { readCheckJob } from "./check_job.ts";
 const INPUTS = {
   rollout: parent(UpgradeRollout, LABEL_CLUSTER),
   stagedRound: derived(
-    { upgrades: every(StagedUpgradeStatus) },
+    { upgrades: every(StagedUpgrade) },
     ({ upgrades }, { metadata: { labels } }) =>
       upgrades.flatMap(({ spec }) => hasEnded(spec) ? [] : spec.clusters)
         .filter(({ name }) => name === labels[LABEL_CLUSTER]).map(checkRoundOf).find(Boolean),

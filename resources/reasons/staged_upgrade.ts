@@ -17,7 +17,8 @@ export const StagedUpgradeReason = defineReasons({
     message: (problem: string) => problem,
     description:
       "The staged upgrade has no plan yet, for example because its clusters do not exist.",
-    nextStep: "Correct the StagedUpgrade or its clusters. Batuta starts as soon as it has a plan.",
+    nextStep:
+      "Correct the StagedUpgradeConfig or its clusters. Batuta starts as soon as it has a plan.",
   },
   StagedUpgradeSoaking: {
     severity: "progress",

@@ -1,77 +1,66 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The StagedUpgrade resource, which upgrades many clusters in waves. @module */
+/** The statuses of staged upgrades. @module */
 
-import { create } from "@bufbuild/protobuf";
 import { defineResource } from "../../cosi/resource.ts";
-import { parseDuration } from "../../lang/duration.ts";
 import {
-  StagedUpgradeCommandSpecSchema,
-  type StagedUpgradeConfig,
-  StagedUpgradeConfigSchema,
-  type StagedUpgradeSettings,
-  StagedUpgradeSettingsSchema,
+  type StagedCluster,
+  StagedCluster_State as State,
+  StagedManifestSyncSpecSchema,
+  type StagedUpgradeSpec,
+  StagedUpgradeSpec_Phase as Phase,
+  StagedUpgradeSpecSchema,
+  StagedUpgradeStep_Kind as Kind,
 } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
-import { writableFor } from "../access.ts";
 import { OF_SERVER } from "../permissions.ts";
-import { hasChanged } from "../rules.ts";
 
-/** An upgrade across clusters: a canary first, then the others in waves. */
+/** The plan and the progress of the StagedUpgradeConfig with the same ID. */
 export const StagedUpgrade = defineResource({
   type: "StagedUpgrades.batuta.altlinux.org",
   namespace: "default",
-  schema: StagedUpgradeConfigSchema,
-  writer: "clients",
+  schema: StagedUpgradeSpecSchema,
+  writer: "controller",
   permissions: OF_SERVER,
-  access: writableFor(StagedUpgradeConfigSchema, "upgrade.StagedUpgradeController"),
+  access: "readOnly",
   display: {
     printColumns: [
-      { name: "Talos", jsonPath: "{.talosversion}" },
-      { name: "Kubernetes", jsonPath: "{.kubernetesversion}" },
+      { name: "Phase", jsonPath: "{.phase}" },
+      { name: "Message", jsonPath: "{.message}" },
     ],
   },
 });
 
-/** The last command for a StagedUpgrade. It is separate, so that applying a file cannot undo it. */
-export const StagedUpgradeCommand = defineResource({
-  type: "StagedUpgradeCommands.batuta.altlinux.org",
-  namespace: "default",
-  schema: StagedUpgradeCommandSpecSchema,
-  writer: "server/services/staged_upgrades/service.ts",
+/** The running manifest steps of the StagedUpgradeConfig with the same ID. A restart repeats them. */
+export const StagedManifestSync = defineResource({
+  type: "StagedManifestSyncs.batuta.altlinux.org",
+  namespace: "ephemeral",
+  schema: StagedManifestSyncSpecSchema,
+  writer: "controller",
   access: "hidden",
+  ephemeral: true,
 });
 
-/** The most clusters in one staged upgrade, whose status is a single resource. */
-export const MAX_CLUSTERS = 1_000;
-
-/** The settings with their defaults, and without white space, empty items and the `v` of versions. */
-export function settingsOf(spec: StagedUpgradeConfig): StagedUpgradeSettings {
-  const items = (texts: readonly string[]) => texts.map((text) => text.trim()).filter(Boolean);
-  return create(StagedUpgradeSettingsSchema, {
-    selector: spec.selector.trim(),
-    clusters: [...new Set(items(spec.clusters))].sort(),
-    talosVersion: spec.talosVersion.trim().replace(/^v/i, ""),
-    kubernetesVersion: spec.kubernetesVersion.trim().replace(/^v/i, ""),
-    canary: spec.canary.trim(),
-    waves: items(spec.waves),
-    soakSeconds: parseDuration(spec.soak.trim() || "10m") ?? NaN,
-    concurrency: spec.concurrency || 1,
-    maxFailures: spec.maxFailures,
-    allManifests: spec.allManifests,
-  });
+/** Whether a staged upgrade has completed or was aborted. A failed one can still be resumed. */
+export function hasEnded({ phase }: StagedUpgradeSpec): boolean {
+  return phase === Phase.COMPLETED || phase === Phase.ABORTED;
 }
 
-/** The spec that has these settings. */
-export function configOf(
-  settings: StagedUpgradeSettings | undefined,
-  runAs: { name: string; userId: string },
-): StagedUpgradeConfig {
-  const { $typeName: _, soakSeconds, ...shared } = create(StagedUpgradeSettingsSchema, settings);
-  return create(StagedUpgradeConfigSchema, { ...shared, soak: `${soakSeconds}s`, runAs });
+/** Whether a cluster has started, and the staged upgrade has not ended. Its plan is then fixed. */
+export function isUnderWay(spec: StagedUpgradeSpec): boolean {
+  return !hasEnded(spec) && spec.clusters.some(({ startedMs }) => startedMs > 0);
 }
 
-/** The changed settings that need a new plan. The others take effect at once. */
-export function planChanges(to: StagedUpgradeSettings, from?: StagedUpgradeSettings): string[] {
-  return (["selector", "clusters", "talosVersion", "kubernetesVersion", "canary", "waves"] as const)
-    .filter((field) => hasChanged(from?.[field], to[field]));
+/** Whether a staged upgrade decides the versions of a cluster. At most one does. */
+export function ownsCluster(spec: StagedUpgradeSpec, cluster: string): boolean {
+  return !hasEnded(spec) &&
+    spec.clusters.some(({ name, state }) => name === cluster && state !== State.SKIPPED);
+}
+
+/** Identifies the run of its health checks that a cluster needs, as a step or after a soak time. */
+export function checkRoundOf(
+  { state, steps, step, stepStartedMs }: StagedCluster,
+): string | undefined {
+  const isChecking = state === State.UPGRADED ||
+    state === State.UPGRADING && steps[step]?.kind === Kind.HEALTH_CHECKS;
+  return isChecking && stepStartedMs > 0 ? `staged/${stepStartedMs}` : undefined;
 }

@@ -1,14 +1,19 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Validates a StagedUpgrade. Its clusters need not exist yet. @module */
+/** Validates a StagedUpgradeConfig. Its clusters need not exist yet. @module */
 
 import { sh } from "../../base/shell.ts";
 import { defineRules, onWrite, type Rule } from "../rules.ts";
 import { OfferedTalosVersion } from "../talos/talos_version.ts";
-import { MAX_CLUSTERS, planChanges, settingsOf, StagedUpgrade } from "./staged_upgrade.ts";
-import { isUnderWay, StagedUpgradeStatus } from "./staged_upgrade_status.ts";
+import {
+  MAX_CLUSTERS,
+  planChanges,
+  settingsOf,
+  StagedUpgradeConfig,
+} from "./staged_upgrade_config.ts";
+import { isUnderWay, StagedUpgrade } from "./staged_upgrade.ts";
 
-type UpgradeRule = Rule<typeof StagedUpgrade.schema>;
+type UpgradeRule = Rule<typeof StagedUpgradeConfig.schema>;
 
 const MAX_WAVES = 20;
 const MAX_TEXT_LENGTH = 1_000;
@@ -51,7 +56,7 @@ const checkPlan: UpgradeRule = ({ metadata: { id }, spec, stored }, refuse, { fi
   const settings = settingsOf(spec);
   const [changed] = planChanges(settings, stored && settingsOf(stored.spec));
   if (changed === undefined) return;
-  const status = stored && find(StagedUpgradeStatus, id)?.spec;
+  const status = stored && find(StagedUpgrade, id)?.spec;
   if (status && isUnderWay(status)) {
     const advice = `wait for its end, or run "${sh`batuta ctl fleet abort ${id}`}"`;
     refuse(`spec.${changed}`, `cannot change once the staged upgrade has started; ${advice}`);
@@ -68,9 +73,9 @@ const checkPlan: UpgradeRule = ({ metadata: { id }, spec, stored }, refuse, { fi
   isOffered("kubernetesVersion", supported, talosVersion && ` with Talos ${talosVersion}`);
 };
 
-/** The rules of StagedUpgrade. */
+/** The rules of StagedUpgradeConfig. */
 export const stagedUpgradeRules = defineRules({
-  type: StagedUpgrade,
+  type: StagedUpgradeConfig,
   form: [onWrite(checkForm)],
   meaning: [onWrite(checkSelectors), onWrite(checkPlan)],
 });

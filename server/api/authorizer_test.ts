@@ -96,7 +96,7 @@ const WRITABLE = [
   "RotateTalosCAs.omni.sidero.dev",
   "SAMLLabelRules.omni.sidero.dev",
   "SharedUUIDs.batuta.altlinux.org",
-  "StagedUpgrades.batuta.altlinux.org",
+  "StagedUpgradeConfigs.batuta.altlinux.org",
 ];
 
 /** The documented read-only types, in addition to all controller outputs. */

@@ -27,8 +27,8 @@ import { Link } from "../../resources/link/link.ts";
 import { MachineClass } from "../../resources/machine/machine_class.ts";
 import { AUTOSCALER_PREFIX } from "../../resources/provider/autoscaling.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
+import { StagedUpgradeConfig } from "../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
-import { StagedUpgradeStatus } from "../../resources/staged_upgrades/staged_upgrade_status.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { Code } from "../../rpc/grpc/status.ts";
 import type { TalosApi } from "../../talos/api.ts";
@@ -315,7 +315,7 @@ Deno.test("a change names the one owner of the version or size that it touches",
   };
   strictEqual(await upgrade({}), "");
   match(await upgrade(channel), /versions that the release channel manages/);
-  await putResource(state, StagedUpgradeStatus, {
+  await putResource(state, StagedUpgrade, {
     id: "spring",
     spec: { clusters: [{ name: "a" }] },
   });
@@ -353,16 +353,16 @@ Deno.test("whoever changes a spec becomes its account, whatever the spec says", 
   }];
   const accountAfter = async (edit: object, outcome: string) => {
     strictEqual(
-      outcomesOf(await site.apply([put(StagedUpgrade, "u", { spec: { ...spec, ...edit } })])),
+      outcomesOf(await site.apply([put(StagedUpgradeConfig, "u", { spec: { ...spec, ...edit } })])),
       outcome,
     );
-    return peekResource(site.state, StagedUpgrade, "u")?.spec.runAs?.name;
+    return peekResource(site.state, StagedUpgradeConfig, "u")?.spec.runAs?.name;
   };
   strictEqual(await accountAfter({ runAs }, "created"), "ci@example.org");
-  await putResource(site.state, StagedUpgrade, { id: "u", spec: { ...spec, runAs } });
+  await putResource(site.state, StagedUpgradeConfig, { id: "u", spec: { ...spec, runAs } });
   strictEqual(await accountAfter({}, "unchanged"), "ann@example.org");
   strictEqual(await accountAfter({ runAs, soak: "1h" }, "updated"), "ci@example.org");
-  await putResource(site.state, StagedUpgrade, {
+  await putResource(site.state, StagedUpgradeConfig, {
     id: "u",
     spec: { ...spec, runAs: { name: "removed" } },
   });

@@ -19,7 +19,7 @@ import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
 import { KubernetesUpgradeStatus } from "../../resources/kubernetes/kubernetes_upgrade_status.ts";
 import { manifestStepOf } from "../../resources/kubernetes/manifest_step.ts";
 import { ClusterReleaseStatus } from "../../resources/release/cluster_release_status.ts";
-import { StagedUpgradeStatus } from "../../resources/staged_upgrades/staged_upgrade_status.ts";
+import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
 import { type AddSeries, oncePerScrape, scrapedGauge } from "./scraped_gauge.ts";
 
@@ -161,7 +161,7 @@ export function clusterMetrics(registry: Registry, state: StateView, clock: Cloc
     help: "Staged upgrades that have not ended, by phase: running, paused or failed",
     labelNames: ["phase"],
   }, (add) => {
-    const groups = Map.groupBy(listResources(state, StagedUpgradeStatus), ({ spec }) => spec.phase);
+    const groups = Map.groupBy(listResources(state, StagedUpgrade), ({ spec }) => spec.phase);
     for (const [phase, label] of STAGED_PHASES) add(groups.get(phase)?.length ?? 0, label);
   });
   for (const { name, help, labelNames = [], collect } of GAUGES) {

@@ -27,7 +27,7 @@ import {
 import { JoinToken } from "../../resources/link/join_token.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineStatus } from "../../resources/machine/machine_status.ts";
-import { StagedUpgradeStatus } from "../../resources/staged_upgrades/staged_upgrade_status.ts";
+import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { TalosUpgradeStatus } from "../../resources/talos/talos_upgrade_status.ts";
 import { shareFleet } from "../view/fleet/table.ts";
 import { clusterMetrics } from "./clusters.ts";
@@ -88,7 +88,7 @@ Deno.test("the metrics of a cluster follow its statuses, and end with its deleti
       id: "a",
       spec: { status: BackupStatus.Error, lastBackupTime: time, lastBackupAttempt: time },
     });
-    await putResource(state, StagedUpgradeStatus, { id: "s", spec: { phase: StagedPhase.FAILED } });
+    await putResource(state, StagedUpgrade, { id: "s", spec: { phase: StagedPhase.FAILED } });
     await untilScraped(
       registry,
       'staged_upgrades{phase="failed"} 1',

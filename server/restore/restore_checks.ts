@@ -37,13 +37,10 @@ import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../resources/maintenance/hold.ts";
 import {
-  StagedUpgrade,
   StagedUpgradeCommand,
-} from "../../resources/staged_upgrades/staged_upgrade.ts";
-import {
-  hasEnded,
-  StagedUpgradeStatus,
-} from "../../resources/staged_upgrades/staged_upgrade_status.ts";
+  StagedUpgradeConfig,
+} from "../../resources/staged_upgrades/staged_upgrade_config.ts";
+import { hasEnded, StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { findDifferences } from "./differences.ts";
 import { readBack, type ReadBackPorts } from "./read_back.ts";
 
@@ -69,8 +66,8 @@ function ownPause(cluster: string, hasDifferences: boolean): Pause {
 /** The user may have aborted a staged upgrade after the backup, so only the user can resume it. */
 async function pauseStagedUpgrades(state: StateCore): Promise<void> {
   const actor = "a restore of the server's state from a backup";
-  for (const { metadata: { id } } of listResources(state, StagedUpgrade)) {
-    const status = peekResource(state, StagedUpgradeStatus, id)?.spec;
+  for (const { metadata: { id } } of listResources(state, StagedUpgradeConfig)) {
+    const status = peekResource(state, StagedUpgrade, id)?.spec;
     if (status && hasEnded(status)) continue;
     const spec = { id: crypto.randomUUID(), verb: Verb.PAUSE, actor };
     await putResource(state, StagedUpgradeCommand, { id, spec });

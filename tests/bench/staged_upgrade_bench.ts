@@ -18,7 +18,7 @@ import {
 } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { NodeUniqueTokenStatus } from "../../resources/link/node_unique_token_status.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { StagedUpgradeStatus } from "../../resources/staged_upgrades/staged_upgrade_status.ts";
+import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { clustersIn, describeCounts } from "../../resources/staged_upgrades/summary.ts";
 import { createChannel, createClient } from "../../rpc/client.ts";
 import { dialTcp } from "../../rpc/stream/tcp.ts";
@@ -55,7 +55,7 @@ async function follow({ state, pid }: ServerProcess, concurrency: number): Promi
   const deadlineMs = Date.now() + PHASE_MS;
   for (let mostKib = 0, shown = "";; await systemClock.sleep(POLL_MS)) {
     mostKib = Math.max(mostKib, await residentKib(pid));
-    const spec = (await findResource(state, StagedUpgradeStatus, "bench"))?.spec;
+    const spec = (await findResource(state, StagedUpgrade, "bench"))?.spec;
     if (spec?.phase === Phase.COMPLETED) return mostKib;
     if (spec?.phase !== Phase.RUNNING || Date.now() > deadlineMs) {
       throw new Error(`The staged upgrade did not complete: ${spec?.message}`);

@@ -12,7 +12,7 @@ import { GitSource } from "../../resources/git_sources/git_source.ts";
 import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
 import { NotificationSilence } from "../../resources/notifications/notification_silence.ts";
 import { NotificationTarget } from "../../resources/notifications/notification_target.ts";
-import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
+import { StagedUpgradeConfig } from "../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../resources/system/controller_wait.ts";
 import { createClient } from "../../rpc/client.ts";
 import { startSecured } from "../support/secured_server.ts";
@@ -65,11 +65,11 @@ Deno.test("one apply sets up a source, notifications and an upgrade", async (tes
       interval: time,
     }) +
     document(NotificationTarget, "main", { ...target, delay: time }) +
-    document(StagedUpgrade, "main", { ...UPGRADE, soak: time });
+    document(StagedUpgradeConfig, "main", { ...UPGRADE, soak: time });
   const WAITS = {
     gitsource: /secret set https:\S+ token/,
     notificationtarget: /secret set http:\S+ key/,
-    stagedupgrade: /"later" does not exist/,
+    stagedupgradeconfig: /"later" does not exist/,
   };
 
   await test.step("explain names the missing secrets and the missing cluster", async () => {
@@ -89,7 +89,7 @@ Deno.test("one apply sets up a source, notifications and an upgrade", async (tes
   await test.step("with its secret, the source applies a target, a silence and an upgrade", async () => {
     const commit = await repository.commit({
       "all.yaml": document(NotificationSilence, "git", { target: "git", duration: "1h" }) +
-        document(NotificationTarget, "git", target) + document(StagedUpgrade, "git", UPGRADE),
+        document(NotificationTarget, "git", target) + document(StagedUpgradeConfig, "git", UPGRADE),
     });
     await ctl(`secret set ${url} token`, GIT_PASSWORD);
     await within(
@@ -97,7 +97,7 @@ Deno.test("one apply sets up a source, notifications and an upgrade", async (tes
       "the commit is applied",
       () => peekResource(state, GitSourceStatus, "main")?.spec.appliedCommit === commit,
     );
-    deepEqual(listResources(state, StagedUpgrade).map(({ spec }) => spec.runAs?.name), [
+    deepEqual(listResources(state, StagedUpgradeConfig).map(({ spec }) => spec.runAs?.name), [
       "gitops",
       "ci",
     ]);

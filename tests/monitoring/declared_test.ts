@@ -14,7 +14,7 @@ spec: {type: slack, url: "${url}", urlSecret: hook, delay: ${time}}
 metadata: {type: NotificationSilences.batuta.altlinux.org, id: rack}
 spec: {target: ops, events: [MachineLost], duration: ${time}}
 ---
-metadata: {type: StagedUpgrades.batuta.altlinux.org, id: spring}
+metadata: {type: StagedUpgradeConfigs.batuta.altlinux.org, id: spring}
 spec: {selector: env, talosVersion: ${TALOS_VERSION}, waves: [50%], soak: ${time}}
 `;
 
@@ -43,7 +43,7 @@ Deno.test("apply, get, diff, history, revert and explain work on targets, silenc
   const url = `${receiver.url}/hidden-path`;
   match(await withFile(fileOf(url, "1h"), "apply -f", 1), /the URL is a credential/);
   await withFile(first, "apply -f");
-  await explains("stagedupgrade spring", /no cluster matches the selector/);
+  await explains("stagedupgradeconfig spring", /no cluster matches the selector/);
   await explains("notificationtarget ops", /secret set \S+ hook/);
   await withFile(`${url}\n`, `secret set ${receiver.url} hook --from-file`);
   await run("notification test ops");
@@ -54,7 +54,11 @@ Deno.test("apply, get, diff, history, revert and explain work on targets, silenc
   await withFile(second, "apply -f");
   equal((await run("history")).match(/updated/g)?.length, 3);
   for (
-    const what of ["notificationtarget ops", "notificationsilence rack", "stagedupgrade spring"]
+    const what of [
+      "notificationtarget ops",
+      "notificationsilence rack",
+      "stagedupgradeconfig spring",
+    ]
   ) {
     await run(`revert ${what} --yes`);
   }

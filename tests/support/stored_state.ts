@@ -14,8 +14,6 @@ import { createArchives } from "../../backups/archive.ts";
 import { systemClock } from "../../base/clock.ts";
 import { silentLogger } from "../../base/log.ts";
 import { Secret } from "../../base/redact.ts";
-import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
-import { StagedUpgradeStatus } from "../../resources/staged_upgrades/staged_upgrade_status.ts";
 import { yamlDocument } from "../../resources/text/print.ts";
 import { RawResource } from "../../cosi/state/raw_resource.ts";
 import { openState, type StateCore } from "../../cosi/state/core.ts";
@@ -51,12 +49,7 @@ export const USER_TYPES = [
   "machinesetnodes",
 ];
 
-/** Before its migration, a StagedUpgrade has the message that is now its status. */
-const yamlSpecOf = createYamlSpecOf(
-  CATALOGUE.map((type) =>
-    type.type === StagedUpgrade.type ? { ...type, schema: StagedUpgradeStatus.schema } : type
-  ),
-);
+const yamlSpecOf = createYamlSpecOf(CATALOGUE);
 
 /** A folder with `state.KIND`, `machines.sqlite` and what its release showed, `expected/TYPE.yaml`. */
 export interface StoredState {

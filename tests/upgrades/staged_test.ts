@@ -10,7 +10,7 @@ import { EtcdBackup } from "../../resources/backup/etcd_backup.ts";
 import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
 import { KubernetesUpgradeManifestStatus } from "../../resources/kubernetes/kubernetes_upgrade_manifest_status.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
-import { StagedUpgradeStatus } from "../../resources/staged_upgrades/staged_upgrade_status.ts";
+import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { DEADLINE_MS, startTestMachine } from "../support/emulated_cluster.ts";
 import { createResource, ctl, within } from "../support/server_process.ts";
 import { countReady, createLabeledCluster, startFleetServer } from "../support/staged_fleet.ts";
@@ -32,7 +32,7 @@ Deno.test("a cluster crosses two minor versions, and waits for its health check"
   const until = async (pattern: RegExp) => {
     let text = "";
     await within(2 * DEADLINE_MS, String(pattern), async () => {
-      text = (await findResource(state, StagedUpgradeStatus, "upgrade-1"))?.spec.message ?? "";
+      text = (await findResource(state, StagedUpgrade, "upgrade-1"))?.spec.message ?? "";
       doesNotMatch(text, /^stopped by/);
       return pattern.test(text);
     }).catch((cause) => Promise.reject(new Error(`The status is "${text}"`, { cause })));

@@ -15,7 +15,7 @@ import {
   StagedUpgradeSpec_Phase as Phase,
   StagedUpgradeSpecSchema,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
-import { hasEnded } from "../../../resources/staged_upgrades/staged_upgrade_status.ts";
+import { hasEnded } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import {
   clustersIn,
   phaseWordOf,

@@ -17,10 +17,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
 import { manifestStepOf } from "../../../resources/kubernetes/manifest_step.ts";
 import { KubernetesReason } from "../../../resources/reasons/kubernetes.ts";
-import {
-  hasEnded,
-  StagedUpgradeStatus,
-} from "../../../resources/staged_upgrades/staged_upgrade_status.ts";
+import { hasEnded, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { describeVersions } from "../../../resources/staged_upgrades/summary.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_upgrade_status.ts";
 import { type Alert, type Finding, fingerprintOf } from "../findings.ts";
@@ -100,7 +97,7 @@ function aboutStaged(name: string, { clusters }: StagedUpgradeSpec) {
 
 /** The staged upgrades that have not ended. */
 export function stagedFindings(facts: ScanFacts): Finding[] {
-  return listResources(facts.state, StagedUpgradeStatus).flatMap(
+  return listResources(facts.state, StagedUpgrade).flatMap(
     ({ metadata, spec }): Finding[] => {
       if (hasEnded(spec) || spec.clusters.length === 0) return [];
       const about = aboutStaged(metadata.id, spec);
@@ -123,7 +120,7 @@ export function upgradeOutcome(facts: ScanFacts, started: Alert): Finding | unde
   if (event !== "UpgradeStarted") return undefined;
   if (started.cluster === "") {
     const name = group.slice(STAGED_GROUP.length);
-    const spec = peekResource(facts.state, StagedUpgradeStatus, name)?.spec;
+    const spec = peekResource(facts.state, StagedUpgrade, name)?.spec;
     if (spec === undefined || !hasEnded(spec)) return undefined;
     const about = aboutStaged(name, spec);
     const namesIn = (wanted: ClusterState): string[] =>

@@ -18,93 +18,93 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/staged_upgrade.proto.
  */
 export const file_batuta_staged_upgrade: GenFile = /*@__PURE__*/
-  fileDesc("ChtiYXR1dGEvc3RhZ2VkX3VwZ3JhZGUucHJvdG8SBmJhdHV0YSKtAgoTU3RhZ2VkVXBncmFkZUNvbmZpZxIQCghzZWxlY3RvchgLIAEoCRIQCghjbHVzdGVycxgMIAMoCRIVCg10YWxvc192ZXJzaW9uGA0gASgJEhoKEmt1YmVybmV0ZXNfdmVyc2lvbhgOIAEoCRIOCgZjYW5hcnkYDyABKAkSDQoFd2F2ZXMYECADKAkSDAoEc29haxgRIAEoCRITCgtjb25jdXJyZW5jeRgSIAEoDRIUCgxtYXhfZmFpbHVyZXMYEyABKA0SFQoNYWxsX21hbmlmZXN0cxgUIAEoCBIOCgZwYXVzZWQYFSABKAgSEwoLZmluZ2VycHJpbnQYFiABKAkSJQoGcnVuX2FzGBcgASgLMhUuYmF0dXRhLlN0b3JlZEFjY291bnRKBAgBEAsirwEKGFN0YWdlZFVwZ3JhZGVDb21tYW5kU3BlYxIKCgJpZBgBIAEoCRIzCgR2ZXJiGAIgASgOMiUuYmF0dXRhLlN0YWdlZFVwZ3JhZGVDb21tYW5kU3BlYy5WZXJiEg0KBWFjdG9yGAMgASgJEg8KB2NsdXN0ZXIYBCABKAkiMgoEVmVyYhIJCgVQQVVTRRAAEgoKBlJFU1VNRRABEgkKBUFCT1JUEAISCAoEU0tJUBADItkBChZTdGFnZWRNYW5pZmVzdFN5bmNTcGVjEjIKBXN5bmNzGAEgAygLMiMuYmF0dXRhLlN0YWdlZE1hbmlmZXN0U3luY1NwZWMuU3luYxqKAQoEU3luYxIPCgdjbHVzdGVyGAEgASgJEhcKD3N0ZXBfc3RhcnRlZF9tcxgCIAEoARISCgphcHBsaWVkX21zGAMgASgBEhMKC3JvbGxpbmdfb3V0GAQgASgJEg0KBWVycm9yGAUgASgJEg8KB2lzX2RvbmUYBiABKAgSDwoHcGVuZGluZxgHIAMoCSLlAQoVU3RhZ2VkVXBncmFkZVNldHRpbmdzEhAKCHNlbGVjdG9yGAEgASgJEhAKCGNsdXN0ZXJzGAIgAygJEhUKDXRhbG9zX3ZlcnNpb24YAyABKAkSGgoSa3ViZXJuZXRlc192ZXJzaW9uGAQgASgJEg4KBmNhbmFyeRgFIAEoCRINCgV3YXZlcxgGIAMoCRIUCgxzb2FrX3NlY29uZHMYByABKAESEwoLY29uY3VycmVuY3kYCCABKA0SFAoMbWF4X2ZhaWx1cmVzGAkgASgNEhUKDWFsbF9tYW5pZmVzdHMYCiABKAgiuAEKEVN0YWdlZFVwZ3JhZGVTdGVwEiwKBGtpbmQYASABKA4yHi5iYXR1dGEuU3RhZ2VkVXBncmFkZVN0ZXAuS2luZBIVCg10YWxvc192ZXJzaW9uGAIgASgJEhoKEmt1YmVybmV0ZXNfdmVyc2lvbhgDIAEoCSJCCgRLaW5kEgwKCFZFUlNJT05TEAASCgoGQkFDS1VQEAESDQoJTUFOSUZFU1RTEAISEQoNSEVBTFRIX0NIRUNLUxADIrsDCg1TdGFnZWRDbHVzdGVyEgwKBG5hbWUYASABKAkSKgoFc3RhdGUYAiABKA4yGy5iYXR1dGEuU3RhZ2VkQ2x1c3Rlci5TdGF0ZRIMCgR3YXZlGAMgASgFEhUKDXRhbG9zX3ZlcnNpb24YBCABKAkSGgoSa3ViZXJuZXRlc192ZXJzaW9uGAUgASgJEigKBXN0ZXBzGAYgAygLMhkuYmF0dXRhLlN0YWdlZFVwZ3JhZGVTdGVwEgwKBHN0ZXAYByABKA0SFwoPc3RlcF9zdGFydGVkX21zGAggASgBEhIKCnN0YXJ0ZWRfbXMYCSABKAESEwoLZmluaXNoZWRfbXMYCiABKAESGAoQZmFpbGluZ19zaW5jZV9tcxgLIAEoARIMCgRjb2RlGAwgASgJEg8KB21lc3NhZ2UYDSABKAkSGQoRcGVuZGluZ19tYW5pZmVzdHMYDiADKAkSFQoNZnJvbV90ZW1wbGF0ZRgPIAEoCCJKCgVTdGF0ZRILCgdQRU5ESU5HEAASDQoJVVBHUkFESU5HEAESDAoIVVBHUkFERUQQAhIKCgZGQUlMRUQQAxILCgdTS0lQUEVEEAQiQwoKU3RhZ2VkV2F2ZRIMCgRuYW1lGAEgASgJEhIKCnN0YXJ0ZWRfbXMYAiABKAESEwoLZmluaXNoZWRfbXMYAyABKAEipwMKEVN0YWdlZFVwZ3JhZGVTcGVjEi8KCHNldHRpbmdzGAEgASgLMh0uYmF0dXRhLlN0YWdlZFVwZ3JhZGVTZXR0aW5ncxIuCgVwaGFzZRgCIAEoDjIfLmJhdHV0YS5TdGFnZWRVcGdyYWRlU3BlYy5QaGFzZRIMCgRjb2RlGAMgASgJEg8KB21lc3NhZ2UYBCABKAkSIQoFd2F2ZXMYBSADKAsyEi5iYXR1dGEuU3RhZ2VkV2F2ZRInCghjbHVzdGVycxgGIAMoCzIVLmJhdHV0YS5TdGFnZWRDbHVzdGVyEg8KB2FjY291bnQYByABKAkSDwoHdXNlcl9pZBgIIAEoCRISCgpjcmVhdGVkX21zGAkgASgBEhMKC2ZpbmlzaGVkX21zGAogASgBEhgKEG9ic2VydmVkX2NvbW1hbmQYCyABKAkSFwoPb2JzZXJ2ZWRfcGF1c2VkGAwgASgIIkgKBVBoYXNlEgsKB1JVTk5JTkcQABIKCgZQQVVTRUQQARIKCgZGQUlMRUQQAhINCglDT01QTEVURUQQAxILCgdBQk9SVEVEEAQiSgoRU3RhZ2VkVXBncmFkZUluZm8SDAoEbmFtZRgBIAEoCRInCgRzcGVjGAIgASgLMhkuYmF0dXRhLlN0YWdlZFVwZ3JhZGVTcGVjIoEBChpDcmVhdGVTdGFnZWRVcGdyYWRlUmVxdWVzdBIMCgRuYW1lGAEgASgJEi8KCHNldHRpbmdzGAIgASgLMh0uYmF0dXRhLlN0YWdlZFVwZ3JhZGVTZXR0aW5ncxIPCgdkcnlfcnVuGAMgASgIEhMKC2ZpbmdlcnByaW50GAQgASgJIlsKGENyZWF0ZVN0YWdlZFVwZ3JhZGVSZXBseRIqCgd1cGdyYWRlGAEgASgLMhkuYmF0dXRhLlN0YWdlZFVwZ3JhZGVJbmZvEhMKC2ZpbmdlcnByaW50GAIgASgJIikKGUxpc3RTdGFnZWRVcGdyYWRlc1JlcXVlc3QSDAoEbmFtZRgBIAEoCSJGChdMaXN0U3RhZ2VkVXBncmFkZXNSZXBseRIrCgh1cGdyYWRlcxgBIAMoCzIZLmJhdHV0YS5TdGFnZWRVcGdyYWRlSW5mbyIkChRTdGFnZWRVcGdyYWRlUmVxdWVzdBIMCgRuYW1lGAEgASgJIjkKGFNraXBTdGFnZWRDbHVzdGVyUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB2NsdXN0ZXIYAiABKAkyjQQKFFN0YWdlZFVwZ3JhZGVTZXJ2aWNlEk4KBkNyZWF0ZRIiLmJhdHV0YS5DcmVhdGVTdGFnZWRVcGdyYWRlUmVxdWVzdBogLmJhdHV0YS5DcmVhdGVTdGFnZWRVcGdyYWRlUmVwbHkSSgoETGlzdBIhLmJhdHV0YS5MaXN0U3RhZ2VkVXBncmFkZXNSZXF1ZXN0Gh8uYmF0dXRhLkxpc3RTdGFnZWRVcGdyYWRlc1JlcGx5Ek0KBVdhdGNoEiEuYmF0dXRhLkxpc3RTdGFnZWRVcGdyYWRlc1JlcXVlc3QaHy5iYXR1dGEuTGlzdFN0YWdlZFVwZ3JhZGVzUmVwbHkwARJACgVQYXVzZRIcLmJhdHV0YS5TdGFnZWRVcGdyYWRlUmVxdWVzdBoZLmJhdHV0YS5TdGFnZWRVcGdyYWRlSW5mbxJBCgZSZXN1bWUSHC5iYXR1dGEuU3RhZ2VkVXBncmFkZVJlcXVlc3QaGS5iYXR1dGEuU3RhZ2VkVXBncmFkZUluZm8SQAoFQWJvcnQSHC5iYXR1dGEuU3RhZ2VkVXBncmFkZVJlcXVlc3QaGS5iYXR1dGEuU3RhZ2VkVXBncmFkZUluZm8SQwoEU2tpcBIgLmJhdHV0YS5Ta2lwU3RhZ2VkQ2x1c3RlclJlcXVlc3QaGS5iYXR1dGEuU3RhZ2VkVXBncmFkZUluZm9iBnByb3RvMw", [file_batuta_account]);
+  fileDesc("ChtiYXR1dGEvc3RhZ2VkX3VwZ3JhZGUucHJvdG8SBmJhdHV0YSKrAgoXU3RhZ2VkVXBncmFkZUNvbmZpZ1NwZWMSEAoIc2VsZWN0b3IYASABKAkSEAoIY2x1c3RlcnMYAiADKAkSFQoNdGFsb3NfdmVyc2lvbhgDIAEoCRIaChJrdWJlcm5ldGVzX3ZlcnNpb24YBCABKAkSDgoGY2FuYXJ5GAUgASgJEg0KBXdhdmVzGAYgAygJEgwKBHNvYWsYByABKAkSEwoLY29uY3VycmVuY3kYCCABKA0SFAoMbWF4X2ZhaWx1cmVzGAkgASgNEhUKDWFsbF9tYW5pZmVzdHMYCiABKAgSDgoGcGF1c2VkGAsgASgIEhMKC2ZpbmdlcnByaW50GAwgASgJEiUKBnJ1bl9hcxgNIAEoCzIVLmJhdHV0YS5TdG9yZWRBY2NvdW50Iq8BChhTdGFnZWRVcGdyYWRlQ29tbWFuZFNwZWMSCgoCaWQYASABKAkSMwoEdmVyYhgCIAEoDjIlLmJhdHV0YS5TdGFnZWRVcGdyYWRlQ29tbWFuZFNwZWMuVmVyYhINCgVhY3RvchgDIAEoCRIPCgdjbHVzdGVyGAQgASgJIjIKBFZlcmISCQoFUEFVU0UQABIKCgZSRVNVTUUQARIJCgVBQk9SVBACEggKBFNLSVAQAyLZAQoWU3RhZ2VkTWFuaWZlc3RTeW5jU3BlYxIyCgVzeW5jcxgBIAMoCzIjLmJhdHV0YS5TdGFnZWRNYW5pZmVzdFN5bmNTcGVjLlN5bmMaigEKBFN5bmMSDwoHY2x1c3RlchgBIAEoCRIXCg9zdGVwX3N0YXJ0ZWRfbXMYAiABKAESEgoKYXBwbGllZF9tcxgDIAEoARITCgtyb2xsaW5nX291dBgEIAEoCRINCgVlcnJvchgFIAEoCRIPCgdpc19kb25lGAYgASgIEg8KB3BlbmRpbmcYByADKAki5QEKFVN0YWdlZFVwZ3JhZGVTZXR0aW5ncxIQCghzZWxlY3RvchgBIAEoCRIQCghjbHVzdGVycxgCIAMoCRIVCg10YWxvc192ZXJzaW9uGAMgASgJEhoKEmt1YmVybmV0ZXNfdmVyc2lvbhgEIAEoCRIOCgZjYW5hcnkYBSABKAkSDQoFd2F2ZXMYBiADKAkSFAoMc29ha19zZWNvbmRzGAcgASgBEhMKC2NvbmN1cnJlbmN5GAggASgNEhQKDG1heF9mYWlsdXJlcxgJIAEoDRIVCg1hbGxfbWFuaWZlc3RzGAogASgIIrgBChFTdGFnZWRVcGdyYWRlU3RlcBIsCgRraW5kGAEgASgOMh4uYmF0dXRhLlN0YWdlZFVwZ3JhZGVTdGVwLktpbmQSFQoNdGFsb3NfdmVyc2lvbhgCIAEoCRIaChJrdWJlcm5ldGVzX3ZlcnNpb24YAyABKAkiQgoES2luZBIMCghWRVJTSU9OUxAAEgoKBkJBQ0tVUBABEg0KCU1BTklGRVNUUxACEhEKDUhFQUxUSF9DSEVDS1MQAyK7AwoNU3RhZ2VkQ2x1c3RlchIMCgRuYW1lGAEgASgJEioKBXN0YXRlGAIgASgOMhsuYmF0dXRhLlN0YWdlZENsdXN0ZXIuU3RhdGUSDAoEd2F2ZRgDIAEoBRIVCg10YWxvc192ZXJzaW9uGAQgASgJEhoKEmt1YmVybmV0ZXNfdmVyc2lvbhgFIAEoCRIoCgVzdGVwcxgGIAMoCzIZLmJhdHV0YS5TdGFnZWRVcGdyYWRlU3RlcBIMCgRzdGVwGAcgASgNEhcKD3N0ZXBfc3RhcnRlZF9tcxgIIAEoARISCgpzdGFydGVkX21zGAkgASgBEhMKC2ZpbmlzaGVkX21zGAogASgBEhgKEGZhaWxpbmdfc2luY2VfbXMYCyABKAESDAoEY29kZRgMIAEoCRIPCgdtZXNzYWdlGA0gASgJEhkKEXBlbmRpbmdfbWFuaWZlc3RzGA4gAygJEhUKDWZyb21fdGVtcGxhdGUYDyABKAgiSgoFU3RhdGUSCwoHUEVORElORxAAEg0KCVVQR1JBRElORxABEgwKCFVQR1JBREVEEAISCgoGRkFJTEVEEAMSCwoHU0tJUFBFRBAEIkMKClN0YWdlZFdhdmUSDAoEbmFtZRgBIAEoCRISCgpzdGFydGVkX21zGAIgASgBEhMKC2ZpbmlzaGVkX21zGAMgASgBIqcDChFTdGFnZWRVcGdyYWRlU3BlYxIvCghzZXR0aW5ncxgBIAEoCzIdLmJhdHV0YS5TdGFnZWRVcGdyYWRlU2V0dGluZ3MSLgoFcGhhc2UYAiABKA4yHy5iYXR1dGEuU3RhZ2VkVXBncmFkZVNwZWMuUGhhc2USDAoEY29kZRgDIAEoCRIPCgdtZXNzYWdlGAQgASgJEiEKBXdhdmVzGAUgAygLMhIuYmF0dXRhLlN0YWdlZFdhdmUSJwoIY2x1c3RlcnMYBiADKAsyFS5iYXR1dGEuU3RhZ2VkQ2x1c3RlchIPCgdhY2NvdW50GAcgASgJEg8KB3VzZXJfaWQYCCABKAkSEgoKY3JlYXRlZF9tcxgJIAEoARITCgtmaW5pc2hlZF9tcxgKIAEoARIYChBvYnNlcnZlZF9jb21tYW5kGAsgASgJEhcKD29ic2VydmVkX3BhdXNlZBgMIAEoCCJICgVQaGFzZRILCgdSVU5OSU5HEAASCgoGUEFVU0VEEAESCgoGRkFJTEVEEAISDQoJQ09NUExFVEVEEAMSCwoHQUJPUlRFRBAEIkoKEVN0YWdlZFVwZ3JhZGVJbmZvEgwKBG5hbWUYASABKAkSJwoEc3BlYxgCIAEoCzIZLmJhdHV0YS5TdGFnZWRVcGdyYWRlU3BlYyKBAQoaQ3JlYXRlU3RhZ2VkVXBncmFkZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIvCghzZXR0aW5ncxgCIAEoCzIdLmJhdHV0YS5TdGFnZWRVcGdyYWRlU2V0dGluZ3MSDwoHZHJ5X3J1bhgDIAEoCBITCgtmaW5nZXJwcmludBgEIAEoCSJbChhDcmVhdGVTdGFnZWRVcGdyYWRlUmVwbHkSKgoHdXBncmFkZRgBIAEoCzIZLmJhdHV0YS5TdGFnZWRVcGdyYWRlSW5mbxITCgtmaW5nZXJwcmludBgCIAEoCSIpChlMaXN0U3RhZ2VkVXBncmFkZXNSZXF1ZXN0EgwKBG5hbWUYASABKAkiRgoXTGlzdFN0YWdlZFVwZ3JhZGVzUmVwbHkSKwoIdXBncmFkZXMYASADKAsyGS5iYXR1dGEuU3RhZ2VkVXBncmFkZUluZm8iJAoUU3RhZ2VkVXBncmFkZVJlcXVlc3QSDAoEbmFtZRgBIAEoCSI5ChhTa2lwU3RhZ2VkQ2x1c3RlclJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgdjbHVzdGVyGAIgASgJMo0EChRTdGFnZWRVcGdyYWRlU2VydmljZRJOCgZDcmVhdGUSIi5iYXR1dGEuQ3JlYXRlU3RhZ2VkVXBncmFkZVJlcXVlc3QaIC5iYXR1dGEuQ3JlYXRlU3RhZ2VkVXBncmFkZVJlcGx5EkoKBExpc3QSIS5iYXR1dGEuTGlzdFN0YWdlZFVwZ3JhZGVzUmVxdWVzdBofLmJhdHV0YS5MaXN0U3RhZ2VkVXBncmFkZXNSZXBseRJNCgVXYXRjaBIhLmJhdHV0YS5MaXN0U3RhZ2VkVXBncmFkZXNSZXF1ZXN0Gh8uYmF0dXRhLkxpc3RTdGFnZWRVcGdyYWRlc1JlcGx5MAESQAoFUGF1c2USHC5iYXR1dGEuU3RhZ2VkVXBncmFkZVJlcXVlc3QaGS5iYXR1dGEuU3RhZ2VkVXBncmFkZUluZm8SQQoGUmVzdW1lEhwuYmF0dXRhLlN0YWdlZFVwZ3JhZGVSZXF1ZXN0GhkuYmF0dXRhLlN0YWdlZFVwZ3JhZGVJbmZvEkAKBUFib3J0EhwuYmF0dXRhLlN0YWdlZFVwZ3JhZGVSZXF1ZXN0GhkuYmF0dXRhLlN0YWdlZFVwZ3JhZGVJbmZvEkMKBFNraXASIC5iYXR1dGEuU2tpcFN0YWdlZENsdXN0ZXJSZXF1ZXN0GhkuYmF0dXRhLlN0YWdlZFVwZ3JhZGVJbmZvYgZwcm90bzM", [file_batuta_account]);
 
 /**
- * The spec of a StagedUpgrade. StagedUpgradeSettings describes the fields that both have.
+ * The spec of a StagedUpgradeConfig. StagedUpgradeSettings describes the fields that both have.
  *
- * @generated from message batuta.StagedUpgradeConfig
+ * @generated from message batuta.StagedUpgradeConfigSpec
  */
-export type StagedUpgradeConfig = Message<"batuta.StagedUpgradeConfig"> & {
+export type StagedUpgradeConfigSpec = Message<"batuta.StagedUpgradeConfigSpec"> & {
   /**
-   * @generated from field: string selector = 11;
+   * @generated from field: string selector = 1;
    */
   selector: string;
 
   /**
-   * @generated from field: repeated string clusters = 12;
+   * @generated from field: repeated string clusters = 2;
    */
   clusters: string[];
 
   /**
-   * @generated from field: string talos_version = 13;
+   * @generated from field: string talos_version = 3;
    */
   talosVersion: string;
 
   /**
-   * @generated from field: string kubernetes_version = 14;
+   * @generated from field: string kubernetes_version = 4;
    */
   kubernetesVersion: string;
 
   /**
-   * @generated from field: string canary = 15;
+   * @generated from field: string canary = 5;
    */
   canary: string;
 
   /**
-   * @generated from field: repeated string waves = 16;
+   * @generated from field: repeated string waves = 6;
    */
   waves: string[];
 
   /**
    * The time between two waves, such as "2h"; 10 minutes by default.
    *
-   * @generated from field: string soak = 17;
+   * @generated from field: string soak = 7;
    */
   soak: string;
 
   /**
-   * @generated from field: uint32 concurrency = 18;
+   * @generated from field: uint32 concurrency = 8;
    */
   concurrency: number;
 
   /**
-   * @generated from field: uint32 max_failures = 19;
+   * @generated from field: uint32 max_failures = 9;
    */
   maxFailures: number;
 
   /**
-   * @generated from field: bool all_manifests = 20;
+   * @generated from field: bool all_manifests = 10;
    */
   allManifests: boolean;
 
   /**
    * Starts no further step. A change to false has the effect of Resume.
    *
-   * @generated from field: bool paused = 21;
+   * @generated from field: bool paused = 11;
    */
   paused: boolean;
 
   /**
    * The fingerprint of a dry run. If set, the plan must match it.
    *
-   * @generated from field: string fingerprint = 22;
+   * @generated from field: string fingerprint = 12;
    */
   fingerprint: string;
 
   /**
    * Set by the server: the account that last changed or resumed the staged upgrade.
    *
-   * @generated from field: batuta.StoredAccount run_as = 23;
+   * @generated from field: batuta.StoredAccount run_as = 13;
    */
   runAs?: StoredAccount | undefined;
 };
 
 /**
- * Describes the message batuta.StagedUpgradeConfig.
- * Use `create(StagedUpgradeConfigSchema)` to create a new message.
+ * Describes the message batuta.StagedUpgradeConfigSpec.
+ * Use `create(StagedUpgradeConfigSpecSchema)` to create a new message.
  */
-export const StagedUpgradeConfigSchema: GenMessage<StagedUpgradeConfig> = /*@__PURE__*/
+export const StagedUpgradeConfigSpecSchema: GenMessage<StagedUpgradeConfigSpec> = /*@__PURE__*/
   messageDesc(file_batuta_staged_upgrade, 0);
 
 /**
@@ -566,7 +566,7 @@ export const StagedWaveSchema: GenMessage<StagedWave> = /*@__PURE__*/
   messageDesc(file_batuta_staged_upgrade, 6);
 
 /**
- * The spec of a StagedUpgradeStatus: the plan and the progress of an upgrade across clusters.
+ * The spec of a StagedUpgrade: the plan and the progress of an upgrade across clusters.
  *
  * @generated from message batuta.StagedUpgradeSpec
  */
@@ -637,7 +637,7 @@ export type StagedUpgradeSpec = Message<"batuta.StagedUpgradeSpec"> & {
   observedCommand: string;
 
   /**
-   * The last seen value of the StagedUpgrade's `paused`.
+   * The last seen value of the StagedUpgradeConfig's `paused`.
    *
    * @generated from field: bool observed_paused = 12;
    */

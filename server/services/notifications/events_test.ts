@@ -33,7 +33,7 @@ import {
   LABEL_OPEN_WAIT,
 } from "../../../resources/system/controller_wait.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_upgrade_status.ts";
-import { StagedUpgradeStatus } from "../../../resources/staged_upgrades/staged_upgrade_status.ts";
+import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { MINUTE, type Settings, TestSite } from "./testing.ts";
 
 const DAY = 1440 * MINUTE;
@@ -260,7 +260,7 @@ Deno.test("a staged upgrade is reported instead of its clusters, to their target
   await using site = await start({ selector: "env=prod" });
   await site.add("dev", { selector: "env=dev" });
   const staged = (phase: StagedPhase, state: ClusterState) =>
-    site.put(StagedUpgradeStatus, "spring", {
+    site.put(StagedUpgrade, "spring", {
       phase,
       message: "the canary failed",
       settings: { talosVersion: "1.12.0" },

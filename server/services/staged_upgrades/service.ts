@@ -36,13 +36,10 @@ import { type Role, satisfies } from "../../../resources/auth/roles.ts";
 import { managerOf } from "../../../resources/git_sources/managed.ts";
 import {
   configOf,
-  StagedUpgrade,
   StagedUpgradeCommand,
-} from "../../../resources/staged_upgrades/staged_upgrade.ts";
-import {
-  hasEnded,
-  StagedUpgradeStatus,
-} from "../../../resources/staged_upgrades/staged_upgrade_status.ts";
+  StagedUpgradeConfig,
+} from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
+import { hasEnded, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { phaseWordOf } from "../../../resources/staged_upgrades/summary.ts";
 import { type CallContext, implementService, type Service } from "../../../rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
@@ -74,7 +71,7 @@ export function createStagedUpgradeService(options: StagedUpgradeServiceOptions)
     list,
     async *watch(given, call) {
       options.authorizer.endOnPermissionChange(call);
-      for await (const _ of changesOf(options.state, StagedUpgradeStatus, call.signal)) {
+      for await (const _ of changesOf(options.state, StagedUpgrade, call.signal)) {
         yield list(given, call);
       }
     },
@@ -94,7 +91,7 @@ function permissionsOf({ authorizer, call }: Request) {
 
 function listReadable(request: Request) {
   const { may } = permissionsOf(request);
-  return listResources(request.state, StagedUpgradeStatus).filter(({ spec: { clusters } }) =>
+  return listResources(request.state, StagedUpgrade).filter(({ spec: { clusters } }) =>
     may("Reader") || clusters.length > 0 && clusters.every(({ name }) => may("Reader", name))
   ).map(({ metadata, spec }) => ({ name: metadata.id, spec }))
     .sort((a, b) => b.spec.createdMs - a.spec.createdMs);
@@ -113,10 +110,10 @@ function get(request: Request, given: string) {
 /** Changes the fields of the spec that the server sets. */
 function amend(state: StateCore, name: string, fields: { runAs?: object; fingerprint?: string }) {
   return retryOnConflict(async () => {
-    const stored = peekResource(state, StagedUpgrade, name);
+    const stored = peekResource(state, StagedUpgradeConfig, name);
     if (stored === undefined) return;
     const { $typeName: _, ...spec } = stored.spec;
-    await replaceResource(state, StagedUpgrade, stored, { spec: { ...spec, ...fields } });
+    await replaceResource(state, StagedUpgradeConfig, stored, { spec: { ...spec, ...fields } });
   });
 }
 
@@ -125,16 +122,16 @@ async function start(request: Request, given: CreateStagedUpgradeRequest) {
   const { principal, may, runAs } = permissionsOf(request);
   // Says that accounts are needed. Otherwise, the selector would seem to match no cluster.
   if (authorizer.mode === "exposed") authorizer.require(principal, "Operator");
-  const names = state.snapshot(StagedUpgrade).map(({ metadata }) => metadata.id);
+  const names = state.snapshot(StagedUpgradeConfig).map(({ metadata }) => metadata.id);
   const numbers = names.map((name) => Number(GENERATED_NAME.exec(name)?.[1] ?? 0));
   const name = given.name.trim().toLowerCase() || `upgrade-${Math.max(0, ...numbers) + 1}`;
   if (names.includes(name)) {
     throw new CodedError("alreadyExists", `Staged upgrade "${name}" exists; choose another name`);
   }
   const config = { ...configOf(given.settings, runAs), fingerprint: given.fingerprint };
-  const metadata = newMetadata(StagedUpgrade, name);
-  const draft = draftOf(StagedUpgrade, metadata, { spec: { ...config, fingerprint: "" } });
-  createContentChecks([StagedUpgrade], state, { decompress: (bytes) => bytes }, true)(
+  const metadata = newMetadata(StagedUpgradeConfig, name);
+  const draft = draftOf(StagedUpgradeConfig, metadata, { spec: { ...config, fingerprint: "" } });
+  createContentChecks([StagedUpgradeConfig], state, { decompress: (bytes) => bytes }, true)(
     "create",
     metadata,
     draft,
@@ -145,12 +142,12 @@ async function start(request: Request, given: CreateStagedUpgradeRequest) {
   }
   await removeOldest(state);
   const record = policy.record?.("create", metadata, call, draft);
-  await createResource(state, StagedUpgrade, name, { spec: config });
+  await createResource(state, StagedUpgradeConfig, name, { spec: config });
   record?.();
-  const find = () => peekResource(state, StagedUpgradeStatus, name);
-  const { spec } = await untilFound(state, StagedUpgradeStatus, call.signal, find);
+  const find = () => peekResource(state, StagedUpgrade, name);
+  const { spec } = await untilFound(state, StagedUpgrade, call.signal, find);
   if (spec.clusters.length === 0) {
-    await removeResource(state, StagedUpgrade, name);
+    await removeResource(state, StagedUpgradeConfig, name);
     throw new CodedError("failedPrecondition", spec.message);
   }
   await amend(state, name, { fingerprint: "" });
@@ -159,12 +156,14 @@ async function start(request: Request, given: CreateStagedUpgradeRequest) {
 
 /** A staged upgrade that may come from a file stays, because applying the file would restart it. */
 async function removeOldest(state: StateCore): Promise<void> {
-  const ended = listResources(state, StagedUpgrade).filter(({ metadata }) => {
-    const status = peekResource(state, StagedUpgradeStatus, metadata.id)?.spec;
+  const ended = listResources(state, StagedUpgradeConfig).filter(({ metadata }) => {
+    const status = peekResource(state, StagedUpgrade, metadata.id)?.spec;
     return GENERATED_NAME.test(metadata.id) && managerOf(metadata) === undefined && status &&
       hasEnded(status);
   }).map(({ metadata }) => metadata.id).sort(compareNames);
-  for (const id of ended.slice(0, -KEPT_ENDED)) await removeResource(state, StagedUpgrade, id);
+  for (const id of ended.slice(0, -KEPT_ENDED)) {
+    await removeResource(state, StagedUpgradeConfig, id);
+  }
 }
 
 function checkCommand(name: string, spec: StagedUpgradeSpec, verb: Verb, cluster: string): void {
@@ -201,7 +200,7 @@ async function sendCommand(request: Request, given: string, verb: Verb, cluster 
     details: { staged_upgrade: { action: Verb[verb].toLowerCase(), ...cluster && { cluster } } },
   });
   const isDone = () => get(request, name).spec.observedCommand === command.id;
-  await untilFound(state, StagedUpgradeStatus, call.signal, isDone);
+  await untilFound(state, StagedUpgrade, call.signal, isDone);
   await removeResource(state, StagedUpgradeCommand, name);
   return get(request, name);
 }

@@ -26,8 +26,8 @@ import {
   LABEL_CLUSTER,
 } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { StagedUpgradeConfig } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
-import { StagedUpgradeStatus } from "../../../resources/staged_upgrades/staged_upgrade_status.ts";
 import { templateWarningOf } from "../../../resources/staged_upgrades/summary.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_upgrade_status.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
@@ -329,7 +329,7 @@ Deno.test("an applied staged upgrade waits until its clusters exist and have no 
   await fleet.settle();
   match(fleet.upgrade()?.message ?? "", /belongs to staged upgrade "first"/);
   deepStrictEqual((await (await fleet.clientOf("dev@example.com", "None")).list({})).upgrades, []);
-  await removeResource(fleet.state, StagedUpgrade, "first");
+  await removeResource(fleet.state, StagedUpgradeConfig, "first");
   const reader = await fleet.clientOf("reader@example.com", "Reader");
   for await (const { upgrades } of reader.watch({ name: "u" })) {
     if (upgrades[0]?.spec?.clusters[0]?.stepStartedMs) break;
@@ -344,10 +344,9 @@ Deno.test("a staged upgrade that release 0.2.0 stored in the middle is migrated,
   const spec = fleet.upgrade();
   ok(spec?.settings);
   const old = { id: "u", spec: { ...spec, settings: { ...spec.settings, clusters: ["b", "a"] } } };
-  const storeOld = (state: StateCore) =>
-    putResource(state, { ...StagedUpgradeStatus, type: StagedUpgrade.type }, old);
+  const storeOld = (state: StateCore) => putResource(state, StagedUpgrade, old);
   await migrateWithKills(stagedUpgrades, storeOld);
-  await removeResource(fleet.state, StagedUpgrade, "u");
+  await removeResource(fleet.state, StagedUpgradeConfig, "u");
   strictEqual(await fleet.settle(), undefined);
   await fleet.restart(() => storeOld(fleet.state).then(() => stagedUpgrades.run(fleet.state)));
   await fleet.finish("a");
@@ -365,9 +364,12 @@ Deno.test("a step is dropped if the spec is paused while the step's write is che
   let pausing: Promise<void> | undefined;
   // The port asks for the caller after the plan, and before it checks the write.
   authorizer.callerFor = (...args) => {
-    const spec = peekResource(state, StagedUpgrade, "u")?.spec;
+    const spec = peekResource(state, StagedUpgradeConfig, "u")?.spec;
     ok(spec);
-    pausing ??= putResource(state, StagedUpgrade, { id: "u", spec: { ...spec, paused: true } });
+    pausing ??= putResource(state, StagedUpgradeConfig, {
+      id: "u",
+      spec: { ...spec, paused: true },
+    });
     return callerFor(...args);
   };
   await fleet.apply();

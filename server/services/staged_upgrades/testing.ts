@@ -13,7 +13,7 @@ import type { StateCore } from "../../../cosi/state/core.ts";
 import { untilIdle } from "../../../cosi/testing_until.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { STAGED_UPGRADE_TYPES } from "../../../resources/staged_upgrades/catalogue.ts";
-import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import { StagedUpgradeConfig } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import { createDecompressor } from "../../api/compression/dictionary.ts";
 import { createPolicy } from "../../api/policy.ts";
@@ -42,7 +42,12 @@ export function startStagedUpgrades(
     stagedUpgradeController({ clock, changes }),
     stagedManifestsController({ clock } as ManifestPorts, syncManifests),
   ];
-  const runtime = startRuntime({ state, controllers, clock: timers, destroys: [StagedUpgrade] });
+  const runtime = startRuntime({
+    state,
+    controllers,
+    clock: timers,
+    destroys: [StagedUpgradeConfig],
+  });
   const versions = (): string =>
     STAGED_UPGRADE_TYPES.flatMap((type) => state.snapshot(type)).map(({ metadata }) =>
       metadata.version

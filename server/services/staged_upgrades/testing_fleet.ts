@@ -18,11 +18,8 @@ import { KubernetesHealthCheckStatus } from "../../../resources/kubernetes/kuber
 import { KubernetesRollout } from "../../../resources/kubernetes/kubernetes_rollout.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
-import {
-  checkRoundOf,
-  StagedUpgradeStatus,
-} from "../../../resources/staged_upgrades/staged_upgrade_status.ts";
+import { StagedUpgradeConfig } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
+import { checkRoundOf, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { phaseWordOf, stateWordOf } from "../../../resources/staged_upgrades/summary.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_upgrade_status.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
@@ -86,7 +83,7 @@ export async function startFleet() {
     await putResource(state, ClusterStatus, { id, spec: { ready: true } });
     await finish(id);
   }
-  const upgrade = () => peekResource(state, StagedUpgradeStatus, "u")?.spec;
+  const upgrade = () => peekResource(state, StagedUpgrade, "u")?.spec;
   return {
     ...server,
     finish,
@@ -113,11 +110,11 @@ export async function startFleet() {
         await putResource(state, ClusterMachine, { id, labels: { [LABEL_CLUSTER]: id }, spec: {} });
       }
     },
-    /** Writes the StagedUpgrade as `ctl apply` does. */
+    /** Writes the StagedUpgradeConfig as `ctl apply` does. */
     apply: async (changes: object = {}, { id = "u", account = "ops@example.com" } = {}) => {
       const client = await server.as(account, "Operator");
       const spec = { ...ALL.settings, soak: "0s", ...changes };
-      await retryOnConflict(() => putResource(client.state, StagedUpgrade, { id, spec }));
+      await retryOnConflict(() => putResource(client.state, StagedUpgradeConfig, { id, spec }));
     },
     [Symbol.asyncDispose]: () => engine.stop().then(server[Symbol.asyncDispose]),
     versions: () => [..."abc"].map((id) => specOf(id)?.talosVersion),

@@ -19,10 +19,7 @@ import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import {
-  ownsCluster,
-  StagedUpgradeStatus,
-} from "../../../resources/staged_upgrades/staged_upgrade_status.ts";
+import { ownsCluster, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { isSameVersions } from "../../../resources/talos/upgrade_path.ts";
 import { hasSameContent } from "../../api/dry_run.ts";
 import type { FilteredView } from "../filtered_view.ts";
@@ -57,7 +54,7 @@ function touchedBy(
     draft && ref.type === Cluster.type &&
     !isSameVersions(stored.decode(Cluster.schema), fromBinary(Cluster.schema, draft.protoSpec))
   ) {
-    const staged = listResources(state, StagedUpgradeStatus).find(({ spec }) =>
+    const staged = listResources(state, StagedUpgrade).find(({ spec }) =>
       ownsCluster(spec, ref.id)
     );
     return ["versions", versionOwnerOf(stored.metadata, staged?.metadata.id)];

@@ -26,13 +26,13 @@ import { EtcdManualBackup } from "../../../resources/backup/etcd_manual_backup.t
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
-  StagedUpgrade,
   StagedUpgradeCommand,
-} from "../../../resources/staged_upgrades/staged_upgrade.ts";
+  StagedUpgradeConfig,
+} from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
 import {
   StagedManifestSync,
-  StagedUpgradeStatus,
-} from "../../../resources/staged_upgrades/staged_upgrade_status.ts";
+  StagedUpgrade,
+} from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { clustersIn } from "../../../resources/staged_upgrades/summary.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session_status.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
@@ -86,8 +86,8 @@ class World {
   }
 
   get spec(): StagedUpgradeSpec {
-    return peekResource(this.state, StagedUpgradeStatus, NAME)?.spec ??
-      create(StagedUpgradeStatus.schema);
+    return peekResource(this.state, StagedUpgrade, NAME)?.spec ??
+      create(StagedUpgrade.schema);
   }
 
   siteOf(name: string | undefined): Site {
@@ -179,7 +179,10 @@ async function begin(world: World): Promise<Verifier> {
   };
   const put = async (paused: boolean): Promise<void> => {
     const runAs = { name: ANONYMOUS.identity };
-    await putResource(state, StagedUpgrade, { id: NAME, spec: { ...settings, runAs, paused } });
+    await putResource(state, StagedUpgradeConfig, {
+      id: NAME,
+      spec: { ...settings, runAs, paused },
+    });
     await world.server.upgrades.settle();
   };
   await put(true);

@@ -9,7 +9,7 @@ import {
   StagedUpgradeSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
-import { hasEnded } from "../../../resources/staged_upgrades/staged_upgrade_status.ts";
+import { hasEnded } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import {
   describeCounts,
   describeVersions,
