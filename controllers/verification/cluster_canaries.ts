@@ -85,10 +85,13 @@ export function planCanaries(
   };
 }
 
-/** A machine proves nothing with a probe that had no baseline and failed, or without its reboot. */
+/**
+ * A machine proves nothing with a probe that had no baseline and failed, or without its reboot.
+ * Neither does one that could not start a container before the change, such as a full node.
+ */
 function provenBy({ spec }: Verification, granted: readonly string[]): string[] {
-  const isInconclusive = spec.probes.some(({ baseline, result }) =>
-    baseline !== Result.FAILED && result !== Result.PASSED
+  const isInconclusive = spec.probes.some(({ kind, baseline, result }) =>
+    (baseline !== Result.FAILED || kind === "container") && result !== Result.PASSED
   );
   if (spec.phase !== Phase.PASSED || isInconclusive) return [];
   return spec.changes.filter(({ needsReboot }) => !needsReboot || spec.bootToEnd !== "")

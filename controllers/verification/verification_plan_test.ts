@@ -192,4 +192,7 @@ Deno.test("each change has one canary, which only a passed reboot and passed pro
   strictEqual(plan({ phase: Phase.PASSED }, ["c"]), "w|0");
   const probes = [{ baseline: Result.UNKNOWN, result: Result.FAILED }];
   strictEqual(plan({ ...passed, probes }, ["c"]), "w|0");
+  const failedBefore = (kind: string) => [{ kind, baseline: Result.FAILED }];
+  strictEqual(plan({ ...passed, probes: failedBefore("container") }, ["c"]), "w|0");
+  strictEqual(plan({ ...passed, probes: failedBefore("pull") }, ["c"]), "|1");
 });
