@@ -13,6 +13,9 @@ import type { ApplyChangesReply, ChangePlan } from "../../proto/gen/batuta/chang
 import type { Change } from "../../proto/gen/batuta/preview_pb.ts";
 import type { Role } from "../../resources/auth/roles.ts";
 
+/** The most changes in one change set. */
+export const MAX_CHANGES = 10_000;
+
 /** On whose behalf a controller acts. */
 export interface Actor {
   /**

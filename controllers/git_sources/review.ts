@@ -4,9 +4,10 @@
 
 import { CodedError } from "../../base/errors.ts";
 import type { StateView } from "../../cosi/typed.ts";
+import { GitSourceReason } from "../../resources/reasons/git_sources.ts";
 import { changeMessageOf } from "../../templates/change_messages.ts";
 import type { TemplateChange } from "../../templates/change_set.ts";
-import type { Actor, ChangePort } from "../changes/port.ts";
+import { type Actor, type ChangePort, MAX_CHANGES } from "../changes/port.ts";
 import type { Difference } from "./differences.ts";
 import { findHolds, type Permission } from "./holds.ts";
 
@@ -44,6 +45,15 @@ export async function reviewDifferences(
     const open = differences.filter(({ hold, changes }) => !hold && changes.length > 0);
     const allowed = open.flatMap(({ changes }) => changes);
     if (open.length === 0) return { differences, diffs, allowed, fingerprint: "" };
+    if (allowed.length > MAX_CHANGES) {
+      const reason = GitSourceReason.GitLimitExceeded(
+        `the commit needs ${allowed.length} changes, more than the limit of ${MAX_CHANGES}`,
+      );
+      differences = differences.map((each) =>
+        open.includes(each) ? { ...each, hold: { reason } } : each
+      );
+      continue;
+    }
     const plan = await changes.plan(allowed.map(changeMessageOf), actor);
     if (plan.preview?.problems.length) checkCurrent(state, allowed);
     allowed.forEach((change, index) => diffs.set(change, plan.resources[index]?.diff ?? ""));

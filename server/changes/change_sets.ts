@@ -9,6 +9,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { CodedError } from "../../base/errors.ts";
+import { MAX_CHANGES } from "../../controllers/changes/port.ts";
 import { createKeyedLock } from "../../base/keyed_lock.ts";
 import type { AccessPolicy } from "../../cosi/remote/access_policy.ts";
 import { refOf } from "../../cosi/resource.ts";
@@ -30,7 +31,6 @@ import type { PreviewOptions } from "../view/preview/service.ts";
 import {
   decodeChange,
   type DecodedChange,
-  MAX_CHANGES,
   type Requester,
   type Trial,
   tryChange,

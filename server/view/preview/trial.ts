@@ -3,6 +3,7 @@
 /** Authorizes and validates a list of changes on an overlay of the state. @module */
 
 import { CodedError } from "../../../base/errors.ts";
+import { MAX_CHANGES } from "../../../controllers/changes/port.ts";
 import type { Ref } from "../../../cosi/resource.ts";
 import { RawResource } from "../../../cosi/state/raw_resource.ts";
 import { longLoops } from "../../../cosi/state/slices.ts";
@@ -50,8 +51,6 @@ export interface Trial {
   readonly versions: readonly { readonly ref?: Ref; readonly version: number }[];
 }
 
-/** The most changes in one request. */
-export const MAX_CHANGES = 10_000;
 /** The most problems that are reported. */
 export const MAX_PROBLEMS = 100;
 /** The time limit of a request, and the time that every 100 changes add to it, in ms. */
