@@ -10,8 +10,8 @@ import type { StateView } from "../../cosi/typed.ts";
 import { AccessPolicy as Policy } from "../../resources/auth/access_policy.ts";
 import { satisfies } from "../../resources/auth/roles.ts";
 import { NotificationSilence } from "../../resources/notifications/notification_silence.ts";
-import { NotificationTarget } from "../../resources/notifications/notification_target.ts";
 import { permissionsOf } from "../../resources/permissions.ts";
+import { auditedSettingsOf } from "./audited_settings.ts";
 import type { Authorizer } from "./authorizer.ts";
 
 /** Larger specs, such as the icons of providers, are left out. */
@@ -21,7 +21,6 @@ const MAX_SPEC_BYTES = 16_384;
 const AUDITED_ADMIN_TYPES: readonly ResourceType[] = [
   Policy,
   NotificationSilence,
-  NotificationTarget,
 ];
 
 function specOf(type: ResourceType, { protoSpec }: ResourceDraft): unknown {
@@ -51,7 +50,9 @@ export function createChangeRecords(
     const type = declared.get(ref.type);
     // Ephemeral resources are heartbeats and are not audited.
     if (!authorizer.isAudited || type?.ephemeral) return undefined;
-    const metadata = (draft ?? state.peek(ref))?.metadata;
+    const resource = draft ?? state.peek(ref);
+    const metadata = resource?.metadata;
+    const settings = resource && auditedSettingsOf(resource);
     const cluster = metadata && authorizer.clusterOf(metadata);
     const name = (type?.display.displayType ?? "resource").replace(/(?<=[a-z])(?=[A-Z])/g, "_")
       .toLowerCase();
@@ -65,7 +66,12 @@ export function createChangeRecords(
         resourceId: ref.id,
         cluster,
         details: {
-          [name]: { labels: metadata?.labels, spec: type && draft && specOf(type, draft) },
+          ...settings,
+          [name]: {
+            ...settings?.[name],
+            labels: metadata?.labels,
+            spec: type && draft && specOf(type, draft),
+          },
         },
       });
   };

@@ -114,4 +114,12 @@ Deno.test("one apply sets up a source, notifications and an upgrade", async (tes
     }
     await ctl("diff -f -", fileWith("11m"));
   });
+  await test.step("the audit log has the settings, and only the origin of a target", async () => {
+    const chunks = await Array.fromAsync(admin.management.readAuditLog({}));
+    const audit = chunks.map(({ auditLog }) => new TextDecoder().decode(auditLog)).join("");
+    match(audit, /"git_source":\{"url":"https:[^}]*"account":"gitops","allow_destructive":false/);
+    match(audit, /"notification":\{"type":"webhook","destination":"http:[^}]*"severity":"info"/);
+    match(audit, /"notification":\{"target":"git"[^}]*"seconds":3600/);
+    doesNotMatch(audit, /\/hook/);
+  });
 });

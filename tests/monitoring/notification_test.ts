@@ -185,6 +185,6 @@ Deno.test("only Admins manage targets, whose credentials nobody can read", async
 
   const chunks = await Array.fromAsync(site.admin.management.readAuditLog({}));
   const audit = chunks.map(({ auditLog }) => new TextDecoder().decode(auditLog)).join("");
-  ok(audit.includes(`"url":"${receiver.url}"`), audit);
+  ok(audit.includes(`"destination":"${receiver.url}"`), audit);
   doesNotMatch(audit, /hidden-|whsec_/);
 });
