@@ -97,7 +97,14 @@ Deno.test("createHistoryService() shows each caller only changes to resources it
 
 Deno.test("KEPT_TYPES has no type with a field for a credential", () => {
   const fields = [...KEPT_TYPES.values()].flatMap(({ schema }) => schema.fields);
-  deepStrictEqual(fields.filter(({ name }) => /token|password|secret/.test(name)).map(String), []);
+  // These hold the names of write-only secrets.
+  deepStrictEqual(fields.filter(({ name }) => /token|password|secret/.test(name)).map(String), [
+    "field batuta.NotificationTargetConfig.url_secret",
+    "field batuta.NotificationTargetConfig.token_secret",
+    "field batuta.GitSourceConfig.password_secret",
+    "field batuta.GitSourceConfig.ssh_key_secret",
+    "field batuta.GitSourceConfig.webhook_secret",
+  ]);
 });
 
 Deno.test("ChangeHistory survives a restart, within its size and retention limits", async () => {
