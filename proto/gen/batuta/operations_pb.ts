@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/operations.proto.
  */
 export const file_batuta_operations: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvb3BlcmF0aW9ucy5wcm90bxIGYmF0dXRhIjQKEE9wZXJhdGlvblJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIIkwKDFBvd2VyUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSCwoDbm93GAMgASgIEg0KBWZvcmNlGAQgASgIIkUKDlJlcGxhY2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglzdWNjZXNzb3IYAyABKAkiPgoLV2lwZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEg0KBWRpc2tzGAMgAygJIkUKDlJlbGVhc2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglsb3NlX2V0Y2QYAyABKAgiIQoOT3BlcmF0aW9uUmVwbHkSDwoHZWZmZWN0cxgBIAMoCSI4ChJDaGVja0hlYWx0aFJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIRCgl0b2xlcmF0ZWQYAiADKAkiQwoQQ2hlY2tIZWFsdGhSZXBseRIOCgZwYXNzZWQYASABKAgSDgoGcmVhc29uGAIgASgJEg8KB2ZhaWxpbmcYAyADKAky9QQKF01hY2hpbmVPcGVyYXRpb25TZXJ2aWNlEjYKBlJlYm9vdBIULmJhdHV0YS5Qb3dlclJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSQwoLQ2hlY2tIZWFsdGgSGi5iYXR1dGEuQ2hlY2tIZWFsdGhSZXF1ZXN0GhguYmF0dXRhLkNoZWNrSGVhbHRoUmVwbHkSOAoIU2h1dGRvd24SFC5iYXR1dGEuUG93ZXJSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjsKB1Bvd2VyT24SGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI4CgRMb2NrEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOgoGVW5sb2NrEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOQoHUmVwbGFjZRIWLmJhdHV0YS5SZXBsYWNlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJFChFDYW5jZWxSZXBsYWNlbWVudBIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjMKBFdpcGUSEy5iYXR1dGEuV2lwZVJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOQoHUmVsZWFzZRIWLmJhdHV0YS5SZWxlYXNlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseWIGcHJvdG8z");
+  fileDesc("ChdiYXR1dGEvb3BlcmF0aW9ucy5wcm90bxIGYmF0dXRhIjQKEE9wZXJhdGlvblJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIInIKDFBvd2VyUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSCwoDbm93GAMgASgIEg0KBWZvcmNlGAQgASgIEhMKC3Bvd2VyX2N5Y2xlGAUgASgIEg8KB3JvbGxpbmcYBiABKAgiPQoMRHJhaW5SZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBILCgNub3cYAyABKAgiRQoOUmVwbGFjZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEhEKCXN1Y2Nlc3NvchgDIAEoCSJSCgtXaXBlUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSDQoFZGlza3MYAyADKAkSEgoKZGF0YV9kaXNrcxgEIAMoCSJFCg5SZWxlYXNlUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSEQoJbG9zZV9ldGNkGAMgASgIIjQKDk9wZXJhdGlvblJlcGx5Eg8KB2VmZmVjdHMYASADKAkSEQoJaXNfcXVldWVkGAIgASgIIjgKEkNoZWNrSGVhbHRoUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEhEKCXRvbGVyYXRlZBgCIAMoCSJDChBDaGVja0hlYWx0aFJlcGx5Eg4KBnBhc3NlZBgBIAEoCBIOCgZyZWFzb24YAiABKAkSDwoHZmFpbGluZxgDIAMoCTLoBgoXTWFjaGluZU9wZXJhdGlvblNlcnZpY2USNgoGUmVib290EhQuYmF0dXRhLlBvd2VyUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI6CgZDb3Jkb24SGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI8CghVbmNvcmRvbhIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjUKBURyYWluEhQuYmF0dXRhLkRyYWluUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJACgxDYW5jZWxSZWJvb3QSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJDCgtDaGVja0hlYWx0aBIaLmJhdHV0YS5DaGVja0hlYWx0aFJlcXVlc3QaGC5iYXR1dGEuQ2hlY2tIZWFsdGhSZXBseRI4CghTaHV0ZG93bhIULmJhdHV0YS5Qb3dlclJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOwoHUG93ZXJPbhIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjgKBExvY2sSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI6CgZVbmxvY2sSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI5CgdSZXBsYWNlEhYuYmF0dXRhLlJlcGxhY2VSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EkUKEUNhbmNlbFJlcGxhY2VtZW50EhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSMwoEV2lwZRITLmJhdHV0YS5XaXBlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI5CgdSZWxlYXNlEhYuYmF0dXRhLlJlbGVhc2VSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5YgZwcm90bzM");
 
 /**
  * An operation without options.
@@ -73,6 +73,21 @@ export type PowerRequest = Message<"batuta.PowerRequest"> & {
    * @generated from field: bool force = 4;
    */
   force: boolean;
+
+  /**
+   * Reboot through the firmware instead of kexec.
+   *
+   * @generated from field: bool power_cycle = 5;
+   */
+  powerCycle: boolean;
+
+  /**
+   * The reboot is part of a rolling reboot: it always waits for the disruption budget and a drain,
+   * and it waits for maintenance windows and etcd instead of being refused.
+   *
+   * @generated from field: bool rolling = 6;
+   */
+  rolling: boolean;
 };
 
 /**
@@ -81,6 +96,37 @@ export type PowerRequest = Message<"batuta.PowerRequest"> & {
  */
 export const PowerRequestSchema: GenMessage<PowerRequest> = /*@__PURE__*/
   messageDesc(file_batuta_operations, 1);
+
+/**
+ * A drain.
+ *
+ * @generated from message batuta.DrainRequest
+ */
+export type DrainRequest = Message<"batuta.DrainRequest"> & {
+  /**
+   * @generated from field: string machine = 1;
+   */
+  machine: string;
+
+  /**
+   * @generated from field: bool dry_run = 2;
+   */
+  dryRun: boolean;
+
+  /**
+   * Run even during a pause or outside the maintenance windows.
+   *
+   * @generated from field: bool now = 3;
+   */
+  now: boolean;
+};
+
+/**
+ * Describes the message batuta.DrainRequest.
+ * Use `create(DrainRequestSchema)` to create a new message.
+ */
+export const DrainRequestSchema: GenMessage<DrainRequest> = /*@__PURE__*/
+  messageDesc(file_batuta_operations, 2);
 
 /**
  * A replacement.
@@ -111,7 +157,7 @@ export type ReplaceRequest = Message<"batuta.ReplaceRequest"> & {
  * Use `create(ReplaceRequestSchema)` to create a new message.
  */
 export const ReplaceRequestSchema: GenMessage<ReplaceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 2);
+  messageDesc(file_batuta_operations, 3);
 
 /**
  * A wipe.
@@ -135,6 +181,13 @@ export type WipeRequest = Message<"batuta.WipeRequest"> & {
    * @generated from field: repeated string disks = 3;
    */
   disks: string[];
+
+  /**
+   * For a machine in a cluster: the data disks that its removal wipes too.
+   *
+   * @generated from field: repeated string data_disks = 4;
+   */
+  dataDisks: string[];
 };
 
 /**
@@ -142,7 +195,7 @@ export type WipeRequest = Message<"batuta.WipeRequest"> & {
  * Use `create(WipeRequestSchema)` to create a new message.
  */
 export const WipeRequestSchema: GenMessage<WipeRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 3);
+  messageDesc(file_batuta_operations, 4);
 
 /**
  * A forced end of a removal.
@@ -173,7 +226,7 @@ export type ReleaseRequest = Message<"batuta.ReleaseRequest"> & {
  * Use `create(ReleaseRequestSchema)` to create a new message.
  */
 export const ReleaseRequestSchema: GenMessage<ReleaseRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 4);
+  messageDesc(file_batuta_operations, 5);
 
 /**
  * The result of an operation.
@@ -187,6 +240,13 @@ export type OperationReply = Message<"batuta.OperationReply"> & {
    * @generated from field: repeated string effects = 1;
    */
   effects: string[];
+
+  /**
+   * The operation is stored as a DisruptionRequest. That of a reboot is deleted when it is done.
+   *
+   * @generated from field: bool is_queued = 2;
+   */
+  isQueued: boolean;
 };
 
 /**
@@ -194,7 +254,7 @@ export type OperationReply = Message<"batuta.OperationReply"> & {
  * Use `create(OperationReplySchema)` to create a new message.
  */
 export const OperationReplySchema: GenMessage<OperationReply> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 5);
+  messageDesc(file_batuta_operations, 6);
 
 /**
  * One observation of a machine's health.
@@ -222,7 +282,7 @@ export type CheckHealthRequest = Message<"batuta.CheckHealthRequest"> & {
  * Use `create(CheckHealthRequestSchema)` to create a new message.
  */
 export const CheckHealthRequestSchema: GenMessage<CheckHealthRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 6);
+  messageDesc(file_batuta_operations, 7);
 
 /**
  * The verdict of the health gate.
@@ -257,7 +317,7 @@ export type CheckHealthReply = Message<"batuta.CheckHealthReply"> & {
  * Use `create(CheckHealthReplySchema)` to create a new message.
  */
 export const CheckHealthReplySchema: GenMessage<CheckHealthReply> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 7);
+  messageDesc(file_batuta_operations, 8);
 
 /**
  * Operations on one machine. A call returns once the operation has started. A refusal says what to
@@ -272,6 +332,47 @@ export const MachineOperationService: GenService<{
   reboot: {
     methodKind: "unary";
     input: typeof PowerRequestSchema;
+    output: typeof OperationReplySchema;
+  },
+  /**
+   * Marks the machine's node as unschedulable.
+   *
+   * @generated from rpc batuta.MachineOperationService.Cordon
+   */
+  cordon: {
+    methodKind: "unary";
+    input: typeof OperationRequestSchema;
+    output: typeof OperationReplySchema;
+  },
+  /**
+   * Makes the node schedulable, and ends a requested drain.
+   *
+   * @generated from rpc batuta.MachineOperationService.Uncordon
+   */
+  uncordon: {
+    methodKind: "unary";
+    input: typeof OperationRequestSchema;
+    output: typeof OperationReplySchema;
+  },
+  /**
+   * Cordons and drains the node within the disruption budget, which it uses until Uncordon. The
+   * machine's MachineDisruption shows the progress.
+   *
+   * @generated from rpc batuta.MachineOperationService.Drain
+   */
+  drain: {
+    methodKind: "unary";
+    input: typeof DrainRequestSchema;
+    output: typeof OperationReplySchema;
+  },
+  /**
+   * Withdraws a reboot that waits for the disruption budget, for its drain or for the health gate.
+   *
+   * @generated from rpc batuta.MachineOperationService.CancelReboot
+   */
+  cancelReboot: {
+    methodKind: "unary";
+    input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
   },
   /**
