@@ -116,6 +116,8 @@ risks:
   deletionProtection: true
   # One machine is rebooted to test a change that shows only at the next boot.
   canaryReboots: true
+  # One machine of a cluster is down at a time, and every reboot is preceded by a drain.
+  strictDisruptions: true
 
 # Backups of the clusters' etcd. Copy the folder to another host regularly.
 etcdBackup:

@@ -101,7 +101,7 @@ export async function prepareLab(
       pxeBaseUrl: `http://127.0.0.1:${factory}`,
     },
     kms: { enabled: true },
-    risks: { requireAcknowledgement: true, canaryReboots: true },
+    risks: { requireAcknowledgement: true, canaryReboots: true, strictDisruptions: true },
     etcdBackup: { folder: join(directory, "backups") },
     machineStore: { path: join(directory, "machines.sqlite") },
     compression: {

@@ -11,6 +11,7 @@
  */
 
 import type { Metadata, Refuse } from "../../cosi/resource.ts";
+import { parseSelector } from "../../cosi/state/label_selector.ts";
 import { parseDuration } from "../../lang/duration.ts";
 
 type Annotated = Pick<Metadata, "annotations"> | undefined;
@@ -42,6 +43,20 @@ function listOf(text = ""): readonly string[] {
 export function isEndpointUrl(text: string): boolean {
   return /^https:\/\/(?:\[[\da-f:.]+\]|[\w.-]+)(?::[1-9]\d*)?(?:\/[\w.~%/:-]*)?$/i.test(text) &&
     text.length <= 512 && URL.canParse(text);
+}
+
+function oneOf<const T extends readonly string[]>(...words: T) {
+  const read = (text?: string) => words.find((word): word is T[number] => word === text);
+  const syntax = `one of ${words.map((word) => `"${word}"`).join(", ")}`;
+  return { read, syntax: [syntax, (text: string) => read(text) !== undefined] } as const;
+}
+
+function isSelector(text: string): boolean {
+  try {
+    return text.length <= 1_024 && parseSelector(text).terms.length > 0;
+  } catch {
+    return false;
+  }
 }
 
 const URL_SYNTAX = "a URL such as https://192.0.2.10:6443";
@@ -89,15 +104,55 @@ export const SETTINGS = {
     key: "batuta.altlinux.org/upgrade-attempt",
     description: "set a new value to retry failed upgrades.",
   },
+  maxUnavailable: {
+    key: "batuta.altlinux.org/max-unavailable",
+    description: "its disruption budget: how many machines may be down at once, or `unlimited`.",
+    syntax: [
+      'a number from 1 to 9999, or "unlimited"',
+      (text) => /^(?:[1-9]\d{0,3}|unlimited)$/.test(text),
+    ],
+    read: (text) =>
+      text === undefined ? undefined : text === "unlimited" ? Infinity : Number(text) || 1,
+  },
+  failureDomain: {
+    key: "batuta.altlinux.org/failure-domain",
+    description: "a node or machine label. Machines are down at once only if they share its value.",
+    syntax: [
+      "a label key such as topology.kubernetes.io/zone",
+      (text) => /^(?:[a-z\d.-]{1,253}\/)?[\w.-]{1,63}$/.test(text),
+    ],
+  },
+  healthChecks: {
+    key: "batuta.altlinux.org/health-checks",
+    description: "presets and CEL conditions that must hold before a machine is taken down.",
+  },
+  drain: {
+    key: "batuta.altlinux.org/drain",
+    description: "`strict`, `basic` or `none`. The default follows `risks.strictDisruptions`.",
+    isPerMachine: true,
+    ...oneOf("strict", "basic", "none"),
+  },
+  drainPodSelector: {
+    key: "batuta.altlinux.org/drain-pod-selector",
+    description: "a label selector. A drain evicts only the pods that match it.",
+    isPerMachine: true,
+    syntax: ["a label selector such as app!=rook-ceph-osd", isSelector],
+  },
+  rebootMode: {
+    key: "batuta.altlinux.org/reboot-mode",
+    description: "`powercycle` reboots through the firmware instead of kexec; or `default`.",
+    isPerMachine: true,
+    ...oneOf("default", "powercycle"),
+  },
   drainTimeoutMs: {
     key: "batuta.altlinux.org/drain-timeout",
-    description: "the drain timeout of upgrades and removals.",
+    description: "how long a drain may take.",
     isPerMachine: true,
     ...duration("5m", "a duration such as 10m"),
   },
   rebootAnyway: {
     key: "batuta.altlinux.org/reboot-anyway",
-    description: "`always`, or a Talos version. The upgrade continues when the drain times out.",
+    description: "`always`, or a Talos version. The machine reboots when its drain times out.",
     isPerMachine: true,
     syntax: [
       '"always" or a version without a leading v',

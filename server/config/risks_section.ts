@@ -17,6 +17,12 @@ export const RISKS = section({
     "Refuses to delete a cluster or its whole control plane until its protection is turned off. " +
       "This is the default for clusters without the annotation `batuta.altlinux.org/deletion-protection`.",
   ),
+  strictDisruptions: flag(
+    false,
+    "Takes one machine of a cluster down at a time unless a machine set asks for more, and uses " +
+      "strict drains. This is the default for clusters without the annotations " +
+      "`batuta.altlinux.org/max-unavailable` and `batuta.altlinux.org/drain`.",
+  ),
   canaryReboots: flag(
     false,
     "Reboots the first machine that gets a configuration change whose effect shows only at the " +

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Derives a cluster's disruption budget and drain mode from its settings and the server's. @module */
+
+import type { Resource } from "../../cosi/resource.ts";
+import type { RiskPolicy } from "../risk/risk.ts";
+import type { Settings } from "./settings.ts";
+
+type Policy = Resource<typeof RiskPolicy> | undefined;
+
+/** How many machines of a cluster may be down at once. */
+export interface DisruptionBudget {
+  /** `Infinity` leaves it to the strategies of the machine sets. */
+  readonly maxUnavailable: number;
+  /** No annotation sets the number, so a machine set's `maxParallelism` may raise it. */
+  readonly isDefault: boolean;
+  /** The label whose value all unavailable machines must share. */
+  readonly failureDomain: string | undefined;
+}
+
+/**
+ * The budget of a cluster. With a failure domain, a whole domain may be down by default.
+ *
+ * @param hasJobChecks Whether the cluster has a KubernetesHealthCheck.
+ */
+export function disruptionBudgetOf(
+  { maxUnavailable, failureDomain, healthChecks }: Settings,
+  policy: Policy,
+  hasJobChecks: boolean,
+): DisruptionBudget {
+  const isSerial = failureDomain === undefined &&
+    (policy?.spec.strictDisruptions === true || hasJobChecks || healthChecks !== undefined);
+  return {
+    maxUnavailable: maxUnavailable ?? (isSerial ? 1 : Infinity),
+    isDefault: maxUnavailable === undefined,
+    failureDomain,
+  };
+}
+
+/** Whether a budget can make a machine wait. */
+export function isLimited({ maxUnavailable, failureDomain }: DisruptionBudget): boolean {
+  return maxUnavailable !== Infinity || failureDomain !== undefined;
+}
+
+/** How a machine is drained. */
+export function drainModeOf({ drain }: Settings, policy: Policy): NonNullable<Settings["drain"]> {
+  return drain ?? (policy?.spec.strictDisruptions === true ? "strict" : "basic");
+}
