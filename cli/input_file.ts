@@ -12,6 +12,11 @@ import { decodeText } from "../lang/text_encoding.ts";
 import { MAX_YAML_BYTES } from "../lang/yaml/expansion.ts";
 import { usageError } from "./usage.ts";
 
+/** Whether a path names standard input. Deno opens the device files only with all permissions. */
+export function isStandardInput(path: string): boolean {
+  return ["-", "/dev/stdin", "/dev/fd/0", "/proc/self/fd/0"].includes(path);
+}
+
 /**
  * Reads a file as text; `-` is standard input.
  *
@@ -27,7 +32,7 @@ function readBytes(path: string): Uint8Array {
   const chunks: Uint8Array[] = [];
   let size = 0;
   try {
-    using file = path === "-" ? undefined : Deno.openSync(path);
+    using file = isStandardInput(path) ? undefined : Deno.openSync(path);
     const buffer = new Uint8Array(64 << 10);
     while (size <= MAX_YAML_BYTES) {
       const count = (file ?? Deno.stdin).readSync(buffer);
@@ -36,6 +41,10 @@ function readBytes(path: string): Uint8Array {
       size += count;
     }
   } catch (cause) {
+    if (cause instanceof Deno.errors.NotCapable) {
+      const advice = 'pipe its content to the command, and pass "-" instead';
+      throw new CodedError("notFound", `Cannot read file "${path}": ${advice}`);
+    }
     throw new CodedError("notFound", `Cannot read file "${path}"`, { cause });
   }
   throw new CodedError(

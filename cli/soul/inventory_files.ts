@@ -13,7 +13,7 @@ import {
   type InventoryHost,
 } from "../../soulstack/hosts/inventory.ts";
 import { EXPORT_ADVICE, parseVars, readYamlInventory } from "../../soulstack/hosts/yaml.ts";
-import { readText } from "../input_file.ts";
+import { isStandardInput, readText } from "../input_file.ts";
 import { findEntry } from "./folders.ts";
 
 const MAX_DEPTH = 16;
@@ -30,7 +30,8 @@ function listFiles(
   accepts: (name: string) => boolean,
   depth = 0,
 ): string[] {
-  if (path === "-" || !findEntry(path)?.isDirectory) return [path];
+  if (isStandardInput(path)) return ["-"];
+  if (!findEntry(path)?.isDirectory) return [path];
   if (depth > MAX_DEPTH) throw invalid(`"${path}" is nested too deeply: remove the circular link`);
   return Array.from(Deno.readDirSync(path), ({ name }) => name).sort()
     .filter((name) => !/^\.|~$/.test(name) && accepts(name))

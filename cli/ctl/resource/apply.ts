@@ -15,7 +15,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { isTemplate } from "../../../templates/parse.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { type DocumentDraft, readDocuments } from "../../../resources/text/document.ts";
-import { readText } from "../../input_file.ts";
+import { isStandardInput, readText } from "../../input_file.ts";
 import { usageError } from "../../usage.ts";
 import { resolveDrafts } from "../machine/name.ts";
 import type { TemplateFile, TemplateOptions } from "../template/files.ts";
@@ -28,7 +28,7 @@ export interface FileOptions extends ConnectOptions, TemplateOptions {}
 
 /** Expands a directory to its YAML files, including symbolic links. */
 export async function listFiles(path: string): Promise<readonly string[]> {
-  if (path === "-") return [path];
+  if (isStandardInput(path)) return ["-"];
   if (!(await Deno.stat(path)).isDirectory) return [path];
   const names: string[] = [];
   for await (const { name, isFile, isSymlink } of Deno.readDir(path)) {

@@ -6,7 +6,7 @@ import { CodedError, codeOf } from "../../../base/errors.ts";
 import { SecretService } from "../../../proto/gen/batuta/secret_pb.ts";
 import { describeSecret } from "../../../resources/config/config_secret.ts";
 import { type Channel, createClient } from "../../../rpc/client.ts";
-import { readText } from "../../input_file.ts";
+import { isStandardInput, readText } from "../../input_file.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
@@ -43,7 +43,7 @@ function readValue({ fromFile = "-", fromEnv }: SetOptions): string {
     // The argument is not quoted, because the shell may have expanded it to the value.
     throw usageError('the variable of --from-env is empty or not set; pass its name without "$"');
   }
-  if (fromFile === "-" && Deno.stdin.isTerminal()) {
+  if (isStandardInput(fromFile) && Deno.stdin.isTerminal()) {
     throw usageError("pipe the value to standard input, or pass --from-file or --from-env");
   }
   // `echo` and editors end a single line with a line break that is not part of the value.

@@ -7,7 +7,7 @@ import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
 import { type Fault, faultError, faultsOf } from "../../../templates/faults.ts";
 import { loadTemplate, type RenderedTemplate } from "../../../templates/load.ts";
 import { isTemplate } from "../../../templates/parse.ts";
-import { readText } from "../../input_file.ts";
+import { isStandardInput, readText } from "../../input_file.ts";
 import { usageError } from "../../usage.ts";
 
 /** The option `--allowed-dir`. */
@@ -70,7 +70,8 @@ export function findTemplates({ file: paths }: TemplateOptions): readonly Templa
   const files = paths.flatMap((named) => {
     try {
       const read = (path: string) => ({ path, text: readText(path) });
-      if (named === "-" || !Deno.statSync(named).isDirectory) return read(named);
+      if (isStandardInput(named)) return read("-");
+      if (!Deno.statSync(named).isDirectory) return read(named);
       return [...yamlFilesBelow(named)].map(read).filter(({ text }) => isTemplate(text));
     } catch (error) {
       if (error instanceof Deno.errors.NotFound) throw usageError(`file "${named}" does not exist`);
