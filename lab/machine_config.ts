@@ -54,7 +54,10 @@ function readServer(facts: ConfigFacts): ServerAddresses {
     ...(eventSinkEndpoint === undefined
       ? {}
       : { eventSink: readHostPort(eventSinkEndpoint, '"EventSinkConfig.endpoint"') }),
-    ...(kmsgLogUrl === undefined ? {} : { kernelLog: parseLogUrl(kmsgLogUrl) }),
+    // The server receives logs only over TCP, so any other destination is a collector of the user.
+    ...(kmsgLogUrl === undefined || kmsgLogUrl.startsWith("udp://")
+      ? {}
+      : { kernelLog: parseLogUrl(kmsgLogUrl) }),
   };
 }
 

@@ -73,7 +73,10 @@ function sorted(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(sorted);
   if (!isTree(value)) return value;
   return Object.fromEntries(
-    Object.entries(value).sort(([a], [b]) => a < b ? -1 : 1).map(([key, item]) => [
+    // Talos decodes a missing mode of a file as 0.
+    Object.entries(value).filter(([key, item]) => key !== "permissions" || Number(item) !== 0).sort(
+      ([a], [b]) => a < b ? -1 : 1,
+    ).map(([key, item]) => [
       key,
       sorted(item),
     ]),

@@ -42,3 +42,14 @@ Deno.test("sameConfig() ignores the order of keys", () => {
   );
   assert.equal(sameConfig(readMachineConfig(BASE), readMachineConfig(reordered)), true);
 });
+
+Deno.test("a file without permissions equals one with the mode 0", () => {
+  const withFile = (more: string) => readMachineConfig(`machine: {files: [{path: /var/a${more}}]}`);
+  assert.deepEqual(rebootingChanges(withFile(""), withFile(", permissions: 0o0")), []);
+  assert.equal(rebootingChanges(withFile(""), withFile(", permissions: 0o600")).length, 1);
+});
+
+Deno.test("a kernel log over UDP is accepted, and is not the server's", () => {
+  const logs = "apiVersion: v1alpha1\nkind: KmsgLogConfig\nname: a\nurl: udp://192.0.2.1:514/\n";
+  assert.deepEqual(readMachineConfig(logs).server, {});
+});

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The command-line flags of Kubernetes 1.34, as `--help` lists them, and of etcd 3.5 and 3.6.
+ * The command-line flags of Kubernetes 1.34, with some that `--help` hides, and of etcd 3.5 and 3.6.
  *
  * @module
  */
@@ -33,6 +33,7 @@ export const API_SERVER_FLAGS: ReadonlySet<string> = names(`
   coordinated-leadership-lease-duration coordinated-leadership-renew-deadline
   coordinated-leadership-retry-period cors-allowed-origins debug-socket-path
   default-not-ready-toleration-seconds default-unreachable-toleration-seconds
+  default-watch-cache-size
   delete-collection-workers disable-admission-plugins disable-http2-serving disabled-metrics
   egress-selector-config-file emulated-version emulation-forward-compatible
   enable-admission-plugins enable-aggregator-routing enable-bootstrap-token-auth
