@@ -37,7 +37,7 @@ import {
 import { MachineInstallDiskConfig } from "../resources/machine/machine_install_disk_config.ts";
 import { ExtensionsConfiguration } from "../resources/talos/extensions_configuration.ts";
 import { KernelArgs } from "../resources/talos/kernel_args.ts";
-import { installDiskOf } from "../talos/config/patch/forbidden.ts";
+import { installDiskOf, withoutInstallDisk } from "../talos/config/patch/forbidden.ts";
 import { type Existing, keyOf, ofType, typeOf } from "./existing.ts";
 import {
   DEFAULT_WORKERS_NAME,
@@ -254,7 +254,9 @@ class Exporter {
     const [patch] = this.take(
       ConfigPatch,
       scope,
-      ({ metadata, spec }) => metadata.id === diskId && installDiskOf(spec.data) !== undefined,
+      ({ metadata, spec }) =>
+        metadata.id === diskId && installDiskOf(spec.data) !== undefined &&
+        withoutInstallDisk(spec.data) === "",
     );
     const [args, disk] = [
       this.#find(KernelArgs, node.id),

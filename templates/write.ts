@@ -2,22 +2,12 @@
 
 /** Writes the documents of a template as YAML. @module */
 
-import {
-  joinDocuments,
-  NodeText,
-  PATCH_LAYOUT,
-  writeYaml,
-  type YamlValue,
-} from "../lang/yaml/write.ts";
+import { exactString } from "../lang/yaml/copy.ts";
+import { joinDocuments, PATCH_LAYOUT, writeYaml, type YamlValue } from "../lang/yaml/write.ts";
 import type { TemplateDocument } from "./model.ts";
 
 /** The fields whose empty value differs from their absence. */
 const KEPT_IF_EMPTY = ["systemExtensions", "kernelArgs", "rolling"];
-
-/** Quotes a string that starts with white space, which a block scalar would lose. */
-export function exactString(text: string): YamlValue {
-  return /^\s/.test(text) ? new NodeText(text, "double") : text;
-}
 
 function toYaml(value: unknown): YamlValue {
   if (typeof value === "string") return exactString(value);

@@ -46,7 +46,7 @@ import { withVersions } from "../../../talos/config/kubernetes_components.ts";
 import { bundleOfMachine } from "../../rotation/steps.ts";
 import { parseContract, since } from "../../../talos/config/contract.ts";
 import { embeddedDiscoveryPatch } from "../../../talos/config/embedded_discovery.ts";
-import { installDiskOf } from "../../../talos/config/patch/forbidden.ts";
+import { withoutInstallDisk } from "../../../talos/config/patch/forbidden.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
 import { generateManagedBase } from "../../../talos/config/generate/managed.ts";
 import { endpointPatches } from "../../../talos/config/generate/endpoint_patch.ts";
@@ -248,7 +248,7 @@ function generate(
   const join = since(contract, 5) ? [joinConfig.spec.config?.config ?? ""] : [];
   const discovery = install.hasEmbeddedDiscovery ? [embeddedDiscoveryPatch(contract)] : [];
   // The base configuration already contains the validated install disk.
-  const content = patches.filter((patch) => installDiskOf(patch) === undefined);
+  const content = patches.map(withoutInstallDisk).filter((patch) => patch !== "");
   const own = patchedDiskSelector(content) === undefined ? [] : [WITHOUT_DISK_SELECTOR];
   const moved = LABEL_CONTROL_PLANE_ROLE in labels
     ? endpointPatches(install.address, contract)

@@ -16,8 +16,13 @@ import { applyConvertedPatches } from "../../../talos/config/convert/convert.ts"
 const ENCRYPTION = `{provider: luks2, keys: [{slot: 0, kms: {endpoint: "${KMS_ENDPOINT}"}}]}`;
 
 /** Talos enrolls keys only at boot. Unlike a VolumeConfig, a change of this field reboots. */
-const SYSTEM_PATCH =
-  `machine: {systemDiskEncryption: {state: ${ENCRYPTION}, ephemeral: ${ENCRYPTION}}}\n`;
+function mainPatch(name: string): string {
+  return `machine: {systemDiskEncryption: {${name.toLowerCase()}: ${ENCRYPTION}}}\n`;
+}
+
+function volumePatch(name: string): string {
+  return `apiVersion: v1alpha1\nkind: VolumeConfig\nname: ${name}\nencryption: ${ENCRYPTION}\n`;
+}
 
 /**
  * Applies patches, and encrypts STATE, EPHEMERAL and the volumes that the patches move from
@@ -27,8 +32,16 @@ const SYSTEM_PATCH =
  * @throws CodedError `invalidArgument` if a patch removes the key from STATE or EPHEMERAL.
  */
 export function applyWithEncryption(base: string, patches: readonly string[]): string {
-  const config = applyConvertedPatches(base, [SYSTEM_PATCH, ...patches]);
-  const documents = parseDocuments(config);
+  let system = SYSTEM_VOLUMES.map(mainPatch);
+  let config = applyConvertedPatches(base, [...system, ...patches]);
+  let documents = parseDocuments(config);
+  // Talos refuses a volume with keys in both forms, so the server's key joins the user's document.
+  const inDocuments = encryptedVolumes(documents.filter(({ kind }) => kind === "VolumeConfig"));
+  if (SYSTEM_VOLUMES.some((name) => inDocuments.has(name))) {
+    system = SYSTEM_VOLUMES.map((name) => (inDocuments.has(name) ? volumePatch : mainPatch)(name));
+    config = applyConvertedPatches(base, [...system, ...patches]);
+    documents = parseDocuments(config);
+  }
   const encrypted = encryptedVolumes(documents);
   const missing = SYSTEM_VOLUMES.find((name) => !encrypted.get(name)?.some(isServerKey));
   if (missing !== undefined) {
@@ -40,9 +53,7 @@ export function applyWithEncryption(base: string, patches: readonly string[]): s
   }
   const separate = separateVolumesOf(documents)
     .filter((name) => !encrypted.get(name)?.some(({ slot }) => slot === 0))
-    .map((name) =>
-      `apiVersion: v1alpha1\nkind: VolumeConfig\nname: ${name}\nencryption: ${ENCRYPTION}\n`
-    );
+    .map(volumePatch);
   if (separate.length === 0) return config;
-  return applyConvertedPatches(base, [SYSTEM_PATCH, ...separate, ...patches]);
+  return applyConvertedPatches(base, [...system, ...separate, ...patches]);
 }

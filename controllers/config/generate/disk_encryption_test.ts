@@ -2,9 +2,11 @@
 
 import { deepStrictEqual, match, throws } from "node:assert/strict";
 import { KMS_ENDPOINT } from "../../../base/tunnel.ts";
+import { loadConfig } from "../../../talos/config/config_load.ts";
 import { parseDocuments } from "../../../talos/config/documents.ts";
 import { encryptedVolumes, kmsOnlyMachines } from "../../../talos/config/encryption.ts";
 import { applyPatches } from "../../../talos/config/patch/patch.ts";
+import { findConflicts } from "../../../talos/config/validate/conflicts.ts";
 import { applyWithEncryption } from "./disk_encryption.ts";
 
 const PLAIN = "version: v1alpha1\nmachine: {type: worker}\n";
@@ -45,4 +47,13 @@ Deno.test("applyWithEncryption() keeps the size and the further keys of a separa
   match(config, /minSize: 1GB\nencryption:\n +provider: luks2/);
   const keys = encryptedVolumes(parseDocuments(config)).get("ETCD");
   deepStrictEqual(keys?.map(({ type }) => type), ["kms", "tpm"]);
+});
+
+Deno.test("applyWithEncryption() adds the server's key to a VolumeConfig that has keys", () => {
+  const state = `apiVersion: v1alpha1\nkind: VolumeConfig\nname: STATE\nencryption: ${TPM}\n`;
+  const config = applyWithEncryption(PLAIN, [state]);
+  deepStrictEqual(findConflicts(loadConfig(config)), []);
+  const volumes = encryptedVolumes(parseDocuments(config));
+  deepStrictEqual(volumes.get("STATE")?.map(({ type }) => type), ["kms", "tpm"]);
+  deepStrictEqual(volumes.get("EPHEMERAL")?.map(({ type }) => type), ["kms"]);
 });

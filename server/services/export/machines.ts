@@ -13,7 +13,7 @@ import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_mac
 import { LABEL_CACHED_MACHINE } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine_status.ts";
 import { TalosExtensionStatus } from "../../../resources/talos_cache/runtime.ts";
-import { installDiskOf } from "../../../talos/config/patch/forbidden.ts";
+import { withoutInstallDisk } from "../../../talos/config/patch/forbidden.ts";
 
 const JOIN_ARGUMENT = /^(?:siderolink\.api|talos\.events\.sink|talos\.logging\.kernel)=/;
 
@@ -31,8 +31,11 @@ export function configOfMachine(state: StateView, id: string): string {
 export function plainPatchesOf(state: StateView, id: string): { id: string; text: string }[] {
   const stored = peekResource(state, ClusterMachineConfigPatch, id);
   const ids = stored?.spec.patchIds ?? [];
-  return (stored?.spec.patches ?? []).map((text, at) => ({ id: ids[at] ?? `${id}-${at}`, text }))
-    .filter(({ text }) => !text.includes("$(secret:@") && installDiskOf(text) === undefined);
+  return (stored?.spec.patches ?? []).map((text, at) => ({
+    id: ids[at] ?? `${id}-${at}`,
+    text: withoutInstallDisk(text),
+  }))
+    .filter(({ text }) => !text.includes("$(secret:@") && text !== "");
 }
 
 /** The schematic of the image that the machine runs; empty if the machine does not report it. */

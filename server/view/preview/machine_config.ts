@@ -17,7 +17,7 @@ import { ClusterMachineConfigPatch } from "../../../resources/config/cluster_mac
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE } from "../../../resources/labels.ts";
 import { ClusterSite, NO_REVISION } from "../../../resources/site/site.ts";
-import { installDiskOf } from "../../../talos/config/patch/forbidden.ts";
+import { withoutInstallDisk } from "../../../talos/config/patch/forbidden.ts";
 import { applyConvertedPatches } from "../../../talos/config/convert/convert.ts";
 import { redactConfig } from "../../../talos/config/redact.ts";
 import { encodeConfig, loadConfig } from "../../../talos/config/config_load.ts";
@@ -63,9 +63,9 @@ export async function traceConfig(
   let traced = retrace({ lines: [], origins: [] }, redactConfig(text), 0);
   for (const [index, patch] of patches.entries()) {
     await pause();
-    const content = configs.patchText(patch);
     // The base configuration already contains the install disk.
-    if (content.trim() === "" || installDiskOf(content) !== undefined) continue;
+    const content = withoutInstallDisk(configs.patchText(patch));
+    if (content.trim() === "") continue;
     try {
       text = applyConvertedPatches(text, [content]);
       traced = retrace(traced, redactConfig(text), index + 1);

@@ -37,7 +37,8 @@ export function adviseOnConflicts(model: ConfigModel): ReadonlyMap<string, strin
         .map(([field, advice]) => `${field}: ${advice}`);
       const general = isForbidden(kind)
         ? `remove ${path} from the patch, because the server manages it`
-        : `move ${path} into a document with "apiVersion: v1alpha1" and "kind: ${kind}"`;
+        : `move ${path} into a document with "apiVersion: v1alpha1" and "kind: ${kind}"` +
+          (path === "machine.network.hostname" ? ', with "auto: off"' : "");
       return [message, special.join("; ") || general];
     }),
   );

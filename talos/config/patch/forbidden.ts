@@ -4,13 +4,14 @@
  * Rejects user patches that set fields which the server manages: identity, secrets, roles and
  * installation.
  *
- * A field is rejected even if it is null, empty or marked for deletion. The only exception is a
- * patch that selects the install disk and does nothing else.
+ * A field is rejected even if it is null, empty or marked for deletion. The only exception is the
+ * path of the install disk.
  *
  * @module
  */
 
 import { CodedError, codeOf } from "../../../base/errors.ts";
+import { copyDocuments } from "../../../lang/yaml/copy.ts";
 import { isNull } from "../../../lang/yaml/resolve.ts";
 import { decodeAny } from "../schema/decode.ts";
 import { orderAny } from "../schema/encode.ts";
@@ -20,6 +21,8 @@ import { MAIN_KIND } from "../schema/schema.ts";
 import { StepBudget } from "../../../lang/yaml/node.ts";
 import { parseConfigText } from "../config_text.ts";
 import { joinDocuments, PATCH_LAYOUT, writeYaml } from "../../../lang/yaml/write.ts";
+
+const INSTALL_DISK = "machine.install.disk";
 
 /** Fields of the main document. */
 const FORBIDDEN_FIELDS: readonly string[] = [
@@ -36,7 +39,7 @@ const FORBIDDEN_FIELDS: readonly string[] = [
   "machine.token",
   "machine.ca",
   "machine.type",
-  "machine.install.disk",
+  INSTALL_DISK,
   "machine.install.extensions",
   "machine.acceptedCAs",
 ];
@@ -68,33 +71,41 @@ export function isForbidden(kind: string, field = ""): boolean {
   return FORBIDDEN_DOCUMENTS.has(kind) || fieldsOf(kind === MAIN_KIND ? "" : kind).includes(field);
 }
 
-/**
- * The install disk of a patch that sets only `machine.install.disk`, as cluster templates do;
- * `undefined` for every other patch. The server uses the disk itself, so such a patch is not merged
- * into the configuration.
- */
+/** The install disk that a patch selects, if any. */
 export function installDiskOf(text: string): string | undefined {
   // This rules out most patches without parsing them.
-  if (text.length > MAX_DISK_PATCH_LENGTH || !text.includes("disk")) return undefined;
-  let documents: PatchDocument[];
+  if (!text.includes("install") || !text.includes("disk")) return undefined;
   try {
-    documents = readDocuments(text);
+    return readDocuments(text).map(diskOf).findLast((disk) => disk !== undefined);
   } catch (error) {
     if (codeOf(error) === "invalidArgument") return undefined;
     throw error;
   }
-  const [document, another] = documents;
-  if (document === undefined || another !== undefined) return undefined;
-  const disk = onlyEntry(onlyEntry(onlyEntry(document, "machine"), "install"), "disk");
-  return typeof disk === "string" && disk !== "" ? disk : undefined;
 }
 
-/** A patch that sets only the disk is far shorter than this, even with comments. */
-const MAX_DISK_PATCH_LENGTH = 64 << 10;
+function diskOf(document: PatchDocument): string | undefined {
+  const disk = findParent(document, INSTALL_DISK)?.[0].get("disk");
+  return kindOf(document) === "" && typeof disk === "string" && disk !== "" ? disk : undefined;
+}
 
-/** The value of `key` if it is the only key of the mapping. */
-function onlyEntry(value: unknown, key: string): unknown {
-  return value instanceof Map && value.size === 1 ? value.get(key) : undefined;
+/**
+ * A patch without the install disk that it selects; empty if nothing remains. The server checks the
+ * disk and writes it in the form of the machine's Talos version.
+ */
+export function withoutInstallDisk(text: string): string {
+  if (installDiskOf(text) === undefined) return text;
+  const kept = copyDocuments(parseConfigText(text)).filter((document) => {
+    if (!(document instanceof Map)) return false;
+    if (!hasField(document, INSTALL_DISK)) return true;
+    removeField(document, INSTALL_DISK);
+    for (const field of ["machine.install", "machine"]) {
+      const [parent, key = ""] = findParent(document, field) ?? [];
+      const value = parent?.get(key);
+      if (value instanceof Map && value.size === 0) parent?.delete(key);
+    }
+    return document.size > 0;
+  });
+  return joinDocuments(kept.map((document) => writeYaml(document, PATCH_LAYOUT)));
 }
 
 /** An item of the error detail `findings`: a mistake, with its line or with a name to look for. */
@@ -112,14 +123,6 @@ export interface PatchFinding {
  * listing every violation, if it sets forbidden fields.
  */
 export function checkUserPatch(text: string): void {
-  const disk = installDiskOf(text);
-  if (disk?.startsWith("/dev/") === true) return;
-  if (disk !== undefined) {
-    throw new CodedError(
-      "invalidArgument",
-      `machine.install.disk must be a path under "/dev/": got "${disk}"`,
-    );
-  }
   const findings: PatchFinding[] = [];
   for (const document of readDocuments(text)) {
     const kind = kindOf(document);
@@ -130,8 +133,15 @@ export function checkUserPatch(text: string): void {
       });
       continue;
     }
+    const disk = diskOf(document);
+    if (disk !== undefined && !disk.startsWith("/dev/")) {
+      throw new CodedError(
+        "invalidArgument",
+        `${INSTALL_DISK} must be a path under "/dev/": got "${disk}"`,
+      );
+    }
     for (const field of fieldsOf(kind)) {
-      if (hasField(document, field)) {
+      if (hasField(document, field) && (field !== INSTALL_DISK || disk === undefined)) {
         findings.push({
           name: field,
           message: `overriding "${field}" is not allowed in the config patch`,

@@ -1,7 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { checkUserPatch, installDiskOf, sanitizeUserPatch } from "./forbidden.ts";
+import {
+  checkUserPatch,
+  installDiskOf,
+  sanitizeUserPatch,
+  withoutInstallDisk,
+} from "./forbidden.ts";
 
 Deno.test("checkUserPatch() lists every forbidden field and document", () => {
   const patch =
@@ -19,14 +24,13 @@ Deno.test("checkUserPatch() accepts allowed fields", () => {
   checkUserPatch("machine: {nodeLabels: {a: b}, install: {image: x}}\n");
 });
 
-Deno.test("installDiskOf() recognizes a patch that only chooses the disk", () => {
+Deno.test("installDiskOf() finds the disk that a patch chooses", () => {
   const cases: readonly (readonly [string, string | undefined])[] = [
     ["machine:\n  install:\n    disk: /dev/sda\n", "/dev/sda"],
     ["# the first disk\r\nmachine: {install: {disk: '/dev/sda'}}\r\n---\r\n", "/dev/sda"],
     ['{"machine": {"install": {"disk": "/dev/disk/by-id/a"}}}', "/dev/disk/by-id/a"],
-    ["machine:\n  install:\n    disk: /dev/sda\n    wipe: true\n", undefined],
-    ["machine:\n  install:\n    disk: /dev/sda\n  nodeLabels: {a: b}\n", undefined],
-    ["machine: {install: {disk: /dev/sda}}\n---\nmachine: {type: worker}\n", undefined],
+    ["machine:\n  install:\n    disk: /dev/sda\n    wipe: true\n", "/dev/sda"],
+    ["machine:\n  install:\n    disk: /dev/sda\n  nodeLabels: {a: b}\n", "/dev/sda"],
     ["machine: {install: {disk: ''}}", undefined],
     ["machine: {install: {disk: null}}", undefined],
     ["machine: {install: {disk: [", undefined],
@@ -40,6 +44,20 @@ Deno.test("installDiskOf() recognizes a patch that only chooses the disk", () =>
     code: "invalidArgument",
     message: 'machine.install.disk must be a path under "/dev/": got "sda"',
   });
+});
+
+Deno.test("withoutInstallDisk() keeps the other settings as they are written", () => {
+  const disk = "machine:\n  install:\n    disk: /dev/sda\n";
+  const rest = "  files:\n    - permissions: 0o600\n  nodeLabels:\n    a: 0123\n";
+  const other = "apiVersion: v1alpha1\nkind: HostnameConfig\nauto: stable\n";
+  assert.equal(withoutInstallDisk(disk), "");
+  assert.equal(withoutInstallDisk(disk + rest), `machine:\n${rest}`);
+  assert.equal(withoutInstallDisk(`${disk}---\n${other}`), other);
+  assert.equal(
+    withoutInstallDisk(`${disk}    wipe: true`),
+    "machine:\n  install:\n    wipe: true\n",
+  );
+  assert.throws(() => checkUserPatch(`${disk}  type: worker`), /1 error.*\n.*machine.type/);
 });
 
 Deno.test("sanitizeUserPatch() keeps only the allowed fields", () => {
