@@ -70,6 +70,8 @@ export const LABEL_SERVICE_ALIAS = "omni.sidero.dev/exposed-service-alias";
 export const ANNOTATION_SECRETS = "batuta.altlinux.org/secrets";
 /** On a KubernetesManifestGroup: show the diff, but apply and delete nothing. @setting */
 export const ANNOTATION_DRY_RUN = "batuta.altlinux.org/dry-run";
+/** On a KubernetesManifestGroup: a new value runs the Helm hooks of a failed event again. @setting */
+export const ANNOTATION_RETRY_HOOKS = "batuta.altlinux.org/retry-hooks";
 /** On a KubernetesUpgradeManifestStatus: the first objects that differ. @status */
 export const ANNOTATION_OUT_OF_SYNC = "batuta.altlinux.org/out-of-sync";
 /**

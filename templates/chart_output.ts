@@ -3,12 +3,13 @@
 /**
  * Turns the output of `helm template` into manifests that the server can apply as they are.
  *
- * `helm install` gives objects their namespace and runs hooks at the right time; `helm template`
- * does neither. The text is edited in place, so that scalars keep their quotes.
+ * `helm install` gives objects their namespace, and `helm template` does not. The text is edited in
+ * place, so that scalars keep their quotes.
  *
  * @module
  */
 
+import { HOOK_ANNOTATION, parseHookEvents } from "../lang/yaml/helm_hooks.ts";
 import type { YamlNode } from "../lang/yaml/node.ts";
 import { parseYaml } from "../lang/yaml/parse.ts";
 import type { ChartRequest } from "./content.ts";
@@ -29,10 +30,36 @@ function textAt(node: YamlNode, ...path: readonly string[]): string | undefined 
   return found?.kind === "scalar" ? found.text : undefined;
 }
 
-/** A hook for a deletion or a rollback, such as an uninstall Job, must never be applied. */
+function eventsOf(node: YamlNode): string {
+  return parseHookEvents(textAt(node, "metadata", "annotations", HOOK_ANNOTATION)).join();
+}
+
+/** `kubectl` and older servers would apply any other hook, such as an uninstall Job. */
 function isInstalled(node: YamlNode): boolean {
-  const hooks = textAt(node, "metadata", "annotations", "helm.sh/hook");
-  return node.kind === "map" && (hooks === undefined || /install|upgrade/.test(hooks));
+  return node.kind === "map" && /^$|install|upgrade/.test(eventsOf(node));
+}
+
+function documentsOf(output: string): { node: YamlNode; start: number; text: string }[] {
+  const text = output.replace(/\r\n?/g, "\n");
+  const { roots } = parseYaml(text);
+  return roots.map(({ node, start }, index) => ({
+    node,
+    start,
+    text: text.slice(start, roots[index + 1]?.start),
+  }));
+}
+
+function nameOf(node: YamlNode): string {
+  const metadata = ["namespace", "name"].map((key) => textAt(node, "metadata", key));
+  return [textAt(node, "kind"), ...metadata].join("/");
+}
+
+/** The upgrade hooks that a chart renders only with `.Release.IsUpgrade`. */
+export function upgradeOnlyHooks(install: string, upgrade: string): string {
+  const known = new Set(documentsOf(install).map(({ node }) => nameOf(node)));
+  return documentsOf(upgrade).filter(({ node }) =>
+    /upgrade/.test(eventsOf(node)) && !/install/.test(eventsOf(node)) && !known.has(nameOf(node))
+  ).map(({ text }) => text).join("");
 }
 
 /** The offsets of the `metadata` mappings that need a namespace, from last to first. */
@@ -55,7 +82,7 @@ function insertNamespace(text: string, at: number, namespace: string): string {
 }
 
 /**
- * Drops the hooks that an installation does not run, and puts objects in the release's namespace.
+ * Drops the hooks that no installation or upgrade runs, and puts objects in the release's namespace.
  *
  * @throws CodedError `invalidArgument` if the output is not YAML.
  */
@@ -63,13 +90,12 @@ export function manifestsOfChart(
   output: string,
   { namespace, createNamespace }: Pick<ChartRequest, "namespace" | "createNamespace">,
 ): string {
-  const text = output.replace(/\r\n?/g, "\n");
-  const { roots } = parseYaml(text);
-  const documents = roots.flatMap(({ node, start }, index) =>
+  const roots = documentsOf(output);
+  const documents = roots.flatMap(({ node, start, text }) =>
     isInstalled(node)
       ? offsetsWithoutNamespace(node).reduce(
         (document, offset) => insertNamespace(document, offset - start, namespace),
-        text.slice(start, roots[index + 1]?.start),
+        text,
       )
       : []
   );

@@ -9,6 +9,7 @@ import { derived, many } from "../../cosi/inputs.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import {
   formatObjectName,
+  holdsData,
   objectKey,
   type ObjectName,
   parseManifests,
@@ -35,13 +36,6 @@ export interface Pruning {
   readonly risks: readonly Risk[];
 }
 
-/** The kinds whose deletion takes other objects or stored data with it, as `GROUP/KIND`. */
-const KINDS_WITH_DATA = [
-  "/Namespace",
-  "/PersistentVolume",
-  "/PersistentVolumeClaim",
-  "apiextensions.k8s.io/CustomResourceDefinition",
-];
 const NOTHING: Pruning = { objects: [], risks: [] };
 const MAX_NAMED = 20;
 
@@ -118,9 +112,7 @@ function risksOf(
   count: number,
   declared: readonly ObjectName[] | undefined,
 ): Risk[] {
-  const withData = objects.filter(({ group, kind }) =>
-    KINDS_WITH_DATA.includes(`${group}/${kind}`)
-  );
+  const withData = objects.filter(holdsData);
   // Deleting a group asks for the loss of its objects, and renaming its only object loses little.
   const isEverything = declared !== undefined && objects.length > 0 &&
     (declared.length === 0 || objects.length === count && count > 1);

@@ -14,7 +14,11 @@ import type { ObjectClient, ObjectRef } from "./object_client.ts";
 /** The annotation that names the inventory which owns an object. */
 export const OWNER = "config.k8s.io/owning-inventory";
 
-function refOf(name: string): ObjectRef {
+/** The name prefix of this server's inventories. */
+export const OWN_INVENTORY = "batuta-";
+
+/** The ConfigMap of an inventory or a release record. */
+export function configMapRef(name: string): ObjectRef {
   return { group: "", version: "v1", kind: "ConfigMap", namespace: "kube-system", name };
 }
 
@@ -32,7 +36,7 @@ export function parseObjectKey(key: string): ObjectName | undefined {
 
 /** Reads the keys of an inventory. A missing inventory has no keys. */
 export async function readInventory(client: ObjectClient, name: string): Promise<Set<string>> {
-  return new Set(Object.keys(asTree((await client.find(refOf(name)))?.data)));
+  return new Set(Object.keys(asTree((await client.find(configMapRef(name)))?.data)));
 }
 
 /** Replaces the keys; an inventory without any is deleted. */
@@ -42,7 +46,7 @@ export async function writeInventory(
   keys: ReadonlySet<string>,
   fieldManager: string,
 ): Promise<void> {
-  const ref = refOf(name);
+  const ref = configMapRef(name);
   const live = await client.find(ref);
   if (keys.size === 0) return live && await client.remove(ref, live);
   const data = Object.fromEntries([...keys].map((key) => [key, ""]));

@@ -8,14 +8,16 @@ import type { KubernetesCaller } from "../caller.ts";
 import { type Tree, valueAt } from "../objects.ts";
 import type { KubernetesTarget } from "../target.ts";
 import { ObjectClient, type ObjectRef } from "./object_client.ts";
+import { type Release, syncRelease } from "./release.ts";
 import { type ObjectOutcome, syncManifests, type SyncOptions } from "./sync.ts";
 
 /** Applies manifests to clusters. */
 export interface ManifestApi {
+  /** With `release`, Helm hooks run at their events. Without it, they are ordinary objects. */
   sync(
     target: KubernetesTarget,
     manifests: readonly Manifest[],
-    options: SyncOptions,
+    options: SyncOptions & { readonly release?: Release | undefined },
     signal: AbortSignal,
   ): AsyncIterable<ObjectOutcome>;
   /** Whether all pods of a Deployment or a DaemonSet are new and available. */
@@ -30,7 +32,10 @@ export function createManifestApi(caller: KubernetesCaller, clock: Clock): Manif
   return {
     async *sync(target, manifests, options, signal) {
       const client = new ObjectClient(caller, target, signal);
-      for await (const outcome of syncManifests(client, manifests, options)) {
+      const outcomes = options.release === undefined
+        ? syncManifests(client, manifests, options)
+        : syncRelease(client, manifests, options, options.release);
+      for await (const outcome of outcomes) {
         const hasChanged = !options.isDryRun && outcome.change !== "none" && !outcome.error;
         if (hasChanged) changed.set(target.cluster, clock.nowMs());
         yield outcome;

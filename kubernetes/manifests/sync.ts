@@ -19,7 +19,14 @@ import {
   UNDELETABLE_NAMESPACES,
 } from "../../lang/yaml/manifests.ts";
 import { asTree, type Tree, valueAt } from "../objects.ts";
-import { OWNER, ownerOf, parseObjectKey, readInventory, writeInventory } from "./inventory.ts";
+import {
+  OWN_INVENTORY,
+  OWNER,
+  ownerOf,
+  parseObjectKey,
+  readInventory,
+  writeInventory,
+} from "./inventory.ts";
 import type { ApplyOptions, ObjectClient, ObjectRef } from "./object_client.ts";
 import { objectForDiff } from "./diff_object.ts";
 
@@ -37,6 +44,8 @@ export interface SyncOptions extends ApplyOptions {
   readonly isWantedElsewhere?: (ref: ObjectRef) => boolean;
   /** Whether a leftover may be deleted now. If not, it is only reported as `deleting`. */
   readonly mayDelete?: (ref: ObjectRef) => boolean;
+  /** Whether an object is only listed in the inventory, and neither applied nor reported. */
+  readonly skips?: (manifest: Manifest) => boolean;
 }
 
 /** The actual or predicted result for one object. */
@@ -48,10 +57,11 @@ export interface ObjectOutcome {
   readonly before?: Tree | undefined;
   readonly after?: Tree;
   readonly error?: string;
+  /** The state of a Helm hook that is due. */
+  readonly hook?: "pending" | "running" | "failed";
+  /** The rest of the set waits for this object, and has no outcome. */
+  readonly holdsSet?: boolean;
 }
-
-/** The name prefix of this server's inventories. */
-const OWN_INVENTORY = "batuta-";
 
 /**
  * Dependencies come first. Webhooks come last, because they could block the objects that serve
@@ -70,10 +80,7 @@ export async function* syncManifests(
   options: SyncOptions,
 ): AsyncGenerator<ObjectOutcome> {
   const { inventory, isDryRun, onlyCreates, fieldManager } = options;
-  const wanted: Manifest[] = [];
-  for (const manifest of manifests) {
-    wanted.push(await withEffectiveNamespace(client, manifest, manifests));
-  }
+  const wanted = await withEffectiveNamespaces(client, manifests);
   wanted.sort((a, b) => rankOf(a) - rankOf(b));
   const keys = new Set(onlyCreates ? [] : wanted.map(objectKey));
   const listed = await readInventory(client, inventory);
@@ -83,6 +90,7 @@ export async function* syncManifests(
   }
   let isWhole = true;
   for (const manifest of wanted) {
+    if (options.skips?.(manifest)) continue;
     const outcome = await applyOne(client, manifest, wanted, options).catch((error) =>
       failed(client, { ref: manifest, change: "applied" }, error)
     );
@@ -106,22 +114,30 @@ export async function* syncManifests(
   }
 }
 
-function failed(client: ObjectClient, outcome: ObjectOutcome, error: unknown): ObjectOutcome {
+/** Adds an object's error to its outcome. Rethrows an error that concerns the whole sync. */
+export function failed(
+  client: ObjectClient,
+  outcome: ObjectOutcome,
+  error: unknown,
+): ObjectOutcome {
   if (client.isCutOff || !(error instanceof CodedError)) throw error;
   return { ...outcome, error: formatError(error) };
 }
 
 /** Adds the effective namespace; with two inventory keys an object would prune itself. */
-async function withEffectiveNamespace(
+export async function withEffectiveNamespaces(
   client: ObjectClient,
-  manifest: Manifest,
   all: readonly Manifest[],
-): Promise<Manifest> {
-  const isNamespaced = await client.isNamespaced(manifest).catch((error) => {
-    // An aggregated API is unavailable until its own manifests are applied.
-    if (client.isCutOff) throw error;
-  }) ?? valueAt(definitionOf(manifest, all)?.object, "spec", "scope") !== "Cluster";
-  return { ...manifest, namespace: isNamespaced ? manifest.namespace || "default" : "" };
+): Promise<Manifest[]> {
+  const result: Manifest[] = [];
+  for (const manifest of all) {
+    const isNamespaced = await client.isNamespaced(manifest).catch((error) => {
+      // An aggregated API is unavailable until its own manifests are applied.
+      if (client.isCutOff) throw error;
+    }) ?? valueAt(definitionOf(manifest, all)?.object, "spec", "scope") !== "Cluster";
+    result.push({ ...manifest, namespace: isNamespaced ? manifest.namespace || "default" : "" });
+  }
+  return result;
 }
 
 function definitionOf({ group, kind }: ObjectRef, all: readonly Manifest[]): Manifest | undefined {
@@ -131,7 +147,8 @@ function definitionOf({ group, kind }: ObjectRef, all: readonly Manifest[]): Man
   );
 }
 
-async function applyOne(
+/** Applies one object of the set `all`. Throws if the object is refused. */
+export async function applyOne(
   client: ObjectClient,
   ref: Manifest,
   all: readonly Manifest[],
@@ -160,7 +177,8 @@ async function applyOne(
   return { ref, change: isDeepStrictEqual(before, after) ? "none" : "applied", before, after };
 }
 
-async function checkOwner(
+/** Throws `conflict` unless the set may change an existing object. */
+export async function checkOwner(
   client: ObjectClient,
   ref: ObjectRef,
   live: Tree,

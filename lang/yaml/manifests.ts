@@ -151,3 +151,15 @@ function objectsOf(document: unknown): readonly unknown[] {
 
 /** The namespaces that Kubernetes refuses to delete. */
 export const UNDELETABLE_NAMESPACES: readonly string[] = ["default", "kube-system", "kube-public"];
+
+/** Whether other objects need this one: a Namespace or a CRD. */
+export function isPrerequisite({ group, kind }: ObjectName): boolean {
+  return group === "" && kind === "Namespace" ||
+    group === "apiextensions.k8s.io" && kind === "CustomResourceDefinition";
+}
+
+/** Whether deleting an object takes other objects or stored data with it. */
+export function holdsData(name: ObjectName): boolean {
+  return isPrerequisite(name) ||
+    name.group === "" && /^PersistentVolume(?:Claim)?$/.test(name.kind);
+}

@@ -12,6 +12,19 @@ export const KubernetesReason = defineReasons({
     description: "A manifest group is invalid, or Kubernetes rejected some of its objects.",
     nextStep: "Fix the manifests. Batuta retries automatically.",
   },
+  HelmHookRunning: {
+    severity: "progress",
+    message: (hook: string) => `the Helm hook ${hook} is running`,
+    description: "A manifest group waits for the Job or Pod of a Helm hook to complete.",
+    nextStep: "Batuta continues when the hook completes. If this lasts, check its pod.",
+  },
+  HelmHookFailed: {
+    severity: "actionRequired",
+    message: (error: string) => error,
+    description: "The Job or Pod of a Helm hook has failed, and its manifest group has stopped.",
+    nextStep: "Read the hook's log. Then change the manifests, or set the group's annotation " +
+      "batuta.altlinux.org/retry-hooks to a new value.",
+  },
   ManifestsDryRun: {
     severity: "blocked",
     message: (objects: string, details: string) => `dry run, ${objects} would change: ${details}`,

@@ -14,7 +14,12 @@ const REQUIRED = "image.repository=batuta,domain=batuta.example.org,stateKey.exi
 const HIGH_AVAILABILITY = "replicas=2,tls.existingSecret=tls,config.state.kind=etcd," +
   "config.state.etcd.endpoints={http://etcd.example.org:2379}";
 
-async function writeKubeconfig(file: string, port: number, ca: CertificateAndKey): Promise<void> {
+/** Writes an administrator's kubeconfig for an API server on loopback. */
+export async function writeKubeconfig(
+  file: string,
+  port: number,
+  ca: CertificateAndKey,
+): Promise<void> {
   const options = { nowMs: Date.now(), lifetimeMs: 3_600_000 };
   const { crt, key } = await issueKubernetesAdminCertificate(ca, options);
   const server = `https://127.0.0.1:${port}`;

@@ -5,9 +5,9 @@
 import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { childEnvironment } from "../../../base/child_environment.ts";
-import { CodedError } from "../../../base/errors.ts";
+import { CodedError, codeOf, formatError } from "../../../base/errors.ts";
 import { oneLine } from "../../../base/words.ts";
-import { manifestsOfChart } from "../../../templates/chart_output.ts";
+import { manifestsOfChart, upgradeOnlyHooks } from "../../../templates/chart_output.ts";
 import type { ChartRequest } from "../../../templates/content.ts";
 
 const TIMEOUT_MS = 5 * 60_000;
@@ -71,6 +71,18 @@ function checkRepeatable(first: string, second: string): void {
   );
 }
 
+/** Empty if the chart cannot render an upgrade without `lookup`, as many that keep a password. */
+async function renderUpgradeHooks(args: readonly string[], install: string): Promise<string> {
+  const render = async () => upgradeOnlyHooks(install, await runHelm(...args, "--is-upgrade"));
+  const hooks = await render().catch((error) => {
+    if (codeOf(error) !== "failedPrecondition") throw error;
+    console.error(`batuta: hooks that only an upgrade renders are left out: ${formatError(error)}`);
+    return "";
+  });
+  if (hooks !== "") checkRepeatable(hooks, await render());
+  return hooks;
+}
+
 /**
  * Verifies the digest of a chart and renders it.
  *
@@ -95,7 +107,7 @@ export async function renderChart(request: ChartRequest, archivePath?: string): 
     }
     const output = await runHelm(...args);
     checkRepeatable(output, await runHelm(...args));
-    return manifestsOfChart(output, request);
+    return manifestsOfChart(output + await renderUpgradeHooks(args, output), request);
   } finally {
     await Deno.remove(directory, { recursive: true });
   }

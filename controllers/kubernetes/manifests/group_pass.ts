@@ -12,6 +12,7 @@ import { create } from "@bufbuild/protobuf";
 import { formatError } from "../../../base/errors.ts";
 import type { Resource } from "../../../cosi/resource.ts";
 import type { ManifestApi } from "../../../kubernetes/manifests/manifest_api.ts";
+import type { Release } from "../../../kubernetes/manifests/release.ts";
 import type { ObjectOutcome } from "../../../kubernetes/manifests/sync.ts";
 import type { KubernetesTarget } from "../../../kubernetes/target.ts";
 import {
@@ -20,7 +21,13 @@ import {
   maskValues,
   SECRET_REFERENCE,
 } from "../../../lang/secret_references.ts";
-import { type Manifest, objectKey, parseManifests } from "../../../lang/yaml/manifests.ts";
+import { isHook } from "../../../lang/yaml/helm_hooks.ts";
+import {
+  isPrerequisite,
+  type Manifest,
+  objectKey,
+  parseManifests,
+} from "../../../lang/yaml/manifests.ts";
 import {
   type KubernetesManifestGroupStatusSpec_Item as Item,
   KubernetesManifestGroupStatusSpec_ItemSchema as ItemSchema,
@@ -34,7 +41,9 @@ import {
 import {
   isDryRun,
   type ManifestGroup,
+  withoutPosition,
 } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { ANNOTATION_RETRY_HOOKS } from "../../../resources/labels.ts";
 import { keysOf, keysWantedBy } from "../../risk/pruning.ts";
 import { differenceOf } from "./difference.ts";
 
@@ -49,6 +58,8 @@ export interface GroupPorts {
 export interface GroupPass {
   readonly target: KubernetesTarget;
   readonly previous: Item[];
+  /** Whether an earlier sync has applied all of the current content. */
+  readonly wasApplied?: boolean;
   /** All groups of the cluster. */
   readonly groups: readonly ManifestGroup[];
   /** All secrets of the cluster. */
@@ -59,10 +70,40 @@ export interface GroupPass {
 const MAX_SHOWN = 256 * 1024;
 const NO_DIFF = "(not shown, because the group uses secrets)";
 
-/** The name of the group's inventory. An ID may contain characters that object names must not. */
-function inventoryOf(id: string): string {
+/** The name of one of the group's ConfigMaps. An ID may contain characters that names must not. */
+function configMapOf(prefix: string, id: string): string {
   const hash = createHash("sha256").update(id).digest("hex").slice(0, 8);
-  return `batuta-manifests-${id.toLowerCase().replace(/[^a-z0-9]+/g, "-").slice(0, 60)}-${hash}`;
+  return `${prefix}-${id.toLowerCase().replace(/[^a-z0-9]+/g, "-").slice(0, 60)}-${hash}`;
+}
+
+/** The release of a group. A group that moves within its template leaves it to its successor. */
+function releaseOf(
+  { metadata: { id, phase, annotations } }: ManifestGroup,
+  declared: readonly Manifest[],
+  secrets: ReadonlyMap<string, { readonly version: number }>,
+  { groups, previous, wasApplied }: GroupPass,
+): Release | undefined {
+  const name = withoutPosition(id);
+  const hasSuccessor = phase !== "running" &&
+    groups.some(({ metadata }) =>
+      metadata.phase === "running" && metadata.id !== id && withoutPosition(metadata.id) === name
+    );
+  if (hasSuccessor) return undefined;
+  // Comments, formatting and compression start no upgrade.
+  const content = JSON.stringify(
+    [declared, [...secrets].map(([name, { version }]) => [name, version])],
+    (_, value) => typeof value === "bigint" ? String(value) : value,
+  );
+  const hooks = new Set(declared.filter(isHook).flatMap(keysOf));
+  const hasApplied = previous.some((item) =>
+    item.state === "applied" && !isPrerequisite(item) && !hooks.has(objectKey(item))
+  );
+  return {
+    name: configMapOf("batuta-release", name.replace(/^\*-/, "")),
+    digest: createHash("sha256").update(content).digest("hex"),
+    retry: annotations[ANNOTATION_RETRY_HOOKS] ?? "",
+    applied: wasApplied ? "thisContent" : hasApplied ? "earlierContent" : "nothing",
+  };
 }
 
 /** Runs a sync. After a failure the result still lists the objects that were processed. */
@@ -90,13 +131,14 @@ export async function syncManifestGroup(
   try {
     const declared = phase === "running" ? parseManifests(ports.manifestText(group)) : [];
     const due = declared.filter((manifest) => {
-      const done = onlyCreates &&
+      const done = onlyCreates && !isHook(manifest) &&
         keysOf(manifest).map((key) => previous.get(key)).find((item) => item?.state === "applied");
       if (done) items.set(objectKey(done), done);
       return !done;
     });
     const outcomes = ports.manifests.sync(pass.target, withSecrets(due, found), {
-      inventory: inventoryOf(id),
+      inventory: configMapOf("batuta-manifests", id),
+      release: releaseOf(group, declared, found, pass),
       fieldManager: "batuta",
       isDryRun: onlyShows,
       isForced: true,
@@ -109,6 +151,10 @@ export async function syncManifestGroup(
       mayDelete: (ref) => (previous.get(objectKey(ref))?.state ?? "pending") !== "pending",
     }, signal);
     for await (const outcome of outcomes) {
+      // The objects that an upgrade may prune must stay in the status while a hook holds it.
+      for (const [key, item] of outcome.holdsSet ? previous : []) {
+        if (item.state === "applied" || item.state === "deleting") items.set(key, item);
+      }
       if (outcome.change !== "deleted") {
         items.set(objectKey(outcome.ref), itemOf(outcome, onlyShows, { cut, diffOf }));
       }
@@ -142,11 +188,11 @@ function itemOf(
   onlyShows: boolean,
   { cut, diffOf }: { cut(text: string): string; diffOf(outcome: ObjectOutcome): string },
 ): Item {
-  const { ref: { group, kind, namespace, name }, change, error = "" } = outcome;
+  const { ref: { group, kind, namespace, name }, change, hook, error = "" } = outcome;
   const isPending = error !== "" || onlyShows && change !== "none";
   return create(ItemSchema, {
     ...{ group, kind, namespace, name },
-    state: change === "deleting" ? change : isPending ? "pending" : "applied",
+    state: hook ?? (change === "deleting" ? change : isPending ? "pending" : "applied"),
     diff: onlyShows ? diffOf(outcome) : "",
     error: cut(error),
   });

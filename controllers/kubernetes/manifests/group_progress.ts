@@ -11,15 +11,16 @@ import {
   isDryRun,
   type ManifestGroup,
 } from "../../../resources/kubernetes/kubernetes_manifest_group.ts";
+import { ANNOTATION_RETRY_HOOKS } from "../../../resources/labels.ts";
 
 /** A hash of the group, followed by the versions of its secrets. A change requires another sync. */
 export function digestOfGroup(
   group: ManifestGroup,
   secrets: ReadonlyMap<string, { readonly version: number }> = new Map(),
 ): string {
-  const { metadata: { phase }, spec: { mode, data, compressedData } } = group;
+  const { metadata: { phase, annotations }, spec: { mode, data, compressedData } } = group;
   const hash = createHash("sha256").update(`${phase} ${mode} ${isDryRun(group)} `).update(data)
-    .update(compressedData).digest("hex");
+    .update(compressedData).update(annotations[ANNOTATION_RETRY_HOOKS] ?? "").digest("hex");
   return [hash, ...[...secrets].map(([name, { version }]) => `${name}@${version}`)].join(" ");
 }
 
@@ -44,6 +45,10 @@ export function failureOfGroup(
   { error, objects }: KubernetesManifestGroupStatusSpec,
 ): string | undefined {
   if (error !== "") return error;
+  const hook = objects.find(({ state }) => state === "failed");
+  if (hook !== undefined) {
+    return `the Helm hook ${formatObjectName(hook)} has failed: ${detailsOf(group)}`;
+  }
   const refused = objects.filter((item) => item.error !== "").map(formatObjectName);
   return refused.length === 0
     ? undefined

@@ -59,6 +59,9 @@ type GroupPlan = Plan<typeof KubernetesManifestGroupStatus, GroupPass>;
 /** The interval at which drift is corrected. */
 const DRIFT_MS = 5 * 60_000;
 
+/** The longest time between two looks at a running Helm hook. */
+const HOOK_POLL_MS = 5_000;
+
 const HOLD_MS = 10_000;
 
 /** After this time a deleted group is destroyed, even if some of its objects remain. */
@@ -148,17 +151,23 @@ function planPass(group: ManifestGroup, facts: GroupFacts): GroupPlan {
     const failure = failureOfGroup(group, spec);
     const isDone = open.length === 0 && failure === undefined;
     if (isDone && group.spec.mode === Mode.ONE_TIME) return { kind: "write", labels, spec };
+    const hook = spec.objects.find(({ state }) => state === "running");
     // Back off: a new CRD is served within seconds, but other failures tend to last.
     const pauseMs = isDone || isDryRun(group) && failure === undefined
       ? DRIFT_MS
-      : Math.min(60_000, Math.max(1_000, ageOf(group, spec.syncedMs) / 4));
+      : Math.min(hook ? HOOK_POLL_MS : 60_000, Math.max(1_000, ageOf(group, spec.syncedMs) / 4));
     const retryAfterMs = spec.syncedMs + pauseMs - nowMs;
     if (retryAfterMs > 0) {
       if (isDone) return { kind: "write", labels, spec, retryAfterMs };
       const reason = isDryRun(group)
         ? KubernetesReason.ManifestsDryRun(listedNames(open), detailsOf(group))
+        : hook
+        ? KubernetesReason.HelmHookRunning(formatObjectName(hook))
         : KubernetesReason.ManifestsBeingDeleted(listedNames(open));
-      return wait(failure === undefined ? reason : KubernetesReason.ManifestsFailed(failure), {
+      const failed = spec.objects.some(({ state }) => state === "failed")
+        ? KubernetesReason.HelmHookFailed
+        : KubernetesReason.ManifestsFailed;
+      return wait(failure === undefined ? reason : failed(failure), {
         retryAfterMs,
       });
     }
@@ -166,7 +175,10 @@ function planPass(group: ManifestGroup, facts: GroupFacts): GroupPlan {
   if (target === undefined || !balancer?.spec.healthy) {
     return wait(ClusterReason.KubernetesAPINotReady());
   }
-  const action = { target, groups, secrets, previous: current?.spec.objects ?? [] };
+  const previous = current?.spec.objects ?? [];
+  const isWhole = current?.spec.error === "" && previous.every(({ state }) => state === "applied");
+  const appliedSha256 = isWhole ? current.spec.sha256 : current?.spec.appliedSha256 ?? "";
+  const action = { target, groups, secrets, previous, wasApplied: appliedSha256 === sha256 };
   return (isDryRun(group) ? undefined : findWriteBlocker(facts)) ??
-    { kind: "write", labels, spec: { sha256 }, action, retryAfterMs: 0 };
+    { kind: "write", labels, spec: { sha256, appliedSha256 }, action, retryAfterMs: 0 };
 }
