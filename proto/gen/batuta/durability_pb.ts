@@ -13,15 +13,15 @@
 
 import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
-import type { Timestamp } from "@bufbuild/protobuf/wkt";
-import { file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
+import type { Duration, Timestamp } from "@bufbuild/protobuf/wkt";
+import { file_google_protobuf_duration, file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file batuta/durability.proto.
  */
 export const file_batuta_durability: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvZHVyYWJpbGl0eS5wcm90bxIGYmF0dXRhIj8KE0Nsb2NrQ2hlY2twb2ludFNwZWMSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAixQEKEFJlc3RvcmVDaGVja1NwZWMSDwoHcGVuZGluZxgBIAMoCRITCgtkaWZmZXJlbmNlcxgCIAMoCRISCgpvd25zX3BhdXNlGAMgASgIEjQKBmVycm9ycxgEIAMoCzIkLmJhdHV0YS5SZXN0b3JlQ2hlY2tTcGVjLkVycm9yc0VudHJ5EhIKCmlzX3Jlc3VtZWQYBSABKAgaLQoLRXJyb3JzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJ6ChFFdGNkQmFja3VwS2V5U3BlYxIPCgdjbHVzdGVyGAEgASgJEhYKDmVuY3J5cHRpb25fa2V5GAIgASgMEg8KB3NlY3JldHMYAyABKAwSKwoHZGVsZXRlZBgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAinAIKEkRlbGV0ZWRDbHVzdGVyU3BlYxIPCgdjbHVzdGVyGAEgASgJEisKB2RlbGV0ZWQYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEisKB2V4cGlyZXMYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjIKB2JhY2t1cHMYBCADKAsyIS5iYXR1dGEuRGVsZXRlZENsdXN0ZXJTcGVjLkJhY2t1cBINCgVlcnJvchgFIAEoCRpYCgZCYWNrdXASEAoIc25hcHNob3QYASABKAkSLgoKY3JlYXRlZF9hdBgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDAoEc2l6ZRgDIAEoBCJjChNBY21lQ2VydGlmaWNhdGVTcGVjEhMKC2FjY291bnRfa2V5GAEgASgJEhUKDWRpcmVjdG9yeV91cmwYAiABKAkSEwoLY2VydGlmaWNhdGUYAyABKAkSCwoDa2V5GAQgASgJYgZwcm90bzM", [file_google_protobuf_timestamp]);
+  fileDesc("ChdiYXR1dGEvZHVyYWJpbGl0eS5wcm90bxIGYmF0dXRhIj8KE0Nsb2NrQ2hlY2twb2ludFNwZWMSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAixQEKEFJlc3RvcmVDaGVja1NwZWMSDwoHcGVuZGluZxgBIAMoCRITCgtkaWZmZXJlbmNlcxgCIAMoCRISCgpvd25zX3BhdXNlGAMgASgIEjQKBmVycm9ycxgEIAMoCzIkLmJhdHV0YS5SZXN0b3JlQ2hlY2tTcGVjLkVycm9yc0VudHJ5EhIKCmlzX3Jlc3VtZWQYBSABKAgaLQoLRXJyb3JzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJ6ChFFdGNkQmFja3VwS2V5U3BlYxIPCgdjbHVzdGVyGAEgASgJEhYKDmVuY3J5cHRpb25fa2V5GAIgASgMEg8KB3NlY3JldHMYAyABKAwSKwoHZGVsZXRlZBgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAinAIKEkRlbGV0ZWRDbHVzdGVyU3BlYxIPCgdjbHVzdGVyGAEgASgJEisKB2RlbGV0ZWQYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEisKB2V4cGlyZXMYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjIKB2JhY2t1cHMYBCADKAsyIS5iYXR1dGEuRGVsZXRlZENsdXN0ZXJTcGVjLkJhY2t1cBINCgVlcnJvchgFIAEoCRpYCgZCYWNrdXASEAoIc25hcHNob3QYASABKAkSLgoKY3JlYXRlZF9hdBgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDAoEc2l6ZRgDIAEoBCJjChNBY21lQ2VydGlmaWNhdGVTcGVjEhMKC2FjY291bnRfa2V5GAEgASgJEhUKDWRpcmVjdG9yeV91cmwYAiABKAkSEwoLY2VydGlmaWNhdGUYAyABKAkSCwoDa2V5GAQgASgJIioKF1NlcnZlckJhY2t1cFJlcXVlc3RTcGVjEg8KB3JlcXVlc3QYASABKAkiyAIKFlNlcnZlckJhY2t1cFN0YXR1c1NwZWMSKwoIaW50ZXJ2YWwYASABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SEAoIbG9jYXRpb24YAiABKAkSEgoKaXNfcnVubmluZxgDIAEoCBINCgVlcnJvchgEIAEoCRIPCgd3YXJuaW5nGAUgASgJEjQKEGxhc3RfYmFja3VwX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjcKE2xhc3RfYmFja3VwX2F0dGVtcHQYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhMKC2xhc3RfYmFja3VwGAggASgJEgwKBHNpemUYCSABKAQSGAoQaXNfb25fc3RhdGVfZGlzaxgKIAEoCBIPCgdyZXF1ZXN0GAsgASgJIpECChBTZXJ2ZXJCYWNrdXBQYXJ0EisKBGhlYWQYASABKAsyHS5iYXR1dGEuU2VydmVyQmFja3VwUGFydC5IZWFkEhEKCXJlc291cmNlcxgCIAMoDBolCgRGaWxlEgwKBG5hbWUYASABKAkSDwoHY29udGVudBgCIAEoDBqVAQoESGVhZBIPCgd2ZXJzaW9uGAEgASgJEhQKDHN0YXRlX2Zvcm1hdBgCIAEoDRINCgVjb3VudBgDIAEoDRIVCg1jb25maWd1cmF0aW9uGAQgASgJEiwKBWZpbGVzGAUgAygLMh0uYmF0dXRhLlNlcnZlckJhY2t1cFBhcnQuRmlsZRISCgpzdGF0ZV9rZXlzGAYgAygMYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
 
 /**
  * The last time that the server has confirmed.
@@ -238,4 +238,212 @@ export type AcmeCertificateSpec = Message<"batuta.AcmeCertificateSpec"> & {
  */
 export const AcmeCertificateSpecSchema: GenMessage<AcmeCertificateSpec> = /*@__PURE__*/
   messageDesc(file_batuta_durability, 4);
+
+/**
+ * Requests an immediate backup of the server.
+ *
+ * @generated from message batuta.ServerBackupRequestSpec
+ */
+export type ServerBackupRequestSpec = Message<"batuta.ServerBackupRequestSpec"> & {
+  /**
+   * Each new value starts one backup.
+   *
+   * @generated from field: string request = 1;
+   */
+  request: string;
+};
+
+/**
+ * Describes the message batuta.ServerBackupRequestSpec.
+ * Use `create(ServerBackupRequestSpecSchema)` to create a new message.
+ */
+export const ServerBackupRequestSpecSchema: GenMessage<ServerBackupRequestSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_durability, 5);
+
+/**
+ * The backups of the server's own state and configuration.
+ *
+ * @generated from message batuta.ServerBackupStatusSpec
+ */
+export type ServerBackupStatusSpec = Message<"batuta.ServerBackupStatusSpec"> & {
+  /**
+   * Absent without a schedule.
+   *
+   * @generated from field: google.protobuf.Duration interval = 1;
+   */
+  interval?: Duration | undefined;
+
+  /**
+   * The directory or URL that has this server's backups; empty without a backup location.
+   *
+   * @generated from field: string location = 2;
+   */
+  location: string;
+
+  /**
+   * @generated from field: bool is_running = 3;
+   */
+  isRunning: boolean;
+
+  /**
+   * Why the last attempt failed.
+   *
+   * @generated from field: string error = 4;
+   */
+  error: string;
+
+  /**
+   * Why expired backups could not be deleted after the last backup.
+   *
+   * @generated from field: string warning = 5;
+   */
+  warning: string;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp last_backup_time = 6;
+   */
+  lastBackupTime?: Timestamp | undefined;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp last_backup_attempt = 7;
+   */
+  lastBackupAttempt?: Timestamp | undefined;
+
+  /**
+   * The file name of the last backup.
+   *
+   * @generated from field: string last_backup = 8;
+   */
+  lastBackup: string;
+
+  /**
+   * The size of the last backup in bytes.
+   *
+   * @generated from field: uint64 size = 9;
+   */
+  size: bigint;
+
+  /**
+   * Whether the location is a directory on the file system that has the state.
+   *
+   * @generated from field: bool is_on_state_disk = 10;
+   */
+  isOnStateDisk: boolean;
+
+  /**
+   * The last request that was started.
+   *
+   * @generated from field: string request = 11;
+   */
+  request: string;
+};
+
+/**
+ * Describes the message batuta.ServerBackupStatusSpec.
+ * Use `create(ServerBackupStatusSpecSchema)` to create a new message.
+ */
+export const ServerBackupStatusSpecSchema: GenMessage<ServerBackupStatusSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_durability, 6);
+
+/**
+ * A piece of the content of a server backup. Only the first piece has a head.
+ *
+ * @generated from message batuta.ServerBackupPart
+ */
+export type ServerBackupPart = Message<"batuta.ServerBackupPart"> & {
+  /**
+   * @generated from field: batuta.ServerBackupPart.Head head = 1;
+   */
+  head?: ServerBackupPart_Head | undefined;
+
+  /**
+   * Each is a COSI resource in wire format.
+   *
+   * @generated from field: repeated bytes resources = 2;
+   */
+  resources: Uint8Array[];
+};
+
+/**
+ * Describes the message batuta.ServerBackupPart.
+ * Use `create(ServerBackupPartSchema)` to create a new message.
+ */
+export const ServerBackupPartSchema: GenMessage<ServerBackupPart> = /*@__PURE__*/
+  messageDesc(file_batuta_durability, 7);
+
+/**
+ * A file of the server's host.
+ *
+ * @generated from message batuta.ServerBackupPart.File
+ */
+export type ServerBackupPart_File = Message<"batuta.ServerBackupPart.File"> & {
+  /**
+   * The configuration key that names the file, or the name of a file of the built-in CA.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: bytes content = 2;
+   */
+  content: Uint8Array;
+};
+
+/**
+ * Describes the message batuta.ServerBackupPart.File.
+ * Use `create(ServerBackupPart_FileSchema)` to create a new message.
+ */
+export const ServerBackupPart_FileSchema: GenMessage<ServerBackupPart_File> = /*@__PURE__*/
+  messageDesc(file_batuta_durability, 7, 0);
+
+/**
+ * @generated from message batuta.ServerBackupPart.Head
+ */
+export type ServerBackupPart_Head = Message<"batuta.ServerBackupPart.Head"> & {
+  /**
+   * The version of Batuta.
+   *
+   * @generated from field: string version = 1;
+   */
+  version: string;
+
+  /**
+   * @generated from field: uint32 state_format = 2;
+   */
+  stateFormat: number;
+
+  /**
+   * The number of resources in all pieces.
+   *
+   * @generated from field: uint32 count = 3;
+   */
+  count: number;
+
+  /**
+   * The text of the configuration file.
+   *
+   * @generated from field: string configuration = 4;
+   */
+  configuration: string;
+
+  /**
+   * @generated from field: repeated batuta.ServerBackupPart.File files = 5;
+   */
+  files: ServerBackupPart_File[];
+
+  /**
+   * The current state key, and then the previous ones.
+   *
+   * @generated from field: repeated bytes state_keys = 6;
+   */
+  stateKeys: Uint8Array[];
+};
+
+/**
+ * Describes the message batuta.ServerBackupPart.Head.
+ * Use `create(ServerBackupPart_HeadSchema)` to create a new message.
+ */
+export const ServerBackupPart_HeadSchema: GenMessage<ServerBackupPart_Head> = /*@__PURE__*/
+  messageDesc(file_batuta_durability, 7, 1);
 
