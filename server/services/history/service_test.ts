@@ -104,6 +104,7 @@ Deno.test("KEPT_TYPES has no type with a field for a credential", () => {
     "field batuta.GitSourceConfig.password_secret",
     "field batuta.GitSourceConfig.ssh_key_secret",
     "field batuta.GitSourceConfig.webhook_secret",
+    "field batuta.GitSourceConfig.age_key_secret",
   ]);
 });
 
