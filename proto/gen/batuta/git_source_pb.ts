@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/git_source.proto.
  */
 export const file_batuta_git_source: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvZ2l0X3NvdXJjZS5wcm90bxIGYmF0dXRhIqABChFHaXRTb3VyY2VTZXR0aW5ncxILCgN1cmwYASABKAkSCwoDcmVmGAIgASgJEgwKBHBhdGgYAyABKAkSDwoHYWNjb3VudBgEIAEoCRIYChBpbnRlcnZhbF9zZWNvbmRzGAUgASgNEhkKEWFsbG93X2Rlc3RydWN0aXZlGAYgASgIEgoKAmNhGAcgASgJEhEKCWhvc3Rfa2V5cxgIIAMoCSJNCg5HaXRDcmVkZW50aWFscxIQCgh1c2VybmFtZRgBIAEoCRIQCghwYXNzd29yZBgCIAEoCRIXCg9zc2hfcHJpdmF0ZV9rZXkYAyABKAkisQIKD0dpdFNvdXJjZUNvbmZpZxILCgN1cmwYBiABKAkSCwoDcmVmGAcgASgJEgwKBHBhdGgYCCABKAkSDwoHYWNjb3VudBgJIAEoCRIQCghpbnRlcnZhbBgKIAEoCRIZChFhbGxvd19kZXN0cnVjdGl2ZRgLIAEoCBIRCglzdXNwZW5kZWQYDCABKAgSEAoIdXNlcm5hbWUYDSABKAkSFwoPcGFzc3dvcmRfc2VjcmV0GA4gASgJEhYKDnNzaF9rZXlfc2VjcmV0GA8gASgJEhYKDndlYmhvb2tfc2VjcmV0GBAgASgJEgoKAmNhGBEgASgJEhEKCWhvc3Rfa2V5cxgSIAMoCRIlCgZydW5fYXMYEyABKAsyFS5iYXR1dGEuU3RvcmVkQWNjb3VudEoECAEQBiKlAQoNR2l0U291cmNlU3BlYxIrCghzZXR0aW5ncxgBIAEoCzIZLmJhdHV0YS5HaXRTb3VyY2VTZXR0aW5ncxIrCgtjcmVkZW50aWFscxgCIAEoCzIWLmJhdHV0YS5HaXRDcmVkZW50aWFscxIWCg53ZWJob29rX3NlY3JldBgDIAEoCRIPCgd1c2VyX2lkGAQgASgJEhEKCXN1c3BlbmRlZBgFIAEoCCKiAwoTR2l0U291cmNlU3RhdHVzU3BlYxIOCgZjb21taXQYASABKAkSFgoOYXBwbGllZF9jb21taXQYAiABKAkSEgoKYXBwbGllZF9tcxgDIAEoARIMCgRjb2RlGAQgASgJEg8KB21lc3NhZ2UYBSABKAkSJgoGZXJyb3JzGAYgAygLMhYuYmF0dXRhLkdpdFNvdXJjZUVycm9yEg8KB3BlbmRpbmcYByADKAkSEwoLZGVzdHJ1Y3RpdmUYCCADKAkSFAoMY29uZmlybWF0aW9uGAkgASgJEg0KBWRyaWZ0GAogAygJEhAKCGRyaWZ0X21zGAsgASgBEi0KCWludmVudG9yeRgMIAMoCzIaLmJhdHV0YS5HaXRNYW5hZ2VkUmVzb3VyY2USFQoNcGVuZGluZ19kaWZmcxgNIAMoCRITCgtkcmlmdF9kaWZmcxgOIAMoCRIlCgRoZWxkGA8gAygLMhcuYmF0dXRhLkdpdEhlbGRSZXNvdXJjZRIQCghob3N0X2tleRgQIAEoCRIXCg9ob3N0X2tleV9vcmlnaW4YESABKAkiQwoPR2l0SGVsZFJlc291cmNlEgwKBG5hbWUYASABKAkSDAoEY29kZRgCIAEoCRIUCgxjb25maXJtYXRpb24YAyABKAkiPQoOR2l0U291cmNlRXJyb3ISDAoEZmlsZRgBIAEoCRIMCgRsaW5lGAIgASgNEg8KB21lc3NhZ2UYAyABKAkiTAoSR2l0TWFuYWdlZFJlc291cmNlEgwKBHR5cGUYASABKAkSCgoCaWQYAiABKAkSDAoEZmlsZRgDIAEoCRIOCgZjb21taXQYBCABKAkiswEKDUdpdFNvdXJjZUluZm8SDAoEbmFtZRgBIAEoCRIrCghzZXR0aW5ncxgCIAEoCzIZLmJhdHV0YS5HaXRTb3VyY2VTZXR0aW5ncxIrCgZzdGF0dXMYAyABKAsyGy5iYXR1dGEuR2l0U291cmNlU3RhdHVzU3BlYxITCgt3ZWJob29rX3VybBgEIAEoCRISCgpjaGVja2VkX21zGAUgASgBEhEKCXN1c3BlbmRlZBgGIAEoCCK5AQoTQWRkR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEisKCHNldHRpbmdzGAIgASgLMhkuYmF0dXRhLkdpdFNvdXJjZVNldHRpbmdzEisKC2NyZWRlbnRpYWxzGAMgASgLMhYuYmF0dXRhLkdpdENyZWRlbnRpYWxzEg8KB3dlYmhvb2sYBCABKAgSDwoHcmVwbGFjZRgFIAEoCBIYChBrZWVwX2NyZWRlbnRpYWxzGAYgASgIIkAKEUFkZEdpdFNvdXJjZVJlcGx5EhYKDndlYmhvb2tfc2VjcmV0GAEgASgJEhMKC3dlYmhvb2tfdXJsGAIgASgJIhcKFUxpc3RHaXRTb3VyY2VzUmVxdWVzdCI9ChNMaXN0R2l0U291cmNlc1JlcGx5EiYKB3NvdXJjZXMYASADKAsyFS5iYXR1dGEuR2l0U291cmNlSW5mbyI6ChRTeW5jR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEhQKDGNvbmZpcm1hdGlvbhgCIAEoCSI6ChdTdXNwZW5kR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEhEKCXN1c3BlbmRlZBgCIAEoCCIXChVTdXNwZW5kR2l0U291cmNlUmVwbHkiJgoWUmVtb3ZlR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJIhYKFFJlbW92ZUdpdFNvdXJjZVJlcGx5MuUCChBHaXRTb3VyY2VTZXJ2aWNlEj0KA0FkZBIbLmJhdHV0YS5BZGRHaXRTb3VyY2VSZXF1ZXN0GhkuYmF0dXRhLkFkZEdpdFNvdXJjZVJlcGx5EkIKBExpc3QSHS5iYXR1dGEuTGlzdEdpdFNvdXJjZXNSZXF1ZXN0GhsuYmF0dXRhLkxpc3RHaXRTb3VyY2VzUmVwbHkSOwoEU3luYxIcLmJhdHV0YS5TeW5jR2l0U291cmNlUmVxdWVzdBoVLmJhdHV0YS5HaXRTb3VyY2VJbmZvEkkKB1N1c3BlbmQSHy5iYXR1dGEuU3VzcGVuZEdpdFNvdXJjZVJlcXVlc3QaHS5iYXR1dGEuU3VzcGVuZEdpdFNvdXJjZVJlcGx5EkYKBlJlbW92ZRIeLmJhdHV0YS5SZW1vdmVHaXRTb3VyY2VSZXF1ZXN0GhwuYmF0dXRhLlJlbW92ZUdpdFNvdXJjZVJlcGx5YgZwcm90bzM", [file_batuta_account]);
+  fileDesc("ChdiYXR1dGEvZ2l0X3NvdXJjZS5wcm90bxIGYmF0dXRhIvABChFHaXRTb3VyY2VTZXR0aW5ncxILCgN1cmwYASABKAkSCwoDcmVmGAIgASgJEgwKBHBhdGgYAyABKAkSDwoHYWNjb3VudBgEIAEoCRIYChBpbnRlcnZhbF9zZWNvbmRzGAUgASgNEhkKEWFsbG93X2Rlc3RydWN0aXZlGAYgASgIEgoKAmNhGAcgASgJEhEKCWhvc3Rfa2V5cxgIIAMoCRIPCgdpbmNsdWRlGAkgAygJEg8KB2V4Y2x1ZGUYCiADKAkSLAoIdXBncmFkZXMYCyABKAsyGi5iYXR1dGEuR2l0VXBncmFkZVNldHRpbmdzIpUBChJHaXRVcGdyYWRlU2V0dGluZ3MSEAoIc3RyYXRlZ3kYASABKAkSDgoGY2FuYXJ5GAIgASgJEg0KBXdhdmVzGAMgAygJEgwKBHNvYWsYBCABKAkSEwoLY29uY3VycmVuY3kYBSABKA0SFAoMbWF4X2ZhaWx1cmVzGAYgASgNEhUKDWFsbF9tYW5pZmVzdHMYByABKAgiXgoOR2l0Q3JlZGVudGlhbHMSEAoIdXNlcm5hbWUYASABKAkSEAoIcGFzc3dvcmQYAiABKAkSFwoPc3NoX3ByaXZhdGVfa2V5GAMgASgJEg8KB2FnZV9rZXkYBCABKAkimQMKD0dpdFNvdXJjZUNvbmZpZxILCgN1cmwYBiABKAkSCwoDcmVmGAcgASgJEgwKBHBhdGgYCCABKAkSDwoHYWNjb3VudBgJIAEoCRIQCghpbnRlcnZhbBgKIAEoCRIZChFhbGxvd19kZXN0cnVjdGl2ZRgLIAEoCBIRCglzdXNwZW5kZWQYDCABKAgSEAoIdXNlcm5hbWUYDSABKAkSFwoPcGFzc3dvcmRfc2VjcmV0GA4gASgJEhYKDnNzaF9rZXlfc2VjcmV0GA8gASgJEhYKDndlYmhvb2tfc2VjcmV0GBAgASgJEgoKAmNhGBEgASgJEhEKCWhvc3Rfa2V5cxgSIAMoCRIlCgZydW5fYXMYEyABKAsyFS5iYXR1dGEuU3RvcmVkQWNjb3VudBIPCgdpbmNsdWRlGBQgAygJEg8KB2V4Y2x1ZGUYFSADKAkSLAoIdXBncmFkZXMYFiABKAsyGi5iYXR1dGEuR2l0VXBncmFkZVNldHRpbmdzEhYKDmFnZV9rZXlfc2VjcmV0GBcgASgJSgQIARAGIqUBCg1HaXRTb3VyY2VTcGVjEisKCHNldHRpbmdzGAEgASgLMhkuYmF0dXRhLkdpdFNvdXJjZVNldHRpbmdzEisKC2NyZWRlbnRpYWxzGAIgASgLMhYuYmF0dXRhLkdpdENyZWRlbnRpYWxzEhYKDndlYmhvb2tfc2VjcmV0GAMgASgJEg8KB3VzZXJfaWQYBCABKAkSEQoJc3VzcGVuZGVkGAUgASgIIvwDChNHaXRTb3VyY2VTdGF0dXNTcGVjEg4KBmNvbW1pdBgBIAEoCRIWCg5hcHBsaWVkX2NvbW1pdBgCIAEoCRISCgphcHBsaWVkX21zGAMgASgBEgwKBGNvZGUYBCABKAkSDwoHbWVzc2FnZRgFIAEoCRImCgZlcnJvcnMYBiADKAsyFi5iYXR1dGEuR2l0U291cmNlRXJyb3ISDwoHcGVuZGluZxgHIAMoCRITCgtkZXN0cnVjdGl2ZRgIIAMoCRIUCgxjb25maXJtYXRpb24YCSABKAkSDQoFZHJpZnQYCiADKAkSEAoIZHJpZnRfbXMYCyABKAESLQoJaW52ZW50b3J5GAwgAygLMhouYmF0dXRhLkdpdE1hbmFnZWRSZXNvdXJjZRIVCg1wZW5kaW5nX2RpZmZzGA0gAygJEhMKC2RyaWZ0X2RpZmZzGA4gAygJEiUKBGhlbGQYDyADKAsyFy5iYXR1dGEuR2l0SGVsZFJlc291cmNlEhAKCGhvc3Rfa2V5GBAgASgJEhcKD2hvc3Rfa2V5X29yaWdpbhgRIAEoCRIWCg5zdGFnZWRfdXBncmFkZRgSIAEoCRIXCg9zdGFnZWRfY2x1c3RlcnMYEyADKAkSJwoHaWdub3JlZBgUIAMoCzIWLmJhdHV0YS5HaXRTb3VyY2VFcnJvciJDCg9HaXRIZWxkUmVzb3VyY2USDAoEbmFtZRgBIAEoCRIMCgRjb2RlGAIgASgJEhQKDGNvbmZpcm1hdGlvbhgDIAEoCSI9Cg5HaXRTb3VyY2VFcnJvchIMCgRmaWxlGAEgASgJEgwKBGxpbmUYAiABKA0SDwoHbWVzc2FnZRgDIAEoCSJMChJHaXRNYW5hZ2VkUmVzb3VyY2USDAoEdHlwZRgBIAEoCRIKCgJpZBgCIAEoCRIMCgRmaWxlGAMgASgJEg4KBmNvbW1pdBgEIAEoCSKzAQoNR2l0U291cmNlSW5mbxIMCgRuYW1lGAEgASgJEisKCHNldHRpbmdzGAIgASgLMhkuYmF0dXRhLkdpdFNvdXJjZVNldHRpbmdzEisKBnN0YXR1cxgDIAEoCzIbLmJhdHV0YS5HaXRTb3VyY2VTdGF0dXNTcGVjEhMKC3dlYmhvb2tfdXJsGAQgASgJEhIKCmNoZWNrZWRfbXMYBSABKAESEQoJc3VzcGVuZGVkGAYgASgIIrkBChNBZGRHaXRTb3VyY2VSZXF1ZXN0EgwKBG5hbWUYASABKAkSKwoIc2V0dGluZ3MYAiABKAsyGS5iYXR1dGEuR2l0U291cmNlU2V0dGluZ3MSKwoLY3JlZGVudGlhbHMYAyABKAsyFi5iYXR1dGEuR2l0Q3JlZGVudGlhbHMSDwoHd2ViaG9vaxgEIAEoCBIPCgdyZXBsYWNlGAUgASgIEhgKEGtlZXBfY3JlZGVudGlhbHMYBiABKAgiQAoRQWRkR2l0U291cmNlUmVwbHkSFgoOd2ViaG9va19zZWNyZXQYASABKAkSEwoLd2ViaG9va191cmwYAiABKAkiFwoVTGlzdEdpdFNvdXJjZXNSZXF1ZXN0Ij0KE0xpc3RHaXRTb3VyY2VzUmVwbHkSJgoHc291cmNlcxgBIAMoCzIVLmJhdHV0YS5HaXRTb3VyY2VJbmZvIjoKFFN5bmNHaXRTb3VyY2VSZXF1ZXN0EgwKBG5hbWUYASABKAkSFAoMY29uZmlybWF0aW9uGAIgASgJIjoKF1N1c3BlbmRHaXRTb3VyY2VSZXF1ZXN0EgwKBG5hbWUYASABKAkSEQoJc3VzcGVuZGVkGAIgASgIIhcKFVN1c3BlbmRHaXRTb3VyY2VSZXBseSImChZSZW1vdmVHaXRTb3VyY2VSZXF1ZXN0EgwKBG5hbWUYASABKAkiFgoUUmVtb3ZlR2l0U291cmNlUmVwbHky5QIKEEdpdFNvdXJjZVNlcnZpY2USPQoDQWRkEhsuYmF0dXRhLkFkZEdpdFNvdXJjZVJlcXVlc3QaGS5iYXR1dGEuQWRkR2l0U291cmNlUmVwbHkSQgoETGlzdBIdLmJhdHV0YS5MaXN0R2l0U291cmNlc1JlcXVlc3QaGy5iYXR1dGEuTGlzdEdpdFNvdXJjZXNSZXBseRI7CgRTeW5jEhwuYmF0dXRhLlN5bmNHaXRTb3VyY2VSZXF1ZXN0GhUuYmF0dXRhLkdpdFNvdXJjZUluZm8SSQoHU3VzcGVuZBIfLmJhdHV0YS5TdXNwZW5kR2l0U291cmNlUmVxdWVzdBodLmJhdHV0YS5TdXNwZW5kR2l0U291cmNlUmVwbHkSRgoGUmVtb3ZlEh4uYmF0dXRhLlJlbW92ZUdpdFNvdXJjZVJlcXVlc3QaHC5iYXR1dGEuUmVtb3ZlR2l0U291cmNlUmVwbHliBnByb3RvMw", [file_batuta_account]);
 
 /**
  * @generated from message batuta.GitSourceSettings
@@ -77,6 +77,24 @@ export type GitSourceSettings = Message<"batuta.GitSourceSettings"> & {
    * @generated from field: repeated string host_keys = 8;
    */
   hostKeys: string[];
+
+  /**
+   * Patterns as in .gitignore, relative to `path`. A sync reads the YAML files that match `include`,
+   * if it is not empty, and do not match `exclude`.
+   *
+   * @generated from field: repeated string include = 9;
+   */
+  include: string[];
+
+  /**
+   * @generated from field: repeated string exclude = 10;
+   */
+  exclude: string[];
+
+  /**
+   * @generated from field: batuta.GitUpgradeSettings upgrades = 11;
+   */
+  upgrades?: GitUpgradeSettings | undefined;
 };
 
 /**
@@ -85,6 +103,58 @@ export type GitSourceSettings = Message<"batuta.GitSourceSettings"> & {
  */
 export const GitSourceSettingsSchema: GenMessage<GitSourceSettings> = /*@__PURE__*/
   messageDesc(file_batuta_git_source, 0);
+
+/**
+ * How a commit's newer versions reach the clusters. StagedUpgradeConfigSpec describes all fields but
+ * `strategy`.
+ *
+ * @generated from message batuta.GitUpgradeSettings
+ */
+export type GitUpgradeSettings = Message<"batuta.GitUpgradeSettings"> & {
+  /**
+   * "staged" or "immediate"; empty for the default of the server, `risks.stagedGitUpgrades`.
+   *
+   * @generated from field: string strategy = 1;
+   */
+  strategy: string;
+
+  /**
+   * @generated from field: string canary = 2;
+   */
+  canary: string;
+
+  /**
+   * @generated from field: repeated string waves = 3;
+   */
+  waves: string[];
+
+  /**
+   * @generated from field: string soak = 4;
+   */
+  soak: string;
+
+  /**
+   * @generated from field: uint32 concurrency = 5;
+   */
+  concurrency: number;
+
+  /**
+   * @generated from field: uint32 max_failures = 6;
+   */
+  maxFailures: number;
+
+  /**
+   * @generated from field: bool all_manifests = 7;
+   */
+  allManifests: boolean;
+};
+
+/**
+ * Describes the message batuta.GitUpgradeSettings.
+ * Use `create(GitUpgradeSettingsSchema)` to create a new message.
+ */
+export const GitUpgradeSettingsSchema: GenMessage<GitUpgradeSettings> = /*@__PURE__*/
+  messageDesc(file_batuta_git_source, 1);
 
 /**
  * The API never returns credentials.
@@ -106,6 +176,13 @@ export type GitCredentials = Message<"batuta.GitCredentials"> & {
    * @generated from field: string ssh_private_key = 3;
    */
   sshPrivateKey: string;
+
+  /**
+   * The age keys that decrypt SOPS files, as in a key file.
+   *
+   * @generated from field: string age_key = 4;
+   */
+  ageKey: string;
 };
 
 /**
@@ -113,7 +190,7 @@ export type GitCredentials = Message<"batuta.GitCredentials"> & {
  * Use `create(GitCredentialsSchema)` to create a new message.
  */
 export const GitCredentialsSchema: GenMessage<GitCredentials> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 1);
+  messageDesc(file_batuta_git_source, 2);
 
 /**
  * The spec of a GitSource. GitSourceSettings describes the fields that both have.
@@ -201,6 +278,28 @@ export type GitSourceConfig = Message<"batuta.GitSourceConfig"> & {
    * @generated from field: batuta.StoredAccount run_as = 19;
    */
   runAs?: StoredAccount | undefined;
+
+  /**
+   * @generated from field: repeated string include = 20;
+   */
+  include: string[];
+
+  /**
+   * @generated from field: repeated string exclude = 21;
+   */
+  exclude: string[];
+
+  /**
+   * @generated from field: batuta.GitUpgradeSettings upgrades = 22;
+   */
+  upgrades?: GitUpgradeSettings | undefined;
+
+  /**
+   * The name of a secret of the URL's origin with the age keys that decrypt SOPS files.
+   *
+   * @generated from field: string age_key_secret = 23;
+   */
+  ageKeySecret: string;
 };
 
 /**
@@ -208,7 +307,7 @@ export type GitSourceConfig = Message<"batuta.GitSourceConfig"> & {
  * Use `create(GitSourceConfigSchema)` to create a new message.
  */
 export const GitSourceConfigSchema: GenMessage<GitSourceConfig> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 2);
+  messageDesc(file_batuta_git_source, 3);
 
 /**
  * A source as release 0.2.0 stored it.
@@ -251,7 +350,7 @@ export type GitSourceSpec = Message<"batuta.GitSourceSpec"> & {
  * Use `create(GitSourceSpecSchema)` to create a new message.
  */
 export const GitSourceSpecSchema: GenMessage<GitSourceSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 3);
+  messageDesc(file_batuta_git_source, 4);
 
 /**
  * @generated from message batuta.GitSourceStatusSpec
@@ -370,6 +469,25 @@ export type GitSourceStatusSpec = Message<"batuta.GitSourceStatusSpec"> & {
    * @generated from field: string host_key_origin = 17;
    */
   hostKeyOrigin: string;
+
+  /**
+   * The source's staged upgrade that has not ended, and the clusters whose versions it may set.
+   *
+   * @generated from field: string staged_upgrade = 18;
+   */
+  stagedUpgrade: string;
+
+  /**
+   * @generated from field: repeated string staged_clusters = 19;
+   */
+  stagedClusters: string[];
+
+  /**
+   * The files that are not YAML, do not look like definitions, and were ignored. At most 100.
+   *
+   * @generated from field: repeated batuta.GitSourceError ignored = 20;
+   */
+  ignored: GitSourceError[];
 };
 
 /**
@@ -377,7 +495,7 @@ export type GitSourceStatusSpec = Message<"batuta.GitSourceStatusSpec"> & {
  * Use `create(GitSourceStatusSpecSchema)` to create a new message.
  */
 export const GitSourceStatusSpecSchema: GenMessage<GitSourceStatusSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 4);
+  messageDesc(file_batuta_git_source, 5);
 
 /**
  * @generated from message batuta.GitHeldResource
@@ -408,7 +526,7 @@ export type GitHeldResource = Message<"batuta.GitHeldResource"> & {
  * Use `create(GitHeldResourceSchema)` to create a new message.
  */
 export const GitHeldResourceSchema: GenMessage<GitHeldResource> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 5);
+  messageDesc(file_batuta_git_source, 6);
 
 /**
  * @generated from message batuta.GitSourceError
@@ -439,7 +557,7 @@ export type GitSourceError = Message<"batuta.GitSourceError"> & {
  * Use `create(GitSourceErrorSchema)` to create a new message.
  */
 export const GitSourceErrorSchema: GenMessage<GitSourceError> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 6);
+  messageDesc(file_batuta_git_source, 7);
 
 /**
  * @generated from message batuta.GitManagedResource
@@ -473,7 +591,7 @@ export type GitManagedResource = Message<"batuta.GitManagedResource"> & {
  * Use `create(GitManagedResourceSchema)` to create a new message.
  */
 export const GitManagedResourceSchema: GenMessage<GitManagedResource> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 7);
+  messageDesc(file_batuta_git_source, 8);
 
 /**
  * @generated from message batuta.GitSourceInfo
@@ -519,7 +637,7 @@ export type GitSourceInfo = Message<"batuta.GitSourceInfo"> & {
  * Use `create(GitSourceInfoSchema)` to create a new message.
  */
 export const GitSourceInfoSchema: GenMessage<GitSourceInfo> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 8);
+  messageDesc(file_batuta_git_source, 9);
 
 /**
  * @generated from message batuta.AddGitSourceRequest
@@ -557,6 +675,7 @@ export type AddGitSourceRequest = Message<"batuta.AddGitSourceRequest"> & {
 
   /**
    * With `replace` and no credentials: keeps the stored ones. The URL and the CA must not change.
+   * A new age key may be given.
    *
    * @generated from field: bool keep_credentials = 6;
    */
@@ -568,7 +687,7 @@ export type AddGitSourceRequest = Message<"batuta.AddGitSourceRequest"> & {
  * Use `create(AddGitSourceRequestSchema)` to create a new message.
  */
 export const AddGitSourceRequestSchema: GenMessage<AddGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 9);
+  messageDesc(file_batuta_git_source, 10);
 
 /**
  * @generated from message batuta.AddGitSourceReply
@@ -592,7 +711,7 @@ export type AddGitSourceReply = Message<"batuta.AddGitSourceReply"> & {
  * Use `create(AddGitSourceReplySchema)` to create a new message.
  */
 export const AddGitSourceReplySchema: GenMessage<AddGitSourceReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 10);
+  messageDesc(file_batuta_git_source, 11);
 
 /**
  * @generated from message batuta.ListGitSourcesRequest
@@ -605,7 +724,7 @@ export type ListGitSourcesRequest = Message<"batuta.ListGitSourcesRequest"> & {
  * Use `create(ListGitSourcesRequestSchema)` to create a new message.
  */
 export const ListGitSourcesRequestSchema: GenMessage<ListGitSourcesRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 11);
+  messageDesc(file_batuta_git_source, 12);
 
 /**
  * @generated from message batuta.ListGitSourcesReply
@@ -622,7 +741,7 @@ export type ListGitSourcesReply = Message<"batuta.ListGitSourcesReply"> & {
  * Use `create(ListGitSourcesReplySchema)` to create a new message.
  */
 export const ListGitSourcesReplySchema: GenMessage<ListGitSourcesReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 12);
+  messageDesc(file_batuta_git_source, 13);
 
 /**
  * @generated from message batuta.SyncGitSourceRequest
@@ -646,7 +765,7 @@ export type SyncGitSourceRequest = Message<"batuta.SyncGitSourceRequest"> & {
  * Use `create(SyncGitSourceRequestSchema)` to create a new message.
  */
 export const SyncGitSourceRequestSchema: GenMessage<SyncGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 13);
+  messageDesc(file_batuta_git_source, 14);
 
 /**
  * @generated from message batuta.SuspendGitSourceRequest
@@ -670,7 +789,7 @@ export type SuspendGitSourceRequest = Message<"batuta.SuspendGitSourceRequest"> 
  * Use `create(SuspendGitSourceRequestSchema)` to create a new message.
  */
 export const SuspendGitSourceRequestSchema: GenMessage<SuspendGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 14);
+  messageDesc(file_batuta_git_source, 15);
 
 /**
  * @generated from message batuta.SuspendGitSourceReply
@@ -683,7 +802,7 @@ export type SuspendGitSourceReply = Message<"batuta.SuspendGitSourceReply"> & {
  * Use `create(SuspendGitSourceReplySchema)` to create a new message.
  */
 export const SuspendGitSourceReplySchema: GenMessage<SuspendGitSourceReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 15);
+  messageDesc(file_batuta_git_source, 16);
 
 /**
  * @generated from message batuta.RemoveGitSourceRequest
@@ -700,7 +819,7 @@ export type RemoveGitSourceRequest = Message<"batuta.RemoveGitSourceRequest"> & 
  * Use `create(RemoveGitSourceRequestSchema)` to create a new message.
  */
 export const RemoveGitSourceRequestSchema: GenMessage<RemoveGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 16);
+  messageDesc(file_batuta_git_source, 17);
 
 /**
  * @generated from message batuta.RemoveGitSourceReply
@@ -713,7 +832,7 @@ export type RemoveGitSourceReply = Message<"batuta.RemoveGitSourceReply"> & {
  * Use `create(RemoveGitSourceReplySchema)` to create a new message.
  */
 export const RemoveGitSourceReplySchema: GenMessage<RemoveGitSourceReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 17);
+  messageDesc(file_batuta_git_source, 18);
 
 /**
  * Writes GitSource resources together with their secrets, and starts syncs.
