@@ -7,7 +7,7 @@
  * @module
  */
 
-import { CodedError } from "../base/errors.ts";
+import { CodedError, codeOf } from "../base/errors.ts";
 import { type GitLimits, malformed, tooLarge } from "./limits.ts";
 import type { GitObject } from "./pack.ts";
 
@@ -51,8 +51,10 @@ export class Checkout {
   /**
    * The sorted paths of the files and symbolic links below a directory, or the path itself if it is
    * a file. Skips submodules, and names that start with a dot.
+   *
+   * @param isExcluded Skips a file, or a directory, whose path then ends with a slash.
    */
-  list(path: string): string[] {
+  list(path: string, isExcluded?: (path: string) => boolean): string[] {
     const files: string[] = [];
     const queue = [{ name: path, entry: this.#resolve(path) }];
     const { listedEntries } = this.#limits;
@@ -63,6 +65,7 @@ export class Checkout {
         if (childName.startsWith(".")) continue;
         const childPath = name === "" ? childName : `${name}/${childName}`;
         if (childPath.length > MAX_PATH_LENGTH) throw tooLarge("a path", MAX_PATH_LENGTH);
+        if (isExcluded?.(child.kind === "directory" ? `${childPath}/` : childPath)) continue;
         if (queue.push({ name: childPath, entry: child }) - 1 <= listedEntries) continue;
         throw new CodedError(
           "resourceExhausted",
@@ -71,6 +74,16 @@ export class Checkout {
       }
     }
     return files.sort();
+  }
+
+  /** Whether a path leads to a file. */
+  hasFile(path: string): boolean {
+    try {
+      return this.#resolve(path).kind === "file";
+    } catch (error) {
+      if (codeOf(error) === "notFound" || codeOf(error) === "invalidArgument") return false;
+      throw error;
+    }
   }
 
   /** The content of a file. Follows symbolic links within the repository. */

@@ -16,13 +16,18 @@ export function decodeText(bytes: Uint8Array, path: string, { keepsUtf8Bom = fal
     const ignoreBOM = keepsUtf8Bom && encoding === "UTF-8";
     return new TextDecoder(encoding, { fatal: true, ignoreBOM }).decode(bytes);
   } catch {
-    const text = new TextDecoder(encoding).decode(bytes);
+    const text = decodeLeniently(bytes);
     const line = text.slice(0, text.indexOf("\ufffd")).split(/\r\n?|\n/).length;
     throw new CodedError(
       "invalidArgument",
       `Cannot read file "${path}": line ${line} is not ${encoding}; save the file as UTF-8`,
     );
   }
+}
+
+/** Decodes a file only to look at it. Invalid bytes become replacement characters. */
+export function decodeLeniently(bytes: Uint8Array): string {
+  return new TextDecoder(encodingOf(bytes)).decode(bytes);
 }
 
 /**

@@ -73,7 +73,7 @@ export interface ChangeSet {
 export interface SyncOptions {
   /** Also deletes hand-made patches, extensions, manifests and health checks, as `omnictl` does. */
   readonly prune?: boolean | undefined;
-  /** Also replaces the newer patch versions that a release channel has set, as a git source does. */
+  /** As a git source does, keeps the patch releases of a channel only if the template asks for it. */
   readonly pinsVersions?: boolean;
 }
 

@@ -4,6 +4,7 @@
 
 import { fromBinary } from "@bufbuild/protobuf";
 import { Cluster } from "../resources/cluster/cluster.ts";
+import { SETTINGS } from "../resources/cluster/settings.ts";
 import { planSync } from "./change_set.ts";
 import { type Existing, ofType } from "./existing.ts";
 import type { RenderedTemplate } from "./load.ts";
@@ -23,6 +24,7 @@ export function findChannelVersions(template: RenderedTemplate, existing: Existi
     `The release channel has upgraded ${name} to ${
       kept[field]
     }. A sync keeps that version, but a ` +
-    `git source would downgrade it to ${pinned[field]}: update the template.`
+    `git source would downgrade it to ${pinned[field]}: update the template, or add the ` +
+    `annotation "${SETTINGS.patchReleases.key}: channel".`
   );
 }

@@ -16,7 +16,7 @@ import {
   LABEL_MACHINE_SET,
   LABEL_SYSTEM_PATCH,
 } from "../resources/labels.ts";
-import { isNewerPatch } from "../resources/release/channel.ts";
+import { isNewerPatch, leavesPatchesToChannel } from "../resources/release/channel.ts";
 import { keyOf, type StoredResource, typeOf } from "./existing.ts";
 import { RESERVED_PREFIX } from "./ids.ts";
 import type { Pairs } from "./model.ts";
@@ -97,7 +97,7 @@ export function updateOf(
   const metadata = { ...stored.metadata, ...mergeMetadata(wanted, stored.metadata, record) };
   const protoSpec = metadata.type === MachineSet.type
     ? withAutoscaledSize(wanted.protoSpec, stored.protoSpec, metadata)
-    : metadata.type === Cluster.type && !pinsVersions
+    : metadata.type === Cluster.type && (!pinsVersions || leavesPatchesToChannel(metadata))
     ? withChannelVersions(wanted.protoSpec, stored.protoSpec, metadata)
     : wanted.protoSpec;
   const { schema } = typeOf(metadata);

@@ -167,9 +167,17 @@ function textAt(node: YamlNode, key: string): string | undefined {
 }
 
 /**
- * Whether a text is a cluster template, and not resources, a patch or Kubernetes manifests. A text
- * with a syntax error counts if a line names a kind of template document.
+ * Whether a text that need not be valid YAML has a document with a kind of a template. With an
+ * `apiVersion`, it is a Kubernetes object of the same kind, such as in a Helm chart.
  */
+export function looksLikeTemplate(text: string): boolean {
+  return text.replace(/^\ufeff/, "").split(/^---/m).some((document) =>
+    /^kind: *["']?(?:Cluster|ControlPlane|Workers|Machine)\b/m.test(document) &&
+    !/^apiVersion:/m.test(document)
+  );
+}
+
+/** Whether a text is a cluster template, and not resources, a patch or Kubernetes manifests. */
 export function isTemplate(text: string): boolean {
   // This rules out most other files without parsing them.
   if (!/kind["']?\s*:\s*["']?(?:Cluster|ControlPlane|Workers|Machine)\b/.test(text)) return false;
@@ -179,7 +187,7 @@ export function isTemplate(text: string): boolean {
     );
   } catch (error) {
     if (codeOf(error) !== "invalidArgument") throw error;
-    return /^\ufeff?kind: *["']?(?:Cluster|ControlPlane|Workers|Machine)\b/m.test(text);
+    return looksLikeTemplate(text);
   }
 }
 

@@ -118,6 +118,8 @@ risks:
   canaryReboots: true
   # One machine of a cluster is down at a time, and every reboot is preceded by a drain.
   strictDisruptions: true
+  # Newer versions in a git source reach one cluster first, then the others in waves.
+  stagedGitUpgrades: true
 
 # Backups of the clusters' etcd. Copy the folder to another host regularly.
 etcdBackup:

@@ -101,7 +101,12 @@ export async function prepareLab(
       pxeBaseUrl: `http://127.0.0.1:${factory}`,
     },
     kms: { enabled: true },
-    risks: { requireAcknowledgement: true, canaryReboots: true, strictDisruptions: true },
+    risks: {
+      requireAcknowledgement: true,
+      canaryReboots: true,
+      strictDisruptions: true,
+      stagedGitUpgrades: true,
+    },
     etcdBackup: { folder: join(directory, "backups") },
     machineStore: { path: join(directory, "machines.sqlite") },
     compression: {

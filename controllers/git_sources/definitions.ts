@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Reads the cluster templates and the resources of a checkout. Other YAML files,
- * such as patches and manifests, must be well-formed but are applied only through a template.
+ * Reads the cluster templates and the resources of a checkout. Other YAML files, such as patches and
+ * manifests, are applied only through a template. Unrelated files need not be valid YAML.
  *
  * @module
  */
@@ -12,8 +12,8 @@ import type { Reason } from "../../base/reason.ts";
 import { longLoops } from "../../cosi/state/slices.ts";
 import type { ResourceDraft } from "../../cosi/state/state.ts";
 import type { Checkout } from "../../git/checkout.ts";
-import { decodeText } from "../../lang/text_encoding.ts";
-import type { YamlNode } from "../../lang/yaml/node.ts";
+import { decodeLeniently, decodeText } from "../../lang/text_encoding.ts";
+import type { YamlNode, YamlText } from "../../lang/yaml/node.ts";
 import { parseYaml } from "../../lang/yaml/parse.ts";
 import { AccessPolicy } from "../../resources/auth/access_policy.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -27,6 +27,12 @@ import { keyOf } from "../../templates/existing.ts";
 import { faultsOf } from "../../templates/faults.ts";
 import { loadTemplate, type RenderedTemplate } from "../../templates/load.ts";
 import { isTemplate } from "../../templates/parse.ts";
+import {
+  type FileSelection,
+  findDoubts,
+  looksLikeDefinition,
+  selectFiles,
+} from "./file_selection.ts";
 import { describeManaged, type FileError, type Managed } from "./ownership.ts";
 
 /** A cluster with its template, or a single resource. */
@@ -37,8 +43,21 @@ export type Definition =
 
 /** The definitions of a checkout and the paths of its files, or why it must not be applied. */
 export type Contents =
-  | { readonly definitions: readonly Definition[]; readonly files: ReadonlySet<string> }
+  | {
+    readonly definitions: readonly Definition[];
+    readonly files: ReadonlySet<string>;
+    readonly ignored: readonly FileError[];
+    readonly doubts: ReadonlyMap<string, string>;
+  }
   | { readonly reason: Reason; readonly errors?: readonly FileError[] };
+
+/** How a source reads a commit. */
+export interface ReadOptions extends FileSelection {
+  /** The keys for SOPS files, as in a key file; "" if the source has none. */
+  readonly ageKey: string;
+  /** What the source manages already. */
+  readonly inventory: readonly Managed[];
+}
 
 /** No GitSource: a commit could choose any account, and read any repository with its credentials. */
 const RESOURCE_TYPES: readonly string[] = [
@@ -53,30 +72,33 @@ const RESOURCE_TYPES: readonly string[] = [
 const MAX_RENDERED_BYTES = 128 << 20;
 
 /**
- * Reads all YAML files below a path.
+ * Reads the selected YAML files.
  *
  * @throws CodedError `resourceExhausted` past a limit of the whole checkout.
  */
 export async function readDefinitions(
   checkout: Checkout,
-  path: string,
+  options: ReadOptions,
   signal: AbortSignal,
 ): Promise<Contents> {
+  const { path, inventory } = options;
   let files: string[];
   try {
-    files = checkout.list(path).filter((file) => /\.ya?ml$/i.test(file));
+    files = selectFiles(checkout, options);
   } catch (error) {
     if (codeOf(error) !== "notFound" && codeOf(error) !== "invalidArgument") throw error;
     return { reason: GitSourceReason.GitCommitInvalid(`the path ${formatError(error)}`) };
   }
   const definitions = new Map<string, Definition>();
-  const errors: FileError[] = [];
+  const [errors, ignored]: [FileError[], FileError[]] = [[], []];
+  const defining = new Set(inventory.map(({ file }) => file));
   let bytes = 0;
   for (const file of files) {
     await longLoops.pause();
     signal.throwIfAborted();
     const found = await readFile(checkout, file).catch((error) => {
-      errors.push(...errorsOf(file, error));
+      const isUnrelated = detailOf(error, "isUnrelated") && !defining.has(file);
+      (isUnrelated ? ignored : errors).push(...errorsOf(file, error));
       return [];
     });
     for (const definition of found) {
@@ -100,9 +122,16 @@ export async function readDefinitions(
     return { errors, reason: GitSourceReason.GitCommitInvalid(`the commit has ${count}`) };
   }
   if (definitions.size > 0) {
-    return { definitions: [...definitions.values()], files: new Set(files) };
+    const [read, missing] = [
+      new Set(files),
+      inventory.filter((each) => !definitions.has(keyOf(each))),
+    ];
+    const unparsed = new Set(ignored.map(({ file }) => file));
+    const doubts = await findDoubts(checkout, path, missing, { read, ignored: unparsed });
+    return { definitions: [...definitions.values()], files: read, ignored, doubts };
   }
-  const detail = `"${path || "."}" has no cluster template or resource`;
+  const detail = `"${path || "."}" has no cluster template or resource` +
+    (options.include.length + options.exclude.length > 0 ? " that the patterns select" : "");
   return { reason: GitSourceReason.GitCommitInvalid(detail) };
 }
 
@@ -119,10 +148,30 @@ function fieldOf(node: YamlNode | undefined, name: string): YamlNode | undefined
   return node?.kind === "map" ? node.entries.find(({ key }) => key === name)?.value : undefined;
 }
 
+/** Other tools have files with a `metadata.id` or a `metadata.type` too. */
+function isResource(node: YamlNode): boolean {
+  if (node.kind !== "map" || fieldOf(node, "apiVersion") !== undefined) return false;
+  const { length } = ["type", "id"].filter((key) => fieldOf(fieldOf(node, "metadata"), key));
+  return length === 2 || length === 1 && fieldOf(node, "spec") !== undefined;
+}
+
+/** The error for a file that is not YAML has the detail `isUnrelated` unless it looks like ours. */
+function parseFile(bytes: Uint8Array, file: string): { text: string; yaml?: YamlText } {
+  try {
+    const text = decodeText(bytes, file, { keepsUtf8Bom: true });
+    return isTemplate(text) ? { text } : { text, yaml: parseYaml(text) };
+  } catch (error) {
+    if (!(error instanceof CodedError) || looksLikeDefinition(decodeLeniently(bytes))) throw error;
+    throw new CodedError(error.code, error.message, {
+      details: { ...error.details, isUnrelated: true },
+    });
+  }
+}
+
 async function readFile(checkout: Checkout, file: string): Promise<Definition[]> {
   const read = (path: string) => decodeText(checkout.read(path), path, { keepsUtf8Bom: true });
-  const text = read(file);
-  if (isTemplate(text)) {
+  const { text, yaml } = parseFile(checkout.read(file), file);
+  if (yaml === undefined) {
     const directory = file.replace(/[^/]*$/, "");
     const readFile = (path: string) => read(path.startsWith("/") ? path : directory + path);
     const template = await loadTemplate({ file, text, readFile });
@@ -130,10 +179,8 @@ async function readFile(checkout: Checkout, file: string): Promise<Definition[]>
     const line = cluster?.source.line ?? 1;
     return [{ type: Cluster.type, id: template.cluster, file, line, template }];
   }
-  const yaml = parseYaml(text);
   const lines = yaml.roots.flatMap(({ node }) => node.kind === "seq" ? node.items : [node])
-    .filter((node) => fieldOf(node, "apiVersion") === undefined)
-    .filter((node) => ["type", "id"].some((key) => fieldOf(fieldOf(node, "metadata"), key)))
+    .filter(isResource)
     .map(({ offset }) => yaml.position(offset).line);
   if (lines.length === 0) return [];
   return readDocuments(text, file).map((draft, index) => {

@@ -54,6 +54,10 @@ export interface Difference extends Managed {
   readonly changes: readonly TemplateChange[];
   /** The commit no longer defines the resource. */
   readonly isRemoved?: boolean;
+  /** Why the removal may be a mistake. It then always needs a confirmation. */
+  readonly doubt?: string | undefined;
+  /** The source derives the resource from others. No file defines it, and no inventory lists it. */
+  readonly isGenerated?: boolean;
   /** A resource that must be gone before the remaining changes can be computed. */
   readonly waitsFor?: Ref | undefined;
   readonly hold?: Hold | undefined;
@@ -107,7 +111,8 @@ function markTemplate(
   ];
 }
 
-function deletionOf(metadata: Metadata | undefined): TemplateChange[] {
+/** The change that deletes a resource, if there is one. */
+export function deletionOf(metadata: Metadata | undefined): TemplateChange[] {
   if (metadata === undefined) return [];
   return [{ verb: "delete", resource: { metadata, protoSpec: new Uint8Array(), yamlSpec: "" } }];
 }
@@ -156,6 +161,7 @@ export async function findDifferences(
   { state, decompress }: { readonly state: StoredResources; readonly decompress: Decompress },
   name: string,
   definitions: readonly Definition[],
+  doubts?: ReadonlyMap<string, string>,
 ): Promise<Difference[]> {
   const manager = managerNameOf(name);
   const conflicts = findConflicts(state, name, definitions);
@@ -195,7 +201,8 @@ export async function findDifferences(
     const changes = managed.type === Cluster.type
       ? planDeletion(await readExisting(state, { cluster: managed.id }, decompress)).map(unmarked)
       : deletionOf(waitsFor ? undefined : state.peek(refOfManaged(managed))?.metadata);
-    found.push({ ...managed, changes, waitsFor, isRemoved: true });
+    const doubt = doubts?.get(keyOf(managed));
+    found.push({ ...managed, changes, waitsFor, isRemoved: true, doubt });
   }
   return found;
 }

@@ -11,6 +11,7 @@ import { BlockedError } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
 import { peekResource } from "../../cosi/typed.ts";
 import type { fetchCommit } from "../../git/fetch.ts";
+import { satisfies } from "../../resources/auth/roles.ts";
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
 import { ConfigSecret } from "../../resources/config/config_secret.ts";
 import { credentialId, originOf } from "../../resources/config/credentials.ts";
@@ -18,6 +19,7 @@ import {
   GIT_SOURCE_CONTROLLER,
   GitSource,
   normalPath,
+  patternsOf,
   SECRET_FIELDS,
 } from "../../resources/git_sources/git_source.ts";
 import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
@@ -25,14 +27,18 @@ import { managerNameOf } from "../../resources/git_sources/managed.ts";
 import { GitSourceReason } from "../../resources/reasons/git_sources.ts";
 import { RiskAcknowledgement } from "../../resources/risk/risk.ts";
 import { hasChanged } from "../../resources/rules.ts";
+import { StagedUpgradeConfig } from "../../resources/staged_upgrades/staged_upgrade_config.ts";
 import type { Decompress } from "../../resources/yaml_spec.ts";
+import type { TemplateChange } from "../../templates/change_set.ts";
 import type { Actor, ChangePort } from "../changes/port.ts";
-import { findDifferences, type StoredResources } from "./differences.ts";
+import type { Definition } from "./definitions.ts";
+import { findDifferences, refusalOf, type StoredResources } from "./differences.ts";
 import { findLostDefinitions } from "./ownership.ts";
 import type { Revision } from "./repository.ts";
 import { applyReview, reviewDifferences } from "./review.ts";
 import { planSourceSync, problemFields, type SyncAction, type SyncFacts } from "./sync_plan.ts";
 import { requestsOf, type SyncRequests } from "./sync_requests.ts";
+import { SourceUpgrades } from "./upgrades.ts";
 
 /** The dependencies of git sources. */
 export interface GitSourcePorts {
@@ -50,8 +56,11 @@ export interface GitSourcePorts {
 
 type Source = Resource<typeof GitSource>;
 type Observation = Omit<SyncFacts, "before" | "nowMs">;
-/** The last fetched commit of each source, and the path for which it was read. */
-type Revisions = Map<string, Revision & { readonly path: string }>;
+/** The last fetched commit of each source, and the settings with which it was read. */
+type Revisions = Map<string, Revision & { readonly settings: unknown }>;
+
+const NEEDS_OPERATOR = "a staged upgrade needs the role Operator on the whole server; give it to " +
+  'the account, or set the source\'s upgrade strategy to "immediate"';
 
 const INPUTS = {
   before: derived(
@@ -93,7 +102,8 @@ async function observe(
   if (ports.changes.roleOf(spec.runAs) === undefined) {
     return { reason: GitSourceReason.GitAccountMissing(spec.runAs?.name ?? "") };
   }
-  const [origin, path] = [originOf(spec.url), normalPath(spec.path)];
+  const origin = originOf(spec.url);
+
   const valueOf = (name: string): string =>
     secrets.find(({ metadata }) => metadata.id === credentialId(origin, name))?.spec.value ?? "";
   const missing = SECRET_FIELDS.map((field) => spec[field]).find((name) => name && !valueOf(name));
@@ -103,22 +113,28 @@ async function observe(
     ...spec,
     url: spec.url.trim(),
     ref: spec.ref.trim(),
-    path,
     password: valueOf(spec.passwordSecret),
     privateKey: valueOf(spec.sshKeySecret),
     hostKeys: isPinned ? [before.hostKey] : spec.hostKeys,
   };
-  const known = revisions.get(id)?.path === path ? revisions.get(id) : undefined;
+  const settings = {
+    path: normalPath(spec.path),
+    include: patternsOf(spec.include),
+    exclude: patternsOf(spec.exclude),
+    ageKey: valueOf(spec.ageKeySecret),
+  };
+  const known = hasChanged(revisions.get(id)?.settings, settings) ? undefined : revisions.get(id);
   // A server without sources never loads the template renderer.
   const { fetchRevision } = await import("./repository.ts");
   const revision = await fetchRevision(
     ports.fetchCommit,
     remote,
+    { ...settings, inventory: before.inventory },
     known,
     actorOf(ports, source, signal).signal,
   );
   const { commit, definitions, files } = revision;
-  if (commit) revisions.set(id, { ...revision, path, hostKey: undefined });
+  if (commit) revisions.set(id, { ...revision, settings, hostKey: undefined });
   if (!commit || !definitions || !files) return revision;
   const errors = findLostDefinitions(ports.state, id, definitions, files);
   if (errors.length > 0) {
@@ -130,16 +146,53 @@ async function observe(
   }
   const held = restores.find((check) => !check.spec.isResumed);
   if (held) return { ...revision, reason: GitSourceReason.GitHeldAfterRestore(held.metadata.id) };
-  const differences = await findDifferences(ports, id, definitions);
-  const permission = { ...spec, ...requestsOf(ports.requests, id), commit };
+  return {
+    ...revision,
+    ...await compare(ports, source, { ...revision, commit, definitions }, signal),
+  };
+}
+
+/** The staged upgrade comes last, because it depends on which clusters are held back. */
+async function compare(
+  ports: GitSourcePorts,
+  source: Source,
+  { commit, definitions, doubts }: Revision & {
+    commit: string;
+    definitions: readonly Definition[];
+  },
+  signal: AbortSignal,
+): Promise<Pick<Observation, "review" | "upgrade">> {
+  const { metadata: { id: name }, spec } = source;
+  const upgrades = new SourceUpgrades(
+    ports.state,
+    { name, spec, nowMs: ports.clock.nowMs() },
+    definitions,
+  );
+  const differences = await findDifferences(ports, name, upgrades.definitions, doubts);
+  upgrades.checkCurrent();
+  const permission = { ...spec, ...requestsOf(ports.requests, name), commit };
   const actor = actorOf(ports, source, signal, commit);
-  return { ...revision, review: await reviewDifferences(ports, differences, permission, actor) };
+  const review = await reviewDifferences(ports, differences, permission, actor);
+  const upgrade = upgrades.plan(review.differences, commit);
+  if (upgrade.differences.length === 0) return { review, upgrade };
+  const generated = !satisfies(ports.changes.roleOf(spec.runAs) ?? "None", "Operator")
+    ? upgrade.differences.map((each) => ({
+      ...each,
+      hold: refusalOf(each, [{ file: each.file, line: 0, message: NEEDS_OPERATOR }]),
+    }))
+    : upgrade.differences;
+  const all = [...review.differences, ...generated];
+  return { review: await reviewDifferences(ports, all, permission, actor, review), upgrade };
 }
 
 /** A failure goes into the status, which would otherwise keep saying that the source is in sync. */
 function failureOf(error: unknown, signal: AbortSignal): string {
   if (signal.aborted || codeOf(error) === "conflict") throw error;
   return formatError(error);
+}
+
+function isUpgradeDeletion({ verb, resource }: TemplateChange): boolean {
+  return verb === "delete" && resource.metadata.type === StagedUpgradeConfig.type;
 }
 
 export function gitSourceStatusController(ports: GitSourcePorts): Controller {
@@ -170,6 +223,10 @@ export function gitSourceStatusController(ports: GitSourcePorts): Controller {
       const failure = await applyReview(ports, action.review, actor).catch((error) =>
         failureOf(error, signal)
       );
+      // The next staged upgrade starts once the earlier one is gone.
+      if (failure === undefined && action.review.allowed.some(isUpgradeDeletion)) {
+        requests.wake?.(source.metadata.id);
+      }
       if (failure === undefined) return;
       const reason = GitSourceReason.GitSyncInterrupted(failure);
       // Once the status has the failure, the engine shows it as a wait and retries with a backoff.

@@ -58,7 +58,7 @@ export function findHolds(
   );
   return differences.map((difference) => {
     const isOwn = (cause = difference): boolean => cause === difference;
-    const { type, id, file, isRemoved } = difference;
+    const { type, id, file, isRemoved, doubt } = difference;
     if (preview?.problems.length) {
       const errors = preview.problems.filter(({ change }) => isOwn(changes[change]?.cause))
         .map(({ change, text }) => ({ file, line: 0, ...changes[change]?.source, message: text }));
@@ -75,12 +75,17 @@ export function findHolds(
       return `${ref?.id}: ${text}${names && ` Machines: ${names}`}`;
     });
     if (deletion) destructive.unshift(`${id}: ${deletion}`);
+    if (doubt) {
+      destructive.unshift(
+        `${id}: Deletes ${describeManaged(difference)}, although ${doubt}.`,
+      );
+    }
     if (suspended) return { destructive, reason: GitSourceReason.GitSourceSuspended() };
     const risks = unacknowledgedOf(preview)
       .filter(({ cluster }) => isOwn(causes.get(keyOf({ type: Cluster.type, id: cluster }))))
       .map(describeRisk).join("; ");
     if (risks !== "") return { destructive, reason: GitSourceReason.GitRiskNotAcknowledged(risks) };
-    if (destructive.length === 0 || allowDestructive) return undefined;
+    if (destructive.length === 0 || allowDestructive && !doubt) return undefined;
     const confirmation = digestOf([
       commit,
       resources.filter((_, index) => isOwn(changes[index]?.cause)).map((

@@ -7,7 +7,7 @@ import type { Reason } from "../../base/reason.ts";
 import type { fetchCommit } from "../../git/fetch.ts";
 import type { Remote } from "../../git/remote.ts";
 import { GitSourceReason } from "../../resources/reasons/git_sources.ts";
-import { type Definition, readDefinitions } from "./definitions.ts";
+import { type Definition, readDefinitions, type ReadOptions } from "./definitions.ts";
 import type { FileError } from "./ownership.ts";
 
 /** The content of a commit. With a reason, it must not be applied. */
@@ -17,8 +17,11 @@ export interface Revision {
   readonly reason?: Reason;
   readonly errors?: readonly FileError[];
   readonly definitions?: readonly Definition[];
-  /** The paths of all files below the source's path. */
+  /** The paths of all files that were read. */
   readonly files?: ReadonlySet<string>;
+  readonly ignored?: readonly FileError[];
+  /** Why a managed resource may be missing from the definitions by mistake, by its key. */
+  readonly doubts?: ReadonlyMap<string, string>;
   /** The key that an SSH server presented. */
   readonly hostKey?: string | undefined;
 }
@@ -26,7 +29,8 @@ export interface Revision {
 /** Downloads and parses a commit, unless it is the `known` one. Throws only if the signal aborts. */
 export async function fetchRevision(
   fetch: typeof fetchCommit,
-  { ref, path, ...remote }: Remote & { readonly ref: string; readonly path: string },
+  { ref, ...remote }: Remote & { readonly ref: string },
+  options: ReadOptions,
   known: Revision | undefined,
   signal: AbortSignal,
 ): Promise<Revision> {
@@ -34,7 +38,7 @@ export async function fetchRevision(
   try {
     const { checkout, ...fetched } = await fetch(remote, { ref, known: known?.commit, signal });
     commit = fetched.commit;
-    return { ...checkout ? await readDefinitions(checkout, path, signal) : known, ...fetched };
+    return { ...checkout ? await readDefinitions(checkout, options, signal) : known, ...fetched };
   } catch (error) {
     signal.throwIfAborted();
     const failed = commit ?? detailOf(error, "commit");

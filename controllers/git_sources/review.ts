@@ -39,8 +39,9 @@ export async function reviewDifferences(
   differences: readonly Difference[],
   permission: Permission,
   actor: Actor,
+  earlier?: Review,
 ): Promise<Review> {
-  const diffs = new Map<TemplateChange, string>();
+  const diffs = new Map(earlier?.diffs);
   while (true) {
     const open = differences.filter(({ hold, changes }) => !hold && changes.length > 0);
     const allowed = open.flatMap(({ changes }) => changes);

@@ -4,7 +4,8 @@
  * Derives the status of a git source and its next action.
  *
  * The inventory lists a resource before its first write. A sync that is interrupted therefore still
- * owns the resources that it created, and the next sync writes the rest.
+ * owns the resources that it created, and the next sync writes the rest. In the same way, the status
+ * takes a cluster from a staged upgrade before the sync changes its versions.
  *
  * @module
  */
@@ -16,18 +17,21 @@ import { originOf } from "../../resources/config/credentials.ts";
 import { intervalSecondsOf } from "../../resources/git_sources/git_source.ts";
 import type { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
 import { GitSourceReason } from "../../resources/reasons/git_sources.ts";
+import { hasChanged } from "../../resources/rules.ts";
 import { keyOf } from "../../templates/existing.ts";
 import type { Difference } from "./differences.ts";
 import { confirmationOf } from "./holds.ts";
 import { describeManaged, type FileError } from "./ownership.ts";
 import type { Revision } from "./repository.ts";
 import type { Review } from "./review.ts";
+import type { UpgradePlan } from "./upgrades.ts";
 
 /** A commit with its review, or with the reason why it has none. */
 export interface SyncFacts extends Revision {
   readonly before: GitSourceStatusSpec;
   readonly nowMs: number;
   readonly review?: Review;
+  readonly upgrade?: UpgradePlan;
 }
 
 type Fields = Omit<
@@ -60,6 +64,15 @@ function describe(differences: readonly Difference[], { diffs }: Review): [strin
   ];
 }
 
+function shortened(errors: readonly FileError[]): FileError[] {
+  return errors.slice(0, MAX_LISTED)
+    .map(({ file, line, message }) => ({
+      file,
+      line,
+      message: message.slice(0, MAX_MESSAGE_LENGTH),
+    }));
+}
+
 /** The fields of a status that say why a source is not in sync. */
 export function problemFields(
   reason: Reason | undefined,
@@ -68,19 +81,14 @@ export function problemFields(
   return {
     code: reason?.code ?? "",
     message: reason?.message.slice(0, MAX_MESSAGE_LENGTH) ?? "",
-    errors: errors.slice(0, MAX_LISTED)
-      .map(({ file, line, message }) => ({
-        file,
-        line,
-        message: message.slice(0, MAX_MESSAGE_LENGTH),
-      })),
+    errors: shortened(errors),
   };
 }
 
 /** The status once the allowed changes are written. */
 function resultOf(
   review: Review,
-  { before, commit = "", nowMs }: SyncFacts,
+  { before, commit = "", nowMs, upgrade }: SyncFacts,
 ): [Reason | undefined, Fields] {
   const { differences, allowed } = review;
   const listed = new Map(before.inventory.map((each) => [keyOf(each), each]));
@@ -89,17 +97,20 @@ function resultOf(
   );
   const blocker = differences.find(({ waitsFor }) => waitsFor)?.waitsFor;
   const reason = holds[0]?.reason ??
-    (blocker && GitSourceReason.GitWaitingForDeletion(describeManaged(blocker)));
+    (blocker && GitSourceReason.GitWaitingForDeletion(describeManaged(blocker))) ?? upgrade?.reason;
   const [pending, pendingDiffs] = describe(differences.filter(({ hold }) => hold), review);
   const drifted = differences.filter((each) =>
     !each.hold && !each.isRemoved && listed.get(keyOf(each))?.commit === commit
   );
   const [drift, driftDiffs] = describe(drifted, review);
-  const inventory = differences.flatMap(({ type, id, file, hold, waitsFor, isRemoved }) => {
-    if (hold?.reason.code === GitSourceReason.GitOwnershipConflict.code) return [];
-    if (hold || waitsFor) return listed.get(keyOf({ type, id })) ?? [];
-    return isRemoved ? [] : { type, id, file, commit };
-  });
+  const inventory = differences.flatMap(
+    ({ type, id, file, hold, waitsFor, isRemoved, isGenerated }) => {
+      if (isGenerated) return [];
+      if (hold?.reason.code === GitSourceReason.GitOwnershipConflict.code) return [];
+      if (hold || waitsFor) return listed.get(keyOf({ type, id })) ?? [];
+      return isRemoved ? [] : { type, id, file, commit };
+    },
+  );
   const held = holds.slice(0, MAX_LISTED)
     .map(({ name, reason: { code }, confirmation = "" }) => ({ name, code, confirmation }));
   return [reason, {
@@ -123,13 +134,19 @@ export function planSourceSync(
 ): Write<typeof GitSourceStatus, SyncAction> {
   const { before, review, hostKey, commit = before.commit } = facts;
   const { appliedCommit, appliedMs, inventory, drift, driftDiffs, driftMs } = before;
-  const kept = { commit, appliedCommit, appliedMs, inventory, drift, driftDiffs, driftMs };
+  const { stagedUpgrade, stagedClusters } = facts.upgrade?.delegation ?? before;
+  const kept = {
+    ...{ commit, appliedCommit, appliedMs, inventory, drift, driftDiffs, driftMs },
+    ...{ stagedUpgrade, stagedClusters, ignored: shortened(facts.ignored ?? []) },
+  };
   const pin = {
     hostKey: hostKey ?? before.hostKey,
     hostKeyOrigin: hostKey ? originOf(spec.url) : before.hostKeyOrigin,
   };
   const write = (waiting: Reason | undefined, fields: Fields, action?: SyncAction) => {
-    const isSettled = !action && (!waiting || waiting.severity === "actionRequired");
+    // A user may resume or abort a stopped staged upgrade at any time.
+    const isSettled = !action && !stagedUpgrade &&
+      (!waiting || waiting.severity === "actionRequired");
     return {
       kind: "write" as const,
       spec: { ...kept, ...pin, ...problemFields(waiting, facts.errors), ...fields },
@@ -142,10 +159,12 @@ export function planSourceSync(
   const [pending, pendingDiffs] = describe(review.differences, review);
   const listed = new Set(inventory.map(keyOf));
   const claims = review.differences.filter((each) =>
-    !each.hold && each.changes.length > 0 && !listed.has(keyOf(each))
+    !each.hold && !each.isGenerated && each.changes.length > 0 && !listed.has(keyOf(each))
   )
     .map(({ type, id, file }) => ({ type, id, file }));
-  if (claims.length > 0) {
+  const isDelegating = review.allowed.length > 0 &&
+    hasChanged([before.stagedUpgrade, before.stagedClusters], [stagedUpgrade, stagedClusters]);
+  if (claims.length > 0 || isDelegating) {
     const fields = { pending, inventory: [...inventory, ...claims] };
     return write(GitSourceReason.GitSyncInProgress(), fields, "repeat");
   }

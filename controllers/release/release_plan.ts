@@ -100,7 +100,8 @@ function decide(
 ): Decision {
   const { nowMs, blocker, hold } = facts;
   const delayMs = releaseDelayOf(metadata);
-  const owner = versionOwnerOf(metadata, facts.stagedUpgrade);
+  // A staged upgrade includes a cluster of a git source only if the source has delegated it.
+  const owner = versionOwnerOf(metadata, facts.stagedUpgrade, facts.stagedUpgrade);
   if (delayMs === undefined) return { state: State.OFF };
   if (!isOutdated) return { state: State.UP_TO_DATE };
   if (owner?.kind === "staged upgrade") {

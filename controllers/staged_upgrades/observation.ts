@@ -20,6 +20,9 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_status.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set_node.ts";
 import { nameOf, withNames } from "../../resources/cluster/upgrade_summary.ts";
+import { GitSource } from "../../resources/git_sources/git_source.ts";
+import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
+import { managerOf, sourceOfManager } from "../../resources/git_sources/managed.ts";
 import { KubernetesHealthCheck } from "../../resources/kubernetes/kubernetes_health_check.ts";
 import { KubernetesHealthCheckStatus } from "../../resources/kubernetes/kubernetes_health_check_status.ts";
 import { KubernetesRollout } from "../../resources/kubernetes/kubernetes_rollout.ts";
@@ -35,6 +38,7 @@ import {
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../resources/maintenance/hold.ts";
 import { storedReason } from "../../resources/reasons/catalogue.ts";
+import { GitSourceReason } from "../../resources/reasons/git_sources.ts";
 import { RolloutReason } from "../../resources/reasons/rollout.ts";
 import { UpgradeReason } from "../../resources/reasons/upgrade.ts";
 import { ClusterSecretsRotationStatus } from "../../resources/rotation/cluster_secrets_rotation_status.ts";
@@ -51,6 +55,7 @@ export const OBSERVED_TYPES = [
   ...[Cluster, ClusterStatus, ClusterMachineStatus, MachineSetNode],
   ...[ClusterMaintenance, ClusterSecretsRotationStatus],
   ...[EtcdBackupStatus, EtcdBackupStoreStatus, EtcdManualBackup, EtcdRecoveryStatus],
+  ...[GitSource, GitSourceStatus],
   ...[KubernetesHealthCheck, KubernetesHealthCheckStatus],
   ...[KubernetesRollout, KubernetesUpgradeManifestStatus, KubernetesUpgradeStatus],
   ...[TalosUpgradeStatus, UpgradeRollout],
@@ -68,7 +73,7 @@ export interface Progress {
 /** A cluster at one moment. The methods read details only when they are needed. */
 export interface Observation {
   readonly versions: Versions;
-  /** The git source or other tool that manages the cluster. */
+  /** The git source or other tool that keeps the versions from this staged upgrade. */
   readonly manager: string | undefined;
   readonly isFromTemplate: boolean;
   /** Why the cluster is not ready, if it is not. */
@@ -86,17 +91,21 @@ export interface Observation {
   needs(): { readonly backup: boolean; readonly checks: boolean };
 }
 
-/** Observes a cluster; `undefined` if it does not exist or is being deleted. */
+/** Observes a cluster for a staged upgrade; `undefined` if it does not exist or is being deleted. */
 export function observeCluster(
   state: StateView,
   name: string,
   nowMs: number,
+  upgrade: string,
 ): Observation | undefined {
   const cluster = peekResource(state, Cluster, name);
   if (cluster?.metadata.phase !== "running") return undefined;
   const find = <T extends ResourceType>(type: T) => peekResource(state, type, name);
   const listChecks = () => listResources(state, KubernetesHealthCheck, { [LABEL_CLUSTER]: name });
-  const owner = versionOwnerOf(cluster.metadata, "");
+  const source = sourceOfManager(managerOf(cluster.metadata) ?? "") ?? "";
+  const synced = peekResource(state, GitSourceStatus, source)?.spec;
+  const delegate = synced?.stagedClusters.includes(name) ? synced.stagedUpgrade : undefined;
+  const owner = versionOwnerOf(cluster.metadata, upgrade, delegate);
   return {
     versions: cluster.spec,
     manager: owner && owner.kind !== "staged upgrade" ? describeOwner(owner) : undefined,
@@ -106,7 +115,7 @@ export function observeCluster(
       (clusterLockOf(cluster.metadata) ?? recoveryLockOf(find(EtcdRecoveryStatus)) ??
         findHold(find(ClusterMaintenance)?.spec, nowMs)?.blocker)?.message ??
         (find(ClusterSecretsRotationStatus)?.spec.phase ? "a CA rotation is running" : undefined) ??
-        describeLockedMachines(state, name),
+        describeLockedMachines(state, name) ?? describeStoppedSource(state, source),
     upgrade: () => talosProgress(state, cluster) ?? kubernetesProgress(state, cluster),
     pendingManifests: () =>
       manifestStepOf(find(KubernetesUpgradeStatus)) === "pending"
@@ -120,6 +129,16 @@ export function observeCluster(
       checks: listChecks().length > 0,
     }),
   };
+}
+
+/** An invalid commit may be an attempt to revert the versions. */
+function describeStoppedSource(state: StateView, source: string): string | undefined {
+  if (peekResource(state, GitSource, source)?.spec.suspended) {
+    return `git source ${source} is suspended`;
+  }
+  const code = peekResource(state, GitSourceStatus, source)?.spec.code;
+  if (code !== GitSourceReason.GitCommitInvalid.code) return undefined;
+  return `the latest commit of git source ${source} is invalid`;
 }
 
 function viewOf(state: StateView, cluster: string): LiveView {

@@ -38,21 +38,27 @@ export function requireOperator({ may }: Pick<PlanFacts, "may">, cluster: string
 }
 
 /** A selector matches only the clusters that the account may read. */
-function selectClusters({ selector, clusters }: StagedUpgradeSettings, facts: PlanFacts) {
+function selectClusters(
+  id: string,
+  { selector, clusters }: StagedUpgradeSettings,
+  facts: PlanFacts,
+) {
   const queries = selector === "" ? [] : [parseSelector(selector)];
   const all = new Map(
     listResources(facts.state, Cluster).filter(({ metadata }) => metadata.phase === "running")
       .map(({ metadata }) => [metadata.id, metadata.labels]),
   );
   const names = selector === "" ? clusters : [...all]
-    .flatMap(([id, labels]) => labelsMatch(queries, labels) && facts.may("Reader", id) ? id : []);
+    .flatMap(([name, labels]) =>
+      labelsMatch(queries, labels) && facts.may("Reader", name) ? name : []
+    );
   if (names.length === 0) throw invalid(`no cluster matches the selector "${selector}"`);
   if (names.length > MAX_CLUSTERS) {
     throw invalid(`it selects ${names.length} clusters, and the limit is ${MAX_CLUSTERS}`);
   }
   return names.toSorted(compareNames).map((name): Selected => {
     requireOperator(facts, name);
-    const seen = observeCluster(facts.state, name, facts.nowMs);
+    const seen = observeCluster(facts.state, name, facts.nowMs, id);
     if (seen !== undefined) return { name, labels: all.get(name) ?? {}, seen };
     throw new CodedError("notFound", `Cluster "${name}" does not exist or is being deleted`);
   });
@@ -62,7 +68,7 @@ function selectClusters({ selector, clusters }: StagedUpgradeSettings, facts: Pl
 export function newPlan(id: string, config: StagedUpgradeConfigSpec, facts: PlanFacts) {
   const settings = settingsOf(config);
   const findPath = createPathFinder(listResources(facts.state, OfferedTalosVersion), settings);
-  const plan = planStagedUpgrade(settings, selectClusters(settings, facts), findPath);
+  const plan = planStagedUpgrade(settings, selectClusters(id, settings, facts), findPath);
   for (const { metadata: { id: other }, spec } of listResources(facts.state, StagedUpgrade)) {
     const taken = plan.clusters.find(({ name, wave }) => wave >= 0 && ownsCluster(spec, name));
     if (taken === undefined || other === id) continue;

@@ -20,7 +20,7 @@ import { type Controller, defineController } from "../../cosi/controller.ts";
 import { every, type FactsOf, type Found, onDemand, one } from "../../cosi/inputs.ts";
 import type { Plan } from "../../cosi/plan.ts";
 import type { Resource } from "../../cosi/resource.ts";
-import { draftOf, newMetadata, peekResource, type StateView } from "../../cosi/typed.ts";
+import { draftOf, newMetadata, peekResource } from "../../cosi/typed.ts";
 import {
   type StagedCluster,
   StagedCluster_State as State,
@@ -108,8 +108,8 @@ export function stagedUpgradeController({ clock, changes }: StagedUpgradePorts):
     },
     plan: planUpgrade,
     act: async (upgrade, { status, due }, { facts, signal }) => {
-      const actor = actorOf(upgrade, facts.state, signal);
       await Promise.all(due.map(async ([entry, cluster]) => {
+        const actor = actorOf(upgrade, entry.name, facts, signal);
         try {
           if (cluster !== undefined) await startStep(entry, cluster, { ...facts, changes, actor });
         } catch (error) {
@@ -169,7 +169,7 @@ function planUpgrade(upgrade: Upgrade, facts: Facts): Plan<typeof StagedUpgrade,
   const due = status.clusters.length === 0 ? [] : advanceUpgrade(status, {
     ...facts,
     settings,
-    observe: (cluster) => observeCluster(state, cluster, nowMs),
+    observe: (cluster) => observeCluster(state, cluster, nowMs, upgrade.metadata.id),
     manifests: manifests?.spec.syncs ?? [],
     findPath: createPathFinder(offers, settings),
   }).map((entry) => [entry, peekResource(state, Cluster, entry.name)] as const);
@@ -185,10 +185,13 @@ function planUpgrade(upgrade: Upgrade, facts: Facts): Plan<typeof StagedUpgrade,
 
 function actorOf(
   { metadata: { id }, spec }: Upgrade,
-  state: StateView,
+  cluster: string,
+  { state, nowMs }: PlanFacts,
   signal: AbortSignal,
 ): Actor {
   const precondition = (): void => {
+    const manager = observeCluster(state, cluster, nowMs, id)?.manager;
+    if (manager) throw new CodedError("conflict", `${manager} has taken over the versions`);
     const now = peekResource(state, StagedUpgradeConfig, id);
     if (now?.metadata.phase === "running" && equals(StagedUpgradeConfig.schema, spec, now.spec)) {
       return;

@@ -7,6 +7,9 @@
  * - the size of a machine set: the autoscaler, a git source or another GitOps tool;
  * - any other field: a git source or another GitOps tool.
  *
+ * A git source can delegate versions to its own staged upgrade, and a template can delegate patch
+ * releases to the channel.
+ *
  * A field without an owner belongs to people. No automation writes a field that another one owns.
  *
  * @module
@@ -15,7 +18,7 @@
 import type { Metadata } from "../../cosi/resource.ts";
 import { managerOf, sourceOfManager } from "../git_sources/managed.ts";
 import { readAutoscaling } from "../provider/autoscaling.ts";
-import { releaseDelayOf } from "../release/channel.ts";
+import { leavesPatchesToChannel, releaseDelayOf } from "../release/channel.ts";
 
 /** The automation that owns a field. */
 export interface Owner {
@@ -31,11 +34,21 @@ export function resourceOwnerOf(metadata: Metadata): Owner | undefined {
   return source ? { kind: "git source", name: source } : { kind: "GitOps tool", name: manager };
 }
 
-/** @param stagedUpgrade The staged upgrade that includes the cluster and has not ended. */
-export function versionOwnerOf(cluster: Metadata, stagedUpgrade?: string): Owner | undefined {
+/**
+ * @param stagedUpgrade The staged upgrade that includes the cluster and has not ended.
+ * @param delegate The staged upgrade to which the cluster's git source has delegated its versions.
+ */
+export function versionOwnerOf(
+  cluster: Metadata,
+  stagedUpgrade?: string,
+  delegate?: string,
+): Owner | undefined {
   const manager = resourceOwnerOf(cluster);
-  if (manager !== undefined) return manager;
-  if (stagedUpgrade !== undefined) return { kind: "staged upgrade", name: stagedUpgrade };
+  if (stagedUpgrade !== undefined) {
+    if (manager !== undefined && delegate !== stagedUpgrade) return manager;
+    return { kind: "staged upgrade", name: stagedUpgrade };
+  }
+  if (manager !== undefined && !leavesPatchesToChannel(cluster)) return manager;
   return releaseDelayOf(cluster) === undefined ? undefined : { kind: "release channel" };
 }
 

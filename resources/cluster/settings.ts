@@ -100,6 +100,11 @@ export const SETTINGS = {
     description: "how long its release channel waits after a release; `7d` by default.",
     ...duration("7d", "a duration of at most a year, such as 36h or 7d", 366),
   },
+  patchReleases: {
+    key: "batuta.altlinux.org/patch-releases",
+    description: "`channel` lets its release channel upgrade it although a git source manages it.",
+    syntax: ['"channel"; remove the annotation to pin the versions', (text) => text === "channel"],
+  },
   upgradeAttempt: {
     key: "batuta.altlinux.org/upgrade-attempt",
     description: "set a new value to retry failed upgrades.",

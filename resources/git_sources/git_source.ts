@@ -27,7 +27,12 @@ export const GitSource = defineResource({
 });
 
 /** The fields that name secrets. */
-export const SECRET_FIELDS = ["passwordSecret", "sshKeySecret", "webhookSecret"] as const;
+export const SECRET_FIELDS = [
+  "passwordSecret",
+  "sshKeySecret",
+  "webhookSecret",
+  "ageKeySecret",
+] as const;
 
 /** The IDs of the secrets that a source names. */
 export function credentialIdsOf(spec: GitSourceConfig): string[] {
@@ -42,4 +47,15 @@ export function intervalSecondsOf({ interval }: GitSourceConfig): number {
 /** A path in the repository, without empty segments and with forward slashes. */
 export function normalPath(path: string): string {
   return path.trim().split(/[/\\]/).filter((part) => part !== "" && part !== ".").join("/");
+}
+
+/** The patterns of `include` or `exclude`, with forward slashes. Commas and line breaks separate. */
+export function patternsOf(items: readonly string[]): string[] {
+  return items.flatMap((item) => item.split(/[\r\n,]+/))
+    .map((pattern) => pattern.trim().replaceAll("\\", "/").replace(/^\.\//, "/")).filter(Boolean);
+}
+
+/** How a source raises versions: "staged" or "immediate", in a valid spec. */
+export function upgradeStrategyOf({ upgrades }: GitSourceConfig, stagesByDefault: boolean): string {
+  return upgrades?.strategy.trim().toLowerCase() || (stagesByDefault ? "staged" : "immediate");
 }

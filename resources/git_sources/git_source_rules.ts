@@ -2,51 +2,106 @@
 
 /** Validates git sources. A secret need not exist yet: the source waits for it. @module */
 
+import { parseDuration } from "../../lang/duration.ts";
 import { isSecretName, SECRET_NAME_RULE } from "../../lang/secret_references.ts";
 import { originOf } from "../config/credentials.ts";
-import { defineRules, onWrite } from "../rules.ts";
-import { GitSource, intervalSecondsOf, normalPath, SECRET_FIELDS } from "./git_source.ts";
+import { defineRules, onWrite, type Rule } from "../rules.ts";
+import { MAX_CLUSTERS } from "../staged_upgrades/staged_upgrade_config.ts";
+import { MAX_SOAK_SECONDS, MAX_WAVES } from "../staged_upgrades/staged_upgrade_rules.ts";
+import {
+  GitSource,
+  intervalSecondsOf,
+  normalPath,
+  patternsOf,
+  SECRET_FIELDS,
+  upgradeStrategyOf,
+} from "./git_source.ts";
+
+type SourceRule = Rule<typeof GitSource.schema>;
 
 const MAX_SOURCES = 100;
+const MAX_PATTERNS = 100;
+
+/** The time to match a pattern grows steeply with its wildcards. */
+const checkPatterns: SourceRule = ({ spec }, refuse) => {
+  for (const field of ["include", "exclude"] as const) {
+    const patterns = patternsOf(spec[field]);
+    if (patterns.length > MAX_PATTERNS) {
+      refuse(`spec.${field}`, `is limited to ${MAX_PATTERNS} patterns`, patterns.length);
+    }
+    for (const pattern of patterns) {
+      if (/^[^{}\p{Cc}]{1,256}$/u.test(pattern) && pattern.split(/\*+/).length <= 5) continue;
+      const rule = "must have patterns as in .gitignore: without braces, and with at most 4 " +
+        "wildcards and 256 characters";
+      refuse(`spec.${field}`, rule, pattern.slice(0, 300));
+    }
+  }
+};
+
+const checkUpgrades: SourceRule = ({ spec }, refuse, { problemOf }) => {
+  if (spec.upgrades === undefined) return;
+  const { strategy, soak, waves, concurrency } = spec.upgrades;
+  if (!["staged", "immediate"].includes(upgradeStrategyOf(spec, false))) {
+    refuse("spec.upgrades.strategy", 'must be "staged" or "immediate"', strategy);
+  }
+  const seconds = parseDuration(soak.trim() || "0s") ?? NaN;
+  if (!(seconds >= 0 && seconds <= MAX_SOAK_SECONDS)) {
+    refuse("spec.upgrades.soak", "must be a duration from 0s to 30d", soak);
+  }
+  if (concurrency > MAX_CLUSTERS) {
+    refuse("spec.upgrades.concurrency", `is limited to ${MAX_CLUSTERS}`, concurrency);
+  }
+  if (waves.length > MAX_WAVES) {
+    return refuse("spec.upgrades.waves", `is limited to ${MAX_WAVES}`, waves.length);
+  }
+  for (const wave of waves.map((each) => each.trim())) {
+    const problem = wave && !wave.endsWith("%") && problemOf.labelSelector(wave);
+    if (problem) refuse("spec.upgrades.waves", `is invalid: ${problem}`);
+  }
+};
 
 /** The rules of a GitSource. No message quotes a field into which a credential may be pasted. */
 export const gitSourceRules = defineRules({
   type: GitSource,
-  form: [onWrite(({ metadata: { id }, spec, stored }, refuse, { list, problemOf }) => {
-    if (!/^[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?$/.test(id)) {
-      refuse("metadata.id", 'must be at most 63 lower-case letters, digits and inner "-"');
-    }
-    if (!stored && list(GitSource).length >= MAX_SOURCES) {
-      refuse("the source", `exceeds the limit of ${MAX_SOURCES} sources`);
-    }
-    for (const field of ["url", "ref", "path", "account", "username"] as const) {
-      if (/^\P{Cc}{0,1024}$/u.test(spec[field].trim())) continue;
-      refuse(`spec.${field}`, "must be one line of at most 1024 characters");
-    }
-    if (/[\s~^:?*[\\]/.test(spec.ref.trim())) {
-      refuse("spec.ref", "must be a branch, a tag or a commit ID", spec.ref);
-    }
-    if (normalPath(spec.path).split("/").includes("..")) {
-      refuse("spec.path", 'must not contain ".."', spec.path);
-    }
-    if (!(intervalSecondsOf(spec) >= 5 && intervalSecondsOf(spec) <= 86_400)) {
-      refuse("spec.interval", "must be a duration between 5s and 24h", spec.interval);
-    }
-    for (
-      const field of SECRET_FIELDS.filter((field) => spec[field] && !isSecretName(spec[field]))
-    ) {
-      refuse(`spec.${field}`, `is the name of a secret, which ${SECRET_NAME_RULE}`);
-    }
-    const problems = {
-      url: problemOf.gitUrl(spec.url.trim()),
-      ca: spec.ca && problemOf.caBundle(spec.ca),
-      hostKeys: spec.hostKeys.length > 0 && problemOf.hostKeys(spec.hostKeys.join("\n")),
-      account: problemOf.account(spec.account),
-    };
-    for (const [field, problem] of Object.entries(problems)) {
-      if (problem) refuse(`spec.${field}`, `is invalid: ${problem}`);
-    }
-  })],
+  form: [
+    onWrite(({ metadata: { id }, spec, stored }, refuse, { list, problemOf }) => {
+      if (!/^[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?$/.test(id)) {
+        refuse("metadata.id", 'must be at most 63 lower-case letters, digits and inner "-"');
+      }
+      if (!stored && list(GitSource).length >= MAX_SOURCES) {
+        refuse("the source", `exceeds the limit of ${MAX_SOURCES} sources`);
+      }
+      for (const field of ["url", "ref", "path", "account", "username"] as const) {
+        if (/^\P{Cc}{0,1024}$/u.test(spec[field].trim())) continue;
+        refuse(`spec.${field}`, "must be one line of at most 1024 characters");
+      }
+      if (/[\s~^:?*[\\]/.test(spec.ref.trim())) {
+        refuse("spec.ref", "must be a branch, a tag or a commit ID", spec.ref);
+      }
+      if (normalPath(spec.path).split("/").includes("..")) {
+        refuse("spec.path", 'must not contain ".."', spec.path);
+      }
+      if (!(intervalSecondsOf(spec) >= 5 && intervalSecondsOf(spec) <= 86_400)) {
+        refuse("spec.interval", "must be a duration between 5s and 24h", spec.interval);
+      }
+      for (
+        const field of SECRET_FIELDS.filter((field) => spec[field] && !isSecretName(spec[field]))
+      ) {
+        refuse(`spec.${field}`, `is the name of a secret, which ${SECRET_NAME_RULE}`);
+      }
+      const problems = {
+        url: problemOf.gitUrl(spec.url.trim()),
+        ca: spec.ca && problemOf.caBundle(spec.ca),
+        hostKeys: spec.hostKeys.length > 0 && problemOf.hostKeys(spec.hostKeys.join("\n")),
+        account: problemOf.account(spec.account),
+      };
+      for (const [field, problem] of Object.entries(problems)) {
+        if (problem) refuse(`spec.${field}`, `is invalid: ${problem}`);
+      }
+    }),
+    onWrite(checkPatterns),
+    onWrite(checkUpgrades),
+  ],
   meaning: [
     onWrite(({ spec: { url, username, passwordSecret, sshKeySecret, ca, hostKeys } }, refuse) => {
       if (originOf(url).startsWith("ssh:")) {

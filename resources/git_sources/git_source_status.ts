@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+/** The status of git sources. @module */
+
 import { defineResource } from "../../cosi/resource.ts";
 import { GitSourceStatusSpecSchema } from "../../proto/gen/batuta/git_source_pb.ts";
 import { OF_ACCOUNTS } from "../permissions.ts";
+import { GitSourceReason } from "../reasons/git_sources.ts";
 
 /** The result of a git source's last sync, and what it manages; the ID is the source's name. */
 export const GitSourceStatus = defineResource({
@@ -19,3 +22,8 @@ export const GitSourceStatus = defineResource({
     ],
   },
 });
+
+/** Whether the last sync has written everything. A staged upgrade may still be running. */
+export function isAccepted({ code }: { readonly code: string }): boolean {
+  return code === "" || code === GitSourceReason.GitUpgradeInProgress.code;
+}

@@ -22,7 +22,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     ActionInProgress BootstrapManifestsUnknown CARotationInProgress ChangePending
     CleanupInProgress ConfigInTryMode ControlPlaneDisconnected DeletingDependents
     DiscoveryCleanupPending DrainingNode EtcdMembersUnknown EtcdRestoreInProgress
-    GitSyncInProgress GitWaitingForDeletion
+    GitSyncInProgress GitUpgradeInProgress GitWaitingForDeletion
     HealthGatePending ImagePullRetrying ImportInProgress InstallingTalos KernelArgsPending KubernetesAPINotReady
     KubernetesUpgradeInProgress MachineBeingRemoved MachineInTransition MachineNotReady
     MachineRebooting MachineSetScaling ManifestsBeingDeleted NotApplicable OrphanedNodes
@@ -59,7 +59,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     EtcdRestoreConflict ForeignFinalizer HardwareMismatch HealthGateFailed ImportChangesMachines InstallationFailed
     GitAccessDenied GitAccountMissing GitChangesRefused GitCommitInvalid GitConfirmationRequired
     GitHostKeyChanged GitLimitExceeded GitOwnershipConflict GitSecretMissing
-    GitRiskNotAcknowledged GitSourceSuspended ManifestDataLoss SecretNotFound
+    GitRiskNotAcknowledged GitSourceSuspended GitUpgradeIncomplete GitUpgradeStopped ManifestDataLoss SecretNotFound
     InstallationNeedsReboot ConfigReturnsAfterReset InstallerPullFailed InvalidConfig InvalidConfigPatch JoinTokenInvalid JoinTokenNoLongerValid
     KubernetesUpgradeFailed LoadBalancerPortsExhausted MachineCredentialsMismatch
     MachineNotUpgraded MachineRevoked MachineSetConfigErrors MachineUnhealthy ManifestsFailed

@@ -5,6 +5,7 @@
 import type { Metadata } from "../../cosi/resource.ts";
 import { parseVersion } from "../../lang/version.ts";
 import { settingsOf } from "../cluster/settings.ts";
+import type { Versions } from "../talos/upgrade_path.ts";
 
 /** The channel that follows the newest patch release of the current minor versions. */
 export const PATCH_CHANNEL = "patch";
@@ -23,7 +24,19 @@ export function isNewerPatch(candidate: string, version: string): boolean {
     next.patch === now.patch && isPreRelease(version) && !isPreRelease(candidate);
 }
 
+/** Whether two pairs of versions differ at most in their patch releases. */
+export function hasSameMinors(a: Versions, b: Versions): boolean {
+  return (["talosVersion", "kubernetesVersion"] as const).every((field) =>
+    a[field] === b[field] || isNewerPatch(a[field], b[field]) || isNewerPatch(b[field], a[field])
+  );
+}
+
 /** Whether a version is an alpha, a beta or a release candidate. */
 export function isPreRelease(version: string): boolean {
   return version.includes("-");
+}
+
+/** Whether the git source or other tool that manages a cluster leaves patch releases to its channel. */
+export function leavesPatchesToChannel(cluster: Pick<Metadata, "annotations">): boolean {
+  return settingsOf(cluster).patchReleases === "channel" && releaseDelayOf(cluster) !== undefined;
 }

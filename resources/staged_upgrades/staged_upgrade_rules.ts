@@ -15,9 +15,11 @@ import { isUnderWay, StagedUpgrade } from "./staged_upgrade.ts";
 
 type UpgradeRule = Rule<typeof StagedUpgradeConfig.schema>;
 
-const MAX_WAVES = 20;
+/** The most waves of one staged upgrade. */
+export const MAX_WAVES = 20;
 const MAX_TEXT_LENGTH = 1_000;
-const MAX_SOAK_SECONDS = 30 * 24 * 3_600;
+/** The longest time between two waves. */
+export const MAX_SOAK_SECONDS = 30 * 24 * 3_600;
 
 const checkForm: UpgradeRule = ({ metadata: { id }, spec }, refuse) => {
   const { selector, clusters, waves, soakSeconds, ...rest } = settingsOf(spec);

@@ -28,4 +28,9 @@ export const RISKS = section({
     "Reboots the first machine that gets a configuration change whose effect shows only at the " +
       "next boot, before other machines get it. Otherwise the plan warns of such a change.",
   ),
+  stagedGitUpgrades: flag(
+    false,
+    "Rolls out the newer versions of a commit as a staged upgrade, with a canary, instead of on " +
+      "all clusters at once. This is the default for git sources without `upgrades.strategy`.",
+  ),
 });

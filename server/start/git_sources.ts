@@ -10,7 +10,7 @@ import { peekResource } from "../../cosi/typed.ts";
 import { parseHostKeys } from "../../git/remote.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { GitSource } from "../../resources/git_sources/git_source.ts";
-import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
+import { GitSourceStatus, isAccepted } from "../../resources/git_sources/git_source_status.ts";
 import { managerNameOf, managerOf, withoutManager } from "../../resources/git_sources/managed.ts";
 import { scrapedGauge } from "../metrics/scraped_gauge.ts";
 import type { Context } from "./context.ts";
@@ -39,11 +39,13 @@ export function openGitSources(
 ): GitSourcePorts {
   scrapedGauge(registry, {
     name: "batuta_git_source_synced",
-    help: "1 while the latest commit of a git source is applied; 0 while its sync waits or fails",
+    help:
+      "1 while the latest commit of a git source is applied or its staged upgrade runs; 0 while its sync waits or fails",
     labelNames: ["source"],
   }, (add) => {
     for (const { metadata: { id } } of state.snapshot(GitSource)) {
-      add(Number(peekResource(state, GitSourceStatus, id)?.spec.code === ""), id);
+      const status = peekResource(state, GitSourceStatus, id)?.spec;
+      add(Number(status !== undefined && isAccepted(status)), id);
     }
   });
   return {

@@ -23,6 +23,7 @@ import {
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/kubernetes_upgrade_status.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import { hasSameMinors, leavesPatchesToChannel } from "../../../resources/release/channel.ts";
 import { hasChanged } from "../../../resources/rules.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_upgrade_status.ts";
 import { isSameVersions, type Versions } from "../../../resources/talos/upgrade_path.ts";
@@ -59,7 +60,11 @@ export async function runClusterUpgrade(word: string, options: UpgradeOptions): 
         next.spec,
         next.annotations,
       ]);
-      if (!isSameVersions(cluster.spec, next.spec)) await refuseManaged({ state, channel }, id);
+      const isOfChannel = leavesPatchesToChannel(cluster.metadata) &&
+        hasSameMinors(cluster.spec, next.spec);
+      if (!isOfChannel && !isSameVersions(cluster.spec, next.spec)) {
+        await refuseManaged({ state, channel }, id);
+      }
       if (isChange) await check(channel, cluster, next, view);
       writeOutput(renderPlan(view, id, next.spec));
       if (isChange) {

@@ -7,12 +7,22 @@ import { commandGroup, listCommand, serverCommand, timeoutOption } from "../opti
 
 const NAME_HELP = "name of the git source";
 
+function collect(item: string, items: string[] = []): string[] {
+  return [...items, item];
+}
+
 function addCommand(): CommandUnknownOpts {
   return serverCommand("add", "register a git repository and wait for its first sync")
     .argument("<name>", NAME_HELP)
     .argument("<url>", "https://HOST/PATH, ssh://USER@HOST/PATH or USER@HOST:PATH")
     .option("--ref <ref>", "branch, tag or full commit ID (default: the default branch)")
     .option("--path <path>", "directory or file in the repository (default: its root)")
+    .option(
+      "--include <pattern>",
+      "read only these files; as in .gitignore, relative to the path; repeatable",
+      collect,
+    )
+    .option("--exclude <pattern>", "do not read these files or directories; repeatable", collect)
     .option(
       "--account <name>",
       "service account or user whose permissions the syncs have; required with authentication",
@@ -28,10 +38,25 @@ function addCommand(): CommandUnknownOpts {
     .option(
       "--host-key <key>",
       "trusted SSH host key: a public key, ssh-keyscan output or SHA256 fingerprint; repeatable (default: pin the first key)",
-      (key: string, keys: string[] = []) => [...keys, key],
+      collect,
     )
     .option("--webhook", "create a webhook and print its URL and secret")
     .option("--allow-destructive", "delete clusters and wipe machines without a confirmation")
+    .addOption(
+      new Option(
+        "--upgrades <strategy>",
+        "how newer versions reach the clusters (default: the server's risks.stagedGitUpgrades)",
+      ).choices(["staged", "immediate"]),
+    )
+    .option("--canary <cluster>", "cluster that a staged upgrade upgrades first and alone")
+    .option("--waves <list>", "waves after the canary: label selectors or cumulative percentages")
+    .option("--soak <duration>", "time between two waves (default: 10m)")
+    .option("--concurrency <count>", "clusters that are upgraded at once (default: 1)")
+    .option(
+      "--max-failures <count>",
+      "failed clusters that a staged upgrade tolerates (default: 0)",
+    )
+    .option("--all-manifests", "apply all bootstrap manifests after a Kubernetes upgrade")
     .option("--replace", "replace all settings and credentials if the source exists")
     .option("--keep-credentials", "with --replace and the same URL and CA, keep the credentials")
     .addOption(timeoutOption("5m"))

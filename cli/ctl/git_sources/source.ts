@@ -7,9 +7,12 @@ import { CodedError, codeOf } from "../../../base/errors.ts";
 import { sh } from "../../../base/shell.ts";
 import { writeYaml } from "../../../lang/yaml/write.ts";
 import { GitSourceInfoSchema, GitSourceService } from "../../../proto/gen/batuta/git_source_pb.ts";
+import { isAccepted } from "../../../resources/git_sources/git_source_status.ts";
+import { splitWaves } from "../../../resources/staged_upgrades/summary.ts";
 import { type Client, createClient } from "../../../rpc/client.ts";
 import { readCredentialFile } from "../../input_file.ts";
 import { writeOutput } from "../../output_write.ts";
+import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { printRows } from "../output/rows.ts";
 import type { Format } from "../resource/output.ts";
@@ -26,6 +29,15 @@ interface SyncOptions extends ConnectOptions {
 interface AddOptions extends SyncOptions {
   readonly ref?: string;
   readonly path?: string;
+  readonly include?: string[];
+  readonly exclude?: string[];
+  readonly upgrades?: string;
+  readonly canary?: string;
+  readonly waves?: string;
+  readonly soak?: string;
+  readonly concurrency?: string;
+  readonly maxFailures?: string;
+  readonly allManifests?: boolean;
   readonly account?: string;
   readonly interval: string;
   readonly username?: string;
@@ -50,6 +62,27 @@ function timeoutMsOf({ timeout }: SyncOptions): number {
   return 1000 * readSeconds("--timeout", timeout, "90s or 10m");
 }
 
+/** A setting of staged upgrades implies the strategy. */
+function upgradesOf(options: AddOptions) {
+  const { canary = "", soak = "", allManifests = false } = options;
+  const count = (option: string, text = "0"): number => {
+    if (/^\d{1,6}$/.test(text.trim())) return Number(text);
+    throw usageError(`${option} must be a whole number: got ${JSON.stringify(text)}`);
+  };
+  const concurrency = count("--concurrency", options.concurrency);
+  const maxFailures = count("--max-failures", options.maxFailures);
+  const waves = splitWaves(options.waves ?? "");
+  const isStaged = canary || soak || waves.length || concurrency || maxFailures || allManifests;
+  if (isStaged && options.upgrades === "immediate") {
+    throw usageError(
+      "--upgrades immediate takes no canary, waves or other setting of staged upgrades",
+    );
+  }
+  const strategy = options.upgrades ?? (isStaged ? "staged" : undefined);
+  if (strategy === undefined) return undefined;
+  return { strategy, canary, waves, soak, concurrency, maxFailures, allManifests };
+}
+
 /** Registers a source and shows its first sync. */
 export async function runAdd(name: string, url: string, options: AddOptions): Promise<void> {
   const { ref = "", path = "", account = "", username = "", hostKey: hostKeys = [] } = options;
@@ -58,7 +91,11 @@ export async function runAdd(name: string, url: string, options: AddOptions): Pr
   const intervalSeconds = Math.min(Math.round(seconds), 2 ** 31);
   const timeoutMs = timeoutMsOf(options);
   const ca = readCredentialFile("--git-ca", options.gitCa);
-  const settings = { url, ref, path, account, intervalSeconds, allowDestructive, ca, hostKeys };
+  const { include = [], exclude = [] } = options;
+  const settings = {
+    ...{ url, ref, path, account, intervalSeconds, allowDestructive, ca, hostKeys },
+    ...{ include, exclude, upgrades: upgradesOf(options) },
+  };
   const credentials = {
     username,
     password: readCredentialFile("--password-file", options.passwordFile),
@@ -102,7 +139,7 @@ async function syncAndShow(
     );
   });
   writeOutput(formatStatus(info));
-  if (!info.status?.code) return;
+  if (info.status === undefined || isAccepted(info.status)) return;
   const cause = confirmation !== "" && info.status.confirmation !== ""
     ? "the confirmation does not cover the changes that are held back; review them above"
     : info.status.code;

@@ -16,6 +16,7 @@ import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { timeOf } from "../output/rows.ts";
 
 const NO_SETTINGS = create(GitSourceSettingsSchema);
+const MAX_IGNORED = 5;
 const NO_STATUS = create(GitSourceStatusSpecSchema);
 
 /** The row of a source in `source list`. */
@@ -52,6 +53,9 @@ export function formatStatus(info: GitSourceInfo): string {
     URL: settings.url,
     Ref: settings.ref,
     Path: settings.path,
+    Include: settings.include.join(", "),
+    Exclude: settings.exclude.join(", "),
+    Upgrades: settings.upgrades?.strategy ?? "",
     Account: settings.account,
     "Host key": settings.hostKeys.join(", "),
     Webhook: info.webhookUrl,
@@ -64,6 +68,8 @@ export function formatStatus(info: GitSourceInfo): string {
     Clusters: clusters.map(({ id }) => id).join(", "),
     Status: status.code === "" ? "Synced" : `${status.code}: ${status.message}`,
   };
+  const ignored = status.ignored.slice(0, MAX_IGNORED).map(formatError)
+    .concat(status.ignored.length > MAX_IGNORED ? 'and more; see "-o yaml", or use --exclude' : []);
   const nextStep = status.confirmation === ""
     ? findReason(status.code)?.nextStep
     : sh`batuta ctl source sync ${name} --confirm ${status.confirmation}`;
@@ -80,6 +86,7 @@ export function formatStatus(info: GitSourceInfo): string {
     ...section("Changes that are not applied", status.pending),
     ...section("Destructive effects", status.destructive),
     ...section(`Drift that was corrected at ${timeOf(status.driftMs)}`, status.drift),
+    ...section("Ignored files that are not YAML", ignored),
     ...section("Next step", nextStep === undefined ? [] : [nextStep]),
     "",
   ].join("\n");

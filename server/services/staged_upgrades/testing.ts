@@ -3,11 +3,13 @@
 /** Runs the controllers of staged upgrades, whose writes pass the real checks. @module */
 
 import { type Clock, systemClock } from "../../../base/clock.ts";
+import type { ChangePort } from "../../../controllers/changes/port.ts";
 import {
   type ManifestPorts,
   stagedManifestsController,
 } from "../../../controllers/staged_upgrades/manifests.ts";
 import { stagedUpgradeController } from "../../../controllers/staged_upgrades/staged_upgrade.ts";
+import type { Controller } from "../../../cosi/controller.ts";
 import { startRuntime } from "../../../cosi/engine/runtime.ts";
 import type { StateCore } from "../../../cosi/state/core.ts";
 import { untilIdle } from "../../../cosi/testing_until.ts";
@@ -28,11 +30,13 @@ interface Options {
   readonly timers?: Clock;
   /** Stands for the calls of a manifest step to its cluster. */
   readonly syncManifests: Parameters<typeof stagedManifestsController>[1];
+  /** Further controllers that write through the same port. */
+  readonly others?: ((changes: ChangePort) => Controller[]) | undefined;
 }
 
 /** Starts the controllers. */
 export function startStagedUpgrades(
-  { state, authorizer, clock, timers = systemClock, syncManifests }: Options,
+  { state, authorizer, clock, timers = systemClock, syncManifests, others }: Options,
 ) {
   const parts = { state, authorizer, types: CATALOGUE, decompressor: createDecompressor() };
   // The clusters have no machine configurations, so a plan needs no other option.
@@ -41,6 +45,7 @@ export function startStagedUpgrades(
   const controllers = [
     stagedUpgradeController({ clock, changes }),
     stagedManifestsController({ clock } as ManifestPorts, syncManifests),
+    ...others?.(changes) ?? [],
   ];
   const runtime = startRuntime({
     state,

@@ -4,6 +4,9 @@
 
 import { ok } from "node:assert/strict";
 import { retryOnConflict } from "../../../base/retry.ts";
+import type { ChangePort } from "../../../controllers/changes/port.ts";
+import type { Controller } from "../../../cosi/controller.ts";
+import type { StateCore } from "../../../cosi/state/core.ts";
 import { peekResource, putResource, removeResource } from "../../../cosi/typed.ts";
 import { StagedUpgradeService } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import {
@@ -39,7 +42,7 @@ export const START_MS = Date.UTC(2020, 0, 1, 12);
 export const ALL = { name: "u", settings: { selector: "env", talosVersion: NEW } };
 
 /** A server with the ready clusters `a`, `b` and `c`. */
-export async function startFleet() {
+export async function startFleet(others?: (changes: ChangePort, state: StateCore) => Controller[]) {
   let nowMs = START_MS;
   const clock = { nowMs: () => nowMs, sleep: () => Promise.resolve() };
   const server = startAuthTestServer({
@@ -54,6 +57,7 @@ export async function startFleet() {
     startStagedUpgrades({
       ...server,
       clock,
+      others: others && ((changes) => others(changes, state)),
       syncManifests: (sync) => Promise.resolve({ ...sync, isDone: true, pending }),
     });
   let engine = start();

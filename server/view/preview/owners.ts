@@ -19,6 +19,7 @@ import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { hasSameMinors } from "../../../resources/release/channel.ts";
 import { ownsCluster, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { isSameVersions } from "../../../resources/talos/upgrade_path.ts";
 import { hasSameContent } from "../../api/dry_run.ts";
@@ -57,7 +58,14 @@ function touchedBy(
     const staged = listResources(state, StagedUpgrade).find(({ spec }) =>
       ownsCluster(spec, ref.id)
     );
-    return ["versions", versionOwnerOf(stored.metadata, staged?.metadata.id)];
+    const manager = resourceOwnerOf(stored.metadata);
+    const owner = versionOwnerOf(stored.metadata, staged?.metadata.id, staged?.metadata.id);
+    // A manager that leaves patch releases to the channel still undoes a change of minor versions.
+    const isPatch = hasSameMinors(
+      stored.decode(Cluster.schema),
+      fromBinary(Cluster.schema, draft.protoSpec),
+    );
+    return ["versions", owner?.kind === "release channel" && !isPatch ? manager ?? owner : owner];
   }
   if (draft && ref.type === MachineSet.type) {
     const set = decoded(MachineSet, stored);

@@ -2,8 +2,9 @@
 
 /** The status of one git source: errors, changes with their diffs, and managed resources. @module */
 
+import { listedNames } from "../../../base/words.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { pathOf } from "../../core/hooks/host.ts";
+import { path, pathOf } from "../../core/hooks/host.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import { Card, Columns } from "../../core/parts/card.tsx";
 import { Diff } from "../../core/parts/diff.tsx";
@@ -62,6 +63,18 @@ function Settings({ source: { settings, status, webhookUrl } }: { source: Source
           ["URL", settings.url],
           ["Ref", settings.ref || "default branch"],
           ["Path", settings.path],
+          ["Include", settings.include.join(", ")],
+          ["Exclude", settings.exclude.join(", ")],
+          ["Ignored, not YAML", listedNames(status.ignored.map(({ file }) => file))],
+          ["Upgrades", settings.upgrades?.strategy ?? ""],
+          [
+            "Staged upgrade",
+            status.stagedUpgrade && (
+              <Link key="upgrade" to={path`/upgrades?upgrade=${status.stagedUpgrade}`}>
+                {status.stagedUpgrade}
+              </Link>
+            ),
+          ],
           ["Latest commit", commit(status.commit)],
           ["Applied commit", commit(status.appliedCommit) || "none yet"],
           ["Held back", status.held.map(({ name }) => name).join(", ")],

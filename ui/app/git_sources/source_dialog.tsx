@@ -9,7 +9,7 @@ import { usePermissions } from "../../core/hooks/permissions.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import { Dialog } from "../../core/parts/dialog.tsx";
-import { Checkbox, Form, TextArea, TextField } from "../../core/parts/form.tsx";
+import { Checkbox, Form, Select, TextArea, TextField } from "../../core/parts/form.tsx";
 import { Code } from "../../core/parts/text.tsx";
 import { type Plan, usePropose } from "../../core/preview/proposal.ts";
 import { call } from "../../core/preview/steps.ts";
@@ -77,6 +77,12 @@ const HOST_KEYS = {
 };
 const CA = { label: "CA certificates", hint: "PEM. Only for a git server with a private CA." };
 
+const STRATEGIES = [
+  { value: "", label: "The server's default" },
+  { value: "staged", label: "A canary, then waves" },
+  { value: "immediate", label: "All clusters at once" },
+];
+
 interface SourceDialogProps {
   readonly source?: Source | undefined;
   onClose(): void;
@@ -126,6 +132,15 @@ export function SourceDialog({ source, onClose, onDone }: SourceDialogProps) {
               hint="The service account whose permissions the syncs have."
             />
           )}
+        </div>
+        <div className="fields">
+          <TextField label="Include" placeholder="All YAML files" {...bind("include")} />
+          <TextField
+            label="Exclude"
+            {...bind("exclude")}
+            hint="Comma-separated patterns as in .gitignore, relative to the path."
+          />
+          <Select label="Newer versions" options={STRATEGIES} {...bind("strategy")} />
         </div>
         {source && (canKeepCredentials(fields, source)
           ? (

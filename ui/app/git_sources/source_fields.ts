@@ -2,6 +2,9 @@
 
 /** Converts the fields of a git source's form to its request and its `ctl` command. @module */
 
+import { create } from "@bufbuild/protobuf";
+import { GitUpgradeSettingsSchema } from "../../../proto/gen/batuta/git_source_pb.ts";
+import { patternsOf } from "../../../resources/git_sources/git_source.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { formatDurationField, parseDurationField } from "../cluster/duration_field.ts";
 import type { Source } from "./source_state.ts";
@@ -10,7 +13,13 @@ import type { Source } from "./source_state.ts";
 export function fieldsOf(source: Source | undefined, hasAccounts: boolean) {
   const { url = "", ref = "", path = "", account = "", ca = "" } = source?.settings ?? {};
   const { intervalSeconds = 60, hostKeys = [], allowDestructive = false } = source?.settings ?? {};
+  const { include = [], exclude = [], upgrades } = source?.settings ?? {};
   return {
+    ...{
+      include: include.join(", "),
+      exclude: exclude.join(", "),
+      strategy: upgrades?.strategy ?? "",
+    },
     ...{ name: source?.name ?? "", url, ref, path, ca, allowDestructive },
     ...{ username: "", password: "", sshPrivateKey: "", hostKeys: hostKeys.join("\n") },
     account: hasAccounts ? account : "",
@@ -56,7 +65,17 @@ export function requestOf(fields: Fields, source: Source | undefined) {
   const settings = { url, ref, path, account, intervalSeconds, allowDestructive, ca };
   return {
     ...{ name: name.trim(), credentials, webhook, keepCredentials, replace: source !== undefined },
-    settings: { ...settings, hostKeys: hostKeys === "" ? [] : [hostKeys] },
+    settings: {
+      ...settings,
+      hostKeys: hostKeys === "" ? [] : [hostKeys],
+      include: patternsOf([fields.include]),
+      exclude: patternsOf([fields.exclude]),
+      // The form keeps the canary and the waves, which only `ctl` sets.
+      upgrades: {
+        ...create(GitUpgradeSettingsSchema, source?.settings.upgrades),
+        strategy: fields.strategy,
+      },
+    },
   };
 }
 
@@ -65,9 +84,21 @@ export type SourceRequest = ReturnType<typeof requestOf>;
 
 /** The equivalent command, with file names in place of credentials. */
 export function commandOf({ name, settings, credentials, ...flags }: SourceRequest): string {
+  const { strategy, ...upgrades } = settings.upgrades;
   const options = {
     ref: settings.ref.trim(),
     path: settings.path.trim(),
+    include: settings.include.join(","),
+    exclude: settings.exclude.join(","),
+    upgrades: strategy,
+    ...strategy !== "immediate" && {
+      canary: upgrades.canary,
+      waves: upgrades.waves.map((wave) => wave.replace(/,(?![^()]*\))/g, "&")).join(","),
+      soak: upgrades.soak,
+      concurrency: String(upgrades.concurrency || ""),
+      "max-failures": String(upgrades.maxFailures || ""),
+      "all-manifests": upgrades.allManifests,
+    },
     account: settings.account.trim(),
     interval: formatDurationField(settings.intervalSeconds || 60),
     username: credentials.username,

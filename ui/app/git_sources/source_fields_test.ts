@@ -2,13 +2,21 @@
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
-import { GitSourceInfoSchema } from "../../../proto/gen/batuta/git_source_pb.ts";
+import {
+  GitSourceInfoSchema,
+  GitUpgradeSettingsSchema,
+} from "../../../proto/gen/batuta/git_source_pb.ts";
 import { commandOf, fieldsOf, requestOf, urlErrorOf } from "./source_fields.ts";
 import { sourceOf } from "./source_state.ts";
 
 const SETTINGS = {
   ...{ url: "git@git.example.com:fleet.git", ref: "main", path: "a/b", account: "gitops", ca: "" },
   ...{ intervalSeconds: 90, allowDestructive: true, hostKeys: ["ssh-ed25519 SHA256:a"] },
+  ...{ include: [], exclude: ["charts/", "*.tpl.yaml"] },
+  upgrades: create(GitUpgradeSettingsSchema, {
+    strategy: "staged",
+    waves: ["a=b,c in (d,e)", "50%"],
+  }),
 };
 const SOURCE = sourceOf(create(GitSourceInfoSchema, { name: "fleet", settings: SETTINGS }));
 
@@ -16,6 +24,7 @@ Deno.test("an edit keeps the settings and credentials of a source", () => {
   const request = requestOf(fieldsOf(SOURCE, true), SOURCE);
   deepStrictEqual([request.settings, request.credentials], [SETTINGS, {}]);
   match(commandOf(request), / --replace --keep-credentials$/);
+  match(commandOf(request), / --upgrades staged --waves 'a=b&c in \(d,e\),50%' /);
 });
 
 Deno.test("an edit keeps no credentials for another URL", () => {

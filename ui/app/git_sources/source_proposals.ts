@@ -4,6 +4,7 @@
 
 import { CodedError } from "../../../base/errors.ts";
 import { GitSourceService } from "../../../proto/gen/batuta/git_source_pb.ts";
+import { isAccepted } from "../../../resources/git_sources/git_source_status.ts";
 import type { Api } from "../../core/connection/api.ts";
 import type { Proposal } from "../../core/preview/proposal.ts";
 import { call } from "../../core/preview/steps.ts";
@@ -23,7 +24,7 @@ export function syncSource(api: Api, name: string, confirmation = "") {
 export function sourceConfirmation({ name, status }: Source): Proposal {
   const confirm = async (api: Api): Promise<void> => {
     const result = (await syncSource(api, name, status.confirmation)).status;
-    if (result?.code === "" || result?.code === "GitWaitingForDeletion") return;
+    if (result && isAccepted(result) || result?.code === "GitWaitingForDeletion") return;
     const cause = result?.confirmation ? "the commit or its plan has changed" : result?.message;
     throw new CodedError("failedPrecondition", `${cause}; review the source's status`);
   };

@@ -23,7 +23,7 @@ export function sourceOf(info: GitSourceInfo) {
     : status.confirmation !== ""
     ? ["attention", "needs confirmation"]
     : reason?.severity === "progress"
-    ? ["changing", "syncing"]
+    ? ["changing", status.code === "GitUpgradeInProgress" ? "upgrading" : "syncing"]
     : ["attention", "not synced"];
   return { ...info, settings, status, tone, word, nextStep: reason?.nextStep };
 }
