@@ -121,7 +121,12 @@ for (
       const session = new MachineClients(channel, () => false);
       const data = encode("machine: [");
       await assert.rejects(() => session.machine.applyConfiguration({ data }), failsWith(code));
-      const api = createTalosApi({ open: () => session, close: () => {}, closeAll: () => {} });
+      const api = createTalosApi({
+        open: () => session,
+        openDedicated: () => session,
+        close: () => {},
+        closeAll: () => {},
+      });
       const target = { machineId: "one", address, boot: "" };
       await assert.rejects(
         () => api.applyConfiguration(target, data),

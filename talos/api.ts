@@ -88,8 +88,14 @@ export interface TalosApi extends UpgradeCalls, ProbeCalls {
   version(target: TalosTarget, options?: TalosCallOptions): Promise<TalosVersionReply>;
   /** The network links of a machine, physical or not. */
   links(target: TalosTarget, options?: TalosCallOptions): Promise<LinksReply>;
-  /** The configuration that a configured machine runs with; `undefined` when it has none. */
-  readConfiguration(target: TalosTarget, options?: TalosCallOptions): Promise<string | undefined>;
+  /**
+   * The configuration that a configured machine runs with; `undefined` when it has none. With
+   * `onNewConnection` the reply also proves that the machine accepts connections.
+   */
+  readConfiguration(
+    target: TalosTarget,
+    options?: TalosCallOptions & { readonly onNewConnection?: boolean },
+  ): Promise<string | undefined>;
   /** Applies a complete configuration as a dry run, to learn whether it needs a reboot. */
   tryConfiguration(
     target: TalosTarget,
@@ -223,15 +229,16 @@ export function createTalosApi(sessions: TalosSessions): TalosApi {
       return { links, isAuthenticated: session.isAuthenticated() };
     },
     readConfiguration: async (target, options) => {
+      const dedicated = options?.onNewConnection ? sessions.openDedicated(target) : undefined;
       try {
-        const { resource } = await sessions.open(target).state.get(
-          ACTIVE_CONFIG,
-          withTimeout(options),
-        );
+        const { state } = dedicated ?? sessions.open(target);
+        const { resource } = await state.get(ACTIVE_CONFIG, withTimeout(options));
         const bytes = resource?.spec?.protoSpec ?? new Uint8Array();
         return new TextDecoder().decode(fromBinary(MachineConfigSpecSchema, bytes).yamlMarshalled);
       } catch (error) {
         if (codeOf(error) !== "notFound") throw error;
+      } finally {
+        dedicated?.channel.close();
       }
     },
     tryConfiguration: async (target, data, options) => {

@@ -26,10 +26,11 @@ const CONNECT_TIMEOUT_MS = 15_000;
 
 /** Creates a function that opens dedicated connections. */
 export function createDedicatedSessionOpener(options: TalosSessionsOptions): OpenDedicatedSession {
+  const sessions = createTalosSessions(options);
   return async (target, signal, connectTimeoutMs = CONNECT_TIMEOUT_MS) => {
-    const sessions = createTalosSessions(options);
+    const session = sessions.openDedicated(target);
+    const close = (): void => session.channel.close();
     try {
-      const session = sessions.open(target);
       await session.machine.version({}, { signal, timeoutMs: connectTimeoutMs });
       if (!session.isAuthenticated()) {
         throw new CodedError(
@@ -37,9 +38,9 @@ export function createDedicatedSessionOpener(options: TalosSessionsOptions): Ope
           "The machine's certificate is not signed by the expected Talos CA",
         );
       }
-      return Object.assign(session, { [Symbol.dispose]: sessions.closeAll });
+      return Object.assign(session, { [Symbol.dispose]: close });
     } catch (error) {
-      sessions.closeAll();
+      close();
       throw error;
     }
   };

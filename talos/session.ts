@@ -34,6 +34,8 @@ export interface TalosSession {
 export interface TalosSessions {
   /** Returns the machine's session. A changed boot, address or cluster replaces the old session. */
   open(target: TalosTarget): TalosSession;
+  /** Returns a session with a connection of its own. The caller closes its channel. */
+  openDedicated(target: TalosTarget): TalosSession;
   /** Ends the session of a machine, if there is one. */
   close(machineId: string): void;
   closeAll(): void;
@@ -101,6 +103,7 @@ export function createTalosSessions(options: TalosSessionsOptions): TalosSession
       entries.set(target.machineId, entry);
       return entry.session;
     },
+    openDedicated: (target) => openEntry(target, options, isProbeDue).session,
     find: (machineId) => entries.get(machineId)?.session,
     close,
     closeAll: () => [...entries.keys()].forEach(close),

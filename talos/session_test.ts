@@ -10,6 +10,7 @@ import { implementService } from "../rpc/grpc/service.ts";
 import { dialTcp, listenTcp } from "../rpc/stream/tcp.ts";
 import { type Authority, createAuthority, issue } from "../rpc/stream/testing_certificates.ts";
 import { wrapTlsServer } from "../rpc/stream/tls.ts";
+import { createTalosApi } from "./api.ts";
 import { createTalosSessions, type TalosSessionsOptions } from "./session.ts";
 import type { TalosTarget } from "./target.ts";
 
@@ -118,6 +119,24 @@ Deno.test("a session survives new credentials, but not removal from its cluster"
   // A machine that was removed from its cluster must be authenticated again.
   seen.add(sessions.open(await targetWith(undefined)));
   strictEqual(seen.size, 2);
+});
+
+Deno.test("a read on a new connection neither uses nor ends the shared session", async () => {
+  const cluster = await createAuthority();
+  const target = await targetWith(cluster);
+  await using fixture = await startFixture(cluster);
+  const { sessions, machine } = fixture;
+  const api = createTalosApi(sessions);
+  const connections = [];
+  for (const onNewConnection of [false, true, true, false]) {
+    // The fake machine has no resources.
+    await rejects(
+      api.readConfiguration(target, { onNewConnection }),
+      (error) => codeOf(error) === "unimplemented",
+    );
+    connections.push(machine.connections);
+  }
+  deepStrictEqual(connections, [1, 2, 3, 3]);
 });
 
 Deno.test("the session with a cluster member ends when its API hangs, also in a large fleet", async () => {

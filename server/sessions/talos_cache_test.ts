@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, fail, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../base/clock.ts";
 import { CodedError } from "../../base/errors.ts";
 import { silentLogger } from "../../base/log.ts";
@@ -47,6 +47,7 @@ async function startFixture(failure?: CodedError, clock = systemClock) {
           isAuthenticated: () => false,
         };
       },
+      openDedicated: () => fail("the cache shares the machine's session"),
       close: () => {},
       closeAll: () => {},
     },

@@ -301,7 +301,7 @@ async function readTryModeConfig(
   ) {
     return "none";
   }
-  const isEarly = lookups.length > 0 && !isTrialInEffect(trial, nowMs);
+  const isEarly = !isTrialInEffect(trial, nowMs);
   try {
     // The lookups come first: after a rollback they would succeed with the old configuration.
     const failures = isEarly
@@ -314,7 +314,15 @@ async function readTryModeConfig(
       ? !changesNetwork(present, wanted)
       : isSameConfig(present, wanted);
     if (!isWanted) return "other";
-    return isEarly ? "early" : failures.some(Boolean) ? "unresolved" : "wanted";
+    if (isEarly) return "early";
+    if (failures.some(Boolean)) return "unresolved";
+    // A firewall or a sysctl can refuse new connections while the open one continues to work.
+    const again = await talos.readConfiguration(target, {
+      signal,
+      timeoutMs: TRIAL_CALL_MS,
+      onNewConnection: true,
+    });
+    return again === present ? "wanted" : "other";
   } catch (error) {
     if (!isSilence(error)) throw error;
     return "none";

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, notStrictEqual, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../../base/clock.ts";
 import { CodedError } from "../../../base/errors.ts";
 import type { Controller } from "../../../cosi/controller.ts";
 import { type Harness, startHarness } from "../../../cosi/testing.ts";
+import { SlotRequest, TrialStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
@@ -50,6 +51,7 @@ function startFixture(...others: readonly Controller[]) {
   const machine = {
     isMute: false,
     isDeaf: false,
+    acceptsConnections: true,
     config: undefined as string | undefined,
     hasEtcd: true,
     effect: "atOnce" as "atOnce" | "reboots",
@@ -63,10 +65,13 @@ function startFixture(...others: readonly Controller[]) {
     ...HEALTHY_TALOS,
     reboot: () => Promise.resolve(void calls.push("reboot")),
     readDisks: () => Promise.resolve([]),
-    readConfiguration: () => Promise.resolve(machine.config),
+    readConfiguration: (_target, options) =>
+      options?.onNewConnection && !machine.acceptsConnections
+        ? Promise.reject(new CodedError("deadlineExceeded", "no connection"))
+        : Promise.resolve(machine.config),
     tryConfiguration: () => Promise.resolve(machine.effect),
-    applyConfiguration: (_target, config) => {
-      calls.push("apply");
+    applyConfiguration: (_target, config, options) => {
+      calls.push(options?.trialMs === undefined ? "apply" : "try");
       if (!machine.isDeaf) machine.config = new TextDecoder().decode(config);
       return machine.isMute || machine.isDeaf
         ? Promise.reject(new CodedError("unavailable", "the answer is lost"))
@@ -182,6 +187,47 @@ Deno.test("a configuration is applied once over restarts", async () => {
   await harness.restart();
   await harness.settled();
   deepStrictEqual(calls, ["apply"]);
+});
+
+Deno.test("try mode confirms a change only when the machine accepts a new connection", async () => {
+  // The cast is safe: the cluster skips the probes.
+  const ports = { talos: HEALTHY_TALOS, kubernetes: HEALTHY_KUBERNETES, clock: systemClock };
+  const verification = configVerificationController(ports as unknown as VerificationPorts);
+  const { calls, machine, harness } = startFixture(verification);
+  await using _ = harness;
+  await harness.create(ClusterMaintenance, "c", {
+    skippedProbes: ["connect", "dns", "time", "pull"],
+    networkTrial: "30s",
+  });
+  const isApplied = (pattern: RegExp) =>
+    harness.eventually(
+      ClusterMachineConfigStatus,
+      ID,
+      ({ spec }) => match(spec.redactedCurrentMachineConfig, pattern),
+    );
+  await createMachine(harness, { [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "set" });
+  await isApplied(/worker/);
+  await enterStage(harness, "boot-2", Stage.MACHINE_STAGE_BOOTING);
+  calls.length = 0;
+  machine.acceptsConnections = false;
+  const text =
+    "version: v1alpha1\nmachine: {type: worker, network: {interfaces: [{interface: eth0, mtu: 1300}]}}\n";
+  await harness.update(ClusterMachineConfig, ID, { data: new TextEncoder().encode(text) });
+  await harness.eventually(
+    ClusterMachineConfigStatus,
+    ID,
+    ({ spec }) => notStrictEqual(spec.slotRequest, SlotRequest.NONE),
+  );
+  await harness.create(MachineSetSlots, "set", { slots: [{ machine: ID, number: 1n }] });
+  await harness.eventually(
+    ClusterMachineConfigStatus,
+    ID,
+    ({ spec }) => strictEqual(spec.trial?.step, TrialStep.SILENT),
+  );
+  deepStrictEqual(calls, ["try"]);
+  machine.acceptsConnections = true;
+  await isApplied(/1300/);
+  deepStrictEqual(calls, ["try", "apply"]);
 });
 
 Deno.test("a setting that Talos does not reboot for, and its revert, each reboot the machine once", async () => {

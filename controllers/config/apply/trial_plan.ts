@@ -2,7 +2,8 @@
 
 /**
  * Applies a network change in Talos's try mode. The machine rolls the change back unless the server
- * confirms it, and the server confirms only after it has reached the machine with the new settings.
+ * confirms it, and the server confirms only after it has opened a new connection to the
+ * machine with the new settings.
  *
  * No other configuration is sent during try mode: even a dry run stops the rollback timer, and a
  * second try would roll back to the first one.
@@ -19,7 +20,8 @@ import { ConfigReason } from "../../../resources/reasons/config.ts";
 
 /**
  * Which configuration a machine reports as active. `none` means that it did not answer. With
- * `early` and `unresolved` it has the wanted one, but its DNS lookups have not run yet, or fail.
+ * `early` and `unresolved` it has the wanted one, but its checks have not run yet, or its DNS
+ * lookups fail.
  */
 export type TrialAnswer = "wanted" | "early" | "unresolved" | "other" | "none";
 
