@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Saves, lists and reads the etcd backups of all clusters in one backup location. Each backup is
- * encrypted, and counts as saved only after it was read back and verified.
+ * Saves, lists and reads the backups of all clusters and of the server in one backup location. Each
+ * backup is encrypted, and counts as saved only after it was read back and verified.
  *
  * @module
  */
@@ -30,7 +30,10 @@ export interface ClusterBackupKey {
 
 /** The content and metadata of a backup that is about to be saved. */
 export interface NewBackup
-  extends Omit<Backup, "header">, Pick<BackupHeader, "cluster" | "versions"> {}
+  extends Omit<Backup, "header">, Pick<BackupHeader, "content" | "cluster" | "versions"> {
+  /** Checks the decrypted content of the stored file. It must read to the end. */
+  readonly check?: (content: Chunks) => Promise<unknown>;
+}
 
 /** The backups in one backup location. */
 export interface Archive extends Pick<Store, "kind" | "place"> {
@@ -62,6 +65,8 @@ export type FindArchive = (bucket: Bucket | undefined) => Archive | undefined;
 export interface ArchiveOptions {
   readonly clock: Clock;
   readonly folder?: string | undefined;
+  /** Uses the folder only if there is no bucket. */
+  readonly preferS3?: boolean | undefined;
   readonly s3Addressing?: S3Addressing | undefined;
   readonly recoveryKeys: readonly string[];
   /** Bandwidth limit for all backups together; restores are not limited. */
@@ -83,28 +88,40 @@ export function nameOfBackup(createdMs: number): string {
 /** Creates the function that opens the server's backup location. */
 export function createArchives(options: ArchiveOptions): FindArchive {
   const { folder, s3Addressing: addressing } = options;
-  const pace = createPace(options);
-  const withClusterLock = createKeyedLock();
+  const limits = createLimits(options);
   return (bucket) => {
-    const store = folder === undefined
+    const store = folder === undefined || options.preferS3 && bucket
       ? bucket && openS3Store({ ...bucket, addressing })
       : openFolderStore(folder);
-    return store && {
-      kind: store.kind,
-      place: store.place,
-      check: (signal) => check(store, signal),
-      probe: (signal) => probe(store, signal),
-      list: (uuid, signal) => list(store, uuid, signal),
-      save: (owner, backup, signal) => {
-        // Concurrent backups of one cluster could get the same name, and delete each other's
-        // partial uploads.
-        const paced = { ...backup, snapshot: pace(backup.snapshot, signal) };
-        return withClusterLock(owner.uuid, () => save(store, owner, paced, options, signal));
-      },
-      verify: (owner, name, signal) => drain(read(store, owner, name, signal)),
-      read: (owner, name, signal) => read(store, owner, name, signal),
-      remove: (uuid, name, signal) => store.remove(pathOf(uuid, name), signal),
-    };
+    return store && openArchive(store, options, limits);
+  };
+}
+
+function createLimits(options: ArchiveOptions) {
+  return { pace: createPace(options), withClusterLock: createKeyedLock() };
+}
+
+/** Opens the archive in one store. */
+export function openArchive(
+  store: Store,
+  options: ArchiveOptions,
+  { pace, withClusterLock } = createLimits(options),
+): Archive {
+  return {
+    kind: store.kind,
+    place: store.place,
+    check: (signal) => check(store, signal),
+    probe: (signal) => probe(store, signal),
+    list: (uuid, signal) => listBackups(store, uuid, signal),
+    save: (owner, backup, signal) => {
+      // Concurrent backups of one cluster could get the same name, and delete each other's
+      // partial uploads.
+      const paced = { ...backup, snapshot: pace(backup.snapshot, signal) };
+      return withClusterLock(owner.uuid, () => save(store, owner, paced, options, signal));
+    },
+    verify: (owner, name, signal) => drain(read(store, owner, name, signal)),
+    read: (owner, name, signal) => read(store, owner, name, signal),
+    remove: (uuid, name, signal) => store.remove(pathOf(uuid, name), signal),
   };
 }
 
@@ -129,7 +146,12 @@ async function probe(store: Store, signal: AbortSignal): Promise<void> {
   await store.remove("check/probe", signal).catch(() => {});
 }
 
-async function list(store: Store, uuid: string, signal: AbortSignal): Promise<StoredBackup[]> {
+/** Lists the backups in a folder of a store, newest first. */
+export async function listBackups(
+  store: Store,
+  uuid: string,
+  signal: AbortSignal,
+): Promise<StoredBackup[]> {
   return (await store.list(uuid, signal)).flatMap((file) => {
     const digits = NAME.exec(file.name)?.[1];
     return digits ? [{ ...file, createdMs: Number(2n ** 64n - BigInt(`0x${digits}`)) * 1000 }] : [];
@@ -139,26 +161,28 @@ async function list(store: Store, uuid: string, signal: AbortSignal): Promise<St
 async function save(
   store: Store,
   owner: ClusterBackupKey,
-  { cluster, versions, ...content }: NewBackup,
+  { content, cluster, versions, check, ...payload }: NewBackup,
   { clock, recoveryKeys }: ArchiveOptions,
   signal: AbortSignal,
 ): ReturnType<Archive["save"]> {
   const { uuid, key } = owner;
-  const taken = new Set((await list(store, uuid, signal)).map(({ createdMs }) => createdMs));
-  let createdMs = Math.floor(clock.nowMs() / 1000) * 1000;
-  while (taken.has(createdMs)) createdMs += 1000;
+  const taken = (await listBackups(store, uuid, signal)).map(({ createdMs }) => createdMs);
+  const nowMs = Math.floor(clock.nowMs() / 1000) * 1000;
+  // Backups in quick succession get consecutive seconds. A much later one is from a wrong clock.
+  let createdMs = Math.max(nowMs, (taken.find((ms) => ms < nowMs + 10_000) ?? 0) + 1000);
+  while (taken.includes(createdMs)) createdMs += 1000;
   const name = nameOfBackup(createdMs);
   // Some S3 implementations and credentials cannot clean up interrupted uploads, and the backup
   // does not depend on the cleanup.
   await store.sweep(uuid, signal).catch(() => {});
-  const header = { cluster, uuid, createdMs, versions };
+  const header = { content, cluster, uuid, createdMs, versions };
   await store.write(
     pathOf(uuid, name),
-    sealBackup({ header, ...content }, key, recoveryKeys),
+    sealBackup({ header, ...payload }, key, recoveryKeys),
     signal,
   );
   try {
-    await drain(read(store, owner, name, signal, decryptBackup));
+    await (check ?? drain)(read(store, owner, name, signal, decryptBackup));
   } catch (error) {
     await store.remove(pathOf(uuid, name), signal).catch(() => {});
     throw error;

@@ -17,6 +17,9 @@ export function openFolderStore(root: string): Store {
     kind: "local",
     place: root,
     list: (folder) => listFiles(join(root, folder)),
+    listFolders: async (folder) =>
+      (await ifExists(Array.fromAsync(Deno.readDir(join(root, folder)))) ?? [])
+        .flatMap(({ name, isFile }) => isFile ? [] : name),
     write: async (path, chunks) => {
       await Deno.mkdir(dirname(join(root, path)), { recursive: true, mode: 0o700 });
       await writeAtomically(join(root, path), chunks);

@@ -18,6 +18,9 @@ import { checkedSnapshot } from "./snapshot.ts";
 
 /** The unencrypted metadata of a backup. */
 export interface BackupHeader {
+  /** Set if the file has a server's own state in place of an etcd snapshot. */
+  readonly content?: "server" | undefined;
+  /** The name of the cluster, or the host name of the server. */
   readonly cluster: string;
   readonly uuid: string;
   /** The creation time, rounded down to a whole second. */
@@ -80,7 +83,7 @@ export async function* sealBackup(
   const bound = sha256(head);
   const reader = readChunks(async function* () {
     yield withLength(Buffer.from(JSON.stringify(secrets)));
-    yield* checkedSnapshot(snapshot);
+    yield* header.content === "server" ? snapshot : checkedSnapshot(snapshot);
   }());
   try {
     yield* mapFrames(reader, FRAME_BYTES, (plain, nonce) => encrypt(key, nonce, bound, plain));
@@ -95,6 +98,12 @@ export async function* sealBackup(
  */
 export async function openBackup(file: ChunkReader, opener: DecryptionKey): Promise<Backup> {
   const backup = await decryptBackup(file, opener);
+  if (backup.header.content === "server") {
+    throw new CodedError(
+      "invalidArgument",
+      'The file is a backup of the server, not of a cluster\'s etcd: open it with "batuta state restore"',
+    );
+  }
   return { ...backup, snapshot: checkedSnapshot(backup.snapshot) };
 }
 
@@ -117,7 +126,11 @@ export async function decryptBackup(file: ChunkReader, opener: DecryptionKey): P
   }
   const head = await readWithLength(file);
   const { slots, ...header } = parseJson<BackupHeader & { slots?: Slots }>(head);
-  const key = await importKey(await unwrap(slots, opener));
+  const raw = await unwrap(slots, opener).catch((error) => {
+    if (header.content !== "server") throw error;
+    throw new CodedError("permissionDenied", "The key cannot decrypt this backup of the server");
+  });
+  const key = await importKey(raw);
   const plain = readChunks(openFrames(file, key, sha256(head)));
   // Decrypting the first frame also authenticates the header.
   const secrets = parseJson<SecretsAtRest>(await readWithLength(plain));

@@ -18,6 +18,12 @@ export function openS3Store(bucket: Bucket): Store {
     kind: "s3",
     place: urlOfBucket(bucket),
     list: (folder, signal) => listObjects(bucket, `${folder}/`, signal),
+    listFolders: async (folder, signal) => [
+      ...new Set(
+        (await listObjects(bucket, `${folder}/`, signal))
+          .flatMap(({ name }) => /^[^/]+(?=\/)/.exec(name)?.[0] ?? []),
+      ),
+    ],
     write: (path, chunks, signal) => upload(bucket, path, chunks, signal),
     read: (path, signal) => downloadS3(bucket, path, signal),
     remove: async (path, signal) => void await callS3(bucket, { method: "DELETE", path }, signal),

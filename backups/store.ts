@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The interface of a backup location (a directory or an S3 bucket): files in one level of folders.
+ * The interface of a backup location (a directory or an S3 bucket): files in folders.
  *
  * @module
  */
@@ -22,6 +22,8 @@ export interface Store {
   readonly place: string;
   /** Lists the files of a folder. A missing folder has no files. */
   list(folder: string, signal: AbortSignal): Promise<StoredFile[]>;
+  /** Lists the names of a folder's subfolders. */
+  listFolders(folder: string, signal: AbortSignal): Promise<string[]>;
   /** Writes a file atomically. */
   write(path: string, chunks: Chunks, signal: AbortSignal): Promise<void>;
   read(path: string, signal: AbortSignal): BorrowedChunks;

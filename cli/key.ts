@@ -8,7 +8,7 @@
 
 import { Command } from "commander";
 import { CodedError } from "../base/errors.ts";
-import type { RotationKeys, StoreTarget } from "../cosi/store/rotate_key.ts";
+import type { RotationKeys } from "../cosi/store/rotate_key.ts";
 import type { Config } from "../server/config/parse_config.ts";
 import { readConfig } from "./config_file.ts";
 import { keepPermissions, permissionsToRotate } from "./permissions.ts";
@@ -72,7 +72,8 @@ async function rotate({ config: path, fromUnencrypted }: RotateOptions): Promise
   const { state } = config;
   const { rotateKey } = await import("../cosi/store/rotate_key.ts");
   const keys = await readKeys(state, fromUnencrypted ?? false);
-  const count = await rotateKey(targetOf(state), keys);
+  const { storeTargetOf } = await import("../server/config/store_target.ts");
+  const count = await rotateKey(storeTargetOf(state, "rotate the state encryption key"), keys);
   console.log(`${count} records are now encrypted with the key in state.key`);
 }
 
@@ -86,35 +87,4 @@ async function readKeys(state: Config["state"], acceptPlain: boolean): Promise<R
     );
   }
   return { current: current.reveal(), previous: previous.map((key) => key.reveal()), acceptPlain };
-}
-
-function targetOf({ kind, sqlite, etcd, kv }: Config["state"]): StoreTarget {
-  const read = (path: string | undefined): string | undefined =>
-    path === undefined ? undefined : Deno.readTextFileSync(path);
-  switch (kind) {
-    case "sqlite":
-      return { kind, path: sqlite.path };
-    case "kv":
-      return { kind, path: kv.path === "" ? undefined : kv.path };
-    case "etcd":
-      if (etcd.child.dataDirectory !== undefined) {
-        const { dataDirectory, binary } = etcd.child;
-        return { kind: "etcd child", dataDirectory, binary, prefix: etcd.prefix };
-      }
-      return {
-        kind,
-        endpoints: etcd.endpoints,
-        prefix: etcd.prefix,
-        tls: {
-          ca: read(etcd.certificateAuthority),
-          cert: read(etcd.certificate),
-          key: read(etcd.key),
-        },
-      };
-    case "memory":
-      throw new CodedError(
-        "invalidArgument",
-        'Cannot rotate the state encryption key: state.kind is "memory", which stores nothing on disk',
-      );
-  }
 }

@@ -47,6 +47,7 @@ const PERMISSIONS_BY_COMMAND: Readonly<Record<string, readonly Permission[]>> = 
   "bundle create": ["env", "net", "read", "sys", "write"],
   "bundle import": ["env", "read", "sys", "write"],
   "bundle remove": ["env", "read", "sys", "write"],
+  configure: ["env", "read", "sys", "write"],
   dictionary: ["env", "net", "read", "sys", "write"],
   keeper: SERVE,
   "keeper lab": [...SERVE, "run"],
@@ -66,6 +67,7 @@ const PERMISSIONS_BY_COMMAND: Readonly<Record<string, readonly Permission[]>> = 
   "soulctl test": ["env", "read", "sys"],
   "soulctl archon": SERVE,
   state: ["env", "read", "sys", "write"],
+  "state restore": [...SERVE, "run"],
 };
 
 /**
@@ -88,7 +90,7 @@ export function permissionsOf(args: readonly string[]): readonly Permission[] {
   return findFirst(3) ?? findFirst(2) ?? findFirst(1) ?? DEFAULT_PERMISSIONS;
 }
 
-/** The permissions that `batuta key rotate` needs with this configuration. */
+/** The permissions that `batuta key rotate` and `state restore` need with this configuration. */
 export function permissionsToRotate({ state }: Config): readonly Permission[] {
   const startsEtcd = state.kind === "etcd" && state.etcd.child.dataDirectory !== undefined;
   return startsEtcd ? [...SERVE, "run"] : SERVE;

@@ -22,6 +22,7 @@ export const SUBCOMMANDS: Subcommands = {
   backup: async () => (await import("./backup.ts")).backupCommand(),
   bundle: async () => plain((await import("./bundle/command.ts")).bundleCommand()),
   config: async () => plain((await import("./config/command.ts")).configCommand()),
+  configure: async () => (await import("./configure.ts")).configureCommand(),
   dictionary: async () => (await import("./dictionary.ts")).dictionaryCommand(),
   keeper: async () => (await import("./keeper/command.ts")).keeperCommand(),
   key: async () =>

@@ -12,8 +12,14 @@ import { CodedError } from "../base/errors.ts";
 /**
  * Replaces a file atomically, because it may contain the only keys to other clusters. A symbolic
  * link is followed, not replaced.
+ *
+ * @param prepare Gets the path of the complete new file, before that replaces the old one.
  */
-export function replacePrivateFile(path: string, text: string | Uint8Array): void {
+export function replacePrivateFile(
+  path: string,
+  text: string | Uint8Array,
+  prepare?: (draft: string) => void,
+): void {
   let temporary: string | undefined;
   try {
     const target = followLinks(path);
@@ -24,6 +30,7 @@ export function replacePrivateFile(path: string, text: string | Uint8Array): voi
     const bytes = typeof text === "string" ? new TextEncoder().encode(text) : text;
     for (let at = 0; at < bytes.length;) at += file.writeSync(bytes.subarray(at));
     file.syncSync();
+    prepare?.(temporary);
     Deno.renameSync(temporary, target);
   } catch (cause) {
     if (temporary !== undefined) Deno.removeSync(temporary);

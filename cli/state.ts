@@ -6,16 +6,12 @@
  * @module
  */
 
-import { join } from "node:path";
-import { Command } from "commander";
-import { CodedError, codeOf, formatError } from "../base/errors.ts";
-import { shellWord } from "../base/shell.ts";
+import { Command, Option } from "commander";
 import { VERSION } from "../base/version.ts";
-import type { StateFiles } from "../cosi/store/backup/back_up.ts";
-import type { KeyAccess } from "../cosi/store/backup/check_state.ts";
 import type { Config } from "../server/config/parse_config.ts";
-import type { StateReader } from "../server/restore/revocations.ts";
 import { readConfig } from "./config_file.ts";
+import { filesOf, readKeys } from "./state_files.ts";
+import { restoreState } from "./state_restore.ts";
 
 interface StateOptions {
   readonly config: string;
@@ -32,9 +28,27 @@ export function stateCommand(): Command {
       .action(backUpState),
   ).addCommand(
     new Command("restore")
-      .description("replace the server's state with a backup; stop the server first")
-      .argument("<directory>", "the backup directory")
-      .requiredOption("--config <file>", "server configuration file")
+      .description("restore the server from a backup, here or on a new host; stop the server first")
+      .argument(
+        "<source>",
+        's3://BUCKET, the backup folder, one backup file in either, or a directory of "state backup"',
+      )
+      .requiredOption("--config <file>", "server configuration file; restored too if it is missing")
+      .option("--key <file>", "file with a recovery key or the state key (default: state.key)")
+      .option("--replace-config", "replace this host's configuration and keys with the backup's")
+      .option("--dry-run", "open and verify the backup, and change nothing")
+      .option(
+        "--s3-endpoint <url>",
+        "S3 service, if not AWS; the credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
+      )
+      .option("--s3-region <name>", "region of the bucket")
+      .addOption(
+        new Option("--s3-addressing <style>", "as etcdBackup.s3Addressing").choices([
+          "path",
+          "virtualHosted",
+        ]),
+      )
+      .option("--s3-ca <file>", "PEM file with the private CA of the S3 service")
       .action(restoreState),
   ).addCommand(
     new Command("changes")
@@ -54,7 +68,9 @@ async function showChanges({ config: path }: StateOptions): Promise<void> {
   const changes = changesSince(isRemote ? 1 : await readCopy(config));
   if (changes.length === 0) return console.log("This release changes nothing in the state.");
   console.log("At the first start of this release:");
-  const rollback = isRemote
+  const rollback = isRemote && config.serverBackup.interval !== undefined
+    ? "The server saves a backup next to the machine store. A rollback needs that backup."
+    : isRemote
     ? "A rollback needs a snapshot of etcd: take one first."
     : "The server saves a backup next to the state file. A rollback to an older release needs that backup.";
   for (const change of [...changes, rollback]) console.log(`- ${change}`);
@@ -121,120 +137,6 @@ function listExcluded({ api, siderolink, auth, etcdBackup }: Config): string[] {
       etcdBackup.folder === undefined ? "in S3, if a bucket is configured" : "etcdBackup.folder"
     })`,
   ];
-}
-
-async function restoreState(directory: string, { config: path }: StateOptions): Promise<void> {
-  const config = await readConfig(path);
-  const files = await filesOf(config, "restore");
-  const { keys, note } = await readKeys(config.state);
-  const { restore } = await import("../cosi/store/backup/restore.ts");
-  const access = await compareAccess(files, keys, directory);
-  const notes = access.revocations.map((each) => JSON.stringify(each));
-  const { manifest, kept } = await restore({ files, keys, directory, notes });
-  const { resources, createdAt, version, machineStore } = manifest;
-  const what = `${resources} resources${
-    machineStore === undefined ? "" : " and the machine store"
-  }`;
-  console.log(`Restored ${what} as of ${createdAt}, backed up by version ${version}: ${note}`);
-  if (manifest.auditLog && files.auditLog) console.log("The audit log is restored too");
-  console.log(
-    manifest.caKey === undefined
-      ? "The backup has no CA: if the server uses its own, keep ca.pem and ca.key in api.directory"
-      : "The server's own CA is restored too",
-  );
-  for (const file of kept) console.log(`The previous file is kept as ${file}`);
-  console.log(
-    "At its next start the server pauses each cluster until it has compared the machines with " +
-      'the restored state; see "batuta ctl get restorechecks"',
-  );
-  if (access.kept.length > 0) console.log("These revocations from after the backup are kept:");
-  for (const item of access.kept) console.log(`- ${item}`);
-  console.log("Check what the restore undoes or cannot know:");
-  for (const item of [...access.warnings, ...UNDONE]) console.log(`- ${item}`);
-}
-
-const UNDONE = [
-  "passwords, passkeys, sessions, the access policy, secrets and node tokens are those of the backup",
-  "clusters, machines, accounts and CA rotations from after the backup are unknown",
-];
-
-async function compareAccess({ kind, path }: StateFiles, keys: KeyAccess, directory: string) {
-  const { readManifest } = await import("../cosi/store/backup/manifest.ts");
-  const { readStateCopy } = await import("../cosi/store/backup/read_copy.ts");
-  const { findAccessChanges } = await import("../server/restore/revocations.ts");
-  const reader = (path: string): StateReader => (visit) =>
-    keys === "unavailable"
-      ? Promise.resolve("the state key is not available")
-      : readStateCopy({ kind, path }, keys, visit);
-  const { state } = await readManifest(directory);
-  return await findAccessChanges(reader(join(directory, state.name)), reader(path));
-}
-
-/**
- * Reads the state encryption keys. They may be unavailable to this command, for example if they are
- * systemd credentials of the server.
- */
-async function readKeys(
-  { key }: Config["state"],
-): Promise<{ readonly keys: KeyAccess; readonly note: string }> {
-  const { readStateKeys } = await import("../server/config/state_key.ts");
-  try {
-    const { current, previous } = readStateKeys(key);
-    if (current === undefined) return { keys: undefined, note: "every record was read" };
-    const keys = { current: current.reveal(), previous: previous.map((each) => each.reveal()) };
-    return { keys, note: "every record was read with the configured key" };
-  } catch (error) {
-    if (codeOf(error) !== "invalidArgument") throw error;
-    const note = `the records are complete, but were not decrypted. ${formatError(error)}`;
-    return { keys: "unavailable", note };
-  }
-}
-
-async function filesOf(config: Config, doing: string): Promise<StateFiles> {
-  const { apiDirectoryOf } = await import("../server/config/api_url.ts");
-  const { state, machineStore, auditPath } = config;
-  const machines = machineStore.path === ":memory:" ? undefined : machineStore.path;
-  const auditLog = auditPath === ":memory:" ? undefined : auditPath;
-  const others = { machineStore: machines, auditLog, caDirectory: apiDirectoryOf(config) };
-  switch (state.kind) {
-    case "sqlite":
-      return { kind: "sqlite", path: state.sqlite.path, ...others };
-    case "kv":
-      if (state.kv.path !== "") {
-        return { kind: "kv", path: state.kv.path, ...others };
-      }
-      throw refuse(
-        doing,
-        "the location of the Deno KV database is unknown; set state.kv.path to a file",
-      );
-    case "etcd":
-      throw refuse(
-        doing,
-        `${etcdAdvice(state.etcd)}. Copy api.directory too, and after a restore start the server ` +
-          'once with "batuta serve --after-restore"',
-      );
-    case "memory":
-      throw refuse(doing, 'state.kind is "memory", which keeps nothing');
-  }
-}
-
-/**
- * Explains how to back up an etcd state store with etcd's own tools, which also handle its members.
- */
-function etcdAdvice({ endpoints, child }: Config["state"]["etcd"]): string {
-  if (child.dataDirectory !== undefined) {
-    return "it is stored in an etcd that the server runs itself; stop the server and copy the directory " +
-      `"${child.dataDirectory}", or take "etcdctl --endpoints=URL snapshot save FILE" while it ` +
-      'runs, with the URL that "ps -C etcd -o args" shows for --advertise-client-urls';
-  }
-  return `it is stored in etcd, so use etcd's own tools: "etcdctl --endpoints=${
-    shellWord(endpoints[0] ?? "URL")
-  } snapshot ` +
-    'save FILE" while servers run, "etcdutl snapshot restore FILE" while they do not';
-}
-
-function refuse(doing: string, why: string): CodedError {
-  return new CodedError("unsupported", `Cannot ${doing} the state: ${why}`);
 }
 
 function sizeOf(bytes: number): string {

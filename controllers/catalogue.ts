@@ -22,6 +22,10 @@ import { etcdBackupOverallStatusController } from "./backup/etcd_backup_overall_
 import { etcdBackupStatusController } from "./backup/etcd_backup_status.ts";
 import { etcdBackupStoreStatusController } from "./backup/etcd_backup_store_status.ts";
 import { etcdRecoveryStatusController } from "./backup/etcd_recovery_status.ts";
+import {
+  type ServerBackupPort,
+  serverBackupStatusController,
+} from "./backup/server_backup_status.ts";
 import type { Retention } from "./backup/retention.ts";
 import type { BackupPorts } from "./backup/backup_target.ts";
 import { type GitSourcePorts, gitSourceStatusController } from "./git_sources/git_source_status.ts";
@@ -141,6 +145,7 @@ export interface Adapters
   readonly talos: TalosApi & PartialEdits;
   readonly visit: OpenDedicatedSession;
   readonly retention: Retention;
+  readonly serverBackup: ServerBackupPort;
   readonly talosCache: TalosCachePort;
   readonly sessions: SessionHealthPort;
   readonly balancers: BalancerPort;
@@ -205,12 +210,7 @@ export function controllerCatalogue(adapters: Adapters): Controller[] {
     clusterImportStatusController(adapters),
     clusterDiskKeyController(adapters),
     talosConfigController(adapters),
-    etcdBackupController(adapters),
-    etcdBackupEncryptionController(),
-    etcdBackupOverallStatusController(),
-    etcdBackupStatusController(adapters),
-    etcdBackupStoreStatusController(adapters),
-    etcdRecoveryStatusController(adapters),
+    ...backupControllers(adapters),
     secretRotationController(adapters),
     clusterSecretsRotationStatusController(),
     clusterEndpointController(),
@@ -252,6 +252,18 @@ export function controllerCatalogue(adapters: Adapters): Controller[] {
     silenceStatusController(adapters),
     controlPlaneStatusController(),
     clusterStatusController(adapters),
+  ];
+}
+
+function backupControllers(adapters: Adapters): Controller[] {
+  return [
+    etcdBackupController(adapters),
+    etcdBackupEncryptionController(),
+    etcdBackupOverallStatusController(),
+    etcdBackupStatusController(adapters),
+    etcdBackupStoreStatusController(adapters),
+    etcdRecoveryStatusController(adapters),
+    serverBackupStatusController(adapters),
   ];
 }
 

@@ -66,6 +66,7 @@ import { EtcdBackupS3Config } from "./backup/etcd_backup_s3_config.ts";
 import { EtcdManualBackup } from "./backup/etcd_manual_backup.ts";
 import { EtcdRecovery } from "./backup/etcd_recovery.ts";
 import { EtcdRecoveryStatus } from "./backup/etcd_recovery_status.ts";
+import { ServerBackupRequest, ServerBackupStatus } from "./backup/server_backup.ts";
 import { UNWRITTEN_BACKUP } from "./backup/unwritten.ts";
 import { Cluster } from "./cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "./cluster/cluster_bootstrap_status.ts";
@@ -215,6 +216,8 @@ export const CATALOGUE: readonly ResourceType[] = [
   EtcdManualBackup,
   EtcdBackupS3Config,
   EtcdBackupStoreStatus,
+  ServerBackupRequest,
+  ServerBackupStatus,
   EtcdBackupStatus,
   EtcdBackupOverallStatus,
   EtcdBackupEncryption,

@@ -86,7 +86,7 @@ const CLI_RULE: Rule = {
   dynamic: [
     "server/services/bundles/",
     "server/config/",
-    "server/restore/revocations.ts",
+    "server/restore/",
     "server/serve.ts",
     "server/ui/",
     "lab/",

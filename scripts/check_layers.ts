@@ -40,7 +40,10 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     ["collector.ts"],
     ["remote/", "store/", "engine/"],
   ],
-  "cosi/store/": [[LOOSE], ["sqlite/", "etcd/", "kv/"], ["backup/", "rotate_key.ts"]],
+  "cosi/store/": [[LOOSE], ["sqlite/", "etcd/", "kv/"], ["stopped.ts"], [
+    "backup/",
+    "rotate_key.ts",
+  ]],
   // No loose files: every file at the top is named.
   "link/": [
     ["addresses.ts", "peers.ts", "tunnel_net.ts", "net/bytes.ts", "system/"],

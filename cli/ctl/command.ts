@@ -14,6 +14,7 @@ import { serviceAccountCommand, userCommand, whoamiCommand } from "./account/com
 import { addressCommand } from "./address/command.ts";
 import { auditCommand } from "./audit/command.ts";
 import { autoscalerCommand } from "./autoscaler/command.ts";
+import { backupCommand } from "./backup/command.ts";
 import { clusterCommand } from "./cluster/command.ts";
 import { diskCommand } from "./disk/command.ts";
 import { explainCommand } from "./explain/command.ts";
@@ -67,6 +68,7 @@ const DECLARATIONS: Readonly<Record<string, () => CommandUnknownOpts | CommandUn
   risk: riskCommand,
   cluster: clusterCommand,
   fleet: fleetCommand,
+  backup: backupCommand,
   template: templateCommand,
   patch: patchCommand,
   history: historyCommands,

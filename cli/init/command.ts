@@ -79,12 +79,15 @@ function describeNextSteps({ distribution, factory, acme }: Settings, layout: La
     `Machines run ${DISTRIBUTIONS[distribution].name}, with images from ${factory}.`,
     "That factory learns the join token of each image.",
     "",
-    "Store these outside this host:",
-    `  ${layout.stateKey}: copy it now. The state and its backups are unreadable without it.`,
-    ...existsSync(layout.recoveryKey)
-      ? [`  ${layout.recoveryKey}: move it now. It opens etcd backups without the server.`]
-      : [],
-    `  ${layout.backups} and the output of "batuta state backup": copy them regularly.`,
+    "Keep ONE key outside this host, for example in a password manager:",
+    existsSync(layout.recoveryKey)
+      ? `  ${layout.recoveryKey}: move it there now.`
+      : "  the recovery key that you have already moved away.",
+    '  With it, "batuta state restore" rebuilds this server from a backup, on any host.',
+    "  Without it, the backups are useless once this host is lost.",
+    "",
+    `The server backs up itself and the etcd of each cluster to ${layout.backups}.`,
+    'That folder is lost with this host: choose S3 with "batuta ctl backup bucket" after you log in.',
     "",
     "Open these ports:",
     port(PORTS.api, "TCP", "users: API and web interface"),

@@ -7,6 +7,8 @@ import { join } from "node:path";
 import { classifyHost } from "../../lang/config/address.ts";
 import { DISTRIBUTIONS } from "../../lang/distribution.ts";
 import { formatHostPort } from "../../lang/host_port.ts";
+import { RECOMMENDED_SETTINGS } from "../../resources/system/recommended_settings.ts";
+import { setConfigKeys } from "../config_edit.ts";
 import type { Layout } from "./layout.ts";
 import type { Settings } from "./settings.ts";
 
@@ -76,7 +78,9 @@ export function renderConfig(
     const local = isIP(settings.domain) === 0 ? "127.0.0.1" : settings.domain;
     return scalar(formatHostPort({ host: isLocal ? local : all, port }));
   };
-  return `# The configuration of the Batuta server. The manual's configuration reference lists all keys.
+  const keys = recoveryKeys.map((key) => `    - ${key}`).join("\n");
+  const text =
+    `# The configuration of the Batuta server. The manual's configuration reference lists all keys.
 # After a change, run "batuta serve --config FILE --check-config" and restart the server.
 
 # Machines join here. The address becomes part of their images, so it is hard to change later.
@@ -99,7 +103,7 @@ state:
   kind: sqlite
   sqlite:
     path: ${inData("state.sqlite")}
-  # Keep a copy of this key on another host. The state and its backups are unreadable without it.
+  # This key encrypts the state. The backups of the server contain a copy of it.
   key:
     ${layout.isSystem ? "credential: state-key" : `file: ${scalar(layout.stateKey)}`}
 
@@ -109,23 +113,23 @@ machineStore:
 
 ${imagesText(settings)}
 
-# A change that may strand a machine or destroy data waits until someone acknowledges the risk.
-risks:
-  requireAcknowledgement: true
-  # A cluster can be deleted only after "batuta ctl cluster unprotect".
-  deletionProtection: true
-  # One machine is rebooted to test a change that shows only at the next boot.
-  canaryReboots: true
-  # One machine of a cluster is down at a time, and every reboot is preceded by a drain.
-  strictDisruptions: true
-  # Newer versions in a git source reach one cluster first, then the others in waves.
-  stagedGitUpgrades: true
-
-# Backups of the clusters' etcd. Copy the folder to another host regularly.
+# The location of all backups, of the clusters' etcd and of the server itself.
 etcdBackup:
   folder: ${scalar(layout.backups)}
-  # The private half of a recovery key opens these backups without the server.
+  # A bucket replaces the folder as soon as you set one with "batuta ctl backup bucket".
+  preferS3: true
+  # The private half of a recovery key opens the backups of etcd without the server.
   recoveryKeys:
-${recoveryKeys.map((key) => `    - ${key}`).join("\n")}
+${keys}
+
+serverBackup:
+  # The private half of a recovery key restores this server on a new host.
+  recoveryKeys:
+${keys}
 `;
+  return setConfigKeys(
+    text,
+    Object.fromEntries(RECOMMENDED_SETTINGS.map(({ key, value }) => [key, value])),
+    Object.fromEntries(RECOMMENDED_SETTINGS.map(({ key, effect }) => [key, effect])),
+  );
 }

@@ -9,6 +9,7 @@ import { EtcdManualBackup } from "../../resources/backup/etcd_manual_backup.ts";
 import { EtcdRecovery } from "../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { RESTORED_FROM } from "./restored_from.ts";
+import { DEFAULT_INTERVAL, followsDefault } from "./schedule.ts";
 
 export function etcdBackupEncryptionController(): Controller {
   return defineController({
@@ -19,14 +20,17 @@ export function etcdBackupEncryptionController(): Controller {
       manual: one(EtcdManualBackup),
       recovery: one(EtcdRecovery),
       restored: RESTORED_FROM,
+      serverInterval: DEFAULT_INTERVAL,
     },
     output: EtcdBackupEncryption,
-    plan: ({ spec }, { current, manual, recovery, restored }) => {
+    plan: (cluster, { current, manual, recovery, restored, serverInterval }) => {
       if (current !== undefined) return { kind: "write", spec: current.spec };
       if (restored !== undefined) {
         return { kind: "write", spec: { encryptionKey: restored.spec.encryptionKey } };
       }
-      return spec.backupConfiguration?.enabled || manual || recovery
+      const isScheduled = cluster.spec.backupConfiguration?.enabled ||
+        serverInterval && followsDefault(cluster);
+      return isScheduled || manual || recovery
         ? { kind: "write", spec: {}, action: "make" }
         : { kind: "destroy", reason: "no backup was asked for" };
     },

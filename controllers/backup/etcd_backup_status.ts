@@ -10,16 +10,18 @@
  * @module
  */
 
-import { createHash } from "node:crypto";
-import { durationMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { earliestMs } from "../../base/clock.ts";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { CodedError, formatError } from "../../base/errors.ts";
 import { type Controller, defineController } from "../../cosi/controller.ts";
 import { type FactsOf, one } from "../../cosi/inputs.ts";
 import { type Plan, wait } from "../../cosi/plan.ts";
-import { instantMs, type Resource, writtenMs } from "../../cosi/resource.ts";
+import { type Resource, writtenMs } from "../../cosi/resource.ts";
 import { EtcdBackupStatusSpec_Status as Status } from "../../proto/gen/omni/specs_pb.ts";
-import { EtcdBackupStatus, whyScheduleIsOff } from "../../resources/backup/etcd_backup_status.ts";
+import {
+  backupIntervalMs,
+  EtcdBackupStatus,
+  whyScheduleIsOff,
+} from "../../resources/backup/etcd_backup_status.ts";
 import { EtcdManualBackup } from "../../resources/backup/etcd_manual_backup.ts";
 import { EtcdRecoveryStatus, isRecovering } from "../../resources/backup/etcd_recovery_status.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -27,7 +29,15 @@ import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_bootstra
 import { ANNOTATION_BACKUP_REQUEST, LABEL_CLUSTER } from "../../resources/labels.ts";
 import { BackupReason } from "../../resources/reasons/backup.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
-import { expiredBackups, type Retention } from "./retention.ts";
+import type { Retention } from "./retention.ts";
+import {
+  DEFAULT_INTERVAL,
+  dueMs,
+  followsDefault,
+  isFromFuture,
+  removeExpired,
+  retryMs,
+} from "./schedule.ts";
 import {
   BACKUP_TARGET,
   type BackupPorts,
@@ -55,6 +65,7 @@ const INPUTS = {
   recovery: one(EtcdRecoveryStatus),
   firstBackup: FIRST_BACKUP,
   sources: MACHINE_SOURCES,
+  serverInterval: DEFAULT_INTERVAL,
 };
 
 interface BackupFacts extends FactsOf<typeof INPUTS> {
@@ -66,13 +77,6 @@ interface BackupFacts extends FactsOf<typeof INPUTS> {
 }
 
 type Ports = BackupPorts & { readonly retention: Retention };
-
-/** Jitter: a backup starts up to this much early, in ms, to spread the clusters' backups. */
-const JITTER_MS = 10 * 60_000;
-/** A scheduled backup that failed is tried again after this time, in ms. */
-const RETRY_MS = 5 * 60_000;
-/** The retry delay for a cluster without any backup, whose etcd may just be starting, in ms. */
-const FIRST_RETRY_MS = 60_000;
 
 export function etcdBackupStatusController(ports: Ports): Controller {
   return defineController({
@@ -106,7 +110,7 @@ export function etcdBackupStatusController(ports: Ports): Controller {
 
 function planEtcdBackupStatus(
   cluster: Resource<typeof Cluster>,
-  { backupTarget, current, manual, bootstrap, recovery, place, nowMs }: BackupFacts,
+  { backupTarget, current, manual, bootstrap, recovery, serverInterval, place, nowMs }: BackupFacts,
 ): Plan<typeof EtcdBackupStatus, "list" | "backUp"> {
   const off = whyScheduleIsOff(cluster.spec);
   const warning = off === undefined ? undefined : BackupReason.EtcdBackupScheduleDisabled(off);
@@ -123,13 +127,14 @@ function planEtcdBackupStatus(
     const spec = { ...current.spec, status: Status.Ok, error: "" };
     return { ...write, spec, action: "backUp", retryAfterMs: 0 };
   }
-  // A backup from a clock that was ahead must not postpone the next backup.
-  const isFromFuture = [current?.spec.lastBackupTime, current?.spec.lastBackupAttempt]
-    .some((time) => instantMs(time) > nowMs + JITTER_MS);
-  if (current?.spec.location !== place || isFromFuture) {
-    return { ...write, spec: { location: place }, action: "list", retryAfterMs: 0 };
+  const inherited = serverInterval && place !== "" && followsDefault(cluster)
+    ? { defaultInterval: serverInterval }
+    : {};
+  if (current?.spec.location !== place || isFromFuture(current.spec, nowMs)) {
+    return { ...write, spec: { location: place, ...inherited }, action: "list", retryAfterMs: 0 };
   }
-  const { spec } = current;
+  const { defaultInterval: _, ...stored } = current.spec;
+  const spec = { ...stored, ...inherited };
   const begin = {
     ...write,
     spec: { ...spec, status: Status.Running, lastBackupAttempt: timestampFromMs(nowMs) },
@@ -140,9 +145,9 @@ function planEtcdBackupStatus(
   if (request && request !== annotations[ANNOTATION_BACKUP_REQUEST]) {
     return { ...begin, annotations: { ...annotations, [ANNOTATION_BACKUP_REQUEST]: request } };
   }
-  const { enabled, interval } = cluster.spec.backupConfiguration ?? {};
+  const intervalMs = backupIntervalMs(cluster.spec, spec);
   if (warning !== undefined) return { ...write, spec, waiting: warning };
-  if (!enabled || !interval || interval.seconds < 1n) return { ...write, spec };
+  if (intervalMs < 1000) return { ...write, spec };
   if (!bootstrap?.spec.bootstrapped || isRecovering(recovery)) {
     return {
       ...write,
@@ -150,7 +155,8 @@ function planEtcdBackupStatus(
       waiting: ClusterReason.WaitingForDependency("etcd to run before the next backup"),
     };
   }
-  const retryAfterMs = dueMs(current, durationMs(interval)) - nowMs;
+  const earliestMs = spec.status === Status.Error ? retryMs(spec, intervalMs) : 0;
+  const retryAfterMs = Math.max(dueMs(cluster.metadata.id, spec, intervalMs), earliestMs) - nowMs;
   if (retryAfterMs <= 0) return begin;
   return {
     ...write,
@@ -158,16 +164,6 @@ function planEtcdBackupStatus(
     retryAfterMs,
     ...(spec.error ? { waiting: BackupReason.EtcdBackupFailed(spec.error) } : {}),
   };
-}
-
-function dueMs({ metadata, spec }: Resource<typeof EtcdBackupStatus>, intervalMs: number): number {
-  const lastMs = instantMs(spec.lastBackupTime);
-  const share = createHash("sha256").update(`${metadata.id} ${lastMs}`).digest().readUInt16BE() /
-    2 ** 16;
-  const regularMs = lastMs + intervalMs - Math.floor(share * Math.min(JITTER_MS, intervalMs / 6));
-  if (spec.status !== Status.Error) return regularMs;
-  const pauseMs = Math.min(intervalMs, lastMs === 0 ? FIRST_RETRY_MS : RETRY_MS);
-  return Math.max(regularMs, instantMs(spec.lastBackupAttempt) + pauseMs);
 }
 
 async function findLast(ports: Ports, { backupTarget, nowMs }: BackupFacts, signal: AbortSignal) {
@@ -193,26 +189,8 @@ async function backUp(
     if (saved === undefined) continue;
     const lastBackupTime = timestampFromMs(saved.createdMs);
     const needed = [facts.firstBackup, facts.recovery?.spec.snapshot, facts.recovery?.spec.saved];
-    try {
-      for (
-        const name of expiredBackups(
-          await archive.list(uuid, signal),
-          ports.retention,
-          saved.createdMs,
-          earliestMs(ports.clock),
-        )
-      ) {
-        if (!needed.includes(name)) await archive.remove(uuid, name, signal);
-      }
-      return { lastBackupTime };
-    } catch (error) {
-      return {
-        lastBackupTime,
-        error: `The backup succeeded, but expired backups could not be deleted: ${
-          formatError(error)
-        }`,
-      };
-    }
+    const error = await removeExpired(ports, archive, { ...saved, uuid }, signal, needed);
+    return { lastBackupTime, error };
   }
   throw failures[0];
 }

@@ -29,6 +29,8 @@ export interface StoreBatch {
   readonly revision: number;
   /** The epochs to store, set once at startup. The store then also records the current format. */
   readonly epochs?: readonly Epoch[];
+  /** The format to record with the epochs, if not the current one. Only for an import into etcd. */
+  readonly format?: number;
   /** Records that all records are now encrypted with the current key. */
   readonly keyRotated?: boolean;
 }

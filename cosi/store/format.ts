@@ -15,6 +15,9 @@ import { CodedError } from "../../base/errors.ts";
 /** The format that this release writes, starting with its first commit. */
 export const FORMAT = 5;
 
+/** The format of a state in etcd while it is being imported. Every release refuses it. */
+export const IMPORTING = 255;
+
 /**
  * Decodes a store's format entry. A missing entry means format 1, where some stores had none.
  *
@@ -23,6 +26,13 @@ export const FORMAT = 5;
 export function readFormat(entry: Uint8Array | null | undefined, store: string): number {
   const format = entry?.[0] ?? 1;
   if (format <= FORMAT) return format;
+  if (format === IMPORTING) {
+    throw new CodedError(
+      "failedPrecondition",
+      `Cannot read ${store}: it is incomplete, because a restore was interrupted; choose a new ` +
+        'state.etcd.prefix and run "batuta state restore" again',
+    );
+  }
   throw new CodedError(
     "failedPrecondition",
     `Cannot read ${store}: its format is ${format}, but this release supports only formats up to ${FORMAT}; run the newer ` +

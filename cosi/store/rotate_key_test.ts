@@ -8,7 +8,8 @@ import type { StateKeys } from "./codec.ts";
 import { startEtcd } from "./etcd/child.ts";
 import { openEtcdStore } from "./etcd/store.ts";
 import { openKvStore } from "./kv/store.ts";
-import { rotateKey, type StoreTarget } from "./rotate_key.ts";
+import { rotateKey } from "./rotate_key.ts";
+import type { StoreTarget } from "./stopped.ts";
 import { openSqliteStore } from "./sqlite/store.ts";
 
 const OLD = new Uint8Array(32).fill(1);

@@ -379,6 +379,30 @@ tests:
               runbook_url: docs/operate/alerts.md#batutaetcdbackupoverdue
   - interval: 1m
     input_series:
+      # The first retry succeeds, and later backups keep failing.
+      - series: batuta_server_backup_failed{job="batuta"}
+        values: 1x5 0x14 1x30
+      - series: batuta_server_backup_overdue{job="batuta"}
+        values: 0x29 1x20
+    alert_rule_test:
+      - { alertname: BatutaServerBackupFailed, eval_time: 17m, exp_alerts: [] }
+      - alertname: BatutaServerBackupFailed
+        eval_time: 38m
+        exp_alerts:
+          - exp_labels: { job: batuta, severity: warning }
+            exp_annotations:
+              summary: "The backups of the Batuta server fail."
+              runbook_url: docs/operate/alerts.md#batutaserverbackupfailed
+      - { alertname: BatutaServerBackupOverdue, eval_time: 38m, exp_alerts: [] }
+      - alertname: BatutaServerBackupOverdue
+        eval_time: 42m
+        exp_alerts:
+          - exp_labels: { job: batuta, severity: critical }
+            exp_annotations:
+              summary: "The last backup of the Batuta server is older than two intervals."
+              runbook_url: docs/operate/alerts.md#batutaserverbackupoverdue
+  - interval: 1m
+    input_series:
       - series: batuta_cluster_upgrade_state{job="batuta",cluster="prod",component="talos",state="failed"}
         values: _ 1x30
       - series: batuta_cluster_upgrade_state{job="batuta",cluster="prod",component="kubernetes",state="idle"}

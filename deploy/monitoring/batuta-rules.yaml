@@ -169,6 +169,20 @@ groups:
         annotations:
           summary: "The last etcd backup of cluster {{ $labels.cluster }} is older than two intervals."
           runbook_url: docs/operate/alerts.md#batutaetcdbackupoverdue
+      - alert: BatutaServerBackupFailed
+        expr: max by (job) (batuta_server_backup_failed) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The backups of the Batuta server fail."
+          runbook_url: docs/operate/alerts.md#batutaserverbackupfailed
+      - alert: BatutaServerBackupOverdue
+        expr: max by (job) (batuta_server_backup_overdue) == 1
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: "The last backup of the Batuta server is older than two intervals."
+          runbook_url: docs/operate/alerts.md#batutaserverbackupoverdue
       - alert: BatutaUpgradeFailed
         expr: max by (job, cluster, component) (batuta_cluster_upgrade_state{state="failed"})
         for: 10m

@@ -24,6 +24,7 @@ import { EtcdBackupS3Config, S3_CONFIG_ID } from "./etcd_backup_s3_config.ts";
 import { EtcdBackupStoreStatus, NO_STORE } from "./etcd_backup_store_status.ts";
 import { EtcdManualBackup } from "./etcd_manual_backup.ts";
 import { EtcdRecovery } from "./etcd_recovery.ts";
+import { SERVER_BACKUP_ID, ServerBackupRequest } from "./server_backup.ts";
 
 function kindOfStore(context: RuleContext): string {
   // The status can lag behind an S3 configuration that was just created.
@@ -144,10 +145,11 @@ const checkBucket: Rule<typeof EtcdBackupS3Config.schema> = (
   context,
 ) => {
   if (metadata.id !== S3_CONFIG_ID) refuse("metadata.id", `must be "${S3_CONFIG_ID}"`, metadata.id);
-  if (kindOfStore(context) === "local") {
+  const prefersS3 = context.list(FeaturesConfig)[0]?.spec.etcdBackupSettings?.preferS3;
+  if (kindOfStore(context) === "local" && !prefersS3) {
     refuse(
       "the S3 bucket",
-      "would have no effect while etcdBackup.folder is set in the server configuration",
+      "would have no effect while etcdBackup.folder is set in the server configuration; set etcdBackup.preferS3: true there",
     );
   }
   if (!/^\w[\w.-]{1,254}$/.test(spec.bucket.trim())) {
@@ -176,9 +178,20 @@ const checkBucket: Rule<typeof EtcdBackupS3Config.schema> = (
   }
 };
 
+const checkServerRequest: Rule<typeof ServerBackupRequest.schema> = (
+  { metadata: { id }, spec },
+  refuse,
+  context,
+) => {
+  if (id !== SERVER_BACKUP_ID) refuse("metadata.id", `must be "${SERVER_BACKUP_ID}"`, id);
+  if (!/^.{1,100}$/.test(spec.request)) refuse("spec.request", "must have 1 to 100 characters");
+  requireStore("the request", refuse, context);
+};
+
 /** Validation rules of the S3 configuration, manual backups and etcd recoveries. */
 export const backupRules = [
   defineRules({ type: EtcdBackupS3Config, form: [onWrite(checkBucket)] }),
+  defineRules({ type: ServerBackupRequest, form: [], meaning: [onWrite(checkServerRequest)] }),
   defineRules({
     type: EtcdManualBackup,
     form: [onWrite(checkMoment)],

@@ -6,7 +6,7 @@ import { defineResource, instantMs, type Resource } from "../../cosi/resource.ts
 import { EtcdBackupStatusSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { OF_CLUSTER } from "../permissions.ts";
-import type { ClusterSpec } from "../../proto/gen/omni/specs_pb.ts";
+import type { ClusterSpec, EtcdBackupStatusSpec } from "../../proto/gen/omni/specs_pb.ts";
 
 /** The last backup of a cluster; the ID is the cluster's name. */
 export const EtcdBackupStatus = defineResource({
@@ -35,6 +35,14 @@ export function whyScheduleIsOff({ backupConfiguration }: ClusterSpec): string |
     '"enabled: true"';
 }
 
+/** The interval of a cluster's scheduled backups in ms: its own, or the server's. 0 for none. */
+export function backupIntervalMs(
+  { backupConfiguration: own }: ClusterSpec,
+  status: Pick<EtcdBackupStatusSpec, "defaultInterval"> | undefined,
+): number {
+  return instantMs(own?.enabled ? own.interval : status?.defaultInterval);
+}
+
 /**
  * The time after which a cluster's next backup is overdue, in Unix ms: two intervals after the last
  * backup. `Infinity` for a cluster without a schedule.
@@ -43,7 +51,7 @@ export function backupOverdueMs(
   { metadata, spec }: Resource<typeof Cluster>,
   status: Resource<typeof EtcdBackupStatus> | undefined,
 ): number {
-  const { enabled, interval } = spec.backupConfiguration ?? {};
-  if (!enabled) return Infinity;
-  return instantMs(status?.spec.lastBackupTime ?? metadata.created) + 2 * instantMs(interval);
+  const intervalMs = backupIntervalMs(spec, status?.spec);
+  if (intervalMs === 0 && !spec.backupConfiguration?.enabled) return Infinity;
+  return instantMs(status?.spec.lastBackupTime ?? metadata.created) + 2 * intervalMs;
 }

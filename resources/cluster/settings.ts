@@ -90,6 +90,12 @@ export const SETTINGS = {
     syntax: ['"true" or "false"', (text) => text === "true" || text === "false"],
     read: (text) => text === undefined ? undefined : text !== "false",
   },
+  defaultBackups: {
+    key: "batuta.altlinux.org/default-backups",
+    description: "`false` exempts it from the server's `etcdBackup.defaultInterval`.",
+    syntax: ['"true" or "false"', (text) => text === "true" || text === "false"],
+    read: (text) => text !== "false",
+  },
   releaseChannel: {
     key: "batuta.altlinux.org/release-channel",
     description: "`patch` upgrades it to the newest patch releases automatically.",

@@ -55,6 +55,8 @@ export const EVENTS = {
   MachineRefused: event("problem", "warning", "a machine is refused", "machines are refused"),
   BackupFailed: event("problem", "warning", "an etcd backup failed", "etcd backups failed"),
   BackupOverdue: event("problem", "warning", "an etcd backup is overdue", "etcd backups are overdue"),
+  ServerBackupFailed: event("problem", "warning", "a backup of the server failed", "backups of the server failed"),
+  ServerBackupOverdue: event("problem", "critical", "a backup of the server is overdue", "backups of the server are overdue"),
   CredentialExpiring: event("problem", "warning", "a certificate or key is expiring", "certificates or keys are expiring"),
   GitDrift: event("occurrence", "warning", "drift from a git source was corrected", "git sources corrected drift"),
   UpgradeAborted: event("notice", "warning", "an upgrade did not reach its target", "upgrades did not reach their target"),

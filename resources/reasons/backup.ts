@@ -18,6 +18,14 @@ export const BackupReason = defineReasons({
     description: "The cluster has a backup interval, but scheduled backups are not enabled.",
     nextStep: "Set `enabled: true` in the cluster's `backupconfiguration`, or remove the interval.",
   },
+  ServerBackupFailed: {
+    severity: "actionRequired",
+    message: (error: string) => error,
+    description: "The last backup of the server's own state failed.",
+    nextStep:
+      "Fix the cause that the error names. Batuta retries a scheduled backup automatically.",
+    command: "batuta ctl backup server",
+  },
   BackupLocationUnavailable: {
     severity: "actionRequired",
     message: (error: string) => error,

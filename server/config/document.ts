@@ -54,6 +54,7 @@ import { REGISTRY } from "./registry_section.ts";
 import { RISKS } from "./risks_section.ts";
 import { SOURCE_URL_KEY } from "./source_url.ts";
 import { NETBOOT } from "./netboot_section.ts";
+import { SERVER_BACKUP } from "./server_backup_section.ts";
 import { SITE } from "./site_section.ts";
 import { STATE } from "./state_section.ts";
 import { WORKLOAD_PROXY } from "./workload_proxy_section.ts";
@@ -310,6 +311,7 @@ export const DOCUMENT = section({
   })),
   audit: AUDIT,
   etcdBackup: ETCD_BACKUP,
+  serverBackup: SERVER_BACKUP,
   permissions: PERMISSIONS,
   log: section({
     level: key({

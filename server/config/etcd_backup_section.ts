@@ -2,7 +2,7 @@
 
 /** The `etcdBackup` section of the server configuration. @module */
 
-import { key, list, optionalKey, requiredKey, section } from "../../lang/config/schema.ts";
+import { key, optionalKey, section } from "../../lang/config/schema.ts";
 import {
   parseIntegerInRange,
   parseOneOf,
@@ -10,6 +10,7 @@ import {
   parseText,
   parseTimeSpan,
 } from "../../lang/config/values.ts";
+import { flag, recoveryKeys } from "./keys.ts";
 
 function kept(fallback: number, doc: string) {
   return key({ syntax: "number", fallback, doc, parse: parseIntegerInRange(0, 100_000) });
@@ -22,22 +23,21 @@ export const ETCD_BACKUP = section({
     doc: "Directory for etcd backups. If unset, the EtcdBackupS3Config is used.",
     parse: parseText,
   }),
+  preferS3: flag(false, "Uses `folder` only as long as no S3 bucket is configured."),
   s3Addressing: key({
     syntax: "path, virtualHosted",
     fallback: "path",
     doc: "Whether S3 requests name the bucket in the path or in the host name.",
     parse: parseOneOf(["path", "virtualHosted"]),
   }),
-  recoveryKeys: list(requiredKey({
-    syntax: "age1…",
-    doc: "Public age keys whose owners can decrypt etcd backups without the server.",
-    // Treated as a secret, because the private key is easily pasted by mistake.
-    secret: true,
-    parse: (value) =>
-      typeof value === "string" && /^age1[a-z0-9]{58,}$/.test(value.trim())
-        ? { ok: value.trim() }
-        : { rule: 'must be a public key of age, which begins with "age1"' },
-  })),
+  recoveryKeys: recoveryKeys(
+    "Public age keys whose owners can decrypt etcd backups without the server.",
+  ),
+  defaultInterval: optionalKey({
+    syntax: "duration",
+    doc: "Backup interval of every cluster that has no schedule of its own.",
+    parse: parseTimeSpan(1000, 'at least "1s"'),
+  }),
   minimumInterval: key({
     syntax: "duration",
     fallback: "1h",

@@ -2,7 +2,7 @@
 
 /** Shorthands for common kinds of configuration keys. @module */
 
-import { key, optionalKey, type Schema } from "../../lang/config/schema.ts";
+import { key, list, optionalKey, requiredKey, type Schema } from "../../lang/config/schema.ts";
 import { parseBind, parseFlag, parseKeyLocation, parseText } from "../../lang/config/values.ts";
 import type { HostPort } from "../../lang/host_port.ts";
 
@@ -24,4 +24,18 @@ export function optionalText(syntax: string, doc: string): Schema<string | undef
 /** The location of a key. Messages hide its value, which may be the key by mistake. */
 export function keyPlace(syntax: string, doc: string): Schema<string | undefined> {
   return optionalKey({ syntax, doc, secret: true, parse: parseKeyLocation });
+}
+
+/** A list of public age keys. */
+export function recoveryKeys(doc: string): Schema<readonly string[]> {
+  return list(requiredKey({
+    syntax: "age1…",
+    doc,
+    // Treated as a secret, because the private key is easily pasted by mistake.
+    secret: true,
+    parse: (value) =>
+      typeof value === "string" && /^age1[a-z0-9]{58,}$/.test(value.trim())
+        ? { ok: value.trim() }
+        : { rule: 'must be a public key of age, which begins with "age1"' },
+  }));
 }

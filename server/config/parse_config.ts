@@ -3,6 +3,7 @@
 /** Parses and validates the server configuration, and fills in derived defaults. @module */
 
 import { dirname, join } from "node:path";
+import { Secret } from "../../base/redact.ts";
 import { readConfigText } from "../../lang/config/read.ts";
 import type { Distribution, InstallerTemplate } from "../../lang/distribution.ts";
 import { installerTemplateOf } from "../../lang/template/installer.ts";
@@ -47,6 +48,8 @@ export interface Config extends Omit<ConfigDocument, "talosVersions" | "state" |
   readonly dictionaryPath: string;
   /** The file of the audit log, or `:memory:`. */
   readonly auditPath: string;
+  /** The text from which the configuration was read. */
+  readonly text: Secret;
 }
 
 /**
@@ -62,10 +65,11 @@ export function parseConfig(text: string): Config {
       DOCUMENT,
       (document, source, report) => checkRules(document as PartialDocument, source, report),
     ),
+    text,
   );
 }
 
-function complete(document: ConfigDocument): Config {
+function complete(document: ConfigDocument, text: string): Config {
   const { advertisedEndpoint, advertisedEndpoints } = document.wireguard;
   const { imageFactory } = document;
   const { pxeBaseUrl } = imageFactory;
@@ -75,6 +79,7 @@ function complete(document: ConfigDocument): Config {
   const state = resolveState(document.state);
   return {
     ...document,
+    text: new Secret(text),
     state,
     imageFactory: { ...imageFactory, baseUrl, installerImage },
     images,

@@ -80,6 +80,7 @@ export async function seedState(
   const { initial, current } = await seedJoinToken(state, config, options.random);
   const keys = await seedIdentity(state, config, initial, options.random);
   await seedConnection(state, config, current, options.joinUrls);
+  const { defaultInterval } = config.etcdBackup;
   await putResource(state, FeaturesConfig, {
     id: "features-config",
     annotations: imageSourceAnnotations(config, await seedFactoryCredentials(state, config)),
@@ -92,6 +93,8 @@ export async function seedState(
       etcdBackupSettings: {
         minInterval: durationFromMs(config.etcdBackup.minimumInterval),
         maxInterval: durationFromMs(Math.max(config.etcdBackup.minimumInterval, 24 * 3_600_000)),
+        preferS3: config.etcdBackup.preferS3,
+        ...defaultInterval && { defaultInterval: durationFromMs(defaultInterval) },
       },
     },
   });

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Creates the dependencies of the controllers for etcd backup, restore and CA rotation. @module */
+/** Creates the dependencies of the controllers for backups, restores and CA rotation. @module */
 
 import { createArchives, type FindArchive } from "../../backups/archive.ts";
 import { systemClock } from "../../base/clock.ts";
@@ -15,6 +15,14 @@ import { listResources, peekResource, type StateView } from "../../cosi/typed.ts
 import { backupOverdueMs, EtcdBackupStatus } from "../../resources/backup/etcd_backup_status.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import type { StateCore } from "../../cosi/state/core.ts";
+import { FORMAT } from "../../cosi/store/format.ts";
+import { readStateKeys } from "../config/state_key.ts";
+import { serverBackupMetrics } from "../metrics/server_backup.ts";
+import {
+  isOnStateDisk,
+  saveServerBackup,
+  serverFolderOf,
+} from "../services/backups/server_backup.ts";
 import { deletedClusterReconciler } from "../services/backups/deleted_clusters.ts";
 import { retainAllKeys, withRetainedKeys } from "../services/backups/retained_keys.ts";
 
@@ -24,7 +32,8 @@ export function backupAdapters(
   state: StateCore,
   net: TunnelDialer,
   talos: TalosApi,
-): Pick<Adapters, "visit" | "etcdDisk" | "findArchive" | "retention"> {
+): Pick<Adapters, "visit" | "etcdDisk" | "findArchive" | "retention" | "serverBackup"> {
+  serverBackupMetrics(registry, state);
   scrapedGauge(registry, {
     name: "batuta_etcd_backups_overdue",
     help: "Clusters with a schedule whose last backup is older than two intervals",
@@ -35,6 +44,20 @@ export function backupAdapters(
     etcdDisk: createEtcdDiskApi(visit, talos),
     findArchive: withRetainedKeys(archivesOf(config), state),
     retention: config.etcdBackup.keep,
+    serverBackup: serverBackupPort(config, state),
+  };
+}
+
+function serverBackupPort(config: Context["config"], state: StateCore): Adapters["serverBackup"] {
+  // Read now: the files may get the next key while this process still uses the old one.
+  const subject = { config, state, keys: readStateKeys(config.state.key), stateFormat: FORMAT };
+  const { interval: intervalMs, recoveryKeys } = config.serverBackup;
+  return {
+    intervalMs,
+    findArchive: createArchives({ ...config.etcdBackup, recoveryKeys, clock: systemClock }),
+    folder: serverFolderOf(state),
+    save: (archive, signal) => saveServerBackup(subject, archive, signal),
+    isOnStateDisk: (archive) => isOnStateDisk(config, archive),
   };
 }
 

@@ -2,7 +2,10 @@
 
 /** Opens the configured state store: SQLite, etcd, Deno KV or memory. @module */
 
-import { dirname } from "node:path";
+import { dirname, join } from "node:path";
+import { openArchive } from "../../backups/archive.ts";
+import { openFolderStore } from "../../backups/folder_store.ts";
+import { systemClock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import type { StateKeys } from "../../cosi/store/codec.ts";
 import { openEtcdStore } from "../../cosi/store/etcd/store.ts";
@@ -10,12 +13,15 @@ import { CHILD_LEASE_SECONDS, superviseEtcd } from "../../cosi/store/etcd/superv
 import { openKvStore } from "../../cosi/store/kv/store.ts";
 import { openMemoryStore } from "../../cosi/store/memory.ts";
 import { openSqliteStore } from "../../cosi/store/sqlite/store.ts";
+import { createState } from "../../cosi/state/core.ts";
 import { closeAfter, type Store } from "../../cosi/state/store.ts";
+import { apiDirectoryOf } from "../config/api_url.ts";
 import { refuseBoltFile } from "../config/bolt_file.ts";
 import type { Config } from "../config/parse_config.ts";
 import { readStateKeys } from "../config/state_key.ts";
+import { saveServerBackup, serverFolderOf } from "../services/backups/server_backup.ts";
 import { requireStateOfUsedServer } from "./missing_state.ts";
-import { openForUpgrade } from "./state_upgrade.ts";
+import { type Image, openForUpgrade } from "./state_upgrade.ts";
 
 /** The logger and callbacks of {@linkcode openStore}. */
 export interface StoreContext {
@@ -51,7 +57,31 @@ export async function openStore(config: Config, context: StoreContext): Promise<
     file,
     keys,
     log: context.log,
+    backUpImage: config.serverBackup.interval === undefined
+      ? undefined
+      : (name, image) => backUpImage(config, name, image, context.signal),
   });
+}
+
+/** Writes to this host, so that an unreachable bucket cannot keep the server from starting. */
+async function backUpImage(
+  config: Config,
+  name: string,
+  { resources, stateFormat }: Image,
+  signal: AbortSignal,
+): Promise<string> {
+  const { machineStore, serverBackup: { recoveryKeys } } = config;
+  const home = machineStore.path === ":memory:"
+    ? apiDirectoryOf(config)
+    : dirname(machineStore.path);
+  const folder = join(home, `state.${name}`);
+  const archive = openArchive(openFolderStore(folder), { recoveryKeys, clock: systemClock });
+  const state = createState({ store: openMemoryStore() }, resources);
+  if ((await archive.list(serverFolderOf(state), signal)).length === 0) {
+    const keys = readStateKeys(config.state.key);
+    await saveServerBackup({ config, keys, state, stateFormat }, archive, signal);
+  }
+  return folder;
 }
 
 /** The file of the state; `undefined` where the state is not a file. */

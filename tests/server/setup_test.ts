@@ -26,7 +26,10 @@ Deno.test("after init and serve, the first Admin gets a boot image, and SIGHUP r
   const factory = cleanup.use(await startImageFactory());
   const batuta = batutaIn(cleanup, home);
   const flags = ["--domain", "localhost", "--dir", home, "--image-factory", factory.url, "--yes"];
-  match(await succeeds(batuta("init", ...flags)), /state-key: copy it now[^]*50180\/UDP/);
+  match(
+    await succeeds(batuta("init", ...flags)),
+    /ONE key[^]*recovery.key: move it there now[^]*50180\/UDP/,
+  );
   const config = `${home}/batuta.yaml`;
   useFreePorts(config);
   const check = await batuta("serve", "--config", config, "--check-config").ended;

@@ -41,6 +41,7 @@ export function startProgram(
   cleanup: AsyncDisposableStack,
   [program = "", ...args]: readonly string[],
   env: Record<string, string>,
+  deadlineMs = DEADLINE_MS,
 ): Program {
   const child = new Deno.Command(program, {
     args,
@@ -48,7 +49,7 @@ export function startProgram(
     stdin: "null",
     stdout: "piped",
     stderr: "piped",
-    signal: AbortSignal.timeout(DEADLINE_MS),
+    signal: AbortSignal.timeout(deadlineMs),
   }).spawn();
   const texts = { out: "", errors: "" };
   let more = Promise.withResolvers<undefined>();

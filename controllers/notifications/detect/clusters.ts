@@ -66,13 +66,15 @@ export function backupFindings(facts: ScanFacts, cluster: ClusterResource): Find
     findings.push({ ...about, event: "BackupFailed", message, isExpected: isRetrying });
   }
   if (facts.nowMs > backupOverdueMs(cluster, status)) {
-    const lastMs = instantMs(status?.spec.lastBackupTime);
-    const message = lastMs === 0
-      ? "no backup was found"
-      : `the last backup is from ${timeOf(lastMs)}`;
+    const message = describeLastBackup(instantMs(status?.spec.lastBackupTime));
     findings.push({ ...about, event: "BackupOverdue", message });
   }
   return findings;
+}
+
+/** Says when the last backup was taken; 0 means never. */
+export function describeLastBackup(lastMs: number): string {
+  return lastMs === 0 ? "no backup was found" : `the last backup is from ${timeOf(lastMs)}`;
 }
 
 /** Formats a time to the minute. */

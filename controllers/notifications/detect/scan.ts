@@ -13,7 +13,13 @@ import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { type Finding, keyOf, type Observation } from "../findings.ts";
 import { backupFindings, healthFindings, versionFindings } from "./clusters.ts";
 import { checkMachines, joinedMachines, refusedMachines, type ScanFacts } from "./machines.ts";
-import { type Expiry, expiryFindings, sourceFindings, waitFindings } from "./server.ts";
+import {
+  type Expiry,
+  expiryFindings,
+  serverBackupFindings,
+  sourceFindings,
+  waitFindings,
+} from "./server.ts";
 import { stagedFindings, upgradeFindings, upgradeOutcome } from "./upgrades.ts";
 
 /** Scans the state. Machines that joined at or before `joinedAfterMs` are left out. */
@@ -55,6 +61,7 @@ export function createScan({ state, fleet, expiries, clock }: ScanOptions): Scan
       ...await checkClusters(facts),
       ...refusedMachines(facts),
       ...sourceFindings(facts),
+      ...serverBackupFindings(facts),
       ...expiryFindings(known.expiries, nowMs),
     ];
     return { facts, all };

@@ -1,10 +1,15 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Finds controller waits that require action, problems of git sources, and expiring keys. @module */
+/** Finds waits that require action, problems of git sources and backups, and expiring keys. @module */
 
 import { wordsOf } from "../../../base/words.ts";
-import { refOf } from "../../../cosi/resource.ts";
+import { instantMs, refOf } from "../../../cosi/resource.ts";
 import { decoded, listResources, peekResource, selectionOf } from "../../../cosi/typed.ts";
+import {
+  SERVER_BACKUP_ID,
+  serverBackupOverdueMs,
+  ServerBackupStatus,
+} from "../../../resources/backup/server_backup.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
@@ -19,7 +24,7 @@ import {
   LABEL_OPEN_WAIT,
 } from "../../../resources/system/controller_wait.ts";
 import type { Finding } from "../findings.ts";
-import { timeOf } from "./clusters.ts";
+import { describeLastBackup, timeOf } from "./clusters.ts";
 import { type ScanFacts, withNames } from "./machines.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
 
@@ -38,6 +43,7 @@ const OPEN_WAITS = selectionOf({ [LABEL_OPEN_WAIT]: "" });
 /** The reason codes that have their own events. */
 const OWN_EVENTS: readonly string[] = [
   BackupReason.EtcdBackupFailed.code,
+  BackupReason.ServerBackupFailed.code,
   StagedUpgradeReason.StagedUpgradeStopped.code,
 ];
 const DAY_MS = 86_400_000;
@@ -74,6 +80,21 @@ export function waitFindings(facts: ScanFacts): Finding[] {
     });
   }
   return [...findings.values()];
+}
+
+/** Failed and overdue backups of the server itself. A running retry keeps the last error. */
+export function serverBackupFindings({ state, nowMs }: ScanFacts): Finding[] {
+  const status = peekResource(state, ServerBackupStatus, SERVER_BACKUP_ID);
+  if (status === undefined) return [];
+  const about = { id: SERVER_BACKUP_ID, name: "the server", cluster: "" };
+  const { error, lastBackupTime } = status.spec;
+  const findings: Finding[] = [];
+  if (error !== "") findings.push({ ...about, event: "ServerBackupFailed", message: error });
+  if (nowMs > serverBackupOverdueMs(status)) {
+    const message = describeLastBackup(instantMs(lastBackupTime));
+    findings.push({ ...about, event: "ServerBackupOverdue", message });
+  }
+  return findings;
 }
 
 /** Git sources that corrected drift, or that cannot sync without help. */

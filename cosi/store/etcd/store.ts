@@ -222,8 +222,9 @@ class EtcdStore implements Store {
         `Cannot read the state in etcd: the record "${name}" contains a different resource than expected for its key, so the state is damaged`,
       );
     }
-    // In this layout, the version of the etcd key is the version of the resource.
-    if (resource.metadata.version === Number(version)) return resource;
+    // In this layout, the version of the etcd key is the version of the resource. After an import,
+    // the key is younger than its resource.
+    if (resource.metadata.version >= Number(version)) return resource;
     const metadata = { ...resource.metadata, version: Number(version) };
     return new RawResource(metadata, resource.protoSpec, resource.yamlSpec);
   }
@@ -262,7 +263,7 @@ class EtcdStore implements Store {
     ops.push(put(this.#layout.revision, revision));
     if (batch.epochs !== undefined) {
       ops.push(put(this.#layout.epochs, encodeEpochs(batch.epochs)));
-      ops.push(put(this.#layout.format, Uint8Array.of(FORMAT)));
+      ops.push(put(this.#layout.format, Uint8Array.of(batch.format ?? FORMAT)));
     }
     if (!this.#hasKeyCheck || batch.keyRotated) {
       ops.push(put(this.#layout.keyCheck, this.#codec.seal(KEY_CHECK)));

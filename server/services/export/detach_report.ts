@@ -8,6 +8,10 @@ import { Slicer } from "../../../base/slicer.ts";
 import { listedNames } from "../../../base/words.ts";
 import type { Metadata, Resource } from "../../../cosi/resource.ts";
 import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import {
+  backupIntervalMs,
+  EtcdBackupStatus,
+} from "../../../resources/backup/etcd_backup_status.ts";
 import { isDetaching } from "../../../resources/cluster/adoption.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
@@ -85,7 +89,7 @@ function* findInCluster(state: StateView, { metadata, spec }: Resource<typeof Cl
   if (spec.features?.enableWorkloadProxy) {
     yield note("exposed services are no longer served, and the service exposer is deleted");
   }
-  if (spec.backupConfiguration?.enabled) {
+  if (backupIntervalMs(spec, peekResource(state, EtcdBackupStatus, id)?.spec) > 0) {
     yield note('scheduled etcd backups end: schedule "talosctl etcd snapshot" instead');
   }
   yield note("kubeconfigs and talosconfigs that connect through the server stop working");

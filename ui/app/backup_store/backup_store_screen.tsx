@@ -9,6 +9,7 @@ import {
   S3_CONFIG_ID,
 } from "../../../resources/backup/etcd_backup_s3_config.ts";
 import { EtcdBackupStoreStatus } from "../../../resources/backup/etcd_backup_store_status.ts";
+import { FeaturesConfig } from "../../../resources/system/features_config.ts";
 import type { Api } from "../../core/connection/api.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
 import { useResources } from "../../core/hooks/resources.ts";
@@ -84,7 +85,7 @@ function bucketRemoval(stored: Stored): Proposal {
     verb: "Remove",
     plan: () => ({
       steps: [call(text, (api) => write(api, removal(EtcdBackupS3Config, stored)))],
-      notes: ["No cluster is backed up any more.", OLD_BACKUPS],
+      notes: ["Backups stop, unless the server has a backup folder.", OLD_BACKUPS],
       command: ctl("delete", EtcdBackupS3Config.type, S3_CONFIG_ID),
     }),
   };
@@ -169,6 +170,7 @@ export function BackupStoreScreen() {
     error: status?.spec.configurationError,
   }));
   const { kind, error } = remote.value ?? {};
+  const prefersS3 = useResources(FeaturesConfig).value?.[0]?.spec.etcdBackupSettings?.preferS3;
   const badge = kind === "disabled"
     ? <Badge tone="offline" pill>not configured</Badge>
     : kind && (
@@ -177,8 +179,8 @@ export function BackupStoreScreen() {
   const local = (
     <Card title="Backups go to a directory on the server" help="clusters/etcd-backups">
       <p className="muted">
-        To use S3 instead, remove <code>etcdBackup.folder</code>{" "}
-        from the server's configuration and restart it.
+        To use S3 instead, set <code>etcdBackup.preferS3: true</code>{" "}
+        in the server's configuration and restart it.
       </p>
     </Card>
   );
@@ -193,7 +195,14 @@ export function BackupStoreScreen() {
           <Text value={error} />
         </Notice>
       )}
-      <Load of={remote} what="the backup store">{() => kind === "local" ? local : <Bucket />}</Load>
+      {kind === "local" && prefersS3 && (
+        <Notice tone="changing">
+          Backups go to a directory on the server until you set a bucket.
+        </Notice>
+      )}
+      <Load of={remote} what="the backup store">
+        {() => kind === "local" && !prefersS3 ? local : <Bucket />}
+      </Load>
       <ClusterBackups />
     </Page>
   );

@@ -2,6 +2,10 @@
 
 /** The schedule and the last backup of every cluster. @module */
 
+import {
+  backupIntervalMs,
+  EtcdBackupStatus,
+} from "../../../resources/backup/etcd_backup_status.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { path, useHost } from "../../core/hooks/host.ts";
 import { useResources } from "../../core/hooks/resources.ts";
@@ -36,11 +40,12 @@ const COLUMNS: readonly Column<Row>[] = [
 export function ClusterBackups() {
   const { navigate } = useHost();
   const lastBackupOf = useLastBackups();
+  const statuses = new Map(
+    useResources(EtcdBackupStatus).value?.map(({ metadata, spec }) => [metadata.id, spec]),
+  );
   const rows = useResources(Cluster).value?.map(({ metadata: { id }, spec }): Row => ({
     id,
-    intervalSeconds: spec.backupConfiguration?.enabled
-      ? Number(spec.backupConfiguration.interval?.seconds ?? 0)
-      : 0,
+    intervalSeconds: backupIntervalMs(spec, statuses.get(id)) / 1000,
     ...lastBackupOf(id),
   })) ?? [];
   return rows.length > 0 && (

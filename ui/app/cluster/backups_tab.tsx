@@ -7,6 +7,7 @@ import { useState } from "react";
 import { instantMs, type LiveView, writtenMs } from "../../../cosi/resource.ts";
 import {
   type EtcdBackupSpec,
+  type EtcdBackupStatusSpec,
   EtcdBackupStatusSpec_Status as Status,
 } from "../../../proto/gen/omni/specs_pb.ts";
 import { EtcdBackup } from "../../../resources/backup/etcd_backup.ts";
@@ -103,6 +104,15 @@ function columnsOf(copies: readonly string[]): Column<EtcdBackupSpec>[] {
   ];
 }
 
+function summaryOf(status: EtcdBackupStatusSpec | undefined, interval: string): string {
+  if (status?.status === Status.Running) return "backup in progress";
+  if (interval) return `every ${interval}`;
+  const seconds = Number(status?.defaultInterval?.seconds ?? 0);
+  return seconds > 0
+    ? `every ${formatDurationField(seconds)}, the server's default`
+    : "no schedule";
+}
+
 function Backups({ id, view }: { readonly id: string; readonly view: LiveView }) {
   const propose = usePropose();
   const [dialog, setDialog] = useParam("dialog");
@@ -136,11 +146,7 @@ function Backups({ id, view }: { readonly id: string; readonly view: LiveView })
         title="etcd backups"
         help="clusters/etcd-backups"
         buttons={3}
-        summary={status?.status === Status.Running
-          ? "backup in progress"
-          : interval
-          ? `every ${interval}`
-          : "no schedule"}
+        summary={summaryOf(status, interval)}
         actions={[
           { label: "Back up now", kind: "primary", needs, run: () => propose(backupRequest(id)) },
           {
@@ -236,7 +242,7 @@ function ScheduleDialog(
           value={text}
           onChange={setText}
           error={error}
-          hint="For example 1h or 24h. Leave empty to disable scheduled backups."
+          hint="For example 1h or 24h. Leave empty for the server's default, or for none if it has no default."
         />
       </Form>
     </Dialog>

@@ -5,7 +5,11 @@
 import { instantMs, type LiveView } from "../../../cosi/resource.ts";
 import { printDuration } from "../../../lang/duration.ts";
 import type { Etcd } from "../../../proto/gen/batuta/usage_pb.ts";
-import { backupOverdueMs, EtcdBackupStatus } from "../../../resources/backup/etcd_backup_status.ts";
+import {
+  backupIntervalMs,
+  backupOverdueMs,
+  EtcdBackupStatus,
+} from "../../../resources/backup/etcd_backup_status.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_status.ts";
 import { KubernetesStatus } from "../../../resources/kubernetes/kubernetes_status.ts";
@@ -94,18 +98,16 @@ function Health({ id, members, isLoading, etcd, view }: FigureProps & { readonly
 function LastBackup({ id, view }: { readonly id: string; readonly view: LiveView }) {
   const [cluster, status] = [view(Cluster).get(id), view(EtcdBackupStatus).get(id)];
   const lastMs = instantMs(status?.spec.lastBackupTime);
-  const { enabled, interval } = cluster?.spec.backupConfiguration ?? {};
+  const intervalMs = cluster ? backupIntervalMs(cluster.spec, status?.spec) : 0;
   const problem = status?.spec.error
     ? "The last attempt failed"
     : cluster && backupOverdueMs(cluster, status) < Date.now() && "Overdue";
-  const schedule = enabled
-    ? `Every ${printDuration(Number(interval?.seconds ?? 0))}`
-    : "No schedule";
+  const schedule = intervalMs > 0 ? `Every ${printDuration(intervalMs / 1000)}` : "No schedule";
   return (
     <Stat
       label="Last backup"
       value={lastMs > 0 ? <Time ms={lastMs} /> : "Never"}
-      tone={problem ? "attention" : enabled && lastMs > 0 ? "running" : undefined}
+      tone={problem ? "attention" : intervalMs > 0 && lastMs > 0 ? "running" : undefined}
       note={problem || schedule}
       to={path`/clusters/${id}?tab=backups`}
     />

@@ -3,9 +3,11 @@
 /** The optional settings of a new cluster: network, storage, extensions and labels. @module */
 
 import { useState } from "react";
+import { printDuration } from "../../../lang/duration.ts";
 import { EtcdBackupStoreStatus } from "../../../resources/backup/etcd_backup_store_status.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { KMSStatus } from "../../../resources/encryption/kms_status.ts";
+import { FeaturesConfig } from "../../../resources/system/features_config.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import { Card } from "../../core/parts/card.tsx";
@@ -97,6 +99,8 @@ export function DataCard(props: DraftProps) {
   const { features } = draft.cluster;
   const lacksKms = useResources(KMSStatus).value?.length === 0;
   const store = useResources(EtcdBackupStoreStatus).value?.[0]?.spec.configurationName;
+  const { defaultInterval } = useResources(FeaturesConfig).value?.[0]?.spec.etcdBackupSettings ??
+    {};
   return (
     <Card title="Encryption and backups" help="clusters/disk-encryption">
       <Checkbox
@@ -112,7 +116,9 @@ export function DataCard(props: DraftProps) {
       />
       <TextField
         label="etcd backup interval"
-        placeholder="No scheduled backups"
+        placeholder={defaultInterval
+          ? `${printDuration(Number(defaultInterval.seconds))}, the server's default`
+          : "No scheduled backups"}
         suggestions={["1h", "6h", "24h"]}
         value={draft.typed.backupInterval ?? features?.backupConfiguration?.interval ?? ""}
         onChange={typing(props, "backupInterval")}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The Server page: health, addresses, available versions and waiting controllers. @module */
+/** The Server page: health, addresses, backups, available versions and waiting controllers. @module */
 
 import { EtcdBackupOverallStatus } from "../../../resources/backup/etcd_backup_overall_status.ts";
 import { KubernetesVersion } from "../../../resources/kubernetes/kubernetes_version.ts";
@@ -21,6 +21,7 @@ import { Load } from "../../core/parts/load.tsx";
 import { Facts, Page } from "../../core/parts/page.tsx";
 import { compareNames } from "../../core/text/order.ts";
 import { capitalize, formatList } from "../../core/text/format.ts";
+import { ServerBackups } from "./backups.tsx";
 import { BundleDialog } from "./bundle.tsx";
 import { CommandLine } from "./command_line.tsx";
 import { WaitingControllers } from "./waiting.tsx";
@@ -51,6 +52,7 @@ export function ServerScreen() {
           <CommandLine />
         </Grid>
       </Grid>
+      <ServerBackups />
       <WaitingControllers />
       {dialog === "bundle" && <BundleDialog onClose={() => setDialog("")} />}
     </Page>

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** `batuta configure`: sets keys in the server's configuration file. @module */
+
+import { Command } from "commander";
+import { CodedError, codeOf, formatError } from "../base/errors.ts";
+import { setConfigKeys } from "./config_edit.ts";
+import { readText } from "./input_file.ts";
+import { followLinks, replacePrivateFile } from "./replace_file.ts";
+import { usageError } from "./usage.ts";
+
+export function configureCommand(): Command {
+  return new Command("configure")
+    .description("set keys in the server's configuration file, and keep its comments")
+    .argument("<key=value...>", "keys with dots, such as risks.canaryReboots=true")
+    .requiredOption("--config <file>", "server configuration file")
+    .action(configure);
+}
+
+function parseAssignment(word: string): [string, unknown] {
+  const [, key, text = ""] = /^([a-z]\w*(?:\.\w+)*)=(.+)$/is.exec(word) ?? [];
+  // The word may be a secret.
+  if (key === undefined) throw usageError("Each argument must have the form key=value");
+  return [key, /^(?:true|false|0|[1-9]\d{0,14})$/.test(text) ? JSON.parse(text) : text];
+}
+
+/** Writes the file only if the result is a valid configuration. */
+export async function configure(
+  words: readonly string[],
+  { config: path }: { readonly config: string },
+): Promise<void> {
+  const { parseConfig } = await import("../server/config/parse_config.ts");
+  const values = Object.fromEntries(words.map(parseAssignment));
+  const text = setConfigKeys(readText(path), values);
+  try {
+    parseConfig(text);
+  } catch (error) {
+    if (codeOf(error) !== "invalidArgument") throw error;
+    throw usageError(`Nothing was changed. ${formatError(error)}`);
+  }
+  const { mode, uid, gid } = Deno.statSync(followLinks(path));
+  try {
+    replacePrivateFile(path, text, (draft) => {
+      // The server's user must still be able to read a file that root has changed.
+      Deno.chownSync(draft, uid, gid);
+      if (mode !== null) Deno.chmodSync(draft, mode & 0o777);
+    });
+  } catch (cause) {
+    const advice = "run the command as its owner, or with sudo";
+    throw new CodedError("failedPrecondition", `Cannot change "${path}"; ${advice}`, { cause });
+  }
+  console.log(`Set ${Object.keys(values).join(", ")} in ${path}. Restart the server to apply it`);
+}

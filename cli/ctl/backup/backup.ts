@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** `batuta ctl backup server` and `bucket`. @module */
+
+import { CodedError } from "../../../base/errors.ts";
+import { oneLine } from "../../../base/words.ts";
+import { putResource } from "../../../cosi/typed.ts";
+import type { ServerBackupStatusSpec } from "../../../proto/gen/batuta/durability_pb.ts";
+import {
+  EtcdBackupS3Config,
+  S3_CONFIG_ID,
+} from "../../../resources/backup/etcd_backup_s3_config.ts";
+import {
+  SERVER_BACKUP_ID as id,
+  ServerBackupRequest,
+  ServerBackupStatus,
+} from "../../../resources/backup/server_backup.ts";
+import { readS3Credentials } from "../../s3_credentials.ts";
+import { type ConnectOptions, withState } from "../connect.ts";
+import { followTypes } from "../live_view.ts";
+
+/** Requests a backup and waits for the result. */
+export async function runServerBackup(options: ConnectOptions): Promise<void> {
+  await withState(options, async (state) => {
+    await putResource(state, ServerBackupRequest, { id, spec: { request: crypto.randomUUID() } });
+    const stop = new AbortController();
+    const { promise, resolve, reject } = Promise.withResolvers<ServerBackupStatusSpec>();
+    // A later request of someone else includes this one.
+    followTypes(state, [[ServerBackupRequest], [ServerBackupStatus]], (view) => {
+      const asked = view(ServerBackupRequest).get(id)?.spec.request;
+      const status = view(ServerBackupStatus).get(id)?.spec;
+      if (asked === undefined) {
+        reject(new CodedError("unavailable", "The server restarted during the backup; try again"));
+      } else if (status?.request === asked && !status.isRunning) resolve(status);
+    }, stop.signal).catch(reject);
+    const { error, warning, location, lastBackup } = await promise.finally(() => stop.abort());
+    if (error !== "") throw new CodedError("unavailable", oneLine(error));
+    console.log(`backup of the server created and verified: ${location}/${lastBackup}`);
+    if (warning !== "") console.error(oneLine(warning));
+  });
+}
+
+/** Stores the bucket, which the server tests first. */
+export async function runBackupBucket(
+  name: string,
+  options: ConnectOptions & { readonly s3Endpoint?: string; readonly s3Region?: string },
+): Promise<void> {
+  const { s3Endpoint: endpoint = "", s3Region: region = "" } = options;
+  const bucket = name.trim().replace(/^s3:\/\/|\/$/gi, "");
+  const spec = { bucket, endpoint, region, ...readS3Credentials() };
+  await withState(options, async (state) => {
+    await putResource(state, EtcdBackupS3Config, { id: S3_CONFIG_ID, spec });
+    console.log(`new backups go to the bucket ${bucket}; earlier backups stay where they are`);
+  });
+}

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The safer settings that are off by default, because they could disturb an existing server.
+ * `batuta init` turns on each of them, and `batuta ctl doctor` reports each that a server lacks.
+ *
+ * @module
+ */
+
+/** A key of the server configuration. It counts as on if it has any value but false or empty. */
+export interface RecommendedSetting {
+  readonly key: string;
+  readonly value: boolean | number | string;
+  /** One sentence about what the setting does. */
+  readonly effect: string;
+}
+
+/** All recommended settings. */
+export const RECOMMENDED_SETTINGS: readonly RecommendedSetting[] = [{
+  key: "risks.requireAcknowledgement",
+  value: true,
+  effect: "A change that may strand a machine or destroy data waits for an acknowledgement.",
+}, {
+  key: "risks.deletionProtection",
+  value: true,
+  effect: 'A cluster can be deleted only after "batuta ctl cluster unprotect".',
+}, {
+  key: "risks.canaryReboots",
+  value: true,
+  effect: "One machine is rebooted to test a change that shows only at the next boot.",
+}, {
+  key: "risks.strictDisruptions",
+  value: true,
+  effect: "One machine of a cluster is down at a time, and every reboot is preceded by a drain.",
+}, {
+  key: "risks.stagedGitUpgrades",
+  value: true,
+  effect: "Newer versions in a git source reach one cluster first, then the others in waves.",
+}, {
+  key: "etcdBackup.defaultInterval",
+  value: "6h",
+  effect: "The etcd of every cluster without a schedule of its own is backed up this often.",
+}, {
+  key: "serverBackup.interval",
+  value: "1h",
+  effect: "The server backs up its own state, configuration and keys this often.",
+}];

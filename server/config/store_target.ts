@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Locates the state for commands that open it without a server. @module */
+
+import { CodedError } from "../../base/errors.ts";
+import type { StoreTarget } from "../../cosi/store/stopped.ts";
+import type { Config } from "./parse_config.ts";
+
+/** @param doing Completes "Cannot" in the error for a state in memory. */
+export function storeTargetOf(
+  { kind, sqlite, etcd, kv }: Config["state"],
+  doing: string,
+): StoreTarget {
+  const read = (path: string | undefined): string | undefined =>
+    path === undefined ? undefined : Deno.readTextFileSync(path);
+  switch (kind) {
+    case "sqlite":
+      return { kind, path: sqlite.path };
+    case "kv":
+      return { kind, path: kv.path === "" ? undefined : kv.path };
+    case "etcd":
+      if (etcd.child.dataDirectory !== undefined) {
+        const { dataDirectory, binary } = etcd.child;
+        return { kind: "etcd child", dataDirectory, binary, prefix: etcd.prefix };
+      }
+      return {
+        kind,
+        endpoints: etcd.endpoints,
+        prefix: etcd.prefix,
+        tls: {
+          ca: read(etcd.certificateAuthority),
+          cert: read(etcd.certificate),
+          key: read(etcd.key),
+        },
+      };
+    case "memory":
+      throw new CodedError(
+        "invalidArgument",
+        `Cannot ${doing}: state.kind is "memory", which stores nothing on disk`,
+      );
+  }
+}

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Restores the files of a server's host from a server backup: the configuration, the state keys, the
+ * built-in CA and the files that the configuration names. A replaced file is always kept.
+ *
+ * @module
+ */
+
+import { existsSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { writeAtomically } from "../../backups/folder_store.ts";
+import { isSameBytes } from "../../base/bytes.ts";
+import { CodedError, ifExists } from "../../base/errors.ts";
+import { apiDirectoryOf } from "../config/api_url.ts";
+import { CA_FILES, hostFilesOf } from "../config/host_files.ts";
+import type { Config } from "../config/parse_config.ts";
+import type { BackupHead } from "./backup_content.ts";
+
+/** A file to write. */
+export interface PlannedFile {
+  readonly path: string;
+  readonly content: Uint8Array;
+  /** Whether it replaces a file with other content. */
+  readonly replaces: boolean;
+  /** Only the service manager or the operator reads it, so it does not go to the server's user. */
+  readonly isForRoot?: boolean;
+}
+
+/** The configuration that the restored server will run with. */
+export interface Destination {
+  readonly config: Config;
+  readonly configPath: string;
+  /** Whether `config` is that of the backup. Otherwise this host's files stay, except for the CA. */
+  readonly isFromBackup: boolean;
+}
+
+/** Where a restore puts a state key. The owner must pass it on to a server that reads a variable. */
+export function keyPathOf({ config, configPath }: Destination, index: number): string {
+  const { file, credential } = [config.state.key, ...config.state.key.previous][index] ?? {};
+  const name = credential ?? (index === 0 ? "state-key" : `state-key.previous-${index}`);
+  return file ?? join(dirname(configPath), name);
+}
+
+/** Lists the files to write. The configuration is last. */
+export function planFiles(head: BackupHead, destination: Destination): PlannedFile[] {
+  const { config, configPath, isFromBackup: replaces } = destination;
+  const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
+  const named = hostFilesOf(config).flatMap(({ name, path }) => {
+    const content = head.files.find((file) => file.name === name)?.content;
+    return content ? [{ path, content, replaces: replaces || CA_FILES.includes(name) }] : [];
+  });
+  const keys = [config.state.key, ...config.state.key.previous].flatMap(({ file }, index) => {
+    const key = head.stateKeys[index];
+    if (key === undefined || file === undefined && !replaces) return [];
+    const [path, content] = [keyPathOf(destination, index), encode(`${key.toBase64()}\n`)];
+    return [{ path, content, replaces, isForRoot: file === undefined }];
+  });
+  const own = replaces ? [{ path: configPath, content: encode(head.configuration), replaces }] : [];
+  return [...named, ...keys, ...own];
+}
+
+/** The directories that a server expects to exist. */
+function directoriesOf(config: Config): string[] {
+  const { state, machineStore, auditPath } = config;
+  const stateFile = { sqlite: state.sqlite.path, kv: state.kv.path, etcd: "", memory: "" };
+  const files = [stateFile[state.kind], machineStore.path, auditPath];
+  const directories = files.filter((path) => path !== "" && path !== ":memory:").map(dirname);
+  return [...directories, apiDirectoryOf(config)];
+}
+
+/** The restore may run as root, for a server whose user owns the data directory. */
+async function giveToServer(path: string, config: Config): Promise<void> {
+  const owner = statSync(directoriesOf(config)[0] ?? path, { throwIfNoEntry: false });
+  if (owner && owner.uid !== 0 && statSync(path).uid === 0) {
+    await Deno.chown(path, owner.uid, owner.gid);
+  }
+}
+
+async function makeDirectory(path: string, config: Config): Promise<void> {
+  if (existsSync(path)) return;
+  await makeDirectory(dirname(path), config);
+  await Deno.mkdir(path, { mode: 0o700 });
+  await giveToServer(path, config);
+}
+
+async function write({ path, content, isForRoot }: PlannedFile, config: Config): Promise<void> {
+  try {
+    await makeDirectory(dirname(path), config);
+    await writeAtomically(path, ReadableStream.from([content]));
+    if (!isForRoot) await giveToServer(path, config);
+  } catch (cause) {
+    throw new CodedError("failedPrecondition", `Cannot restore the file "${path}"`, { cause });
+  }
+}
+
+/** Creates the directories and the files that are missing, and returns a line for each file. */
+export async function createMissing(
+  files: readonly PlannedFile[],
+  config: Config,
+): Promise<string[]> {
+  for (const directory of directoriesOf(config)) {
+    await makeDirectory(directory, config).catch((cause) => {
+      const text = `Cannot create the directory "${directory}" of the configuration`;
+      throw new CodedError("failedPrecondition", text, { cause });
+    });
+  }
+  const lines: string[] = [];
+  for (const file of files) {
+    if (existsSync(file.path)) continue;
+    await write(file, config);
+    lines.push(`Created ${file.path}`);
+  }
+  return lines;
+}
+
+/** Replaces the files that differ, and returns a line for each. */
+export async function replaceDiffering(
+  files: readonly PlannedFile[],
+  config: Config,
+): Promise<string[]> {
+  const suffix = `.replaced-${new Date().toISOString().replaceAll(/[-:]|\.\d+/g, "")}`;
+  const lines: string[] = [];
+  for (const file of files.filter(({ replaces }) => replaces)) {
+    const present = await ifExists(Deno.readFile(file.path));
+    if (present === undefined || isSameBytes(present, file.content)) continue;
+    await writeAtomically(file.path + suffix, ReadableStream.from([present]));
+    await write(file, config);
+    lines.push(`Replaced ${file.path}; the previous file is kept as ${file.path}${suffix}`);
+  }
+  return lines;
+}
