@@ -2,7 +2,7 @@
 
 /** `batuta serve`: runs the server. @module */
 
-import { dirname } from "node:path";
+import { dirname, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Command } from "commander";
 import { missingEnvironment, SERVER_ENVIRONMENT } from "../base/environment.ts";
@@ -81,6 +81,7 @@ async function serve(options: ServeOptions): Promise<number> {
   const { runServerThread } = await import("./serve_thread.ts");
   return await runServerThread({
     document,
+    configPath: resolve(path),
     isRestored: options.afterRestore,
     permissions,
     ui,

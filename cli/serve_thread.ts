@@ -17,6 +17,7 @@ import type { UiSource } from "../server/ui/files.ts";
 export interface ServerStart {
   /** The text of the configuration, which may have come from a pipe. */
   readonly document: string;
+  readonly configPath: string;
   /** The content of `process.env`, without the state key. */
   readonly variables: Readonly<Record<string, string>>;
   readonly isRestored: true | undefined;

@@ -35,7 +35,9 @@ const readUiFile: UiSource = (name) => {
   return request.promise;
 };
 
-async function serve({ document, variables, isRestored }: ServerStart): Promise<number> {
+async function serve(
+  { document, configPath, variables, isRestored }: ServerStart,
+): Promise<number> {
   replaceProcessEnvironment(variables);
   sanitizeConsole();
   resetEventIntervalForWorkers();
@@ -49,6 +51,7 @@ async function serve({ document, variables, isRestored }: ServerStart): Promise<
       mayDownload: true,
       ui: config.ui.enabled ? readUiFile : undefined,
       isRestored,
+      configPath,
     });
     reloadCertificates = server.reloadCertificates;
     // Sockets and libraries that are open stay usable.

@@ -125,7 +125,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     ["derived_feed.ts", "preview/"],
     ["fleet/"],
     ["explain/"],
-    ["progress/"],
+    ["progress/", "doctor/"],
     [LOOSE],
   ],
   "server/services/": [["support/"], ["management/"], ["export/"], [OTHER_FOLDERS]],

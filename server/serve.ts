@@ -89,6 +89,8 @@ export interface ServerOptions {
   readonly ui?: UiSource | undefined;
   /** The state was restored by other means than "batuta state restore". */
   readonly isRestored?: boolean | undefined;
+  /** The file of the configuration, for messages. */
+  readonly configPath?: string | undefined;
   /** The system clock by default. */
   readonly clock?: GuardedClock;
 }
@@ -100,9 +102,9 @@ export interface ServerOptions {
  */
 export async function startServer(
   config: Config,
-  { log, signal, mayDownload = false, ui, isRestored = false, clock = createGuardedClock() }:
-    ServerOptions,
+  { log, signal, ui, configPath, ...options }: ServerOptions,
 ): Promise<Server> {
+  const { mayDownload = false, isRestored = false, clock = createGuardedClock() } = options;
   await using cleanup = new AsyncDisposableStack();
   const stop = new AbortController();
   signal?.addEventListener("abort", () => stop.abort(), { once: true });
@@ -116,6 +118,7 @@ export async function startServer(
   const context: Context = {
     ...config.registry.enabled && await (await import("./start/registry.ts")).openBundles(config),
     config,
+    configPath,
     log,
     clock,
     readinessChecks: [],

@@ -17,6 +17,7 @@ import { autoscalerCommand } from "./autoscaler/command.ts";
 import { backupCommand } from "./backup/command.ts";
 import { clusterCommand } from "./cluster/command.ts";
 import { diskCommand } from "./disk/command.ts";
+import { doctorCommand } from "./doctor/command.ts";
 import { explainCommand } from "./explain/command.ts";
 import { fleetCommand } from "./staged_upgrades/command.ts";
 import { historyCommands } from "./history/command.ts";
@@ -65,6 +66,7 @@ const DECLARATIONS: Readonly<Record<string, () => CommandUnknownOpts | CommandUn
   delete: resourceCommands,
   secret: secretCommand,
   explain: explainCommand,
+  doctor: doctorCommand,
   risk: riskCommand,
   cluster: clusterCommand,
   fleet: fleetCommand,

@@ -7,6 +7,7 @@ import { EngineReason } from "../../cosi/reasons.ts";
 import { BackupReason } from "./backup.ts";
 import { ClusterReason } from "./cluster.ts";
 import { ConfigReason } from "./config.ts";
+import { DoctorReason } from "./doctor.ts";
 import { EncryptionReason } from "./encryption.ts";
 import { EtcdReason } from "./etcd.ts";
 import { JoinReason } from "./join.ts";
@@ -48,6 +49,7 @@ export const REASON_AREAS: readonly ReasonArea[] = [
   area("Kubernetes objects", KubernetesReason),
   area("Infrastructure providers", ProviderReason),
   area("Git sources", GitSourceReason),
+  area("Findings of the doctor", DoctorReason),
   area("Any resource", ResourceReason),
   area("Any controller", EngineReason),
 ];

@@ -69,12 +69,18 @@ function directoriesOf(config: Config): string[] {
   return [...directories, apiDirectoryOf(config)];
 }
 
-/** The restore may run as root, for a server whose user owns the data directory. */
+/**
+ * The restore may run as root, for a server whose user owns the data directory. That user gets its
+ * data, and may only read the other files.
+ */
 async function giveToServer(path: string, config: Config): Promise<void> {
-  const owner = statSync(directoriesOf(config)[0] ?? path, { throwIfNoEntry: false });
-  if (owner && owner.uid !== 0 && statSync(path).uid === 0) {
-    await Deno.chown(path, owner.uid, owner.gid);
-  }
+  const directories = directoriesOf(config);
+  const owner = statSync(directories[0] ?? path, { throwIfNoEntry: false });
+  const own = statSync(path);
+  if (owner === undefined || owner.uid === 0 || own.uid !== 0) return;
+  const isData = directories.some((directory) => `${path}/`.startsWith(`${directory}/`));
+  await Deno.chown(path, isData ? owner.uid : 0, owner.gid);
+  if (!isData) await Deno.chmod(path, own.isDirectory() ? 0o750 : 0o640);
 }
 
 async function makeDirectory(path: string, config: Config): Promise<void> {

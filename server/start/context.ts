@@ -28,6 +28,8 @@ import type { UiSource } from "../ui/files.ts";
 /** The shared dependencies of one server's components. */
 export interface Context {
   readonly config: Config;
+  /** The file of the configuration, for messages. The server may not read it. */
+  readonly configPath?: string | undefined;
   /** The files of the web interface, unless it is off. */
   readonly ui?: UiSource | undefined;
   /** The imported offline bundles, if the registry is on. */

@@ -11,6 +11,7 @@ import { createViewService, type ViewOptions } from "../view/service.ts";
 import type { Context } from "./context.ts";
 import { configSources } from "./change_sets.ts";
 import { sharedFleet } from "./fleet.ts";
+import { expiriesOf } from "./fleet_metrics.ts";
 import type { KubernetesAccess } from "./kubernetes_access.ts";
 import type { MachineChannel } from "./machine_channel.ts";
 import { startUsageSampling } from "./usage.ts";
@@ -19,17 +20,22 @@ import { startUsageSampling } from "./usage.ts";
 export function viewServices(
   context: Context,
   parts:
-    & Omit<ViewOptions, "clock" | "fleet" | "log" | "readableChanges" | "signal" | "usage">
+    & Omit<
+      ViewOptions,
+      "clock" | "doctor" | "fleet" | "log" | "readableChanges" | "signal" | "usage"
+    >
     & Pick<MachineChannel, "talos">,
   sessions: MachineChannel["sessions"],
   { watches }: KubernetesAccess,
 ): Service[] {
   const options = { ...parts, clock: systemClock, log: context.log, signal: context.signal };
+  const { config, configPath } = context;
   const usage = startUsageSampling(context, parts.state, sessions, watches);
   return [
     createViewService({
       ...options,
       fleet: sharedFleet(context, parts.state),
+      doctor: { config, configPath, expiries: expiriesOf(context, parts.state) },
       usage,
       readableChanges,
     }),

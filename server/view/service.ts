@@ -2,7 +2,7 @@
 
 /**
  * The gRPC service that answers the web UI and `ctl`: subscriptions, either alone or in the session
- * of a browser tab, and the search.
+ * of a browser tab, the search, and the doctor.
  *
  * @module
  */
@@ -26,6 +26,7 @@ import {
   type Service,
 } from "../../rpc/grpc/service.ts";
 import { derivedFeed } from "./derived_feed.ts";
+import type { DoctorSource } from "./doctor/finding.ts";
 import { explanationFeed } from "./explain/feed.ts";
 import { fleetFeed } from "./fleet/feed.ts";
 import type { Fleet } from "./fleet/table.ts";
@@ -41,6 +42,7 @@ import { createFilteredView } from "./filtered_view.ts";
 export interface ViewOptions
   extends SessionOptions, ResourceSource, LogSource, UsageSource, ProgressSource {
   readonly fleet: Fleet;
+  readonly doctor: DoctorSource;
   readableChanges(options: ViewOptions, caller: Caller, all: PastChange[]): PastChange[];
 }
 
@@ -97,6 +99,7 @@ export function createViewService(options: ViewOptions): Service {
     },
     search: (request, call) =>
       search(state, fleet, createFilteredView(authorizer, state, call), request),
+    diagnose: (_request, call) => diagnoseFor(options, call),
   });
   const watch = createWatchHandler(options);
   const streams = rawService(name, {
@@ -104,6 +107,16 @@ export function createViewService(options: ViewOptions): Service {
     Watch: { serverSink: watch },
   });
   return { name, methods: [...methods.filter(({ type }) => type === "unary"), ...streams.methods] };
+}
+
+async function diagnoseFor({ authorizer, state, doctor, clock }: ViewOptions, caller: Caller) {
+  const { diagnose } = await import("./doctor/diagnose.ts");
+  return await diagnose({
+    ...doctor,
+    state: createFilteredView(authorizer, state, caller),
+    readsAll: (type) => authorizer.readableScope(caller, type) === "all",
+    nowMs: clock.nowMs(),
+  });
 }
 
 function createWatchHandler(options: ViewOptions) {

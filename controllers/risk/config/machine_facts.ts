@@ -39,10 +39,11 @@ import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_stat
 import { findLastChange } from "../../config/apply/last_change.ts";
 import { ACCEPTANCE, findRiskHold, type LocatedRisk, type Risk } from "../risk.ts";
 import { findConfigRisks } from "./config_risks.ts";
-import { isFiltering, type Peer } from "./firewall.ts";
+import { findServerLockouts, isFiltering, type Peer } from "./firewall.ts";
 import { type ConfigSummary, summarize, summarizeRedacted } from "./summary.ts";
+import { riskOfValue } from "./values.ts";
 import { assumedVolumesOf, hasOwnVolumes, isAssumptionUnsafe } from "./volume_record.ts";
-import { isSameVolume } from "./volumes.ts";
+import { findVolumeRisks, isSameVolume } from "./volumes.ts";
 
 type Status = Resource<typeof ClusterMachineConfigStatus>;
 
@@ -124,6 +125,21 @@ function volumeFactsOf(status: Status, record: Found<typeof MachineVolumeStatus>
     }])),
     actual: new Map(recorded.map((volume) => [volume.id, volume])),
   };
+}
+
+/** The risks of the configuration that a machine has already, which its next boot would reveal. */
+export function findStandingRisks(
+  status: Status,
+  record: Found<typeof MachineVolumeStatus>,
+): Risk[] {
+  if (status.spec.redactedCurrentMachineConfig === "") return [];
+  const { unusable, firewall, isControlPlane } = appliedOf(status);
+  const { applied, actual } = volumeFactsOf(status, record);
+  return [
+    ...findVolumeRisks(applied, new Map(), actual),
+    ...unusable.map(riskOfValue),
+    ...findServerLockouts(firewall, undefined, isControlPlane),
+  ];
 }
 
 /** Runs the risk check of a configuration that a machine does not have yet. */

@@ -102,6 +102,8 @@ async function readHostFiles(config: Config) {
       if (found.size > MAX_FILE_BYTES) throw new Error(`it exceeds ${MAX_FILE_BYTES >> 20} MiB`);
       files.push(create(ServerBackupPart_FileSchema, { name, content: await Deno.readFile(path) }));
     } catch (error) {
+      // A server runs without it, and its default path may belong to another user.
+      if (name === "compression.dictionaryPath") continue;
       // The path of a key is a secret, because it may be the key by mistake.
       const why = error instanceof Error ? error.message.replaceAll(path, "…") : "";
       throw new CodedError("failedPrecondition", `Cannot read the file of ${name}: ${why}`);

@@ -9,7 +9,7 @@
  * @module
  */
 
-import { refOf } from "../../../cosi/resource.ts";
+import { type Metadata, refOf, type Resource } from "../../../cosi/resource.ts";
 import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
 import type { ControllerWaitSpec } from "../../../proto/gen/batuta/engine_pb.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_slots.ts";
@@ -42,22 +42,31 @@ function containsSetting(patch: string, setting: string): boolean {
   return text.includes(setting.replaceAll(/:[ \t]*/g, ":").replace(/:\*+$/, ":"));
 }
 
-function patchesBehindLastChange(reader: StateView, machine: string): string[] {
-  const status = peekResource(reader, ClusterMachineConfigStatus, machine);
-  if (status === undefined) return [];
-  const own = status.metadata.labels;
-  const settings = addedSettings(status.spec.lastChange?.diff ?? "");
-  if (settings.length === 0) return [];
+/** The enabled patches of a machine. The metadata has its UUID, cluster and machine set. */
+export function patchesOf(
+  reader: StateView,
+  { id: machine, labels: own }: Metadata,
+): Resource<typeof ConfigPatch>[] {
   return [
     ...listResources(reader, ConfigPatch, { [LABEL_MACHINE]: machine }),
     ...listResources(reader, ConfigPatch, { [LABEL_CLUSTER]: own[LABEL_CLUSTER] ?? "" }),
-  ].filter(({ metadata: { labels }, spec: { data } }) => {
+  ].filter(({ metadata: { labels } }) => {
     const applies = LABEL_CLUSTER_MACHINE in labels
       ? labels[LABEL_CLUSTER_MACHINE] === machine
       : [undefined, own[LABEL_MACHINE_SET]].includes(labels[LABEL_MACHINE_SET]);
-    return applies && !(LABEL_DISABLED in labels) &&
-      settings.some((setting) => containsSetting(data, setting));
-  }).map(({ metadata }) => metadata.id);
+    return applies && !(LABEL_DISABLED in labels);
+  });
+}
+
+function patchesBehindLastChange(reader: StateView, machine: string): string[] {
+  const status = peekResource(reader, ClusterMachineConfigStatus, machine);
+  if (status === undefined) return [];
+  const settings = addedSettings(status.spec.lastChange?.diff ?? "");
+  if (settings.length === 0) return [];
+  return patchesOf(reader, status.metadata)
+    .filter(({ spec }) => settings.some((setting) => containsSetting(spec.data, setting))).map((
+      { metadata },
+    ) => metadata.id);
 }
 
 /** The machines whose last change a wait is about; none for waits outside the health gate. */

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What `batuta ctl doctor` finds on a server that works, but is not prepared for a failure. @module */
+
+import { defineReasons } from "../../base/reason.ts";
+
+function finding(description: string, nextStep: string) {
+  return {
+    severity: "actionRequired",
+    message: (detail: string) => detail,
+    description,
+    nextStep,
+  } as const;
+}
+
+/** Reasons that only the doctor reports. No controller waits for them. */
+export const DoctorReason = defineReasons({
+  BackupLocationMissing: finding(
+    "The server has neither a backup folder nor a bucket, so nothing is backed up.",
+    "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and choose a bucket.",
+  ),
+  BackupOnStateDisk: finding(
+    "The backups would be lost together with the state that they protect.",
+    "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and choose a bucket. Or mount another disk at etcdBackup.folder.",
+  ),
+  ServerBackupOutdated: finding(
+    "The server has no backup of its own state from the last two intervals, or two days without a schedule.",
+    "Take a backup now.",
+  ),
+  EtcdBackupOutdated: finding(
+    "The cluster has no etcd backup from the last two intervals, or two days without a schedule.",
+    "Take a backup now.",
+  ),
+  NotificationTargetMissing: finding(
+    "The server tells nobody about outages, failed backups or expiring certificates.",
+    "Add a webhook, or a target of another type.",
+  ),
+  CredentialExpiring: finding(
+    "A CA expires within 90 days, or a certificate, a key or the default join token within 14 days.",
+    "Renew it before it expires.",
+  ),
+  EvenControlPlaneCount: finding(
+    "With an even number of members, etcd survives no more failures than with one member fewer.",
+    "Add a free machine to the control plane.",
+  ),
+  DeletionProtectionOff: finding(
+    "One command, or one deleted file in git, can wipe the cluster.",
+    "Turn on its deletion protection.",
+  ),
+  DisruptionBudgetMissing: finding(
+    "Changes to different machine sets can take several machines of the cluster down at once.",
+    "Limit the number of machines that may be down at once.",
+  ),
+  VersionUnsupported: finding(
+    "The cluster's Talos or Kubernetes is deprecated, not offered, incompatible with the other, or too old for fixes.",
+    "Upgrade the cluster, one step after another.",
+  ),
+  RecommendedSettingOff: finding(
+    "The server lacks a safer setting that `batuta init` turns on for new servers.",
+    "Set the key on the server's host, and restart the server.",
+  ),
+});

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Finds machines that run now, but would fail at their next boot. It gives the configuration that a
+ * machine has already to the risk check, which otherwise sees only changes.
+ *
+ * @module
+ */
+
+import { sh } from "../../../base/shell.ts";
+import { listedNames } from "../../../base/words.ts";
+import { isFiltering } from "../../../controllers/risk/config/firewall.ts";
+import { findStandingRisks } from "../../../controllers/risk/config/machine_facts.ts";
+import { summarizeRedacted } from "../../../controllers/risk/config/summary.ts";
+import { keyOfValue } from "../../../controllers/risk/config/values.ts";
+import { hasOwnVolumes } from "../../../controllers/risk/config/volume_record.ts";
+import type { Risk } from "../../../controllers/risk/risk.ts";
+import type { Metadata } from "../../../cosi/resource.ts";
+import { longLoops } from "../../../cosi/state/slices.ts";
+import { listResources, peekResource, type StateView } from "../../../cosi/typed.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { MachineStatus } from "../../../resources/machine/machine_status.ts";
+import { RiskReason } from "../../../resources/reasons/risk.ts";
+import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_status.ts";
+import { patchesOf } from "../explain/offending_patches.ts";
+import { type Finding, findingOf } from "./finding.ts";
+
+/** Whether a patch has settings of the kind that cause a risk. */
+function mayCause(patch: string, { reason: { code }, change }: Risk): boolean {
+  const { unusable, volumes, firewall } = summarizeRedacted(patch);
+  if (code === RiskReason.VolumeLockout.code) return hasOwnVolumes(volumes);
+  if (code === RiskReason.FirewallBlocksServer.code) return isFiltering(firewall);
+  return unusable.some((value) => keyOfValue(value) === change);
+}
+
+function fixesOf(state: StateView, cluster: string, machine: Metadata, risk: Risk): string[] {
+  const edits = patchesOf(state, machine).filter(({ spec }) => mayCause(spec.data, risk))
+    .map(({ metadata }) => sh`batuta ctl patch edit ${metadata.id}`);
+  return edits.length > 0 ? edits : [sh`batuta ctl patch list --cluster ${cluster}`];
+}
+
+/** One finding for each risk, with all machines of the cluster that have it. */
+export async function checkNextBoot(state: StateView, cluster: string): Promise<Finding[]> {
+  const found: { readonly risk: Risk; readonly machine: Metadata }[] = [];
+  for (
+    const status of listResources(state, ClusterMachineConfigStatus, { [LABEL_CLUSTER]: cluster })
+  ) {
+    const { metadata: machine } = status;
+    const record = peekResource(state, MachineVolumeStatus, machine.id);
+    found.push(...findStandingRisks(status, record).map((risk) => ({ risk, machine })));
+    await longLoops.pause();
+  }
+  return [...Map.groupBy(found, ({ risk }) => risk.reason.message).values()].flatMap((same) => {
+    const names = same.map(({ machine: { id } }) =>
+      peekResource(state, MachineStatus, id)?.spec.network?.hostname || id
+    );
+    return same.slice(0, 1).map(({ risk, machine }) =>
+      findingOf({ ...risk.reason, message: `${listedNames(names)}: ${risk.reason.message}` }, {
+        cluster,
+        isSerious: risk.isCertain || risk.isStrict === true,
+        commands: fixesOf(state, cluster, machine, risk),
+      })
+    );
+  });
+}

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The doctor's checks of one cluster's backups, size, protection and versions. @module */
+
+import type { Reason } from "../../../base/reason.ts";
+import { sh } from "../../../base/shell.ts";
+import { describeLastBackup } from "../../../controllers/notifications/detect/clusters.ts";
+import { instantMs, type Resource } from "../../../cosi/resource.ts";
+import { listResources, peekResource, selectionOf } from "../../../cosi/typed.ts";
+import { EtcdBackupStatusSpec_Status as Status } from "../../../proto/gen/omni/specs_pb.ts";
+import {
+  backupIntervalMs,
+  backupOverdueMs,
+  EtcdBackupStatus,
+} from "../../../resources/backup/etcd_backup_status.ts";
+import type { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_bootstrap_status.ts";
+import { isProtected } from "../../../resources/cluster/deletion_protection.ts";
+import { disruptionBudgetOf, isLimited } from "../../../resources/cluster/disruption_budget.ts";
+import { describeOwner, resourceOwnerOf } from "../../../resources/cluster/field_owner.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set_node.ts";
+import { settingsOf } from "../../../resources/cluster/settings.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
+import { BackupReason } from "../../../resources/reasons/backup.ts";
+import { DoctorReason } from "../../../resources/reasons/doctor.ts";
+import { RiskPolicy } from "../../../resources/risk/risk.ts";
+import {
+  configureCommand,
+  type DoctorFacts,
+  type Finding,
+  findingOf,
+  RECENT_MS,
+} from "./finding.ts";
+import { upgradeCommands, type VersionVerdict } from "./version_check.ts";
+
+type ClusterResource = Resource<typeof Cluster>;
+
+/** A finding whose fix changes the cluster. An owner such as a git source would undo a command. */
+function changeOf(
+  { metadata }: ClusterResource,
+  reason: Reason,
+  commands: readonly string[],
+): Finding {
+  const finding = findingOf(reason, { cluster: metadata.id, commands });
+  const owner = resourceOwnerOf(metadata);
+  if (owner === undefined) return finding;
+  const nextStep = `${finding.nextStep} Do so through ${describeOwner(owner)}, which manages it.`;
+  return { ...finding, nextStep, commands: [] };
+}
+
+/** A cluster that opted out of the server's schedule gets only a warning. */
+export function checkEtcdBackups(
+  { state, nowMs }: DoctorFacts,
+  cluster: ClusterResource,
+): Finding[] {
+  const { metadata, metadata: { id }, spec } = cluster;
+  if (!peekResource(state, ClusterBootstrapStatus, id)?.spec.bootstrapped) return [];
+  const status = peekResource(state, EtcdBackupStatus, id);
+  const lastMs = instantMs(status?.spec.lastBackupTime);
+  const isScheduled = backupIntervalMs(spec, status?.spec) > 0;
+  const isRecent = lastMs > 0 &&
+    nowMs <= (isScheduled ? backupOverdueMs(cluster, status) : lastMs + RECENT_MS);
+  const details = {
+    cluster: id,
+    isSerious: !isRecent && (isScheduled || settingsOf(metadata).defaultBackups),
+    commands: [sh`batuta ctl cluster backup ${id}`],
+  };
+  if (status?.spec.status === Status.Error) {
+    return [findingOf(BackupReason.EtcdBackupFailed(status.spec.error), details)];
+  }
+  return isRecent
+    ? []
+    : [findingOf(DoctorReason.EtcdBackupOutdated(describeLastBackup(lastMs)), details)];
+}
+
+/** Checks the number of control planes. */
+export function checkControlPlanes({ state }: DoctorFacts, cluster: ClusterResource): Finding[] {
+  const { id } = cluster.metadata;
+  const selection = selectionOf({ [LABEL_CLUSTER]: id, [LABEL_CONTROL_PLANE_ROLE]: "" });
+  const count = state.snapshot(MachineSetNode, selection)
+    .filter(({ metadata }) => metadata.phase === "running").length;
+  if (count === 0 || count % 2 === 1) return [];
+  return [changeOf(cluster, DoctorReason.EvenControlPlaneCount(`it has ${count} control planes`), [
+    sh`batuta ctl cluster scale ${id} --control-planes ${String(count + 1)}`,
+  ])];
+}
+
+/** Checks the deletion protection and the disruption budget. An explicit `unlimited` is accepted. */
+export function checkProtection(
+  { state, configPath }: DoctorFacts,
+  cluster: ClusterResource,
+): Finding[] {
+  const { metadata, metadata: { id } } = cluster;
+  const [policy] = listResources(state, RiskPolicy);
+  const findings: Finding[] = [];
+  if (!isProtected(metadata, policy)) {
+    const reason = DoctorReason.DeletionProtectionOff("it has no deletion protection");
+    findings.push(changeOf(cluster, reason, [sh`batuta ctl cluster protect ${id}`]));
+  }
+  const budget = disruptionBudgetOf(settingsOf(metadata), policy, false);
+  if (budget.isDefault && !isLimited(budget)) {
+    findings.push(findingOf(DoctorReason.DisruptionBudgetMissing("it has no disruption budget"), {
+      cluster: id,
+      commands: [configureCommand(configPath, "risks.strictDisruptions", true)],
+    }));
+  }
+  return findings;
+}
+
+/** Reports unsupported versions. Only a Kubernetes that its Talos does not support is serious. */
+export function checkVersions(
+  cluster: ClusterResource,
+  { problems, isIncompatible, path }: VersionVerdict,
+): Finding[] {
+  if (problems.length === 0) return [];
+  const reason = DoctorReason.VersionUnsupported(problems.join("; "));
+  const { metadata: { id }, spec } = cluster;
+  const finding = path
+    ? changeOf(cluster, reason, upgradeCommands(id, spec, path))
+    : findingOf(reason, {
+      cluster: id,
+      nextStep:
+        "The server offers no upgrade to supported versions. Add the missing releases first.",
+    });
+  return [{ ...finding, isSerious: isIncompatible }];
+}

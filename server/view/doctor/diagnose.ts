@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Runs all checks of `batuta ctl doctor` with the permissions of one caller. @module */
+
+import { create } from "@bufbuild/protobuf";
+import { longLoops } from "../../../cosi/state/slices.ts";
+import { listResources } from "../../../cosi/typed.ts";
+import { type Diagnosis, DiagnosisSchema } from "../../../proto/gen/batuta/view_pb.ts";
+import { EtcdBackupS3Config } from "../../../resources/backup/etcd_backup_s3_config.ts";
+import { ServerBackupStatus } from "../../../resources/backup/server_backup.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { NotificationTarget } from "../../../resources/notifications/notification_target.ts";
+import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
+import { checkNextBoot } from "./boot_check.ts";
+import {
+  checkControlPlanes,
+  checkEtcdBackups,
+  checkProtection,
+  checkVersions,
+} from "./cluster_checks.ts";
+import { checkExpiries } from "./expiry_check.ts";
+import type { DoctorFacts, Finding } from "./finding.ts";
+import { checkNotifications, checkServerBackups, checkSettings } from "./server_checks.ts";
+import { createVersionCheck } from "./version_check.ts";
+
+/** The checks of the server, each with the type that the caller must be able to read. */
+const SERVER_CHECKS = [
+  ["the server's backups", ServerBackupStatus, checkServerBackups],
+  ["notification targets", NotificationTarget, checkNotifications],
+  ["the server's configuration", EtcdBackupS3Config, checkSettings],
+] as const;
+
+/** A check that the caller's role does not allow is named, and never counts as passed. */
+export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
+  const { state, readsAll } = given;
+  const facts = readsAll(EtcdBackupS3Config) ? given : { ...given, configPath: undefined };
+  const findings: Finding[] = [];
+  const skipped: string[] = [];
+  for (const [name, type, check] of SERVER_CHECKS) {
+    if (readsAll(type)) findings.push(...check(facts));
+    else skipped.push(name);
+  }
+  if (!readsAll(Cluster)) skipped.push("clusters on which you have no role");
+  if (!readsAll(ClusterMachineConfigStatus)) {
+    skipped.push("the next boot of machines whose configuration you may not read");
+  }
+  findings.push(...checkExpiries(facts));
+  const judgeVersions = createVersionCheck(listResources(state, OfferedTalosVersion));
+  for (const cluster of listResources(state, Cluster)) {
+    if (cluster.metadata.phase !== "running") continue;
+    findings.push(
+      ...checkEtcdBackups(facts, cluster),
+      ...await checkNextBoot(state, cluster.metadata.id),
+      ...checkControlPlanes(facts, cluster),
+      ...checkProtection(facts, cluster),
+      ...checkVersions(cluster, judgeVersions(cluster.spec)),
+    );
+    await longLoops.pause();
+  }
+  findings.sort((a, b) => Number(b.isSerious) - Number(a.isSerious));
+  return create(DiagnosisSchema, { findings, skipped });
+}

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { createState } from "../../../cosi/state/core.ts";
+import { openMemoryStore } from "../../../cosi/store/memory.ts";
+import { fakeResource } from "../../../cosi/testing.ts";
+import { putResource } from "../../../cosi/typed.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/cluster_machine_config_status.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_status.ts";
+import { RECOMMENDED_SETTINGS } from "../../../resources/system/recommended_settings.ts";
+import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
+import { parseConfig } from "../../config/parse_config.ts";
+import { diagnose } from "./diagnose.ts";
+import type { DoctorFacts } from "./finding.ts";
+import { createVersionCheck, upgradeCommands } from "./version_check.ts";
+
+const DAY_MS = 86_400_000;
+const labels = { [LABEL_CLUSTER]: "prod" };
+
+async function setUp() {
+  const state = createState({ store: openMemoryStore() }, []);
+  const spec = { talosVersion: "1.12.11", kubernetesVersion: "1.34.1" };
+  await putResource(state, Cluster, { id: "prod", spec });
+  const config = parseConfig(JSON.stringify({
+    machineApiAdvertisedUrl: "grpc://batuta.example.org:8090",
+    wireguard: { advertisedEndpoint: "batuta.example.org:50180" },
+    state: { kind: "memory" },
+    talosVersions: [{ version: "1.12.11", kubernetes: ["1.34.1"] }],
+  }));
+  const facts = { state, config, configPath: "/a b/batuta.yaml", nowMs: 0 };
+  const run = (more: Partial<DoctorFacts> = {}) =>
+    diagnose({ ...facts, expiries: () => [], readsAll: () => true, ...more });
+  const find = async (code: string, more: Partial<DoctorFacts> = {}) =>
+    (await run(more)).findings.filter((finding) => finding.code === code);
+  return { state, run, find };
+}
+
+Deno.test("diagnose() reports each recommended setting, but only to those who may know", async () => {
+  const { run, find } = await setUp();
+  deepStrictEqual(
+    (await find("RecommendedSettingOff")).flatMap(({ commands }) => commands),
+    RECOMMENDED_SETTINGS.map(({ key, value }) =>
+      `batuta configure --config '/a b/batuta.yaml' ${key}=${value}`
+    ),
+  );
+  const expiries = () =>
+    [
+      { kind: "service_account_key", name: "deployer", cluster: "", expiresMs: DAY_MS },
+      { kind: "cluster_ca", name: "talos", cluster: "hidden", expiresMs: DAY_MS },
+      { kind: "cluster_ca", name: "talos", cluster: "prod", expiresMs: 30 * DAY_MS },
+      { kind: "cluster_ca", name: "kubernetes", cluster: "prod", expiresMs: 100 * DAY_MS },
+    ] as const;
+  deepStrictEqual(
+    (await find("CredentialExpiring", { expiries })).map((
+      { isSerious, commands },
+    ) => [isSerious, ...commands]),
+    [[true, "batuta ctl serviceaccount renew deployer"], [
+      false,
+      "batuta ctl cluster rotate prod talos-ca",
+    ]],
+  );
+  const { findings, skipped } = await run({ expiries, readsAll: () => false });
+  ok(findings.length > 0 && findings.every(({ cluster }) => cluster === "prod"));
+  ok(!JSON.stringify(findings).includes("/a b"));
+  match(skipped.join(), /server's backups.*notification.*configuration/);
+});
+
+Deno.test("diagnose() finds a machine that has already lost the key of its volume", async () => {
+  const { state, find } = await setUp();
+  const data =
+    "machine:\n  systemDiskEncryption:\n    state:\n      provider: luks2\n      keys: [{slot: 1, nodeID: {}}]\n";
+  await putResource(state, ConfigPatch, { id: "keys", labels, spec: { data } });
+  await putResource(state, ConfigPatch, { id: "other", labels, spec: { data: "machine: {}" } });
+  const spec = { redactedCurrentMachineConfig: `version: v1alpha1\n${data}` };
+  await putResource(state, ClusterMachineConfigStatus, { id: "m", labels, spec });
+  const configuredKeys = [{ slot: 1, type: "nodeID" }];
+  const record = (storedKeys: typeof configuredKeys) =>
+    putResource(state, MachineVolumeStatus, {
+      id: "m",
+      spec: {
+        volumes: [{
+          id: "STATE",
+          isEncrypted: true,
+          openedInBoot: "b",
+          configuredKeys,
+          storedKeys,
+        }],
+      },
+    });
+  await record([{ slot: 0, type: "tpm" }]);
+  const [finding] = await find("VolumeLockout");
+  match(finding?.message ?? "", /^m: STATE would keep none of the keys .* would not boot/);
+  deepStrictEqual([finding?.isSerious, finding?.commands], [true, ["batuta ctl patch edit keys"]]);
+  await record([{ slot: 0, type: "tpm" }, ...configuredKeys]);
+  deepStrictEqual(await find("VolumeLockout"), []);
+});
+
+Deno.test("createVersionCheck() finds the shortest way to supported versions", () => {
+  const judge = createVersionCheck(
+    Object.entries({
+      "1.11.6": ["1.32.9", "1.33.4"],
+      "1.12.11": ["1.32.9", "1.33.4", "1.34.1"],
+      "1.13.0": ["1.33.4", "1.34.1"],
+      "1.13.9": ["1.32.9", "1.33.4", "1.34.1", "1.35.0"],
+      "1.14.0": ["1.34.1", "1.35.0"],
+      "1.15.0-beta.1": ["1.35.0"],
+    }).map(([version, compatibleKubernetesVersions]) =>
+      fakeResource(OfferedTalosVersion, version, {
+        compatibleKubernetesVersions,
+        deprecated: version === "1.13.0",
+      })
+    ),
+  );
+  const cases = [
+    ["1.13.9", "1.33.4", /^$/, []],
+    ["1.13.0", "1.34.1", /^Talos 1.13.0 is deprecated$/, ["--talos 1.13.9"]],
+    ["1.14.0", "1.34.0", /^Kubernetes 1.34.0 is not offered$/, ["--kubernetes 1.34.1"]],
+    ["1.11.6", "1.32.9", /3 minor versions behind 1.14.0.*3 minor versions behind 1.35.0/, [
+      "--talos 1.12.11",
+      "--talos 1.13.9",
+      "--kubernetes 1.33.4",
+    ]],
+    ["1.14.5", "1.35.0", /^Talos 1.14.5 is not offered$/, undefined],
+  ] as const;
+  for (const [talosVersion, kubernetesVersion, problem, flags] of cases) {
+    const from = { talosVersion, kubernetesVersion };
+    const { problems, path } = judge(from);
+    match(problems.join(), problem);
+    deepStrictEqual(
+      path && upgradeCommands("a", from, path),
+      flags?.map((each) => `batuta ctl cluster upgrade a ${each}`),
+    );
+  }
+  strictEqual(judge({ talosVersion: "1.11.6", kubernetesVersion: "1.35.0" }).isIncompatible, true);
+});

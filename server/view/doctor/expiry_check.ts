@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The doctor's check of certificates and keys, with the limits of the notifications. @module */
+
+import { sh } from "../../../base/shell.ts";
+import { type Expiry, expiryFindings } from "../../../controllers/notifications/detect/server.ts";
+import { listResources, peekResource } from "../../../cosi/typed.ts";
+import { PublicKey } from "../../../resources/auth/public_key.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { DefaultJoinToken } from "../../../resources/link/default_join_token.ts";
+import { JoinToken } from "../../../resources/link/join_token.ts";
+import { DoctorReason } from "../../../resources/reasons/doctor.ts";
+import { BackendStatus } from "../../../resources/system/backend_status.ts";
+import { type DoctorFacts, type Finding, findingOf } from "./finding.ts";
+
+const SERIOUS_MS = 7 * 86_400_000;
+
+function isVisible({ state, readsAll }: DoctorFacts, { kind, cluster }: Expiry): boolean {
+  if (kind === "cluster_ca") return peekResource(state, Cluster, cluster) !== undefined;
+  if (kind === "join_token") return readsAll(JoinToken);
+  return readsAll(kind === "service_account_key" ? PublicKey : BackendStatus);
+}
+
+function fixOf({ state }: DoctorFacts, { kind, name, cluster }: Expiry) {
+  switch (kind) {
+    case "service_account_key":
+      return { commands: [sh`batuta ctl serviceaccount renew ${name}`] };
+    case "join_token": {
+      const id = listResources(state, DefaultJoinToken)[0]?.spec.tokenId ?? "";
+      const token = peekResource(state, JoinToken, id)?.spec.name ?? "";
+      return { commands: [sh`batuta ctl jointoken renew ${token} --ttl 8760h`] };
+    }
+    case "cluster_ca":
+      return name === "talos" || name === "kubernetes"
+        ? { commands: [sh`batuta ctl cluster rotate ${cluster} ${`${name}-ca`}`] }
+        : {
+          nextStep: "Batuta cannot rotate this CA. Move the workloads to a new cluster in time.",
+        };
+    case "api_ca":
+      return {
+        nextStep: "Set api.tls, or move ca.pem and ca.key out of api.directory to get a new CA. " +
+          "Every client must then trust the new certificate.",
+      };
+    case "tls_certificate":
+      return {
+        nextStep: "Replace the certificate's files, or with ACME read the server's log for the " +
+          "failed renewal. Then send SIGHUP to the server.",
+      };
+  }
+}
+
+/** Lists what expires soon, or has expired. */
+export function checkExpiries(facts: DoctorFacts): Finding[] {
+  return facts.expiries().filter((expiry) => isVisible(facts, expiry)).flatMap((expiry) =>
+    expiryFindings([expiry], facts.nowMs).map(({ name, message, cluster }) =>
+      findingOf(DoctorReason.CredentialExpiring(`the ${name} ${message}`), {
+        cluster,
+        isSerious: expiry.expiresMs - facts.nowMs < SERIOUS_MS,
+        ...fixOf(facts, expiry),
+      })
+    )
+  );
+}

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The doctor's checks of the server itself: its backups, notifications and settings. @module */
+
+import { describeLastBackup } from "../../../controllers/notifications/detect/clusters.ts";
+import { instantMs } from "../../../cosi/resource.ts";
+import { listResources } from "../../../cosi/typed.ts";
+import { EtcdBackupStoreStatus } from "../../../resources/backup/etcd_backup_store_status.ts";
+import {
+  serverBackupOverdueMs,
+  ServerBackupStatus,
+} from "../../../resources/backup/server_backup.ts";
+import { NotificationTarget } from "../../../resources/notifications/notification_target.ts";
+import { BackupReason } from "../../../resources/reasons/backup.ts";
+import { DoctorReason } from "../../../resources/reasons/doctor.ts";
+import { RECOMMENDED_SETTINGS } from "../../../resources/system/recommended_settings.ts";
+import {
+  configureCommand,
+  type DoctorFacts,
+  type Finding,
+  findingOf,
+  RECENT_MS,
+} from "./finding.ts";
+
+const SET_BUCKET = "batuta ctl backup bucket BUCKET --s3-endpoint URL";
+const BACK_UP = "batuta ctl backup server";
+
+/** Checks the backup location, and the backups of the server. */
+export function checkServerBackups({ state, config, configPath, nowMs }: DoctorFacts): Finding[] {
+  const store = listResources(state, EtcdBackupStoreStatus)[0]?.spec;
+  const [status] = listResources(state, ServerBackupStatus);
+  const { folder, preferS3 } = config.etcdBackup;
+  const allowBucket = folder === undefined || preferS3
+    ? []
+    : [configureCommand(configPath, "etcdBackup.preferS3", true)];
+  const useBucket = { isSerious: true, commands: [...allowBucket, SET_BUCKET] };
+  const findings: Finding[] = [];
+  if (store?.configurationName === "disabled") {
+    findings.push(
+      findingOf(DoctorReason.BackupLocationMissing("there is no backup location"), useBucket),
+    );
+  } else if (store?.configurationError) {
+    findings.push(
+      findingOf(BackupReason.BackupLocationUnavailable(store.configurationError), useBucket),
+    );
+  } else if (status?.spec.isOnStateDisk) {
+    const message = `the backups in ${folder} are on the same disk as the server's state`;
+    findings.push(findingOf(DoctorReason.BackupOnStateDisk(message), useBucket));
+  }
+  const lastMs = instantMs(status?.spec.lastBackupTime);
+  const isRecent = status !== undefined && lastMs > 0 &&
+    nowMs <= (status.spec.interval ? serverBackupOverdueMs(status) : lastMs + RECENT_MS);
+  const backUp = { isSerious: !isRecent, commands: [BACK_UP] };
+  if (status?.spec.error) {
+    findings.push(findingOf(BackupReason.ServerBackupFailed(status.spec.error), backUp));
+  } else if (!isRecent) {
+    // Without a schedule, the server does not look for the backups of its earlier runs.
+    const message = lastMs === 0 && !status?.spec.interval
+      ? "it has no backup schedule, and has taken no backup since it started"
+      : describeLastBackup(lastMs);
+    findings.push(findingOf(DoctorReason.ServerBackupOutdated(message), backUp));
+  }
+  return findings;
+}
+
+/** Checks that somebody learns of problems. */
+export function checkNotifications({ state }: DoctorFacts): Finding[] {
+  if (state.snapshot(NotificationTarget).length > 0) return [];
+  return [findingOf(DoctorReason.NotificationTargetMissing("there is no notification target"), {
+    commands: ["batuta ctl notification add on-call --type webhook --url URL"],
+  })];
+}
+
+/** Compares the running configuration with that of a new server. */
+export function checkSettings({ config, configPath }: DoctorFacts): Finding[] {
+  return RECOMMENDED_SETTINGS.flatMap(({ key, value, effect }) => {
+    const own = key.split(".").reduce<unknown>((at, name) => Reflect.get(Object(at), name), config);
+    return own ? [] : findingOf(DoctorReason.RecommendedSettingOff(`${key} is off`), {
+      nextStep: `${effect} ${DoctorReason.RecommendedSettingOff.nextStep}`,
+      commands: [configureCommand(configPath, key, value)],
+    });
+  });
+}
